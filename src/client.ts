@@ -58,6 +58,7 @@ import type { Worker } from './worker/api.ts'
 import { workerId } from './worker/worker-context.ts'
 import type { WorkerContext } from './worker/worker-context.ts'
 import { freeMessageKeys } from './outbox/turns.ts'
+import { createReadPreviews } from './jobs/search/previews.ts'
 
 /** The dependencies of a client. */
 export interface ClientParts {
@@ -146,10 +147,10 @@ export class Client implements Mill {
     this.lock = methods.lock
     this.withLock = methods.withLock
     const { clock, events, lane, origin } = executor
-    const context: ClientContext = { clock, origin }
-    Object.defineProperty(this, CLIENT_CONTEXT, { value: context })
     const runner = (): Runner => lane('read')
     const longRunner = (): Runner => lane('look')
+    const context: ClientContext = { clock, origin, readPreviews: createReadPreviews(longRunner) }
+    Object.defineProperty(this, CLIENT_CONTEXT, { value: context })
     const warn = createWarn(executor)
     this.#jobs = createJobs({
       warn,

@@ -50,7 +50,7 @@ curl -s http://127.0.0.1:4311/api/jobs/retry -H 'content-type: application/json'
   -d '{"filter":{"state":["dead"],"kind":["charge-card"]},"why":"the card service is back"}'
 \`\`\`
 
-- Reads are \`GET\`, with names in the query string. Where a filter has \`group\`, \`dedupKey\`, \`text\` or \`error\`, and for
+- Reads are \`GET\`, with names in the query string. Where a filter has \`group\`, \`dedupKey\`, \`search\`, \`text\` or \`error\`, and for
   the list of groups, the read is a \`POST\`: addresses are written to logs.
 - Changes are \`POST\` with a JSON body of at most 1 MB and \`content-type: application/json\`.
 - Times are ISO 8601 in UTC. A page of a list has \`next\`: pass it as \`cursor\`. A page may be empty and still have \`next\`,
@@ -94,11 +94,11 @@ const TEXTS: ReadonlyMap<string, Text> = new Map<string, Text>([
   [
     'GET jobs',
     [
-      '`PageResponse<JobResponse>`',
+      '`JobsResponse`',
       'members of `JobsQuery` in the query string; dead jobs alone come in the order of their deaths',
     ],
   ],
-  ['POST jobs/query', ['`PageResponse<JobResponse>`', 'the same with `JobsQuery` as the body']],
+  ['POST jobs/query', ['`JobsResponse`', 'the same with `JobsQuery` as the body']],
   [
     'GET jobs/<id>',
     [

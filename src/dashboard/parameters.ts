@@ -16,7 +16,7 @@ export interface Parameters {
   required(name: string): string
   /** A string or an array of strings. */
   strings(name: string): readonly string[] | undefined
-  integer(name: string, max: number): number | undefined
+  integer(name: string, max: number, min?: number): number | undefined
   boolean(name: string): boolean
   time(name: string): Date | undefined
   oneOf<T extends string>(name: string, known: readonly T[]): T | undefined
@@ -93,14 +93,14 @@ function createParameters(values: ReadonlyMap<string, unknown>): Parameters {
       if (all.every((each) => typeof each === 'string')) return all
       throw new InvalidOptionError(name, value, 'expected a string or an array of strings.')
     },
-    integer(name, max) {
+    integer(name, max, min = 0) {
       const value = get(name)
       if (value === undefined) return undefined
       const count = typeof value === 'string' && /^\d{1,15}$/.test(value) ? Number(value) : value
-      if (Number.isInteger(count) && Number(count) >= 0 && Number(count) <= max) {
+      if (Number.isInteger(count) && Number(count) >= min && Number(count) <= max) {
         return Number(count)
       }
-      throw new InvalidOptionError(name, value, `expected an integer from 0 to ${max}.`)
+      throw new InvalidOptionError(name, value, `expected an integer from ${min} to ${max}.`)
     },
     boolean(name) {
       const value = get(name) ?? false

@@ -1,6 +1,7 @@
 import type { Clock } from '../time/clock.ts'
 import type { Origin } from './telemetry.ts'
 import { InvalidOptionError } from '../../errors.ts'
+import type { ReadPreviews } from './job-search.ts'
 
 /**
  * What the other entry points of the package need from a client and applications do not: its clock,
@@ -12,6 +13,8 @@ export const CLIENT_CONTEXT: unique symbol = Symbol.for('millrace.client-context
 export interface ClientContext {
   readonly clock: Clock
   readonly origin: Origin
+  /** Absent in older copies of the package. */
+  readonly readPreviews?: ReadPreviews
 }
 
 /** Throws `InvalidOptionError` if `mill` is not a client. The error shows `usage`, an example of the call. */

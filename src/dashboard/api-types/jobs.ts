@@ -20,7 +20,7 @@ export interface GroupErrorResponse extends JobErrorResponse {
   readonly group: string
 }
 
-/** A job in a list: `GET api/jobs` and `POST api/jobs/query`. */
+/** The summary of a job. */
 export interface JobResponse {
   readonly id: string
   readonly kind: string
@@ -45,6 +45,31 @@ export interface JobResponse {
   readonly reason: string | null
   /** The error of its last run. */
   readonly error: JobErrorResponse | null
+}
+
+/** `GET api/jobs` and `POST api/jobs/query` */
+export interface JobsResponse extends PageResponse<JobRowResponse> {
+  /** Only if the filter has `search`. */
+  readonly search?: SearchResponse
+}
+
+/** How the server understood `search`. */
+export interface SearchResponse {
+  readonly type: 'id' | 'field' | 'json' | 'text'
+  readonly description: string
+}
+
+/** A job in a list, with what tells it from the others. */
+export interface JobRowResponse extends JobResponse {
+  /** Null also for a viewer who may not see payloads. */
+  readonly dedupKey?: string | null
+  /** The start of the redacted input, which ends with `…` if there is more. Null for such a viewer. */
+  readonly preview?: string | null
+  /** Only for a suspended workflow: its latest three open steps, and how many are open. */
+  readonly waitsFor?: {
+    readonly steps: readonly Pick<StepResponse, 'type' | 'name' | 'signals' | 'until'>[]
+    readonly open: number
+  }
 }
 
 /** The stored JSON text. `text` is null if it was omitted because of its size. */

@@ -1,4 +1,4 @@
-import type { DocumentResponse, JobErrorResponse, JobResponse } from './jobs.ts'
+import type { DocumentResponse, JobErrorResponse, JobResponse, JobRowResponse } from './jobs.ts'
 import type { KindResponse } from './overview.ts'
 import type {
   CountResponse,
@@ -61,7 +61,7 @@ export interface DecisionResponse {
 
 /** `GET api/queues/next?queue=…`: due jobs in the order in which workers take them. */
 export interface NextJobsResponse extends PolledResponse {
-  readonly jobs: readonly JobResponse[]
+  readonly jobs: readonly JobRowResponse[]
 }
 
 /** `GET api/workers` */

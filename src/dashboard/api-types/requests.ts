@@ -3,7 +3,7 @@ import type { Time } from './values.ts'
 
 /**
  * Selects jobs. In a query string, repeat a name for several values: `?state=dead&state=cancelled`. A query
- * string cannot have `group`, `dedupKey` or `text`; `POST api/jobs/query` accepts all fields in its body.
+ * string cannot have `group`, `dedupKey`, `search` or `text`; `POST api/jobs/query` accepts all fields in its body.
  */
 export interface JobsFilter {
   readonly state?: readonly (StateName | WaitingName)[]
@@ -17,7 +17,9 @@ export interface JobsFilter {
   /** The id of a workflow: only its child jobs. */
   readonly parent?: string
   readonly dedupKey?: string
-  /** A substring of the input's JSON text. */
+  /** As in the search box: ids, a key, `orderId=4711`, JSON or text. Values that `redact` hides never match. */
+  readonly search?: string
+  /** A substring of the input's JSON text, outside of the values that `redact` hides. */
   readonly text?: string
   /** Only with the state `dead`. Pass the error of a group unchanged, with its `group`. */
   readonly error?: JobErrorResponse | GroupErrorResponse
@@ -28,6 +30,7 @@ export interface JobsQuery extends JobsFilter {
   /** Starts the list at this time. */
   readonly from?: Time
   readonly order?: 'newest' | 'oldest'
+  /** From 1 to 200. Default 50. */
   readonly limit?: number
   readonly cursor?: string
 }

@@ -6,6 +6,12 @@ import type { Parameters } from '../parameters.ts'
 import { HttpError } from '../http-error.ts'
 import type { RouteContext, Call } from '../route.ts'
 import { findStoredError } from './stored-error.ts'
+import { SEARCH } from '../../core/contracts/job-search.ts'
+import { createJobSearch } from '../search/job-search.ts'
+import { checkSearchable, parseSearch } from '../search/parse-search.ts'
+import type { Search } from '../search/parse-search.ts'
+import { hideSecrets } from '../secrets/hide-secrets.ts'
+import { errorKey } from '../../index.ts'
 
 export const FILTER_FIELDS: readonly string[] = [
   'state',
@@ -19,7 +25,7 @@ export const FILTER_FIELDS: readonly string[] = [
   'parent',
 ]
 /** These may contain personal data, and URLs end up in logs. */
-export const BODY_ONLY_FIELDS: readonly string[] = ['group', 'dedupKey', 'text', 'error']
+export const BODY_ONLY_FIELDS: readonly string[] = ['group', 'dedupKey', 'search', 'text', 'error']
 
 const STATES: readonly JobState[] = ['pending', 'running', 'completed', 'dead', 'cancelled']
 const WAITING: readonly WaitingName[] = ['due', 'scheduled', 'retrying', 'paused', 'suspended']
@@ -28,10 +34,14 @@ export async function parseJobFilter(
   { parameters, seesPayloads }: Call,
   context: RouteContext,
 ): Promise<JobFilter> {
+  const search = searchFrom(parameters)
+  const inputSearch = search?.type === 'id' ? undefined : search
+  const text = parameters.string('text')
   // Repeated searches would reveal the content of a payload or a key.
-  if (!seesPayloads && (parameters.has('text') || parameters.has('dedupKey'))) {
+  if (!seesPayloads && ((inputSearch ?? text) !== undefined || parameters.has('dedupKey'))) {
     throw new HttpError(403, 'NO_PAYLOADS', 'You may not search in inputs and keys.')
   }
+  if (text !== undefined) checkSearchable('text', text)
   if (parameters.has('group')) checkSeesGroups(seesPayloads)
   const names = parameters.strings('state')
   for (const name of names ?? []) {
@@ -47,6 +57,7 @@ export async function parseJobFilter(
   const filtersByWaiting = waiting.length > 0 && states?.includes('pending') !== true
   const state = filtersByWaiting ? [...(states ?? []), 'pending' as const] : states
   const filter: JobFilter = {
+    id: search?.type === 'id' ? search.ids : undefined,
     state,
     waiting: filtersByWaiting ? waiting : undefined,
     kind: parameters.strings('kind'),
@@ -59,24 +70,38 @@ export async function parseJobFilter(
     schedule: parameters.string('schedule'),
     parent: parameters.string('parent'),
     dedupKey: parameters.string('dedupKey'),
-    text: parameters.string('text'),
-    error: await parseErrorFilter(parameters, context),
+    text,
   }
+  const { error, acceptsKind } = await parseErrorFilter(parameters, context)
+  const jobSearch = createJobSearch({ search: inputSearch, text, acceptsKind }, context.redaction)
   // A bulk change warns about undefined fields.
-  const fields = Object.entries(filter).filter(([, value]) => value !== undefined)
+  const fields = Object.entries({ ...filter, error, [SEARCH]: jobSearch }).filter(
+    ([, value]) => value !== undefined,
+  )
   return Object.fromEntries([...fields, [AS_COUNTED, true]])
+}
+
+/** Throws `InvalidOptionError`. */
+export function searchFrom(parameters: Parameters): Search | undefined {
+  const text = parameters.string('search')
+  return text === undefined ? undefined : parseSearch(text)
 }
 
 export function checkSeesGroups(seesPayloads: boolean): void {
   if (!seesPayloads) throw new HttpError(403, 'NO_PAYLOADS', 'You may not see or search groups.')
 }
 
+interface ErrorFilter {
+  readonly error?: ErrorKey
+  readonly acceptsKind?: (kind: string) => boolean
+}
+
 async function parseErrorFilter(
   parameters: Parameters,
   context: RouteContext,
-): Promise<ErrorKey | undefined> {
+): Promise<ErrorFilter> {
   const error = parameters.nested('error')
-  if (error === undefined) return undefined
+  if (error === undefined) return {}
   error.only('name', 'message', 'group')
   const [kind, ...others] = parameters.strings('kind') ?? []
   const redacted = {
@@ -85,7 +110,28 @@ async function parseErrorFilter(
     group: error.string('group'),
     kind: others.length === 0 ? kind : undefined,
   }
-  return findStoredError(redacted, context)
+  const stored = await findStoredError(redacted, context)
+  const acceptsKind = (of: string): boolean =>
+    isShownAs(stored, redacted.message, (each) => context.redaction.error(each, of))
+  if (context.settings.redact !== hideSecrets) return { error: stored, acceptsKind }
+  // The default treats all kinds alike.
+  return acceptsKind('') ? { error: stored } : { error: stored, acceptsKind }
+}
+
+/** A filter may be a guess. So it selects only jobs whose error the viewer would see as the filter has it. */
+function isShownAs(
+  stored: ErrorKey,
+  message: string,
+  redact: (error: ErrorKey) => Pick<ErrorKey, 'message'>,
+): boolean {
+  try {
+    if (redact(stored).message !== message) return false
+    // The server compares keys, and a guess could hide from `redact` in what its key leaves out.
+    const key = errorKey(stored)
+    return stored.message !== message || redact(key).message === key.message
+  } catch {
+    return false
+  }
 }
 
 function isIn<T extends string>(list: readonly T[], name: string): name is T {

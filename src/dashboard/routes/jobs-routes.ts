@@ -1,11 +1,14 @@
 import { InvalidOptionError } from '../../errors.ts'
-import type { JobFilter, JobSummary, SearchPage } from '../../index.ts'
-import type { JobResponse } from '../api-types/jobs.ts'
-import type { PageResponse } from '../api-types/values.ts'
+import type { JobFilter, JobSummary, SearchPage, JobListOptions } from '../../index.ts'
+import type { JobsResponse } from '../api-types/jobs.ts'
 import type { Parameters } from '../parameters.ts'
 import type { RouteContext, Call, Routes } from '../route.ts'
-import { toJobResponse, timeOrNull } from './job-response.ts'
-import { BODY_ONLY_FIELDS, FILTER_FIELDS, parseJobFilter } from './jobs-filter.ts'
+import { timeOrNull } from './job-response.ts'
+import { BODY_ONLY_FIELDS, FILTER_FIELDS, parseJobFilter, searchFrom } from './jobs-filter.ts'
+import { SEARCH } from '../../core/contracts/job-search.ts'
+import type { JobSearch } from '../../core/contracts/job-search.ts'
+import { toJobRows } from './job-rows.ts'
+import { toSearchResponse } from '../search/job-search.ts'
 
 const PAGING_FIELDS = ['order', 'limit', 'cursor', 'from']
 const DEFAULT_PAGE_SIZE = 50
@@ -34,36 +37,54 @@ export const jobsRoutes: Routes = {
 const BODY_ONLY_MESSAGE =
   'this may contain personal data, and URLs end up in logs. Send it in the body of POST api/jobs/query.'
 
-async function listJobs(call: Call, context: RouteContext): Promise<PageResponse<JobResponse>> {
-  const { seesPayloads } = call
-  const { redaction } = context
+async function listJobs(call: Call, context: RouteContext): Promise<JobsResponse> {
+  const { parameters, seesPayloads } = call
+  const paging = pagingOf(parameters)
+  const search = searchFrom(parameters)
   const filter = await parseJobFilter(call, context)
-  const { items, next, looked } = await readPage(filter, call.parameters, context)
+  const { items, next, looked } = await readPage(filter, paging, context)
   return {
-    items: items.map((job) => toJobResponse(job, { seesPayloads, redaction })),
+    items: await toJobRows(items, seesPayloads, context),
     next,
     looked: { ...looked, until: timeOrNull(looked.until) },
+    ...(search !== undefined && { search: toSearchResponse(search) }),
+  }
+}
+
+type Paging = Pick<JobListOptions, 'order' | 'from' | 'within' | 'limit' | 'cursor'>
+
+function pagingOf(parameters: Parameters): Paging {
+  return {
+    order: parameters.oneOf('order', ['newest', 'oldest']),
+    from: parameters.time('from'),
+    // With few matches the page ends early, so that the viewer sees progress and can stop.
+    within: '500ms',
+    limit: parameters.integer('limit', MAX_PAGE_SIZE, 1) ?? DEFAULT_PAGE_SIZE,
+    cursor: parameters.string('cursor'),
   }
 }
 
 function readPage(
   filter: JobFilter,
-  parameters: Parameters,
+  { order, from, ...paging }: Paging,
   { mill }: RouteContext,
 ): Promise<SearchPage<JobSummary>> {
-  const order = parameters.oneOf('order', ['newest', 'oldest'])
-  const from = parameters.time('from')
-  const paging = {
-    // With few matches the page ends early, and the viewer decides whether to continue.
-    within: '1s',
-    limit: Math.max(1, parameters.integer('limit', MAX_PAGE_SIZE) ?? DEFAULT_PAGE_SIZE),
-    cursor: parameters.string('cursor'),
-  } as const
   if (order !== 'oldest' && from === undefined && selectsOnlyDead(filter)) {
     const { kind, queue, group, error } = filter
     return mill.jobs.dead({ kind, queue, group, error }, paging).page()
   }
-  return mill.jobs.list(filter, { ...paging, order, from, bodies: false, trustIds: true }).page()
+  const options = { ...paging, order, from, bodies: false, trustIds: true } as const
+  return mill.jobs.list({ ...(needsScan(filter) && SCAN), ...filter }, options).page()
+}
+
+const SCAN: Readonly<Record<string, JobSearch>> = { [SEARCH]: { prefilter: {} } }
+
+/** Completed jobs have no index by kind or by key alone. The scan of a search passes them fastest. */
+function needsScan({ kind, dedupKey, state = 'completed', ...others }: JobFilter): boolean {
+  const hasOne = (kind === undefined) !== (dedupKey === undefined)
+  const { queue, group, error, id, parent, schedule } = others
+  const isAlone = (queue ?? group ?? error ?? id ?? parent ?? schedule) === undefined
+  return hasOne && isAlone && state.includes('completed')
 }
 
 /** Dead jobs have their own index, ordered by when they died. */

@@ -8,9 +8,10 @@ import type {
 } from '../api-types/operations.ts'
 import { decisionFromRequest } from '../route.ts'
 import type { Call, RouteContext, Routes } from '../route.ts'
-import { groupField, toJobResponse, timeOrNull } from './job-response.ts'
+import { groupField, timeOrNull } from './job-response.ts'
 import { readKindStats } from './kind-stats.ts'
 import { toLimitStatusResponse } from './limits-response.ts'
+import { toJobRows } from './job-rows.ts'
 
 const MAX_NEXT_JOBS = 200
 const MAX_DECISIONS = 10
@@ -26,14 +27,15 @@ export const queuesRoutes: Routes = {
   },
   'GET queues/next': {
     type: 'cached',
-    async handle({ parameters, seesPayloads }, { cache, mill, redaction }) {
+    async handle({ parameters, seesPayloads }, context) {
+      const { cache, mill } = context
       parameters.only('queue', 'limit')
       const queue = parameters.required('queue')
       const limit = parameters.integer('limit', MAX_NEXT_JOBS) ?? 50
       const key = JSON.stringify(['next', queue, limit, seesPayloads])
       return cache.get({ key }, async (): Promise<Omit<NextJobsResponse, 'at' | 'refresh'>> => {
         const jobs = await mill.queues.next(queue, { limit })
-        return { jobs: jobs.map((job) => toJobResponse(job, { seesPayloads, redaction })) }
+        return { jobs: await toJobRows(jobs, seesPayloads, context) }
       })
     },
   },

@@ -13,10 +13,12 @@ import {
   checkId,
   createIdWindow,
   rejectUndefined,
+  searchOf,
 } from '../inspect/filter.ts'
 import type { JobFilter } from '../inspect/list-options.ts'
 import { keyOf } from '../inspect/listing.ts'
 import type { JobState } from '../job.ts'
+import { scanJobs } from '../search/scan.ts'
 
 /** The jobs that one statement changes or counts. */
 export interface Chunk {
@@ -108,6 +110,13 @@ export async function* searchChunks(
   const params = filterParams(filter)
   const states = statesOf(filter)
   if (states.length === 0) return
+  const search = searchOf(filter)
+  if (search !== undefined) {
+    const range = { ...ALL_IDS, after: start.after }
+    const scan = scanJobs(filter, { search, runner, order: 'asc', range, limit: () => chunkSize })
+    for await (const { ids, last } of scan) yield { ids, states, areFound: true, last }
+    return
+  }
   let matching = isKeyed(params) ? byKey : matchingJobs
   if (params.parent !== null) matching = matchingChildren
   if (filter.id !== undefined) matching = matchingIds

@@ -12,6 +12,8 @@ import type { JobState } from '../job.ts'
 import type { FilterParams, Order } from './match-statements.ts'
 import { COUNTED_PREFIX } from './waiting-statements.ts'
 import { inputPatternText } from './input-pattern.ts'
+import { SEARCH } from '../../core/contracts/job-search.ts'
+import type { JobSearch } from '../../core/contracts/job-search.ts'
 
 export const STATES: readonly JobState[] = ['pending', 'running', 'completed', 'dead', 'cancelled']
 
@@ -36,7 +38,7 @@ const FILTER_OPTIONS: readonly string[] = [
 
 /** Checks a filter and encodes it for the statements. Throws `InvalidOptionError`. */
 export function filterParams(filter: JobFilter): FilterParams {
-  checkOptions('filter', filter, FILTER_OPTIONS)
+  checkOptions('filter', withoutSearch(filter), FILTER_OPTIONS)
   const ofBody = {
     created_after: instantOrNull('createdAfter', filter.createdAfter),
     dedup_key: textOrNull('dedupKey', filter.dedupKey),
@@ -62,6 +64,15 @@ export function filterParams(filter: JobFilter): FilterParams {
     finished_before: instantOrNull('finishedBefore', filter.finishedBefore),
     asks_body: Object.values(ofBody).some((value) => value !== null),
   }
+}
+
+export function searchOf(filter: JobFilter & { [SEARCH]?: JobSearch }): JobSearch | undefined {
+  return filter?.[SEARCH]
+}
+
+function withoutSearch(filter: JobFilter): object {
+  if (searchOf(filter) === undefined) return filter
+  return Object.fromEntries(Object.entries(filter).filter(([option]) => option !== SEARCH))
 }
 
 /** Warns about fields of a valid filter that do not do what they seem to. */

@@ -10,7 +10,15 @@ import { InvalidOptionError } from '../../errors.ts'
 import { jobJournalNewest, jobJournalOldest } from '../../journal/statements.ts'
 import { KEPT_ENTRIES } from './journals.ts'
 import { entryOf, recordOf, summaryOf } from './records.ts'
-import { ALL_IDS, boundOf, filterParams, isKeyed, listedIds, createIdWindow } from './filter.ts'
+import {
+  ALL_IDS,
+  boundOf,
+  filterParams,
+  isKeyed,
+  listedIds,
+  createIdWindow,
+  searchOf,
+} from './filter.ts'
 import type { IdRange } from './filter.ts'
 import {
   getJob,
@@ -38,6 +46,9 @@ import type { KeyedPage, PageQuery, SearchedPage } from './listing.ts'
 import type { FilterParams } from './match-statements.ts'
 import { jobTextsOf, textEntryOf, textRecordOf } from './text-records.ts'
 import type { JobTexts } from './text-records.ts'
+import { scanJobs } from '../search/scan.ts'
+import type { ScanStep } from '../search/scan.ts'
+import type { JobSearch } from '../../core/contracts/job-search.ts'
 
 /** Reads jobs and their journals. Writes nothing. */
 export interface Inspector {
@@ -118,6 +129,36 @@ export function createInspector(
     }
   }
 
+  /** The same for a filter with a search. */
+  async function scanPage<T>(
+    { filter, options, itemOf }: JobWalk<T>,
+    search: JobSearch,
+    query: PageQuery,
+  ): Promise<SearchedPage<T>> {
+    const isOldest = options.order === 'oldest'
+    const time = createTimeBudget(clock, withinOf(options))
+    const all = idsFrom(options, trustsIds(options) ? listedIds(filter) : ALL_IDS)
+    const ids: string[] = []
+    let end: ScanStep | undefined
+    for await (end of scanJobs(filter, {
+      search,
+      runner,
+      order: isOldest ? 'asc' : 'desc',
+      range: rangeFrom(query.after, isOldest, all),
+      limit: () => query.limit - ids.length,
+    })) {
+      options.signal?.throwIfAborted()
+      ids.push(...end.ids)
+      if (ids.length === query.limit || time.isOver()) break
+    }
+    const last = end?.last ?? null
+    const until = last === null ? null : new Date(timeOfId(last))
+    const looked = { count: (await end?.count()) ?? 0, until, ended: last === null }
+    const found = { filter: { id: ids }, options: { ...options, within: undefined }, itemOf }
+    const page = ids.length === 0 ? null : await listPage(found, { ...query, after: null })
+    return { items: page?.items ?? [], last, looked }
+  }
+
   function listOf<T>(walk: JobWalk<T>): SearchListing<T> {
     const { filter, options } = walk
     checkListOptions(options, ['from', 'within', 'bodies', 'trustIds', 'offset'])
@@ -128,7 +169,10 @@ export function createInspector(
     hasBodies(options)
     filterParams(filter)
     const { limit, cursor, signal } = options
-    return searchListing({ limit, cursor, signal, isKey: isId }, (query) => listPage(walk, query))
+    const search = searchOf(filter)
+    return searchListing({ limit, cursor, signal, isKey: isId }, (query) =>
+      search === undefined ? listPage(walk, query) : scanPage(walk, search, query),
+    )
   }
 
   async function journalPage(

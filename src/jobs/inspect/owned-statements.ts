@@ -10,7 +10,7 @@ import { waitingMatches } from './waiting-statements.ts'
 
 // The jobs of a schedule and those of a parent have an index of their own. A statement reads the next $bound of them
 // (`owned`), and looks each one up.
-const foundAmong = (order: Order, owned: string): string => `
+export const foundAmong = (order: Order, owned: string): string => `
 owned as materialized (${owned}
   limit $bound::int
 ),

@@ -188,6 +188,7 @@ export const healthColumns: readonly Described[] = [
   columnsOf(tables.writtenTimes, { written_at: 'float8', server_at: 'float8' }),
 ]
 
+import * as searching from '../../../src/jobs/search/search-statements.ts'
 import * as inspecting from '../../../src/jobs/inspect/inspect-statements.ts'
 
 const LISTED = {
@@ -211,6 +212,22 @@ export const listColumns: readonly Described[] = [
   columnsOf(inspecting.listByIds.oldest, LISTED),
   columnsOf(inspecting.listByIds.newest, LISTED),
   columnsOf(matchingIds, { id: 'text', looked_until: 'text' }),
+  ...[searching.scanAllJobs, searching.scanSomeJobs]
+    .flatMap(({ asc, desc }) => [asc, desc])
+    .map((scan) => columnsOf(scan, { jobs: 'int4', last_id: 'text', candidates: 'text' })),
+  columnsOf(searching.readCandidates, {
+    id: 'text',
+    kind: 'text',
+    dedup_key: 'text',
+    payload: 'text',
+  }),
+  columnsOf(searching.previewJobs, {
+    id: 'text',
+    dedup_key: 'text',
+    input: 'text',
+    steps: 'text',
+    open_steps: 'int4',
+  }),
   columnsOf(countQueueJobs, { jobs: 'float8' }),
   columnsOf(logs.appendLogs, { added: 'int4' }),
   ...[logs.readLogOldest, logs.readLogNewest].map((read) =>

@@ -1,0 +1,83 @@
+import type { Candidate, JobSearch, Prefilter } from '../../core/contracts/job-search.ts'
+import { JsonText } from '../../index.ts'
+import type { SearchResponse } from '../api-types/jobs.ts'
+import type { Redaction } from '../secrets/redaction.ts'
+import { MASK } from './json-tokens.ts'
+import { matchesInput } from './match-input.ts'
+import type { InputSearch } from './match-input.ts'
+import type { Search } from './parse-search.ts'
+import { prefilterOf } from './prefilter.ts'
+import { visibleText } from './visible-text.ts'
+
+/** The conditions that must see a job as its viewer does. */
+export interface Conditions {
+  readonly search: InputSearch | undefined
+  /** The filter `text`. */
+  readonly text: string | undefined
+  readonly acceptsKind: ((kind: string) => boolean) | undefined
+}
+
+/** Undefined if there is no condition. */
+export function createJobSearch(
+  { search, text, acceptsKind }: Conditions,
+  redaction: Redaction,
+): JobSearch | undefined {
+  if ((search ?? text ?? acceptsKind) === undefined) return undefined
+  const prefilter: Prefilter = search === undefined ? {} : prefilterOf(search)
+  const folded = (key: string): string => (prefilter.ignoresCase === true ? key.toLowerCase() : key)
+  const key =
+    search === undefined ? '' : folded(search.type === 'text' ? search.substring : search.text)
+
+  function accepts(job: Candidate): boolean {
+    if (acceptsKind?.(job.kind) === false) return false
+    const isKey = job.dedupKey !== null && folded(job.dedupKey) === key
+    if (text === undefined && (search === undefined || isKey)) return true
+    const visible = visibleInput(job, redaction)
+    return (
+      visible.includes(text ?? '') &&
+      (search === undefined || isKey || matchesInput(search, visible))
+    )
+  }
+
+  if (text !== undefined) return { accepts, prefilter: { substring: text } }
+  return { accepts, prefilter: search === undefined ? {} : { ...prefilter, orKey: key } }
+}
+
+function visibleInput({ kind, input }: Candidate, redaction: Redaction): string {
+  try {
+    const shown = redaction.document(new JsonText(input), { kind, part: 'input' }, true)
+    return visibleText(input, shown?.text ?? 'null')
+  } catch {
+    // An error of `redact` would show that this job has passed the prefilter.
+    return MASK
+  }
+}
+
+const MAX_QUOTED_LENGTH = 120
+
+/** How a search was understood. */
+export function toSearchResponse(search: Search): SearchResponse {
+  return { type: search.type, description: describe(search) }
+}
+
+function describe(search: Search): string {
+  switch (search.type) {
+    case 'id':
+      return search.ids.length === 1
+        ? `The job with the id ${search.ids.join()}`
+        : `The jobs with these ${search.ids.length} ids`
+    case 'field': {
+      const fields = search.fields.map(({ path, value }) => `${path} is “${value}”`)
+      return `Jobs with an input in which ${shortened(fields.join(' and '))}`
+    }
+    case 'json':
+      return `Jobs whose input contains the JSON ${shortened(search.json.replaceAll(/\s+/g, ' '))}`
+    case 'text':
+      return `Jobs with the key “${shortened(search.substring)}”, or with this text in their input`
+  }
+}
+
+function shortened(text: string): string {
+  if (text.length <= MAX_QUOTED_LENGTH) return text
+  return `${text.slice(0, MAX_QUOTED_LENGTH).toWellFormed()}…`
+}
