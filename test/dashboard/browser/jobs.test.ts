@@ -85,7 +85,7 @@ test('pages go to older jobs and back, even after a second click while a page lo
   await rows(page, 50)
 })
 
-test('rows are updated in place; Pause stops that', async () => {
+test('rows are updated in place; the auto-refresh switch stops that', async () => {
   const { mill, page } = await show({
     at: '/jobs',
     fill: (mill) => mill.enqueue(charge, { order: '', amount: 1 }),
@@ -101,13 +101,13 @@ test('rows are updated in place; Pause stops that', async () => {
   await page.clock.install()
   await page.reload()
   await rows(page, 2)
-  await page.getByRole('button', { name: 'Pause' }).click()
-  await page.getByText('Paused at').waitFor()
+  await page.getByRole('switch', { name: 'Auto-refresh' }).click()
+  await page.getByText('As of').waitFor()
   const requests: string[] = []
   page.on('request', (request) => requests.push(request.url()))
   await page.clock.runFor(60_000)
   expect(requests).toEqual([])
-  await page.getByRole('button', { name: 'Resume' }).click()
+  await page.getByRole('switch', { name: 'Auto-refresh' }).click()
   const next = page.waitForRequest(/api/)
   await page.clock.runFor(10_000)
   await next

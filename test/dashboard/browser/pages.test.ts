@@ -128,7 +128,7 @@ test('a lock is released', async () => {
   await page.getByText('Its holder may still be running.').waitFor()
   await page.getByRole('button', { name: 'Release the lock' }).click()
   await page.getByText('The lock import was released.').waitFor()
-  await page.getByText('No lock is held.').waitFor()
+  await page.getByText('No lock is held').waitFor()
   expect(await mill.locks.list()).toEqual([])
 })
 
@@ -168,7 +168,7 @@ test('a halted key of an outbox is retried, and its dead message skipped', async
 test('the server page lists what doctor finds', async () => {
   const { page } = await show()
   await page.getByText('No jobs yet').waitFor()
-  await page.getByRole('link', { name: 'Check the server' }).click()
+  await page.getByRole('link', { name: 'Server', exact: true }).click()
   const passed = page.locator('ul.passed li')
   await expect.poll(() => passed.count()).toBeGreaterThan(3)
 })

@@ -51,8 +51,8 @@ export function KindTable({ kinds, pausedQueues, isLoading, ...props }: KindTabl
         column('Scheduled', 'n'),
         hasSuspended ? column('Suspended', 'n', 'Waiting workflows') : null,
         column('Dead', 'n'),
-        column('Done/min', 'n', 'Completed runs per minute'),
-        column('Failed', 'n', 'Share of runs that failed in the last hour'),
+        column('Completed/min', 'n', 'Completed runs per minute'),
+        column('Failed', 'n', 'Percentage of runs that failed in the last hour'),
         column('Run p95', 'n', '95th percentile of run time in the last hour'),
         column('Last hour', 'sp', 'Completed runs in the last hour'),
       ]}
@@ -91,7 +91,6 @@ interface RowProps {
 
 function Row({ kind, isPaused, limits, hasSuspended, rows }: RowProps): VNode {
   const hasNoWorker = kind.due.value > 0 && kind.workers === 0 && !isPaused
-  const failed = kind.failedShare ?? 0
   return (
     <tr class={rows > 0 ? 'first' : ''}>
       {rows === 0 ? null : (
@@ -143,13 +142,19 @@ function Row({ kind, isPaused, limits, hasSuspended, rows }: RowProps): VNode {
       <td class="n rate">
         <Count of={Math.round(kind.perMinute.completed)} />
       </td>
-      <td class={`n fail ${kind.failsOften ? 'dead b' : ''}`}>
-        {failed === 0 ? <span class="faint">0</span> : percentText(failed)}
-      </td>
+      <FailureRate of={kind.failedShare ?? 0} />
       <td class="n w dim">{kind.runMs === null ? null : durationText(kind.runMs.p95)}</td>
       <td class="sp">
         <Trend values={kind.trend} label={`Completed runs of ${kind.kind} in the last hour`} />
       </td>
     </tr>
+  )
+}
+
+/** The colour depends on the rate alone, so that a higher rate never looks less severe. */
+function FailureRate({ of }: { of: number }): VNode {
+  const tone = of >= 0.25 ? 'dead b' : of >= 0.05 ? 'retrying b' : ''
+  return (
+    <td class={`n fail ${tone}`}>{of === 0 ? <span class="faint">0</span> : percentText(of)}</td>
   )
 }

@@ -1,4 +1,6 @@
 import type { ComponentChildren, VNode } from 'preact'
+import { Icon, PAGE_INFO } from '../layout/page-info.tsx'
+import { route } from '../store/route.ts'
 
 /**
  * A column. On a phone a row has two lines: `main` starts the first, `side` ends it, `more` is the second,
@@ -82,4 +84,23 @@ function EmptyRows({ columns }: { columns: number }): VNode {
 /** The empty state of a table: why it is empty, and what would fill it. */
 export function Empty({ children }: { children: ComponentChildren }): VNode {
   return <p class="empty">{children}</p>
+}
+
+interface EmptyPageProps {
+  readonly title: string
+  /** Code that would fill the page. */
+  readonly example?: string
+  readonly children?: ComponentChildren
+}
+
+/** The empty state of a whole page. */
+export function EmptyPage({ title, example, children }: EmptyPageProps): VNode {
+  return (
+    <div class="empty">
+      <Icon path={PAGE_INFO[route.get().page].icon} />
+      <h2>{title}</h2>
+      <p>{children}</p>
+      {example === undefined ? null : <pre tabIndex={0}>{example}</pre>}
+    </div>
+  )
 }

@@ -8,7 +8,7 @@ export interface Route {
   readonly query: URLSearchParams
 }
 
-/** The pages of the header, in its order. `server` is reached from the overview. */
+/** The pages of the header, in its order. `server` follows them, without a shortcut. */
 export const PAGES: readonly (readonly [name: PageName, title: string])[] = [
   ['overview', 'Overview'],
   ['jobs', 'Jobs'],

@@ -28,7 +28,6 @@ export function Footer(): VNode {
       <button type="button" class="quiet" data-key="?" onClick={() => setShortcutsOpen(true)}>
         Shortcuts <kbd>?</kbd>
       </button>
-      <a href="#/server">Check the server</a>
       {viewer === null ? null : (
         <span class="who">
           {viewer.level === 'view' ? `Read-only${by}` : `Signed in${by}`}. Millrace {viewer.version}

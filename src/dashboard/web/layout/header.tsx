@@ -1,15 +1,17 @@
 import type { VNode } from 'preact'
 import { useEffect, useRef } from 'preact/hooks'
-import type { OverviewResponse, PageName } from '../../api-types/overview.ts'
+import type { FindingResponse, OverviewResponse, PageName } from '../../api-types/overview.ts'
 import { useQuery } from '../store/use-query.ts'
 import { session } from '../store/session.ts'
 import { useValue } from '../store/value.ts'
 import { PAGES, fragmentOf } from '../format/fragment.ts'
 import { countText } from '../format/numbers.ts'
+import { Icon, PAGE_INFO } from './page-info.tsx'
 import { Search } from './search.tsx'
 
 // The header polls less often than the overview, which uses the same query.
 const POLL_INTERVAL_MS = 30_000
+const LOGO = 'M2 13V3l6 6 6-6v10'
 
 export function Header({ page }: { page: PageName }): VNode {
   const viewer = useValue(session)
@@ -24,7 +26,7 @@ export function Header({ page }: { page: PageName }): VNode {
     <header>
       <div class="bar">
         <a class="brand" href="#/">
-          Millrace
+          <Icon path={LOGO} /> Millrace
         </a>
         <bdi class="env" title={viewer?.title}>
           {viewer?.title}
@@ -37,7 +39,8 @@ export function Header({ page }: { page: PageName }): VNode {
               data-key={String(at + 1)}
               aria-current={name === page ? 'page' : undefined}
             >
-              {title}
+              <Icon path={PAGE_INFO[name].icon} /> {title}
+              {name === 'overview' ? <FindingCount of={data?.attention ?? []} /> : null}
               {name === 'failures' && dead !== undefined && dead.value > 0 ? (
                 <span class="count" title="Jobs that died in the last hour">
                   {countText(dead)}
@@ -45,9 +48,23 @@ export function Header({ page }: { page: PageName }): VNode {
               ) : null}
             </a>
           ))}
+          <a href={fragmentOf('server')} aria-current={page === 'server' ? 'page' : undefined}>
+            <Icon path={PAGE_INFO.server.icon} /> Server
+          </a>
         </nav>
         <Search />
       </div>
     </header>
+  )
+}
+
+/** Shows on every page that something needs attention. */
+function FindingCount({ of }: { of: readonly FindingResponse[] }): VNode | null {
+  if (of.length === 0) return null
+  const hasError = of.some(({ level }) => level === 'error')
+  return (
+    <span class={hasError ? 'count' : 'count warning'} title="Findings that need attention">
+      {of.length}
+    </span>
   )
 }

@@ -1,17 +1,37 @@
 import type { VNode } from 'preact'
+import { useEffect, useState } from 'preact/hooks'
+import { clock } from '../clock.ts'
 import { notice } from '../store/notice.ts'
 import { useValue } from '../store/value.ts'
+
+const TIMEOUT_MS = 8_000
+// An error takes longer to read, and an undo needs a decision.
+const LONG_TIMEOUT_MS = 20_000
 
 /** Shows the result of the last action, and how to undo it. It overlays the page, so that nothing moves. */
 export function NoticeBar(): VNode {
   const current = useValue(notice)
+  // The notice stays while the pointer or the focus is on it. A new notice has neither.
+  const [held, setHeld] = useState<typeof current>(null)
+  useEffect(() => {
+    if (current === null || held === current) return undefined
+    const isLong = current.isError === true || current.undo !== undefined
+    return clock.after(isLong ? LONG_TIMEOUT_MS : TIMEOUT_MS, () => notice.set(null))
+  }, [current, held])
   const runUndo = (): void => {
     notice.set(null)
     current?.undo?.run()
   }
   return (
     // Always rendered: screen readers announce only what is added to an existing live region.
-    <div class={current === null ? '' : 'notice'} role="status">
+    <div
+      class={current === null ? '' : current.isError === true ? 'notice failed' : 'notice'}
+      role="status"
+      onPointerMove={() => setHeld(current)}
+      onPointerLeave={() => setHeld(null)}
+      onFocusIn={() => setHeld(current)}
+      onFocusOut={() => setHeld(null)}
+    >
       {current === null ? null : (
         <>
           <span>{current.text}</span>

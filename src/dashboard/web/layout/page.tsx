@@ -1,15 +1,16 @@
 import type { ComponentChildren, VNode } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import { clock } from '../clock.ts'
-import { Glyph } from '../components/glyph.tsx'
 import { Now, Moment } from '../components/time.tsx'
 import type { QueryState } from '../store/query-cache.ts'
 import { isPaused } from '../store/use-query.ts'
+import { route } from '../store/route.ts'
 import type { FullRoute } from '../store/route.ts'
 import { session } from '../store/session.ts'
 import { zone } from '../store/settings.ts'
 import { useValue } from '../store/value.ts'
 import { ErrorBanner } from './error-banner.tsx'
+import { PAGE_INFO } from './page-info.tsx'
 
 export interface PageProps {
   readonly route: FullRoute
@@ -28,9 +29,11 @@ interface PageLayoutProps {
   readonly children: ComponentChildren
 }
 
-/** The layout of every page: the heading, the time of its data, the Pause button, and the error banner. */
+/** The layout of every page: the heading, the time of its data, the auto-refresh switch, and the error banner. */
 export function Page({ title, query, refetch, ...props }: PageLayoutProps): VNode {
   const environment = useValue(session)?.title
+  const { page, of } = useValue(route)
+  const description = of === null ? PAGE_INFO[page].description : null
   useEffect(() => {
     document.title = [title, environment ?? 'Millrace'].join(', ')
   }, [title, environment])
@@ -46,6 +49,7 @@ export function Page({ title, query, refetch, ...props }: PageLayoutProps): VNod
         {props.beside}
         <LiveStatus hasData={query.data !== null} isFailed={query.error !== null} at={query.at} />
       </div>
+      {description === null ? null : <p class="lead">{description}</p>}
       <ErrorBanner query={query} refetch={refetch} />
       {props.children}
     </Now.Provider>
@@ -65,7 +69,7 @@ function LiveStatus({ at, hasData, isFailed }: LiveStatusProps): VNode {
     <div class="live">
       {hasData ? (
         <span>
-          {paused ? 'Paused at ' : ''}
+          {paused ? 'As of ' : 'Updated '}
           <Moment at={at} /> {isUtc ? 'UTC' : 'local time'}
         </span>
       ) : isFailed ? null : (
@@ -73,12 +77,14 @@ function LiveStatus({ at, hasData, isFailed }: LiveStatusProps): VNode {
       )}
       <button
         type="button"
-        class="quiet"
+        class="quiet switch"
+        role="switch"
+        aria-checked={!paused}
         data-key="p"
-        title={paused ? 'Resume updates (p)' : 'Pause updates (p)'}
+        title="Shortcut: p"
         onClick={() => isPaused.set(!paused)}
       >
-        <Glyph name={paused ? 'running' : 'paused'} tone="" /> {paused ? 'Resume' : 'Pause'}
+        Auto-refresh
       </button>
     </div>
   )

@@ -12,7 +12,7 @@ const SHORTCUTS: readonly (readonly [keys: string, action: string])[] = [
   ['r c', 'Retry, cancel the selected jobs'],
   ['s', 'Send a signal to the workflow'],
   ['[ ]', 'Newer, older page of a list'],
-  ['p', 'Pause or resume updates'],
+  ['p', 'Turn auto-refresh on or off'],
   ['?', 'This list'],
   ['Esc', 'Close, clear the selection'],
 ]

@@ -5,7 +5,7 @@ import type { LockResponse, LocksResponse } from '../../api-types/operations.ts'
 import { Page } from '../layout/page.tsx'
 import type { PageProps } from '../layout/page.tsx'
 import { Dialog } from '../components/dialog.tsx'
-import { Empty, Table } from '../components/table.tsx'
+import { EmptyPage, Table } from '../components/table.tsx'
 import { RelativeTime, Moment } from '../components/time.tsx'
 import { Count, Name } from '../components/labels.tsx'
 import { mutate } from '../store/mutate.ts'
@@ -25,9 +25,12 @@ export function LocksPage({ route }: PageProps): VNode {
   return (
     <Page title="Locks" query={query} refetch={() => queryCache.refetch('locks')}>
       {data !== null && locks.length === 0 ? (
-        <Empty>
-          No lock is held. <code>{"mill.withLock('name', async () => …)"}</code> takes one.
-        </Empty>
+        <EmptyPage
+          title="No lock is held"
+          example="await mill.withLock('import', async () => { … })"
+        >
+          A lock is listed while your application holds it:
+        </EmptyPage>
       ) : (
         <Table
           label="Locks"

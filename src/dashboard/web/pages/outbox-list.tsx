@@ -9,7 +9,7 @@ import { Page } from '../layout/page.tsx'
 import type { PageProps } from '../layout/page.tsx'
 import { Dialog } from '../components/dialog.tsx'
 import { KindTable } from '../components/kind-table.tsx'
-import { Empty, Table } from '../components/table.tsx'
+import { Empty, EmptyPage, Table } from '../components/table.tsx'
 import { Since } from '../components/time.tsx'
 import { Count, Name } from '../components/labels.tsx'
 import { Link } from '../components/link.tsx'
@@ -38,10 +38,10 @@ export function OutboxesPage({ route }: PageProps): VNode {
       crumbs={route.of === null ? undefined : crumbs}
     >
       {data !== null && outboxes.length === 0 && halted.length === 0 ? (
-        <Empty>
+        <EmptyPage title="No messages are waiting">
           All messages with a key are delivered. Messages without a key are plain jobs:{' '}
           <Link page="queues">Queues</Link> shows their statistics.
-        </Empty>
+        </EmptyPage>
       ) : (
         <>
           <section>

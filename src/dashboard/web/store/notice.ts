@@ -1,7 +1,7 @@
 import { createValue } from './value.ts'
 import type { Value } from './value.ts'
 
-/** The result of an action. It stays until it is closed or another one follows. */
+/** The result of an action. The next one replaces it. */
 export interface Notice {
   readonly text: string
   readonly isError?: boolean

@@ -8,7 +8,7 @@ import type {
 import { Page } from '../../layout/page.tsx'
 import type { PageProps } from '../../layout/page.tsx'
 import { Select } from '../../components/select.tsx'
-import { Empty, Table } from '../../components/table.tsx'
+import { EmptyPage, Table } from '../../components/table.tsx'
 import { Moment } from '../../components/time.tsx'
 import { queryCache, useQuery } from '../../store/use-query.ts'
 import { navigate } from '../../store/route.ts'
@@ -50,9 +50,9 @@ export function FailuresPage({ route }: PageProps): VNode {
         </div>
       </div>
       {isEmpty ? (
-        <Empty>
+        <EmptyPage title="No failures">
           No run{kind === '' ? '' : ` of ${kind}`} failed in the last {period}.
-        </Empty>
+        </EmptyPage>
       ) : (
         <Table
           label="Failures"

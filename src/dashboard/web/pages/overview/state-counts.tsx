@@ -61,7 +61,7 @@ export function StateCounts({ of }: { of: OverviewResponse | null }): VNode {
 
 function workersText({ alive, slots }: OverviewResponse['workers']): string {
   if (alive === 0) return 'no live worker'
-  return `of ${pluralize(slots, 'slot')}, ${pluralize(alive, 'worker')}`
+  return `${pluralize(alive, 'worker')}, ${pluralize(slots, 'slot')}`
 }
 
 interface StateCountProps {

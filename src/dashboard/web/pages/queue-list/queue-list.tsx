@@ -6,7 +6,7 @@ import { Page } from '../../layout/page.tsx'
 import type { PageProps } from '../../layout/page.tsx'
 import { Glyph } from '../../components/glyph.tsx'
 import { KindTable } from '../../components/kind-table.tsx'
-import { Empty } from '../../components/table.tsx'
+import { EmptyPage } from '../../components/table.tsx'
 import { Name } from '../../components/labels.tsx'
 import { LimitSummary } from '../../components/limit-summary.tsx'
 import { Link } from '../../components/link.tsx'
@@ -48,12 +48,12 @@ function QueueList(): VNode {
   return (
     <Page title="Queues" query={query} refetch={() => queryCache.refetch('queues')}>
       {data !== null && kinds.length === 0 ? (
-        <Empty>
-          There are no queues yet. A queue is created by its first job:{' '}
-          <code>
-            mill.enqueue(kind, input, {'{'} queue: 'mail' {'}'})
-          </code>
-        </Empty>
+        <EmptyPage
+          title="No queues yet"
+          example="await mill.enqueue(kind, input, { queue: 'mail' })"
+        >
+          A queue is created by its first job:
+        </EmptyPage>
       ) : (
         <KindTable
           kinds={sorted}

@@ -3,7 +3,7 @@ import { useState } from 'preact/hooks'
 import type { SchedulesResponse } from '../../../api-types/operations.ts'
 import { Page } from '../../layout/page.tsx'
 import type { PageProps } from '../../layout/page.tsx'
-import { Empty, Table } from '../../components/table.tsx'
+import { EmptyPage, Table } from '../../components/table.tsx'
 import { queryCache, useQuery } from '../../store/use-query.ts'
 import { ScheduleRow } from './schedule-row.tsx'
 
@@ -16,10 +16,12 @@ export function SchedulesPage({ route }: PageProps): VNode {
   return (
     <Page title="Schedules" query={query} refetch={() => queryCache.refetch('schedules')}>
       {data !== null && schedules.length === 0 ? (
-        <Empty>
-          There are no schedules. Your application creates them, for example with{' '}
-          <code>{"mill.schedule('nightly', { cron: '30 2 * * *', kind: report })"}</code>
-        </Empty>
+        <EmptyPage
+          title="No schedules"
+          example="await mill.schedule('nightly', { cron: '30 2 * * *', kind: report })"
+        >
+          Your application creates them:
+        </EmptyPage>
       ) : (
         <Table
           label="Schedules"

@@ -8,7 +8,7 @@ import type {
 import { Page } from '../../layout/page.tsx'
 import type { PageProps } from '../../layout/page.tsx'
 import { Glyph } from '../../components/glyph.tsx'
-import { Empty, Table } from '../../components/table.tsx'
+import { EmptyPage, Table } from '../../components/table.tsx'
 import { Count, Name } from '../../components/labels.tsx'
 import { Link } from '../../components/link.tsx'
 import { queryCache, useQuery } from '../../store/use-query.ts'
@@ -35,10 +35,12 @@ export function StreamsPage({ route }: PageProps): VNode {
       crumbs={of === null ? undefined : crumbs}
     >
       {data !== null && streams.length === 0 ? (
-        <Empty>
-          {of === null ? 'There are no streams yet.' : 'There is no such stream.'} The first{' '}
-          <code>mill.publish(stream, event)</code> creates one.
-        </Empty>
+        <EmptyPage
+          title={of === null ? 'No streams yet' : 'No such stream'}
+          example="await mill.publish(stream, event)"
+        >
+          A stream is created by its first event:
+        </EmptyPage>
       ) : (
         <Table
           label="Streams"

@@ -4,7 +4,7 @@ import { formatNumber } from '../../../../core/numbers.ts'
 import type { WorkerResponse, WorkersResponse } from '../../../api-types/operations.ts'
 import { Page } from '../../layout/page.tsx'
 import type { PageProps } from '../../layout/page.tsx'
-import { Empty, Table } from '../../components/table.tsx'
+import { EmptyPage, Table } from '../../components/table.tsx'
 import type { Column } from '../../components/table.tsx'
 import { queryCache, useQuery } from '../../store/use-query.ts'
 import { pluralize } from '../../format/numbers.ts'
@@ -40,10 +40,10 @@ export function WorkersPage({ route }: PageProps): VNode {
   return (
     <Page title="Workers" query={query} refetch={() => queryCache.refetch('workers')}>
       {data !== null && workers.length === 0 ? (
-        <Empty>
-          No worker was seen in the last day. <code>npx --no-install millrace work</code> starts
-          one, or <code>mill.worker()</code> in your application.
-        </Empty>
+        <EmptyPage title="No workers" example="await mill.worker().handle(kind, handler).start()">
+          No worker was seen in the last day. Run <code>npx --no-install millrace work</code>, or
+          start one in your application:
+        </EmptyPage>
       ) : (
         <>
           <p class="lead">{data === null ? '\u00A0' : sumText(alive)}</p>
