@@ -216,6 +216,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   place_unless_recorded: 'text, text, text, text → text, text, boolean, double precision',
   places_of_jobs: 'text → text, text',
   poll_all: 'text, text, text, text → double precision, boolean, text, double precision',
+  preview_jobs: 'integer, text → text, text, text, text, integer',
   prune_decisions: 'text, integer → integer',
   prune_jobs: 'text, integer → integer',
   prune_leftovers: 'text, integer → integer, text',
@@ -230,6 +231,8 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   queue_in_use: 'text → boolean',
   queue_stats:
     'text, text, text, text → text, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, boolean, boolean, boolean, double precision, double precision, double precision',
+  read_candidates:
+    'text, boolean, text, text, text, text, text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, integer, boolean → text, text, text, text',
   read_claimed_jobs:
     'text, text, integer, text, text, integer, double precision, text → text, text, text, text, text, text, text',
   read_events:
@@ -280,6 +283,14 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
     'text, text, text, text, text, text, integer, integer, integer, boolean, text, text, integer, boolean, text, bigint, text, integer, text → text, integer, text',
   save_steps: 'text, text, text → text, integer, text',
   scan_children: 'text, text, integer, integer → text, text, integer, text, text, integer',
+  scan_jobs_newest:
+    'text, text, boolean, text, text, text, text, text, text, text, integer → integer, text, text',
+  scan_jobs_oldest:
+    'text, text, boolean, text, text, text, text, text, text, text, integer → integer, text, text',
+  scan_source_newest:
+    'text, text, boolean, text, text, text, text, text, text, text, text, text, integer, text, text → integer, text, text',
+  scan_source_oldest:
+    'text, text, boolean, text, text, text, text, text, text, text, text, text, integer, text, text → integer, text, text',
   seek_queues:
     'text, text, integer, text, text → text, text, integer, boolean, integer, double precision, text, double precision',
   send_messages: 'text, text, text → text',
