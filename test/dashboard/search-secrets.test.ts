@@ -42,7 +42,9 @@ beforeAll(async () => {
   open = await setup()
   const { mill } = open
   await mill.enqueueMany(signUp, [INPUT, INPUT, INPUT])
-  await mill.enqueue(patient, { name: 'Grace' })
+  await mill.enqueue(patient, { name: 'Grace' }, { dedup: 'patient:grace' })
+  await mill.enqueue(signUp, { token: 'tok-77', n: 1 }, { dedup: 'reset:tok-77' })
+  await mill.enqueue(signUp, { token: 'tok-88', n: 2 }, { dedup: 'reset:2' })
   const [login] = await mill.claim({ kinds: [signUp], limit: 1 })
   await login?.fail(new Error('refused by postgres://ada:swordfish@host/db'))
   const [lookup] = await mill.claim({ kinds: [patient] })
@@ -83,6 +85,9 @@ test.each<readonly [redact: string, field: string, right: string, wrong: string]
     'refused by postgres://ada:swordfish@host/db',
     'refused by postgres://ada:catfish@host/db',
   ],
+  ['default', 'search', 'reset:tok-77', 'reset:tok-78'],
+  ['default', 'dedupKey', 'reset:tok-77', 'reset:tok-78'],
+  ['custom', 'dedupKey', 'patient:grace', 'patient:alice'],
   ['custom', 'search', 'email=ada@example.org', 'email=eve@example.org'],
   ['custom', 'search', '555-0100', '555-0101'],
   ['custom', 'search', 'name=Grace', 'name=Alice'],
@@ -122,6 +127,8 @@ test.each<readonly [redact: string, filter: object, jobs: number]>([
   ['default', { search: JSON.stringify(hideSecrets(INPUT), null, 2) }, 3],
   ['default', { text: '"maxTokens":1024,"status"' }, 3],
   ['default', { search: 'name=Grace' }, 1],
+  ['default', { search: 'reset:2' }, 1],
+  ['default', { dedupKey: 'patient:grace' }, 1],
   ['default', error('no record of Grace'), 1],
   ['default', error('refused by postgres://ada:hidden@host/db'), 1],
   ['custom', { search: '"plan": "Basic monthly"' }, 3],
@@ -139,10 +146,10 @@ test.each<readonly [redact: string, filter: object, jobs: number]>([
 test.each<readonly [redact: string, shown: readonly string[], hidden: readonly string[]]>([
   [
     'default',
-    ['Basic monthly', '1024', 'files.test', 'Grace'],
-    ['hunter2', '9713', 'root', 's3cr3t'],
+    ['Basic monthly', '1024', 'files.test', 'Grace', 'reset:2'],
+    ['hunter2', '9713', 'root', 's3cr3t', 'tok-'],
   ],
-  ['custom', ['Basic monthly', 'REDACTED'], ['hunter2', 'Grace', 'ada@', '555-0100']],
+  ['custom', ['Basic monthly', 'REDACTED'], ['hunter2', 'Grace', 'grace', 'ada@', '555-0100']],
 ])('previews obey the %s redact', async (redact, shown, hidden) => {
   const { text } = await boardOf(open.mill, { redact: REDACT[redact] }).get('api/jobs')
   expect([...shown, ...hidden].filter((each) => text.includes(each))).toEqual(shown)
@@ -151,7 +158,7 @@ test.each<readonly [redact: string, shown: readonly string[], hidden: readonly s
 test('a preview has no part of a secret that is cut off', async () => {
   await using fixture = await manualSetup()
   const board = boardOf(fixture.mill)
-  const long = 'k3y'.repeat(1_000)
+  const long = 'k3y'.repeat(20_000)
   await board.mill.enqueueMany(signUp, [
     { orderId: 1, password: long },
     { orderId: 2, credentials: { user: 'k3y', more: long } },

@@ -24,7 +24,7 @@ const INPUTS: Readonly<Record<string, string>> = {
   plain: String.raw`{"city":"München","say":"\"hi\" C:\\dir 100%","ok":true,"gone":null}`,
   unreadable: String.raw`{"bad":"\u0000\ud800","orderId":4711}`,
   ids: `{"user":"${UUID}","order":"${ULID}","blob":"YWRh=="}`,
-  secret: '{"orderId":8,"password":"hunter2"}',
+  login: '{"orderId":8,"password":"hunter2"}',
   large: JSON.stringify({ text: 'x'.repeat(100_000), orderId: 4711 }),
   'tenant=9': '1',
 }
@@ -78,7 +78,7 @@ test.each([
   ['{ "sku": "a-1", "n": 1 }', 'json', ''],
   ['"tags": ["eu"], "none": []', 'json', 'items'],
   ['"account": 9007199254740992', 'json', 'rounded'],
-  ['{ "orderId": 8, "password": "hidden" }', 'json', 'secret'],
+  ['{ "orderId": 8, "password": "hidden" }', 'json', 'login'],
   ['seventy', 'text', 'seventy'],
   ['sevent', 'text', ''],
   ['Lovelace', 'text', 'seven'],

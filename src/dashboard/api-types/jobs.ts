@@ -61,7 +61,7 @@ export interface SearchResponse {
 
 /** A job in a list, with what tells it from the others. */
 export interface JobRowResponse extends JobResponse {
-  /** Null also for a viewer who may not see payloads. */
+  /** `hidden` if it has a redacted value of the input. Null also for a viewer who may not see payloads. */
   readonly dedupKey?: string | null
   /** The start of the redacted input, which ends with `…` if there is more. Null for such a viewer. */
   readonly preview?: string | null

@@ -7,11 +7,11 @@ import { JSON_TOKEN } from '../search/json-tokens.ts'
 import { hideSecrets } from '../secrets/hide-secrets.ts'
 import type { Redaction } from '../secrets/redaction.ts'
 import { toJobResponse } from './job-response.ts'
+import { visibleKey } from '../search/visible-key.ts'
+import { HIDDEN } from '../secrets/secret-names.ts'
 
 const PREVIEW_LENGTH = 160
-// The default `redact` works on the start of an input. Another one needs all of it.
-const MAX_PREFIX_LENGTH = 2_000
-const MAX_WHOLE_LENGTH = 32_000
+const MAX_READ_LENGTH = 32_000
 
 /** The rows of a list of jobs. One statement reads their keys, previews and open steps. */
 export async function toJobRows(
@@ -19,10 +19,8 @@ export async function toJobRows(
   seesPayloads: boolean,
   { clientContext, redaction, settings }: RouteContext,
 ): Promise<readonly JobRowResponse[]> {
-  const readsPrefix = settings.redact === hideSecrets
-  const maxLength = readsPrefix ? MAX_PREFIX_LENGTH : MAX_WHOLE_LENGTH
   const needed = jobs.filter((job) => seesPayloads || 'suspended' in job).map(({ id }) => id)
-  const read = await clientContext.readPreviews?.(needed, seesPayloads ? maxLength : 0)
+  const read = await clientContext.readPreviews?.(needed, seesPayloads ? MAX_READ_LENGTH : 0)
   const previews = new Map(read?.map((preview) => [preview.id, preview]))
   return jobs.map((job) => {
     const row = {
@@ -33,34 +31,38 @@ export async function toJobRows(
     const preview = previews.get(job.id)
     if (preview === undefined) return row
     const steps = preview.steps.map((step) => toOpenStep(step, job.kind, redaction))
-    const isReadable = readsPrefix || !preview.isTruncated
+    // The default `redact` works on the start of an input. Another one needs all of it.
+    const isReadable = settings.redact === hideSecrets || !preview.isTruncated
     return {
       ...row,
-      ...(seesPayloads && {
-        dedupKey: preview.dedupKey,
-        preview: isReadable ? previewText(preview, job.kind, redaction) : '…',
-      }),
+      ...(seesPayloads && (isReadable ? labelsOf(preview, job.kind, redaction) : unread(preview))),
       ...(row.waiting === 'suspended' && { waitsFor: { steps, open: preview.openSteps } }),
     }
   })
 }
 
+type Labels = Pick<JobRowResponse, 'dedupKey' | 'preview'>
+
 /** Redacts first and shortens then, or a part of a secret could be left. */
-function previewText(
-  { input, isTruncated }: JobPreview,
-  kind: string,
-  redaction: Redaction,
-): string {
+function labelsOf(job: JobPreview, kind: string, redaction: Redaction): Labels {
   try {
-    const json = new JsonText(isTruncated ? wholeTokens(input) : input)
-    const shown = redaction.document(json, { kind, part: 'input' }, true)?.text ?? ''
+    const stored = job.isTruncated ? wholeTokens(job.input) : job.input
+    const shown =
+      redaction.document(new JsonText(stored), { kind, part: 'input' }, true)?.text ?? ''
     const line = shown.replaceAll(JSON_TOKEN, '$1')
-    if (line.length <= PREVIEW_LENGTH && !isTruncated) return line
-    return `${line.slice(0, PREVIEW_LENGTH).toWellFormed()}…`
+    const isWhole = line.length <= PREVIEW_LENGTH && !job.isTruncated
+    return {
+      dedupKey: visibleKey(job.dedupKey, stored, shown),
+      preview: isWhole ? line : `${line.slice(0, PREVIEW_LENGTH).toWellFormed()}…`,
+    }
   } catch {
     // One input that `redact` cannot handle must not break the list.
-    return '…'
+    return unread(job)
   }
+}
+
+function unread({ dedupKey }: JobPreview): Labels {
+  return { dedupKey: dedupKey === null ? null : HIDDEN, preview: '…' }
 }
 
 /** Drops a string that was cut off: the rest of it may be what marks it as a secret. */

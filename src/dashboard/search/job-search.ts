@@ -2,54 +2,62 @@ import type { Candidate, JobSearch, Prefilter } from '../../core/contracts/job-s
 import { JsonText } from '../../index.ts'
 import type { SearchResponse } from '../api-types/jobs.ts'
 import type { Redaction } from '../secrets/redaction.ts'
-import { MASK } from './json-tokens.ts'
 import { matchesInput } from './match-input.ts'
 import type { InputSearch } from './match-input.ts'
 import type { Search } from './parse-search.ts'
 import { prefilterOf } from './prefilter.ts'
 import { visibleText } from './visible-text.ts'
+import { visibleKey } from './visible-key.ts'
 
 /** The conditions that must see a job as its viewer does. */
 export interface Conditions {
   readonly search: InputSearch | undefined
   /** The filter `text`. */
   readonly text: string | undefined
+  readonly dedupKey: string | undefined
   readonly acceptsKind: ((kind: string) => boolean) | undefined
 }
 
 /** Undefined if there is no condition. */
 export function createJobSearch(
-  { search, text, acceptsKind }: Conditions,
+  { search, text, dedupKey, acceptsKind }: Conditions,
   redaction: Redaction,
 ): JobSearch | undefined {
-  if ((search ?? text ?? acceptsKind) === undefined) return undefined
+  const readsInput = (search ?? text ?? dedupKey) !== undefined
+  if (!readsInput && acceptsKind === undefined) return undefined
   const prefilter: Prefilter = search === undefined ? {} : prefilterOf(search)
   const folded = (key: string): string => (prefilter.ignoresCase === true ? key.toLowerCase() : key)
-  const key =
-    search === undefined ? '' : folded(search.type === 'text' ? search.substring : search.text)
+  const orKey = folded(search?.type === 'text' ? search.substring : (search?.text ?? ''))
 
   function accepts(job: Candidate): boolean {
     if (acceptsKind?.(job.kind) === false) return false
-    const isKey = job.dedupKey !== null && folded(job.dedupKey) === key
-    if (text === undefined && (search === undefined || isKey)) return true
-    const visible = visibleInput(job, redaction)
-    return (
-      visible.includes(text ?? '') &&
-      (search === undefined || isKey || matchesInput(search, visible))
-    )
+    if (!readsInput) return true
+    const seen = seenOf(job, redaction)
+    if (seen === null || (dedupKey !== undefined && seen.key !== dedupKey)) return false
+    if (text !== undefined && !seen.input.includes(text)) return false
+    if (search === undefined || (seen.key !== null && folded(seen.key) === orKey)) return true
+    return matchesInput(search, seen.input)
   }
 
   if (text !== undefined) return { accepts, prefilter: { substring: text } }
-  return { accepts, prefilter: search === undefined ? {} : { ...prefilter, orKey: key } }
+  return { accepts, prefilter: search === undefined ? {} : { ...prefilter, orKey } }
 }
 
-function visibleInput({ kind, input }: Candidate, redaction: Redaction): string {
+/** The parts of a job that redaction leaves as they are stored. */
+interface Seen {
+  readonly key: string | null
+  readonly input: string
+}
+
+function seenOf({ kind, dedupKey, input }: Candidate, redaction: Redaction): Seen | null {
   try {
-    const shown = redaction.document(new JsonText(input), { kind, part: 'input' }, true)
-    return visibleText(input, shown?.text ?? 'null')
+    const about = { kind, part: 'input' } as const
+    const redacted = redaction.document(new JsonText(input), about, true)?.text ?? 'null'
+    const key = visibleKey(dedupKey, input, redacted) === dedupKey ? dedupKey : null
+    return { key, input: visibleText(input, redacted) }
   } catch {
     // An error of `redact` would show that this job has passed the prefilter.
-    return MASK
+    return null
   }
 }
 

@@ -2,7 +2,7 @@ import { toArrayLiteral, toPlainArrayLiteral } from '../../core/array-literal.ts
 import type { JobSearch, Prefilter } from '../../core/contracts/job-search.ts'
 import { isId } from '../../core/id.ts'
 import type { Runner } from '../../database/connections/executor.ts'
-import { filterParams, isKeyed, statesOf } from '../inspect/filter.ts'
+import { filterParams, statesOf } from '../inspect/filter.ts'
 import type { IdRange } from '../inspect/filter.ts'
 import type { JobFilter } from '../inspect/list-options.ts'
 import type { FilterParams, Order } from '../inspect/match-statements.ts'
@@ -51,14 +51,15 @@ export async function* scanJobs(
   const params = { ...filterParams(filter), ...prefilterParams(search.prefilter) }
   const source = sourceOf(filter, params)
   const maxSize = source === null ? MAX_WINDOW_SIZE : MAX_SOURCE_WINDOW_SIZE
+  const first = order === 'asc' ? 'oldest' : 'newest'
   const { accepts } = search
 
   async function readWindow(within: IdRange, bound: number, more = {}): Promise<WindowRow> {
     if (filter.id !== undefined) return windowOfIds([filter.id].flat(), within)
     const all = { ...params, ...within, bound, ...more }
     const [row] = await (source === null
-      ? runner().run(scanAllJobs[order], all)
-      : runner().run(scanSomeJobs[order], { ...all, source }))
+      ? runner().run(scanAllJobs[first], all)
+      : runner().run(scanSomeJobs[first], { ...all, source }))
     return row ?? { jobs: 0, last_id: null, candidates: null }
   }
 
@@ -95,7 +96,7 @@ export async function* scanJobs(
       },
     })
     let found: string[] = []
-    for (const { ids, endsStep } of batchesOf(sorted(candidates?.split(',') ?? [], order))) {
+    for (const { ids, isHeavy } of batchesOf(sorted(candidates?.split(',') ?? [], order))) {
       for (const id of await acceptedAmong(ids)) {
         // A full step ends only before another match, so that the last page has no cursor.
         if (found.length >= limit()) {
@@ -104,7 +105,8 @@ export async function* scanJobs(
         }
         found.push(id)
       }
-      if (!endsStep) continue
+      // Large inputs are candidates for every prefilter, but not for every key.
+      if (!isHeavy || filter.dedupKey !== undefined) continue
       yield stepUntil(found, ids.at(-1) ?? '')
       found = []
     }
@@ -118,10 +120,10 @@ export async function* scanJobs(
 
 interface Batch {
   readonly ids: readonly string[]
-  readonly endsStep: boolean
+  /** It completes `MAX_STEP_BYTES` of large inputs. */
+  readonly isHeavy: boolean
 }
 
-/** Large inputs are candidates for every prefilter, so their sizes may end a step. */
 function* batchesOf(candidates: readonly string[]): Generator<Batch, void> {
   let ids: string[] = []
   let bytes = 0
@@ -129,13 +131,13 @@ function* batchesOf(candidates: readonly string[]): Generator<Batch, void> {
     const [id = '', size = 0] = candidate.split(':')
     ids.push(id)
     bytes += Number(size)
-    const endsStep = bytes >= MAX_STEP_BYTES
-    if (!endsStep && ids.length < BATCH_SIZE) continue
-    yield { ids, endsStep }
+    const isHeavy = bytes >= MAX_STEP_BYTES
+    if (!isHeavy && ids.length < BATCH_SIZE) continue
+    yield { ids, isHeavy }
     ids = []
-    if (endsStep) bytes = 0
+    if (isHeavy) bytes = 0
   }
-  if (ids.length > 0) yield { ids, endsStep: false }
+  if (ids.length > 0) yield { ids, isHeavy: false }
 }
 
 function windowOfIds(all: readonly string[], { after, before }: IdRange): WindowRow {
@@ -150,7 +152,6 @@ function sorted(ids: readonly string[], order: Order): readonly string[] {
 /** Null: only the primary key has all jobs of the filter. */
 function sourceOf(filter: JobFilter, params: FilterParams): Source | null {
   if (params.parent !== null) return 'parent'
-  if (isKeyed(params)) return 'key'
   if (params.schedule !== null) return 'schedule'
   return statesOf(filter).includes('completed') ? null : 'states'
 }

@@ -92,34 +92,29 @@ const someJobs = (order: Order): string => `
       )
       union all
       (select s.id from millrace.jobs s where $source::text = 'schedule' and s.schedule = $schedule::text and ${next(`s.id || ''`, order)})
-      union all
-      (
-        select k.id
-        from millrace.jobs k
-        where $source::text = 'key' and k.kind = any ($kinds::text::text[]) and k.dedup_key = $dedup_key::text
-          and ${next(`k.id || ''`, order)}
-      )
     ) u
     order by u.id ${order}
     limit $bound::int
   ) w
   cross join lateral (select * from millrace.jobs a where a.id = w.id limit 1) a`
 
-/** The index that has the jobs of a filter. */
-export type Source = 'states' | 'parent' | 'schedule' | 'key'
+/** The index that has the jobs of a filter. Not that of keys: the size of a window would confirm a guessed key. */
+export type Source = 'states' | 'parent' | 'schedule'
 
 /** The next window of all jobs. One pass along the primary key costs a fraction of a lookup for each job. */
-export const scanAllJobs: Readonly<Record<Order, Statement<WindowParams, WindowRow>>> = {
-  asc: scanWindow('scan_jobs_oldest', 'asc', allJobs('asc')),
-  desc: scanWindow('scan_jobs_newest', 'desc', allJobs('desc')),
+export const scanAllJobs: Readonly<
+  Record<'oldest' | 'newest', Statement<WindowParams, WindowRow>>
+> = {
+  oldest: scanWindow('scan_jobs_oldest', 'asc', allJobs('asc')),
+  newest: scanWindow('scan_jobs_newest', 'desc', allJobs('desc')),
 }
 
 /** The next window of the jobs of a source. */
 export const scanSomeJobs: Readonly<
-  Record<Order, Statement<WindowParams & { readonly source: Source }, WindowRow>>
+  Record<'oldest' | 'newest', Statement<WindowParams & { readonly source: Source }, WindowRow>>
 > = {
-  asc: scanWindow('scan_source_oldest', 'asc', someJobs('asc')),
-  desc: scanWindow('scan_source_newest', 'desc', someJobs('desc')),
+  oldest: scanWindow('scan_source_oldest', 'asc', someJobs('asc')),
+  newest: scanWindow('scan_source_newest', 'desc', someJobs('desc')),
 }
 
 export interface CandidateRow {

@@ -47,7 +47,7 @@ test('two servers behind a load balancer handle every action, and no URL contain
   await page.getByLabel('Key').press('Enter')
   await page.getByText('1 job matches.').waitFor()
   await page.getByRole('combobox', { name: 'Find' }).fill(person)
-  await page.getByRole('option', { name: 'Search inputs for' }).click()
+  await page.getByRole('option', { name: 'Search jobs for' }).click()
   await page.getByText('1 job matches.').waitFor()
   await page.getByRole('link', { name: 'charge-card' }).click()
   await page.getByRole('definition').getByText(person).waitFor()

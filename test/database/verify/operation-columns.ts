@@ -213,7 +213,7 @@ export const listColumns: readonly Described[] = [
   columnsOf(inspecting.listByIds.newest, LISTED),
   columnsOf(matchingIds, { id: 'text', looked_until: 'text' }),
   ...[searching.scanAllJobs, searching.scanSomeJobs]
-    .flatMap(({ asc, desc }) => [asc, desc])
+    .flatMap(({ oldest, newest }) => [oldest, newest])
     .map((scan) => columnsOf(scan, { jobs: 'int4', last_id: 'text', candidates: 'text' })),
   columnsOf(searching.readCandidates, {
     id: 'text',

@@ -8,7 +8,7 @@ import { useValue } from '../store/value.ts'
 import { suggest } from './suggestions.ts'
 import type { Suggestion } from './suggestions.ts'
 
-/** Finds a job by its id, other items by name, and jobs by the content of their input. */
+/** Finds a job by its id, other items by name, and jobs by their key or input. */
 export function Search(): VNode {
   const [text, setText] = useState('')
   const [chosen, choose] = useState(0)

@@ -16,10 +16,11 @@ export interface Suggestion {
   readonly hidden?: HiddenParams
 }
 
-const ID = /^[0-7][0-9A-HJKMNP-TV-Z]{25}$/i
+// An id may be pasted with its quotes.
+const ID = /^\W*([0-7][0-9A-HJKMNP-TV-Z]{25})\W*$/i
 const MAX_SUGGESTIONS = 8
 
-/** Suggestions for a search: a job id, a name that the page has loaded, or a text search in inputs. */
+/** Suggestions for a search: a job id, a name that the page has loaded, or the search of the Jobs page. Enter takes the first. */
 export function suggest(
   text: string,
   queryCache: Pick<QueryCache, 'state'>,
@@ -27,9 +28,19 @@ export function suggest(
 ): readonly Suggestion[] {
   const term = text.trim()
   if (term === '') return []
-  if (ID.test(term)) {
-    const id = term.toUpperCase()
-    return [{ category: 'Job', name: id, fragment: fragmentOf('jobs', id) }]
+  const search = (query: string): Suggestion => ({
+    category: 'Search jobs for',
+    name: term,
+    fragment: '#/jobs',
+    hidden: { search: query },
+  })
+  const id = ID.exec(term)?.[1]?.toUpperCase()
+  if (id !== undefined) {
+    const job = { category: 'Job', name: id, fragment: fragmentOf('jobs', id) }
+    // An application may use such ids for its own records.
+    return seesPayloads
+      ? [job, { ...search(`text: ${id}`), category: 'Search keys and inputs for' }]
+      : [job]
   }
   const lower = term.toLowerCase()
   const found = cachedNames(queryCache)
@@ -37,13 +48,8 @@ export function suggest(
     .toSorted((one, other) => rank(one, lower) - rank(other, lower))
     .slice(0, MAX_SUGGESTIONS)
   if (!seesPayloads) return found
-  const search = {
-    category: 'Search inputs for',
-    name: term,
-    fragment: '#/jobs',
-    hidden: { text: term },
-  }
-  return [...found, search]
+  const exact = found.filter(({ name }) => name.toLowerCase() === lower)
+  return [...exact, search(term), ...found.filter((each) => !exact.includes(each))]
 }
 
 /** Names that start with the text come first. */

@@ -11,7 +11,7 @@ import type { Value } from './value.ts'
 export interface HiddenParams {
   readonly group?: string
   readonly dedupKey?: string
-  readonly text?: string
+  readonly search?: string
   readonly name?: string
   /** The cursors of the newer pages of a list, for paging back. */
   readonly trail?: readonly string[]

@@ -62,18 +62,11 @@ export function Filters({ filters, set }: FiltersProps): VNode {
           set={(created) => change({ created })}
         />
         {seesPayloads ? (
-          <>
-            <TextFilter
-              label="Key"
-              value={filters.dedupKey}
-              set={(dedupKey) => change({ dedupKey })}
-            />
-            <TextFilter
-              label="Input contains"
-              value={filters.text}
-              set={(text) => change({ text })}
-            />
-          </>
+          <TextFilter
+            label="Key"
+            value={filters.dedupKey}
+            set={(dedupKey) => change({ dedupKey })}
+          />
         ) : null}
         {filters.schedule === '' ? null : (
           <Chip text={`of schedule ${filters.schedule}`} remove={() => change({ schedule: '' })} />

@@ -14,7 +14,8 @@ export interface JobFilters {
   readonly schedule: string
   readonly parent: string
   readonly dedupKey: string
-  readonly text: string
+  /** The text of the search box. The server interprets it. */
+  readonly search: string
   readonly error: JobErrorResponse | null
   /** Not filters, but positions in the list. */
   readonly from: string
@@ -44,7 +45,7 @@ export function filtersFromRoute({
     cursor: text('cursor'),
     group: hidden.group ?? '',
     dedupKey: hidden.dedupKey ?? '',
-    text: hidden.text ?? '',
+    search: hidden.search ?? '',
     error: hidden.error ?? null,
   }
 }
@@ -54,13 +55,13 @@ export function filtersToRoute(filters: JobFilters): {
   query: Record<string, string>
   hidden: HiddenParams
 } {
-  const { group, dedupKey, text, error, ...query } = filters
+  const { group, dedupKey, search, error, ...query } = filters
   return {
     query,
     hidden: {
       ...(group === '' ? {} : { group }),
       ...(dedupKey === '' ? {} : { dedupKey }),
-      ...(text === '' ? {} : { text }),
+      ...(search === '' ? {} : { search }),
       ...(error === null ? {} : { error }),
     },
   }
@@ -70,7 +71,7 @@ export function filtersToRoute(filters: JobFilters): {
 export function toApiFilter(filters: JobFilters, now: number): JobsFilter {
   const age = AGES.find(([name]) => name === filters.created)?.[2]
   const state = stateOf(filters.state)
-  const { kind, queue, group, schedule, parent, dedupKey, text, error } = filters
+  const { kind, queue, group, schedule, parent, dedupKey, search, error } = filters
   return {
     ...(state === null ? {} : { state: [state] }),
     ...(kind === '' ? {} : { kind: [kind] }),
@@ -80,7 +81,7 @@ export function toApiFilter(filters: JobFilters, now: number): JobsFilter {
     ...(schedule === '' ? {} : { schedule }),
     ...(parent === '' ? {} : { parent }),
     ...(dedupKey === '' ? {} : { dedupKey }),
-    ...(text === '' ? {} : { text }),
+    ...(search === '' ? {} : { search }),
     ...(error === null ? {} : { error }),
   }
 }
@@ -93,7 +94,7 @@ function stateOf(name: string): StateName | WaitingName | null {
 export function activeFilters(
   filters: JobFilters,
 ): readonly (readonly [labels: string, without: JobFilters])[] {
-  const { state, kind, queue, group, created, schedule, parent, dedupKey, text, error } = filters
+  const { state, kind, queue, group, created, schedule, parent, dedupKey, search, error } = filters
   const age = AGES.find(([name]) => name === created)?.[1]
   const labels: (readonly [string, JobFilters])[] = []
   if (state !== '') labels.push([state, { ...filters, state: '' }])
@@ -104,7 +105,7 @@ export function activeFilters(
   if (schedule !== '') labels.push([`of schedule ${schedule}`, { ...filters, schedule: '' }])
   if (parent !== '') labels.push([`called by ${parent}`, { ...filters, parent: '' }])
   if (dedupKey !== '') labels.push([`with key ${dedupKey}`, { ...filters, dedupKey: '' }])
-  if (text !== '') labels.push([`whose input contains “${text}”`, { ...filters, text: '' }])
+  if (search !== '') labels.push([`matching “${search}”`, { ...filters, search: '' }])
   if (error !== null) {
     labels.push([`with error ${error.name}: ${error.message}`, { ...filters, error: null }])
   }

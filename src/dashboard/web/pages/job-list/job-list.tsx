@@ -17,6 +17,8 @@ import { Newer } from './newer.tsx'
 import { NoMatch } from './no-match.tsx'
 import { Selection } from './selection.tsx'
 import { isInClaimOrder, useJobs } from './use-jobs.ts'
+import { SearchBox } from './search-box.tsx'
+import { SearchStatus } from './search-status.tsx'
 
 const NONE: ReadonlySet<string> = new Set()
 
@@ -44,7 +46,9 @@ export function JobList({ route }: PageProps): VNode {
     : data?.items.every(({ id, waiting }) => !selected.has(id) || waiting === 'suspended')
   return (
     <Page title="Jobs" query={jobs.query} refetch={jobs.refetch}>
+      <SearchBox filters={filters} set={show} repeat={jobs.refetch} />
       <Filters filters={filters} set={show} />
+      <SearchStatus jobs={jobs} />
       <div class="above" hidden={isEmpty && !jobs.isStale}>
         {selected.size > 0 || isAll ? (
           <Selection
@@ -60,8 +64,8 @@ export function JobList({ route }: PageProps): VNode {
         )}
       </div>
       {isEmpty ? (
-        <NoMatch filters={filters} set={show} isSearchComplete={data.next === null} />
-      ) : (
+        <NoMatch filters={filters} set={show} data={data} />
+      ) : data === null && jobs.query.error !== null ? null : (
         <JobRows
           label="Jobs"
           isStale={jobs.isStale}

@@ -1,15 +1,16 @@
 import type { VNode } from 'preact'
-import type { JobResponse } from '../../../api-types/jobs.ts'
+import type { JobRowResponse } from '../../../api-types/jobs.ts'
 import { Table } from '../../components/table.tsx'
 import { RelativeTime, Moment, Since } from '../../components/time.tsx'
 import { Name, State } from '../../components/labels.tsx'
 import { Link } from '../../components/link.tsx'
 import { durationText } from '../../format/duration.ts'
 import { statusOf } from '../../format/states.ts'
+import { Details } from './row-details.tsx'
 
 interface JobRowsProps {
   readonly label: string
-  readonly jobs: readonly JobResponse[]
+  readonly jobs: readonly JobRowResponse[]
   readonly isLoading?: boolean
   /** These rows are stale, and their replacement is loading. */
   readonly isStale?: boolean
@@ -38,7 +39,12 @@ export function JobRows({ label, jobs, isLoading = false, ...props }: JobRowsPro
       columns={[
         selected === null ? null : { label: 'Select', className: 'box sr-only-label' },
         { label: 'State', className: 'st' },
-        { label: 'Kind', className: 'k' },
+        { label: 'Job', className: 'k' },
+        {
+          label: 'Details',
+          className: 'err',
+          title: 'The key and the input, and the error or what it waits for',
+        },
         { label: 'Queue', className: 'w' },
         hasGroups ? { label: 'Group', className: 'w' } : null,
         { label: 'Created', className: 'at' },
@@ -48,7 +54,6 @@ export function JobRows({ label, jobs, isLoading = false, ...props }: JobRowsPro
           title: 'How long the last run took, or when the next one starts',
         },
         { label: 'Runs', className: 'n w' },
-        { label: 'Last error', className: 'err' },
       ]}
     >
       {jobs.map((job) => (
@@ -70,13 +75,17 @@ export function JobRows({ label, jobs, isLoading = false, ...props }: JobRowsPro
             <Link page="jobs" of={job.id} isRow>
               <Name>{job.kind}</Name>
             </Link>
+            <code class="job-id">{job.id}</code>
+          </td>
+          <td class="err">
+            <Details {...job} />
           </td>
           <td class="w">
             <Name>{job.queue}</Name>
           </td>
           {hasGroups ? <td class="w">{job.group ? <Name>{job.group}</Name> : null}</td> : null}
           <td class="at">
-            <Moment at={job.createdAt} />{' '}
+            <Moment at={job.createdAt} />
             <span class="faint">
               <Since at={job.createdAt} /> ago
             </span>
@@ -85,22 +94,15 @@ export function JobRows({ label, jobs, isLoading = false, ...props }: JobRowsPro
             <Ran {...job} />
           </td>
           <td class="n w">{job.run}</td>
-          <td class="err">
-            {job.error === null ? null : (
-              <span class="line-of-error" title={`${job.error.name}: ${job.error.message}`}>
-                {job.error.name}: {job.error.message.split('\n', 1)[0]}
-              </span>
-            )}
-          </td>
         </tr>
       ))}
     </Table>
   )
 }
 
-function Ran({ state, waiting, dueAt, startedAt, finishedAt }: JobResponse): VNode | null {
+function Ran({ state, waiting, dueAt, startedAt, finishedAt }: JobRowResponse): VNode | null {
   if (state === 'pending') {
-    if (dueAt === null) return <>waiting for its turn</>
+    if (dueAt === null) return waiting === 'suspended' ? null : <>waiting for its turn</>
     return waiting === 'due' ? (
       <>
         waiting <Since at={dueAt} />

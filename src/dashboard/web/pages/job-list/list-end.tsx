@@ -5,7 +5,7 @@ import { Moment } from '../../components/time.tsx'
 import { pluralize } from '../../format/numbers.ts'
 import { activeFilters } from './job-filters.ts'
 import type { JobFilters } from './job-filters.ts'
-import { PAGE_SIZE } from './use-jobs.ts'
+import { isPartial } from './use-jobs.ts'
 import type { Jobs, JobsState } from './use-jobs.ts'
 
 interface ListEndProps {
@@ -17,11 +17,9 @@ interface ListEndProps {
   readonly show: (filters: JobFilters, trail?: readonly string[]) => void
 }
 
-/** Shows how far the search got, and the pagination controls. */
+/** Shows how many jobs match, and the pagination controls. */
 export function ListEnd({ filters, jobs, data, trail, show }: ListEndProps): VNode {
   const { next, looked, items } = data
-  // A page that is not full ran out of time. Further results belong to the same page.
-  const isPartial = next !== null && items.length < PAGE_SIZE
   const isComplete =
     next === null && filters.cursor === '' && filters.from === '' && items.length > 0
   const isFiltered = activeFilters(filters).length > 0
@@ -30,7 +28,7 @@ export function ListEnd({ filters, jobs, data, trail, show }: ListEndProps): VNo
       <span class="dim">
         {isComplete ? (
           `${pluralize(items.length, 'job')} ${items.length === 1 ? 'matches' : 'match'}.`
-        ) : looked === null || !isFiltered ? null : (
+        ) : looked === null || !isFiltered || isPartial(data) || items.length === 0 ? null : (
           <>
             {formatNumber(items.length)} of {formatNumber(looked.count)} jobs match
             {looked.until === null ? null : (
@@ -42,11 +40,6 @@ export function ListEnd({ filters, jobs, data, trail, show }: ListEndProps): VNo
           </>
         )}
       </span>
-      {isPartial ? (
-        <button type="button" disabled={jobs.isSearching || jobs.isStale} onClick={jobs.loadMore}>
-          {jobs.isSearching ? 'Searching' : 'Continue searching'}
-        </button>
-      ) : null}
       {filters.cursor === '' ? null : (
         <button
           type="button"
@@ -56,7 +49,7 @@ export function ListEnd({ filters, jobs, data, trail, show }: ListEndProps): VNo
           {trail.length === 0 ? 'Newest' : 'Newer'}
         </button>
       )}
-      {next === null || isPartial ? null : (
+      {next === null || isPartial(data) ? null : (
         <button
           type="button"
           data-key="]"

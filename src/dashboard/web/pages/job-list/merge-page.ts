@@ -1,8 +1,8 @@
-import type { JobResponse } from '../../../api-types/jobs.ts'
+import type { JobRowResponse } from '../../../api-types/jobs.ts'
 
 export interface Merged {
   /** The rows that are shown, in the same order, with updated data. */
-  readonly items: readonly JobResponse[]
+  readonly items: readonly JobRowResponse[]
   /** The number of new jobs that a refresh would add. */
   readonly newer: number
   /** Rows that a refresh would remove. */
@@ -10,7 +10,10 @@ export interface Merged {
 }
 
 /** Updates rows without moving them. `fresh` is the current content of the page. */
-export function mergePage(shown: readonly JobResponse[], fresh: readonly JobResponse[]): Merged {
+export function mergePage(
+  shown: readonly JobRowResponse[],
+  fresh: readonly JobRowResponse[],
+): Merged {
   const known = new Set(shown.map(({ id }) => id))
   const found = new Map(fresh.map((job) => [job.id, job]))
   // New jobs may have pushed rows after the last common one out of the response, so their state is unknown.

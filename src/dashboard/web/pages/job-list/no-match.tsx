@@ -1,33 +1,69 @@
 import type { VNode } from 'preact'
+import { Glyph } from '../../components/glyph.tsx'
+import { EmptyPage } from '../../components/table.tsx'
+import { pluralize } from '../../format/numbers.ts'
+import { session } from '../../store/session.ts'
+import { useValue } from '../../store/value.ts'
 import { activeFilters } from './job-filters.ts'
 import type { JobFilters } from './job-filters.ts'
+import type { Jobs } from './use-jobs.ts'
 
 interface NoMatchProps {
   readonly filters: JobFilters
   readonly set: (filters: JobFilters) => void
-  /** All jobs were searched. */
-  readonly isSearchComplete: boolean
+  readonly data: Jobs
 }
 
-/** The empty state, with a button to remove each filter. */
-export function NoMatch({ filters, set, isSearchComplete }: NoMatchProps): VNode {
+const HINTS = {
+  id: 'The job may have been deleted, by hand or after its retention.',
+  field: 'The name and the whole value must match, including case.',
+  json: 'Each value must match exactly: 7 is not "7".',
+  text: 'Text is case-sensitive, and a key must be complete.',
+} as const
+
+/** The empty state: what was searched, why a job may be missing, and a button to remove each filter. */
+export function NoMatch({ filters, set, data }: NoMatchProps): VNode {
+  const seesPayloads = useValue(session)?.seesPayloads === true
   const active = activeFilters(filters)
-  if (active.length === 0) {
+  if (active.length === 0 && filters.from === '' && filters.cursor === '') {
     return (
-      <p class="empty">
-        There are no jobs yet. <code>mill.enqueue(kind, input)</code> adds one.
-      </p>
+      <EmptyPage title="There are no jobs yet" example="await mill.enqueue(kind, input)">
+        Jobs appear here as soon as they are enqueued.
+      </EmptyPage>
     )
   }
+  const type = data.search?.type
+  const isComplete = data.next === null
+  const searched = data.looked?.count ?? 0
   return (
     <div class="empty">
-      <p>
-        {isSearchComplete ? 'No job matches.' : 'No matches so far. Continue searching, or'}{' '}
-        {isSearchComplete ? 'Remove a filter:' : 'remove a filter:'}
-      </p>
+      <Glyph name="find" />
+      <h2>{isComplete ? 'No job matches.' : 'No match so far.'}</h2>
+      {!isComplete || type === undefined ? null : (
+        <p>
+          {type === 'id'
+            ? ''
+            : `Searched ${pluralize(searched, 'job')}. Hidden values never match. `}
+          {HINTS[type]}
+        </p>
+      )}
       <p class="actions">
+        {type === 'id' && seesPayloads ? (
+          <button
+            type="button"
+            class="main"
+            onClick={() => set({ ...filters, search: `text: ${filters.search}` })}
+          >
+            Search keys and inputs for it
+          </button>
+        ) : null}
         {active.map(([text, without]) => (
-          <button key={text} type="button" onClick={() => set(without)}>
+          <button
+            key={text}
+            type="button"
+            title="Remove this filter"
+            onClick={() => set({ ...without, cursor: '' })}
+          >
             <bdi class="name">{text}</bdi> ×
           </button>
         ))}

@@ -1,8 +1,7 @@
 import { useEffect, useRef, useState } from 'preact/hooks'
-import type { JobResponse } from '../../../api-types/jobs.ts'
+import type { JobsResponse } from '../../../api-types/jobs.ts'
 import type { NextJobsResponse } from '../../../api-types/operations.ts'
 import type { JobsQuery } from '../../../api-types/requests.ts'
-import type { PageResponse } from '../../../api-types/values.ts'
 import { clock } from '../../clock.ts'
 import { fetchApi } from '../../store/fetch-api.ts'
 import { ApiError } from '../../store/api-error.ts'
@@ -12,160 +11,142 @@ import { toApiFilter } from './job-filters.ts'
 import type { JobFilters } from './job-filters.ts'
 import { mergePage } from './merge-page.ts'
 
-export interface Jobs extends PageResponse<JobResponse> {
+export interface Jobs extends JobsResponse {
   readonly newer: number
   readonly gone: ReadonlySet<string>
 }
 
 export interface JobsState {
   readonly query: QueryState<Jobs>
-  readonly isSearching: boolean
+  /** `done`: the page is full, or all jobs were searched. */
+  readonly phase: 'searching' | 'stopped' | 'done'
   /** The rows belong to the previous filter, and the new ones are loading. */
   readonly isStale: boolean
   readonly refetch: () => void
-  /** Continues the search from where it stopped, and appends the results. */
-  readonly loadMore: () => void
+  readonly stop: () => void
+  /** Continues the search from where it stopped. */
+  readonly resume: () => void
 }
 
 // A slow list is polled less often, so that loading takes at most 5 % of the time.
 const MIN_POLL_INTERVAL_MS = 4_000
 const POLL_INTERVAL_FACTOR = 20
 /** How many rows a page has. */
-export const PAGE_SIZE = 50
-const FILL_PAGE_TIMEOUT_MS = 1_000
+const PAGE_SIZE = 50
 const INITIAL_STATE: QueryState<Jobs> = { data: null, at: 0, error: null, retryAt: null }
 
-/** A page of the list of jobs. Its rows are kept up to date and keep their positions. */
+/**
+ * A page of the list of jobs. Requests follow each other until the page is full or all jobs were searched. Then its
+ * rows are kept up to date, and keep their positions.
+ */
 export function useJobs(filters: JobFilters): JobsState {
   const [query, setQuery] = useState(INITIAL_STATE)
-  const [isSearching, setSearching] = useState(false)
   const [round, setRound] = useState(0)
-  const [shownKey, setShownKey] = useState('')
+  const [shown, setShown] = useState({ key: '', round })
+  const [stopped, setStopped] = useState<typeof shown | null>(null)
   const key = JSON.stringify(filters)
+  const isCurrent = shown.key === key && shown.round === round
+  const isStopped = isCurrent && stopped === shown
   const current = useRef(query)
   current.current = query
 
   useEffect(() => {
-    let stop = (): void => undefined
+    if (isStopped) return undefined
+    let cancel = (): void => undefined
     const abort = new AbortController()
     const { signal } = abort
+    let data = isCurrent ? current.current.data : null
 
-    async function load(isUpdate: boolean): Promise<void> {
+    async function load(): Promise<void> {
       const startedAt = clock.now()
       let next = MIN_POLL_INTERVAL_MS
       try {
-        const { page, at } = await read(filters, { signal })
-        const before = isUpdate ? current.current.data : null
-        const merged = before === null ? null : mergePage(before.items, page.items)
-        const data =
-          merged === null
-            ? { ...page, newer: 0, gone: new Set<string>() }
-            : { ...before, ...merged }
-        setQuery({ data: { ...page, ...data }, at, error: null, retryAt: null })
-        setShownKey(key)
+        const { page, at } = await read(filters, {
+          after: data !== null && isPartial(data) ? data : null,
+          signal,
+        })
+        if (signal.aborted) return
+        if (data === null) setShown({ key, round })
+        data = withPage(data, page)
+        setQuery({ data, at, error: null, retryAt: null })
+        if (isPartial(data)) return await load()
         next = Math.max(MIN_POLL_INTERVAL_MS, POLL_INTERVAL_FACTOR * (clock.now() - startedAt))
       } catch (error) {
         if (signal.aborted) return
         const apiError =
           error instanceof ApiError ? error : new ApiError('failed', 'PAGE', String(error))
         const isFatal = apiError.kind !== 'failed'
-        setQuery({
-          ...current.current,
-          error: apiError,
-          retryAt: isFatal ? null : clock.now() + MIN_POLL_INTERVAL_MS,
-        })
+        const retryAt = isFatal ? null : clock.now() + MIN_POLL_INTERVAL_MS
+        // The rows of an earlier filter must not pass for the result of this one.
+        const isOther = data === null && shown.key !== key
+        setQuery({ ...(isOther ? INITIAL_STATE : current.current), error: apiError, retryAt })
         if (isFatal) return
       }
-      if (!signal.aborted) stop = clock.after(next, tick)
+      cancel = clock.after(next, tick)
     }
 
     function tick(): void {
-      const isHeld = document.hidden || isPaused.get()
-      if (isHeld) stop = clock.after(1_000, tick)
-      else void load(current.current.data !== null)
+      if (document.hidden || isPaused.get()) cancel = clock.after(1_000, tick)
+      else void load()
     }
 
-    void load(false)
+    void load()
     return () => {
       abort.abort()
-      stop()
+      cancel()
     }
-  }, [key, round])
+  }, [key, round, isStopped])
 
-  async function loadMore(): Promise<void> {
-    const { data } = query
-    if (data === null || data.next === null) return
-    setSearching(true)
-    try {
-      const { page, at } = await read({ ...filters, cursor: data.next }, {})
-      setQuery({
-        ...query,
-        at,
-        data: { ...concatPages(data, page), newer: data.newer, gone: data.gone },
-      })
-    } catch (error) {
-      if (error instanceof ApiError) setQuery({ ...query, error })
-    }
-    setSearching(false)
-  }
-
-  const isStale = query.data !== null && query.error === null && shownKey !== key
+  const { data, error } = query
+  const isDone = data === null || !isPartial(data)
   return {
     query,
-    isSearching,
-    isStale,
+    phase: isDone ? 'done' : isStopped ? 'stopped' : 'searching',
+    isStale: data !== null && error === null && shown.key !== key,
     refetch: () => setRound(round + 1),
-    loadMore: () => void loadMore(),
+    stop: () => setStopped(shown),
+    resume: () => setStopped(null),
   }
 }
 
-function concatPages(
-  one: PageResponse<JobResponse>,
-  other: PageResponse<JobResponse>,
-): PageResponse<JobResponse> {
-  const looked =
-    other.looked === null
-      ? null
-      : { ...other.looked, count: other.looked.count + (one.looked?.count ?? 0) }
-  return { items: [...one.items, ...other.items], next: other.next, looked }
+/** The response ran out of time, and further results belong to the same page. */
+export function isPartial({ next, items }: JobsResponse): boolean {
+  return next !== null && items.length < PAGE_SIZE
 }
 
-interface PageResult {
-  readonly page: PageResponse<JobResponse>
-  readonly at: number
+/** Adds the next part of a search, or updates the rows of a finished one. */
+function withPage(data: Jobs | null, page: JobsResponse): Jobs {
+  if (data === null) return { ...page, newer: 0, gone: new Set() }
+  if (!isPartial(data)) return { ...data, ...mergePage(data.items, page.items) }
+  const count = (data.looked?.count ?? 0) + (page.looked?.count ?? 0)
+  const looked = page.looked === null ? null : { ...page.looked, count }
+  return { ...data, items: [...data.items, ...page.items], next: page.next, looked }
 }
 
-async function read(filters: JobFilters, options: { signal?: AbortSignal }): Promise<PageResult> {
-  const { queue, from, cursor } = filters
+interface ReadOptions {
+  /** The part of the page that was already found. */
+  readonly after: JobsResponse | null
+  readonly signal: AbortSignal
+}
+
+async function read(
+  filters: JobFilters,
+  { after, signal }: ReadOptions,
+): Promise<{ readonly page: JobsResponse; readonly at: number }> {
+  const { queue, from } = filters
   if (isInClaimOrder(filters)) {
-    const { data, at } = await fetchApi<NextJobsResponse>(
-      `queues/next?queue=${encodeURIComponent(queue)}`,
-      options,
-    )
+    const path = `queues/next?queue=${encodeURIComponent(queue)}`
+    const { data, at } = await fetchApi<NextJobsResponse>(path, { signal })
     return { page: { items: data?.jobs ?? [], next: null, looked: null }, at }
   }
+  const cursor = after?.next ?? filters.cursor
   const body: JobsQuery = {
     ...toApiFilter(filters, clock.now()),
     ...(from === '' ? {} : { from }),
     ...(cursor === '' ? {} : { cursor }),
+    limit: PAGE_SIZE - (after?.items.length ?? 0),
   }
-  const startedAt = clock.now()
-  let { page, at } = await readPage(body, options)
-  // If few pending jobs match, each response has few rows, so keep fetching for up to a second.
-  while (
-    page.next !== null &&
-    page.items.length < PAGE_SIZE &&
-    clock.now() - startedAt < FILL_PAGE_TIMEOUT_MS
-  ) {
-    const more = await readPage({ ...body, cursor: page.next }, options)
-    page = concatPages(page, more.page)
-    at = more.at
-  }
-  return { page, at }
-}
-
-async function readPage(body: JobsQuery, options: { signal?: AbortSignal }): Promise<PageResult> {
-  const { data, at } = await fetchApi<PageResponse<JobResponse>>('jobs/query', { ...options, body })
+  const { data, at } = await fetchApi<JobsResponse>('jobs/query', { signal, body })
   return { page: data ?? { items: [], next: null, looked: null }, at }
 }
 
@@ -174,9 +155,17 @@ export function isInClaimOrder(filters: JobFilters): boolean {
   return filters.state === 'due' && filters.queue !== '' && filters.kind === '' && isPlain(filters)
 }
 
-function isPlain({ group, dedupKey, text, error, created, schedule, parent }: JobFilters): boolean {
+function isPlain({
+  group,
+  dedupKey,
+  search,
+  error,
+  created,
+  schedule,
+  parent,
+}: JobFilters): boolean {
   return (
-    [group, dedupKey, text, created, schedule, parent].every((value) => value === '') &&
+    [group, dedupKey, search, created, schedule, parent].every((value) => value === '') &&
     error === null
   )
 }

@@ -1,0 +1,63 @@
+import type { VNode } from 'preact'
+import { STEP_LABELS } from '../../../../core/step-labels.ts'
+import type { JobRowResponse } from '../../../api-types/jobs.ts'
+import { Moment } from '../../components/time.tsx'
+
+/** What tells a job from the others of its kind, and why it is dead or suspended. */
+export function Details({ dedupKey, preview, error, waitsFor }: JobRowResponse): VNode {
+  const input = preview === 'null' || preview === '{}' ? null : preview
+  return (
+    <>
+      {dedupKey || input ? (
+        <span class="line-of-input">
+          {dedupKey ? (
+            <bdi class="job-key" title={`Key: ${dedupKey}`}>
+              {dedupKey}
+            </bdi>
+          ) : null}{' '}
+          {input ? <code title={input}>{input}</code> : null}
+        </span>
+      ) : null}
+      {error === null ? null : (
+        <span class="line-of-error" title={`${error.name}: ${error.message}`}>
+          {error.name}: {error.message.split('\n', 1)[0]}
+        </span>
+      )}
+      {waitsFor === undefined ? null : <WaitsFor {...waitsFor} />}
+    </>
+  )
+}
+
+function WaitsFor({ steps, open }: NonNullable<JobRowResponse['waitsFor']>): VNode | null {
+  const [first] = steps
+  if (first === undefined) return null
+  if (open === 1 && first.type === 'sleep') {
+    return (
+      <span class="waits-for">
+        Sleeping
+        <Until at={first.until} />
+      </span>
+    )
+  }
+  return (
+    <span class="waits-for">
+      Waiting for{' '}
+      {steps.map(({ type, name, signals = [name], until }, at) => (
+        <span key={at}>
+          {at === 0 ? '' : ', '}
+          {STEP_LABELS[type]} “<bdi>{signals.join('” or “')}</bdi>”<Until at={until} />
+        </span>
+      ))}
+      {open > steps.length ? ` and ${open - steps.length} more` : ''}
+    </span>
+  )
+}
+
+function Until({ at }: { readonly at: string | null }): VNode | null {
+  return at === null ? null : (
+    <>
+      {' '}
+      until <Moment at={at} />
+    </>
+  )
+}
