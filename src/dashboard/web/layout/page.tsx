@@ -49,7 +49,7 @@ export function Page({ title, query, refetch, ...props }: PageLayoutProps): VNod
         {props.beside}
         <LiveStatus hasData={query.data !== null} isFailed={query.error !== null} at={query.at} />
       </div>
-      {description === null ? null : <p class="lead">{description}</p>}
+      {description === null ? null : <p class="lead description">{description}</p>}
       <ErrorBanner query={query} refetch={refetch} />
       {props.children}
     </Now.Provider>
