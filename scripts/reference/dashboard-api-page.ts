@@ -29,6 +29,7 @@ const FILES: readonly (readonly [name: string, title: string])[] = [
   ['values', 'Common to all answers'],
   ['requests', 'Requests'],
   ['overview', 'Session, overview, failures, doctor'],
+  ['charts', 'Charts'],
   ['jobs', 'Jobs'],
   ['operations', 'Queues, workers, schedules, streams, locks, outboxes'],
 ]
@@ -87,6 +88,14 @@ const CHANGED = '`ChangeResponse`'
 const TEXTS: ReadonlyMap<string, Text> = new Map<string, Text>([
   ['GET session', ['`SessionResponse`', 'who looks, and what they may do']],
   ['GET overview', ['`OverviewResponse`', 'what needs attention, and the numbers of all queues']],
+  [
+    'GET charts',
+    [
+      '`ChartsResponse`',
+      'throughput, failures, wait time and backlog; `queue`, `kind`, `last` (`1h`, `6h`, `24h`, `7d`, `30d` or `90d`)',
+    ],
+  ],
+  ['GET charts/kinds', ['`ChartKindsResponse`', 'the queues and kinds that have or had jobs']],
   [
     'GET doctor',
     ['`DoctorResponse`', 'what is wrong with the server and the jobs, and what was checked'],

@@ -26,6 +26,7 @@ import type {
 import { redrive } from './change/redrive.ts'
 import { reschedule } from './change/reschedule.ts'
 import { readRates } from './stats/rates.ts'
+import { readTimeSeries } from './stats/time-series.ts'
 import { readTotals } from './stats/totals.ts'
 import { readStats } from './stats/stats.ts'
 import { listJobSignals } from './inspect/signals.ts'
@@ -160,6 +161,7 @@ export function createJobs(options: JobsOptions): JobsParts {
       readStats(isPlainObject(settings) ? settings : {}, longReads),
     count: async (filter = {}, settings = {}) => countJobs(filter, settings, longReads),
     rates: async (settings = {}) => readRates(settings, longRunner(), clock),
+    timeSeries: async (settings = {}) => readTimeSeries(settings, longRunner(), clock),
     totals: async () => readTotals(options.runner()),
   }
   return {

@@ -22,6 +22,7 @@ import type { JournalEntry } from './job.ts'
 import type { RetryOptions, RetryResult } from './change/redrive.ts'
 import type { Reschedule, RescheduleOptions } from './change/reschedule.ts'
 import type { Rates, RatesOptions } from './stats/rates.ts'
+import type { TimeSeries, TimeSeriesOptions } from './stats/time-series.ts'
 import type { JobTotals } from './stats/totals.ts'
 import type { Stats, Count, StatsOptions } from './stats/stats.ts'
 import type { JobStep, StepListOptions } from './inspect/steps.ts'
@@ -253,6 +254,15 @@ export interface Jobs extends SignalSender<Ids | Omit<JobFilter, 'kind'>> {
    * const failed = total.failed.reduce((sum, each) => sum + each, 0)
    */
   rates(options?: RatesOptions): Promise<Rates>
+  /**
+   * Throughput, failures, wait time and backlog in 60 to 120 steps, of all jobs or of a queue or kind, as the charts of
+   * the dashboard show them. It is fast for any range, because workers store the sums of each step.
+   *
+   * @example
+   * const { steps } = await mill.jobs.timeSeries({ last: '30d', queue: 'mail' })
+   * const peak = Math.max(...steps.map(({ backlog }) => backlog?.value ?? 0))
+   */
+  timeSeries(options?: TimeSeriesOptions): Promise<TimeSeries>
   /**
    * The same counts since counting began, by queue and kind, for monitoring. Beyond 1 000 pairs of queue
    * and kind the rest is summed as queue `other` and kind `other`. `millrace/metrics` writes them for

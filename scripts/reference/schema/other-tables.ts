@@ -10,6 +10,12 @@ const MEASURED = {
   waits: 'Runs by how long the job was due before, in the same buckets.',
 }
 
+const FINE = {
+  fine_run_times:
+    '`run_times` in narrower buckets, for percentiles: 100 × count + bucket, separated by commas. It lacks what older releases counted or summed.',
+  fine_waits: 'The same for `waits`.',
+}
+
 const SUMMED = {
   queue: 'The queue.',
   kind: 'The kind.',
@@ -68,16 +74,37 @@ export const OTHER_TABLES: RelationDescriptions = {
       completed: 'Runs completed.',
       failed: 'Runs failed.',
       ...MEASURED,
+      ...FINE,
     },
     indexes: { rollups_time: 'Reads the last minutes, and finds rows to sum.' },
   },
   rollup_minutes: {
     about: 'The sums of `rollups` by minute, for 24 hours.',
-    columns: { at: 'When the minute began.', ...SUMMED },
+    columns: { at: 'When the minute began.', ...SUMMED, ...FINE },
   },
   rollup_hours: {
     about: 'The sums of `rollups` by hour, for 90 days.',
-    columns: { at: 'When the hour began.', ...SUMMED },
+    columns: { at: 'When the hour began.', ...SUMMED, ...FINE },
+  },
+  time_series: {
+    about:
+      'What the charts show: sums of `rollups` and samples of the backlog, for at most 522 steps of each queue, each kind and each pair of them.',
+    columns: {
+      every_ms: 'The length of the step. Each range of the charts has its own.',
+      at: 'When the step began.',
+      queue: 'The queue. Empty: all queues.',
+      kind: 'The kind. Empty: all kinds.',
+      enqueued:
+        'Jobs enqueued. Null, like the other sums: nothing happened, or the step is not summed yet.',
+      completed: 'Runs that completed.',
+      failed: 'Runs that failed.',
+      dead: 'Jobs that died.',
+      waits: 'The coarse histogram of waits, separated by commas.',
+      fine_waits: 'The fine histogram of waits, as in rollups.',
+      due: 'The highest sample of due jobs. Null: none was due, or no sample was taken.',
+      has_more_due: 'A sample stopped counting at its limit.',
+      omits_due: 'In the row of all queues and kinds: a sample left out the smallest backlogs.',
+    },
   },
   totals: {
     about: 'The sums of all `rollups` since the first one. They never fall.',

@@ -60,9 +60,11 @@ export interface LimitStatusResponse {
   readonly uncountedWorkers: readonly string[]
 }
 
-/** Milliseconds. */
+/** Milliseconds, within 25 % of the truth. */
 export interface PercentilesResponse {
   readonly p50: number
   readonly p95: number
   readonly p99: number
+  /** Present if they may be several times too high or too low, because an older release counted in wide buckets. */
+  readonly isRough?: true
 }

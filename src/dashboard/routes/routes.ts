@@ -1,4 +1,5 @@
 import type { Route, Routes } from '../route.ts'
+import { chartsRoutes } from './charts-routes.ts'
 import { failuresRoutes } from './failures-routes.ts'
 import { groupsRoutes } from './groups-routes.ts'
 import { jobRoutes } from './job-routes.ts'
@@ -17,6 +18,7 @@ import { workflowRoutes } from './workflow-routes.ts'
 const ALL: Routes = {
   ...sessionRoutes,
   ...overviewRoutes,
+  ...chartsRoutes,
   ...jobsRoutes,
   ...jobChangeRoutes,
   ...jobRoutes,

@@ -278,4 +278,21 @@ export const EXPECTED_CATALOGUE: Readonly<Record<number, Readonly<Record<string,
     'index finished_queue':
       "index on finished using btree (split_part(queue, ''::text, 1), state) INCLUDE (queue, kind, finished_at) WHERE ((state <> 'completed'::text) AND (queue <> ''::text))",
   },
+  41: {
+    'column rollups.fine_run_times': 'text',
+    'column rollups.fine_waits': 'text',
+  },
+  42: {
+    'column rollup_minutes.fine_run_times': 'text',
+    'column rollup_minutes.fine_waits': 'text',
+  },
+  43: {
+    'column rollup_hours.fine_run_times': 'text',
+    'column rollup_hours.fine_waits': 'text',
+  },
+  44: {
+    'index time_series_pkey': 'primary key on time_series using btree (every_ms, at, queue, kind)',
+    'table time_series':
+      'every_ms integer not null; at timestamp with time zone not null; queue text collate "C" not null; kind text collate "C" not null; enqueued bigint; completed bigint; failed bigint; dead bigint; waits text; fine_waits text; due integer; has_more_due boolean default false not null; omits_due boolean default false not null',
+  },
 }

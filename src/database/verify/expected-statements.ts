@@ -96,8 +96,8 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
     'text, text, text, integer → text, text, double precision, text, integer, integer, text, double precision, double precision, text, text, text, text, text, text, text, text, text',
   job_journal_oldest:
     'text, text, text, integer → text, text, double precision, text, integer, integer, text, double precision, double precision, text, text, text, text, text, text, text, text, text',
-  job_rates: 'integer, text, double precision → text, text, text, text, text',
-  job_rates_by_hour: 'integer, text, double precision → text, text, text, text, text',
+  job_rates: 'integer, text, double precision → text, text, text, text, text, text, text',
+  job_rates_by_hour: 'integer, text, double precision → text, text, text, text, text, text, text',
   job_stats:
     'text, text, text → text, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, boolean, boolean, boolean, double precision, double precision, double precision',
   job_totals:
@@ -226,6 +226,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   prune_rollup_minutes: 'text, integer → integer',
   prune_schedules: 'text, text → text',
   prune_throttles: 'text, integer → integer',
+  prune_time_series: 'text, integer → integer',
   publish_events: 'text, text, boolean → integer',
   queue_in_use: 'text → boolean',
   queue_stats:
@@ -272,6 +273,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   retriable_jobs:
     'text, text → text, text, integer, text, text, text, integer, text, boolean, boolean',
   running_by_worker: 'text → text, text, text, integer',
+  sample_backlog: 'text → integer',
   sample_clock: '→ double precision',
   save_carry: 'text, integer, text, text → text',
   save_offset: 'text, text, double precision → double precision, boolean',
@@ -301,6 +303,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
     'text, text → text, integer, text, integer, text, integer, boolean, double precision, double precision, text',
   stream_ends: 'text → double precision, double precision',
   sum_rollups: 'text, integer → integer',
+  sum_time_steps: 'text, integer → integer',
   take_consumer: 'text, text, text, text, double precision → double precision',
   take_lock:
     'text, text, text, text, double precision, text, text, text → double precision, double precision, double precision, integer',
@@ -308,6 +311,8 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   tell_worker:
     'text, text, text, text, integer, integer, text, text, integer, text, integer → text',
   throttle_ask: 'text, text, text, text → text, text, boolean, double precision',
+  time_series:
+    'integer, integer, text, text, text → double precision, double precision, double precision, double precision, text, text, integer, boolean',
   trim_events:
     'text, double precision, double precision, integer, text → integer, double precision',
   trim_journal: 'text, integer, integer → integer, text',

@@ -1,4 +1,4 @@
-import { BUCKET_COUNT, bucketOf } from '../../core/time/duration-buckets.ts'
+import { FINE_BUCKET_COUNT, fineBucketOf, packHistogram } from '../../core/time/duration-buckets.ts'
 import type { EventJob, JobEventName } from '../../core/contracts/job-events.ts'
 
 /**
@@ -13,10 +13,10 @@ const FAILED = 2
 const DEAD = 3
 const LOST = 4
 const STEP_FAILURES = 5
-// The sum of the durations, followed by their histogram.
+// The sum of the durations, followed by their fine histogram.
 const RUN_MS = 6
-const WAIT_MS: number = RUN_MS + 1 + BUCKET_COUNT
-const LENGTH: number = WAIT_MS + 1 + BUCKET_COUNT
+const WAIT_MS: number = RUN_MS + 1 + FINE_BUCKET_COUNT
+const LENGTH: number = WAIT_MS + 1 + FINE_BUCKET_COUNT
 
 export function emptyCounts(): Counts {
   return new Float64Array(LENGTH)
@@ -53,7 +53,7 @@ export function countStepFailure(counts: Counts): void {
 function addDuration(counts: Counts, sum: number, milliseconds: number): void {
   // The clock may have been set back in between.
   if (milliseconds > 0) add(counts, sum, milliseconds)
-  add(counts, sum + 1 + bucketOf(milliseconds), 1)
+  add(counts, sum + 1 + fineBucketOf(milliseconds), 1)
 }
 
 function add(counts: Counts, index: number, value: number): void {
@@ -77,10 +77,13 @@ export interface RollupRow {
   /** Omitted if nothing was measured. */
   readonly run_times?: readonly number[] | undefined
   readonly waits?: readonly number[] | undefined
+  readonly fine_run_times?: string | undefined
+  readonly fine_waits?: string | undefined
 }
 
 export function rollupRow(queue: string, kind: string, counts: Counts): RollupRow {
   const at = (index: number): number => Math.round(counts[index] ?? 0)
+  const [runTimes, waits] = [histogramAfter(counts, RUN_MS), histogramAfter(counts, WAIT_MS)]
   return {
     queue,
     kind,
@@ -92,12 +95,14 @@ export function rollupRow(queue: string, kind: string, counts: Counts): RollupRo
     step_failures: at(STEP_FAILURES),
     run_ms: at(RUN_MS),
     wait_ms: at(WAIT_MS),
-    run_times: histogramAfter(counts, RUN_MS),
-    waits: histogramAfter(counts, WAIT_MS),
+    run_times: runTimes?.coarse,
+    waits: waits?.coarse,
+    fine_run_times: runTimes?.fine,
+    fine_waits: waits?.fine,
   }
 }
 
-function histogramAfter(counts: Counts, sum: number): readonly number[] | undefined {
-  const histogram = counts.subarray(sum + 1, sum + 1 + BUCKET_COUNT)
-  return histogram.some((count) => count > 0) ? [...histogram] : undefined
+function histogramAfter(counts: Counts, sum: number): ReturnType<typeof packHistogram> | undefined {
+  const histogram = counts.subarray(sum + 1, sum + 1 + FINE_BUCKET_COUNT)
+  return histogram.some((count) => count > 0) ? packHistogram(histogram) : undefined
 }

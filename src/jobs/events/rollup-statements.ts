@@ -1,10 +1,13 @@
-import { BUCKET_COUNT } from '../../core/time/duration-buckets.ts'
+import { BUCKET_COUNT, PACKING_FACTOR } from '../../core/time/duration-buckets.ts'
 import { OPAQUE_LIMIT, statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 
 const SUMMED = ['enqueued', 'completed', 'failed', 'dead', 'lost', 'run_ms', 'wait_ms'] as const
 const HISTOGRAMS = ['run_times', 'waits'] as const
 export const COUNTED: string = [...SUMMED, ...HISTOGRAMS].join(', ')
+// `totals` has no fine histograms: Prometheus gets the coarse ones.
+const FINE_HISTOGRAMS = ['fine_run_times', 'fine_waits'] as const
+export const FINE: string = FINE_HISTOGRAMS.join(', ')
 
 const bucketsOf = (value: (bucket: number) => string): string =>
   `array[${Array.from({ length: BUCKET_COUNT }, (_each, index) => value(index + 1)).join(', ')}]`
@@ -12,6 +15,26 @@ const bucketsOf = (value: (bucket: number) => string): string =>
 /** The sum of histograms, bucket by bucket. */
 export const histogramSum = (name: (typeof HISTOGRAMS)[number]): string =>
   bucketsOf((bucket) => `coalesce(sum(${name}[${bucket}]), 0)`)
+
+/** Adds up the entries of each bucket in a list of packed histograms. Null if it is empty. */
+const merged = (packed: string): string => `(
+      select string_agg(b.entry::text, ',')
+      from (
+        select sum(e.entry - e.entry % ${PACKING_FACTOR}) + e.entry % ${PACKING_FACTOR} as entry
+        from unnest(string_to_array(${packed}, ',')::int8[]) e (entry)
+        group by e.entry % ${PACKING_FACTOR}
+      ) b
+    )`
+
+/** The sum of fine histograms. */
+export const fineSum = (name: (typeof FINE_HISTOGRAMS)[number]): string =>
+  merged(`string_agg(${name}, ',')`)
+
+const FINE_SUMS = FINE_HISTOGRAMS.map((name) => `${fineSum(name)} as ${name}`).join(',\n    ')
+
+const FINE_ADDED = FINE_HISTOGRAMS.map(
+  (name) => `${name} = ${merged(`concat_ws(',', kept.${name}, excluded.${name})`)}`,
+).join(',\n    ')
 
 /** The sums of all counts, with the names of the columns. */
 export const SUMS: string = [
@@ -37,11 +60,11 @@ export const appendRollups: Statement<{ rollups: string }, { appended: number }>
   'append_rollups',
   `
 with added as (
-  insert into millrace.rollups (at, queue, kind, ${COUNTED})
-  select $now::text::timestamptz, queue, kind, ${COUNTED}
+  insert into millrace.rollups (at, queue, kind, ${COUNTED}, ${FINE})
+  select $now::text::timestamptz, queue, kind, ${COUNTED}, ${FINE}
   from json_to_recordset($rollups::text::json) as x(
     queue text, kind text, enqueued int, completed int, failed int, dead int, lost int, run_ms int8, wait_ms int8,
-    run_times int[], waits int[]
+    run_times int[], waits int[], fine_run_times text, fine_waits text
   )
   returning id
 ),
@@ -78,33 +101,37 @@ closed as materialized (
 gone as (
   delete from millrace.rollups
   where ctid = any (array(select tid from closed))
-  returning at, queue, kind, ${COUNTED}
+  returning at, queue, kind, ${COUNTED}, ${FINE}
 ),
 minutes as materialized (
   select
     date_trunc('minute', at, 'UTC') as at, queue, kind,
-    ${SUMS}
+    ${SUMS},
+    ${FINE_SUMS}
   from gone
   group by 1, 2, 3
 ),
 by_minute as (
-  insert into millrace.rollup_minutes as kept (at, queue, kind, ${COUNTED})
-  select at, queue, kind, ${COUNTED}
+  insert into millrace.rollup_minutes as kept (at, queue, kind, ${COUNTED}, ${FINE})
+  select at, queue, kind, ${COUNTED}, ${FINE}
   from minutes
   order by at, queue, kind
   on conflict (at, queue, kind) do update set
-    ${ADDED}
+    ${ADDED},
+    ${FINE_ADDED}
 ),
 by_hour as (
-  insert into millrace.rollup_hours as kept (at, queue, kind, ${COUNTED})
+  insert into millrace.rollup_hours as kept (at, queue, kind, ${COUNTED}, ${FINE})
   select
     date_trunc('hour', at, 'UTC'), queue, kind,
-    ${SUMS}
+    ${SUMS},
+    ${FINE_SUMS}
   from minutes
   group by 1, 2, 3
   order by 1, 2, 3
   on conflict (at, queue, kind) do update set
-    ${ADDED}
+    ${ADDED},
+    ${FINE_ADDED}
 ),
 in_total as (
   insert into millrace.totals as kept (queue, kind, ${COUNTED})

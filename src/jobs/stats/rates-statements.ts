@@ -1,6 +1,6 @@
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
-import { COUNTED, histogramSum, SUMS } from '../events/rollup-statements.ts'
+import { COUNTED, FINE, fineSum, histogramSum, SUMS } from '../events/rollup-statements.ts'
 import { sqlQueueOf } from '../../core/stored-queue.ts'
 
 /** What happened to the jobs of a queue and kind. */
@@ -12,6 +12,9 @@ export interface RateRow {
   /** The counts of the histogram, separated by commas. */
   readonly run_times: string
   readonly waits: string
+  /** Packed. Null: nothing was counted in fine buckets. */
+  readonly fine_run_times: string | null
+  readonly fine_waits: string | null
 }
 
 /** The first step is 0, the oldest. */
@@ -40,24 +43,27 @@ select
   s.queue, s.kind,
   json_agg(json_build_array(s.step, s.enqueued, s.completed, s.failed, s.dead, s.lost))::text as steps,
   array_to_string(${histogramSum('run_times')}, ',') as run_times,
-  array_to_string(${histogramSum('waits')}, ',') as waits
+  array_to_string(${histogramSum('waits')}, ',') as waits,
+  ${fineSum('fine_run_times')} as fine_run_times,
+  ${fineSum('fine_waits')} as fine_waits
 from (
   select
     queue, kind, step,
-    ${SUMS}
+    ${SUMS},
+    string_agg(fine_run_times, ',') as fine_run_times, string_agg(fine_waits, ',') as fine_waits
   from (
     select
-      ${QUEUE} as queue, kind, ${COUNTED},
+      ${QUEUE} as queue, kind, ${COUNTED}, ${FINE},
       least(
         $last_step::int,
         floor(extract(epoch from at - $from::text::timestamptz) * 1000 / $every_ms::float8)
       )::int4 as step
     from (
-      select at, queue, kind, ${COUNTED}
+      select at, queue, kind, ${COUNTED}, ${FINE}
       from millrace.${sums}
       where at >= $from::text::timestamptz
       union all
-      select at, queue, kind, ${COUNTED}
+      select at, queue, kind, ${COUNTED}, ${FINE}
       from millrace.rollups
       where at >= $from::text::timestamptz
     ) counted

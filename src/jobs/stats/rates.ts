@@ -1,6 +1,9 @@
 import type { Clock } from '../../core/time/clock.ts'
-import { percentilesOf } from '../../core/time/duration-buckets.ts'
-import type { Percentiles } from '../../core/time/duration-buckets.ts'
+import { increase, readHistogram } from '../../core/time/duration-buckets.ts'
+import type { Histogram } from '../../core/time/duration-buckets.ts'
+import { percentilesOf } from '../../core/time/percentiles.ts'
+import type { Percentiles } from '../../core/time/percentiles.ts'
+import { firstStepAt } from '../../core/time/time-ranges.ts'
 import { checkDuration } from '../../core/time/duration.ts'
 import type { Duration } from '../../core/time/duration.ts'
 import { dateFrom, instantText } from '../../core/time/instant-text.ts'
@@ -69,24 +72,25 @@ export async function readRates(
   const { lastMs, everyMs } = readRatesOptions(options)
   const to = clock.now()
   const steps = Math.ceil(lastMs / everyMs)
-  const from = (Math.floor(to / everyMs) + 1 - steps) * everyMs
+  const from = firstStepAt({ everyMs, steps }, to)
   const rows = await runner.run(everyMs % HOUR === 0 ? jobRatesByHour : jobRates, {
     from: instantText(from),
     every_ms: everyMs,
     last_step: steps - 1,
   })
   const all = emptySteps(steps)
-  const runTimes: number[] = []
-  const waits: number[] = []
+  const runTimes = readHistogram(null, null)
+  const waits = readHistogram(null, null)
   const kinds = rows.map((row) => {
     const own = emptySteps(steps)
     for (const step of parseSteps(row)) {
       add(step, own)
       add(step, all)
     }
-    const [ofRuns, ofWaits] = [parseHistogram(row.run_times), parseHistogram(row.waits)]
-    for (const [bucket, count] of ofRuns.entries()) increase(runTimes, bucket, count)
-    for (const [bucket, count] of ofWaits.entries()) increase(waits, bucket, count)
+    const ofRuns = readHistogram(row.run_times, row.fine_run_times)
+    const ofWaits = readHistogram(row.waits, row.fine_waits)
+    readHistogram(row.run_times, row.fine_run_times, runTimes)
+    readHistogram(row.waits, row.fine_waits, waits)
     const { queue, kind } = row
     return {
       queue,
@@ -107,8 +111,8 @@ export async function readRates(
 }
 
 /** Clients before migration 0016 wrote no histogram. */
-function countRuns({ completed, failed, lost }: Steps, histogram: readonly number[]): number {
-  return Math.max(sumOf(completed) + sumOf(failed), sumOf(histogram) + sumOf(lost))
+function countRuns({ completed, failed, lost }: Steps, { coarse }: Histogram): number {
+  return Math.max(sumOf(completed) + sumOf(failed), sumOf(coarse) + sumOf(lost))
 }
 
 function sumOf(counts: readonly number[]): number {
@@ -153,16 +157,7 @@ function add([step, enqueued, completed, failed, dead, lost]: RateStep, steps: S
   increase(steps.lost, step, lost)
 }
 
-function increase(counts: number[], index: number, by: number): void {
-  counts[index] = (counts[index] ?? 0) + by
-}
-
 function parseSteps({ steps }: RateRow): readonly RateStep[] {
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the statement builds this JSON
   return decodeJson(steps) as readonly RateStep[]
-}
-
-/** Reads the counts of a histogram, as the statements write them. */
-export function parseHistogram(histogram: string): readonly number[] {
-  return histogram.split(',').map(Number)
 }

@@ -67,7 +67,7 @@ const counting = (counted: Partial<typeof NONE>): string =>
 //
 // The groups of a queue are one range of that index. The server compares the due time in the index, which is faster than a
 // probe for each group.
-const walked = (due: string, counts: string): string => {
+export const walked = (due: string, counts: string): string => {
   const condition = `r.due_at ${due} $now::text::timestamptz
           and (r.expires_at is null or r.expires_at > $now::text::timestamptz)`
   return `
@@ -104,7 +104,7 @@ const walked = (due: string, counts: string): string => {
 
 const MAX_PROBED_GROUPS = 20_000
 
-const exceeded = (rows: string): string =>
+export const exceeded = (rows: string): string =>
   `select queue from ${rows} group by queue having sum(jobs) > ${COUNT_LIMIT}`
 
 export type StatsParams = {

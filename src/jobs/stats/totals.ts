@@ -1,5 +1,5 @@
 import type { Runner } from '../../database/connections/executor.ts'
-import { parseHistogram } from './rates.ts'
+import { parseCounts } from '../../core/time/duration-buckets.ts'
 import { jobTotals } from './rates-statements.ts'
 
 /** A histogram of durations. */
@@ -45,7 +45,7 @@ export async function readTotals(runner: Runner): Promise<readonly JobTotals[]> 
   return rows.map(({ step_failures, run_ms, wait_ms, run_times, waits, ...counts }) => ({
     ...counts,
     stepFailures: step_failures,
-    runs: { buckets: parseHistogram(run_times), sumMs: run_ms },
-    waits: { buckets: parseHistogram(waits), sumMs: wait_ms },
+    runs: { buckets: parseCounts(run_times), sumMs: run_ms },
+    waits: { buckets: parseCounts(waits), sumMs: wait_ms },
   }))
 }

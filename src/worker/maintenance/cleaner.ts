@@ -12,12 +12,17 @@ import { expiredJobs, expireJobs, pruneJobs, trimJournal } from '../../jobs/rete
 import { keepFields } from '../settle/outcome.ts'
 import { pruneDecisions } from '../../journal/decisions.ts'
 import { addUpRollups, deleteOldRollups } from '../../jobs/events/old-rollups.ts'
+import {
+  pruneTimeSeries,
+  sampleBacklog,
+  sumTimeSteps,
+} from '../../jobs/stats/time-series-statements.ts'
 import { pruneLimits } from '../../queues/limit-statements.ts'
 
 /**
  * Expires jobs whose start deadline has passed, and deletes records, throttle windows, locks and
- * long journals when their time has come. Any worker does this, in batches, so that no statement
- * holds locks for long.
+ * long journals when their time has come. It also sums the statistics and samples the backlog. Any worker
+ * does this, in batches, so that no statement holds locks for long.
  */
 export interface Cleaner {
   run(): Promise<void>
@@ -46,6 +51,8 @@ export interface CleanerOptions {
 
 const MAX_BATCH_SIZE = 1_000
 const MIN_BATCH_SIZE = 10
+// A step of a time series has the rows of all queues and kinds, so a batch has few steps.
+const ROWS_PER_STEP = 250
 
 /** Cleans up at most `size` rows, and returns how many there were. */
 type CleanupTask = (size: number) => Promise<number>
@@ -91,12 +98,15 @@ export function createCleaner(options: CleanerOptions): Cleaner {
     passes += 1
     await runInBatches(expire)
     await runInBatches(sumRollups)
+    await runInBatches(sample)
     if (number % WINDOWS_PASS_INTERVAL === 0) {
       await runInBatches(pruneWindows)
       await runInBatches(pruneLocks)
       await runInBatches(forgetDecisions)
       if (options.hasLimits?.() === true) await runInBatches(forgetLimits)
       await runInBatches(pruneLeftovers)
+      await runInBatches(sumSteps)
+      await runInBatches(pruneSteps)
     }
     if (hadRecords || number % RECORDS_PASS_INTERVAL === 0) hadRecords = await removeRecords()
     if (!loop.isStopped)
@@ -157,6 +167,22 @@ export function createCleaner(options: CleanerOptions): Cleaner {
 
   async function prune(size: number): Promise<number> {
     const [row] = await lane.run(pruneJobs, { most: size })
+    return row?.pruned ?? 0
+  }
+
+  /** There is one sample in a pass, so this is never a full batch. */
+  async function sample(): Promise<number> {
+    await lane.run(sampleBacklog, {})
+    return 0
+  }
+
+  async function sumSteps(size: number): Promise<number> {
+    const [row] = await lane.run(sumTimeSteps, { max_steps: Math.ceil(size / ROWS_PER_STEP) })
+    return (row?.summed ?? 0) * ROWS_PER_STEP
+  }
+
+  async function pruneSteps(size: number): Promise<number> {
+    const [row] = await lane.run(pruneTimeSeries, { max_rows: size })
     return row?.pruned ?? 0
   }
 

@@ -286,6 +286,7 @@ export const lockColumns: readonly Described[] = [
 
 import * as rolling from '../../../src/jobs/events/rollup-statements.ts'
 import * as rates from '../../../src/jobs/stats/rates-statements.ts'
+import * as series from '../../../src/jobs/stats/time-series-statements.ts'
 
 const STATS = {
   queue: 'text',
@@ -316,6 +317,8 @@ const RATES = {
   steps: 'text',
   run_times: 'text',
   waits: 'text',
+  fine_run_times: 'text',
+  fine_waits: 'text',
 } as const
 const TOTALS = {
   queue: 'text',
@@ -343,6 +346,19 @@ export const statisticsColumns: readonly Described[] = [
   columnsOf(rates.jobRates, RATES),
   columnsOf(rates.jobRatesByHour, RATES),
   columnsOf(rates.jobTotals, TOTALS),
+  columnsOf(series.sampleBacklog, { sampled: 'int4' }),
+  columnsOf(series.sumTimeSteps, { summed: 'int4' }),
+  columnsOf(series.pruneTimeSeries, { pruned: 'int4' }),
+  columnsOf(series.timeSeries, {
+    enqueued: 'float8',
+    completed: 'float8',
+    failed: 'float8',
+    dead: 'float8',
+    waits: 'text',
+    fine_waits: 'text',
+    due: 'int4',
+    has_more_due: 'bool',
+  }),
 ]
 
 import * as transactions from '../../../src/worker/transaction/transaction-statements.ts'

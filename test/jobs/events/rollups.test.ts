@@ -55,8 +55,8 @@ test('waits, run times and deaths are counted', async () => {
   const { total } = await mill.jobs.rates({ last: '2h' })
 
   expect(sumOf(total.dead)).toBe(1)
-  expect(total.runMs).toEqual({ p50: 175, p95: 243, p99: 249 })
-  expect(total.waitMs).toEqual({ p50: 3_750, p95: 4_875, p99: 4_975 })
+  expect(total.runMs).toEqual({ p50: 217, p95: 217, p99: 217 })
+  expect(total.waitMs).toEqual({ p50: 2_917, p95: 2_917, p99: 2_917 })
 })
 
 test('the run of a worker is measured from its start to the end of its handler', async () => {
@@ -137,6 +137,26 @@ test('rates and totals are the same before and after the counts are summed', asy
   expect(await sum(t, sql)).toBe(3)
   expect(await read()).toEqual(before)
   expect(before.series.map(({ enqueued }) => sumOf(enqueued))).toEqual([1, 3, 6])
+})
+
+test('fine histograms are added up bucket by bucket, also to sums that an older worker made', async () => {
+  await using t = await manualSetup()
+  const { sql, mill } = t
+  await count(sql, NOON - 30_000, 1)
+  await sum(t, sql)
+  for (const waits of [['100,203', '103'], ['30000000000000']]) {
+    for (const fine of waits) {
+      await count(sql, NOON - 30_000, 1)
+      await sql.query('update rollups set fine_waits = $1 where fine_waits is null', [fine])
+    }
+    await sum(t, sql)
+  }
+  const { rows } = await sql.query(`
+    select fine_run_times, array(select unnest(string_to_array(fine_waits, ',')) order by 1) as waits
+    from (table rollup_minutes union all table rollup_hours) sums`)
+  const sums = { fine_run_times: null, waits: ['30000000000100', '303'] }
+  expect(rows).toEqual([sums, sums])
+  expect((await mill.jobs.rates()).total.runMs).toMatchObject({ isRough: true })
 })
 
 test('totals never fall while counts are written, summed and pruned', async () => {

@@ -1,0 +1,71 @@
+import { checkName, checkOptions } from '../../core/names.ts'
+import type { Clock } from '../../core/time/clock.ts'
+import { readHistogram } from '../../core/time/duration-buckets.ts'
+import { dateFrom, instantText } from '../../core/time/instant-text.ts'
+import { percentilesOf } from '../../core/time/percentiles.ts'
+import type { Percentiles } from '../../core/time/percentiles.ts'
+import { firstStepAt, RANGE_STEPS, TIME_RANGES } from '../../core/time/time-ranges.ts'
+import type { TimeRange } from '../../core/time/time-ranges.ts'
+import type { Runner } from '../../database/connections/executor.ts'
+import { InvalidOptionError } from '../../errors.ts'
+import type { Count } from './stats.ts'
+import { timeSeries } from './time-series-statements.ts'
+
+export interface TimeSeriesOptions {
+  /** How far back. It sets the length of a step, from a minute to a day. Default `'1h'`. */
+  last?: TimeRange | undefined
+  /** Only this queue, with its groups. Default: all. */
+  queue?: string | undefined
+  /** Only the kind with this name. Default: all. */
+  kind?: string | undefined
+}
+
+export interface TimeStep {
+  readonly enqueued: number
+  /** Runs that completed. */
+  readonly completed: number
+  /** Runs that failed, whether or not the job is retried. */
+  readonly failed: number
+  /** Jobs that died. */
+  readonly dead: number
+  /** How long jobs were due before they started in this step. Null: none started. */
+  readonly waitMs: Percentiles | null
+  /** The highest count of due jobs. Workers count them once a minute. Null: unknown, as when no worker ran. */
+  readonly backlog: Count | null
+}
+
+export interface TimeSeries {
+  /** When the first step begins: a multiple of `everyMs` since 1970, in UTC. */
+  readonly from: Date
+  readonly to: Date
+  readonly everyMs: number
+  /** Oldest first. The last one is in progress. */
+  readonly steps: readonly TimeStep[]
+}
+
+export async function readTimeSeries(
+  options: TimeSeriesOptions,
+  runner: Runner,
+  clock: Clock,
+): Promise<TimeSeries> {
+  checkOptions('timeSeries', options, ['last', 'queue', 'kind'])
+  const { last = '1h', queue, kind } = options
+  if (!TIME_RANGES.includes(last))
+    throw new InvalidOptionError('last', last, `expected one of ${TIME_RANGES.join(', ')}.`)
+  const range = RANGE_STEPS[last]
+  const to = clock.now()
+  const from = firstStepAt(range, to)
+  const rows = await runner.run(timeSeries, {
+    from: instantText(from),
+    every_ms: range.everyMs,
+    last_step: range.steps - 1,
+    queue: queue === undefined ? '' : checkName('queue', queue),
+    kind: kind === undefined ? '' : checkName('kind', kind),
+  })
+  const steps = rows.map(({ waits, fine_waits, due, has_more_due, ...counts }) => ({
+    ...counts,
+    waitMs: percentilesOf(readHistogram(waits, fine_waits)),
+    backlog: due === null ? null : { value: due, exact: !has_more_due },
+  }))
+  return { from: dateFrom(from), to: dateFrom(to), everyMs: range.everyMs, steps }
+}
