@@ -150,7 +150,9 @@ export type {
   DecisionListOptions,
   DecisionRecord,
   Decisions,
-  RemovalRecord,
+  JobDecision,
+  JobDecisionRecord,
+  JobDecisionWhat,
 } from './jobs/inspect/decisions.ts'
 export type { QueueDefaults } from './jobs/define/queue-defaults.ts'
 

@@ -31,6 +31,7 @@ const FILES: readonly (readonly [name: string, title: string])[] = [
   ['overview', 'Session, overview, failures, doctor'],
   ['jobs', 'Jobs'],
   ['operations', 'Queues, workers, schedules, streams, locks, outboxes'],
+  ['actions', 'Enqueueing, all queues, removing a schedule, audit log'],
 ]
 
 function typesIn(name: string): string {
@@ -74,7 +75,7 @@ Errors are \`{ "error": { "code": "UNKNOWN_JOB", "message": "…" } }\`. [Errors
 | --- | --- |
 | 400 | \`INVALID_OPTION\`, \`INVALID_NAME\`, \`INVALID_INPUT\`, \`NOT_JSON\`: the message has the value and the cure |
 | 401 | the password of the command is missing or wrong |
-| 403 | \`NO_ACCESS\`; \`READ_ONLY\`: the level is \`view\`; \`NO_PAYLOADS\`: a search in inputs, keys or groups, or the list of groups, by a viewer who may not see them; \`CROSS_SITE\`: the request comes from a page of another site |
+| 403 | \`NO_ACCESS\`; \`READ_ONLY\`: the level is \`view\`; \`DELETE_DISABLED\`: \`allowDelete\` is not set; \`NO_PAYLOADS\`: a search in inputs, keys or groups, or the list of groups, by a viewer who may not see them; \`CROSS_SITE\`: the request comes from a page of another site |
 | 404 | \`UNKNOWN_JOB\`, \`UNKNOWN_SCHEDULE\`, \`EVENTS_TRIMMED\`, \`UNKNOWN_ROUTE\` |
 | 413 | \`PAYLOAD_TOO_LARGE\` |
 | 500 | \`FAILED\`: the log of the server says what |
@@ -122,6 +123,11 @@ const TEXTS: ReadonlyMap<string, Text> = new Map<string, Text>([
   ['POST jobs/cancel', [CHANGED, '`CancelRequest`']],
   ['POST jobs/retry', [CHANGED, '`RetryRequest`']],
   ['POST jobs/reschedule', [CHANGED, '`RescheduleRequest`']],
+  ['POST jobs/remove', [CHANGED, '`ChangeRequest`; needs `allowDelete`. Running jobs stay']],
+  ['POST jobs/enqueue', ['`EnqueueResponse`', '`EnqueueRequest`']],
+  ['GET kinds', ['`KindsResponse`', 'the kinds and queues in use']],
+  ['GET kinds/options', ['`KindOptionsResponse`', 'what a new job of `kind` would get']],
+  ['GET decisions', ['`AuditResponse`', 'the audit log; `what`, `name`, `limit`, `cursor`']],
   ['POST jobs/copy', ['`CopyResponse`', '`CopyRequest`']],
   ['GET failures', ['`FailuresResponse`', 'groups by kind and error; `last` such as `1h`, `kind`']],
   ['GET queues', ['`QueuesResponse`', 'queues with their limits, and the numbers of their kinds']],
@@ -136,6 +142,8 @@ const TEXTS: ReadonlyMap<string, Text> = new Map<string, Text>([
   ],
   ['POST queues/pause', ['', '`QueueRequest`']],
   ['POST queues/resume', ['', '`QueueRequest`; also ends a hold']],
+  ['POST queues/pause-all', ['`AllQueuesResponse`', 'pauses the queues that are in use now']],
+  ['POST queues/resume-all', ['`AllQueuesResponse`', 'resumes only those that `pause-all` paused']],
   ['POST queues/limit', ['', '`QueueRequest`; `limits` replaces the override']],
   ['POST queues/defaults', ['', '`QueueRequest`; `defaults` replaces those that were set']],
   ['GET workers', ['`WorkersResponse`', 'workers of the last day, with their running jobs']],
@@ -148,6 +156,7 @@ const TEXTS: ReadonlyMap<string, Text> = new Map<string, Text>([
   ],
   ['POST schedules/pause', ['', '`NameRequest`']],
   ['POST schedules/resume', ['', '`NameRequest`']],
+  ['POST schedules/remove', ['`RemoveScheduleResponse`', '`NameRequest`; needs `allowDelete`']],
   ['POST schedules/run', ['`CopyResponse`', '`NameRequest`: enqueues its job now']],
   ['GET streams', ['`StreamsResponse`', 'streams with their consumers']],
   [

@@ -1,6 +1,6 @@
 import { InvalidOptionError } from '../errors.ts'
 import { duration } from '../index.ts'
-import type { Duration } from '../index.ts'
+import type { Duration, JobKind } from '../index.ts'
 import type { AccessCheck } from './access.ts'
 import { hideSecrets } from './secrets/hide-secrets.ts'
 import type { Redact } from './secrets/redaction.ts'
@@ -25,6 +25,15 @@ export interface DashboardOptions<Context> {
   access: AccessCheck<Context>
   /** Shown in the header and in the browser's tab, for example `'shop, production'`. Default none. */
   title?: string | undefined
+  /**
+   * Lets those who may `operate` delete jobs and remove schedules, which cannot be undone. Default false.
+   */
+  allowDelete?: boolean | undefined
+  /**
+   * The kinds of your application. A job that an operator enqueues is then validated and gets all options of its kind.
+   * Other kinds get the options of their newest job. Default none.
+   */
+  kinds?: readonly JobKind[] | undefined
   /**
    * Who sees inputs, results, carries, attachments, notes, keys and groups: those who may `view`, only those
    * who may `operate`, or no one. Default `'operate'`.
@@ -56,6 +65,8 @@ export interface DashboardOptions<Context> {
 export interface DashboardSettings<Context> {
   readonly access: AccessCheck<Context>
   readonly title: string
+  readonly allowDelete: boolean
+  readonly kinds: ReadonlyMap<string, JobKind>
   readonly payloads: 'view' | 'operate' | 'never'
   readonly redact: Redact
   readonly targets: Readonly<Record<string, Duration>>
@@ -78,10 +89,25 @@ export function dashboardSettings<Context>(
   }
   checkFields('targets', targets, undefined)
   for (const [queue, target] of Object.entries(targets)) checkTarget(queue, target)
-  return { access, title, payloads, redact, targets, links: linksOf(options.links ?? {}) }
+  const { allowDelete = false } = options
+  if (typeof allowDelete !== 'boolean') {
+    throw new InvalidOptionError('allowDelete', allowDelete, 'expected true or false.')
+  }
+  const kinds = kindsByName(options.kinds ?? [])
+  const links = linksOf(options.links ?? {})
+  return { access, title, allowDelete, kinds, payloads, redact, targets, links }
 }
 
-const OPTIONS = ['access', 'title', 'payloads', 'redact', 'targets', 'links']
+const OPTIONS = [
+  'access',
+  'title',
+  'payloads',
+  'redact',
+  'targets',
+  'links',
+  'allowDelete',
+  'kinds',
+]
 const PAYLOADS = ['view', 'operate', 'never']
 const NO_ACCESS = `specify who may open the dashboard. For example:
 
@@ -89,6 +115,13 @@ const NO_ACCESS = `specify who may open the dashboard. For example:
     access: (request, context) => (context.user?.isAdmin ? 'operate' : 'none'),
   })
 `
+
+function kindsByName(kinds: readonly JobKind[]): ReadonlyMap<string, JobKind> {
+  if (!Array.isArray(kinds) || kinds.some((kind) => typeof kind?.is !== 'function')) {
+    throw new InvalidOptionError('kinds', kinds, 'expected an array of what defineJob() returned.')
+  }
+  return new Map(kinds.map((kind: JobKind) => [kind.name, kind]))
+}
 
 function checkTarget(queue: string, target: Duration): void {
   const time = typeof target === 'string' ? duration(target) : target

@@ -7,6 +7,7 @@ import type { StatsCache } from './stats-cache.ts'
 import type { DashboardSettings } from './options.ts'
 import type { Parameters } from './parameters.ts'
 import type { Redaction } from './secrets/redaction.ts'
+import { HttpError } from './http-error.ts'
 
 /** The dependencies of all routes. */
 export interface RouteContext {
@@ -48,4 +49,14 @@ export type Routes = Readonly<Record<string, Route>>
 /** Who makes a change, and why, for the journal. */
 export function decisionFromRequest({ viewer, parameters }: Call): DecisionOptions {
   return { by: viewer.by ?? undefined, why: parameters.string('why') }
+}
+
+/** Mounts from before the dashboard could delete must not get that right with an upgrade. */
+export function checkMayDelete({ settings }: RouteContext): void {
+  if (settings.allowDelete) return
+  throw new HttpError(
+    403,
+    'DELETE_DISABLED',
+    'Deleting is turned off. Pass allowDelete: true to dashboard(), or --allow-delete to the command.',
+  )
 }

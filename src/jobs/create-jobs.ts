@@ -5,7 +5,7 @@ import { checkOptions } from '../core/names.ts'
 import type { Warn } from '../core/warn.ts'
 import type { Runner } from '../database/connections/executor.ts'
 import type { Notifier } from '../database/notifier/notifier.ts'
-import { InvalidOptionError } from '../errors.ts'
+import { InvalidOptionError, UnknownJobError } from '../errors.ts'
 import { cancel } from './change/cancel.ts'
 import { cleanUp } from './change/cleanup.ts'
 import { copy } from './change/copy.ts'
@@ -40,6 +40,9 @@ import { remove } from './change/remove.ts'
 import type { RemoveContext } from './change/remove.ts'
 import { countJobs } from './stats/count.ts'
 import { listLogLines } from './inspect/logs.ts'
+import { isId } from '../core/id.ts'
+import { getJob } from './inspect/inspect-statements.ts'
+import { storedKind } from './define/stored-kind.ts'
 
 export interface JobsOptions {
   readonly runner: () => Runner
@@ -147,6 +150,11 @@ export function createJobs(options: JobsOptions): JobsParts {
       reschedule(which, to, { options: settings, context: options }),
     remove: async (which, settings = {}) => remove(which, settings, options),
     copy: async (id, settings = {}) => copy(id, settings, options),
+    async kindOf(id) {
+      const [row] = isId(id) ? await options.runner().run(getJob, { id }) : []
+      if (row === undefined) throw new UnknownJobError(id)
+      return storedKind(row)
+    },
     cleanup: async (filter, settings = {}) => cleanUp(filter, settings, options),
     explain: async (id) => explain(id, options.runner(), clock),
     events(settings = {}) {

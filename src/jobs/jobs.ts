@@ -176,7 +176,7 @@ export interface Jobs extends SignalSender<Ids | Omit<JobFilter, 'kind'>> {
    *
    * Nothing keeps waiting: a parent sees the child as cancelled, unfinished children are cancelled, the next message
    * of the key gets its turn, and `jobs.wait` throws `UnknownJobError`. An empty filter, or a field that is undefined,
-   * is an error. `decisions.list({ what: 'remove-jobs' })` has who removed how many jobs, but not the filter.
+   * is an error. `decisions.list({ what: 'remove-jobs' })` has who removed how many jobs, and of the filter only the kind.
    *
    * @example
    * await mill.jobs.remove({ input: { customerId: 7 } }, { by: 'ada', why: 'erasure request' })
@@ -193,6 +193,15 @@ export interface Jobs extends SignalSender<Ids | Omit<JobFilter, 'kind'>> {
    * const { id } = await mill.jobs.copy(old, { input: { ...job.input, cents: 500 }, by: 'ada' })
    */
   copy(id: string, options?: CopyOptions): Promise<{ readonly id: string }>
+  /**
+   * Returns a kind with the stored options of a job: queue, priority, retries, lease, timeout, retention, cost and hooks.
+   * It is for tools that enqueue without the definition. It accepts any input, and has no group, key or expiry. Throws
+   * `UnknownJobError`.
+   *
+   * @example
+   * await mill.enqueue(await mill.jobs.kindOf(id), { orderId: 7 }, { delay: '5m' })
+   */
+  kindOf(id: string): Promise<JobKind>
   /**
    * Deletes the records of jobs that ended before a time, or longer ago than a duration, with their
    * journals. Their `keep` option is ignored. Jobs that have not ended stay. The server

@@ -134,7 +134,7 @@ test('jobs remove needs a confirmation for a filter, and is audited', async () =
   expect((await run('jobs', 'count', '--up-to', '1')).out).toBe('1+\n')
   expect((await run('jobs', 'remove', id)).code).toBe(0)
   expect((await run('jobs', 'remove', id)).code).toBe(1)
-  expect((await run('decisions', '--removals')).out).toMatch(/remove-jobs +2 jobs +ada/)
+  expect((await run('decisions', '--jobs')).out).toMatch(/remove-jobs +\w+ +2 +ada/)
   const [byId] = (await mill.decisions.list({ what: 'remove-jobs' }).page()).items
   expect(byId?.by).toBe(userInfo().username)
 

@@ -1,3 +1,4 @@
+import { Option } from 'commander'
 import type { Command } from 'commander'
 import { open } from '../../index.ts'
 import { requireExistingDatabase } from '../input/config.ts'
@@ -16,6 +17,11 @@ export function addDashboardCommand(program: Command): void {
       '127.0.0.1',
     )
     .option('--read-only', 'disable all actions that change data')
+    .addOption(
+      new Option('--allow-delete', 'allow deleting jobs and removing schedules').conflicts(
+        'readOnly',
+      ),
+    )
     .option('--title <text>', 'shown in the header (default: the name of the database)')
     .option('--demo', 'show a simulated shop; no database is needed')
     .action((flags: DashboardFlags, command: Command) =>
@@ -44,12 +50,13 @@ export function addDashboardCommand(program: Command): void {
     )
 }
 
-const SHOP = { database: 'demo', schema: undefined } as const
+const SHOP = { database: 'demo', schema: undefined, allowDelete: true } as const
 
 interface DashboardFlags {
   readonly port?: string
   readonly host: string
   readonly readOnly?: boolean
+  readonly allowDelete?: boolean
   readonly title?: string
   readonly demo?: boolean
 }

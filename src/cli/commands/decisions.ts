@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import type { DecisionRecord, RemovalRecord } from '../../index.ts'
+import type { DecisionRecord, JobDecisionRecord } from '../../index.ts'
 import { EXIT_OK } from '../exit-code.ts'
 import { groupCell, table } from '../output/output.ts'
 import { runReadOnly } from '../run-command.ts'
@@ -11,12 +11,12 @@ export function addDecisionsCommand(program: Command): void {
     .description('list who paused, resumed, limited, released or skipped something, newest first')
     .argument('[name]', 'of a queue, schedule, lock or outbox')
     .option('-n, --limit <number>', 'the maximum number of entries', '20')
-    .option('--removals', 'also list who removed jobs, and how many')
+    .option('--jobs', 'also list removals of jobs, and changes of jobs in the dashboard')
     .action((name: string | undefined, flags: DecisionFlags, command: Command) => {
       const limit = countOption('--limit', flags.limit, 1)
       return runReadOnly(command, async (mill, { output }) => {
         const { items } = await (
-          flags.removals === true
+          flags.jobs === true
             ? mill.decisions.list({ what: 'all', name, limit })
             : mill.decisions.list({ name, limit })
         ).page()
@@ -29,20 +29,21 @@ export function addDecisionsCommand(program: Command): void {
 
 interface DecisionFlags {
   readonly limit: string
-  readonly removals?: boolean
+  readonly jobs?: boolean
 }
 
-function decisionTable(decisions: readonly (DecisionRecord | RemovalRecord)[]): string {
+function decisionTable(decisions: readonly (DecisionRecord | JobDecisionRecord)[]): string {
   return table(
-    ['at', 'what', 'name', 'group', 'by', 'why'],
+    ['at', 'what', 'name', 'jobs', 'group', 'by', 'why'],
     decisions.map(({ at, what, name, group, by, why, ...rest }) => [
       at,
       what,
-      'count' in rest ? `${rest.count} ${rest.count === 1 ? 'job' : 'jobs'}` : name,
+      name,
+      'count' in rest ? rest.count : undefined,
       groupCell(group),
       by,
       why,
     ]),
-    ['group'],
+    ['jobs', 'group'],
   )
 }

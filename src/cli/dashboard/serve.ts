@@ -19,6 +19,7 @@ export interface ServeSettings {
   readonly port: number | undefined
   readonly host: string
   readonly readOnly: boolean
+  readonly allowDelete: boolean
   readonly title: string | undefined
   readonly password: string | undefined
 }
@@ -27,7 +28,7 @@ export interface ServeSettings {
 export function serveSettings(options: {
   readonly [Key in keyof ServeSettings]?: ServeSettings[Key] | undefined
 }): ServeSettings {
-  const { port, host = '127.0.0.1', readOnly = false, title } = options
+  const { port, host = '127.0.0.1', readOnly = false, allowDelete = false, title } = options
   const password = options.password || undefined
   if (port !== undefined && port > 65_535) {
     throw new InvalidOptionError('--port', port, 'expected a number up to 65535.')
@@ -35,7 +36,7 @@ export function serveSettings(options: {
   if (password === undefined && !isLoopback(host)) {
     throw new InvalidOptionError('--host', host, NO_PASSWORD)
   }
-  return { port, host, readOnly, title, password }
+  return { port, host, readOnly, allowDelete, title, password }
 }
 
 const NO_PASSWORD = `without a password anyone on the network could change jobs. Do one of these:
@@ -54,7 +55,7 @@ export async function serveDashboard(
   options: ServeOptions,
   output: Output,
 ): Promise<ExitCode> {
-  const { password, database, schema = 'millrace', readOnly } = options
+  const { password, database, schema = 'millrace', readOnly, allowDelete } = options
   const signal = shutdownSignal()
   const level = readOnly ? 'view' : 'operate'
   const checkPassword = password === undefined ? undefined : createPasswordCheck(password)
@@ -66,7 +67,12 @@ export async function serveDashboard(
     return by === '' ? level : { level, by }
   }
 
-  const handler = dashboard(mill, { access, title: options.title ?? name, payloads: 'view' })
+  const handler = dashboard(mill, {
+    access,
+    title: options.title ?? name,
+    payloads: 'view',
+    allowDelete,
+  })
   const server = createServer((request, response) => {
     // A page of another site can make its own host name resolve to this machine (DNS rebinding). It
     // cannot change the name in the header.

@@ -174,11 +174,20 @@ export interface ChildrenResponse extends PolledResponse {
   readonly hasMore: boolean
 }
 
-/** `POST api/jobs/cancel`, `retry` and `reschedule`: one batch. Call again with `next` as `cursor`. */
+/** `POST api/jobs/cancel`, `retry`, `reschedule`, `remove` and `signal`: one batch. Call again with `next` as `cursor`. */
 export interface ChangeResponse {
   readonly matched: number
   readonly applied: number
   readonly next: string | null
+  /** In a dry run: pass it with the later steps, and with the change itself. */
+  readonly countedAt?: Time
+  /** If `countedAt` was passed: the time of this step. As `finishedAfter` and `finishedBefore` they find what it cancelled. */
+  readonly changedAfter?: Time
+  readonly changedBefore?: Time
+  /** In the first step of a dry run of `cancel` or `remove`: how many of all selected jobs are running, if any. */
+  readonly running?: number
+  /** In a dry run of `signal`: the names that the first jobs wait for. */
+  readonly signals?: readonly string[]
   /** For a retry: steps that run again. */
   readonly repeated?: readonly string[]
   /** For a retry: steps that completed after the failure, and are not undone. */

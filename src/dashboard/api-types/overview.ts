@@ -15,6 +15,8 @@ export interface SessionResponse {
   readonly version: string
   /** Whether this viewer sees inputs, results, carries, attachments, keys and groups. */
   readonly seesPayloads: boolean
+  /** Whether this viewer may delete jobs and remove schedules: see the option `allowDelete`. */
+  readonly mayDelete: boolean
   /** URL templates with the placeholders `{traceId}`, `{id}` and `{worker}`. */
   readonly links: { readonly trace: string | null; readonly logs: string | null }
 }

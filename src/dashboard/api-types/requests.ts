@@ -32,16 +32,21 @@ export interface JobsQuery extends JobsFilter {
   readonly cursor?: string
 }
 
-/** `POST api/jobs/cancel` and `retry`: `ids` or `filter`. */
+/** `POST api/jobs/cancel`, `retry` and `remove`: `ids` or `filter`. */
 export interface ChangeRequest {
   readonly ids?: readonly string[]
-  readonly filter?: JobsFilter
-  /** The reason, recorded in the journal. */
+  /** With `id` it selects among these jobs. */
+  readonly filter?: JobsFilter & { readonly id?: readonly string[] }
+  /** The reason, recorded in the journal and the audit log. */
   readonly why?: string
   /** Counts the jobs that match and changes nothing. */
   readonly dryRun?: boolean
   /** `next` of the previous response. */
   readonly cursor?: string
+  /** Stops when this many jobs have matched. Pass the count of the dry run, less those of earlier steps. */
+  readonly limit?: number
+  /** From the dry run. Jobs that were enqueued since are left out, and all steps share one audit entry. */
+  readonly countedAt?: Time
 }
 
 /** `POST api/jobs/cancel` */
@@ -54,6 +59,10 @@ export interface CancelRequest extends ChangeRequest {
 export interface RetryRequest extends ChangeRequest {
   /** With one id: the `entry` of a step. It and all later steps run again. */
   readonly from?: number
+  /** `as-before` undoes a cancel: the job is due when it would have been. Default `now`. */
+  readonly due?: 'now' | 'as-before'
+  /** Deletes the signals that repeated waits had read. */
+  readonly discardSignals?: boolean
   /** Also retries workflows whose hook has run. */
   readonly force?: boolean
 }
@@ -70,15 +79,16 @@ export interface CopyRequest {
   readonly id: string
   /** The JSON text of the new input. Without it the copy has the input of the job. */
   readonly input?: string
+  readonly why?: string
 }
 
 export interface CopyResponse {
   readonly id: string
 }
 
-/** `POST api/jobs/signal` */
-export interface SignalRequest {
-  readonly id: string
+/** `POST api/jobs/signal`: `id`, or the fields of `ChangeRequest` for many jobs that have not ended. */
+export interface SignalRequest extends ChangeRequest {
+  readonly id?: string
   /** The name in `run.waitFor` or `run.receive`. */
   readonly name: string
   /** The JSON text of the data. Without it the handler gets `undefined`. */
@@ -111,9 +121,11 @@ export interface GroupsQuery {
   readonly limit?: number
 }
 
-/** `POST api/schedules/pause`, `resume` and `run`; `POST api/locks/release` */
+/** `POST api/schedules/pause`, `resume`, `run` and `remove`; `POST api/locks/release` */
 export interface NameRequest {
   readonly name: string
+  /** Only for `remove`. */
+  readonly dryRun?: boolean
   readonly why?: string
 }
 

@@ -1,25 +1,29 @@
+import { createId } from '../../core/id.ts'
 import { InvalidOptionError, UnknownJobError } from '../../errors.ts'
 import { JsonText } from '../../index.ts'
-import type { ChangedStep, JobFilter, KindStep, Mill, Priority, StepOptions } from '../../index.ts'
+import type { ChangedStep, KindStep, Mill, StepOptions } from '../../index.ts'
 import type { ChangeResponse } from '../api-types/jobs.ts'
 import type { CopyResponse } from '../api-types/requests.ts'
-import type { Parameters } from '../parameters.ts'
+import { checkMayDelete, decisionFromRequest } from '../route.ts'
 import type { RouteContext, Call, Routes } from '../route.ts'
 import { HIDDEN } from '../secrets/secret-names.ts'
-import { BODY_ONLY_FIELDS, FILTER_FIELDS, parseJobFilter } from './jobs-filter.ts'
-
-const CHANGE_FIELDS = ['ids', 'filter', 'why', 'dryRun', 'cursor']
+import { CHANGE_FIELDS, changeSelectedJobs, inStates, isIds, priorityOf } from './job-selection.ts'
+import type { Selection } from './job-selection.ts'
 
 export const jobChangeRoutes: Routes = {
   'POST jobs/cancel': {
     type: 'change',
     async handle(call, context) {
-      const { parameters } = call
-      parameters.only(...CHANGE_FIELDS, 'force')
-      const options = { ...bulkOptionsOf(call), force: parameters.boolean('force') }
-      return toChangeResponse(
-        await context.mill.jobs.cancel(await selectJobs(call, context), options),
-      )
+      const { mill } = context
+      call.parameters.only(...CHANGE_FIELDS, 'force')
+      const force = call.parameters.boolean('force')
+      return changeSelectedJobs(call, context, {
+        what: 'cancel-jobs',
+        apply: async (jobs, options) => ({
+          ...toChangeResponse(await mill.jobs.cancel(jobs, { ...options, force })),
+          ...(await countRunning(mill, jobs, options)),
+        }),
+      })
     },
   },
   'POST jobs/retry': { type: 'change', handle: retry },
@@ -29,47 +33,74 @@ export const jobChangeRoutes: Routes = {
       const { parameters } = call
       parameters.only(...CHANGE_FIELDS, 'at', 'priority')
       const to = { at: parameters.time('at'), priority: priorityOf(parameters) }
-      return toChangeResponse(
-        await context.mill.jobs.reschedule(
-          await selectJobs(call, context),
-          to,
-          bulkOptionsOf(call),
-        ),
-      )
+      return changeSelectedJobs(call, context, {
+        what: 'reschedule-jobs',
+        apply: async (jobs, options) =>
+          toChangeResponse(await context.mill.jobs.reschedule(jobs, to, options)),
+      })
+    },
+  },
+  'POST jobs/remove': {
+    type: 'change',
+    async handle(call, context) {
+      const { mill } = context
+      checkMayDelete(context)
+      call.parameters.only(...CHANGE_FIELDS)
+      return changeSelectedJobs(call, context, {
+        what: 'remove-jobs',
+        apply: async (jobs, options) => ({
+          ...toChangeResponse(await mill.jobs.remove(jobs, options)),
+          ...(await countRunning(mill, jobs, options)),
+        }),
+      })
     },
   },
   'POST jobs/copy': { type: 'change', handle: copy },
 }
 
+/** Only the first step of a dry run counts them. */
+async function countRunning(
+  mill: Mill,
+  jobs: Selection,
+  { dryRun, cursor }: StepOptions,
+): Promise<Pick<ChangeResponse, 'running'>> {
+  if (dryRun !== true || cursor !== undefined) return {}
+  const { value } = await mill.jobs.count(inStates(jobs, ['running']))
+  return value === 0 ? {} : { running: value }
+}
+
 async function retry(call: Call, context: RouteContext): Promise<ChangeResponse> {
   const { mill, redaction } = context
-  call.parameters.only(...CHANGE_FIELDS, 'from', 'force')
-  const jobs = await selectJobs(call, context)
-  const entry = call.parameters.integer('from', MAX_ENTRY)
-  const from = entry === undefined ? undefined : await stepName(mill, jobs, entry)
-  const { repeated, afterFailure, blocked, ...result } = await mill.jobs.retry(jobs, {
-    ...bulkOptionsOf(call),
-    from,
-    force: call.parameters.boolean('force'),
-  })
-  const nameOf = ({ kind, step }: KindStep): string => redaction.text(step, { kind, part: 'step' })
-  return {
-    ...toChangeResponse(result),
-    ...(blocked !== undefined && { blocked }),
-    ...(repeated !== undefined && { repeated: repeated.map(nameOf) }),
-    ...(afterFailure !== undefined && { afterFailure: afterFailure.map(nameOf) }),
+  const { parameters } = call
+  parameters.only(...CHANGE_FIELDS, 'from', 'force', 'due', 'discardSignals')
+  const entry = parameters.integer('from', MAX_ENTRY)
+  const flags = {
+    force: parameters.boolean('force'),
+    discardSignals: parameters.boolean('discardSignals'),
+    due: parameters.oneOf('due', ['now', 'as-before']),
   }
+  const nameOf = ({ kind, step }: KindStep): string => redaction.text(step, { kind, part: 'step' })
+  return changeSelectedJobs(call, context, {
+    what: 'retry-jobs',
+    async apply(jobs, options) {
+      const from = entry === undefined ? undefined : await stepName(mill, jobs, entry)
+      const result = await mill.jobs.retry(jobs, { ...options, ...flags, from })
+      const { repeated, afterFailure, blocked } = result
+      return {
+        ...toChangeResponse(result),
+        ...(blocked !== undefined && { blocked }),
+        ...(repeated !== undefined && { repeated: repeated.map(nameOf) }),
+        ...(afterFailure !== undefined && { afterFailure: afterFailure.map(nameOf) }),
+      }
+    },
+  })
 }
 
 const MAX_ENTRY = 999_999_999
 
 /** The page names a step by its entry, because it may see only a redacted name. */
-async function stepName(
-  mill: Mill,
-  jobs: readonly string[] | JobFilter,
-  entry: number,
-): Promise<string> {
-  const [id, ...others]: readonly string[] = Array.isArray(jobs) ? jobs : []
+async function stepName(mill: Mill, jobs: Selection, entry: number): Promise<string> {
+  const [id, ...others] = isIds(jobs) ? jobs : []
   if (id === undefined || others.length > 0)
     throw new InvalidOptionError('from', entry, 'pass exactly one id with it.')
   for await (const step of mill.jobs.steps(id, { text: true }))
@@ -85,69 +116,32 @@ async function stepName(
  * Enqueues a copy. The viewer may have edited the redacted input, which has the string `hidden` in place of
  * each secret.
  */
-async function copy(
-  { parameters, viewer }: Call,
-  { mill, redaction }: RouteContext,
-): Promise<CopyResponse> {
-  parameters.only('id', 'input')
+async function copy(call: Call, context: RouteContext): Promise<CopyResponse> {
+  const { mill, redaction, clientContext } = context
+  const { parameters } = call
+  parameters.only('id', 'input', 'why')
   const id = parameters.required('id')
   const text = parameters.string('input')
-  const by = viewer.by ?? undefined
-  if (text === undefined) return mill.jobs.copy(id, { by })
+  const decision = decisionFromRequest(call)
   const stored = await mill.jobs.get(id, { text: true })
   if (stored === null) throw new UnknownJobError(id)
-  const about = { kind: stored.kind, part: 'input' } as const
-  const redacted = redaction.document(stored.input, about, true)
-  if (redacted?.text !== stored.input.text && text.includes(HIDDEN)) {
-    throw new InvalidOptionError('input', HIDDEN, HIDDEN_SECRET_MESSAGE)
+  const { kind } = stored
+  if (text?.includes(HIDDEN) === true) {
+    const redacted = redaction.document(stored.input, { kind, part: 'input' }, true)
+    if (redacted?.text !== stored.input.text)
+      throw new InvalidOptionError('input', HIDDEN, HIDDEN_SECRET_MESSAGE)
   }
-  return mill.jobs.copy(id, { by, input: new JsonText(text) })
+  const input = text === undefined ? undefined : new JsonText(text)
+  const jobId = createId(clientContext.clock.now())
+  await mill.decisions.record({ what: 'enqueue-jobs', kind, jobId, ...decision }, async () => {
+    await mill.jobs.copy(id, { ...decision, input, id: jobId })
+    return { applied: 1 }
+  })
+  return { id: jobId }
 }
 
 const HIDDEN_SECRET_MESSAGE =
   'the dashboard hides a secret there. Replace it with the real value, or copy the job without an input.'
-
-/** A bulk change returns after two seconds, so the viewer sees its progress. */
-function bulkOptionsOf({ parameters, viewer }: Call): StepOptions {
-  return {
-    by: viewer.by ?? undefined,
-    why: parameters.string('why'),
-    dryRun: parameters.boolean('dryRun'),
-    cursor: parameters.string('cursor'),
-    within: '2s',
-  }
-}
-
-/** The jobs to change: those with these ids, or all that match the filter. */
-async function selectJobs(
-  call: Call,
-  context: RouteContext,
-): Promise<readonly string[] | JobFilter> {
-  const { parameters } = call
-  const ids = parameters.strings('ids')
-  const fields = parameters.nested('filter')
-  if ((ids === undefined) === (fields === undefined)) {
-    throw new InvalidOptionError('ids', ids, 'pass either ids or filter.')
-  }
-  if (fields === undefined) return ids ?? []
-  fields.only(...FILTER_FIELDS, ...BODY_ONLY_FIELDS)
-  for (const [name, value] of Object.entries(parameters.object('filter') ?? {})) {
-    if (value !== null) continue
-    throw new InvalidOptionError(
-      name,
-      value,
-      'it would match every job. Pass a value, or leave it out.',
-    )
-  }
-  return parseJobFilter({ ...call, parameters: fields }, context)
-}
-
-function priorityOf(parameters: Parameters): Priority | undefined {
-  const priority = parameters.integer('priority', 9)
-  return PRIORITIES.find((each) => each === priority)
-}
-
-const PRIORITIES: readonly Priority[] = [0, 1, 2, 3, 4, 5, 6, 7, 8, 9]
 
 function toChangeResponse({ matched, applied, next }: ChangedStep): ChangeResponse {
   return { matched, applied, next }

@@ -13,6 +13,10 @@ import { sessionRoutes } from './session-routes.ts'
 import { streamsRoutes } from './streams-routes.ts'
 import { workersRoutes } from './workers-routes.ts'
 import { workflowRoutes } from './workflow-routes.ts'
+import { signalRoutes } from './signal-routes.ts'
+import { enqueueRoutes } from './enqueue-routes.ts'
+import { allQueuesRoutes } from './all-queues-routes.ts'
+import { decisionsRoutes } from './decisions-routes.ts'
 
 const ALL: Routes = {
   ...sessionRoutes,
@@ -21,6 +25,10 @@ const ALL: Routes = {
   ...jobChangeRoutes,
   ...jobRoutes,
   ...workflowRoutes,
+  ...signalRoutes,
+  ...enqueueRoutes,
+  ...allQueuesRoutes,
+  ...decisionsRoutes,
   ...failuresRoutes,
   ...queuesRoutes,
   ...groupsRoutes,

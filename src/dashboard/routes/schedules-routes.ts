@@ -1,10 +1,13 @@
 import type { ScheduleOverview } from '../../index.ts'
 import type { CopyResponse } from '../api-types/requests.ts'
 import type { ScheduleResponse, SchedulesResponse } from '../api-types/operations.ts'
-import { decisionFromRequest } from '../route.ts'
-import type { RouteContext, Routes } from '../route.ts'
+import { decisionFromRequest, checkMayDelete } from '../route.ts'
+import type { RouteContext, Routes, Call } from '../route.ts'
 import { groupField, toJobResponse, timeOrNull } from './job-response.ts'
 import type { Visibility } from './job-response.ts'
+import { UnknownScheduleError } from '../../index.ts'
+import { hasLiveWorker } from './known-names.ts'
+import type { RemoveScheduleResponse } from '../api-types/actions.ts'
 
 /**
  * With more schedules than this, the list has only the next time of each, and no last job. Pass `name` for
@@ -40,6 +43,7 @@ export const schedulesRoutes: Routes = {
       return {}
     },
   },
+  'POST schedules/remove': { type: 'change', handle: remove },
   'POST schedules/run': {
     type: 'change',
     async handle(call, { mill }): Promise<CopyResponse> {
@@ -52,6 +56,25 @@ export const schedulesRoutes: Routes = {
       return { id }
     },
   },
+}
+
+async function remove(call: Call, context: RouteContext): Promise<RemoveScheduleResponse> {
+  const { mill } = context
+  const { parameters } = call
+  checkMayDelete(context)
+  parameters.only('name', 'why', 'dryRun')
+  const name = parameters.required('name')
+  if (!parameters.boolean('dryRun'))
+    return { removed: await mill.schedules.remove(name, decisionFromRequest(call)) }
+  const [schedule] = await mill.schedules.overview([name])
+  if (schedule === undefined) throw new UnknownScheduleError(name)
+  // Nothing records whether code declares a schedule, so these are the signs of it.
+  const removals = await mill.decisions.list({ what: 'remove-schedule', name, limit: 1 }).page()
+  return {
+    removed: false,
+    removedBefore: timeOrNull(removals.items[0]?.at ?? null),
+    hasWorker: await hasLiveWorker(schedule.kind, context),
+  }
 }
 
 async function readSchedules(

@@ -7,7 +7,8 @@ export const sessionRoutes: Routes = {
     async handle({ viewer, seesPayloads }, { settings }): Promise<SessionResponse> {
       const { RELEASE } = await import('../packed-page.ts')
       const { title, links } = settings
-      return { ...viewer, title, version: RELEASE, seesPayloads, links }
+      const mayDelete = settings.allowDelete && viewer.level === 'operate'
+      return { ...viewer, title, version: RELEASE, seesPayloads, mayDelete, links }
     },
   },
 }

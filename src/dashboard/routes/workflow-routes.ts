@@ -1,7 +1,6 @@
 import { UnknownJobError } from '../../errors.ts'
-import { defineJob, JsonText, typed } from '../../index.ts'
 import type { JobSummary, Mill } from '../../index.ts'
-import type { ChangeResponse, ChildrenResponse } from '../api-types/jobs.ts'
+import type { ChildrenResponse } from '../api-types/jobs.ts'
 import type { PolledResponse } from '../api-types/values.ts'
 import type { RouteContext, Call, Routes } from '../route.ts'
 import { toJobResponse } from './job-response.ts'
@@ -32,10 +31,9 @@ export const workflowRoutes: Routes = {
       return context.cache.get({ key }, () => readChildren(call, context))
     },
   },
-  'POST jobs/signal': { type: 'change', handle: sendSignal },
 }
 
-async function kindOf(mill: Mill, id: string): Promise<string> {
+export async function kindOf(mill: Mill, id: string): Promise<string> {
   const job = await mill.jobs.get(id, { text: true })
   if (job === null) throw new UnknownJobError(id)
   return job.kind
@@ -63,17 +61,4 @@ async function hasChildren(mill: Mill, { id, run }: JobSummary): Promise<boolean
   if (run === 0) return false
   const { items, next } = await mill.jobs.list({ parent: id }, { ...SEARCH, limit: 1 }).page()
   return items.length > 0 || next !== null
-}
-
-/** The dashboard does not know the signals of the kind. The worker checks the data when it reads it. */
-async function sendSignal({ parameters }: Call, { mill }: RouteContext): Promise<ChangeResponse> {
-  parameters.only('id', 'name', 'data', 'signalId')
-  const id = parameters.required('id')
-  const name = parameters.required('name')
-  const text = parameters.string('data')
-  const [declared = ''] = name.split(':')
-  const kind = defineJob(await kindOf(mill, id), { signals: { [declared]: typed<unknown>() } })
-  const data = text === undefined ? undefined : new JsonText(text)
-  const options = { id: parameters.string('signalId') }
-  return { ...(await mill.jobs.signal(kind, id, name, data, options)), next: null }
 }

@@ -7,7 +7,7 @@ import { createTimeBudget } from '../../core/time/time-budget.ts'
 import { wait } from '../../core/async/wait.ts'
 import type { Warn } from '../../core/warn.ts'
 import type { Runner } from '../../database/connections/executor.ts'
-import { DatabaseError } from '../../errors.ts'
+import { DatabaseError, InvalidOptionError } from '../../errors.ts'
 import {
   CHUNK_SIZE,
   idChunks,
@@ -73,9 +73,21 @@ export interface StepOptions extends Bulk {
    * step, or by a step that is repeated.
    */
   cursor?: Cursor | string | null | undefined
+  /**
+   * Ends the call when this many jobs have matched, in the order of their ids. Pass the result of a dry run, so that
+   * no more jobs change than were confirmed. Default: no limit.
+   */
+  limit?: number | undefined
 }
 
-export const STEP_OPTIONS: readonly string[] = [...BULK_OPTIONS, 'by', 'why', 'within', 'cursor']
+export const STEP_OPTIONS: readonly string[] = [
+  ...BULK_OPTIONS,
+  'by',
+  'why',
+  'within',
+  'cursor',
+  'limit',
+]
 
 /** The result of `cancel`, `retry`, `reschedule` and `remove`. */
 export interface ChangedStep extends Changed {
@@ -123,7 +135,10 @@ export async function changeJobs(
   change: Change,
   { options, context }: { readonly options: StepOptions; readonly context: BulkContext },
 ): Promise<ChangedStep> {
-  const { dryRun = false, onProgress, signal, within } = options
+  const { dryRun = false, onProgress, signal, within, limit = Infinity } = options
+  if (limit !== Infinity && !(Number.isInteger(limit) && limit > 0)) {
+    throw new InvalidOptionError('limit', limit, 'pass a positive integer, or leave it out.')
+  }
   const { clock } = context
   const { states } = change
   const time = createTimeBudget(
@@ -145,7 +160,8 @@ export async function changeJobs(
   let matched = 0
   let applied = 0
   signal?.throwIfAborted()
-  for await (const chunk of chunks) {
+  for await (const found of chunks) {
+    const chunk = firstOfChunk(found, limit - matched)
     if (chunk.ids.length > 0) {
       const done = await (dryRun
         ? countChunk(chunk, change, context)
@@ -155,11 +171,17 @@ export async function changeJobs(
       onProgress?.(matched)
     }
     signal?.throwIfAborted()
-    if (chunk.last !== null && time.isOver()) {
+    if (chunk.last !== null && (chunk !== found || matched >= limit || time.isOver())) {
       return { matched, applied, next: cursorOf(toCursorKey({ ...start, after: chunk.last })) }
     }
   }
   return { matched, applied, next: null }
+}
+
+function firstOfChunk(chunk: Chunk, count: number): Chunk {
+  if (chunk.ids.length <= count) return chunk
+  const ids = chunk.ids.slice(0, count)
+  return { ...chunk, ids, last: ids.at(-1) ?? null }
 }
 
 export function isIds(which: Ids | JobFilter): which is Ids {

@@ -9,6 +9,7 @@ export type RemoveParams = {
   readonly states: string
   /** The row of `decisions` that an earlier chunk of this call has written. */
   readonly decision: string | null
+  readonly name: string
   readonly by: string | null
   readonly why: string | null
 }
@@ -107,7 +108,7 @@ unthrottled as (
 ),
 decided as (
   insert into millrace.decisions (at, what, name, decided_by, why, removed_jobs)
-  select ${NOW}, 'remove-jobs', 'jobs', $by::text, $why::text, cardinality(a)
+  select ${NOW}, 'remove-jobs', $name::text, $by::text, $why::text, cardinality(a)
   from ids
   where $decision::text is null and cardinality(a) > 0
   returning id

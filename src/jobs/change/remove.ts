@@ -1,9 +1,10 @@
 import { checkOptions } from '../../core/names.ts'
 import { releaseRerunsOf } from '../dedup/rerun-statements.ts'
-import { rejectUndefined, STATES } from '../inspect/filter.ts'
+import { ANY_KIND, closeDecision } from '../../journal/job-decisions.ts'
+import { kindOption, rejectUndefined, STATES } from '../inspect/filter.ts'
 import type { JobFilter } from '../inspect/list-options.ts'
 import { createRelatives } from '../workflow/relatives.ts'
-import { idsOf, idsText } from './bulk-chunks.ts'
+import { idsOf, idsText, parseBulkCursor } from './bulk-chunks.ts'
 import { changeJobs, decisionFromOptions, isIds, STEP_OPTIONS, withoutSkipped } from './bulk.ts'
 import type { BulkContext, ChangedStep, Ids, StepOptions } from './bulk.ts'
 import { pendingHooksAmong } from './cancel-statements.ts'
@@ -29,7 +30,7 @@ const IN_CLEANUP =
  * Deletes jobs, and then lets the jobs go on that waited for them. If the process dies in between, workers find those
  * by their scans.
  */
-export function remove(
+export async function remove(
   which: Ids | JobFilter,
   options: RemoveOptions,
   context: RemoveContext,
@@ -45,6 +46,7 @@ export function remove(
     runner: { run: (...args) => runner().run(...args) },
     isStopped: () => false,
   })
+  const name = isIds(which) ? ANY_KIND : nameOfFilter(which)
   let decision: string | null = null
 
   async function apply(
@@ -76,6 +78,7 @@ export function remove(
       ids: idsText(ids),
       states,
       decision,
+      name,
       ...byAndWhy,
     })
     decision = rows[0]?.decision ?? decision
@@ -105,9 +108,20 @@ export function remove(
     if (messages.length > 0) await context.freeMessageKeys(messages)
   }
 
-  return changeJobs(
+  const changed = await changeJobs(
     which,
     { states: REMOVABLE, matchedStates: STATES, apply },
     { options, context },
   )
+  const { startedAt } = parseBulkCursor(options.cursor, context.clock)
+  if (decision !== null && startedAt !== null) {
+    await closeDecision(runner(), { id: decision, count: null, since: startedAt })
+  }
+  return changed
+}
+
+/** Other fields of a filter may contain personal data. */
+function nameOfFilter({ kind }: JobFilter): string {
+  const [first, ...others] = [kind ?? []].flat()
+  return first === undefined || others.length > 0 ? ANY_KIND : kindOption(first)
 }

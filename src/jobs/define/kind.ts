@@ -12,7 +12,7 @@ import type {
 import type { DeadReason, Progress } from '../job.ts'
 import type { Dedup } from './dedup-options.ts'
 import { definition, definitionFrom } from './definition.ts'
-import type { Defined } from './definition.ts'
+import type { Defined, Definition } from './definition.ts'
 import type { HookInput } from './hooks.ts'
 import type { Merge } from './merge-rule.ts'
 import type { StampedOptions } from './stamped-options.ts'
@@ -302,20 +302,16 @@ export function defineJob<
   signals?: Sigs
   stored?: { input: SchemaStored<S>; result: SchemaStored<R> }
 }> {
-  type Types = {
-    name: Name
-    input: SchemaIn<S>
-    parsed: SchemaOut<S>
-    carry: Carry
-    result: SchemaIn<R>
-    signals?: Sigs
-    stored?: { input: SchemaStored<S>; result: SchemaStored<R> }
-  }
   checkName('kind', name)
+  return kindFrom(definitionFrom(name, options ?? {}))
+}
+
+export function kindFrom<Types extends KindTypes = KindTypes>(defined: Definition): JobKind<Types> {
+  const { name } = defined
   const kind: JobKind<Types> & Defined = {
     name,
     is: (job: JobRecord): job is JobRecord<JobKind<Types>> => job.kind === name,
-    [definition]: definitionFrom(name, options ?? {}),
+    [definition]: defined,
   }
   // The definition is internal: a kind that is logged shows its name only.
   Object.defineProperty(kind, definition, { enumerable: false })

@@ -70,8 +70,13 @@ let latest: { readonly text: string; readonly policy: Policy } = {
   policy: DEFAULT_POLICY,
 }
 
+/** All stored options of a job, unchecked. */
+export function storedFields(text: string | null): Fields {
+  return fieldsOf(tryParse(text ?? '{}'))
+}
+
 function policyFrom(text: string): Policy {
-  const stored = fieldsOf(tryParse(text))
+  const stored = storedFields(text)
   const keep = fieldsOf(stored['keep'])
   return {
     failures: numberOr(stored['failures'], DEFAULT_POLICY.failures),

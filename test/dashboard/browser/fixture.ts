@@ -92,6 +92,7 @@ export function useBrowser(): BrowserFixture {
       await fill?.(fixture.mill)
       const board = dashboard(as(fixture.mill), {
         access: () => 'operate',
+        allowDelete: true,
         title: 'shop',
         ...options,
       })

@@ -66,6 +66,8 @@ export const operationColumns: readonly Described[] = [
     is_restricted: 'bool',
     defaults: 'text',
   }),
+  columnsOf(openJobDecision, { id: 'text' }),
+  columnsOf(closeJobDecision, {}),
   columnsOf(listDecisions, {
     entry: 'text',
     at: 'float8',
@@ -350,6 +352,7 @@ export const statisticsColumns: readonly Described[] = [
 import * as transactions from '../../../src/worker/transaction/transaction-statements.ts'
 import { countQueueJobs } from '../../../src/jobs/stats/count-statements.ts'
 import { pendingHooksAmong } from '../../../src/jobs/change/cancel-statements.ts'
+import { closeJobDecision, openJobDecision } from '../../../src/journal/job-decisions.ts'
 
 const BOUND = { bound: 'text', pid: 'int4', began: 'text' } as const
 

@@ -165,7 +165,14 @@ test('a job that a claim has locked is not removed, and has its payload when the
     with gone as (delete from ready returning *)
     insert into leases (job_id, worker, queue, kind, priority, started_at, lease_ends_at, due_at, lease_ms, run, failures)
     select job_id, 'w', queue, kind, priority, now(), now() + interval '1 minute', due_at, lease_ms, 1, 0 from gone`)
-  const params = { ids: `{${id}}`, states: '{pending}', decision: null, by: null, why: null }
+  const params = {
+    ids: `{${id}}`,
+    states: '{pending}',
+    decision: null,
+    name: 'jobs',
+    by: null,
+    why: null,
+  }
 
   expect(await runnerOf(t).run(removeJobs, params)).toEqual([])
   const removing = t.mill.jobs.remove(id)
@@ -254,6 +261,7 @@ describe('nothing keeps waiting for a removed job', () => {
       ids: `{${id}}`,
       states: '{pending}',
       decision: null,
+      name: 'jobs',
       by: null,
       why: null,
     })
@@ -335,6 +343,7 @@ describe('hooks', () => {
       ids: `{${id}}`,
       states: '{dead}',
       decision: null,
+      name: 'jobs',
       by: null,
       why: null,
       now: new Date().toISOString(),

@@ -1,0 +1,87 @@
+import type { ChangeResponse } from './jobs.ts'
+import type { PolledResponse, Time } from './values.ts'
+
+/** `GET api/kinds`: the names in use, sorted. */
+export interface KindsResponse extends PolledResponse {
+  readonly kinds: readonly string[]
+  readonly queues: readonly string[]
+}
+
+/** `GET api/kinds/options?kind=…`: where a job that is enqueued now would get its options from. */
+export interface KindOptionsResponse {
+  /** The option `kinds` of the dashboard has its definition. */
+  readonly isDefined: boolean
+  /** Otherwise its newest job. Null: none was found within a second, so the defaults apply. */
+  readonly like: {
+    readonly id: string
+    readonly queue: string
+    readonly priority: number
+    readonly hasGroup: boolean
+  } | null
+  /** Whether a live worker handles the kind. */
+  readonly hasWorker: boolean
+  /** An unused id for `EnqueueRequest`. */
+  readonly newId: string
+}
+
+/** `POST api/jobs/enqueue` */
+export interface EnqueueRequest {
+  readonly kind: string
+  /** The JSON text of the input. */
+  readonly input?: string
+  /** A ULID for the job. A repeated request with the same id enqueues nothing. */
+  readonly id?: string
+  readonly queue?: string
+  readonly priority?: number
+  /** A duration, such as `5m`. */
+  readonly delay?: string
+  /** This and `group` are only for a viewer who may see payloads. */
+  readonly dedupKey?: string
+  readonly group?: string
+  readonly why?: string
+}
+
+export interface EnqueueResponse {
+  /** The new job, or the one that has this id or key. */
+  readonly id: string
+  readonly outcome: 'inserted' | 'kept' | 'replaced' | 'merged'
+}
+
+/** `POST api/queues/pause-all` and `resume-all` take `why`, `dryRun` and `cursor`. The counts are of queues. */
+export interface AllQueuesResponse extends Pick<ChangeResponse, 'matched' | 'applied' | 'next'> {
+  /** The queues that this step has changed, or that the dry run has found. */
+  readonly queues: readonly string[]
+}
+
+/** `POST api/schedules/remove`. Its jobs stay. */
+export interface RemoveScheduleResponse {
+  /** False in a dry run, and if there was no such schedule. */
+  readonly removed: boolean
+  /** In a dry run: when it was last removed. If that is not null, it has been declared again since. */
+  readonly removedBefore?: Time | null
+  /** In a dry run: whether a live worker handles its kind. */
+  readonly hasWorker?: boolean
+}
+
+/** `GET api/decisions`: the audit log of the last 90 days, newest first. */
+export interface AuditResponse extends PolledResponse {
+  readonly decisions: readonly AuditEntryResponse[]
+  /** Pass it as `cursor`. Null on the last page. */
+  readonly next: string | null
+}
+
+export interface AuditEntryResponse {
+  readonly at: Time
+  /** Such as `pause-queue` or `remove-jobs`. Later releases may add types. */
+  readonly what: string
+  /** The queue, schedule, lock or outbox. For jobs: their kind, or `jobs` if that is not known. */
+  readonly name: string
+  /** Absent if it is not about a group. Null for a viewer who may not see payloads. */
+  readonly group?: string | null
+  /** The job, if it is about only one. */
+  readonly jobId: string | null
+  /** Only for jobs: how many. Null: the change is in progress, or was interrupted. */
+  readonly count?: number | null
+  readonly by: string | null
+  readonly why: string | null
+}

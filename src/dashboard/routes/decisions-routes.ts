@@ -1,0 +1,35 @@
+import type { AuditResponse } from '../api-types/actions.ts'
+import type { Routes } from '../route.ts'
+import { groupField } from './job-response.ts'
+
+const DEFAULT_PAGE_SIZE = 50
+const MAX_PAGE_SIZE = 200
+
+export const decisionsRoutes: Routes = {
+  'GET decisions': {
+    type: 'cached',
+    async handle({ parameters, seesPayloads }, { cache, mill }) {
+      parameters.only('what', 'name', 'cursor', 'limit')
+      const options = {
+        // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- list() validates it, and this overload returns all types
+        what: (parameters.string('what') ?? 'all') as 'all',
+        name: parameters.string('name'),
+        cursor: parameters.string('cursor'),
+        limit: Math.max(1, parameters.integer('limit', MAX_PAGE_SIZE) ?? DEFAULT_PAGE_SIZE),
+      }
+      const listing = mill.decisions.list(options)
+      const key = JSON.stringify(['audit', options, seesPayloads])
+      return cache.get({ key }, async (): Promise<Omit<AuditResponse, 'at' | 'refresh'>> => {
+        const { items, next } = await listing.page()
+        return {
+          decisions: items.map((decision) => ({
+            ...decision,
+            at: decision.at.toISOString(),
+            ...groupField(decision, seesPayloads),
+          })),
+          next,
+        }
+      })
+    },
+  },
+}

@@ -1,0 +1,29 @@
+import type { RouteContext } from '../route.ts'
+import { readKindStats } from './kind-stats.ts'
+
+/** The kinds and queues in use. `queues.list` alone misses a queue that a worker on a pattern keeps empty. */
+export async function readKnownNames({
+  mill,
+  statsCache,
+  settings,
+}: RouteContext): Promise<Readonly<Record<'kinds' | 'queues', readonly string[]>>> {
+  const used = [...(await readKindStats(statsCache)), ...(await mill.schedules.list())]
+  const handled = (await statsCache.workers.get()).flatMap(({ kinds }) => kinds)
+  return {
+    kinds: sortedSet([
+      ...settings.kinds.keys(),
+      ...used.map(({ kind }) => kind),
+      ...handled.map(({ name }) => name),
+    ]),
+    queues: sortedSet([...used, ...(await mill.queues.list())].map(({ queue }) => queue)),
+  }
+}
+
+export async function hasLiveWorker(kind: string, { statsCache }: RouteContext): Promise<boolean> {
+  const workers = await statsCache.workers.get()
+  return workers.some(({ isAlive, kinds }) => isAlive && kinds.some(({ name }) => name === kind))
+}
+
+function sortedSet(names: readonly string[]): readonly string[] {
+  return [...new Set(names)].toSorted()
+}
