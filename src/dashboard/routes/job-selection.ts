@@ -127,7 +127,7 @@ function checkRestricts(filter: Readonly<Record<string, unknown>>): void {
     throw new InvalidOptionError(
       name,
       value,
-      'it would match every job. Pass a value, or leave it out.',
+      `${isBlank ? 'it is blank, so ' : ''}it would match every job. Pass a value, or leave it out.`,
     )
   }
 }

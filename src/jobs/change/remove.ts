@@ -46,7 +46,7 @@ export async function remove(
     runner: { run: (...args) => runner().run(...args) },
     isStopped: () => false,
   })
-  const name = isIds(which) ? ANY_KIND : nameOfFilter(which)
+  const name = isIds(which) ? ANY_KIND : nameOfKinds(which?.kind)
   let decision: string | null = null
 
   async function apply(
@@ -121,7 +121,7 @@ export async function remove(
 }
 
 /** Other fields of a filter may contain personal data. */
-function nameOfFilter({ kind }: JobFilter): string {
+function nameOfKinds(kind: JobFilter['kind']): string {
   const [first, ...others] = [kind ?? []].flat()
   return first === undefined || others.length > 0 ? ANY_KIND : kindOption(first)
 }
