@@ -5,7 +5,7 @@ import { checkOptions } from '../core/names.ts'
 import type { Warn } from '../core/warn.ts'
 import type { Runner } from '../database/connections/executor.ts'
 import type { Notifier } from '../database/notifier/notifier.ts'
-import { InvalidOptionError } from '../errors.ts'
+import { InvalidOptionError, UnknownJobError } from '../errors.ts'
 import { cancel } from './change/cancel.ts'
 import { cleanUp } from './change/cleanup.ts'
 import { copy } from './change/copy.ts'
@@ -26,6 +26,7 @@ import type {
 import { redrive } from './change/redrive.ts'
 import { reschedule } from './change/reschedule.ts'
 import { readRates } from './stats/rates.ts'
+import { readTimeSeries } from './stats/time-series.ts'
 import { readTotals } from './stats/totals.ts'
 import { readStats } from './stats/stats.ts'
 import { listJobSignals } from './inspect/signals.ts'
@@ -40,6 +41,9 @@ import { remove } from './change/remove.ts'
 import type { RemoveContext } from './change/remove.ts'
 import { countJobs } from './stats/count.ts'
 import { listLogLines } from './inspect/logs.ts'
+import { isId } from '../core/id.ts'
+import { getJob } from './inspect/inspect-statements.ts'
+import { storedKind } from './define/stored-kind.ts'
 
 export interface JobsOptions {
   readonly runner: () => Runner
@@ -147,6 +151,11 @@ export function createJobs(options: JobsOptions): JobsParts {
       reschedule(which, to, { options: settings, context: options }),
     remove: async (which, settings = {}) => remove(which, settings, options),
     copy: async (id, settings = {}) => copy(id, settings, options),
+    async kindOf(id) {
+      const [row] = isId(id) ? await options.runner().run(getJob, { id }) : []
+      if (row === undefined) throw new UnknownJobError(id)
+      return storedKind(row)
+    },
     cleanup: async (filter, settings = {}) => cleanUp(filter, settings, options),
     explain: async (id) => explain(id, options.runner(), clock),
     events(settings = {}) {
@@ -160,6 +169,7 @@ export function createJobs(options: JobsOptions): JobsParts {
       readStats(isPlainObject(settings) ? settings : {}, longReads),
     count: async (filter = {}, settings = {}) => countJobs(filter, settings, longReads),
     rates: async (settings = {}) => readRates(settings, longRunner(), clock),
+    timeSeries: async (settings = {}) => readTimeSeries(settings, longRunner(), clock),
     totals: async () => readTotals(options.runner()),
   }
   return {
