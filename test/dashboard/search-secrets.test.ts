@@ -62,7 +62,12 @@ async function observe(redact: string, filter: object): Promise<readonly unknown
     await board.post('api/jobs/retry', { filter, dryRun: true }),
     await board.post('api/jobs/retry', { filter }),
   ]
-  return responses.map(({ status, json }) => ({ status, ...Object(json), search: undefined }))
+  return responses.map(({ status, json }) => ({
+    status,
+    ...Object(json),
+    search: undefined,
+    countedAt: undefined,
+  }))
 }
 
 const error = (message: string) => ({ error: { name: 'Error', message } })
