@@ -73,10 +73,7 @@ export async function parseJobFilter(
     text,
   }
   const { error, acceptsKind } = await parseErrorFilter(parameters, context)
-  const jobSearch = createJobSearch(
-    { search: inputSearch, text, dedupKey: filter.dedupKey, acceptsKind },
-    context.redaction,
-  )
+  const jobSearch = createJobSearch({ search: inputSearch, text, acceptsKind }, context.redaction)
   // A bulk change warns about undefined fields.
   const fields = Object.entries({ ...filter, error, [SEARCH]: jobSearch }).filter(
     ([, value]) => value !== undefined,

@@ -79,11 +79,12 @@ function readPage(
 
 const SCAN: Readonly<Record<string, JobSearch>> = { [SEARCH]: { prefilter: {} } }
 
-/** Completed jobs have no index by kind. The scan of a search passes them fastest. */
-function needsScan({ kind, state = 'completed', ...others }: JobFilter): boolean {
+/** Completed jobs have no index by kind or by key alone. The scan of a search passes them fastest. */
+function needsScan({ kind, dedupKey, state = 'completed', ...others }: JobFilter): boolean {
   const { queue, group, error, id, parent, schedule } = others
   const isAlone = (queue ?? group ?? error ?? id ?? parent ?? schedule) === undefined
-  return kind !== undefined && isAlone && state.includes('completed')
+  const hasOne = (kind === undefined) !== (dedupKey === undefined)
+  return hasOne && isAlone && state.includes('completed')
 }
 
 /** Dead jobs have their own index, ordered by when they died. */

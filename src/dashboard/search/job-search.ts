@@ -14,16 +14,15 @@ export interface Conditions {
   readonly search: InputSearch | undefined
   /** The filter `text`. */
   readonly text: string | undefined
-  readonly dedupKey: string | undefined
   readonly acceptsKind: ((kind: string) => boolean) | undefined
 }
 
 /** Undefined if there is no condition. */
 export function createJobSearch(
-  { search, text, dedupKey, acceptsKind }: Conditions,
+  { search, text, acceptsKind }: Conditions,
   redaction: Redaction,
 ): JobSearch | undefined {
-  const readsInput = (search ?? text ?? dedupKey) !== undefined
+  const readsInput = (search ?? text) !== undefined
   if (!readsInput && acceptsKind === undefined) return undefined
   const prefilter: Prefilter = search === undefined ? {} : prefilterOf(search)
   const folded = (key: string): string => (prefilter.ignoresCase === true ? key.toLowerCase() : key)
@@ -33,7 +32,7 @@ export function createJobSearch(
     if (acceptsKind?.(job.kind) === false) return false
     if (!readsInput) return true
     const seen = seenOf(job, redaction)
-    if (seen === null || (dedupKey !== undefined && seen.key !== dedupKey)) return false
+    if (seen === null) return false
     if (text !== undefined && !seen.input.includes(text)) return false
     if (search === undefined || (seen.key !== null && folded(seen.key) === orKey)) return true
     return matchesInput(search, seen.input)

@@ -105,8 +105,8 @@ export async function* scanJobs(
         }
         found.push(id)
       }
-      // Large inputs are candidates for every prefilter, but not for every key.
-      if (!isHeavy || filter.dedupKey !== undefined) continue
+      // Large inputs are candidates for every prefilter.
+      if (!isHeavy) continue
       yield stepUntil(found, ids.at(-1) ?? '')
       found = []
     }

@@ -98,7 +98,7 @@ const someJobs = (order: Order): string => `
   ) w
   cross join lateral (select * from millrace.jobs a where a.id = w.id limit 1) a`
 
-/** The index that has the jobs of a filter. Not that of keys: the size of a window would confirm a guessed key. */
+/** The index that has the jobs of a filter. */
 export type Source = 'states' | 'parent' | 'schedule'
 
 /** The next window of all jobs. One pass along the primary key costs a fraction of a lookup for each job. */
