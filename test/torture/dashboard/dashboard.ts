@@ -10,6 +10,7 @@ import { listRequests } from './requests.ts'
 import { serveDashboard } from './served-dashboard.ts'
 import { urlFor } from './server-work.ts'
 import { countViewerCalls } from './viewers.ts'
+import { compareSearches } from './search-ratios.ts'
 
 /** How long the dashboard's requests take in a large database, and what fifty viewers cost. */
 export interface DashboardOptions {
@@ -24,6 +25,7 @@ export interface DashboardOptions {
 export interface DashboardReport {
   readonly times: readonly RequestTime[]
   readonly gate: Gate
+  readonly searches: readonly Gate[]
 }
 
 const DUE = 0.0252
@@ -55,10 +57,12 @@ export async function measureDashboard(
       rounds,
       role,
     })
+    const searches = await compareSearches(sql, board, { rounds, log })
     const { one, many } = await countViewerCalls(sql, url, pollMs)
     log(`statements for one viewer: ${one}, for fifty: ${many}`)
     return {
       times,
+      searches,
       gate: atMost(MAX_CALL_RATIO, 'statements of fifty viewers to those of one', many / one),
     }
   } finally {

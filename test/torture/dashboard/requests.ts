@@ -86,6 +86,9 @@ const SEARCHES: readonly (readonly [what: string, filter: object])[] = [
   ['a schedule', { schedule: FILLED.schedule }],
   ['a kind and key', { kind: [FILLED.kind], dedupKey: FILLED.dedupKey }],
   ['a text that no input has', { text: 'ord_none' }],
+  ['a field that no input has', { search: 'customer=-7' }],
+  ['a text that most inputs have', { search: 'EUR' }],
+  ['due, a field', { state: ['due'], search: 'number=7' }],
 ]
 
 interface StateId {

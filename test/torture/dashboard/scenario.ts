@@ -6,7 +6,7 @@ import { measureDashboard } from './dashboard.ts'
 import { isWithinBudget, requestTimesText } from './request-times.ts'
 import { COUNTING_SETTINGS } from './server-work.ts'
 
-/** Resolves to whether each request stays within its budget, and fifty viewers cost as much as one. */
+/** Resolves to whether each request stays within its budget, searches keep up with plain SQL, and fifty viewers cost as much as one. */
 export async function dashboardScenario(
   args: TortureArgs,
   log: (line: string) => void,
@@ -20,8 +20,12 @@ export async function dashboardScenario(
     settings: { ...SERVER_SETTINGS, ...COUNTING_SETTINGS },
   })
   const options = { jobs, rounds, pollMs: minutes * 60_000, log }
-  const { times, gate } = await measureDashboard(await server.createDatabase('dashboard'), options)
+  const { times, gate, searches } = await measureDashboard(
+    await server.createDatabase('dashboard'),
+    options,
+  )
   log(requestTimesText(times))
-  log(gateText(gate))
-  return times.every(isWithinBudget) && holds(gate)
+  const gates = [gate, ...searches]
+  for (const each of gates) log(gateText(each))
+  return times.every(isWithinBudget) && gates.every(holds)
 }
