@@ -6,7 +6,7 @@ import { filterParams, statesOf } from '../inspect/filter.ts'
 import type { IdRange } from '../inspect/filter.ts'
 import type { JobFilter } from '../inspect/list-options.ts'
 import type { FilterParams, Order } from '../inspect/match-statements.ts'
-import { readCandidates, scanAllJobs, scanSomeJobs } from './search-statements.ts'
+import { readCandidates, scanAllJobs, scanSomeJobs, scanEndedJobs } from './search-statements.ts'
 import type { PrefilterParams, Source, WindowRow } from './search-statements.ts'
 
 /**
@@ -53,12 +53,15 @@ export async function* scanJobs(
   const maxSize = source === null ? MAX_WINDOW_SIZE : MAX_SOURCE_WINDOW_SIZE
   const first = order === 'asc' ? 'oldest' : 'newest'
   const { accepts } = search
+  const needsBody = accepts !== undefined || params.dedup_key !== null
+  const isLive = statesOf(filter).some((state) => state === 'pending' || state === 'running')
+  const wholeTable = needsBody || isLive ? scanAllJobs : scanEndedJobs
 
   async function readWindow(within: IdRange, bound: number, more = {}): Promise<WindowRow> {
     if (filter.id !== undefined) return windowOfIds([filter.id].flat(), within)
     const all = { ...params, ...within, bound, ...more }
     const [row] = await (source === null
-      ? runner().run(scanAllJobs[first], all)
+      ? runner().run(wholeTable[first], all)
       : runner().run(scanSomeJobs[first], { ...all, source }))
     return row ?? { jobs: 0, last_id: null, candidates: null }
   }

@@ -31,6 +31,8 @@ const PASSES = `(
 // Neither function reads a value that is stored out of line.
 const IS_LARGE = `(pg_column_size(j.payload) > 2000 or pg_column_compression(j.payload) is not null)`
 
+const HAS_KIND = `($kinds::text is null or j.kind = any ((select $kinds::text::text[])::text[]))`
+
 export type WindowParams = FilterParams &
   PrefilterParams &
   Pick<MatchParams, 'after' | 'before' | 'bound'>
@@ -52,7 +54,7 @@ select
   count(*)::int4 as jobs,
   ${order === 'asc' ? 'max' : 'min'}(j.id) as last_id,
   string_agg(case when ${IS_LARGE} then j.id || ':' || pg_column_size(j.payload) else j.id end, ',') filter (
-    where ($kinds::text is null or j.kind = any ((select $kinds::text::text[])::text[]))
+    where ${HAS_KIND}
       and ($dedup_key::text is null or j.dedup_key = $dedup_key::text)
       and (${IS_LARGE} or ${PASSES})
   ) as candidates
@@ -115,6 +117,23 @@ export const scanSomeJobs: Readonly<
 > = {
   oldest: scanWindow('scan_source_oldest', 'asc', someJobs('asc')),
   newest: scanWindow('scan_source_newest', 'desc', someJobs('desc')),
+}
+
+const scanFinished = (name: string, order: Order): Statement<WindowParams, WindowRow> =>
+  statement(
+    name,
+    `
+select
+  count(*)::int4 as jobs,
+  ${order === 'asc' ? 'max' : 'min'}(j.job_id) as last_id,
+  string_agg(j.job_id, ',') filter (where ${HAS_KIND}) as candidates
+from (select f.job_id, f.kind from millrace.finished f where ${next('f.job_id', order)}) j`,
+  )
+
+/** The next window of the jobs that have ended, for a search by kind that needs no input. These rows are smaller. */
+export const scanEndedJobs: Readonly<Record<'oldest' | 'newest', Statement<WindowParams, WindowRow>>> = {
+  oldest: scanFinished('scan_ended_oldest', 'asc'),
+  newest: scanFinished('scan_ended_newest', 'desc'),
 }
 
 export interface CandidateRow {

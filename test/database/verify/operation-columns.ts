@@ -214,7 +214,7 @@ export const listColumns: readonly Described[] = [
   columnsOf(inspecting.listByIds.oldest, LISTED),
   columnsOf(inspecting.listByIds.newest, LISTED),
   columnsOf(matchingIds, { id: 'text', looked_until: 'text' }),
-  ...[searching.scanAllJobs, searching.scanSomeJobs]
+  ...[searching.scanAllJobs, searching.scanEndedJobs, searching.scanSomeJobs]
     .flatMap(({ oldest, newest }) => [oldest, newest])
     .map((scan) => columnsOf(scan, { jobs: 'int4', last_id: 'text', candidates: 'text' })),
   columnsOf(searching.readCandidates, {
