@@ -1,8 +1,9 @@
+import { randomBytes } from 'node:crypto'
 import { defineJob, JsonText, typed } from 'millrace'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { JobsResponse } from '../../src/dashboard/api-types/jobs.ts'
 import { boardOf } from './board.ts'
-import { setup } from '../support/mill.ts'
+import { setup, manualSetup } from '../support/mill.ts'
 import type { Setup } from '../support/mill.ts'
 
 const sync = defineJob('sync', { input: typed<unknown>() })
@@ -61,6 +62,7 @@ test.each([
   ['tags=eu', 'field', 'items'],
   ['total=19.9', 'field', 'nested'],
   ['total=19.900', 'field', 'nested'],
+  ['customerId=70.00', 'field', 'seventy'],
   ['ok=true gone=null', 'field', 'plain'],
   ['account=9007199254740993', 'field', 'big'],
   ['city=München', 'field', 'escaped plain'],
@@ -153,3 +155,31 @@ test('a row has one line of its input, and only the start of a large one', async
   expect(await previewOf('large', boardOf(board.mill, { redact: (value) => value }))).toBe('…')
   expect((await board.get('api/queues/next?queue=default')).text).toContain('Lovelace')
 })
+
+test(
+  'a search goes on over many windows and large inputs, and misses no job',
+  { tags: ['slow'] },
+  async () => {
+    await using other = await manualSetup()
+    const large = randomBytes(150_000).toString('base64')
+    const inputs = Array.from({ length: 2_500 }, (_each, at) => ({
+      customerId: at % 100,
+      ...(at % 150 === 7 && { large }),
+    }))
+    await other.mill.enqueueMany(sync, inputs)
+    const from = boardOf(other.mill)
+    const search = 'customerId=7'
+    for (const filter of [{ search }, { search, state: ['pending'], order: 'newest' }]) {
+      const first = await query({ ...filter, limit: 22 }, from)
+      const rest = await query({ ...filter, cursor: first.next }, from)
+      expect([first.items.length, rest.items.length, rest.next]).toEqual([22, 3, null])
+      expect((first.looked?.count ?? 0) + (rest.looked?.count ?? 0)).toBe(2_500)
+    }
+    expect((await from.post('api/jobs/cancel', { filter: { search } })).json).toMatchObject({
+      applied: 25,
+    })
+    expect(
+      (await query({ state: ['completed', 'cancelled'], kind: ['sync'] }, from)).items,
+    ).toHaveLength(25)
+  },
+)

@@ -9,7 +9,7 @@ const NUMBER_TAG = '\uD800'
 
 /** A number as `parseExactly` returns it. */
 export function exactNumber(token: string): string {
-  return NUMBER_TAG + (/^-?\d+\.\d+$/.test(token) ? token.replace(/\.?0*$/, '') : token)
+  return NUMBER_TAG + (/^-?\d+\.\d+$/.test(token) ? token.replace(/(?:\.|(?<!0))0+$/, '') : token)
 }
 
 /** The digits of an `exactNumber`; any other string as it is. */

@@ -288,6 +288,8 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
     'text, text, text, text, text, text, integer, integer, integer, boolean, text, text, integer, boolean, text, bigint, text, integer, text → text, integer, text',
   save_steps: 'text, text, text → text, integer, text',
   scan_children: 'text, text, integer, integer → text, text, integer, text, text, integer',
+  scan_ended_newest: 'text, text, text, integer → integer, text, text',
+  scan_ended_oldest: 'text, text, text, integer → integer, text, text',
   scan_jobs_newest:
     'text, text, boolean, text, text, text, text, text, text, text, integer → integer, text, text',
   scan_jobs_oldest:

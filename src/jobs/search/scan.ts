@@ -36,10 +36,9 @@ export interface ScanOptions {
 
 // Windows grow, so that a search with many matches reads little.
 const FIRST_WINDOW_SIZE = 2_000
-const WINDOW_GROWTH = 4
-const MAX_WINDOW_SIZE = 50_000
-// Each job of a source is looked up.
-const MAX_SOURCE_WINDOW_SIZE = 10_000
+const WINDOW_GROWTH = 8
+// By what a window costs for each job: a comparison of names, a look at the input, or a lookup by id.
+const MAX_WINDOW_SIZES = { names: 200_000, inputs: 60_000, source: 10_000 }
 const BATCH_SIZE = 250
 // As stored, which may be compressed.
 const MAX_STEP_BYTES = 1_000_000
@@ -50,11 +49,11 @@ export async function* scanJobs(
 ): AsyncGenerator<ScanStep, void> {
   const params = { ...filterParams(filter), ...prefilterParams(search.prefilter) }
   const source = sourceOf(filter, params)
-  const maxSize = source === null ? MAX_WINDOW_SIZE : MAX_SOURCE_WINDOW_SIZE
   const first = order === 'asc' ? 'oldest' : 'newest'
   const { accepts } = search
   const needsBody = accepts !== undefined || params.dedup_key !== null
   const isLive = statesOf(filter).some((state) => state === 'pending' || state === 'running')
+  const maxSize = MAX_WINDOW_SIZES[source === null ? (needsBody ? 'inputs' : 'names') : 'source']
   const wholeTable = needsBody || isLive ? scanAllJobs : scanEndedJobs
 
   async function readWindow(within: IdRange, bound: number, more = {}): Promise<WindowRow> {

@@ -131,7 +131,9 @@ from (select f.job_id, f.kind from millrace.finished f where ${next('f.job_id', 
   )
 
 /** The next window of the jobs that have ended, for a search by kind that needs no input. These rows are smaller. */
-export const scanEndedJobs: Readonly<Record<'oldest' | 'newest', Statement<WindowParams, WindowRow>>> = {
+export const scanEndedJobs: Readonly<
+  Record<'oldest' | 'newest', Statement<WindowParams, WindowRow>>
+> = {
   oldest: scanFinished('scan_ended_oldest', 'asc'),
   newest: scanFinished('scan_ended_newest', 'desc'),
 }

@@ -16,6 +16,13 @@ import { jobStats } from '../../../src/jobs/stats/stats-statements.ts'
 import { NOON, setup } from '../../support/mill.ts'
 import type { Setup } from '../../support/mill.ts'
 import { buffersOf, planViolations, indexesOf, analyzedPlanOf } from '../../support/plan.ts'
+import {
+  previewJobs,
+  readCandidates,
+  scanAllJobs,
+  scanEndedJobs,
+  scanSomeJobs,
+} from '../../../src/jobs/search/search-statements.ts'
 
 const FINISHED = 20_000
 const SECOND = 1_000
@@ -120,6 +127,55 @@ test('a page of children costs the same however many the parent has', async () =
       expect(indexesOf(plan)).toContain('children_list')
       expect(buffersOf(plan)).toBeLessThan(400)
     }
+  }
+})
+
+const PREFILTER = {
+  substring: 'none',
+  property_name: null,
+  property_start: null,
+  patterns: null,
+  ignores_case: false,
+  or_key: null,
+}
+
+test.each([
+  ['all jobs', scanAllJobs, {}, 'states', 'jobs_pkey', 200],
+  ['ended jobs', scanEndedJobs, { kind: 'rare' }, 'states', 'finished_pkey', 200],
+  ['dead jobs', scanSomeJobs, { state: 'dead' }, 'states', 'finished_rare', 400],
+  ['the jobs of a schedule', scanSomeJobs, { schedule: 'nightly' }, 'schedule', 'jobs_fires', 200],
+] as const)(
+  'a search reads only one window of %s',
+  async (_what, scan, filter, source, index, maxBuffers) => {
+    const params = { ...filterParams(filter), ...PAGE, ...PREFILTER, source }
+    for (const statement of [scan.newest, scan.oldest]) {
+      const query = bind<typeof params>(statement, params, createNamespace(t.schema))
+      for (const mode of ['force_custom_plan', 'force_generic_plan'] as const) {
+        const plan = await analyzedPlanOf(t.sql, mode, query)
+        expect(indexesOf(plan)).toContain(index)
+        expect(buffersOf(plan)).toBeLessThan(maxBuffers)
+      }
+    }
+  },
+)
+
+test('the candidates and previews of a search are read by id', async () => {
+  const { rows } = await t.sql.query('select array(select id from jobs limit 10)::text as ids')
+  const params = {
+    ...filterParams({}),
+    ...PAGE,
+    ...PREFILTER,
+    substring: 'n',
+    ids: String(rows[0].ids),
+  }
+  const namespace = createNamespace(t.schema)
+  for (const query of [
+    bind(readCandidates, { ...params, with_inputs: true }, namespace),
+    bind(previewJobs, { ids: params.ids, max_length: 100 }, namespace),
+  ]) {
+    const plan = await analyzedPlanOf(t.sql, 'force_generic_plan', query)
+    expect(planViolations(plan)).toEqual([])
+    expect(buffersOf(plan)).toBeLessThan(300)
   }
 })
 

@@ -47,7 +47,9 @@ export function Search(): VNode {
         aria-controls="found"
         aria-autocomplete="list"
         aria-activedescendant={found.length > 0 ? `found-${chosen}` : undefined}
-        placeholder="Find"
+        placeholder={
+          seesPayloads ? 'Find by id, key, orderId=4711, text or name' : 'Find by id or name'
+        }
         autocomplete="off"
         spellcheck={false}
         data-key="/"
