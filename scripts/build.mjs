@@ -1,7 +1,7 @@
 // Builds dist: a few bundles for `import`, a few for `require`, and one declaration file per
 // module. It builds in a temporary folder and replaces dist at the end, so a failed build changes
 // nothing and no stale file is left.
-import { chmodSync, renameSync, rmSync } from 'node:fs'
+import { chmodSync, copyFileSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { buildPage } from './build-page.mjs'
@@ -10,6 +10,7 @@ import { packNewDatabase } from './new-database.mjs'
 import { keepPublicTypes } from './public-types.mjs'
 import { packageFolder, tryRun } from './tools.mjs'
 
+const LICENSES = 'THIRD-PARTY-LICENSES.md'
 const dist = join(packageFolder, 'dist')
 const next = join(packageFolder, `dist-${process.pid}`)
 
@@ -34,6 +35,7 @@ async function finish() {
   keepPublicTypes(next, entryPoints)
   await buildPage()
   await bundleCode(next, entryPoints)
+  copyFileSync(join(packageFolder, 'build', 'page', LICENSES), join(next, 'dashboard', LICENSES))
   chmodSync(join(next, 'cli', 'main.js'), 0o755)
   await packNewDatabase(next, dist)
   rmSync(dist, { recursive: true, force: true })

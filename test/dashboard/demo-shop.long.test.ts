@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { openShop } from '../../src/cli/dashboard/demo/open-shop.ts'
 import { collect } from '../support/collect.ts'
+import { TIME_RANGES } from '../../src/core/time/time-ranges.ts'
 
 test('the large seller of the demo shop has an old backlog, which causes no finding', async () => {
   await using shop = await openShop()
@@ -15,4 +16,13 @@ test('the large seller of the demo shop has an old backlog, which causes no find
   const subjects = (await mill.health.attention()).map(({ subject }) => subject)
   expect(subjects).toContain('reports')
   expect(subjects).not.toContain('listings')
+})
+
+test('the demo shop has counts and a backlog in every step of every range', async () => {
+  await using shop = await openShop()
+  for (const last of TIME_RANGES) {
+    const ended = (await shop.mill.jobs.timeSeries({ last })).steps.slice(0, -2)
+    const gaps = ended.filter((step) => step.completed === 0 || !step.waitMs || !step.backlog)
+    expect(gaps, last).toEqual([])
+  }
 })

@@ -62,10 +62,13 @@ export const COARSE_BUCKETS: readonly number[] = [...FINE_BUCKETS_MS, Infinity].
 export const PACKING_FACTOR = 100
 
 /** The two stored forms of a fine histogram. `'307,1208'` has 3 durations in bucket 7, and 12 in bucket 8. */
-export function packHistogram(fine: Iterable<number>): { coarse: number[]; fine: string } {
+export function packHistogram(fine: Iterable<number | undefined>): {
+  coarse: number[]
+  fine: string
+} {
   const coarse = Array.from({ length: BUCKET_COUNT }, () => 0)
   const entries: number[] = []
-  for (const [bucket, count] of [...fine].entries()) {
+  for (const [bucket, count = 0] of [...fine].entries()) {
     if (count === 0) continue
     increase(coarse, COARSE_BUCKETS[bucket] ?? 0, count)
     entries.push(count * PACKING_FACTOR + bucket)

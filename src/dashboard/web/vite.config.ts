@@ -11,6 +11,8 @@ const config: UserConfig = defineConfig({
     emptyOutDir: true,
     // The first browsers that support `light-dark()`.
     target: ['chrome123', 'firefox120', 'safari17.5'],
+    // The notices of the bundled libraries. `scripts/build.mjs` puts them into the package.
+    license: { fileName: 'THIRD-PARTY-LICENSES.md' },
     modulePreload: false,
     assetsInlineLimit: 0,
     rolldownOptions: { output: { entryFileNames: 'assets/app-[hash].js' } },

@@ -52,7 +52,7 @@ export interface CleanerOptions {
 const MAX_BATCH_SIZE = 1_000
 const MIN_BATCH_SIZE = 10
 // A step of a time series has the rows of all queues and kinds, so a batch has few steps.
-const ROWS_PER_STEP = 250
+const ROWS_PER_STEP = 500
 
 /** Cleans up at most `size` rows, and returns how many there were. */
 type CleanupTask = (size: number) => Promise<number>

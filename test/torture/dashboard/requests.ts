@@ -24,6 +24,16 @@ export async function listRequests(sql: Client): Promise<readonly TimedRequest[]
   return [
     { page: 'Overview', what: '', budget: 500, route: 'overview' },
     { page: 'Overview', what: 'doctor', budget: 500, route: 'doctor' },
+    ...['last=1h', 'last=24h', 'last=90d', 'last=90d&queue=queue-1', 'last=90d&kind=kind-1'].map(
+      (what) => ({ page: 'Charts', what, budget: 150, route: `charts?${what}` }),
+    ),
+    {
+      page: 'Charts',
+      what: 'kinds',
+      budget: 150,
+      route: 'charts/kinds',
+      sharesOverviewStats: true,
+    },
     { page: 'Queues', what: '', budget: 500, route: 'queues' },
     { page: 'Queues', what: 'next jobs', budget: 500, route: `queues/next?queue=${FILLED.queue}` },
     { page: 'Jobs', what: 'no filter', budget: 100, route: 'jobs' },

@@ -1,21 +1,22 @@
 import { ulid } from 'ulid'
 import { joinQueue } from '../../../core/stored-queue.ts'
 import { createCounts } from './counts.ts'
+import type { Row } from './counts.ts'
+import { generatePastSteps } from './past-steps.ts'
 import type { Random } from './random.ts'
 import { generateRuns, MAX_FAILURES } from './past-runs.ts'
 import type { PastRun } from './past-runs.ts'
 import { sellerOf, WORKLOADS } from './workloads.ts'
 import type { Workload } from './workloads.ts'
 
-/** Rows for the tables of Millrace: the jobs that ended within the last hour. */
+/** Rows for the tables of Millrace: the jobs that ended within the last hour, and the charts of 90 days. */
 export interface History {
   readonly jobs: readonly Row[]
   readonly finished: readonly Row[]
   readonly journal: readonly Row[]
   readonly rollups: readonly Row[]
+  readonly steps: readonly Row[]
 }
-
-type Row = Readonly<Record<string, unknown>>
 
 const MINUTE = 60_000
 
@@ -43,7 +44,8 @@ export function generateHistory(now: number, random: Random): History {
     finished.push({ job_id: id, ...job, ...endRow(last) })
   }
   journal.sort((a, b) => String(a['at']).localeCompare(String(b['at'])))
-  return { jobs, finished, journal, rollups: counts.rows(now) }
+  const { steps, rollups } = generatePastSteps(now - 60 * MINUTE, now)
+  return { jobs, finished, journal, rollups: [...rollups, ...counts.rows(now)], steps }
 }
 
 interface Arrival {

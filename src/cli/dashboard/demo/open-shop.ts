@@ -10,6 +10,7 @@ import { createRandom } from './random.ts'
 import { generateHistory } from './history.ts'
 import { startShop, uploadListings } from './start-shop.ts'
 import { storeHistory } from './store-history.ts'
+import { LISTINGS_BACKLOG, REPORTS_BACKLOG } from './workloads.ts'
 
 /**
  * A simulated shop: a temporary database with an hour of generated history, running workers, and some
@@ -27,12 +28,11 @@ export async function openShop(): Promise<Shop> {
     const database = new PGlite(directory)
     const random = createRandom(7)
     await storeHistory(database, generateHistory(await databaseTime(database), random))
+    await addListings(database)
     // Failures are part of the demo: they appear in the dashboard, not in the terminal.
     const mill = await open(database, { logger: false, documents: 'text' })
-    await uploadListings(mill)
-    await backdate(database, 'listings', LISTINGS_WAIT_MS)
     const simulation = await startShop(mill, random)
-    await backdate(database, 'reports', REPORTS_WAIT_MS)
+    await backdate(database, 'reports', REPORTS_BACKLOG.ageMs)
     return {
       mill,
       async [Symbol.asyncDispose]() {
@@ -48,10 +48,15 @@ export async function openShop(): Promise<Shop> {
   }
 }
 
-// No worker of the shop claims reports, which should look like an outage of a few hours.
-const REPORTS_WAIT_MS = 134 * 60_000
-// Longer than the default target, which does not apply to a backlog behind a limit.
-const LISTINGS_WAIT_MS = 12 * 60_000
+/** The upload is backdated, so the charts must not count it now. Its client writes its counts as it closes. */
+async function addListings(database: PGlite): Promise<void> {
+  const uploader = await open(database, { logger: false })
+  await uploadListings(uploader).finally(() => uploader.close())
+  await backdate(database, 'listings', LISTINGS_BACKLOG.ageMs)
+  await database.query('delete from millrace.rollups where enqueued >= $1 and completed = 0', [
+    LISTINGS_BACKLOG.jobs,
+  ])
+}
 
 // Lists are in the order of ids, so the time in the ids moves too.
 const BACKDATE = `

@@ -12,6 +12,8 @@ import {
   REPORT,
   runTime,
   WORKLOADS,
+  LISTINGS_BACKLOG,
+  REPORTS_BACKLOG,
 } from './workloads.ts'
 import type { Workload } from './workloads.ts'
 
@@ -78,7 +80,7 @@ async function prepare(mill: Mill, random: Random): Promise<void> {
   )
   await mill.enqueueMany(
     REPORT,
-    Array.from({ length: 140 }, (_, month) => ({ month, format: 'pdf' })),
+    Array.from({ length: REPORTS_BACKLOG.jobs }, (_, month) => ({ month, format: 'pdf' })),
   )
   for (const status of ['paid', 'packed', 'shipped', 'delivered']) {
     await mill.send(WEBHOOKS, { order: 41_000, status })
@@ -100,7 +102,10 @@ export async function uploadListings(mill: Mill): Promise<void> {
   await mill.queues.limit(queue, { concurrency: 3 }, { group: LARGE_SELLER, by: 'grace', why })
   await mill.enqueueMany(
     kind,
-    Array.from({ length: 2_400 }, (_, listing) => ({ seller: LARGE_SELLER, listing })),
+    Array.from({ length: LISTINGS_BACKLOG.jobs }, (_, listing) => ({
+      seller: LARGE_SELLER,
+      listing,
+    })),
   )
   // The dashboard lists a group only while it has unfinished jobs.
   for (const seller of SMALL_SELLERS)

@@ -8,6 +8,7 @@ export async function storeHistory(database: PGlite, history: History): Promise<
     await tx.query(FINISHED, [JSON.stringify(history.finished)])
     await tx.query(JOURNAL, [JSON.stringify(history.journal)])
     await tx.query(ROLLUPS, [JSON.stringify(history.rollups)])
+    await tx.query(STEPS, [JSON.stringify(history.steps)])
   })
   await database.exec('analyze millrace.jobs, millrace.finished, millrace.journal')
 }
@@ -31,6 +32,11 @@ from json_populate_recordset(null::millrace.journal, $1::text::json)`
 
 const ROLLUPS = `
 insert into millrace.rollups
-  (at, queue, kind, enqueued, completed, failed, dead, run_ms, wait_ms, run_times, waits)
-select at, queue, kind, enqueued, completed, failed, dead, run_ms, wait_ms, run_times, waits
+  (at, queue, kind, enqueued, completed, failed, dead, run_ms, wait_ms, run_times, waits, fine_run_times, fine_waits)
+select at, queue, kind, enqueued, completed, failed, dead, run_ms, wait_ms, run_times, waits, fine_run_times, fine_waits
 from json_populate_recordset(null::millrace.rollups, $1::text::json)`
+
+const STEPS = `
+insert into millrace.time_series (every_ms, at, queue, kind, enqueued, completed, failed, dead, waits, fine_waits, due)
+select every_ms, at, queue, kind, enqueued, completed, failed, dead, waits, fine_waits, due
+from json_populate_recordset(null::millrace.time_series, $1::text::json)`

@@ -145,6 +145,11 @@ export const REPORT: ShopKind = defineJob('build-report', {
   queue: 'reports',
 })
 
+/** No worker of the shop claims reports, which should look like an outage of a few hours. */
+export const REPORTS_BACKLOG = { jobs: 140, ageMs: 8_040_000 } as const
+/** It is older than the default target, which does not apply to a backlog behind a limit. */
+export const LISTINGS_BACKLOG = { jobs: 2_400, ageMs: 720_000 } as const
+
 /** The kind that a schedule enqueues. */
 export const EXPIRE_CART: ShopKind = CARTS.kind
 

@@ -1,7 +1,7 @@
 import type { VNode } from 'preact'
 import type { KindResponse } from '../../api-types/overview.ts'
 import type { QueueResponse } from '../../api-types/operations.ts'
-import { durationText } from '../format/duration.ts'
+import { percentileText } from '../format/duration.ts'
 import { percentText } from '../format/numbers.ts'
 import { Glyph } from './glyph.tsx'
 import { LimitSummary } from './limit-summary.tsx'
@@ -143,9 +143,15 @@ function Row({ kind, isPaused, limits, hasSuspended, rows }: RowProps): VNode {
         <Count of={Math.round(kind.perMinute.completed)} />
       </td>
       <FailureRate of={kind.failedShare ?? 0} />
-      <td class="n w dim">{kind.runMs === null ? null : durationText(kind.runMs.p95)}</td>
+      <td class="n w dim">{kind.runMs === null ? null : percentileText(kind.runMs, 'p95')}</td>
       <td class="sp">
-        <Trend values={kind.trend} label={`Completed runs of ${kind.kind} in the last hour`} />
+        <Link page="queues" of={kind.queue} query={{ kind: kind.kind }}>
+          {kind.trend.length === 0 ? (
+            'Charts'
+          ) : (
+            <Trend values={kind.trend} label={`Charts of ${kind.kind}`} />
+          )}
+        </Link>
       </td>
     </tr>
   )

@@ -1,3 +1,5 @@
+import type { PercentilesResponse } from '../../api-types/values.ts'
+
 const SECOND = 1_000
 const MINUTE = 60 * SECOND
 const HOUR = 60 * MINUTE
@@ -9,6 +11,15 @@ export function durationText(ms: number): string {
   if (length < 999.5) return `${Math.round(length)} ms`
   if (length < 9_950) return `${(length / SECOND).toFixed(1)} s`
   return formatLong(length, Number.POSITIVE_INFINITY)
+}
+
+/** `1.1 s`, or `roughly 2.4 s` if it may be far off. A second unit would claim a precision that it lacks. */
+export function percentileText(of: PercentilesResponse, name: 'p50' | 'p95'): string {
+  const ms = of[name]
+  const [size, unit] = ms < 2 * HOUR ? [MINUTE, 'min'] : [HOUR, 'h']
+  const text =
+    ms < 2 * MINUTE ? durationText(ms) : `${(ms / size).toFixed(ms < 10 * size ? 1 : 0)} ${unit}`
+  return of.isRough === true ? `roughly ${text}` : text
 }
 
 /** A distance in time, for quick comparison: the second unit is shown only while it matters. */

@@ -13,7 +13,7 @@ export function shortTimeText(at: number, { now, zone }: { now: number; zone: Zo
   const isToday = iso.slice(0, 10) === today.toISOString().slice(0, 10)
   if (isToday || Math.abs(at - now) < HALF_DAY_MS) return iso.slice(11, 19)
   if (Math.abs(at - now) < WEEKDAY_RANGE_MS) return `${DAYS[time.getUTCDay()]} ${iso.slice(11, 16)}`
-  const day = `${time.getUTCDate()} ${MONTHS[time.getUTCMonth()]}`
+  const day = dayText(at, zone)
   const isThisYear = time.getUTCFullYear() === today.getUTCFullYear()
   return isThisYear ? `${day} ${iso.slice(11, 16)}` : `${day} ${time.getUTCFullYear()}`
 }
@@ -22,6 +22,12 @@ export function shortTimeText(at: number, { now, zone }: { now: number; zone: Zo
 export function fullTimeText(at: number, zone: Zone): string {
   const text = toZonedDate(at, zone).toISOString().replace('T', ' ').slice(0, -1)
   return `${text} ${zone === 'utc' ? 'UTC' : offsetText(at)}`
+}
+
+/** `18 Dec` */
+export function dayText(at: number, zone: Zone): string {
+  const time = toZonedDate(at, zone)
+  return `${time.getUTCDate()} ${MONTHS[time.getUTCMonth()]}`
 }
 
 /** `14:27` */

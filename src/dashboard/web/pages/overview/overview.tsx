@@ -1,7 +1,7 @@
 import type { VNode } from 'preact'
 import type { OverviewResponse } from '../../../api-types/overview.ts'
 import { Page } from '../../layout/page.tsx'
-import { RunColumns } from '../../components/columns.tsx'
+import { Charts, useChartKinds } from '../../components/charts/charts.tsx'
 import { Findings } from '../../components/findings.tsx'
 import { EmptyPage } from '../../components/table.tsx'
 import { queryCache, useQuery } from '../../store/use-query.ts'
@@ -9,12 +9,12 @@ import { QueueSummary } from './queue-summary.tsx'
 import { TopFailures } from './top-failures.tsx'
 import { StateCounts } from './state-counts.tsx'
 
-const NO_RATES = { from: '1970-01-01T00:00:00.000Z', everyMs: 60_000, completed: [], failed: [] }
-
-/** The start page: findings, job counts, run rates and queues. */
+/** The start page: findings, job counts, charts and queues. */
 export function OverviewPage(): VNode {
   const query = useQuery<OverviewResponse>('overview')
   const { data } = query
+  // Kinds that run rarely have charts, although the last hour has nothing.
+  const hasHistory = useChartKinds().length > 0
   return (
     <Page
       title={data === null ? 'Overview' : headingOf(data.attention.length)}
@@ -24,16 +24,16 @@ export function OverviewPage(): VNode {
       {data === null || data.attention.length === 0 ? null : (
         <Findings of={data.attention} here="overview" />
       )}
-      {data?.kinds.length === 0 ? (
+      {data?.kinds.length === 0 && !hasHistory ? (
         <FirstJob />
       ) : (
         <>
           <StateCounts of={data} />
+          <Charts />
           <div class="two">
-            <RunColumns rates={data?.rates ?? NO_RATES} />
+            <QueueSummary of={data} />
             <TopFailures of={data?.failures ?? null} />
           </div>
-          <QueueSummary of={data} />
         </>
       )}
     </Page>

@@ -9,6 +9,7 @@ import type {
 } from '../../../api-types/operations.ts'
 import type { OverviewResponse } from '../../../api-types/overview.ts'
 import { Page } from '../../layout/page.tsx'
+import { Charts } from '../../components/charts/charts.tsx'
 import { Findings } from '../../components/findings.tsx'
 import { KindTable } from '../../components/kind-table.tsx'
 import { Empty } from '../../components/table.tsx'
@@ -74,6 +75,7 @@ export function QueuePage({ queue, group }: { queue: string; group: string }): V
           pausedQueues={isPaused ? [queue] : []}
         />
       </section>
+      <Charts queue={queue} />
       {limits === undefined ? null : <Limits of={limits} />}
       {seesPayloads ? (
         <Groups
