@@ -1,0 +1,85 @@
+import type { JobPreview, OpenStep } from '../../core/contracts/job-search.ts'
+import { JsonText } from '../../index.ts'
+import type { JobSummary } from '../../index.ts'
+import type { JobRowResponse } from '../api-types/jobs.ts'
+import type { RouteContext } from '../route.ts'
+import { JSON_TOKEN } from '../search/json-tokens.ts'
+import { hideSecrets } from '../secrets/hide-secrets.ts'
+import type { Redaction } from '../secrets/redaction.ts'
+import { toJobResponse } from './job-response.ts'
+import { visibleKey } from '../search/visible-key.ts'
+import { HIDDEN } from '../secrets/secret-names.ts'
+
+const PREVIEW_LENGTH = 160
+const MAX_READ_LENGTH = 32_000
+
+/** The rows of a list of jobs. One statement reads their keys, previews and open steps. */
+export async function toJobRows(
+  jobs: readonly JobSummary[],
+  seesPayloads: boolean,
+  { clientContext, redaction, settings }: RouteContext,
+): Promise<readonly JobRowResponse[]> {
+  const needed = jobs.filter((job) => seesPayloads || 'suspended' in job).map(({ id }) => id)
+  const read = await clientContext.readPreviews?.(needed, seesPayloads ? MAX_READ_LENGTH : 0)
+  const previews = new Map(read?.map((preview) => [preview.id, preview]))
+  return jobs.map((job) => {
+    const row = {
+      ...toJobResponse(job, { seesPayloads, redaction }),
+      dedupKey: null,
+      preview: null,
+    }
+    const preview = previews.get(job.id)
+    if (preview === undefined) return row
+    const steps = preview.steps.map((step) => toOpenStep(step, job.kind, redaction))
+    // The default `redact` works on the start of an input. Another one needs all of it.
+    const isReadable = settings.redact === hideSecrets || !preview.isTruncated
+    return {
+      ...row,
+      ...(seesPayloads && (isReadable ? labelsOf(preview, job.kind, redaction) : unread(preview))),
+      ...(row.waiting === 'suspended' && { waitsFor: { steps, open: preview.openSteps } }),
+    }
+  })
+}
+
+type Labels = Pick<JobRowResponse, 'dedupKey' | 'preview'>
+
+/** Redacts first and shortens then, or a part of a secret could be left. */
+function labelsOf(job: JobPreview, kind: string, redaction: Redaction): Labels {
+  try {
+    const stored = job.isTruncated ? wholeTokens(job.input) : job.input
+    const shown =
+      redaction.document(new JsonText(stored), { kind, part: 'input' }, true)?.text ?? ''
+    const line = shown.replaceAll(JSON_TOKEN, '$1')
+    const isWhole = line.length <= PREVIEW_LENGTH && !job.isTruncated
+    return {
+      dedupKey: visibleKey(job.dedupKey, stored, shown),
+      preview: isWhole ? line : `${line.slice(0, PREVIEW_LENGTH).toWellFormed()}…`,
+    }
+  } catch {
+    // One input that `redact` cannot handle must not break the list.
+    return unread(job)
+  }
+}
+
+function unread({ dedupKey }: JobPreview): Labels {
+  return { dedupKey: dedupKey === null ? null : HIDDEN, preview: '…' }
+}
+
+/** Drops a string that was cut off: the rest of it may be what marks it as a secret. */
+function wholeTokens(prefix: string): string {
+  let end = 0
+  for (const { 0: token } of prefix.matchAll(new RegExp(JSON_TOKEN, 'gy'))) end += token.length
+  return prefix.slice(0, end)
+}
+
+type OpenStepResponse = NonNullable<JobRowResponse['waitsFor']>['steps'][number]
+
+function toOpenStep(step: OpenStep, kind: string, redaction: Redaction): OpenStepResponse {
+  const redacted = (name: string): string => redaction.text(name, { kind, part: 'step' })
+  return {
+    type: step.type,
+    name: redacted(step.name),
+    ...(step.accepts !== null && { signals: step.accepts.map(redacted) }),
+    until: step.until === null ? null : new Date(step.until).toISOString(),
+  }
+}
