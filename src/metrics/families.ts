@@ -2,10 +2,16 @@ import { sum } from '../core/numbers.ts'
 import type { Count, DurationCounts, QueueRecord, QueueStats } from '../index.ts'
 import type { Snapshot, KindSnapshot } from './snapshot.ts'
 import type { Histogram, Metric, Sample } from './text-format.ts'
+import { percentileMetrics } from './percentiles.ts'
 
 /** All metrics, in the order in which they are written. */
 export function metricsOf(snapshot: Snapshot): readonly Metric[] {
-  return [...jobMetrics(snapshot), ...runMetrics(snapshot.kinds), ...otherMetrics(snapshot)]
+  return [
+    ...jobMetrics(snapshot),
+    ...runMetrics(snapshot.kinds),
+    ...percentileMetrics(snapshot),
+    ...otherMetrics(snapshot),
+  ]
 }
 
 const STATES = ['due', 'scheduled', 'retrying', 'paused', 'suspended', 'running', 'dead'] as const

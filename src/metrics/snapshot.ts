@@ -5,6 +5,7 @@ import type {
   Mill,
   QueueRecord,
   QueueStats,
+  Rates,
   ScheduleRecord,
   Stats,
 } from '../index.ts'
@@ -15,6 +16,7 @@ import type { WorkerCounter } from './worker-counts.ts'
 export interface Snapshot {
   readonly stats: Stats
   readonly kinds: readonly KindSnapshot[]
+  readonly rates: Rates
   readonly queues: readonly QueueRecord[]
   readonly schedules: readonly ScheduleRecord[]
   readonly consumers: readonly { stream: string; consumer: string; lag: number }[]
@@ -41,6 +43,7 @@ const ANY = { data: typed<unknown>() }
 export async function readSnapshot(mill: Mill): Promise<Snapshot> {
   const stats = await mill.jobs.stats()
   const totals = await mill.jobs.totals()
+  const rates = await mill.jobs.rates({ last: '5m' })
   const workers = createWorkerCounter(await mill.workers.list(), stats)
   const queues = await mill.queues.list()
   const schedules = await mill.schedules.list()
@@ -51,7 +54,15 @@ export async function readSnapshot(mill: Mill): Promise<Snapshot> {
       consumers.push({ stream, consumer: as, lag })
     }
   }
-  return { stats, kinds: kindsOf(stats, totals, workers), queues, schedules, consumers, halted }
+  return {
+    stats,
+    rates,
+    kinds: kindsOf(stats, totals, workers),
+    queues,
+    schedules,
+    consumers,
+    halted,
+  }
 }
 
 function kindsOf(

@@ -36,6 +36,9 @@ const SHOP = [
 const chart = (page: Page, title: string): Locator =>
   page.getByRole('region', { name: `${title} chart` })
 
+const select = (page: Page, name: string): Locator =>
+  page.getByRole('main').getByRole('combobox', { name })
+
 const shows = (locator: Locator, text: string): Promise<void> =>
   expect.poll(() => locator.innerText()).toContain(text)
 
@@ -45,9 +48,9 @@ test('a read-only viewer chooses a range, a queue and a kind, which a reload kee
   await shows(throughput, 'No job was enqueued or completed in the last hour.')
   await page.getByRole('button', { name: '7d' }).click()
   await shows(throughput, 'Completed 1,230')
-  await page.getByRole('combobox', { name: 'Queue' }).selectOption('mail')
+  await select(page, 'Queue').selectOption('mail')
   await shows(throughput, 'Completed 1,200')
-  await page.getByRole('combobox', { name: 'Kind' }).selectOption('parcel')
+  await select(page, 'Kind').selectOption('parcel')
   expect(new URL(page.url()).hash).toBe('#/?last=7d&queue=mail&kind=parcel')
   await page.reload()
   await shows(throughput, 'Completed 200')
@@ -55,7 +58,7 @@ test('a read-only viewer chooses a range, a queue and a kind, which a reload kee
   await shows(chart(page, 'Wait time'), 'p95 peak roughly 2.5 s')
   await shows(chart(page, 'Backlog'), 'No worker counted the due jobs in the last 7 days.')
   // That queue has no such kind.
-  await page.getByRole('combobox', { name: 'Queue' }).selectOption('media')
+  await select(page, 'Queue').selectOption('media')
   await shows(throughput, 'Completed 30')
 })
 
@@ -78,7 +81,7 @@ test('the row of a kind links to its charts, with the backlog that a worker coun
   await page.getByRole('row', { name: 'letter' }).getByRole('link', { name: 'Charts' }).click()
   await shows(chart(page, 'Backlog'), 'Due jobs peak 2')
   await shows(chart(page, 'Backlog'), 'A gap has no sample.')
-  await page.getByRole('combobox', { name: 'Kind' }).selectOption('All kinds')
+  await select(page, 'Kind').selectOption('All kinds')
   await shows(chart(page, 'Backlog'), 'Due jobs peak 3')
 })
 
@@ -132,8 +135,8 @@ test('hostile names stay text, and tooltips and tables fit a phone', async () =>
   )
   await page.evaluate(axe.source)
   for (const [index, name] of HOSTILE.entries()) {
-    await page.getByRole('combobox', { name: 'Queue' }).selectOption({ value: name })
-    await page.getByRole('combobox', { name: 'Kind' }).selectOption({ value: name })
+    await select(page, 'Queue').selectOption({ value: name })
+    await select(page, 'Kind').selectOption({ value: name })
     await shows(chart(page, 'Throughput'), `Completed 7,00${index + 1}`)
   }
   const slider = page.getByRole('slider', { name: 'Wait time' })
@@ -150,7 +153,7 @@ test('hostile names stay text, and tooltips and tables fit a phone', async () =>
 test('a link with an unknown range shows the last hour, and one with a bad name says why', async () => {
   const { page, go } = await showCounts('/?last=forever&kind=gone', SHOP)
   await shows(chart(page, 'Failures'), 'Nothing failed in the last hour.')
-  expect(await page.getByRole('combobox', { name: 'Kind' }).inputValue()).toBe('gone')
+  expect(await select(page, 'Kind').inputValue()).toBe('gone')
   await go('/?kind=%20')
   await shows(page.locator('.charts'), 'The charts could not be loaded')
 })

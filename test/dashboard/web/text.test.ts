@@ -1,6 +1,10 @@
 import { expect, test } from 'vitest'
 import { cureParts } from '../../../src/dashboard/web/format/cure-parts.ts'
-import { distanceText, durationText } from '../../../src/dashboard/web/format/duration.ts'
+import {
+  distanceText,
+  durationText,
+  percentileText,
+} from '../../../src/dashboard/web/format/duration.ts'
 import { foldFrames } from '../../../src/dashboard/web/format/fold-frames.ts'
 import { indentJson } from '../../../src/dashboard/web/format/indent-json.ts'
 import {
@@ -63,6 +67,14 @@ test('a count that reached its cap says so, and one thing has no plural', () => 
     '10 %',
     '100 %',
   ])
+})
+
+test('a percentile has one unit, and says if it is rough', () => {
+  const of = (p95: number) => ({ p50: 0, p95, p99: p95 })
+  expect(
+    [117, 1_112, 162_000, 1_500_000, 9_720_000].map((ms) => percentileText(of(ms), 'p95')),
+  ).toEqual(['117 ms', '1.1 s', '2.7 min', '25 min', '2.7 h'])
+  expect(percentileText({ ...of(2_425), isRough: true }, 'p95')).toBe('roughly 2.4 s')
 })
 
 test('a scale starts at 0 and ends at a round number above the largest value', () => {

@@ -1,5 +1,8 @@
 import type { Client } from 'pg'
 import { FILLED } from './fill-jobs.ts'
+import { bind } from '../../../src/database/statement.ts'
+import { createNamespace } from '../../../src/database/namespace.ts'
+import { sumTimeSteps } from '../../../src/jobs/stats/time-series-statements.ts'
 
 const KINDS = 30
 const PROCESSES = 10
@@ -20,26 +23,36 @@ export async function fillOthers(sql: Client): Promise<void> {
   ]) {
     await sql.query(statement)
   }
+  const params = { now: new Date().toISOString(), max_steps: 1_000 }
+  const { text, values } = bind(sumTimeSteps, params, createNamespace('millrace'))
+  await sql.query(text, [...values])
 }
 
 const NOW = `date_trunc('milliseconds', now())`
 const TIMES = `'{1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17}'::int[]`
+const FINE = `'408,609,910,1111,2212,2813,1514,1015,516,517'`
 const NAMES = `kind % 10 as queue_number, kind`
 
-// Two minutes in rollups, and the day before them in sums, as workers keep them.
+// Two minutes in rollups, and the 90 days before them in sums, as workers keep them.
 const RATES = `
-insert into rollups (at, queue, kind, enqueued, completed, failed, dead, lost, run_ms, wait_ms, run_times, waits)
+insert into rollups (at, queue, kind, enqueued, completed, failed, dead, lost, run_ms, wait_ms, run_times, waits, fine_run_times, fine_waits)
 select
   ${NOW} - step * interval '10 seconds', 'queue-' || queue_number, 'kind-' || kind,
-  20, 19, 1, 0, 0, 4000, 500, ${TIMES}, ${TIMES}
+  20, 19, 1, 0, 0, 4000, 500, ${TIMES}, ${TIMES}, ${FINE}, ${FINE}
 from generate_series(12, 1, -1) step
 cross join (select ${NAMES} from generate_series(1, ${KINDS}) kind) k
 cross join generate_series(1, ${PROCESSES});
 insert into rollup_minutes
 select
   date_trunc('minute', ${NOW}) - minute * interval '1 minute', 'queue-' || queue_number, 'kind-' || kind,
-  120, 114, 6, 1, 0, 24000, 3000, ${TIMES}, ${TIMES}
+  120, 114, 6, 1, 0, 24000, 3000, ${TIMES}, ${TIMES}, ${FINE}, ${FINE}
 from generate_series(1440, 3, -1) minute
+cross join (select ${NAMES} from generate_series(1, ${KINDS}) kind) k;
+insert into rollup_hours
+select
+  date_trunc('hour', ${NOW}, 'UTC') - hour * interval '1 hour', 'queue-' || queue_number, 'kind-' || kind,
+  7200, 6840, 360, 60, 0, 1440000, 180000, ${TIMES}, ${TIMES}, ${FINE}, ${FINE}
+from generate_series(2160, 0, -1) hour
 cross join (select ${NAMES} from generate_series(1, ${KINDS}) kind) k`
 
 const WORKERS = `

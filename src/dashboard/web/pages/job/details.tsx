@@ -6,7 +6,7 @@ import { Name } from '../../components/labels.tsx'
 import { Link } from '../../components/link.tsx'
 import { session } from '../../store/session.ts'
 import { useValue } from '../../store/value.ts'
-import { durationText } from '../../format/duration.ts'
+import { percentileText } from '../../format/duration.ts'
 import { pluralize } from '../../format/numbers.ts'
 
 type Job = JobPageResponse['job']
@@ -120,10 +120,10 @@ export function KindStats({
         <Detail name="Run time">
           {of.runMs === null
             ? null
-            : `p50 ${durationText(of.runMs.p50)}, p95 ${durationText(of.runMs.p95)}`}
+            : `p50 ${percentileText(of.runMs, 'p50')}, p95 ${percentileText(of.runMs, 'p95')}`}
         </Detail>
         <Detail name="Wait">
-          {of.waitMs === null ? null : `p95 ${durationText(of.waitMs.p95)}`}
+          {of.waitMs === null ? null : `p95 ${percentileText(of.waitMs, 'p95')}`}
         </Detail>
       </dl>
     </section>
