@@ -22,7 +22,7 @@ test('the overview shows job counts and findings, and links to the details', asy
   expect(await numbers.locator('dd.v').allInnerTexts()).toEqual(['2', '1', '0', '1', '0', '2'])
   await page.getByText('1 thing needs attention').waitFor()
   await page.getByText('Error: card declined').waitFor()
-  await page.getByRole('link', { name: 'charge-card' }).first().click()
+  await page.locator('.causes').getByRole('link', { name: 'charge-card' }).first().click()
   await page.getByRole('heading', { name: 'Failures' }).waitFor()
   await page.getByText('2 jobs are dead.').waitFor()
   await page.getByRole('link', { name: 'Show the dead jobs' }).click()
