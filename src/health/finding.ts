@@ -1,6 +1,11 @@
 /** Something that needs attention, and its cure. */
 export interface Finding {
   readonly code: FindingCode
+  /**
+   * The exact rule of `attention()`, such as `jobs-died`; several rules share a code. Later releases may add rules.
+   * Absent for the checks of the server.
+   */
+  readonly rule?: string
   /** `error`: jobs do not run, or fail. `warning`: it can wait until tomorrow. */
   readonly level: 'error' | 'warning'
   /**
@@ -10,6 +15,12 @@ export interface Finding {
   readonly subject: string | null
   /** Only if it is about one group of the queue. `message` and `cure` then contain that name. */
   readonly group?: string
+  /** The kind of the jobs, or of most of them, if the subject is a queue or a schedule. */
+  readonly kind?: string
+  /** The id of a job that shows the problem. */
+  readonly job?: string
+  /** The id of a worker that has the problem. */
+  readonly worker?: string
   /** What is wrong, in sentences with numbers. Contains no inputs and no dedup keys. */
   readonly message: string
   /** The command, call or statement that helps. */
@@ -57,7 +68,7 @@ export interface Diagnosis {
   readonly skipped: readonly string[]
 }
 
-/** What `mill.health.attention()` checks for, in the order of its results. */
+/** What `mill.health.attention()` checks for, in the order of its results. `rule` is more exact. */
 export type AttentionCode =
   | 'no-worker'
   | 'waits-too-long'

@@ -19,8 +19,9 @@ export interface HealthOptions {
 export interface Health {
   /**
    * Lists what needs attention, the most urgent first: jobs that no worker claims or that wait too
-   * long, kinds whose runs fail, late schedules, halted outboxes, full workers, forgotten pauses,
-   * consumers that stopped, and workers that were killed. An empty list means that all is well.
+   * long, runs that fail or hang, dead jobs, stuck workflows, schedules that are late, blocked or
+   * failed, halted outboxes, full workers, forgotten pauses, consumers that are behind, and workers
+   * that were killed. An empty list means that all is well. A finding clears within five minutes of its cure.
    *
    * It only reads, and every statement is bounded. Throws `InvalidOptionError`.
    *

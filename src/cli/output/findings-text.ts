@@ -1,7 +1,8 @@
 import type { Finding } from '../../index.ts'
 import { bold, printable } from './output.ts'
+import { cureParts } from '../../core/cure-parts.ts'
 
-/** Two lines for each finding: what is wrong, and its cure. */
+/** A line for what is wrong, and its cure below it. */
 export function findingsText(findings: readonly Finding[]): string {
   return findings
     .map(({ level, subject, message, cure }) => {
@@ -11,11 +12,18 @@ export function findingsText(findings: readonly Finding[]): string {
     .join('\n')
 }
 
+// Each command ends its line, so that it can be copied without the full stop.
+function cureText(cure: string): string {
+  return cureParts(cure)
+    .map(({ text, isCommand }) => (isCommand ? `${commandText(text)}\n  ` : printable(text)))
+    .join('')
+    .trimEnd()
+}
+
 // In a command, a name with control characters stands in single quotes, where `\u001b` would be another name. So
 // each is written as the shell's `$'\x1b'`.
-function cureText(cure: string): string {
-  if (!cure.startsWith('npx ')) return printable(cure)
-  return cure.replaceAll(/[^ -~]/gu, (character) =>
+function commandText(command: string): string {
+  return command.replaceAll(/[^ -~]/gu, (character) =>
     printable(character) === character && !'\t\n'.includes(character)
       ? character
       : `'$'${Buffer.from(character)

@@ -35,6 +35,8 @@ export type PageName =
 export interface FindingResponse {
   /** A stable code, such as `no-worker`. */
   readonly code: string
+  /** The exact rule, such as `jobs-died`. Absent for the checks of the server. */
+  readonly rule?: string
   readonly level: 'error' | 'warning'
   /** The queue, kind, schedule, stream or outbox; null: the server. */
   readonly subject: string | null
@@ -42,7 +44,16 @@ export interface FindingResponse {
   readonly cure: string
   readonly since: Time | null
   /** The page with the details, and the name of the item on it. */
-  readonly page: { readonly name: PageName; readonly of: string | null }
+  readonly page: PageResponse
+  /** A second page that helps, such as the list of the jobs. */
+  readonly related?: PageResponse
+}
+
+export interface PageResponse {
+  readonly name: PageName
+  readonly of: string | null
+  /** The filters of the page. If they are present, the link does not use `of`. */
+  readonly query?: Readonly<Record<string, string>>
 }
 
 /** `GET api/doctor`: findings about the server and the jobs. */
@@ -78,7 +89,7 @@ export interface KindResponse extends StatsResponse {
   readonly workers: number
   /** The share of runs that failed in the last hour, from 0 to 1; null if nothing ran. */
   readonly failedShare: number | null
-  /** Whether enough runs failed in the last hour to need attention, as in the finding `runs-fail`. */
+  /** Whether the rule `runs-fail` reports this kind, and runs failed in this queue. */
   readonly failsOften: boolean
   /** For the last hour; null if nothing ran. */
   readonly runMs: PercentilesResponse | null
@@ -102,6 +113,7 @@ export interface OverviewResponse extends PolledResponse {
   readonly workers: { readonly alive: number; readonly slots: number; readonly busy: number }
   readonly nextRetryAt: Time | null
   readonly nextScheduledAt: Time | null
+  /** Jobs that died in the last hour and are still dead. */
   readonly deadInLastHour: CountResponse
   readonly rates: RatesResponse
   /** The first five. */

@@ -1,15 +1,22 @@
 import type { Finding } from '../../index.ts'
-import type { FindingResponse, PageName } from '../api-types/overview.ts'
+import type { FindingResponse, PageName, PageResponse } from '../api-types/overview.ts'
 import { timeOrNull } from './job-response.ts'
 import { shellQuote } from '../../core/text.ts'
 
 export function toFindingResponse(finding: Finding, seesPayloads: boolean): FindingResponse {
-  const { code, level, subject, message, cure, since } = seesPayloads
-    ? finding
-    : withoutGroup(finding)
-  const name = PAGES.get(code) ?? 'server'
-  const page = { name, of: name === 'server' ? null : subject }
-  return { code, level, subject, message, cure, since: timeOrNull(since), page }
+  const { code, rule, level, subject, message, cure, since } = seesPayloads ? finding : withoutGroup(finding)
+  const [page, related] = pagesOf(finding)
+  return {
+    code,
+    ...(rule !== undefined && { rule }),
+    level,
+    subject,
+    message,
+    cure,
+    since: timeOrNull(since),
+    page,
+    ...(related && { related }),
+  }
 }
 
 function withoutGroup(finding: Finding): Finding {
@@ -23,18 +30,36 @@ function withoutGroup(finding: Finding): Finding {
   }
 }
 
-/** The page with the details of each finding. All other findings are about the server. */
-const PAGES: ReadonlyMap<string, PageName> = new Map<string, PageName>([
-  ['no-worker', 'queues'],
-  ['waits-too-long', 'queues'],
-  ['runs-fail', 'failures'],
-  ['schedule-late', 'schedules'],
-  ['keys-halted', 'outboxes'],
-  ['workers-full', 'workers'],
-  ['pause-forgotten', 'queues'],
-  ['consumer-stopped', 'streams'],
-  ['runs-lost', 'workers'],
-  ['expired-leases', 'workers'],
-  ['queue-unserved', 'queues'],
-  ['kind-unknown', 'workers'],
-])
+/** The page that shows the cause, and perhaps a second one. */
+function pagesOf(finding: Finding): readonly [page: PageResponse, related?: PageResponse] {
+  const { code, rule = code, subject, kind = subject ?? '' } = finding
+  const page = (name: PageName): PageResponse => ({ name, of: subject })
+  const jobs = (query: Record<string, string>): PageResponse => ({ name: 'jobs', of: null, query: { ...query, kind } })
+  const failures = (last: string): PageResponse => ({ ...page('failures'), query: { last, kind } })
+  const job: PageResponse = { name: 'jobs', of: finding.job ?? null }
+  const worker: PageResponse = { name: 'workers', of: finding.worker ?? null }
+  const due = jobs({ state: 'due', queue: subject ?? '' })
+  const pages: Partial<Record<string, readonly [PageResponse, PageResponse?]>> = {
+    'no-worker': [page('queues'), due],
+    'schedule-unserved': [page('schedules'), jobs({ state: 'due' })],
+    'waits-too-long': [page('queues'), due],
+    'backlog-grows': [page('queues'), due],
+    'run-too-long': [job, jobs({ state: 'running' })],
+    'workflow-stuck': [jobs({ state: 'suspended' }), job],
+    'runs-fail': [failures('1h')],
+    'schedule-failed': [page('schedules'), job],
+    'jobs-died': [failures('1d'), jobs({ state: 'dead' })],
+    'schedule-late': [page('schedules')],
+    'schedule-blocked': [job, page('schedules')],
+    'keys-halted': [page('outboxes')],
+    'workers-full': [page('workers'), due],
+    'pause-forgotten': [page('queues')],
+    'consumer-stopped': [page('streams')],
+    'consumer-behind': [page('streams')],
+    'leases-expired': [worker],
+    'runs-lost': [worker, job],
+    'queue-unserved': [page('queues')],
+    'kind-unknown': [page('workers'), jobs({ state: 'scheduled' })],
+  }
+  return pages[rule] ?? [{ name: 'server', of: null }]
+}

@@ -1,43 +1,95 @@
 import type { Finding } from '../finding.ts'
+import { RULES } from '../rules.ts'
+import type { TargetOf } from '../targets.ts'
+import { hungRuns, stuckWorkflows } from './duration-rules.ts'
 import type { Facts } from './facts.ts'
+import { deadJobs, failingRuns, lapsedLeases, lostRuns } from './failure-rules.ts'
+import { haltedOutboxes, laggingConsumers } from './message-rules.ts'
 import {
+  dueJobs,
+  growingBacklogs,
   pausedTooLong,
+  stoppedTooLong,
   waitingTooLong,
   withoutFreeSlot,
   withoutWorker,
-  stoppedTooLong,
 } from './queue-rules.ts'
-import {
-  failingRuns,
-  haltedOutboxes,
-  lateSchedules,
-  lostRuns,
-  stoppedConsumers,
-} from './run-rules.ts'
-import type { TargetOf } from '../targets.ts'
+import { failedSchedules, lateSchedules, unservedSchedules } from './schedule-rules.ts'
 
 /**
- * What needs attention: the findings of each rule, in the order of the rules, and within a rule the
- * oldest first.
+ * What needs attention: errors first, then in the order of the rules, and within a rule the oldest first. One cause has
+ * one finding, so a rule leaves out what a more exact one has reported.
  */
 export function attention(facts: Facts, targetOf: TargetOf): readonly Finding[] {
   return [
-    withoutWorker(facts),
-    waitingTooLong(facts, targetOf),
-    failingRuns(facts),
-    lateSchedules(facts),
-    haltedOutboxes(facts),
-    withoutFreeSlot(facts),
-    [...pausedTooLong(facts), ...stoppedTooLong(facts)],
-    stoppedConsumers(facts),
-    lostRuns(facts),
-  ].flatMap((found) => found.toSorted(bySince))
+    ...aboutWaits(facts, targetOf),
+    ...aboutFailures(facts),
+    ...stuckWorkflows(facts),
+    ...pausedTooLong(facts),
+    ...stoppedTooLong(facts),
+    ...laggingConsumers(facts),
+  ].toSorted(byUrgency)
 }
 
-// Findings without a time come last, in the order of their rule.
-function bySince(one: Finding, other: Finding): number {
-  const [first, second] = [one, other].map(({ since }) => since?.getTime() ?? NO_TIME)
-  return (first ?? NO_TIME) - (second ?? NO_TIME)
+function aboutWaits(facts: Facts, targetOf: TargetOf): readonly Finding[] {
+  const allDue = dueJobs(facts)
+  const unserved = unservedSchedules(facts, allDue)
+  const hung = hungRuns(facts, allDue)
+  const unservedKinds = new Set(unserved.map(({ kind }) => kind))
+  const due = allDue.filter(
+    (each) => !unservedKinds.has(each.jobs.kind) && !hung.blocked.includes(each),
+  )
+  const noWorker = withoutWorker(facts, due)
+  const tooLong = waitingTooLong(facts, due, targetOf)
+  const growing = notIn(tooLong, growingBacklogs(facts, due))
+  const reported = subjectsOf([...tooLong, ...growing])
+  const others = due.filter(({ jobs }) => !reported.has(jobs.queue))
+  return [
+    ...unserved,
+    ...hung.findings,
+    ...noWorker,
+    ...tooLong,
+    ...growing,
+    ...withoutFreeSlot(facts, others),
+    ...notIn(unserved, lateSchedules(facts)),
+    ...(noWorker.length === 0 ? lapsedLeases(facts) : []),
+  ]
 }
 
+function aboutFailures(facts: Facts): readonly Finding[] {
+  const lost = lostRuns(facts)
+  const halted = haltedOutboxes(facts)
+  const failing = failingRuns(facts, { countsLost: lost.length === 0 })
+  const kinds = subjectsOf([...failing, ...halted])
+  const schedules = failedSchedules(facts).filter(({ kind }) => !kinds.has(kind ?? null))
+  for (const { kind } of schedules) kinds.add(kind ?? null)
+  const dead = deadJobs(facts, { countsLost: lost.length === 0 })
+  return [
+    ...lost,
+    ...halted,
+    ...failing,
+    ...schedules,
+    ...dead.filter(({ subject }) => !kinds.has(subject)),
+  ]
+}
+
+function subjectsOf(findings: readonly Finding[]): Set<string | null> {
+  return new Set(findings.map(({ subject }) => subject))
+}
+
+function notIn(reported: readonly Finding[], findings: readonly Finding[]): readonly Finding[] {
+  const subjects = subjectsOf(reported)
+  return findings.filter(({ subject }) => !subjects.has(subject))
+}
+
+const ORDER: readonly (string | undefined)[] = Object.keys(RULES)
 const NO_TIME = Number.MAX_SAFE_INTEGER
+
+// Findings without a time come last, in the order that their rule gave them.
+function byUrgency(one: Finding, other: Finding): number {
+  return (
+    Number(other.level === 'error') - Number(one.level === 'error') ||
+    ORDER.indexOf(one.rule) - ORDER.indexOf(other.rule) ||
+    (one.since?.getTime() ?? NO_TIME) - (other.since?.getTime() ?? NO_TIME)
+  )
+}

@@ -19,6 +19,8 @@ export interface Claims {
   /** How many of them they may run at once, and how many slots of these are in use. */
   readonly slots: number
   readonly busy: number
+  /** Whether this worker is one of them. */
+  includes(worker: string): boolean
   /** When a worker for such jobs was last seen, if none is alive. */
   readonly lastSeenAt: number | null
   /** Whether a live worker for the kind is paused. Its queues are not known. */
@@ -56,14 +58,16 @@ export function createClaimers(options: ClaimersOptions): Claimers {
       const isMatch = (each: { readonly queue: string; readonly kind: string }): boolean =>
         each.queue === queue && each.kind === kind
       const isManual = manualClaims.some(isMatch) || (alive.length === 0 && completed.some(isMatch))
+      // A worker that was paused before it stopped has no queues in its last report.
+      const seen = [...matching, ...known.filter((each) => each.isPaused && each.handles(kind))]
       const capacities = alive.map((worker) => worker.capacityFor(queue, kind))
       return {
         workers: alive.length + (isManual ? 1 : 0),
         // It is not known how many jobs such a program takes, so its capacity counts as unlimited.
         slots: !isManual ? sum(capacities.map(({ slots }) => slots)) : Number.POSITIVE_INFINITY,
         busy: sum(capacities.map(({ busy }) => busy)),
-        lastSeenAt:
-          matching.length === 0 ? null : Math.max(...matching.map(({ seenAt }) => seenAt)),
+        includes: (worker) => alive.some(({ id }) => id === worker),
+        lastSeenAt: seen.length === 0 ? null : Math.max(...seen.map(({ seenAt }) => seenAt)),
         hasPausedWorker: liveWorkers.some((worker) => worker.isPaused && worker.handles(kind)),
       }
     },
@@ -71,6 +75,7 @@ export function createClaimers(options: ClaimersOptions): Claimers {
 }
 
 interface KnownWorker {
+  readonly id: string
   readonly seenAt: number
   readonly isStopped: boolean
   readonly isPaused: boolean
@@ -92,6 +97,7 @@ function readWorker(row: WorkerRow, running: readonly RunningRow[]): KnownWorker
   const jobs = (isCounted: (each: RunningRow) => boolean): number =>
     sum(running.filter(isCounted).map((each) => each.jobs))
   return {
+    id: row.worker,
     seenAt: row.seen_at,
     isStopped: row.is_stopped,
     isPaused: queues.size === 0,

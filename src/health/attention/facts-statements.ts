@@ -1,6 +1,5 @@
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
-import { STALL_NOTE } from '../../worker/maintenance/heartbeat-statements.ts'
 import { sqlQueueOf } from '../../core/stored-queue.ts'
 import { usedSlots } from '../../jobs/inspect/explain-statements.ts'
 import {
@@ -55,38 +54,6 @@ where l.lease_ends_at > $now::text::timestamptz
 group by 1, 2, 3`,
 )
 
-export interface RecentRunsRow {
-  readonly kind: string
-  readonly runs: number
-  readonly failed: number
-}
-
-/**
- * The runs of each kind that had failures, the most failures first. Workers move counts from `rollups` to
- * `rollup_minutes`.
- */
-// The histogram also counts runs that ended at a wait. Clients before migration 0016 wrote none.
-export const recentRuns: Statement<{ since: string }, RecentRunsRow> = statement(
-  'recent_runs',
-  `
-select
-  r.kind,
-  sum(greatest(r.completed + r.failed, r.lost + (select sum(n) from unnest(r.run_times) n)))::float8 as runs,
-  sum(r.failed)::float8 as failed
-from (
-  select kind, completed, failed, lost, run_times
-  from millrace.rollups
-  where at > $since::text::timestamptz
-  union all
-  select kind, completed, failed, lost, run_times
-  from millrace.rollup_minutes
-  where at > $since::text::timestamptz
-) r
-group by r.kind
-having sum(r.failed) > 0
-order by sum(r.failed) desc, r.kind`,
-)
-
 export interface LateScheduleRow {
   readonly schedule: string
   readonly kind: string
@@ -109,7 +76,50 @@ order by s.next_fire_at
 limit $most::int`,
   )
 
-export interface IdleConsumerRow {
+/** The first schedule of a kind, and how many it has. */
+export interface KindScheduleRow {
+  readonly kind: string
+  readonly schedule: string
+  readonly schedules: number
+}
+
+export const schedulesOfKinds: Statement<{ kinds: string }, KindScheduleRow> = statement(
+  'schedules_of_kinds',
+  `
+select s.kind, min(s.schedule) as schedule, count(*)::int4 as schedules
+from millrace.schedules s
+where s.paused_at is null and s.next_fire_at is not null
+  and s.kind = any (array(select json_array_elements_text($kinds::text::json)))
+group by s.kind`,
+)
+
+export interface GrowingQueueRow {
+  readonly queue: string
+  readonly enqueued: number
+  readonly completed: number
+}
+
+/** Queues that got a tenth more jobs than they completed, both before `$recent_since` and after. One burst does not count. */
+export const growingQueues: Statement<{ since: string; recent_since: string }, GrowingQueueRow> = statement(
+  'growing_queues',
+  `
+select p.queue, sum(p.enqueued)::float8 as enqueued, sum(p.completed)::float8 as completed
+from (
+  select ${sqlQueueOf('r.queue')} as queue, sum(r.enqueued) as enqueued, sum(r.completed) as completed
+  from (
+    select at, queue, enqueued, completed from millrace.rollups
+    union all
+    select at, queue, enqueued, completed from millrace.rollup_minutes
+  ) r
+  where r.at > $since::text::timestamptz
+  group by 1, r.at > $recent_since::text::timestamptz
+) p
+group by p.queue
+having count(*) filter (where p.enqueued > 1.1 * p.completed) = 2`,
+)
+
+export interface LaggingConsumerRow {
+  readonly has_reader: boolean
   readonly stream: string
   readonly consumer: string
   readonly lag: number
@@ -119,13 +129,13 @@ export interface IdleConsumerRow {
 
 // Events without an offset count for every consumer. They are counted once for each stream, and only as far as the
 // caller needs.
-export const idleConsumers: Statement<{ lag: number; most: number }, IdleConsumerRow> = statement(
-  'idle_consumers',
+// A consumer without a reader counts if its lag is large or old, and one with a reader if it is both.
+export const laggingConsumers: Statement<{ max_lag: number; max_rows: number }, LaggingConsumerRow> = statement(
+  'lagging_consumers',
   `
-with idle as materialized (
-  select c.stream, c.consumer, coalesce(c.saved_offset, 0) as saved
+with saved as materialized (
+  select c.stream, c.consumer, coalesce(c.saved_offset, 0) as saved, (c.lease_ends_at > $now::text::timestamptz) is true as has_reader
   from millrace.consumers c
-  where (c.lease_ends_at is null or c.lease_ends_at <= $now::text::timestamptz)
 ),
 ends as materialized (
   select
@@ -138,18 +148,19 @@ ends as materialized (
     ), 1) as first,
     (
       select count(*)
-      from (select from millrace.event_inbox i where i.stream = s.stream limit $lag::int + 1) w
+      from (select from millrace.event_inbox i where i.stream = s.stream limit $max_lag::int + 1) w
     ) as waiting
-  from (select distinct stream from idle) s
+  from (select distinct stream from saved) s
 ),
 behind as (
-  select i.stream, i.consumer, i.saved, greatest(0, e.head - greatest(i.saved, e.first - 1)) + e.waiting as lag
-  from idle i
+  select i.stream, i.consumer, i.saved, i.has_reader, greatest(0, e.head - greatest(i.saved, e.first - 1)) + e.waiting as lag
+  from saved i
   join ends e on e.stream = i.stream
 )
-select
-  b.stream, b.consumer, b.lag::float8 as lag,
-  (extract(epoch from coalesce(
+select b.stream, b.consumer, b.has_reader, b.lag::float8 as lag, (extract(epoch from u.since) * 1000)::float8 as unread_since
+from behind b
+cross join lateral (
+  select coalesce(
     (
       select e.published_at
       from millrace.events e
@@ -158,55 +169,15 @@ select
       limit 1
     ),
     (select i.published_at from millrace.event_inbox i where i.stream = b.stream order by i.place limit 1)
-  )) * 1000)::float8 as unread_since
-from behind b
-where b.lag > $lag::int
+  ) as since
+  offset 0
+) u
+where b.lag > 0 and case
+  when b.has_reader then b.lag > $max_lag::int and u.since < $now::text::timestamptz - interval '15 minutes'
+  else b.lag > $max_lag::int or u.since < $now::text::timestamptz - interval '5 minutes'
+end
 order by b.lag desc, b.stream, b.consumer
-limit $most::int`,
-)
-
-export interface LostRunsRow {
-  readonly lost: number
-  readonly since: number | null
-  /** One of the jobs. */
-  readonly example: string | null
-  /** One whose worker has reported a blocked event loop as the cause. */
-  readonly stalled: string | null
-}
-
-export const lostRuns: Statement<{ since: string; most: number }, LostRunsRow> = statement(
-  'lost_runs',
-  `
-with recovered as (
-  select j.at, j.job_id, j.note
-  from millrace.journal j
-  where j.outcome = 'stale-recovered' and j.at > $since::text::timestamptz
-  order by j.at desc
-  limit $most::int
-),
-dead as (
-  select f.finished_at as at, f.job_id, f.note
-  from (
-    select f.finished_at, f.job_id, f.recovered_by, f.note
-    from millrace.finished f
-    where f.state = 'dead' and f.finished_at > $since::text::timestamptz
-    order by f.finished_at desc
-    limit $most::int
-  ) f
-  where f.recovered_by is not null
-),
-open as (
-  select l.lease_ends_at as at, l.job_id, null::text as note
-  from millrace.leases l
-  where l.lease_ends_at <= $now::text::timestamptz
-  order by l.lease_ends_at desc
-  limit $most::int
-)
-select
-  count(*)::int4 as lost, (extract(epoch from min(x.at)) * 1000)::float8 as since, max(x.job_id) as example,
-  max(x.job_id) filter (where starts_with(x.note, '${STALL_NOTE}')) as stalled
-from (select * from recovered union all select * from dead union all select * from open) x
-where x.at > $since::text::timestamptz`,
+limit $max_rows::int`,
 )
 
 /** The due jobs of a kind in a queue. */

@@ -1,6 +1,5 @@
 import { instantText } from '../../core/time/instant-text.ts'
 import type { Executor, Runner } from '../../database/connections/executor.ts'
-import { millraceCommand } from '../../database/migrate/migration-command.ts'
 import { WORKER_ALIVE_TTL_MS } from '../../jobs/stats/stats.ts'
 import { haltedKeys } from '../../outbox/outbox-admin-statements.ts'
 import type { HaltedRow } from '../../outbox/outbox-admin-statements.ts'
@@ -8,13 +7,19 @@ import { readQueues } from '../../queues/statements.ts'
 import { createClaimers } from './claimers.ts'
 import type { Claimers } from './claimers.ts'
 import * as statements from './facts-statements.ts'
-import type {
-  DueRow,
-  IdleConsumerRow,
-  LateScheduleRow,
-  LostRunsRow,
-  RecentRunsRow,
-} from './facts-statements.ts'
+import type { DueRow, GrowingQueueRow, KindScheduleRow, LaggingConsumerRow, LateScheduleRow } from './facts-statements.ts'
+import { stuckWaits } from './duration-statements.ts'
+import type { StuckWaitRow } from './duration-statements.ts'
+import { isQuietAfterFailures } from './failure-rate.ts'
+import * as failures from './failure-statements.ts'
+import type { DeadJobsRow, FailedScheduleRow, LostRunsRow, RecentRunsRow } from './failure-statements.ts'
+import { readHungRuns } from './hung-runs.ts'
+import type { HungRun } from './hung-runs.ts'
+import { createCommand } from '../command.ts'
+import type { Command } from '../command.ts'
+import { LIMITS } from '../doctor/check.ts'
+import { expiredLeases } from '../doctor/table-statements.ts'
+import { sum } from '../../core/numbers.ts'
 import { hasGroup, queueOf } from '../../core/stored-queue.ts'
 import { readRestrictions } from '../../queues/limit-status.ts'
 import { stoppedQueues } from '../../queues/status-statements.ts'
@@ -23,42 +28,71 @@ import type { StoppedRow } from '../../queues/status-statements.ts'
 /** Everything that the rules evaluate. Times are in milliseconds since the Unix epoch. */
 export interface Facts {
   readonly now: number
-  /** The `millrace` command with these arguments, for this namespace. */
-  readonly command: (args: string) => string
+  readonly command: Command
   readonly due: readonly DueRow[]
   /** When each paused queue was paused. */
   readonly pausedSince: ReadonlyMap<string, number>
   /** The queues whose due jobs wait because of limits or holds. */
   readonly waitingForLimits: ReadonlySet<string>
+  /** The queues that are on hold as a whole. */
+  readonly held: ReadonlySet<string>
+  /** Read only if a backlog is large. */
+  readonly growing: readonly GrowingQueueRow[]
   /** Paused groups that have due jobs, and long holds. */
   readonly stopped: readonly StoppedRow[]
   readonly claimers: Claimers
   /** The runs of the last hour. */
   readonly runs: readonly RecentRunsRow[]
+  /** How many jobs of each kind wait for a retry. Read only if a kind is quiet after failures. */
+  readonly retrying: ReadonlyMap<string, number>
+  /** The jobs that died within a day. */
+  readonly dead: readonly DeadJobsRow[]
+  readonly hungRuns: readonly HungRun[]
+  readonly stuckWaits: readonly StuckWaitRow[]
   readonly lateSchedules: readonly LateScheduleRow[]
+  readonly failedSchedules: readonly FailedScheduleRow[]
+  /** The schedules of kinds that have due jobs and no handler. */
+  readonly unhandledSchedules: readonly KindScheduleRow[]
   readonly haltedKeys: readonly HaltedRow[]
-  readonly idleConsumers: readonly IdleConsumerRow[]
-  readonly lostRuns: LostRunsRow
+  readonly laggingConsumers: readonly LaggingConsumerRow[]
+  readonly lostRuns: LostRunsRow | null
+  readonly expiredLeases: { readonly leases: number; readonly since: number | null }
 }
 
 const MINUTE = 60_000
 
-/** How long a schedule may be late. */
-export const MAX_SCHEDULE_DELAY_MS: number = 2 * MINUTE
 /** A pause or a hold that is longer may be a mistake. */
 export const LONG_PAUSE_THRESHOLD_MS: number = 60 * MINUTE
-/** Lost runs are counted within this window. */
-export const LOST_RUNS_WINDOW_MS: number = 10 * MINUTE
-/** How many unread events a consumer may have while no process runs it. */
-export const MAX_CONSUMER_LAG = 10_000
 
-const RECENT_RUNS_WINDOW_MS = 60 * MINUTE
+const MAX_SCHEDULE_DELAY_MS = 2 * MINUTE
+const MAX_CONSUMER_LAG = 10_000
+const MAX_STEADY_BACKLOG = 1_000
+
+/**
+ * A rule that counts events needs some within this window too. So its finding clears within five minutes, although counts are
+ * written and read with a delay.
+ */
+const RECENT_WINDOW_MS = 4 * MINUTE
+const LOST_RUNS_WINDOW_MS = 10 * MINUTE
+const BACKLOG_WINDOW_MS = 15 * MINUTE
+const RUNS_WINDOW_MS = 60 * MINUTE
+const DEAD_JOBS_WINDOW_MS = 24 * 60 * MINUTE
+
 const MAX_WORKERS = 1_000
 // Shared by all queues.
-const MAX_DUE_JOBS = 50_000
+const MAX_PENDING_JOBS = 50_000
 const MAX_FINDINGS_PER_RULE = 100
 const MAX_HALTED_KEYS = 1_000
-const MAX_LOST_RUN_ROWS = 5_000
+const MAX_FAILURES = 5_000
+const MAX_ROWS = 10_000
+
+/** Whether many jobs are due, and not only since a moment ago. */
+export function isLargeBacklog(due: readonly DueRow[], now: number): boolean {
+  return (
+    due.some((jobs) => now - jobs.oldest_due_at > BACKLOG_WINDOW_MS) &&
+    (due.some((jobs) => jobs.has_more) || sum(due.map((jobs) => jobs.due)) > MAX_STEADY_BACKLOG)
+  )
+}
 
 /** Every statement here is bounded, so it is safe to run with millions of jobs. */
 export async function readFacts(
@@ -67,55 +101,81 @@ export async function readFacts(
 ): Promise<Facts> {
   const now = clock.now()
   const ago = (ms: number): string => instantText(now - ms)
-  const [due, completed, queues, workers, running, runs, late, halted, idle, [lost]] =
-    await Promise.all([
-      runner.run(statements.dueJobs, { most: MAX_DUE_JOBS }),
-      runner.run(statements.completedKinds, { since: ago(MINUTE) }),
-      runner.run(readQueues, {}),
-      runner.run(statements.reportedWorkers, { most: MAX_WORKERS }),
-      runner.run(statements.runningByWorker, {}),
-      runner.run(statements.recentRuns, { since: ago(RECENT_RUNS_WINDOW_MS) }),
-      runner.run(statements.lateSchedules, {
-        before: ago(MAX_SCHEDULE_DELAY_MS),
-        most: MAX_FINDINGS_PER_RULE,
-      }),
-      runner.run(haltedKeys, { outbox: null, most: MAX_HALTED_KEYS }),
-      runner.run(statements.idleConsumers, { lag: MAX_CONSUMER_LAG, most: MAX_FINDINGS_PER_RULE }),
-      runner.run(statements.lostRuns, { since: ago(LOST_RUNS_WINDOW_MS), most: MAX_LOST_RUN_ROWS }),
-    ])
-  const isRestricted = queues.some((row) => row.limits_version !== null || hasGroup(row.queue))
-  const restrictions = isRestricted ? await readRestrictions(runner, now) : []
-  const stopped = isRestricted
-    ? await runner.run(stoppedQueues, {
-        after: instantText(now + LONG_PAUSE_THRESHOLD_MS),
-        most: MAX_FINDINGS_PER_RULE,
-      })
-    : []
+  const [ofQueues, ofFailures, hungRuns, stuck, late, halted, lagging] = await Promise.all([
+    readQueueFacts(runner, now),
+    readFailureFacts(runner, now),
+    readHungRuns(runner, clock),
+    runner.run(stuckWaits, { max_rows: MAX_PENDING_JOBS }),
+    runner.run(statements.lateSchedules, { before: ago(MAX_SCHEDULE_DELAY_MS), most: MAX_FINDINGS_PER_RULE }),
+    runner.run(haltedKeys, { outbox: null, most: MAX_HALTED_KEYS }),
+    runner.run(statements.laggingConsumers, { max_lag: MAX_CONSUMER_LAG, max_rows: MAX_FINDINGS_PER_RULE }),
+  ])
   return {
     now,
-    waitingForLimits: new Set(
-      [...restrictions].flatMap(([queue, { limits }]) =>
-        limits?.isWaiting === true ? [queue] : [],
-      ),
-    ),
-    stopped,
-    command: (args) => millraceCommand(namespace, args),
-    due,
-    pausedSince: new Map(
-      queues.flatMap(({ queue, paused_at: since }) =>
-        since === null || hasGroup(queue) ? [] : [[queueOf(queue), since]],
-      ),
-    ),
-    claimers: createClaimers({
-      workers,
-      running,
-      completed,
-      aliveAfter: now - WORKER_ALIVE_TTL_MS,
-    }),
-    runs,
+    command: createCommand(namespace),
+    ...ofQueues,
+    ...ofFailures,
+    hungRuns,
+    stuckWaits: stuck,
     lateSchedules: late,
     haltedKeys: halted,
-    idleConsumers: idle,
-    lostRuns: lost ?? { lost: 0, since: null, example: null, stalled: null },
+    laggingConsumers: lagging,
+  }
+}
+
+async function readQueueFacts(runner: Runner, now: number) {
+  const ago = (ms: number): string => instantText(now - ms)
+  const [due, completed, queues, workers, running] = await Promise.all([
+    runner.run(statements.dueJobs, { most: MAX_PENDING_JOBS }),
+    runner.run(statements.completedKinds, { since: ago(MINUTE) }),
+    runner.run(readQueues, {}),
+    runner.run(statements.reportedWorkers, { most: MAX_WORKERS }),
+    runner.run(statements.runningByWorker, {}),
+  ])
+  const claimers = createClaimers({ workers, running, completed, aliveAfter: now - WORKER_ALIVE_TTL_MS })
+  const unhandled = [...new Set(due.map(({ kind }) => kind))].filter((kind) => !claimers.handlesKind(kind))
+  const isRestricted = queues.some((row) => row.limits_version !== null || hasGroup(row.queue))
+  const restrictions = isRestricted ? [...(await readRestrictions(runner, now))] : []
+  return {
+    due,
+    claimers,
+    pausedSince: new Map(
+      queues.flatMap(({ queue, paused_at: since }) =>
+        since === null || hasGroup(queue) ? [] : [[queueOf(queue), since] as const],
+      ),
+    ),
+    waitingForLimits: new Set(restrictions.flatMap(([queue, { limits }]) => (limits?.isWaiting ? queue : []))),
+    held: new Set(restrictions.flatMap(([queue, { limits }]) => (limits?.heldUntil ? queue : []))),
+    stopped: isRestricted
+      ? await runner.run(stoppedQueues, { after: instantText(now + LONG_PAUSE_THRESHOLD_MS), most: MAX_FINDINGS_PER_RULE })
+      : [],
+    growing: isLargeBacklog(due, now)
+      ? await runner.run(statements.growingQueues, { since: ago(BACKLOG_WINDOW_MS), recent_since: ago(RECENT_WINDOW_MS) })
+      : [],
+    unhandledSchedules:
+      unhandled.length === 0 ? [] : await runner.run(statements.schedulesOfKinds, { kinds: JSON.stringify(unhandled) }),
+  }
+}
+
+async function readFailureFacts(runner: Runner, now: number) {
+  const ago = (ms: number): string => instantText(now - ms)
+  const [recent, lapsed] = [ago(RECENT_WINDOW_MS), ago(LIMITS.leaseMs)]
+  const [runs, dead, failedSchedules, [lost], [expired]] = await Promise.all([
+    runner.run(failures.recentRuns, { since: ago(RUNS_WINDOW_MS), recent_since: recent }),
+    runner.run(failures.deadKinds, { since: ago(DEAD_JOBS_WINDOW_MS), max_rows: MAX_ROWS }),
+    runner.run(failures.failedSchedules, { max_rows: MAX_ROWS }),
+    runner.run(failures.lostRuns, { since: ago(LOST_RUNS_WINDOW_MS), recent_since: recent, lapsed_before: lapsed, max_rows: MAX_FAILURES }),
+    runner.run(expiredLeases, { before: lapsed, most: MAX_ROWS }),
+  ])
+  const retrying = runs.some(isQuietAfterFailures)
+    ? await runner.run(failures.retryingKinds, { since: ago(RUNS_WINDOW_MS), max_rows: MAX_FAILURES })
+    : []
+  return {
+    runs,
+    retrying: new Map(retrying.map(({ kind, jobs }) => [kind, jobs])),
+    dead,
+    failedSchedules,
+    lostRuns: lost ?? null,
+    expiredLeases: expired ?? { leases: 0, since: null },
   }
 }

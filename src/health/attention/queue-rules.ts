@@ -1,5 +1,4 @@
-import { formatNumber } from '../../core/numbers.ts'
-import { shellQuote } from '../../core/text.ts'
+import { formatNumber, sum } from '../../core/numbers.ts'
 import { flag } from '../../database/migrate/migration-command.ts'
 import { formatAge, formatCount, formatNames } from '../format.ts'
 import type { Finding } from '../finding.ts'
@@ -7,7 +6,8 @@ import type { Claims } from './claimers.ts'
 import type { DueRow } from './facts-statements.ts'
 import type { Facts } from './facts.ts'
 import { queueFields } from '../../core/stored-queue.ts'
-import { LONG_PAUSE_THRESHOLD_MS } from './facts.ts'
+import { isLargeBacklog, LONG_PAUSE_THRESHOLD_MS } from './facts.ts'
+import { ofRule } from '../rules.ts'
 import { DEFAULT_TARGET_MS } from '../targets.ts'
 import type { TargetOf } from '../targets.ts'
 
@@ -15,76 +15,91 @@ const MINUTE = 60_000
 const FULL_WORKERS_THRESHOLD_MS = MINUTE
 
 /** The due jobs of one kind in a queue that is not paused. */
-interface DueJobs {
+export interface DueJobs {
   readonly jobs: DueRow
   readonly claims: Claims
 }
 
-export function withoutWorker(facts: Facts): readonly Finding[] {
-  return byQueue(dueJobs(facts).filter(hasNoWorker)).map(([queue, due]) => {
+export function withoutWorker(facts: Facts, all: readonly DueJobs[]): readonly Finding[] {
+  // An autoscaler may stop all workers while a hold lets no job start.
+  const unclaimed = all.filter((due) => hasNoWorker(due) && !facts.held.has(due.jobs.queue))
+  return byQueue(unclaimed).map(([queue, due]) => {
     const since = oldestOf(due)
-    const seen = due.flatMap(({ claims }) => claims.lastSeenAt ?? [])
     const kinds = formatNames(due.map(({ jobs }) => jobs.kind))
-    const last =
-      seen.length === 0
-        ? 'none was seen within a day'
-        : `the last was seen ${formatAge(facts.now - Math.max(...seen))} ago`
     const isPaused = due.some(({ claims }) => claims.hasPausedWorker)
     return {
-      code: 'no-worker',
+      ...ofRule('no-worker'),
       level: 'error',
       subject: queue,
-      message: `${jobsText(due)} due, the oldest for ${formatAge(facts.now - since)}. No live worker claims ${kinds} from this queue; ${isPaused ? 'one with a handler is paused by worker.pause()' : last}.`,
-      cure: `${isPaused ? 'Call worker.resume(), or start' : 'Start'} a worker that has a handler for ${kinds}: ${facts.command(`work <module> ${flag('--queue', queue)}`)}`,
+      kind: mainKindOf(due),
+      message: `${jobsText(due)} due, the oldest for ${formatAge(facts.now - since)}. No live worker claims ${kinds} from this queue; ${lastWorkerText(facts, due)}.`,
+      cure: `${isPaused ? 'Call worker.resume(), or start' : 'Start'} a worker that has a handler for ${kinds}: ${facts.command(`work <module> ${flag('--queue', queue)}`)}. ${listOrCancel(facts, queue, due)}`,
       since: new Date(since),
     }
   })
 }
 
+export function lastWorkerText({ now }: Facts, due: readonly DueJobs[]): string {
+  if (due.some(({ claims }) => claims.hasPausedWorker))
+    return 'one with a handler is paused by worker.pause()'
+  const seen = due.flatMap(({ claims }) => claims.lastSeenAt ?? [])
+  return seen.length === 0
+    ? 'none was seen within a day'
+    : `the last was seen ${formatAge(now - Math.max(...seen))} ago`
+}
+
 /** A backlog behind a limit is intended, unless the queue has a target of its own. */
-export function waitingTooLong(facts: Facts, targetOf: TargetOf): readonly Finding[] {
+export function waitingTooLong(
+  facts: Facts,
+  all: readonly DueJobs[],
+  targetOf: TargetOf,
+): readonly Finding[] {
+  const isLimited = (queue: string): boolean => facts.waitingForLimits.has(queue)
   const maxWaitOf = (queue: string): number =>
-    targetOf(queue) ??
-    (facts.waitingForLimits.has(queue) ? Number.POSITIVE_INFINITY : DEFAULT_TARGET_MS)
-  const late = dueJobs(facts).filter(
+    targetOf(queue) ?? (isLimited(queue) ? Number.POSITIVE_INFINITY : DEFAULT_TARGET_MS)
+  const late = all.filter(
     (due) => !hasNoWorker(due) && facts.now - due.jobs.oldest_due_at > maxWaitOf(due.jobs.queue),
   )
   return byQueue(late).map(([queue, due]) => {
     const since = oldestOf(due)
-    const target = formatAge(maxWaitOf(queue))
-    const message = `${jobsText(due)} due, the oldest for ${formatAge(facts.now - since)}. The target of this queue is ${target}.`
-    if (facts.waitingForLimits.has(queue)) {
-      return {
-        code: 'waits-too-long',
-        level: 'warning',
-        subject: queue,
-        message: `${message} They wait for its limits, so more workers would not help.`,
-        cure: `To see the limits: ${facts.command('queues list')}. To raise one: ${facts.command(`queues limit ${shellQuote(queue)} --concurrency <number>`)}`,
-        since: new Date(since),
-      }
-    }
+    const cause = isLimited(queue)
+      ? ' They wait for its limits, so more workers would not help.'
+      : due.every(isFull)
+        ? ' All slots of its workers are busy.'
+        : ''
     return {
-      code: 'waits-too-long',
-      level: 'error',
+      ...ofRule('waits-too-long'),
+      level: isLimited(queue) ? 'warning' : 'error',
       subject: queue,
-      message,
-      cure: `Start more workers, or raise their concurrency option. To list the waiting jobs: ${facts.command(`jobs list --state pending --oldest ${flag('--queue', queue)}`)}`,
+      kind: mainKindOf(due),
+      message: `${jobsText(due)} due, the oldest for ${formatAge(facts.now - since)}. The target of this queue is ${formatAge(maxWaitOf(queue))}.${cause}`,
+      cure: backlogCure(facts, queue, due),
       since: new Date(since),
     }
   })
 }
 
+/** It finds a limit that is permanently too low, or a target that will be missed. */
+export function growingBacklogs(facts: Facts, all: readonly DueJobs[]): readonly Finding[] {
+  return byQueue(all.filter((due) => !hasNoWorker(due))).flatMap(([queue, due]) => {
+    const flow = facts.growing.find((each) => each.queue === queue)
+    const rows = due.map(({ jobs }) => jobs)
+    if (flow === undefined || !isLargeBacklog(rows, facts.now)) return []
+    return {
+      ...ofRule('backlog-grows'),
+      level: 'warning',
+      subject: queue,
+      kind: mainKindOf(due),
+      message: `${jobsText(due)} due, and the backlog grows: in 15 minutes ${formatNumber(flow.enqueued)} were enqueued and ${formatNumber(flow.completed)} completed.`,
+      cure: backlogCure(facts, queue, due),
+      since: new Date(oldestOf(due)),
+    } as const
+  })
+}
+
 /** One finding for all queues: the same workers often serve many. */
-export function withoutFreeSlot(facts: Facts): readonly Finding[] {
-  const [first, ...others] = byQueue(
-    dueJobs(facts).filter(
-      ({ claims, jobs }) =>
-        claims.workers > 0 &&
-        !facts.waitingForLimits.has(jobs.queue) &&
-        claims.busy >= claims.slots &&
-        facts.now - jobs.oldest_due_at > FULL_WORKERS_THRESHOLD_MS,
-    ),
-  )
+export function withoutFreeSlot(facts: Facts, all: readonly DueJobs[]): readonly Finding[] {
+  const [first, ...others] = byQueue(all.filter((due) => waitsForSlot(facts, due)))
   if (first === undefined) return []
   const [queue, due] = first
   const since = oldestOf(due)
@@ -93,14 +108,44 @@ export function withoutFreeSlot(facts: Facts): readonly Finding[] {
     others.length === 0 ? '' : ` So do jobs of ${formatCount(others.length, 'other queue')}.`
   return [
     {
-      code: 'workers-full',
+      ...ofRule('workers-full'),
       level: 'warning',
       subject: queue,
+      kind: mainKindOf(due),
       message: `all ${formatNumber(slots)} slots of its ${formatCount(workers, 'worker')} are busy, and a due job has waited for ${formatAge(facts.now - since)}.${more}`,
-      cure: `Start more workers, or raise the concurrency of these: ${facts.command('work <module> --concurrency <number>')}`,
+      cure: backlogCure(facts, queue, due),
       since: new Date(since),
     },
   ]
+}
+
+export function waitsForSlot({ now, waitingForLimits }: Facts, due: DueJobs): boolean {
+  return (
+    isFull(due) &&
+    !waitingForLimits.has(due.jobs.queue) &&
+    now - due.jobs.oldest_due_at > FULL_WORKERS_THRESHOLD_MS
+  )
+}
+
+function isFull({ claims }: DueJobs): boolean {
+  return claims.workers > 0 && claims.busy >= claims.slots
+}
+
+function backlogCure(facts: Facts, queue: string, due: readonly DueJobs[]): string {
+  const { command, waitingForLimits } = facts
+  return waitingForLimits.has(queue)
+    ? `To see the limits: ${command('queues list')}. To raise one: ${command('queues limit', [queue], '--concurrency <number>')}`
+    : `Start more workers, or raise their concurrency option. ${listOrCancel(facts, queue, due)}`
+}
+
+function listOrCancel({ command }: Facts, queue: string, due: readonly DueJobs[]): string {
+  const filter = `--waiting due ${flag('--queue', queue)} ${flag('--kind', mainKindOf(due))}`
+  return `To list the waiting jobs: ${command(`jobs list --oldest ${filter}`)}. If they were enqueued by mistake: ${command(`jobs cancel ${filter}`)}`
+}
+
+/** The kind with the most due jobs. */
+function mainKindOf(due: readonly DueJobs[]): string {
+  return due.reduce((one, other) => (other.jobs.due > one.jobs.due ? other : one)).jobs.kind
 }
 
 export function pausedTooLong(facts: Facts): readonly Finding[] {
@@ -110,11 +155,11 @@ export function pausedTooLong(facts: Facts): readonly Finding[] {
       const due = facts.due.filter((jobs) => jobs.queue === queue)
       if (due.length === 0) return []
       return {
-        code: 'pause-forgotten',
+        ...ofRule('pause-forgotten'),
         level: 'warning',
         subject: queue,
         message: `the queue has been paused for ${formatAge(facts.now - since)}, and ${jobsText(due.map((jobs) => ({ jobs })))} due.`,
-        cure: facts.command(`queues resume ${shellQuote(queue)}`),
+        cure: facts.command('queues resume', [queue]),
         since: new Date(since),
       } as const
     })
@@ -127,7 +172,7 @@ export function stoppedTooLong({ now, stopped, command }: Facts): readonly Findi
     const { queue, group } = queueFields(stored)
     const what = group === undefined ? 'the queue' : `group ${JSON.stringify(group)}`
     return {
-      code: 'pause-forgotten',
+      ...ofRule('pause-forgotten'),
       level: 'warning',
       subject: queue,
       ...(group !== undefined && { group }),
@@ -135,21 +180,19 @@ export function stoppedTooLong({ now, stopped, command }: Facts): readonly Findi
         since === null
           ? `${what} is on hold for another ${formatAge((until ?? now) - now)}, because a run threw RateLimited.`
           : `${what} has been paused for ${formatAge(now - since)}, and it has due jobs.`,
-      cure: command(
-        `queues resume ${shellQuote(queue)}${group === undefined ? '' : ` ${flag('--group', group)}`}`,
-      ),
+      cure: command('queues resume', [queue], group === undefined ? '' : flag('--group', group)),
       since: since === null ? null : new Date(since),
     } as const
   })
 }
 
-function dueJobs({ due, pausedSince, claimers }: Facts): readonly DueJobs[] {
+export function dueJobs({ due, pausedSince, claimers }: Facts): readonly DueJobs[] {
   return due
     .filter(({ queue }) => !pausedSince.has(queue))
     .map((jobs) => ({ jobs, claims: claimers.of(jobs.queue, jobs.kind) }))
 }
 
-function hasNoWorker({ claims }: DueJobs): boolean {
+export function hasNoWorker({ claims }: DueJobs): boolean {
   return claims.workers === 0
 }
 
@@ -172,8 +215,8 @@ function oldestOf(due: readonly DueJobs[]): number {
 }
 
 /** `1 job is`, `2,410 jobs are`, `more than 10,000 jobs are`. */
-function jobsText(due: readonly Pick<DueJobs, 'jobs'>[]): string {
-  const number = due.reduce((total, { jobs }) => total + jobs.due, 0)
+export function jobsText(due: readonly Pick<DueJobs, 'jobs'>[]): string {
+  const number = sum(due.map(({ jobs }) => jobs.due))
   if (due.some(({ jobs }) => jobs.has_more)) return `more than ${formatNumber(number - 1)} jobs are`
   return `${formatCount(number, 'job')} ${number === 1 ? 'is' : 'are'}`
 }

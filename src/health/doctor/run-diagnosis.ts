@@ -121,7 +121,8 @@ async function checkAttention(
   const findings = attention(facts, targetOf)
   const isHealthy = findings.length === 0
   const passed = isHealthy ? ['no queue, kind, schedule or consumer needs attention'] : []
-  return { facts, findings, passed }
+  // `checkLeases` reports that one.
+  return { facts, findings: findings.filter(({ rule }) => rule !== 'leases-expired'), passed }
 }
 
 function diagnosisOf(executor: Executor, results: readonly CheckResult[]): Diagnosis {

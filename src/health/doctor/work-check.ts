@@ -11,11 +11,12 @@ import { deadRows, expiredLeases } from './table-statements.ts'
 import { releasedMigrations } from '../../database/migration-files.ts'
 import { WORKER_ALIVE_TTL_MS } from '../../jobs/stats/stats.ts'
 import { olderWorkers } from '../../worker/maintenance/heartbeat-statements.ts'
-import { shellQuote } from '../../core/text.ts'
+import { lapsedLeases } from '../attention/failure-rules.ts'
+import { createCommand } from '../command.ts'
 
 const MAX_COUNTED_LEASES = 10_000
 
-/** Any worker takes over jobs whose lease has expired, so old ones show that none does. */
+/** The rule `leases-expired`, under the code that `diagnose()` has for it. */
 export async function checkLeases({
   runner,
   executor,
@@ -25,15 +26,8 @@ export async function checkLeases({
   const before = instantText(now - limits.leaseMs)
   const [row] = await runner.run(expiredLeases, { before, most: MAX_COUNTED_LEASES })
   if (row === undefined || row.since === null) return { passed: ['no lease has expired'] }
-  const finding: Finding = {
-    code: 'expired-leases',
-    level: 'error',
-    subject: null,
-    message: `the lease of ${formatCount(row.leases, 'job')} has expired, the first ${formatAge(now - row.since)} ago, and no other worker has taken over.`,
-    cure: `Start a worker for any kind: ${millraceCommand(executor.namespace, 'work <module>')}`,
-    since: new Date(row.since),
-  }
-  return { findings: [finding] }
+  const found = lapsedLeases({ now, command: createCommand(executor.namespace), expiredLeases: row })
+  return { findings: found.map((finding) => ({ ...finding, code: 'expired-leases' })) }
 }
 
 /** Workers of an older release run alongside this one, but ignore options that they do not know. */
@@ -114,7 +108,7 @@ export async function checkGroups({ runner, executor }: CheckContext): Promise<C
       level: 'warning',
       subject: queue,
       message: `more than ${formatNumber(SUPPORTED_GROUPS)} of its groups have pending jobs. Limits stay exact, but the search of each worker reads all groups. That uses CPU of the server, and a job without a notification waits up to 20 seconds longer.`,
-      cure: `Use a coarser group, such as the customer. For one job at a time per order or document, use an outbox with a key. To see the groups: ${millraceCommand(executor.namespace, `queues groups ${shellQuote(queue)}`)}`,
+      cure: `Use a coarser group, such as the customer. For one job at a time per order or document, use an outbox with a key. To see the groups: ${createCommand(executor.namespace)('queues groups', [queue])}`,
       since: null,
     })),
   }

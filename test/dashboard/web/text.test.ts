@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { cureParts } from '../../../src/dashboard/web/format/cure-parts.ts'
+import { cureParts } from '../../../src/core/cure-parts.ts'
 import { distanceText, durationText } from '../../../src/dashboard/web/format/duration.ts'
 import { foldFrames } from '../../../src/dashboard/web/format/fold-frames.ts'
 import { indentJson } from '../../../src/dashboard/web/format/indent-json.ts'

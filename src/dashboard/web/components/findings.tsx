@@ -1,6 +1,6 @@
 import type { VNode } from 'preact'
-import type { FindingResponse, PageName } from '../../api-types/overview.ts'
-import { cureParts } from '../format/cure-parts.ts'
+import type { FindingResponse, PageName, PageResponse } from '../../api-types/overview.ts'
+import { cureParts } from '../../../core/cure-parts.ts'
 import { sentence } from '../format/states.ts'
 import type { GlyphName } from '../format/states.ts'
 import { Glyph } from './glyph.tsx'
@@ -12,11 +12,15 @@ const GLYPHS: Readonly<Record<string, GlyphName>> = {
   'keys-halted': 'paused',
   'pause-forgotten': 'paused',
   'schedule-late': 'scheduled',
+  'schedule-blocked': 'scheduled',
+  'schedule-failed': 'dead',
+  'jobs-died': 'dead',
+  'run-too-long': 'running',
 }
 
 const LINKS: Readonly<Record<PageName, string>> = {
   overview: 'Open overview',
-  jobs: 'Open jobs',
+  jobs: 'Open job',
   failures: 'Open failures',
   queues: 'Open queue',
   workers: 'Show workers',
@@ -37,7 +41,7 @@ export function Findings({ of, here }: { of: readonly FindingResponse[]; here: P
       {of.map((finding, at) => (
         <li key={`${finding.code} ${finding.subject} ${at}`}>
           <Glyph
-            name={GLYPHS[finding.code] ?? 'warn'}
+            name={GLYPHS[finding.rule ?? finding.code] ?? 'warn'}
             tone={finding.level === 'error' ? 'dead' : 'retrying'}
           />
           <p>
@@ -47,7 +51,10 @@ export function Findings({ of, here }: { of: readonly FindingResponse[]; here: P
               <Cure {...finding} />
             ) : null}
           </p>
-          {finding.page.name === here ? null : <DetailsLink {...finding} />}
+          <span class="finding-links">
+            {finding.page.name === here ? null : <DetailsLink {...finding.page} />}
+            {finding.related === undefined ? null : <DetailsLink {...finding.related} />}
+          </span>
         </li>
       ))}
     </ul>
@@ -80,15 +87,14 @@ function Cure({ cure }: FindingResponse): VNode {
   )
 }
 
-function DetailsLink({ page: { name, of } }: FindingResponse): VNode {
-  const isFilter = name === 'failures' || name === 'jobs'
-  return isFilter ? (
-    <Link page={name} query={{ kind: of }}>
+function DetailsLink({ name, of, query }: PageResponse): VNode {
+  return query === undefined ? (
+    <Link page={name} of={of}>
       {LINKS[name]}
     </Link>
   ) : (
-    <Link page={name} of={of}>
-      {LINKS[name]}
+    <Link page={name} query={query}>
+      {name === 'jobs' ? `Show ${query['state']} jobs` : LINKS[name]}
     </Link>
   )
 }

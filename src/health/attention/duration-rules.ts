@@ -1,0 +1,80 @@
+import { sum } from '../../core/numbers.ts'
+import { flag } from '../../database/migrate/migration-command.ts'
+import type { Finding } from '../finding.ts'
+import { formatAge, formatCount } from '../format.ts'
+import { ofRule } from '../rules.ts'
+import type { Facts } from './facts.ts'
+import type { HungRun } from './hung-runs.ts'
+import { jobsText, waitsForSlot } from './queue-rules.ts'
+import type { DueJobs } from './queue-rules.ts'
+
+export interface HungRunFindings {
+  readonly findings: readonly Finding[]
+  /** The due jobs that wait because hung runs take all slots. The findings mention them. */
+  readonly blocked: readonly DueJobs[]
+}
+
+/** One finding for each kind. It is about a schedule if the run keeps one from firing. */
+export function hungRuns(facts: Facts, due: readonly DueJobs[]): HungRunFindings {
+  const blocked: DueJobs[] = []
+  const findings = [...new Set(facts.hungRuns.map(({ kind }) => kind))].flatMap((kind) => {
+    const runs = facts.hungRuns.filter((run) => run.kind === kind)
+    const behind = due.filter(
+      (each) =>
+        waitsForSlot(facts, each) &&
+        runs.filter(({ worker }) => each.claims.includes(worker)).length >= each.claims.busy,
+    )
+    blocked.push(...behind)
+    const run = runs.find(({ schedule }) => schedule !== null) ?? runs[0]
+    return run === undefined ? [] : hungRun(facts, run, { others: runs.length - 1, behind })
+  })
+  return { findings, blocked }
+}
+
+function hungRun(
+  { now, command }: Facts,
+  { job_id: job, kind, worker, schedule, started_at: since, usualMs }: HungRun,
+  { others, behind }: { readonly others: number; readonly behind: readonly DueJobs[] },
+): Finding {
+  const age = formatAge(now - since)
+  const sentences = [
+    schedule === null
+      ? `a job has been running for ${age}.`
+      : `its ${kind} job has been running for ${age}, and the schedule enqueues no other until that ends.`,
+    usualMs === null ? 'It reports no progress.' : `Runs of this kind usually end within ${formatAge(usualMs)}.`,
+    ...(others === 0 ? [] : [`${formatCount(others, 'more run is', 'more runs are')} far too long.`]),
+    ...(behind.length === 0 ? [] : [`No slot is left, and ${jobsText(behind)} due.`]),
+  ]
+  return {
+    ...ofRule(schedule === null ? 'run-too-long' : 'schedule-blocked'),
+    level: schedule === null && behind.length === 0 ? 'warning' : 'error',
+    subject: schedule ?? kind,
+    ...(schedule !== null && { kind }),
+    job,
+    worker,
+    message: sentences.join(' '),
+    cure: `To see the job: ${command('jobs show', [job])}. If it hangs, give the kind a timeout, and end this run: ${command('jobs cancel --force', [job])}`,
+    since: new Date(since),
+  }
+}
+
+/** One finding for each kind. The names of steps may contain personal data, so they are left out. */
+export function stuckWorkflows({ now, command, stuckWaits }: Facts): readonly Finding[] {
+  return stuckWaits.flatMap((oldest) => {
+    const { kind, job_id: job, since, usual_ms: usualMs, has_more: hasMore } = oldest
+    const own = stuckWaits.filter((each) => each.kind === kind)
+    if (oldest !== own[0]) return []
+    const jobs = sum(own.map((each) => each.jobs))
+    const age = formatAge(now - since)
+    const who = `${hasMore ? 'at least ' : ''}${formatCount(jobs, 'workflow has', 'workflows have')}`
+    return {
+      ...ofRule('workflow-stuck'),
+      level: 'warning',
+      subject: kind,
+      job,
+      message: `${who} waited for a signal for ${jobs === 1 ? age : `up to ${age}`}. This wait usually ends within ${formatAge(Math.max(usualMs, 1_000))}.`,
+      cure: `Check the sender of the signal. To see the wait: ${command('jobs steps', [job])}. To list all that wait: ${command(`jobs list --oldest --waiting suspended ${flag('--kind', kind)}`)}. To send it by hand: ${command('jobs signal', [job], '<name>')}`,
+      since: new Date(since),
+    } as const
+  })
+}

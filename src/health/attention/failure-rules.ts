@@ -1,0 +1,114 @@
+import { formatNumber, sum } from '../../core/numbers.ts'
+import { flag } from '../../database/migrate/migration-command.ts'
+import type { Finding } from '../finding.ts'
+import { formatAge, formatCount } from '../format.ts'
+import { ofRule } from '../rules.ts'
+import type { Facts } from './facts.ts'
+import { failsOften, isQuietAfterFailures, MIN_FAILURE_RATE } from './failure-rate.ts'
+
+const MIN_RETRYING_JOBS = 10
+const MAX_TOLERATED_LOST_RUNS = 5
+
+interface LostOption {
+  /** False if lost runs have a finding of their own. */
+  readonly countsLost: boolean
+}
+
+/** Kinds that have a high failure rate and still fail, the most failures first. */
+export function failingRuns(facts: Facts, { countsLost }: LostOption): readonly Finding[] {
+  const { command, retrying } = facts
+  return facts.runs.flatMap((row) => {
+    const { kind, runs, recent_runs: recentRuns } = row
+    const failed = row.failed - (countsLost ? 0 : row.lost)
+    const recent = row.recent_failed - (countsLost ? 0 : row.recent_lost)
+    const waiting = isQuietAfterFailures(row) ? (retrying.get(kind) ?? 0) : 0
+    const stillFails = waiting >= MIN_RETRYING_JOBS || (recent > 0 && recent >= MIN_FAILURE_RATE * recentRuns)
+    // In a busy kind the successes of an hour would hide a new failure for minutes.
+    const text = failsOften(failed, runs)
+      ? rateText(failed, runs, 'hour')
+      : failsOften(recent, recentRuns) && rateText(recent, recentRuns, '4 minutes')
+    if (!stillFails || text === false) return []
+    const ofKind = flag('--kind', kind)
+    const cure = waiting > 0 ? `jobs reschedule --waiting retrying ${ofKind} --delay 0s` : `jobs retry --state dead ${ofKind}`
+    return {
+      ...ofRule('runs-fail'),
+      level: 'error',
+      subject: kind,
+      message: `${text}${waiting > 0 ? ' None has succeeded since, and jobs wait for their retry.' : ''}`,
+      cure: `To see the errors: ${command(`jobs failures ${ofKind}`)}. Once the cause is fixed: ${command(cure)}`,
+      since: null,
+    } as const
+  })
+}
+
+function rateText(failed: number, runs: number, period: string): string {
+  return `${formatCount(failed, 'run')} failed in the last ${period}, ${Math.floor((failed / runs) * 100)} % of all ${formatNumber(runs)}.`
+}
+
+/** Jobs that died within a day and are still dead. It reads the jobs themselves: a killed worker loses its counts. */
+export function deadJobs(facts: Facts, { countsLost }: LostOption): readonly Finding[] {
+  const { now, command } = facts
+  const failing = new Set(facts.failedSchedules.map(({ schedule }) => schedule))
+  // A later success of its schedule has made up for a dead job.
+  const open = facts.dead.filter(
+    (row) => (row.schedule === null || failing.has(row.schedule)) && (countsLost || !row.is_lost),
+  )
+  const kinds = new Set(open.map(({ kind }) => kind))
+  // The retry of a dead workflow retries its children too.
+  const rows = open.filter(({ dead_parent_kind: parent }) => parent === null || !kinds.has(parent))
+  const shown = rows.length === 0 ? open : rows
+  return shown.flatMap((newest) => {
+    const { kind, job_id: job, last_at: last, has_more: hasMore } = newest
+    const own = shown.filter((each) => each.kind === kind)
+    if (newest !== own[0]) return []
+    const jobs = sum(own.map((each) => each.jobs))
+    const since = Math.min(...own.map((each) => each.first_at))
+    const ofKind = flag('--kind', kind)
+    const after = new Date(hasMore ? now - 86_400_000 : since - 1).toISOString()
+    const filter = `--state dead ${ofKind} --finished-after ${after}`
+    return {
+      ...ofRule('jobs-died'),
+      level: 'warning',
+      subject: kind,
+      job,
+      message:
+        jobs === 1 && !hasMore
+          ? `1 job died ${formatAge(now - last)} ago.`
+          : `${hasMore ? 'at least ' : ''}${formatCount(jobs, 'job')} died within a day, the last ${formatAge(now - last)} ago.`,
+      cure: `To see the errors: ${command(`jobs failures ${ofKind} --last 1d`)}. Once the cause is fixed: ${command(`jobs retry ${filter}`)}. If they are not needed: ${command(`jobs remove ${filter}`)}`,
+      since: new Date(since),
+    } as const
+  })
+}
+
+export function lostRuns({ command, lostRuns: row }: Facts): readonly Finding[] {
+  if (row === null) return []
+  const { lost, since, job_id: job, worker, is_stalled: isStalled } = row
+  // A blocked event loop repeats work each time, so one such run is enough.
+  if (lost <= MAX_TOLERATED_LOST_RUNS && !isStalled) return []
+  const text = isStalled
+    ? {
+        message: `the lease of ${formatCount(lost, 'run')} expired within 10 minutes. Worker ${worker} reports that its event loop was blocked, or its process suspended.`,
+        cure: `Move CPU-heavy work to a worker thread, or raise the lease. To see for how long, and what was running: ${command('jobs journal', [job])}`,
+      }
+    : {
+        message: `${formatCount(lost, 'run')} lost their worker within 10 minutes: its process was killed, hung or lost its connection, and their leases expired. The last was ${worker}.`,
+        cure: `Look for processes that ran out of memory, or were killed before their grace period was over. To list the workers: ${command('workers')}. To see one of the jobs: ${command('jobs show', [job])}`,
+      }
+  return [{ ...ofRule('runs-lost'), level: 'warning', subject: null, job, worker, ...text, since: new Date(since) }]
+}
+
+/** Any worker takes over jobs whose lease has expired, so old ones show that none does. */
+export function lapsedLeases({ now, command, expiredLeases: { leases, since } }: Pick<Facts, 'now' | 'command' | 'expiredLeases'>): readonly Finding[] {
+  if (since === null) return []
+  return [
+    {
+      ...ofRule('leases-expired'),
+      level: 'error',
+      subject: null,
+      message: `the lease of ${formatCount(leases, 'job')} has expired, the first ${formatAge(now - since)} ago, and no other worker has taken over.`,
+      cure: `Start a worker for any kind: ${command('work <module>')}. To list the jobs: ${command('jobs list --state running')}`,
+      since: new Date(since),
+    },
+  ]
+}

@@ -1,0 +1,228 @@
+import { statement } from '../../database/statement.ts'
+import type { Statement } from '../../database/statement.ts'
+import { STALL_NOTE } from '../../worker/maintenance/heartbeat-statements.ts'
+
+export interface RecentRunsRow {
+  readonly kind: string
+  readonly runs: number
+  /** Lost runs are among them. */
+  readonly failed: number
+  readonly lost: number
+  /** The same since `$recent_since`. */
+  readonly recent_runs: number
+  readonly recent_failed: number
+  readonly recent_lost: number
+  /** A run has succeeded after the last failure. */
+  readonly has_recovered: boolean
+}
+
+const sums = (name: string): string =>
+  `sum(r.${name})::float8 as ${name}, coalesce(sum(r.${name}) filter (where r.is_recent), 0)::float8 as recent_${name}`
+
+/**
+ * The runs of each kind that had failures, the most failures first. Workers move counts from `rollups` to
+ * `rollup_minutes`.
+ */
+// The histogram also counts runs that ended at a wait. Clients before migration 0016 wrote none.
+export const recentRuns: Statement<{ since: string; recent_since: string }, RecentRunsRow> = statement(
+  'recent_runs',
+  `
+select
+  r.kind,
+  ${sums('runs')},
+  ${sums('failed')},
+  ${sums('lost')},
+  (max(r.at) filter (where r.runs > r.failed) > max(r.at) filter (where r.failed > 0)) is true as has_recovered
+from (
+  select
+    r.at, r.kind, r.failed, r.lost, r.at > $recent_since::text::timestamptz as is_recent,
+    greatest(r.completed + r.failed, r.lost + (select sum(n) from unnest(r.run_times) n)) as runs
+  from (
+    select at, kind, completed, failed, lost, run_times from millrace.rollups
+    union all
+    select at, kind, completed, failed, lost, run_times from millrace.rollup_minutes
+  ) r
+  where r.at > $since::text::timestamptz
+  offset 0
+) r
+group by r.kind
+having sum(r.failed) > 0
+order by sum(r.failed) desc, r.kind`,
+)
+
+/** How many of the jobs that failed last wait for their retry. */
+export const retryingKinds: Statement<{ since: string; max_rows: number }, { kind: string; jobs: number }> = statement(
+  'retrying_kinds',
+  `
+select r.kind, count(distinct j.job_id)::int4 as jobs
+from (
+  select j.job_id
+  from millrace.journal j
+  where j.outcome = 'retried' and j.at > $since::text::timestamptz
+  order by j.at desc
+  limit $max_rows::int
+) j
+cross join lateral (select r.kind, r.reason from millrace.ready r where r.job_id = j.job_id limit 1) r
+where r.reason = 'retry'
+group by r.kind`,
+)
+
+/** The dead jobs of a kind and schedule. */
+export interface DeadJobsRow {
+  readonly kind: string
+  /** Null also if the schedule was removed. */
+  readonly schedule: string | null
+  readonly jobs: number
+  /** Not all dead jobs were read. */
+  readonly has_more: boolean
+  readonly first_at: number
+  readonly last_at: number
+  /** The job that died last. The fields below are about it. */
+  readonly job_id: string
+  readonly is_lost: boolean
+  /** The kind of its parent, if that is dead too and has another kind. */
+  readonly dead_parent_kind: string | null
+}
+
+/** The newest first. For most jobs it reads only the index `finished_deaths`. */
+export const deadKinds: Statement<{ since: string; max_rows: number }, DeadJobsRow> = statement(
+  'dead_kinds',
+  `
+with dead as materialized (
+  select f.job_id, f.kind, f.finished_at
+  from millrace.finished f
+  where f.state = 'dead' and f.finished_at > $since::text::timestamptz
+  order by f.finished_at desc
+  limit $max_rows::int
+),
+grouped as materialized (
+  select
+    d.kind,
+    case when d.kind in (select distinct s.kind from millrace.schedules s) then (
+      select s.schedule from millrace.schedules s where s.schedule = (select j.schedule from millrace.jobs j where j.id = d.job_id)
+    ) end as schedule,
+    count(*) as jobs, min(d.finished_at) as first_at, max(d.finished_at) as last_at,
+    (array_agg(d.job_id order by d.finished_at desc, d.job_id desc))[1] as job_id
+  from dead d
+  group by 1, 2
+  order by row_number() over (partition by d.kind order by count(*) desc)
+  limit 1000
+)
+select
+  g.kind, g.schedule, g.jobs::int4 as jobs, (select count(*) from dead) = $max_rows::int as has_more,
+  (extract(epoch from g.first_at) * 1000)::float8 as first_at, (extract(epoch from g.last_at) * 1000)::float8 as last_at, g.job_id,
+  (select f.recovered_by is not null from millrace.finished f where f.job_id = g.job_id) as is_lost,
+  (
+    select case when f.state = 'dead' then nullif(f.kind, g.kind) end
+    from millrace.finished f
+    where f.job_id = (select c.parent_id from millrace.children c where c.child_id = g.job_id)
+  ) as dead_parent_kind
+from grouped g
+order by g.last_at desc, g.kind`,
+)
+
+export interface FailedScheduleRow {
+  readonly schedule: string
+  readonly kind: string
+  readonly is_paused: boolean
+  readonly job_id: string
+  readonly dead_at: number
+}
+
+const completedSince = (table: string): string =>
+  `(select true from millrace.${table} r where r.at > f.finished_at and r.kind = s.kind and r.completed > 0 order by r.at limit 1)`
+
+// While the last job of a schedule is live, the one that ended before it decides. Retention may have deleted
+// completed jobs in between, so that one counts only if it is recent and the kind has completed nothing since.
+export const failedSchedules: Statement<{ max_rows: number }, FailedScheduleRow> = statement(
+  'failed_schedules',
+  `
+select s.schedule, s.kind, s.paused_at is not null as is_paused, f.job_id, (extract(epoch from f.finished_at) * 1000)::float8 as dead_at
+from (
+  select s.schedule, s.kind, s.paused_at, s.last_job_id
+  from millrace.schedules s
+  where s.last_job_id is not null
+  order by s.last_fire_at desc
+  limit $max_rows::int
+) s
+left join lateral (select f.state from millrace.finished f where f.job_id = s.last_job_id limit 1) l on true
+cross join lateral (
+  select f.job_id, f.state, f.finished_at
+  from (
+    select s.last_job_id as id, 'infinity'::timestamptz as boundary
+    union all (
+      select j.id, j.boundary
+      from millrace.jobs j
+      where j.schedule = s.schedule and l.state is distinct from 'dead'
+        and (select true from millrace.jobs n where n.id = s.last_job_id)
+      order by j.boundary desc
+      limit 10
+    )
+  ) j
+  cross join lateral (select f.job_id, f.state, f.finished_at from millrace.finished f where f.job_id = j.id limit 1) f
+  where l.state is distinct from 'completed' and f.state <> 'cancelled'
+  order by j.boundary desc
+  limit 1
+) f
+where case
+  when f.state <> 'dead' then false
+  when f.job_id = s.last_job_id then true
+  when f.finished_at < $now::text::timestamptz - interval '48 hours' then false
+  else coalesce(
+    ${completedSince('rollups')},
+    ${completedSince('rollup_minutes')},
+    ${completedSince('rollup_hours')}
+  ) is null
+end
+order by f.finished_at desc, s.schedule
+limit 1000`,
+)
+
+export interface LostRunsRow {
+  readonly lost: number
+  readonly since: number
+  /** A recent one, with its worker. */
+  readonly job_id: string
+  readonly worker: string
+  /** That worker has reported a blocked event loop as the cause. */
+  readonly is_stalled: boolean
+}
+
+/** No row if no run was lost since `$recent_since`. Leases that expired before `$lapsed_before` have their own rule. */
+export const lostRuns: Statement<{ since: string; recent_since: string; lapsed_before: string; max_rows: number }, LostRunsRow> = statement(
+  'lost_runs',
+  `
+with recovered as (
+  select j.at, j.job_id, j.worker, j.note
+  from millrace.journal j
+  where j.outcome = 'stale-recovered' and j.at > $since::text::timestamptz
+  order by j.at desc
+  limit $max_rows::int
+),
+dead as (
+  select f.finished_at as at, f.job_id, f.worker, f.note
+  from (
+    select f.finished_at, f.job_id, f.worker, f.recovered_by, f.note
+    from millrace.finished f
+    where f.state = 'dead' and f.finished_at > $since::text::timestamptz
+    order by f.finished_at desc
+    limit $max_rows::int
+  ) f
+  where f.recovered_by is not null
+),
+open as (
+  select l.lease_ends_at as at, l.job_id, l.worker, null::text as note
+  from millrace.leases l
+  where l.lease_ends_at <= $now::text::timestamptz and l.lease_ends_at >= $lapsed_before::text::timestamptz
+  order by l.lease_ends_at desc
+  limit $max_rows::int
+),
+lost as materialized (select * from recovered union all select * from dead union all select * from open)
+select
+  (select count(*) from lost)::int4 as lost, (select extract(epoch from min(at)) * 1000 from lost)::float8 as since,
+  x.job_id, coalesce(x.worker, '') as worker, starts_with(x.note, '${STALL_NOTE}') is true as is_stalled
+from lost x
+where x.at > $recent_since::text::timestamptz
+order by is_stalled desc, x.at desc, x.job_id
+limit 1`,
+)

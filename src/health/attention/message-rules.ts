@@ -1,0 +1,41 @@
+import type { Finding } from '../finding.ts'
+import { formatAge, formatCount } from '../format.ts'
+import { ofRule } from '../rules.ts'
+import type { Facts } from './facts.ts'
+
+/** One finding for each outbox. The keys may contain personal data, so they are left out. */
+export function haltedOutboxes({ now, command, haltedKeys }: Facts): readonly Finding[] {
+  return [...new Set(haltedKeys.map(({ outbox }) => outbox))].map((outbox) => {
+    const halted = haltedKeys.filter((each) => each.outbox === outbox)
+    const waiting = halted.reduce((total, each) => total + each.waiting, 0)
+    const { id: job, dead_since: since } = halted.reduce((one, other) => other.dead_since < one.dead_since ? other : one)
+    return {
+      ...ofRule('keys-halted'),
+      level: 'warning',
+      subject: outbox,
+      job,
+      message: `${formatCount(halted.length, 'key')} ${halted.length === 1 ? 'is' : 'are'} halted by a dead message, the first for ${formatAge(now - since)}. ${formatCount(waiting, 'message')} ${waiting === 1 ? 'waits' : 'wait'} behind.`,
+      cure: `To list them: ${command('outboxes halted', [outbox])}. Send the dead message again: ${command('jobs retry', [job])}. Or continue without it: ${command('outboxes skip', [outbox], '<key>')}`,
+      since: new Date(since),
+    }
+  })
+}
+
+
+export function laggingConsumers(facts: Facts): readonly Finding[] {
+  const { now, command } = facts
+  return facts.laggingConsumers.map(({ stream, consumer, lag, has_reader: hasReader, unread_since: since }) => {
+    const behind = `consumer ${consumer} has ${formatCount(lag, 'event')} to read${since === null ? '' : `, the first for ${formatAge(now - since)}`}`
+    const offset = `To see its offset: ${command('streams offsets', [stream])}`
+    return {
+      ...ofRule(hasReader ? 'consumer-behind' : 'consumer-stopped'),
+      level: 'warning',
+      subject: stream,
+      message: hasReader ? `${behind}.` : `${behind}, and no process is running it.`,
+      cure: hasReader
+        ? `Look for errors in the log of its process, or read larger batches. ${offset}`
+        : `Start the program that calls mill.subscribe or mill.consume with as: ${JSON.stringify(consumer)}. If it is retired, delete its row from the table consumers. ${offset}`,
+      since: since === null ? null : new Date(since),
+    }
+  })
+}

@@ -1,0 +1,70 @@
+import { flag } from '../../database/migrate/migration-command.ts'
+import type { Finding } from '../finding.ts'
+import { formatAge, formatCount } from '../format.ts'
+import { ofRule } from '../rules.ts'
+import type { Facts } from './facts.ts'
+import { hasNoWorker, jobsText, lastWorkerText } from './queue-rules.ts'
+import type { DueJobs } from './queue-rules.ts'
+
+/** Without a worker all schedules are late for the same reason, so only the first has a finding. */
+export function lateSchedules({ now, claimers, command, lateSchedules: late }: Facts): readonly Finding[] {
+  const { alive } = claimers
+  const workers = alive === 0 ? 'no worker is' : `${formatCount(alive, 'worker')} ${alive === 1 ? 'is' : 'are'}`
+  const shown = alive === 0 ? late.slice(0, 1) : late
+  const more = late.length > shown.length ? ' Other schedules are late too.' : ''
+  return shown.map(({ schedule, kind, needs_kind: needsKind, next_fire_at: next }) => ({
+    ...ofRule('schedule-late'),
+    level: 'error',
+    subject: schedule,
+    kind,
+    message: `the schedule should have fired ${formatAge(now - next)} ago, and ${workers} alive.${more}`,
+    cure: needsKind
+      ? `Start a worker that has a handler for ${kind}; only such a worker can fire it: ${command('work <module>')}. If the kind no longer exists: ${command('schedules remove', [schedule])}`
+      : alive === 0
+        ? `Start a worker for any kind: ${command('work <module>')}. To list the schedules: ${command('schedules list')}`
+        : `Look for errors in the logs of the workers. To run it now: ${command('schedules run', [schedule])}`,
+    since: new Date(next),
+  }))
+}
+
+/** Schedules that live workers fire, although none of them has a handler: the kind was probably deleted or renamed. */
+export function unservedSchedules(facts: Facts, all: readonly DueJobs[]): readonly Finding[] {
+  const { now, claimers, command } = facts
+  if (claimers.alive === 0) return []
+  return facts.unhandledSchedules.flatMap(({ schedule, kind, schedules }) => {
+    const due = all.filter(({ jobs }) => jobs.kind === kind)
+    if (due.length === 0 || !due.every(hasNoWorker)) return []
+    const since = Math.min(...due.map(({ jobs }) => jobs.oldest_due_at))
+    const more = schedules === 1 ? '' : ` The kind has ${formatCount(schedules - 1, 'more schedule')}.`
+    return {
+      ...ofRule('schedule-unserved'),
+      level: 'error',
+      subject: schedule,
+      kind,
+      message: `the schedule enqueues ${kind}, and no live worker has a handler for it; ${lastWorkerText(facts, due)}. ${jobsText(due).replace(/^m/, 'M')} due, the oldest for ${formatAge(now - since)}.${more}`,
+      cure: `Start a worker that has a handler for ${kind}. To list its jobs: ${command(`jobs list --waiting due ${flag('--kind', kind)}`)}. If the kind no longer exists: ${command('schedules remove', [schedule])}. Then cancel its jobs: ${command(`jobs cancel --state pending ${flag('--kind', kind)}`)}`,
+      since: new Date(since),
+    } as const
+  })
+}
+
+/** One finding for each kind: an application may have a schedule for each customer. */
+export function failedSchedules({ now, command, failedSchedules: all }: Facts): readonly Finding[] {
+  const active = all.filter(({ is_paused: isPaused }) => !isPaused)
+  return active.flatMap((row) => {
+    const { schedule, kind, job_id: job, dead_at: since } = row
+    const [first, ...others] = active.filter((each) => each.kind === kind)
+    if (row !== first) return []
+    const more = others.length === 0 ? '' : ` So did that of ${formatCount(others.length, 'other schedule')}.`
+    return {
+      ...ofRule('schedule-failed'),
+      level: 'error',
+      subject: schedule,
+      kind,
+      job,
+      message: `the last ${kind} job of this schedule died ${formatAge(now - since)} ago.${more}`,
+      cure: `To see the error: ${command('jobs show', [job])}. Once the cause is fixed: ${command('jobs retry', [job])}`,
+      since: new Date(since),
+    } as const
+  })
+}

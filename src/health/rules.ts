@@ -1,0 +1,30 @@
+import type { AttentionCode, Finding } from './finding.ts'
+
+/** The rules of `attention()`, each with its code, in the order of the findings. The codes are a closed set. */
+export const RULES = {
+  'no-worker': 'no-worker',
+  'schedule-unserved': 'no-worker',
+  'waits-too-long': 'waits-too-long',
+  'backlog-grows': 'waits-too-long',
+  'run-too-long': 'waits-too-long',
+  'workflow-stuck': 'waits-too-long',
+  'runs-fail': 'runs-fail',
+  'schedule-failed': 'runs-fail',
+  'jobs-died': 'runs-fail',
+  'schedule-late': 'schedule-late',
+  'schedule-blocked': 'schedule-late',
+  'keys-halted': 'keys-halted',
+  'workers-full': 'workers-full',
+  'pause-forgotten': 'pause-forgotten',
+  'consumer-stopped': 'consumer-stopped',
+  'consumer-behind': 'consumer-stopped',
+  'leases-expired': 'runs-lost',
+  'runs-lost': 'runs-lost',
+} as const
+
+export type Rule = keyof typeof RULES
+
+/** The fields that identify a finding of this rule. */
+export function ofRule(rule: Rule): Pick<Finding, 'rule'> & { readonly code: AttentionCode } {
+  return { code: RULES[rule], rule }
+}
