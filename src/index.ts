@@ -150,7 +150,9 @@ export type {
   DecisionListOptions,
   DecisionRecord,
   Decisions,
-  RemovalRecord,
+  JobDecision,
+  JobDecisionRecord,
+  JobDecisionWhat,
 } from './jobs/inspect/decisions.ts'
 export type { QueueDefaults } from './jobs/define/queue-defaults.ts'
 
@@ -198,8 +200,10 @@ export type { Deliver, Delivery } from './worker/deliver.ts'
 // Inspect jobs
 export type { Jobs } from './jobs/jobs.ts'
 export type { ExplainReason, ExplainReport } from './jobs/inspect/explain.ts'
-export type { Percentiles } from './core/time/duration-buckets.ts'
+export type { Percentiles } from './core/time/percentiles.ts'
 export type { Rates, RateSeries, RatesOptions } from './jobs/stats/rates.ts'
+export type { TimeRange } from './core/time/time-ranges.ts'
+export type { TimeSeries, TimeSeriesOptions, TimeStep } from './jobs/stats/time-series.ts'
 export type { DurationCounts, JobTotals } from './jobs/stats/totals.ts'
 export type { Count, QueueStats, Stats, StatsOptions } from './jobs/stats/stats.ts'
 export type { EventsOptions, JobNews } from './jobs/events/event-stream.ts'

@@ -22,6 +22,7 @@ import type { JournalEntry } from './job.ts'
 import type { RetryOptions, RetryResult } from './change/redrive.ts'
 import type { Reschedule, RescheduleOptions } from './change/reschedule.ts'
 import type { Rates, RatesOptions } from './stats/rates.ts'
+import type { TimeSeries, TimeSeriesOptions } from './stats/time-series.ts'
 import type { JobTotals } from './stats/totals.ts'
 import type { Stats, Count, StatsOptions } from './stats/stats.ts'
 import type { JobStep, StepListOptions } from './inspect/steps.ts'
@@ -176,7 +177,7 @@ export interface Jobs extends SignalSender<Ids | Omit<JobFilter, 'kind'>> {
    *
    * Nothing keeps waiting: a parent sees the child as cancelled, unfinished children are cancelled, the next message
    * of the key gets its turn, and `jobs.wait` throws `UnknownJobError`. An empty filter, or a field that is undefined,
-   * is an error. `decisions.list({ what: 'remove-jobs' })` has who removed how many jobs, but not the filter.
+   * is an error. `decisions.list({ what: 'remove-jobs' })` has who removed how many jobs, and of the filter only the kind.
    *
    * @example
    * await mill.jobs.remove({ input: { customerId: 7 } }, { by: 'ada', why: 'erasure request' })
@@ -193,6 +194,15 @@ export interface Jobs extends SignalSender<Ids | Omit<JobFilter, 'kind'>> {
    * const { id } = await mill.jobs.copy(old, { input: { ...job.input, cents: 500 }, by: 'ada' })
    */
   copy(id: string, options?: CopyOptions): Promise<{ readonly id: string }>
+  /**
+   * Returns a kind with the stored options of a job: queue, priority, retries, lease, timeout, retention, cost and hooks.
+   * It is for tools that enqueue without the definition. It accepts any input, and has no group, key or expiry. Throws
+   * `UnknownJobError`.
+   *
+   * @example
+   * await mill.enqueue(await mill.jobs.kindOf(id), { orderId: 7 }, { delay: '5m' })
+   */
+  kindOf(id: string): Promise<JobKind>
   /**
    * Deletes the records of jobs that ended before a time, or longer ago than a duration, with their
    * journals. Their `keep` option is ignored. Jobs that have not ended stay. The server
@@ -253,6 +263,15 @@ export interface Jobs extends SignalSender<Ids | Omit<JobFilter, 'kind'>> {
    * const failed = total.failed.reduce((sum, each) => sum + each, 0)
    */
   rates(options?: RatesOptions): Promise<Rates>
+  /**
+   * Throughput, failures, wait time and backlog in 60 to 120 steps, of all jobs or of a queue or kind, as the charts of
+   * the dashboard show them. It is fast for any range, because workers store the sums of each step.
+   *
+   * @example
+   * const { steps } = await mill.jobs.timeSeries({ last: '30d', queue: 'mail' })
+   * const peak = Math.max(...steps.map(({ backlog }) => backlog?.value ?? 0))
+   */
+  timeSeries(options?: TimeSeriesOptions): Promise<TimeSeries>
   /**
    * The same counts since counting began, by queue and kind, for monitoring. Beyond 1 000 pairs of queue
    * and kind the rest is summed as queue `other` and kind `other`. `millrace/metrics` writes them for

@@ -1,4 +1,5 @@
 import type { Route, Routes } from '../route.ts'
+import { chartsRoutes } from './charts-routes.ts'
 import { failuresRoutes } from './failures-routes.ts'
 import { groupsRoutes } from './groups-routes.ts'
 import { jobRoutes } from './job-routes.ts'
@@ -13,14 +14,23 @@ import { sessionRoutes } from './session-routes.ts'
 import { streamsRoutes } from './streams-routes.ts'
 import { workersRoutes } from './workers-routes.ts'
 import { workflowRoutes } from './workflow-routes.ts'
+import { signalRoutes } from './signal-routes.ts'
+import { enqueueRoutes } from './enqueue-routes.ts'
+import { allQueuesRoutes } from './all-queues-routes.ts'
+import { decisionsRoutes } from './decisions-routes.ts'
 
 const ALL: Routes = {
   ...sessionRoutes,
   ...overviewRoutes,
+  ...chartsRoutes,
   ...jobsRoutes,
   ...jobChangeRoutes,
   ...jobRoutes,
   ...workflowRoutes,
+  ...signalRoutes,
+  ...enqueueRoutes,
+  ...allQueuesRoutes,
+  ...decisionsRoutes,
   ...failuresRoutes,
   ...queuesRoutes,
   ...groupsRoutes,

@@ -66,6 +66,8 @@ export const operationColumns: readonly Described[] = [
     is_restricted: 'bool',
     defaults: 'text',
   }),
+  columnsOf(openJobDecision, { id: 'text' }),
+  columnsOf(closeJobDecision, {}),
   columnsOf(listDecisions, {
     entry: 'text',
     at: 'float8',
@@ -288,6 +290,7 @@ export const lockColumns: readonly Described[] = [
 
 import * as rolling from '../../../src/jobs/events/rollup-statements.ts'
 import * as rates from '../../../src/jobs/stats/rates-statements.ts'
+import * as series from '../../../src/jobs/stats/time-series-statements.ts'
 
 const STATS = {
   queue: 'text',
@@ -318,6 +321,8 @@ const RATES = {
   steps: 'text',
   run_times: 'text',
   waits: 'text',
+  fine_run_times: 'text',
+  fine_waits: 'text',
 } as const
 const TOTALS = {
   queue: 'text',
@@ -345,11 +350,25 @@ export const statisticsColumns: readonly Described[] = [
   columnsOf(rates.jobRates, RATES),
   columnsOf(rates.jobRatesByHour, RATES),
   columnsOf(rates.jobTotals, TOTALS),
+  columnsOf(series.sampleBacklog, { sampled: 'int4' }),
+  columnsOf(series.sumTimeSteps, { summed: 'int4' }),
+  columnsOf(series.pruneTimeSeries, { pruned: 'int4' }),
+  columnsOf(series.timeSeries, {
+    enqueued: 'float8',
+    completed: 'float8',
+    failed: 'float8',
+    dead: 'float8',
+    waits: 'text',
+    fine_waits: 'text',
+    due: 'int4',
+    has_more_due: 'bool',
+  }),
 ]
 
 import * as transactions from '../../../src/worker/transaction/transaction-statements.ts'
 import { countQueueJobs } from '../../../src/jobs/stats/count-statements.ts'
 import { pendingHooksAmong } from '../../../src/jobs/change/cancel-statements.ts'
+import { closeJobDecision, openJobDecision } from '../../../src/journal/job-decisions.ts'
 
 const BOUND = { bound: 'text', pid: 'int4', began: 'text' } as const
 
