@@ -1,5 +1,5 @@
 # Alerts for Millrace. docs/guide/metrics-and-alerts.md says what to do about each.
-# They keep the labels of the target, so each database is judged by itself.
+# There is one for each rule of `millrace stats --attention`. They keep the labels of the target, so each database is judged by itself.
 groups:
   - name: millrace
     rules:
@@ -10,6 +10,7 @@ groups:
             unless ignoring (kind, state) millrace_queue_paused == 1
             # An autoscaler may stop all workers while holds and paused groups let no job start.
             unless ignoring (kind, state) millrace_wanted_slots == 0
+            unless ignoring (queue, state, rule, schedule) millrace_findings{rule="schedule-unserved"}
         for: 3m
         labels: { severity: page }
         annotations:
@@ -18,6 +19,7 @@ groups:
       - alert: MillraceWaitsTooLong
         expr: |
           millrace_oldest_due_seconds > 300
+            unless millrace_claiming_workers == 0
             unless ignoring (kind) millrace_queue_paused == 1
             # A backlog behind a limit is intended. MillraceBacklogGrows finds a limit that is too low.
             unless ignoring (kind) millrace_queue_limited == 1
@@ -26,41 +28,65 @@ groups:
         annotations:
           summary: 'A job of {{ $labels.kind }} in {{ $labels.queue }} has waited for {{ $value | humanizeDuration }}'
       - alert: MillraceBacklogGrows
-        expr: |
-          sum without (kind) (rate(millrace_jobs_enqueued_total[15m]))
-            > 1.1 * sum without (kind, outcome) (rate(millrace_runs_total{outcome="completed"}[15m]))
-          and sum without (kind, state) (millrace_jobs{state="due"}) > 1000
+        expr: millrace_findings{rule="backlog-grows"}
         for: 15m
         labels: { severity: ticket }
         annotations:
           summary: 'More jobs are enqueued in {{ $labels.queue }} than its workers complete'
+      - alert: MillraceWorkersFull
+        expr: millrace_findings{rule="workers-full"}
+        for: 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: 'All workers of {{ $labels.queue }} are busy'
+      - alert: MillraceRunTooLong
+        expr: millrace_findings{rule="run-too-long"}
+        labels: { severity: ticket }
+        annotations:
+          summary: 'A job of {{ $labels.kind }} runs far longer than usual'
+      - alert: MillraceWorkflowStuck
+        expr: millrace_findings{rule="workflow-stuck"}
+        labels: { severity: ticket }
+        annotations:
+          summary: 'Workflows of {{ $labels.kind }} wait far longer than usual for a signal'
       - alert: MillraceRunsFail
-        expr: |
-          sum without (outcome) (rate(millrace_runs_total{outcome="failed"}[10m]))
-            / (
-              # Only the histogram counts runs that ended at a wait.
-              sum without (outcome) (rate(millrace_run_seconds_count[10m])) > sum without (outcome) (rate(millrace_runs_total[10m]))
-                or sum without (outcome) (rate(millrace_runs_total[10m]))
-            ) > 0.2
-          and sum without (outcome) (increase(millrace_runs_total{outcome="failed"}[10m])) > 10
+        expr: millrace_findings{rule="runs-fail"}
         for: 5m
         labels: { severity: page }
         annotations:
-          summary: '{{ $value | humanizePercentage }} of the runs of {{ $labels.kind }} fail'
+          summary: 'Many runs of {{ $labels.kind }} fail'
       - alert: MillraceJobsDied
-        expr: |
-          increase(millrace_jobs_dead_total[10m]) > 0
-            # The series of a new kind may begin above 0. It then has fewer samples than others of its target.
-            or max_over_time(millrace_jobs_dead_total[10m]) > 0
-              and count_over_time(millrace_jobs_dead_total[10m]) < ignoring (queue, kind) group_left count_over_time(millrace_workers[10m])
+        expr: millrace_findings{rule="jobs-died"}
         labels: { severity: ticket }
         annotations:
           summary: 'Jobs of {{ $labels.kind }} have died'
       - alert: MillraceWorkersLost
-        expr: sum without (queue, kind) (increase(millrace_runs_lost_total[10m])) > 5
+        expr: millrace_findings{rule="runs-lost"}
         labels: { severity: ticket }
         annotations:
-          summary: 'Workers were killed, or lost their connection, while they ran jobs'
+          summary: 'Workers were killed, blocked or disconnected while they ran jobs'
+      - alert: MillraceLeasesExpired
+        expr: millrace_findings{rule="leases-expired"}
+        for: 3m
+        labels: { severity: page }
+        annotations:
+          summary: 'No worker takes over the jobs of lost workers'
+      - alert: MillraceScheduleUnserved
+        expr: millrace_findings{rule="schedule-unserved"}
+        for: 3m
+        labels: { severity: page }
+        annotations:
+          summary: 'No worker has a handler for {{ $labels.kind }}, which the schedule {{ $labels.schedule }} enqueues'
+      - alert: MillraceScheduleFailed
+        expr: millrace_findings{rule="schedule-failed"}
+        labels: { severity: page }
+        annotations:
+          summary: 'The last job of the schedule {{ $labels.schedule }} has died'
+      - alert: MillraceScheduleBlocked
+        expr: millrace_findings{rule="schedule-blocked"}
+        labels: { severity: page }
+        annotations:
+          summary: 'A hung run blocks the schedule {{ $labels.schedule }}'
       - alert: MillraceScheduleLate
         expr: millrace_schedule_overdue_seconds > 120
         for: 2m
@@ -73,18 +99,23 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: '{{ $value }} keys of the outbox {{ $labels.outbox }} wait for a dead message'
+      - alert: MillraceConsumerStopped
+        expr: millrace_findings{rule="consumer-stopped"}
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: 'A consumer of {{ $labels.stream }} is behind, and no process runs it'
       - alert: MillraceConsumerBehind
-        expr: millrace_consumer_lag > 10000 and deriv(millrace_consumer_lag[15m]) > 0
+        expr: millrace_findings{rule="consumer-behind"}
         for: 15m
         labels: { severity: ticket }
         annotations:
-          summary: '{{ $labels.consumer }} falls behind {{ $labels.stream }}'
+          summary: 'A consumer of {{ $labels.stream }} is far behind'
       - alert: MillracePauseForgotten
-        expr: millrace_queue_paused == 1 and sum without (kind, state) (millrace_jobs{state="due"}) > 0
-        for: 1h
+        expr: millrace_findings{rule="pause-forgotten"}
         labels: { severity: ticket }
         annotations:
-          summary: 'The queue {{ $labels.queue }} is paused, and jobs wait in it'
+          summary: 'The queue {{ $labels.queue }} or one of its groups is paused or on hold for long'
       - alert: MillraceNotScraped
         expr: |
           group by (job) (last_over_time(millrace_workers[1d])) unless on (job) millrace_workers

@@ -1,11 +1,17 @@
 import { sum } from '../core/numbers.ts'
 import type { Count, DurationCounts, QueueRecord, QueueStats } from '../index.ts'
+import { findingsMetric } from './findings.ts'
 import type { Snapshot, KindSnapshot } from './snapshot.ts'
 import type { Histogram, Metric, Sample } from './text-format.ts'
 
 /** All metrics, in the order in which they are written. */
 export function metricsOf(snapshot: Snapshot): readonly Metric[] {
-  return [...jobMetrics(snapshot), ...runMetrics(snapshot.kinds), ...otherMetrics(snapshot)]
+  return [
+    ...jobMetrics(snapshot),
+    ...runMetrics(snapshot.kinds),
+    ...otherMetrics(snapshot),
+    findingsMetric(snapshot.findings),
+  ]
 }
 
 const STATES = ['due', 'scheduled', 'retrying', 'paused', 'suspended', 'running', 'dead'] as const

@@ -1,5 +1,6 @@
 import { defineStream, typed } from '../index.ts'
 import type {
+  Finding,
   HaltedKey,
   JobTotals,
   Mill,
@@ -19,6 +20,7 @@ export interface Snapshot {
   readonly schedules: readonly ScheduleRecord[]
   readonly consumers: readonly { stream: string; consumer: string; lag: number }[]
   readonly halted: readonly HaltedKey[]
+  readonly findings: readonly Finding[]
 }
 
 /** A queue and kind: its jobs, and what happened since counting started. */
@@ -45,13 +47,22 @@ export async function readSnapshot(mill: Mill): Promise<Snapshot> {
   const queues = await mill.queues.list()
   const schedules = await mill.schedules.list()
   const halted = await mill.outboxes.halted()
+  const findings = await mill.health.attention()
   const consumers: Snapshot['consumers'][number][] = []
   for (const { stream } of await mill.streams.list()) {
     for (const { as, lag } of await mill.streams.consumers(defineStream(stream, ANY))) {
       consumers.push({ stream, consumer: as, lag })
     }
   }
-  return { stats, kinds: kindsOf(stats, totals, workers), queues, schedules, consumers, halted }
+  return {
+    stats,
+    kinds: kindsOf(stats, totals, workers),
+    queues,
+    schedules,
+    consumers,
+    halted,
+    findings,
+  }
 }
 
 function kindsOf(

@@ -3,6 +3,8 @@ import { attention } from '../../src/health/attention/attention.ts'
 import { createClaimers } from '../../src/health/attention/claimers.ts'
 import type { DueRow, RunningRow, WorkerRow } from '../../src/health/attention/facts-statements.ts'
 import type { Facts } from '../../src/health/attention/facts.ts'
+import { createCommand } from '../../src/health/command.ts'
+import type { LostRunsRow, RecentRunsRow } from '../../src/health/attention/failure-statements.ts'
 
 const NOW = Date.UTC(2026, 5, 15, 12)
 const SECOND = 1_000
@@ -20,7 +22,7 @@ function facts(
   const { workers = [worker()], running = [], completed = [], ...rest } = overrides
   return {
     now: NOW,
-    command: (args) => `millrace ${args}`,
+    command: createCommand({ schema: 'millrace', prefix: '' }),
     due: [],
     pausedSince: new Map(),
     waitingForLimits: new Set(),
@@ -29,8 +31,17 @@ function facts(
     runs: [],
     lateSchedules: [],
     haltedKeys: [],
-    idleConsumers: [],
-    lostRuns: { lost: 0, since: null, example: null, stalled: null },
+    held: new Set(),
+    growing: [],
+    retrying: new Map(),
+    dead: [],
+    hungRuns: [],
+    stuckWaits: [],
+    failedSchedules: [],
+    unhandledSchedules: [],
+    laggingConsumers: [],
+    lostRuns: null,
+    expiredLeases: { leases: 0, since: null },
     ...rest,
   }
 }
@@ -43,6 +54,22 @@ function worker(overrides: Partial<WorkerRow> = {}): WorkerRow {
   const seen = { worker: 'app-1', seen_at: NOW - 10 * SECOND, is_stopped: false, concurrency: 10 }
   return { ...seen, queues: '{"mail":null}', kinds: '{"letter":null}', ...overrides }
 }
+
+function runs(
+  kind: string,
+  all: number,
+  failed: number,
+  more: Partial<RecentRunsRow> = {},
+): RecentRunsRow {
+  const recent = { recent_runs: all, recent_failed: failed, recent_lost: 0 }
+  return { kind, runs: all, failed, lost: 0, has_recovered: false, ...recent, ...more }
+}
+
+function lost(count: number): LostRunsRow {
+  return { lost: count, since: NOW, job_id: 'a', worker: 'app-1', is_stalled: false }
+}
+
+const QUIET = { recent_runs: 0, recent_failed: 0 }
 
 const findingsOf = (input: Facts, targets: Readonly<Record<string, number>> = {}) =>
   attention(input, (queue) => targets[queue] ?? 5 * MINUTE).map(({ code, subject }) =>
@@ -106,16 +133,51 @@ test.each<readonly [what: string, facts: Facts, expected: readonly string[]]>([
     facts({ due: [due('mail', 'letter', 5 * MINUTE + 1)] }),
     ['waits-too-long mail'],
   ],
-  ['49 failed runs', facts({ runs: [{ kind: 'letter', runs: 60, failed: 49 }] }), []],
+  ['49 failed runs', facts({ runs: [runs('letter', 60, 49)] }), []],
   [
     '50 failed runs, 5 % of all',
-    facts({ runs: [{ kind: 'letter', runs: 1_000, failed: 50 }] }),
+    facts({ runs: [runs('letter', 1_000, 50)] }),
+    ['runs-fail letter'],
+  ],
+  ['50 failed runs, less than 5 %', facts({ runs: [runs('letter', 1_001, 50)] }), []],
+  [
+    'a new failure in a busy kind',
+    facts({ runs: [runs('letter', 60_000, 200, { recent_runs: 4_000 })] }),
     ['runs-fail letter'],
   ],
   [
-    '50 failed runs, less than 5 %',
-    facts({ runs: [{ kind: 'letter', runs: 1_001, failed: 50 }] }),
+    'recent runs succeed',
+    facts({ runs: [runs('letter', 900, 800, { recent_runs: 21, recent_failed: 1 })] }),
     [],
+  ],
+  ['no recent run, and none to retry', facts({ runs: [runs('letter', 60, 60, QUIET)] }), []],
+  [
+    'no recent run, since all jobs are in their backoff',
+    facts({ runs: [runs('letter', 60, 60, QUIET)], retrying: new Map([['letter', 60]]) }),
+    ['runs-fail letter'],
+  ],
+  [
+    'the last run succeeded, and other jobs are in their backoff',
+    facts({
+      runs: [runs('letter', 61, 60, { ...QUIET, has_recovered: true })],
+      retrying: new Map([['letter', 59]]),
+    }),
+    [],
+  ],
+  [
+    'lost runs are not reported as failures too',
+    facts({ runs: [runs('letter', 60, 60, { lost: 60, recent_lost: 60 })], lostRuns: lost(60) }),
+    ['runs-lost'],
+  ],
+  [
+    'a queue on hold needs no worker',
+    facts({ due: [due('mail', 'letter', HOUR)], workers: [], held: new Set(['mail']) }),
+    [],
+  ],
+  [
+    'full workers are not reported beside the long wait',
+    facts({ due: [due('mail', 'letter', HOUR)], running: busy(10) }),
+    ['waits-too-long mail'],
   ],
   [
     'a late schedule',
@@ -186,15 +248,15 @@ test.each<readonly [what: string, facts: Facts, expected: readonly string[]]>([
   ['a pause without jobs', facts({ pausedSince: new Map([['mail', NOW - 2 * HOUR]]) }), []],
   [
     'a consumer that stopped',
-    facts({ idleConsumers: [{ stream: 'orders', consumer: 'c', lag: 10_001, unread_since: 0 }] }),
+    facts({
+      laggingConsumers: [
+        { has_reader: false, stream: 'orders', consumer: 'c', lag: 10_001, unread_since: 0 },
+      ],
+    }),
     ['consumer-stopped orders'],
   ],
-  ['5 lost runs', facts({ lostRuns: { lost: 5, since: NOW, example: 'a', stalled: null } }), []],
-  [
-    '6 lost runs',
-    facts({ lostRuns: { lost: 6, since: NOW, example: 'a', stalled: null } }),
-    ['runs-lost'],
-  ],
+  ['5 lost runs', facts({ lostRuns: lost(5) }), []],
+  ['6 lost runs', facts({ lostRuns: lost(6) }), ['runs-lost']],
 ])('attention: %s', (_what, input, expected) => {
   expect(findingsOf(input)).toEqual(expected)
 })
@@ -208,7 +270,7 @@ test('a queue can have its own target', () => {
 test('findings have the order of the rules, and within a rule the oldest come first', () => {
   const input = facts({
     due: [due('a', 'x', MINUTE), due('b', 'x', HOUR), due('mail', 'letter', HOUR)],
-    lostRuns: { lost: 6, since: 0, example: 'a', stalled: null },
+    lostRuns: lost(6),
   })
   expect(findingsOf(input)).toEqual([
     'no-worker b',
@@ -221,16 +283,18 @@ test('findings have the order of the rules, and within a rule the oldest come fi
 test('a finding says in numbers what is wrong, and names the command that helps', () => {
   const input = facts({
     due: [due('re ports', 'build-report', 2 * HOUR + 14 * MINUTE, { due: 10_001, has_more: true })],
-    runs: [{ kind: 'charge-card', runs: 33_800, failed: 2_704 }],
+    runs: [runs('charge-card', 33_800, 2_704)],
   })
   expect(attention(input, () => HOUR)).toEqual([
     {
       code: 'no-worker',
+      rule: 'no-worker',
+      kind: 'build-report',
       level: 'error',
       subject: 're ports',
       message:
         'more than 10,000 jobs are due, the oldest for 2 h 14 min. No live worker claims build-report from this queue; none was seen within a day.',
-      cure: "Start a worker that has a handler for build-report: millrace work <module> --queue 're ports'",
+      cure: expect.stringContaining("millrace work <module> --queue 're ports'"),
       since: new Date(NOW - 2 * HOUR - 14 * MINUTE),
     },
     expect.objectContaining({

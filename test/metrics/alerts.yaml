@@ -36,25 +36,13 @@ tests:
         exp_alerts:
           - exp_labels: { severity: page, queue: mail, kind: a }
             exp_annotations: { summary: 'A job of a in mail has waited for 11m 0s' }
-  - name: a backlog behind a limit may wait, but not grow for good
+  - name: a backlog behind a limit may wait
     interval: 1m
     input_series:
       - { series: 'millrace_oldest_due_seconds{queue="sync",kind="a"}', values: '0+60x60' }
       - { series: 'millrace_queue_limited{queue="sync"}', values: '1x44 0x16' }
-      - { series: 'millrace_jobs_enqueued_total{queue="sync",kind="a"}', values: '0+200x60' }
-      - {
-          series: 'millrace_runs_total{queue="sync",kind="a",outcome="completed"}',
-          values: '0+100x60',
-        }
-      - { series: 'millrace_jobs{queue="sync",kind="a",state="due"}', values: '0+100x60' }
     alert_rule_test:
       - { alertname: MillraceWaitsTooLong, eval_time: 40m, exp_alerts: [] }
-      - alertname: MillraceBacklogGrows
-        eval_time: 40m
-        exp_alerts:
-          - exp_labels: { severity: ticket, queue: sync }
-            exp_annotations:
-              summary: 'More jobs are enqueued in sync than its workers complete'
       # The limit is no longer the cause.
       - alertname: MillraceWaitsTooLong
         eval_time: 50m
@@ -77,50 +65,23 @@ tests:
           - exp_labels: { severity: page, queue: rate, kind: a, state: due }
             exp_annotations:
               { summary: 'No worker claims a from rate', description: '5 jobs are due.' }
-  - name: many runs fail, and jobs die
+  - name: an alert ends with its finding
     interval: 1m
     input_series:
-      - { series: 'millrace_runs_total{queue="mail",kind="a",outcome="failed"}', values: '0+5x20' }
-      - {
-          series: 'millrace_runs_total{queue="mail",kind="a",outcome="completed"}',
-          values: '0+5x20',
-        }
-      - { series: 'millrace_runs_total{queue="mail",kind="b",outcome="failed"}', values: '0+1x20' }
-      - {
-          series: 'millrace_runs_total{queue="mail",kind="b",outcome="completed"}',
-          values: '0+99x20',
-        }
-      - {
-          series: 'millrace_runs_total{queue="mail",kind="flow",outcome="failed"}',
-          values: '0+5x20',
-        }
-      - { series: 'millrace_run_seconds_count{queue="mail",kind="flow"}', values: '0+150x20' }
-      - { series: 'millrace_jobs_dead_total{queue="mail",kind="a"}', values: '0x10 1x10' }
-      - { series: 'millrace_jobs_dead_total{queue="mail",kind="b"}', values: '7x20' }
+      - { series: 'millrace_findings{rule="jobs-died",kind="a"}', values: '_x10 1x5 stale' }
     alert_rule_test:
-      - alertname: MillraceRunsFail
-        eval_time: 15m
-        exp_alerts:
-          - exp_labels: { severity: page, queue: mail, kind: a }
-            exp_annotations: { summary: '50% of the runs of a fail' }
       - { alertname: MillraceJobsDied, eval_time: 9m, exp_alerts: [] }
       - alertname: MillraceJobsDied
-        eval_time: 15m
+        eval_time: 10m
         exp_alerts:
-          - exp_labels: { severity: ticket, queue: mail, kind: a }
+          - exp_labels: { severity: ticket, rule: jobs-died, kind: a }
             exp_annotations: { summary: 'Jobs of a have died' }
-  - name: workers are killed, a schedule is late, and nobody scrapes
+      - { alertname: MillraceJobsDied, eval_time: 16m, exp_alerts: [] }
+  - name: a schedule is late, and nobody scrapes
     interval: 1m
     input_series:
-      - { series: 'millrace_runs_lost_total{queue="mail",kind="a"}', values: '0+1x20' }
       - { series: 'millrace_schedule_overdue_seconds{schedule="totals"}', values: '0+60x20' }
     alert_rule_test:
-      - alertname: MillraceWorkersLost
-        eval_time: 15m
-        exp_alerts:
-          - exp_labels: { severity: ticket }
-            exp_annotations:
-              summary: 'Workers were killed, or lost their connection, while they ran jobs'
       - alertname: MillraceScheduleLate
         eval_time: 5m
         exp_alerts:
@@ -131,59 +92,25 @@ tests:
         exp_alerts:
           - exp_labels: { severity: page }
             exp_annotations: { summary: 'Prometheus gets no metrics of Millrace' }
-  - name: a queue gets more jobs than it completes
-    interval: 1m
-    input_series:
-      - { series: 'millrace_jobs_enqueued_total{queue="mail",kind="a"}', values: '0+200x60' }
-      - {
-          series: 'millrace_runs_total{queue="mail",kind="a",outcome="completed"}',
-          values: '0+100x60',
-        }
-      - { series: 'millrace_jobs{queue="mail",kind="a",state="due"}', values: '0+100x60' }
-    alert_rule_test:
-      - { alertname: MillraceBacklogGrows, eval_time: 20m, exp_alerts: [] }
-      - alertname: MillraceBacklogGrows
-        eval_time: 40m
-        exp_alerts:
-          - exp_labels: { severity: ticket, queue: mail }
-            exp_annotations:
-              summary: 'More jobs are enqueued in mail than its workers complete'
-  - name: an outbox is halted, a consumer falls behind, and a pause was forgotten
+  - name: an outbox is halted
     interval: 1m
     input_series:
       - { series: 'millrace_halted_keys{outbox="hooks"}', values: '2x90' }
-      - { series: 'millrace_consumer_lag{stream="orders",consumer="sums"}', values: '10000+100x90' }
-      - { series: 'millrace_queue_paused{queue="mail"}', values: '1x90' }
-      - { series: 'millrace_jobs{queue="mail",kind="a",state="due"}', values: '5x90' }
     alert_rule_test:
       - alertname: MillraceOutboxHalted
         eval_time: 10m
         exp_alerts:
           - exp_labels: { severity: ticket, outbox: hooks }
             exp_annotations: { summary: '2 keys of the outbox hooks wait for a dead message' }
-      - alertname: MillraceConsumerBehind
-        eval_time: 40m
-        exp_alerts:
-          - exp_labels: { severity: ticket, stream: orders, consumer: sums }
-            exp_annotations: { summary: 'sums falls behind orders' }
-      - { alertname: MillracePauseForgotten, eval_time: 59m, exp_alerts: [] }
-      - alertname: MillracePauseForgotten
-        eval_time: 61m
-        exp_alerts:
-          - exp_labels: { severity: ticket, queue: mail }
-            exp_annotations: { summary: 'The queue mail is paused, and jobs wait in it' }
   - name: one database does not silence or raise the alerts of another
     interval: 1m
     input_series:
       - { series: 'millrace_jobs{job="prod",queue="q",kind="a",state="due"}', values: '5x20' }
       - { series: 'millrace_oldest_due_seconds{job="prod",queue="q",kind="a"}', values: '600x20' }
+      - { series: 'millrace_findings{job="prod",rule="runs-fail",kind="a"}', values: '1x20' }
       - {
-          series: 'millrace_runs_total{job="prod",queue="q",kind="a",outcome="failed"}',
-          values: '0+5x20',
-        }
-      - {
-          series: 'millrace_runs_total{job="test",queue="q",kind="a",outcome="completed"}',
-          values: '0+500x20',
+          series: 'millrace_findings{job="test",rule="schedule-unserved",schedule="s",kind="a"}',
+          values: '1x20',
         }
       - { series: 'millrace_claiming_workers{job="test",queue="q",kind="a"}', values: '1x20' }
       - { series: 'millrace_queue_paused{job="test",queue="q"}', values: '1x90' }
@@ -207,34 +134,10 @@ tests:
       - alertname: MillraceRunsFail
         eval_time: 15m
         exp_alerts:
-          - exp_labels: { severity: page, job: prod, queue: q, kind: a }
-            exp_annotations: { summary: '100% of the runs of a fail' }
+          - exp_labels: { severity: page, job: prod, rule: runs-fail, kind: a }
+            exp_annotations: { summary: 'Many runs of a fail' }
       - alertname: MillraceNotScraped
         eval_time: 40m
         exp_alerts:
           - exp_labels: { severity: page, job: prod }
             exp_annotations: { summary: 'Prometheus gets no metrics of Millrace' }
-  - name: the first job of a kind dies, and a new exporter reports old deaths
-    interval: 1m
-    input_series:
-      - { series: 'millrace_workers{instance="a"}', values: '1x40' }
-      - {
-          series: 'millrace_jobs_dead_total{instance="a",queue="q",kind="new"}',
-          values: '_x12 1x28',
-        }
-      - {
-          series: 'millrace_jobs_dead_total{instance="a",queue="q",kind="well"}',
-          values: '_x12 0x28',
-        }
-      - { series: 'millrace_workers{instance="b"}', values: '_x12 1x28' }
-      - {
-          series: 'millrace_jobs_dead_total{instance="b",queue="q",kind="old"}',
-          values: '_x12 7x28',
-        }
-    alert_rule_test:
-      - alertname: MillraceJobsDied
-        eval_time: 15m
-        exp_alerts:
-          - exp_labels: { severity: ticket, instance: a, queue: q, kind: new }
-            exp_annotations: { summary: 'Jobs of new have died' }
-      - { alertname: MillraceJobsDied, eval_time: 25m, exp_alerts: [] }

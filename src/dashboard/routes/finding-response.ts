@@ -4,7 +4,9 @@ import { timeOrNull } from './job-response.ts'
 import { shellQuote } from '../../core/text.ts'
 
 export function toFindingResponse(finding: Finding, seesPayloads: boolean): FindingResponse {
-  const { code, rule, level, subject, message, cure, since } = seesPayloads ? finding : withoutGroup(finding)
+  const { code, rule, level, subject, message, cure, since } = seesPayloads
+    ? finding
+    : withoutGroup(finding)
   const [page, related] = pagesOf(finding)
   return {
     code,
@@ -34,7 +36,11 @@ function withoutGroup(finding: Finding): Finding {
 function pagesOf(finding: Finding): readonly [page: PageResponse, related?: PageResponse] {
   const { code, rule = code, subject, kind = subject ?? '' } = finding
   const page = (name: PageName): PageResponse => ({ name, of: subject })
-  const jobs = (query: Record<string, string>): PageResponse => ({ name: 'jobs', of: null, query: { ...query, kind } })
+  const jobs = (query: Record<string, string>): PageResponse => ({
+    name: 'jobs',
+    of: null,
+    query: { ...query, kind },
+  })
   const failures = (last: string): PageResponse => ({ ...page('failures'), query: { last, kind } })
   const job: PageResponse = { name: 'jobs', of: finding.job ?? null }
   const worker: PageResponse = { name: 'workers', of: finding.worker ?? null }

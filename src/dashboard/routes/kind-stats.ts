@@ -1,4 +1,3 @@
-import { failsOften } from '../../core/failure-rate.ts'
 import { sum } from '../../core/numbers.ts'
 import type { QueueStats, Rates, Stats } from '../../index.ts'
 import { createWorkerCounter, keyOf } from '../../metrics/worker-counts.ts'
@@ -11,7 +10,14 @@ type KindRates = Rates['kinds'][number]
 /** Statistics for each queue and kind: current job counts, and runs of the last hour. */
 export async function readKindStats(statsCache: StatsCache): Promise<readonly KindResponse[]> {
   const stats = await statsCache.stats.get()
-  const [rates, workers] = await Promise.all([statsCache.rates.get(), statsCache.workers.get()])
+  const [rates, workers, findings] = await Promise.all([
+    statsCache.rates.get(),
+    statsCache.workers.get(),
+    statsCache.attention.get(),
+  ])
+  const failing = new Set(
+    findings.flatMap(({ rule, subject }) => (rule === 'runs-fail' ? [subject] : [])),
+  )
   const countWorkers = createWorkerCounter(workers, stats)
   const ratesOf = new Map(rates.kinds.map((each) => [keyOf(each.queue, each.kind), each]))
   const known = new Set(stats.queues.map((each) => keyOf(each.queue, each.kind)))
@@ -24,7 +30,7 @@ export async function readKindStats(statsCache: StatsCache): Promise<readonly Ki
     queue: each.queue,
     kind: each.kind,
     workers: countWorkers(each.queue, each.kind),
-    ...lastHour(ratesOf.get(keyOf(each.queue, each.kind))),
+    ...lastHour(ratesOf.get(keyOf(each.queue, each.kind)), failing.has(each.kind)),
   }))
 }
 
@@ -64,14 +70,14 @@ const NOTHING_RAN: LastHour = {
   trend: [],
 }
 
-function lastHour(rates: KindRates | undefined): LastHour {
+function lastHour(rates: KindRates | undefined, isFailing: boolean): LastHour {
   if (rates === undefined) return NOTHING_RAN
   const failed = sum(rates.failed)
   const runs = rates.runs ?? failed + sum(rates.completed)
   const { runMs, waitMs, completed } = rates
   return {
     failedShare: runs === 0 ? null : failed / runs,
-    failsOften: failsOften(failed, runs),
+    failsOften: isFailing && failed > 0,
     runMs,
     waitMs,
     trend: inPairs(completed),

@@ -1,4 +1,3 @@
-import { sum } from '../../core/numbers.ts'
 import type { OverviewResponse, RatesResponse } from '../api-types/overview.ts'
 import type { Rates } from '../../index.ts'
 import type { RouteContext, Routes } from '../route.ts'
@@ -33,6 +32,8 @@ export const overviewRoutes: Routes = {
   },
 }
 
+const HOUR_MS = 3_600_000
+
 type OverviewData = Omit<OverviewResponse, 'at' | 'refresh'> & { readonly at: Date }
 
 async function readOverview(
@@ -54,7 +55,10 @@ async function readOverview(
     workers: stats.workers,
     nextRetryAt: timeOrNull(stats.total.nextRetryAt),
     nextScheduledAt: timeOrNull(stats.total.nextScheduledAt),
-    deadInLastHour: { value: sum(rates.total.dead), exact: true },
+    deadInLastHour: await mill.jobs.count({
+      state: 'dead',
+      finishedAfter: new Date(stats.at.getTime() - HOUR_MS),
+    }),
     rates: toRatesResponse(rates),
     failures: failures.groups.slice(0, 5).map((group) => toFailureResponse(group, redaction)),
     kinds,

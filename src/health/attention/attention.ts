@@ -15,15 +15,22 @@ import {
   withoutWorker,
 } from './queue-rules.ts'
 import { failedSchedules, lateSchedules, unservedSchedules } from './schedule-rules.ts'
+import type { DueJobs } from './queue-rules.ts'
 
 /**
  * What needs attention: errors first, then in the order of the rules, and within a rule the oldest first. One cause has
  * one finding, so a rule leaves out what a more exact one has reported.
  */
 export function attention(facts: Facts, targetOf: TargetOf): readonly Finding[] {
+  const due = dueJobs(facts)
+  const unserved = unservedSchedules(facts, due)
+  const unservedKinds = unserved.flatMap(({ kind }) => kind ?? [])
+  const served = due.filter(({ jobs }) => !unservedKinds.includes(jobs.kind))
   return [
-    ...aboutWaits(facts, targetOf),
-    ...aboutFailures(facts),
+    ...unserved,
+    ...notIn(unserved, lateSchedules(facts)),
+    ...aboutWaits(facts, served, targetOf),
+    ...aboutFailures(facts, unservedKinds),
     ...stuckWorkflows(facts),
     ...pausedTooLong(facts),
     ...stoppedTooLong(facts),
@@ -31,36 +38,29 @@ export function attention(facts: Facts, targetOf: TargetOf): readonly Finding[] 
   ].toSorted(byUrgency)
 }
 
-function aboutWaits(facts: Facts, targetOf: TargetOf): readonly Finding[] {
-  const allDue = dueJobs(facts)
-  const unserved = unservedSchedules(facts, allDue)
-  const hung = hungRuns(facts, allDue)
-  const unservedKinds = new Set(unserved.map(({ kind }) => kind))
-  const due = allDue.filter(
-    (each) => !unservedKinds.has(each.jobs.kind) && !hung.blocked.includes(each),
-  )
+function aboutWaits(facts: Facts, all: readonly DueJobs[], targetOf: TargetOf): readonly Finding[] {
+  const hung = hungRuns(facts, all)
+  const due = all.filter((each) => !hung.blocked.includes(each))
   const noWorker = withoutWorker(facts, due)
   const tooLong = waitingTooLong(facts, due, targetOf)
   const growing = notIn(tooLong, growingBacklogs(facts, due))
   const reported = subjectsOf([...tooLong, ...growing])
   const others = due.filter(({ jobs }) => !reported.has(jobs.queue))
   return [
-    ...unserved,
     ...hung.findings,
     ...noWorker,
     ...tooLong,
     ...growing,
     ...withoutFreeSlot(facts, others),
-    ...notIn(unserved, lateSchedules(facts)),
     ...(noWorker.length === 0 ? lapsedLeases(facts) : []),
   ]
 }
 
-function aboutFailures(facts: Facts): readonly Finding[] {
+function aboutFailures(facts: Facts, reportedKinds: readonly string[]): readonly Finding[] {
   const lost = lostRuns(facts)
   const halted = haltedOutboxes(facts)
   const failing = failingRuns(facts, { countsLost: lost.length === 0 })
-  const kinds = subjectsOf([...failing, ...halted])
+  const kinds = new Set([...subjectsOf([...failing, ...halted]), ...reportedKinds])
   const schedules = failedSchedules(facts).filter(({ kind }) => !kinds.has(kind ?? null))
   for (const { kind } of schedules) kinds.add(kind ?? null)
   const dead = deadJobs(facts, { countsLost: lost.length === 0 })

@@ -41,8 +41,12 @@ function hungRun(
     schedule === null
       ? `a job has been running for ${age}.`
       : `its ${kind} job has been running for ${age}, and the schedule enqueues no other until that ends.`,
-    usualMs === null ? 'It reports no progress.' : `Runs of this kind usually end within ${formatAge(usualMs)}.`,
-    ...(others === 0 ? [] : [`${formatCount(others, 'more run is', 'more runs are')} far too long.`]),
+    usualMs === null
+      ? 'It reports no progress.'
+      : `Runs of this kind usually end within ${formatAge(usualMs)}.`,
+    ...(others === 0
+      ? []
+      : [`${formatCount(others, 'more run is', 'more runs are')} far too long.`]),
     ...(behind.length === 0 ? [] : [`No slot is left, and ${jobsText(behind)} due.`]),
   ]
   return {

@@ -100,9 +100,10 @@ export interface GrowingQueueRow {
 }
 
 /** Queues that got a tenth more jobs than they completed, both before `$recent_since` and after. One burst does not count. */
-export const growingQueues: Statement<{ since: string; recent_since: string }, GrowingQueueRow> = statement(
-  'growing_queues',
-  `
+export const growingQueues: Statement<{ since: string; recent_since: string }, GrowingQueueRow> =
+  statement(
+    'growing_queues',
+    `
 select p.queue, sum(p.enqueued)::float8 as enqueued, sum(p.completed)::float8 as completed
 from (
   select ${sqlQueueOf('r.queue')} as queue, sum(r.enqueued) as enqueued, sum(r.completed) as completed
@@ -116,7 +117,7 @@ from (
 ) p
 group by p.queue
 having count(*) filter (where p.enqueued > 1.1 * p.completed) = 2`,
-)
+  )
 
 export interface LaggingConsumerRow {
   readonly has_reader: boolean
@@ -130,7 +131,10 @@ export interface LaggingConsumerRow {
 // Events without an offset count for every consumer. They are counted once for each stream, and only as far as the
 // caller needs.
 // A consumer without a reader counts if its lag is large or old, and one with a reader if it is both.
-export const laggingConsumers: Statement<{ max_lag: number; max_rows: number }, LaggingConsumerRow> = statement(
+export const laggingConsumers: Statement<
+  { max_lag: number; max_rows: number },
+  LaggingConsumerRow
+> = statement(
   'lagging_consumers',
   `
 with saved as materialized (

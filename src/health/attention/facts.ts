@@ -7,12 +7,23 @@ import { readQueues } from '../../queues/statements.ts'
 import { createClaimers } from './claimers.ts'
 import type { Claimers } from './claimers.ts'
 import * as statements from './facts-statements.ts'
-import type { DueRow, GrowingQueueRow, KindScheduleRow, LaggingConsumerRow, LateScheduleRow } from './facts-statements.ts'
+import type {
+  DueRow,
+  GrowingQueueRow,
+  KindScheduleRow,
+  LaggingConsumerRow,
+  LateScheduleRow,
+} from './facts-statements.ts'
 import { stuckWaits } from './duration-statements.ts'
 import type { StuckWaitRow } from './duration-statements.ts'
 import { isQuietAfterFailures } from './failure-rate.ts'
 import * as failures from './failure-statements.ts'
-import type { DeadJobsRow, FailedScheduleRow, LostRunsRow, RecentRunsRow } from './failure-statements.ts'
+import type {
+  DeadJobsRow,
+  FailedScheduleRow,
+  LostRunsRow,
+  RecentRunsRow,
+} from './failure-statements.ts'
 import { readHungRuns } from './hung-runs.ts'
 import type { HungRun } from './hung-runs.ts'
 import { createCommand } from '../command.ts'
@@ -106,9 +117,15 @@ export async function readFacts(
     readFailureFacts(runner, now),
     readHungRuns(runner, clock),
     runner.run(stuckWaits, { max_rows: MAX_PENDING_JOBS }),
-    runner.run(statements.lateSchedules, { before: ago(MAX_SCHEDULE_DELAY_MS), most: MAX_FINDINGS_PER_RULE }),
+    runner.run(statements.lateSchedules, {
+      before: ago(MAX_SCHEDULE_DELAY_MS),
+      most: MAX_FINDINGS_PER_RULE,
+    }),
     runner.run(haltedKeys, { outbox: null, most: MAX_HALTED_KEYS }),
-    runner.run(statements.laggingConsumers, { max_lag: MAX_CONSUMER_LAG, max_rows: MAX_FINDINGS_PER_RULE }),
+    runner.run(statements.laggingConsumers, {
+      max_lag: MAX_CONSUMER_LAG,
+      max_rows: MAX_FINDINGS_PER_RULE,
+    }),
   ])
   return {
     now,
@@ -132,8 +149,15 @@ async function readQueueFacts(runner: Runner, now: number) {
     runner.run(statements.reportedWorkers, { most: MAX_WORKERS }),
     runner.run(statements.runningByWorker, {}),
   ])
-  const claimers = createClaimers({ workers, running, completed, aliveAfter: now - WORKER_ALIVE_TTL_MS })
-  const unhandled = [...new Set(due.map(({ kind }) => kind))].filter((kind) => !claimers.handlesKind(kind))
+  const claimers = createClaimers({
+    workers,
+    running,
+    completed,
+    aliveAfter: now - WORKER_ALIVE_TTL_MS,
+  })
+  const unhandled = [...new Set(due.map(({ kind }) => kind))].filter(
+    (kind) => !claimers.handlesKind(kind),
+  )
   const isRestricted = queues.some((row) => row.limits_version !== null || hasGroup(row.queue))
   const restrictions = isRestricted ? [...(await readRestrictions(runner, now))] : []
   return {
@@ -144,16 +168,26 @@ async function readQueueFacts(runner: Runner, now: number) {
         since === null || hasGroup(queue) ? [] : [[queueOf(queue), since] as const],
       ),
     ),
-    waitingForLimits: new Set(restrictions.flatMap(([queue, { limits }]) => (limits?.isWaiting ? queue : []))),
+    waitingForLimits: new Set(
+      restrictions.flatMap(([queue, { limits }]) => (limits?.isWaiting ? queue : [])),
+    ),
     held: new Set(restrictions.flatMap(([queue, { limits }]) => (limits?.heldUntil ? queue : []))),
     stopped: isRestricted
-      ? await runner.run(stoppedQueues, { after: instantText(now + LONG_PAUSE_THRESHOLD_MS), most: MAX_FINDINGS_PER_RULE })
+      ? await runner.run(stoppedQueues, {
+          after: instantText(now + LONG_PAUSE_THRESHOLD_MS),
+          most: MAX_FINDINGS_PER_RULE,
+        })
       : [],
     growing: isLargeBacklog(due, now)
-      ? await runner.run(statements.growingQueues, { since: ago(BACKLOG_WINDOW_MS), recent_since: ago(RECENT_WINDOW_MS) })
+      ? await runner.run(statements.growingQueues, {
+          since: ago(BACKLOG_WINDOW_MS),
+          recent_since: ago(RECENT_WINDOW_MS),
+        })
       : [],
     unhandledSchedules:
-      unhandled.length === 0 ? [] : await runner.run(statements.schedulesOfKinds, { kinds: JSON.stringify(unhandled) }),
+      unhandled.length === 0
+        ? []
+        : await runner.run(statements.schedulesOfKinds, { kinds: JSON.stringify(unhandled) }),
   }
 }
 
@@ -164,11 +198,19 @@ async function readFailureFacts(runner: Runner, now: number) {
     runner.run(failures.recentRuns, { since: ago(RUNS_WINDOW_MS), recent_since: recent }),
     runner.run(failures.deadKinds, { since: ago(DEAD_JOBS_WINDOW_MS), max_rows: MAX_ROWS }),
     runner.run(failures.failedSchedules, { max_rows: MAX_ROWS }),
-    runner.run(failures.lostRuns, { since: ago(LOST_RUNS_WINDOW_MS), recent_since: recent, lapsed_before: lapsed, max_rows: MAX_FAILURES }),
+    runner.run(failures.lostRuns, {
+      since: ago(LOST_RUNS_WINDOW_MS),
+      recent_since: recent,
+      lapsed_before: lapsed,
+      max_rows: MAX_FAILURES,
+    }),
     runner.run(expiredLeases, { before: lapsed, most: MAX_ROWS }),
   ])
   const retrying = runs.some(isQuietAfterFailures)
-    ? await runner.run(failures.retryingKinds, { since: ago(RUNS_WINDOW_MS), max_rows: MAX_FAILURES })
+    ? await runner.run(failures.retryingKinds, {
+        since: ago(RUNS_WINDOW_MS),
+        max_rows: MAX_FAILURES,
+      })
     : []
   return {
     runs,

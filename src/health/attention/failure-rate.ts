@@ -12,4 +12,3 @@ export function failsOften(failures: number, runs: number): boolean {
 export function isQuietAfterFailures(row: RecentRunsRow): boolean {
   return failsOften(row.failed, row.runs) && row.recent_runs === 0 && !row.has_recovered
 }
-

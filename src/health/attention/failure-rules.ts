@@ -22,14 +22,18 @@ export function failingRuns(facts: Facts, { countsLost }: LostOption): readonly 
     const failed = row.failed - (countsLost ? 0 : row.lost)
     const recent = row.recent_failed - (countsLost ? 0 : row.recent_lost)
     const waiting = isQuietAfterFailures(row) ? (retrying.get(kind) ?? 0) : 0
-    const stillFails = waiting >= MIN_RETRYING_JOBS || (recent > 0 && recent >= MIN_FAILURE_RATE * recentRuns)
+    const stillFails =
+      waiting >= MIN_RETRYING_JOBS || (recent > 0 && recent >= MIN_FAILURE_RATE * recentRuns)
     // In a busy kind the successes of an hour would hide a new failure for minutes.
     const text = failsOften(failed, runs)
       ? rateText(failed, runs, 'hour')
       : failsOften(recent, recentRuns) && rateText(recent, recentRuns, '4 minutes')
     if (!stillFails || text === false) return []
     const ofKind = flag('--kind', kind)
-    const cure = waiting > 0 ? `jobs reschedule --waiting retrying ${ofKind} --delay 0s` : `jobs retry --state dead ${ofKind}`
+    const cure =
+      waiting > 0
+        ? `jobs reschedule --waiting retrying ${ofKind} --delay 0s`
+        : `jobs retry --state dead ${ofKind}`
     return {
       ...ofRule('runs-fail'),
       level: 'error',
@@ -95,11 +99,25 @@ export function lostRuns({ command, lostRuns: row }: Facts): readonly Finding[] 
         message: `${formatCount(lost, 'run')} lost their worker within 10 minutes: its process was killed, hung or lost its connection, and their leases expired. The last was ${worker}.`,
         cure: `Look for processes that ran out of memory, or were killed before their grace period was over. To list the workers: ${command('workers')}. To see one of the jobs: ${command('jobs show', [job])}`,
       }
-  return [{ ...ofRule('runs-lost'), level: 'warning', subject: null, job, worker, ...text, since: new Date(since) }]
+  return [
+    {
+      ...ofRule('runs-lost'),
+      level: 'warning',
+      subject: null,
+      job,
+      worker,
+      ...text,
+      since: new Date(since),
+    },
+  ]
 }
 
 /** Any worker takes over jobs whose lease has expired, so old ones show that none does. */
-export function lapsedLeases({ now, command, expiredLeases: { leases, since } }: Pick<Facts, 'now' | 'command' | 'expiredLeases'>): readonly Finding[] {
+export function lapsedLeases({
+  now,
+  command,
+  expiredLeases: { leases, since },
+}: Pick<Facts, 'now' | 'command' | 'expiredLeases'>): readonly Finding[] {
   if (since === null) return []
   return [
     {

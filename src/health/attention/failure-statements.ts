@@ -24,9 +24,10 @@ const sums = (name: string): string =>
  * `rollup_minutes`.
  */
 // The histogram also counts runs that ended at a wait. Clients before migration 0016 wrote none.
-export const recentRuns: Statement<{ since: string; recent_since: string }, RecentRunsRow> = statement(
-  'recent_runs',
-  `
+export const recentRuns: Statement<{ since: string; recent_since: string }, RecentRunsRow> =
+  statement(
+    'recent_runs',
+    `
 select
   r.kind,
   ${sums('runs')},
@@ -48,10 +49,13 @@ from (
 group by r.kind
 having sum(r.failed) > 0
 order by sum(r.failed) desc, r.kind`,
-)
+  )
 
 /** How many of the jobs that failed last wait for their retry. */
-export const retryingKinds: Statement<{ since: string; max_rows: number }, { kind: string; jobs: number }> = statement(
+export const retryingKinds: Statement<
+  { since: string; max_rows: number },
+  { kind: string; jobs: number }
+> = statement(
   'retrying_kinds',
   `
 select r.kind, count(distinct j.job_id)::int4 as jobs
@@ -189,7 +193,10 @@ export interface LostRunsRow {
 }
 
 /** No row if no run was lost since `$recent_since`. Leases that expired before `$lapsed_before` have their own rule. */
-export const lostRuns: Statement<{ since: string; recent_since: string; lapsed_before: string; max_rows: number }, LostRunsRow> = statement(
+export const lostRuns: Statement<
+  { since: string; recent_since: string; lapsed_before: string; max_rows: number },
+  LostRunsRow
+> = statement(
   'lost_runs',
   `
 with recovered as (

@@ -20,7 +20,11 @@ const MIN_COMPLETED_RUNS = 3
 /** The oldest first. Each statement is sent only if the one before has left a run in doubt. */
 export async function readHungRuns(runner: Runner, clock: Clock): Promise<readonly HungRun[]> {
   const now = clock.now()
-  const isHung = ({ started_at: startedAt, has_progress: hasProgress, usualMs }: HungRun): boolean =>
+  const isHung = ({
+    started_at: startedAt,
+    has_progress: hasProgress,
+    usualMs,
+  }: HungRun): boolean =>
     usualMs === null
       ? !hasProgress && now - startedAt > MAX_RUN_WITHOUT_HISTORY_MS
       : now - startedAt > MAX_TIMES_USUAL * usualMs
@@ -33,14 +37,21 @@ export async function readHungRuns(runner: Runner, clock: Clock): Promise<readon
     min_runs: MIN_COMPLETED_RUNS,
   })
   const means = new Map(hours.map(({ kind, mean_ms: mean }) => [kind, mean]))
-  const suspects = runs.map((run) => ({ ...run, usualMs: means.get(run.kind) ?? null })).filter(isHung)
+  const suspects = runs
+    .map((run) => ({ ...run, usualMs: means.get(run.kind) ?? null }))
+    .filter(isHung)
   if (suspects.every(({ usualMs }) => usualMs === null)) return suspects
 
   // A mean hides the few long runs of a kind whose other runs are short.
   const rates = await readRates({ last: '7d', every: '1d' }, runner, clock)
   const p99 = new Map<string, number>()
-  for (const { kind, runMs } of rates.kinds) p99.set(kind, Math.max(p99.get(kind) ?? 0, runMs?.p99 ?? 0))
+  for (const { kind, runMs } of rates.kinds)
+    p99.set(kind, Math.max(p99.get(kind) ?? 0, runMs?.p99 ?? 0))
   return suspects
-    .map((run) => run.usualMs === null ? run : { ...run, usualMs: Math.max(run.usualMs, p99.get(run.kind) ?? 0) })
+    .map((run) =>
+      run.usualMs === null
+        ? run
+        : { ...run, usualMs: Math.max(run.usualMs, p99.get(run.kind) ?? 0) },
+    )
     .filter(isHung)
 }

@@ -8,7 +8,9 @@ export function haltedOutboxes({ now, command, haltedKeys }: Facts): readonly Fi
   return [...new Set(haltedKeys.map(({ outbox }) => outbox))].map((outbox) => {
     const halted = haltedKeys.filter((each) => each.outbox === outbox)
     const waiting = halted.reduce((total, each) => total + each.waiting, 0)
-    const { id: job, dead_since: since } = halted.reduce((one, other) => other.dead_since < one.dead_since ? other : one)
+    const { id: job, dead_since: since } = halted.reduce((one, other) =>
+      other.dead_since < one.dead_since ? other : one,
+    )
     return {
       ...ofRule('keys-halted'),
       level: 'warning',
@@ -21,21 +23,22 @@ export function haltedOutboxes({ now, command, haltedKeys }: Facts): readonly Fi
   })
 }
 
-
 export function laggingConsumers(facts: Facts): readonly Finding[] {
   const { now, command } = facts
-  return facts.laggingConsumers.map(({ stream, consumer, lag, has_reader: hasReader, unread_since: since }) => {
-    const behind = `consumer ${consumer} has ${formatCount(lag, 'event')} to read${since === null ? '' : `, the first for ${formatAge(now - since)}`}`
-    const offset = `To see its offset: ${command('streams offsets', [stream])}`
-    return {
-      ...ofRule(hasReader ? 'consumer-behind' : 'consumer-stopped'),
-      level: 'warning',
-      subject: stream,
-      message: hasReader ? `${behind}.` : `${behind}, and no process is running it.`,
-      cure: hasReader
-        ? `Look for errors in the log of its process, or read larger batches. ${offset}`
-        : `Start the program that calls mill.subscribe or mill.consume with as: ${JSON.stringify(consumer)}. If it is retired, delete its row from the table consumers. ${offset}`,
-      since: since === null ? null : new Date(since),
-    }
-  })
+  return facts.laggingConsumers.map(
+    ({ stream, consumer, lag, has_reader: hasReader, unread_since: since }) => {
+      const behind = `consumer ${consumer} has ${formatCount(lag, 'event')} to read${since === null ? '' : `, the first for ${formatAge(now - since)}`}`
+      const offset = `To see its offset: ${command('streams offsets', [stream])}`
+      return {
+        ...ofRule(hasReader ? 'consumer-behind' : 'consumer-stopped'),
+        level: 'warning',
+        subject: stream,
+        message: hasReader ? `${behind}.` : `${behind}, and no process is running it.`,
+        cure: hasReader
+          ? `Look for errors in the log of its process, or read larger batches. ${offset}`
+          : `Start the program that calls mill.subscribe or mill.consume with as: ${JSON.stringify(consumer)}. If it is retired, delete its row from the table consumers. ${offset}`,
+        since: since === null ? null : new Date(since),
+      }
+    },
+  )
 }

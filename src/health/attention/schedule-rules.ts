@@ -7,9 +7,15 @@ import { hasNoWorker, jobsText, lastWorkerText } from './queue-rules.ts'
 import type { DueJobs } from './queue-rules.ts'
 
 /** Without a worker all schedules are late for the same reason, so only the first has a finding. */
-export function lateSchedules({ now, claimers, command, lateSchedules: late }: Facts): readonly Finding[] {
+export function lateSchedules({
+  now,
+  claimers,
+  command,
+  lateSchedules: late,
+}: Facts): readonly Finding[] {
   const { alive } = claimers
-  const workers = alive === 0 ? 'no worker is' : `${formatCount(alive, 'worker')} ${alive === 1 ? 'is' : 'are'}`
+  const workers =
+    alive === 0 ? 'no worker is' : `${formatCount(alive, 'worker')} ${alive === 1 ? 'is' : 'are'}`
   const shown = alive === 0 ? late.slice(0, 1) : late
   const more = late.length > shown.length ? ' Other schedules are late too.' : ''
   return shown.map(({ schedule, kind, needs_kind: needsKind, next_fire_at: next }) => ({
@@ -35,7 +41,8 @@ export function unservedSchedules(facts: Facts, all: readonly DueJobs[]): readon
     const due = all.filter(({ jobs }) => jobs.kind === kind)
     if (due.length === 0 || !due.every(hasNoWorker)) return []
     const since = Math.min(...due.map(({ jobs }) => jobs.oldest_due_at))
-    const more = schedules === 1 ? '' : ` The kind has ${formatCount(schedules - 1, 'more schedule')}.`
+    const more =
+      schedules === 1 ? '' : ` The kind has ${formatCount(schedules - 1, 'more schedule')}.`
     return {
       ...ofRule('schedule-unserved'),
       level: 'error',
@@ -55,7 +62,8 @@ export function failedSchedules({ now, command, failedSchedules: all }: Facts): 
     const { schedule, kind, job_id: job, dead_at: since } = row
     const [first, ...others] = active.filter((each) => each.kind === kind)
     if (row !== first) return []
-    const more = others.length === 0 ? '' : ` So did that of ${formatCount(others.length, 'other schedule')}.`
+    const more =
+      others.length === 0 ? '' : ` So did that of ${formatCount(others.length, 'other schedule')}.`
     return {
       ...ofRule('schedule-failed'),
       level: 'error',

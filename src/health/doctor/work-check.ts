@@ -26,7 +26,11 @@ export async function checkLeases({
   const before = instantText(now - limits.leaseMs)
   const [row] = await runner.run(expiredLeases, { before, most: MAX_COUNTED_LEASES })
   if (row === undefined || row.since === null) return { passed: ['no lease has expired'] }
-  const found = lapsedLeases({ now, command: createCommand(executor.namespace), expiredLeases: row })
+  const found = lapsedLeases({
+    now,
+    command: createCommand(executor.namespace),
+    expiredLeases: row,
+  })
   return { findings: found.map((finding) => ({ ...finding, code: 'expired-leases' })) }
 }
 

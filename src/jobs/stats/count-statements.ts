@@ -52,3 +52,25 @@ from (
   limit $max_rows::float8::int8
 ) counted`,
 )
+
+// Counts the jobs that died after $finished_after, along the index finished_deaths.
+export const countDeaths: Statement<
+  FilterParams & { readonly max_rows: number },
+  { jobs: number }
+> = statement(
+  'count_deaths',
+  `
+select count(*)::float8 as jobs
+from (
+  select 1
+  from (
+    select f.queue, f.kind, f.finished_at
+    from millrace.finished f
+    where f.state = 'dead' and f.finished_at > $finished_after::text::timestamptz
+    order by f.finished_at
+    offset 0
+  ) s
+  where ${SOURCE_MATCHES}
+  limit $max_rows::float8::int8
+) counted`,
+)

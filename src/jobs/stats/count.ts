@@ -4,7 +4,7 @@ import { parseBulkCursor, searchChunks } from '../change/bulk-chunks.ts'
 import type { BulkContext } from '../change/bulk.ts'
 import { filterParams, statesOf, warnAboutFilter } from '../inspect/filter.ts'
 import type { JobFilter } from '../inspect/list-options.ts'
-import { countQueueJobs } from './count-statements.ts'
+import { countDeaths, countQueueJobs } from './count-statements.ts'
 import { COUNT_LIMIT } from './stats-statements.ts'
 import type { Count } from './stats.ts'
 
@@ -40,9 +40,10 @@ export async function countJobs(
   warnAboutFilter(filter, warn)
   signal?.throwIfAborted()
   let found = 0
-  if (isIndexed(filter)) {
+  const indexed = indexedCount(filter)
+  if (indexed !== null) {
     const maxRows = Math.min(upTo + 1, Number.MAX_SAFE_INTEGER)
-    const [row] = await runner().run(countQueueJobs, { ...params, max_rows: maxRows })
+    const [row] = await runner().run(indexed, { ...params, max_rows: maxRows })
     found = row?.jobs ?? 0
   } else {
     // In the order of ids, so a job that changes its state meanwhile is counted once.
@@ -60,12 +61,13 @@ export async function countJobs(
   return { value: Math.min(found, upTo), exact: found <= upTo }
 }
 
-function isIndexed(filter: JobFilter): boolean {
-  return (
-    filter.queue !== undefined &&
-    !statesOf(filter).includes('completed') &&
-    Object.entries(filter).every(
-      ([option, value]) => value === undefined || INDEXED_OPTIONS.has(option),
-    )
+/** The statement that counts these jobs along one index, if there is one. */
+function indexedCount(filter: JobFilter): typeof countQueueJobs | null {
+  const states = statesOf(filter)
+  const isCovered = Object.entries(filter).every(
+    ([option, value]) => value === undefined || INDEXED_OPTIONS.has(option),
   )
+  if (!isCovered || states.includes('completed')) return null
+  if (filter.queue !== undefined) return countQueueJobs
+  return states.join() === 'dead' && filter.finishedAfter !== undefined ? countDeaths : null
 }

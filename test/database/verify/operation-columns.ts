@@ -87,6 +87,7 @@ export const operationColumns: readonly Described[] = [
 ]
 
 import * as repairs from '../../../src/database/migrate/repair-statements.ts'
+import { attentionColumns } from './attention-columns.ts'
 import * as attention from '../../../src/health/attention/facts-statements.ts'
 import * as server from '../../../src/health/doctor/server-statements.ts'
 import * as tables from '../../../src/health/doctor/table-statements.ts'
@@ -105,7 +106,6 @@ const LATE = {
   needs_kind: 'bool',
   next_fire_at: 'float8',
 } as const
-const IDLE = { stream: 'text', consumer: 'text', lag: 'float8', unread_since: 'float8' } as const
 
 /** The statements of `mill.health`. */
 export const healthColumns: readonly Described[] = [
@@ -116,15 +116,8 @@ export const healthColumns: readonly Described[] = [
     kind: 'text',
     jobs: 'int4',
   }),
-  columnsOf(attention.recentRuns, { kind: 'text', runs: 'float8', failed: 'float8' }),
+  ...attentionColumns,
   columnsOf(attention.lateSchedules, LATE),
-  columnsOf(attention.idleConsumers, IDLE),
-  columnsOf(attention.lostRuns, {
-    lost: 'int4',
-    since: 'float8',
-    example: 'text',
-    stalled: 'text',
-  }),
   columnsOf(attention.dueJobs, {
     queue: 'text',
     kind: 'text',
@@ -214,6 +207,7 @@ export const listColumns: readonly Described[] = [
   columnsOf(inspecting.listByIds.newest, LISTED),
   columnsOf(matchingIds, { id: 'text', looked_until: 'text' }),
   columnsOf(countQueueJobs, { jobs: 'float8' }),
+  columnsOf(countDeaths, { jobs: 'float8' }),
   columnsOf(logs.appendLogs, { added: 'int4' }),
   ...[logs.readLogOldest, logs.readLogNewest].map((read) =>
     columnsOf(read, { at: 'float8', run: 'int4', line: 'int4', message: 'text' }),
@@ -366,7 +360,7 @@ export const statisticsColumns: readonly Described[] = [
 ]
 
 import * as transactions from '../../../src/worker/transaction/transaction-statements.ts'
-import { countQueueJobs } from '../../../src/jobs/stats/count-statements.ts'
+import { countDeaths, countQueueJobs } from '../../../src/jobs/stats/count-statements.ts'
 import { pendingHooksAmong } from '../../../src/jobs/change/cancel-statements.ts'
 import { closeJobDecision, openJobDecision } from '../../../src/journal/job-decisions.ts'
 

@@ -51,10 +51,8 @@ export function Findings({ of, here }: { of: readonly FindingResponse[]; here: P
               <Cure {...finding} />
             ) : null}
           </p>
-          <span class="finding-links">
-            {finding.page.name === here ? null : <DetailsLink {...finding.page} />}
-            {finding.related === undefined ? null : <DetailsLink {...finding.related} />}
-          </span>
+          {finding.page.name === here ? null : <DetailsLink {...finding.page} />}
+          {finding.related === undefined ? null : <DetailsLink {...finding.related} />}
         </li>
       ))}
     </ul>

@@ -1,0 +1,86 @@
+import axe from 'axe-core'
+import { defineJob } from 'millrace'
+import type { Mill } from 'millrace'
+import { expect, test } from 'vitest'
+import { setup } from '../../support/mill.ts'
+import { until } from '../../support/until.ts'
+import { findProblems } from './every-page.ts'
+import { useBrowser } from './fixture.ts'
+import { HOSTILE } from './hostile.ts'
+
+const { show } = useBrowser()
+
+/** A dead job, a schedule whose job died, and a run that hangs. Each has a kind that begins with the name. */
+async function breakThings(mill: Mill, name: string): Promise<string> {
+  const kindOf = (what: string) =>
+    defineJob(`${name.slice(0, 190)} ${what}`, { retry: { failures: 1 } })
+  const [dies, nightly, hangs] = [kindOf('dies'), kindOf('nightly'), kindOf('hangs')]
+  await mill.enqueue(dies)
+  await mill.schedule(name, { every: '1d', kind: nightly })
+  await mill.schedules.runNow(name)
+  for (const job of await mill.claim({ kinds: [dies, nightly], limit: 2 }))
+    await job.fail(new Error('no account'))
+  const { id } = await mill.enqueue(hangs)
+  await mill.claim({ kinds: [hangs], lease: '1h' })
+  await using other = await setup()
+  const { rows } = await other.sql.query(
+    `select schemaname from pg_tables where tablename = 'leases'`,
+  )
+  for (const { schemaname } of rows)
+    await other.sql.query(
+      `update ${schemaname}.leases set started_at = now() - interval '1 day' where job_id = $1`,
+      [id],
+    )
+  return id
+}
+
+test('each finding links to its cause, also with the keyboard', async () => {
+  let hung = ''
+  const opened = await show({ fill: async (mill) => (hung = await breakThings(mill, 'feed')) })
+  const { page } = opened
+  const follow = async (finding: string, name: string): Promise<void> => {
+    await opened.go('/')
+    await page.locator('.findings li', { hasText: finding }).getByRole('link', { name }).focus()
+    await page.keyboard.press('Enter')
+  }
+  await page.getByText('3 things need attention').waitFor()
+
+  await follow('feed hangs', 'Open job')
+  await expect.poll(() => page.url()).toContain(`#/jobs/${hung}`)
+  await follow('feed dies', 'Open failures')
+  await page.getByRole('table', { name: 'Failures' }).getByText('no account').first().waitFor()
+  expect(page.url()).toContain('last=1d')
+  await follow('feed dies', 'Show dead jobs')
+  await page.getByText('1 job matches').waitFor()
+  await follow('of this schedule died', 'Open schedule')
+  await page.getByRole('button', { name: 'feed', expanded: true }).waitFor()
+})
+
+test('a viewer reads findings about hostile names on a phone', async () => {
+  const opened = await show({
+    access: () => 'view',
+    browser: { viewport: { width: 375, height: 800 } },
+    async fill(mill) {
+      for (const name of HOSTILE) await breakThings(mill, name)
+    },
+  })
+  const { page } = opened
+  await page.getByText(`${3 * HOSTILE.length} things need attention`).waitFor()
+  await page.evaluate(axe.source)
+  expect(await findProblems(page)).toEqual([])
+})
+
+test('a worker that has stopped is listed apart, and is not called lost', async () => {
+  const { page } = await show({
+    at: '/workers',
+    async fill(mill) {
+      const worker = mill.worker().handle(defineJob('mail'), () => undefined)
+      await worker.start()
+      await until(async () => (await mill.workers.list()).length)
+      await worker.stop()
+    },
+  })
+  await page.getByRole('table', { name: 'Stopped workers' }).waitFor()
+  await page.getByText('No live worker').waitFor()
+  expect(await page.getByText('lost').count()).toBe(0)
+})

@@ -1,0 +1,71 @@
+import * as durations from '../../../src/health/attention/duration-statements.ts'
+import * as facts from '../../../src/health/attention/facts-statements.ts'
+import * as failures from '../../../src/health/attention/failure-statements.ts'
+import { columnsOf } from './columns-of.ts'
+import type { Described } from './columns-of.ts'
+
+/** The columns of the statements that find failures, and work that takes too long. */
+export const attentionColumns: readonly Described[] = [
+  columnsOf(facts.schedulesOfKinds, { kind: 'text', schedule: 'text', schedules: 'int4' }),
+  columnsOf(facts.growingQueues, { queue: 'text', enqueued: 'float8', completed: 'float8' }),
+  columnsOf(facts.laggingConsumers, {
+    stream: 'text',
+    consumer: 'text',
+    has_reader: 'bool',
+    lag: 'float8',
+    unread_since: 'float8',
+  }),
+  columnsOf(failures.recentRuns, {
+    kind: 'text',
+    runs: 'float8',
+    recent_runs: 'float8',
+    failed: 'float8',
+    recent_failed: 'float8',
+    lost: 'float8',
+    recent_lost: 'float8',
+    has_recovered: 'bool',
+  }),
+  columnsOf(failures.retryingKinds, { kind: 'text', jobs: 'int4' }),
+  columnsOf(failures.deadKinds, {
+    kind: 'text',
+    schedule: 'text',
+    jobs: 'int4',
+    has_more: 'bool',
+    first_at: 'float8',
+    last_at: 'float8',
+    job_id: 'text',
+    is_lost: 'bool',
+    dead_parent_kind: 'text',
+  }),
+  columnsOf(failures.failedSchedules, {
+    schedule: 'text',
+    kind: 'text',
+    is_paused: 'bool',
+    job_id: 'text',
+    dead_at: 'float8',
+  }),
+  columnsOf(failures.lostRuns, {
+    lost: 'int4',
+    since: 'float8',
+    job_id: 'text',
+    worker: 'text',
+    is_stalled: 'bool',
+  }),
+  columnsOf(durations.longRuns, {
+    job_id: 'text',
+    kind: 'text',
+    worker: 'text',
+    started_at: 'float8',
+    has_progress: 'bool',
+    schedule: 'text',
+  }),
+  columnsOf(durations.slowestHours, { kind: 'text', mean_ms: 'float8' }),
+  columnsOf(durations.stuckWaits, {
+    kind: 'text',
+    jobs: 'int4',
+    has_more: 'bool',
+    job_id: 'text',
+    since: 'float8',
+    usual_ms: 'float8',
+  }),
+]

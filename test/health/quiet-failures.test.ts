@@ -1,0 +1,216 @@
+import { describe, expect, test } from 'vitest'
+import { defineHandlers, defineJob, RateLimited, typed } from 'millrace'
+import { boardOf } from '../dashboard/board.ts'
+import {
+  completeTasks,
+  dies,
+  enqueueTasks,
+  hang,
+  order,
+  payOrders,
+  reportWorker,
+  task,
+  works,
+} from './incidents.ts'
+import { openScene } from './scene.ts'
+
+const SLOW = { tags: ['slow'] }
+
+test('long sleeps, limits, holds and a few retries need no attention', SLOW, async () => {
+  await using t = await openScene()
+  const { mill, sql } = t
+  const trial = defineJob('trial')
+  const slow = defineJob('slow', { queue: 'slow' })
+  const held = defineJob('held', { queue: 'held' })
+  const flaky = defineJob('flaky', { input: typed<number>() })
+  const handlers = defineHandlers()
+    .handle(trial, (_input, run) => run.sleep('trial', '30d'))
+    .handle(slow, () => undefined)
+    .handle(held, () => Promise.reject(new RateLimited('45m')))
+    .handle(flaky, (n, run) => {
+      if (n % 10 === 0 && run.number < 3) throw new Error('timeout')
+    })
+  for (const kind of [trial, slow, held, flaky]) await reportWorker(sql, kind)
+  await mill.queues.limit('slow', { rate: { limit: 1, per: '10m' } })
+  await mill.enqueueMany(
+    slow,
+    Array.from({ length: 50 }, () => undefined),
+  )
+  await mill.enqueueMany(held, [undefined, undefined])
+  await mill.enqueueMany(
+    flaky,
+    Array.from({ length: 100 }, (_each, n) => n),
+  )
+  await mill.schedule('trials', { every: '30m', kind: trial })
+
+  for (const time of ['1m', '10m', '1h', '2h'] as const) {
+    await mill.drain(handlers, { for: time })
+    expect(await mill.health.attention()).toEqual([])
+  }
+})
+
+describe('dead jobs', SLOW, () => {
+  test('count without the counts of their worker, until they are deleted or a day old', async () => {
+    await using t = await openScene()
+    const { mill, sql } = t
+    await enqueueTasks(mill, 2)
+    await mill.drain(dies, { for: '1m' })
+    await sql.query('delete from rollups; delete from rollup_minutes')
+
+    expect(await mill.health.attention()).toMatchObject([
+      {
+        code: 'runs-fail',
+        level: 'warning',
+        message: '2 jobs died within a day, the last 1 min ago.',
+      },
+    ])
+    expect((await boardOf(mill).get('api/overview')).json).toMatchObject({
+      deadInLastHour: { value: 2, exact: true },
+    })
+    const [first] = await mill.health.attention()
+    await mill.jobs.remove({ id: first?.job ?? '' })
+    expect(await mill.health.attention()).toMatchObject([{ message: '1 job died 1 min ago.' }])
+    mill.advance('1d')
+    await t.expectRules()
+  })
+
+  test('of a bad deploy are one finding, which the table of kinds marks while runs fail', async () => {
+    await using t = await openScene()
+    const { mill } = t
+    const kinds = async () => JSON.parse((await boardOf(mill).get('api/overview')).text).kinds
+    await enqueueTasks(mill, 50)
+    await mill.drain(dies, { for: '1m' })
+    await t.expectRules('runs-fail')
+    expect(await kinds()).toMatchObject([{ failsOften: true }])
+
+    mill.advance('4m')
+    await t.expectRules('jobs-died')
+    expect(await kinds()).toMatchObject([{ failsOften: false, failedShare: 1 }])
+  })
+
+  test('of a workflow and its child are one finding', async () => {
+    await using t = await openScene()
+    const parent = defineJob('parent')
+    await t.mill.enqueue(parent)
+    await t.mill.drain(
+      dies.handle(parent, (_input, run) => run.call(task, undefined).then(() => undefined)),
+      { for: '1m' },
+    )
+    expect(await t.mill.health.attention()).toMatchObject([
+      { rule: 'jobs-died', subject: 'parent' },
+    ])
+  })
+})
+
+describe('a schedule whose job died', SLOW, () => {
+  test('needs attention while its next job runs, and none after that succeeded', async () => {
+    await using t = await openScene()
+    const { mill } = t
+    await mill.schedule('night', { every: '1d', kind: task })
+    await mill.schedules.runNow('night')
+    await mill.drain(dies, { for: '1m' })
+    await mill.schedules.runNow('night')
+    const [running] = await mill.claim({ kinds: [task] })
+    await t.expectRules('schedule-failed')
+
+    await running?.complete()
+    await t.expectRules()
+  })
+
+  test('needs none if retention has deleted the job that succeeded', async () => {
+    await using t = await openScene()
+    const { mill } = t
+    await mill.schedule('night', { every: '1d', kind: task })
+    await mill.schedules.runNow('night')
+    await mill.drain(dies, { for: '1m' })
+    await mill.schedules.runNow('night')
+    await mill.drain(works, { for: '1m' })
+    await mill.jobs.remove({ state: 'completed' })
+    await t.expectRules()
+
+    await mill.schedules.runNow('night')
+    await mill.claim({ kinds: [task] })
+    await t.expectRules()
+  })
+})
+
+describe('a long run', SLOW, () => {
+  test('needs no attention if a few runs of its kind are always that long', async () => {
+    await using t = await openScene()
+    const { mill, sql } = t
+    await enqueueTasks(mill, 50)
+    const [long] = await mill.claim({ kinds: [task], lease: '1h' })
+    await mill.drain(works, { for: '20m' })
+    await long?.complete()
+    await mill.enqueue(task)
+    await hang(t)
+    mill.advance('30m')
+    await expect.poll(async () => (await mill.jobs.totals())[0]?.completed).toBe(50)
+    await t.expectRules()
+
+    await sql.query(`update leases set started_at = started_at - interval '1 day'`)
+    await t.expectRules('run-too-long')
+  })
+
+  test('that takes the last slot is the only finding, and an error', async () => {
+    await using t = await openScene()
+    await completeTasks(t.mill)
+    await reportWorker(t.sql, task, 1)
+    await enqueueTasks(t.mill, 3)
+    await hang(t)
+    t.mill.advance('10m')
+
+    await t.expectRules('run-too-long')
+    expect(await t.mill.health.attention()).toMatchObject([
+      { level: 'error', message: expect.stringContaining('No slot is left, and 2 jobs are due.') },
+    ])
+  })
+})
+
+describe('a wait for a signal', SLOW, () => {
+  test('needs no attention if some waits of its kind always take hours', async () => {
+    await using t = await openScene()
+    await payOrders(t.mill, 2, '3h')
+    await payOrders(t.mill, 6, '2s')
+    await t.mill.enqueue(order, 1)
+    await t.mill.drain(works, { for: '5h' })
+    await t.expectRules()
+
+    t.mill.advance('2d')
+    await t.expectRules('workflow-stuck')
+  })
+
+  test('needs no attention if others end by their timeout', async () => {
+    await using t = await openScene()
+    const { mill } = t
+    await payOrders(mill, 30, '2s')
+    const optional = defineHandlers().handle(order, async (_input, run) => {
+      await run.waitFor('paid', { timeout: '1d' }).catch(() => undefined)
+    })
+    await mill.enqueue(order, 1)
+    await mill.drain(optional, { for: '20m' })
+    await t.expectRules('workflow-stuck')
+
+    await mill.drain(optional, { for: '1d' })
+    await mill.enqueue(order, 2)
+    await mill.drain(optional, { for: '20h' })
+    await t.expectRules()
+  })
+
+  test('stays a finding while only some of the stuck workflows have got their signal', async () => {
+    await using t = await openScene()
+    const { mill } = t
+    await payOrders(mill, 5, '2s')
+    const [first] = await mill.enqueueMany(order, [1, 2, 3])
+    await mill.drain(works, { for: '1h' })
+    await mill.jobs.signal(order, first?.id ?? '', 'paid', true)
+    await mill.drain(works)
+
+    expect(await mill.health.attention()).toMatchObject([
+      {
+        message:
+          '2 workflows have waited for a signal for up to 1 h. This wait usually ends within 2 s.',
+      },
+    ])
+  })
+})
