@@ -20,7 +20,7 @@ test('the overview shows job counts and findings, and links to the details', asy
   const numbers = page.locator('dl.sum')
   await numbers.getByText('2 in the last hour').waitFor()
   expect(await numbers.locator('dd.v').allInnerTexts()).toEqual(['2', '1', '0', '1', '0', '2'])
-  await page.getByText('1 thing needs attention').waitFor()
+  await page.getByText('2 things need attention').waitFor()
   await page.getByText('Error: card declined').waitFor()
   await page.getByRole('link', { name: 'charge-card' }).first().click()
   await page.getByRole('heading', { name: 'Failures' }).waitFor()
