@@ -39,12 +39,15 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   completed_kinds: 'text → text, text',
   connection_counts: '→ integer, integer, integer, integer, integer, integer, integer',
   copy_job: 'text, text, text, text, text, text, text → text, text, boolean',
+  count_deaths: 'text, text, text, text, text, double precision → double precision',
   count_finished: 'text, integer, text, text, text → integer, integer, text',
   count_queue_jobs:
     'text, text, text, text, text, text, text, text, double precision → double precision',
   crowded_queues: '→ text',
   current_role: '→ text',
   date_migrations: 'timestamp with time zone, text →',
+  dead_kinds:
+    'text, integer → text, text, integer, boolean, double precision, double precision, text, boolean, text',
   dead_rows: 'text, text → text, double precision, double precision, double precision, boolean',
   declare_limits: 'text, text, text → text',
   default_plans: '→ text',
@@ -69,6 +72,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   explain_job:
     'text, text, text → text, text, text, text, double precision, double precision, text, text, text, boolean, text, integer, text, text, double precision, double precision, double precision, double precision, text, double precision, double precision, boolean, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision',
   extend_lease: 'text, double precision, text, integer, text → double precision',
+  failed_schedules: 'integer, text → text, text, boolean, text, double precision',
   failure_groups:
     'text, integer, text, text, integer → text, text, text, integer, integer, integer, double precision, double precision, text, text, text, double precision',
   find_relatives: 'text → text, text',
@@ -84,12 +88,12 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   get_schedule:
     'text → text, text, text, text, text, text, text, text, double precision, integer, boolean, integer, double precision, double precision, text, double precision',
   granted_privileges: 'text, text, text → text, text, boolean, text, text',
+  growing_queues: 'text, text → text, double precision, double precision',
   halted_keys: 'text, integer → text, text, text, double precision, integer',
   held_leases: 'text, text → text, integer, double precision',
   held_locks: 'text, text → text, text, double precision',
   hold_queue: 'text, text, text → integer',
   hooks_among: 'text → text',
-  idle_consumers: 'text, integer, integer → text, text, double precision, double precision',
   idle_slots: '→ text, double precision',
   include_running_jobs: 'text, text → boolean',
   index_states: 'text, text, text → text, boolean, boolean, boolean',
@@ -107,6 +111,8 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   keep_consumer:
     'text, text, double precision, double precision, text, double precision → double precision',
   label_first: 'text, timestamp with time zone →',
+  lagging_consumers:
+    'text, integer, integer → text, text, boolean, double precision, double precision',
   lagging_sequences: 'boolean → text, text',
   lapsed_leases:
     'text, text, integer → text, integer, text, integer, text, integer, boolean, double precision, double precision, text',
@@ -165,6 +171,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   lock_lease: 'text, integer, text → integer',
   lock_living_lease: 'text, integer, text, text → integer',
   lock_migrations: 'bigint → text',
+  long_runs: 'text, text → text, text, text, double precision, boolean, text',
   look_at_consumer: 'text, text → double precision, double precision, text, double precision',
   look_at_keys:
     'text, text → text, text, double precision, text, text, double precision, text, text, text, text, integer, integer, integer, boolean, double precision, double precision, double precision, text, text',
@@ -173,7 +180,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
     'text, text, text → text, integer, integer, double precision, text, double precision, boolean',
   look_beside_workflows:
     'text, text → text, text, double precision, text, text, double precision, text, text, text, text, integer, integer, integer, boolean, double precision, double precision, double precision, text, text',
-  lost_runs: 'text, integer, text → integer, double precision, text, text',
+  lost_runs: 'text, integer, text, text, text → integer, double precision, text, text, boolean',
   lost_together: 'text → text, text, boolean, double precision, integer, integer',
   make_consumer: 'text, text → text',
   mark_fires: 'text, text, text, text, boolean → text',
@@ -247,7 +254,8 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   read_queues: '→ text, double precision, text, text',
   read_steps:
     'text[], text[] → text, text, integer, text, text, text, double precision, double precision, integer, integer, integer, integer, boolean, text, boolean, integer, integer, boolean, text, double precision, text, text, double precision, text, double precision',
-  recent_runs: 'text → text, double precision, double precision',
+  recent_runs:
+    'text, text → text, double precision, double precision, double precision, double precision, double precision, double precision, boolean',
   record_migration: 'integer, text, text, integer, timestamp with time zone, text →',
   recover_runs: 'text, text, text, text, text → text, integer, text, text, text, text, text',
   redrive_jobs: 'text, text, text, boolean, text, boolean, boolean, text, text, text → text',
@@ -278,6 +286,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   resume_schedule: 'text, text, integer, text, text, text → text',
   retriable_jobs:
     'text, text → text, text, integer, text, text, text, integer, text, boolean, boolean',
+  retrying_kinds: 'text, integer → text, integer',
   running_by_worker: 'text → text, text, text, integer',
   sample_backlog: 'text → integer',
   sample_clock: '→ double precision',
@@ -296,6 +305,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
     'text, text, boolean, text, text, text, text, text, text, text, text, text, integer, text, text → integer, text, text',
   scan_source_oldest:
     'text, text, boolean, text, text, text, text, text, text, text, text, text, integer, text, text → integer, text, text',
+  schedules_of_kinds: 'text → text, text, integer',
   seek_queues:
     'text, text, integer, text, text → text, text, integer, boolean, integer, double precision, text, double precision',
   send_messages: 'text, text, text → text',
@@ -310,12 +320,14 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   settle_runs: 'text, text, text, text, text → integer, text, text',
   settled_runs: 'text, text → text, integer',
   skip_halted: 'text, text, text, text, text, text → text',
+  slowest_hours: 'text, text, integer → text, double precision',
   soonest_schedules:
     'text, boolean, integer → text, text, text, text, text, text, text, text, double precision, integer, boolean, integer, double precision, double precision, text, double precision',
   start_delays: 'text, text → text, double precision',
   stray_leases:
     'text, text → text, integer, text, integer, text, integer, boolean, double precision, double precision, text',
   stream_ends: 'text → double precision, double precision',
+  stuck_waits: 'integer, text → text, integer, boolean, text, double precision, double precision',
   sum_rollups: 'text, integer → integer',
   sum_time_steps: 'text, integer → integer',
   take_consumer: 'text, text, text, text, double precision → double precision',
