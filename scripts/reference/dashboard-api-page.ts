@@ -155,7 +155,13 @@ const TEXTS: ReadonlyMap<string, Text> = new Map<string, Text>([
   ['POST queues/resume-all', ['`AllQueuesResponse`', 'resumes only those that `pause-all` paused']],
   ['POST queues/limit', ['', '`QueueRequest`; `limits` replaces the override']],
   ['POST queues/defaults', ['', '`QueueRequest`; `defaults` replaces those that were set']],
-  ['GET workers', ['`WorkersResponse`', 'workers of the last day, with their running jobs']],
+  [
+    'GET workers',
+    [
+      '`WorkersResponse`',
+      'workers of the last day, with their running jobs; `text` (part of a name), `queue`, `kind`, `status` (`live`, `busy`, `idle`, `lost`, `stopped`)',
+    ],
+  ],
   [
     'GET schedules',
     [

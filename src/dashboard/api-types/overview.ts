@@ -31,6 +31,7 @@ export type PageName =
   | 'streams'
   | 'locks'
   | 'outboxes'
+  | 'audit'
   | 'server'
 
 /** Something that needs attention, and how to fix it. */

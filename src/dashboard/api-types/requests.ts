@@ -13,6 +13,8 @@ export interface JobsFilter {
   readonly group?: readonly string[]
   readonly createdAfter?: Time
   readonly createdBefore?: Time
+  readonly finishedAfter?: Time
+  readonly finishedBefore?: Time
   readonly schedule?: string
   /** The id of a workflow: only its child jobs. */
   readonly parent?: string

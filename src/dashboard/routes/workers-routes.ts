@@ -3,16 +3,26 @@ import type { WorkerResponse } from '../api-types/operations.ts'
 import type { Routes } from '../route.ts'
 import { toJobResponse, timeOrNull } from './job-response.ts'
 import type { Visibility } from './job-response.ts'
+import { filterWorkers, WORKER_STATUSES } from '../worker-filter.ts'
 
 export const workersRoutes: Routes = {
   'GET workers': {
     type: 'cached',
     async handle({ parameters, seesPayloads }, { cache, statsCache, redaction }) {
-      parameters.only()
-      return cache.get({ key: `workers ${seesPayloads}` }, async () => {
+      parameters.only('text', 'queue', 'kind', 'status')
+      const filter = {
+        text: parameters.string('text'),
+        queue: parameters.string('queue'),
+        kind: parameters.string('kind'),
+        status: parameters.oneOf('status', WORKER_STATUSES),
+      }
+      return cache.get({ key: JSON.stringify(['workers', filter, seesPayloads]) }, async () => {
         const workers = await statsCache.workers.get()
         return {
-          workers: workers.map((each) => toWorkerResponse(each, { seesPayloads, redaction })),
+          workers: filterWorkers(
+            workers.map((each) => toWorkerResponse(each, { seesPayloads, redaction })),
+            filter,
+          ),
         }
       })
     },

@@ -32,7 +32,9 @@ export async function findProblemsOnAllPages(
 }
 
 async function fragments(mill: Mill): Promise<readonly string[]> {
-  const lists = 'jobs failures queues workers schedules streams locks outboxes server'.split(' ')
+  const lists = 'jobs failures queues workers schedules streams locks outboxes audit server'.split(
+    ' ',
+  )
   const { items } = await mill.jobs.list({ state: 'dead' }).page()
   const names = HOSTILE.map((name) => encodeURIComponent(name))
   return [

@@ -1,187 +1,209 @@
 import type { VNode } from 'preact'
-import { useEffect, useRef, useState } from 'preact/hooks'
+import { useState } from 'preact/hooks'
 import { formatNumber } from '../../../core/numbers.ts'
-import type { ChangeResponse } from '../../api-types/jobs.ts'
 import type { RetryRequest } from '../../api-types/requests.ts'
-import { formatError } from '../store/mutate.ts'
-import { fetchApi } from '../store/fetch-api.ts'
-import { queryCache } from '../store/use-query.ts'
-import { runBatches } from '../store/run-batches.ts'
-import type { BulkProgress } from '../store/run-batches.ts'
 import { pluralize } from '../format/numbers.ts'
+import { notice } from '../store/notice.ts'
+import type { BulkProgress } from '../store/run-batches.ts'
+import { useBulkRun } from '../store/use-bulk-run.ts'
+import { useCount } from '../store/use-count.ts'
+import type { CountState } from '../store/use-count.ts'
+import { BulkFields, initialInput, requestFields, runningText } from './bulk-fields.tsx'
+import { resultText, VERBS } from './bulk-verbs.ts'
+import type { BulkVerb } from './bulk-verbs.ts'
+import { showDialog } from './dialog-host.tsx'
 import { Dialog } from './dialog.tsx'
-import { MomentInput } from './moment-input.tsx'
-import { RetryPreview } from './retry-preview.tsx'
+import { ErrorMessage, filledFields, ReasonField } from './fields.tsx'
 
-export type BulkVerb = 'Retry' | 'Cancel' | 'Reschedule'
+export type { BulkVerb }
 
 export interface Bulk {
   readonly verb: BulkVerb
   readonly selection: Pick<RetryRequest, 'ids' | 'filter' | 'from'>
   /** Describes the jobs: `all dead jobs of kind charge-card`. */
   readonly description: string
+  readonly isForced?: boolean
+  /** For one job: the dialog closes by itself, and a notice has the result. */
+  readonly closesWhenDone?: boolean
+  /** Called after jobs were changed. */
+  readonly changed?: (done: BulkProgress) => void
 }
 
-const PATHS = { Retry: 'jobs/retry', Cancel: 'jobs/cancel', Reschedule: 'jobs/reschedule' } as const
-const DONE = { Retry: 'retried', Cancel: 'cancelled', Reschedule: 'rescheduled' } as const
-const NONE: BulkProgress = { matched: 0, applied: 0, next: null }
-
-interface BulkDialogProps extends Bulk {
-  readonly close: () => void
-  /** Called after jobs were changed. */
-  readonly changed?: () => void
+export function showBulkDialog(bulk: Bulk): void {
+  showDialog((close) => <BulkDialog {...bulk} close={close} />)
 }
 
 /**
- * Runs a bulk action: counts the jobs, prompts for a reason, and then works in batches that can be stopped.
+ * Runs a bulk action: counts the jobs, asks for confirmation, and then works in batches that can be stopped.
  * Stopping does not undo earlier batches.
  */
-export function BulkDialog({
-  verb,
-  selection,
-  description,
-  close,
-  changed,
-}: BulkDialogProps): VNode {
-  const [count, setCount] = useState<BulkProgress | null>(null)
-  const [done, setDone] = useState<BulkProgress | null>(null)
-  const [phase, setPhase] = useState<'confirming' | 'running' | 'finished'>('confirming')
-  const [errorText, setErrorText] = useState<string | null>(null)
+export function BulkDialog({ close, ...first }: Bulk & { readonly close: () => void }): VNode {
+  // The list behind the dialog goes on changing, and the selection must not change with it.
+  const [{ bulk, round }, setRound] = useState({ bulk: first, round: 0 })
+  const follow = (next: Bulk): void => setRound({ bulk: next, round: round + 1 })
+  return <Round key={round} bulk={bulk} close={close} follow={follow} />
+}
+
+interface RoundProps {
+  readonly bulk: Bulk
+  readonly close: () => void
+  /** Starts another action in this dialog. */
+  readonly follow: (bulk: Bulk) => void
+}
+
+function Round({ bulk, close, follow }: RoundProps): VNode {
+  const { verb } = bulk
+  const { path, none } = VERBS[verb]
+  const selection = asFilter(bulk.selection)
+  const [input, setInput] = useState(() => initialInput(bulk))
   const [why, setWhy] = useState('')
-  const [at, setAt] = useState<number | null>(null)
-  const [isForced, setForced] = useState(false)
-  const isCounted = useRef(false)
-  const isStopped = useRef(false)
+  const counting = useCount(path, {
+    ...selection,
+    ...(verb === 'Retry' && { force: input.force }),
+    ...(verb === 'Reschedule' && { at: new Date(0).toISOString() }),
+  })
+  const { count } = counting
+  const run = useBulkRun(path)
+  const { phase, done } = run
+  const rest = useCount(path, verb === 'Delete' && phase === 'finished' ? selection : null)
+  const fields = requestFields(bulk, input, count)
+  const isRequest = verb === 'Cancel' && !input.force && count?.running !== undefined
+  const isOffered = counting.error === null && count?.matched !== 0
 
-  const runBatch =
-    (more: object) =>
-    async (cursor: string | null): Promise<ChangeResponse> => {
-      const body = {
-        ...selection,
-        ...more,
-        ...(isForced && { force: true }),
-        ...(cursor === null ? {} : { cursor }),
-      }
-      const { data } = await fetchApi<ChangeResponse>(PATHS[verb], { body })
-      return data ?? { matched: 0, applied: 0, next: null }
-    }
-
-  useEffect(() => {
-    const time = verb === 'Reschedule' ? { at: new Date(0).toISOString() } : {}
-    let isStale = false
-    const control = {
-      onBatch: (progress: BulkProgress) => (isStale ? undefined : setCount(progress)),
-      isStopped: () => isStale || isCounted.current,
-    }
-    setCount(null)
-    runBatches(runBatch({ ...time, dryRun: true }), NONE, control).catch((error: unknown) => {
-      if (!control.isStopped()) setErrorText(`Could not count the jobs: ${formatError(error)}`)
-    })
-    return () => {
-      isStale = true
-      isStopped.current = true
-    }
-  }, [isForced])
-
-  async function run(from: BulkProgress): Promise<void> {
-    // Changed jobs no longer match, so a count that continued would be wrong.
-    isCounted.current = true
-    isStopped.current = false
-    setPhase('running')
-    setErrorText(null)
-    const time = at === null ? {} : { at: new Date(at).toISOString() }
-    const more = { ...time, ...(why === '' ? {} : { why }) }
-    try {
-      setDone(from)
-      await runBatches(runBatch(more), from, {
-        onBatch: setDone,
-        isStopped: () => isStopped.current,
-      })
-    } catch (error) {
-      setErrorText(`The action stopped: ${formatError(error)}`)
-    }
-    setPhase('finished')
-    queryCache.refetch()
-    changed?.()
+  async function start(event: Event): Promise<void> {
+    event.preventDefault()
+    if (count === null || fields === null || !isOffered) return
+    const end = await run.start({ ...selection, ...fields, ...filledFields({ why }) }, count)
+    if (end === null) return
+    const closes = bulk.closesWhenDone === true && end.isFinished
+    const text = resultText(verb, end.done, isRequest)
+    if (closes || end.isClosed) notice.set({ text: end.isFinished ? text : `Stopped. ${text}` })
+    if (closes) close()
+    bulk.changed?.(end.done)
   }
 
-  const isCounting = count === null || count.next !== null
-  const jobs =
-    count === null ? 'jobs' : pluralize({ value: count.matched, exact: !isCounting }, 'job')
+  const jobs = count === null || count.matched === 0 ? 'jobs' : pluralize(count.matched, 'job')
+  const main = verb === 'Delete' ? 'main danger' : 'main'
+  const isStarted = phase !== 'confirming'
   return (
-    <Dialog title={phase === 'confirming' ? `${verb} ${jobs}` : `${verb} jobs`} close={close}>
-      <p>{description}</p>
-      {phase === 'confirming' ? (
-        <>
-          <RetryPreview count={count} isForced={isForced} setForced={setForced} />
-          {verb === 'Reschedule' ? <MomentInput label="Run at" at={at} set={setAt} /> : null}
-          <label>
-            Reason, kept in the history of each job
-            <input value={why} onInput={(event) => setWhy(event.currentTarget.value)} />
-          </label>
-        </>
-      ) : (
-        <ProgressLine
-          {...{ verb, done: done ?? NONE, count: isCounting ? null : (count?.matched ?? null) }}
-        />
-      )}
-      {errorText === null ? null : (
-        <p role="alert" class="dead">
-          {errorText}
+    <Dialog title={`${verb} ${isStarted ? 'jobs' : jobs}`} close={close}>
+      <form onSubmit={(event) => void start(event)}>
+        <p>{bulk.description}</p>
+        {!isStarted && isOffered ? (
+          <>
+            <BulkFields
+              {...{ bulk, count, input }}
+              set={(part) => setInput({ ...input, ...part })}
+            />
+            <ReasonField value={why} set={setWhy} />
+          </>
+        ) : null}
+        {isStarted ? (
+          <progress value={done.matched} max={count?.matched ?? 1} aria-label="Done" />
+        ) : null}
+        <p role="status">
+          {isStarted ? resultText(verb, done, isRequest) : null}
+          {phase === 'stopped' ? ' Stopped before the end.' : null}
+          {count?.matched === 0 ? none : null}
+          {count === null && isOffered ? countingText(counting) : null}
         </p>
-      )}
-      <div class="actions">
-        {phase === 'confirming' ? (
+        {verb === 'Delete' && phase === 'finished' ? <Remains rest={rest} bulk={bulk} /> : null}
+        <ErrorMessage>{counting.error ?? run.error ?? rest.error}</ErrorMessage>
+        <div class="actions">
+          {!isStarted && isOffered ? (
+            <button type="submit" class={main} disabled={count === null || fields === null}>
+              {count === null ? 'Counting…' : `${verb} ${jobs}`}
+            </button>
+          ) : null}
+          {phase === 'stopped' ? (
+            <button type="submit" class={main}>
+              Continue
+            </button>
+          ) : null}
+          {/* One button for both, so that the focus stays in the dialog. */}
           <button
+            key="close"
             type="button"
-            class="main"
-            disabled={
-              count === null || count.matched === 0 || (verb === 'Reschedule' && at === null)
-            }
-            onClick={() => void run(NONE)}
+            ref={(button) => (isStarted ? focusIfLost(button) : undefined)}
+            onClick={(event) => {
+              // The second click of a double click lands here when the first has removed its button.
+              if (event.detail > 1) return
+              if (phase === 'running') run.stop()
+              else close()
+            }}
           >
-            {verb} {jobs}
+            {phase === 'running' ? 'Stop' : 'Close'}
           </button>
-        ) : null}
-        {phase === 'running' ? (
-          <button type="button" onClick={() => (isStopped.current = true)}>
-            Stop
-          </button>
-        ) : null}
-        {phase === 'finished' && done !== null && (done.next !== null || errorText !== null) ? (
-          <button type="button" class="main" onClick={() => void run(done)}>
-            Continue
-          </button>
-        ) : null}
-        {phase === 'running' ? null : (
-          <button type="button" onClick={close}>
-            Close
-          </button>
-        )}
-      </div>
+          {verb === 'Cancel' && phase !== 'running' && done.applied > 0 ? (
+            <button type="button" onClick={() => follow(undoOf(bulk, done))}>
+              Undo
+            </button>
+          ) : null}
+          {(rest.count?.matched ?? 0) > 0 ? (
+            <button type="button" class="danger" onClick={() => follow(bulk)}>
+              Delete the rest
+            </button>
+          ) : null}
+        </div>
+      </form>
     </Dialog>
   )
 }
 
-interface ProgressLineProps {
-  readonly verb: BulkVerb
-  readonly done: BulkProgress
-  readonly count: number | null
+function focusIfLost(button: HTMLElement | null): void {
+  if (document.activeElement?.matches('dialog input, dialog button') !== true) button?.focus()
 }
 
-function ProgressLine({ verb, done, count }: ProgressLineProps): VNode {
-  const unchanged = done.matched - done.applied
+/** A dry run counts all ids that exist, but of a filter only the jobs whose state allows the change. */
+function asFilter(selection: Bulk['selection']): Bulk['selection'] {
+  const { ids, from } = selection
+  return ids === undefined || from !== undefined ? selection : { filter: { id: ids } }
+}
+
+function countingText({ partial }: CountState): string {
+  return partial === 0 ? '' : `${formatNumber(partial)} counted so far.`
+}
+
+function undoOf(cancel: Bulk, { changedAfter = '', changedBefore = '' }: BulkProgress): Bulk {
+  const times = { finishedAfter: changedAfter, finishedBefore: changedBefore }
+  return {
+    ...cancel,
+    verb: 'Retry',
+    isForced: false,
+    selection: { filter: { ...asFilter(cancel.selection).filter, state: ['cancelled'], ...times } },
+    description: 'The jobs that were just cancelled. Each is due when it would have been.',
+  }
+}
+
+/** What a new count finds after a deletion. */
+function Remains({ rest, bulk }: { rest: CountState; bulk: Bulk }): VNode | null {
+  const { count, error } = rest
+  if (count === null) return error === null ? <p class="dim">Checking what remains…</p> : null
+  const { matched, running } = count
+  const isSearch = SEARCH_FIELDS.some((name) => name in (bulk.selection.filter ?? {}))
   return (
-    <>
-      {count === null ? null : (
-        <progress value={done.matched} max={Math.max(count, 1)} aria-label="Done" />
+    <div role="status">
+      {matched === 0 ? (
+        <p>No matching job remains.</p>
+      ) : (
+        <p class="retrying">
+          {pluralize(matched, 'matching job')} {matched === 1 ? 'remains' : 'remain'}.{' '}
+          {running === undefined
+            ? ''
+            : `${runningText(running)} Wait for the end, or cancel first. `}
+          {running === matched
+            ? ''
+            : 'Jobs also remain if they are newer than the count, or if their hook has not run yet.'}
+        </p>
       )}
-      <p role="status">
-        {pluralize(done.applied, 'job')} {done.applied === 1 ? 'was' : 'were'} {DONE[verb]}.
-        {unchanged > 0
-          ? ` ${formatNumber(unchanged)} ${done.blocked === undefined ? 'had a different state' : 'did not change'}.`
-          : ''}
-      </p>
-    </>
+      {isSearch ? (
+        <p class="dim">
+          If you are erasing a person: only inputs and keys were searched, without redacted values.
+          Results, logs, child jobs, schedules and streams may still have their data.
+        </p>
+      ) : null}
+    </div>
   )
 }
+
+const SEARCH_FIELDS = ['search', 'text', 'dedupKey']

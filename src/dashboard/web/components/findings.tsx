@@ -24,6 +24,7 @@ const LINKS: Readonly<Record<PageName, string>> = {
   streams: 'Open stream',
   locks: 'Show locks',
   outboxes: 'Open outbox',
+  audit: 'Show the audit log',
   server: 'Check the server',
 }
 

@@ -5,16 +5,17 @@ interface JsonEditorProps {
   readonly value: string
   readonly set: (value: string) => void
   readonly error: string | null
+  readonly rows?: number
 }
 
-export function JsonEditor({ label, value, set, error }: JsonEditorProps): VNode {
+export function JsonEditor({ label, value, set, error, rows = 10 }: JsonEditorProps): VNode {
   return (
     <>
       <label>
         {label}
         <textarea
           class="mono"
-          rows={10}
+          rows={rows}
           spellcheck={false}
           value={value}
           aria-invalid={error !== null}
@@ -36,4 +37,8 @@ export function validateJson(text: string): string | null {
   } catch (error) {
     return `This is not valid JSON: ${error instanceof Error ? error.message : ''}`
   }
+}
+
+export function validateOptionalJson(text: string): string | null {
+  return text.trim() === '' ? null : validateJson(text)
 }

@@ -1,5 +1,6 @@
 import type { VNode } from 'preact'
 import type { BulkProgress } from '../store/run-batches.ts'
+import { Checkbox } from './fields.tsx'
 
 interface RetryPreviewProps {
   /** The result of the dry run. */
@@ -27,14 +28,9 @@ export function RetryPreview({ count, isForced, setForced }: RetryPreviewProps):
         />
       ))}
       {needsForce ? (
-        <label class="check">
-          <input
-            type="checkbox"
-            checked={isForced}
-            onChange={(event) => setForced(event.currentTarget.checked)}
-          />
+        <Checkbox isChecked={isForced} set={setForced}>
           Retry anyway. Steps that a hook has undone run again only with “Retry from here”
-        </label>
+        </Checkbox>
       ) : null}
     </>
   )

@@ -19,6 +19,7 @@ export const PAGES: readonly (readonly [name: PageName, title: string])[] = [
   ['streams', 'Streams'],
   ['locks', 'Locks'],
   ['outboxes', 'Outboxes'],
+  ['audit', 'Audit log'],
 ]
 
 /** A fragment without a known page leads to the overview. */

@@ -21,6 +21,8 @@ import { Header } from './header.tsx'
 import { NoticeBar } from './notice-bar.tsx'
 import { SignedOut } from './error-banner.tsx'
 import type { PageProps } from './page.tsx'
+import { AuditPage } from '../pages/audit-log.tsx'
+import { DialogHost } from '../components/dialog-host.tsx'
 
 const PAGES: Readonly<Record<PageName, (props: PageProps) => VNode>> = {
   overview: OverviewPage,
@@ -32,6 +34,7 @@ const PAGES: Readonly<Record<PageName, (props: PageProps) => VNode>> = {
   streams: StreamsPage,
   locks: LocksPage,
   outboxes: OutboxesPage,
+  audit: AuditPage,
   server: DoctorPage,
 }
 
@@ -62,6 +65,7 @@ export function App(): VNode {
         {error?.kind === 'signed-out' ? <SignedOut /> : <Page key={key} route={current} />}
       </main>
       <Footer />
+      <DialogHost />
       <NoticeBar />
     </>
   )

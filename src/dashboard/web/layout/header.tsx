@@ -36,7 +36,7 @@ export function Header({ page }: { page: PageName }): VNode {
             <a
               key={name}
               href={fragmentOf(name)}
-              data-key={String(at + 1)}
+              data-key={String((at + 1) % 10)}
               aria-current={name === page ? 'page' : undefined}
             >
               <Icon path={PAGE_INFO[name].icon} /> {title}

@@ -45,6 +45,10 @@ export const PAGE_INFO: Readonly<Record<PageName, PageInfo>> = {
     icon: 'M14 2L2 6.8l4.8 2.4L9.2 14zM14 2L6.8 9.2',
     description: 'Messages that are delivered in order for each key.',
   },
+  audit: {
+    icon: 'M3.5 1.8h9v12.4h-9zM6 5h4M6 8h4M6 11h2',
+    description: 'Who changed what by hand in the last 90 days, and why.',
+  },
   server: { icon: 'M2 2.5h12V7H2zM2 9h12v4.5H2zM4.5 4.75h.1M4.5 11.25h.1', description: null },
 }
 

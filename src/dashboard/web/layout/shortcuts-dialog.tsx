@@ -5,12 +5,14 @@ import { useValue } from '../store/value.ts'
 
 const SHORTCUTS: readonly (readonly [keys: string, action: string])[] = [
   ['/', 'Search'],
-  ['1 … 9', 'Go to a page'],
+  ['1 … 9 0', 'Go to a page'],
   ['j k', 'Next, previous row'],
   ['Enter', 'Open the row'],
   ['x', 'Select the row'],
+  ['a', 'Select all matching jobs'],
+  ['n', 'Enqueue a job'],
   ['r c', 'Retry, cancel the selected jobs'],
-  ['s', 'Send a signal to the workflow'],
+  ['s', 'Send a signal to the workflow, or to the selected ones'],
   ['[ ]', 'Newer, older page of a list'],
   ['p', 'Turn auto-refresh on or off'],
   ['?', 'This list'],

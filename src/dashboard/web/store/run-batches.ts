@@ -1,14 +1,13 @@
 import type { ChangeResponse } from '../../api-types/jobs.ts'
 
-export interface BulkProgress {
+/** The responses of all batches so far, combined. `next` is the cursor to continue from; null when finished. */
+export type BulkProgress = Omit<ChangeResponse, 'repeated' | 'afterFailure' | 'blocked'> & {
   readonly repeated?: Names
   readonly afterFailure?: Names
   readonly blocked?: ChangeResponse['blocked']
-  readonly matched: number
-  readonly applied: number
-  /** The cursor to continue from; null when finished. */
-  readonly next: string | null
 }
+
+export const NO_PROGRESS: BulkProgress = { matched: 0, applied: 0, next: null }
 
 /**
  * Changes many jobs in batches, one request each. It can be stopped between batches: earlier changes
@@ -16,16 +15,19 @@ export interface BulkProgress {
  * the progress up to the last successful one.
  */
 export async function runBatches(
-  runBatch: (cursor: string | null) => Promise<ChangeResponse>,
+  runBatch: (cursor: string | null, progress: BulkProgress) => Promise<ChangeResponse>,
   from: BulkProgress,
   { onBatch, isStopped }: { onBatch: (progress: BulkProgress) => void; isStopped: () => boolean },
 ): Promise<BulkProgress> {
   let progress = from
   do {
-    const { matched, applied, next, repeated, afterFailure, blocked } = await runBatch(
-      progress.next,
-    )
+    const batch = await runBatch(progress.next, progress)
+    const { matched, applied, next, repeated, afterFailure, blocked, changedBefore } = batch
     progress = {
+      // The other fields keep the value of the first batch.
+      ...batch,
+      ...progress,
+      ...(changedBefore !== undefined && { changedBefore }),
       matched: progress.matched + matched,
       applied: progress.applied + applied,
       next,

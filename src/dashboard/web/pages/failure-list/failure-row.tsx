@@ -2,7 +2,7 @@ import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import { formatNumber } from '../../../../core/numbers.ts'
 import type { FailureResponse } from '../../../api-types/overview.ts'
-import { BulkDialog } from '../../components/bulk-dialog.tsx'
+import { BulkDialog, showBulkDialog } from '../../components/bulk-dialog.tsx'
 import { Moment } from '../../components/time.tsx'
 import { TrendBars } from '../../components/trend.tsx'
 import { Count, Name } from '../../components/labels.tsx'
@@ -88,6 +88,21 @@ function Detail({
         {mayOperate && dead > 0 ? (
           <button type="button" class="main" data-key="r" onClick={() => setRetrying(true)}>
             Retry {isComplete ? pluralize(dead, 'dead job') : 'all dead jobs with this error'}
+          </button>
+        ) : null}
+        {mayOperate && dead > 0 ? (
+          <button
+            type="button"
+            class="danger"
+            onClick={() =>
+              showBulkDialog({
+                verb: 'Delete',
+                selection: { filter: { state: ['dead'], kind: [kind], error } },
+                description: `Dead jobs of kind ${kind} with the error ${text}.`,
+              })
+            }
+          >
+            Delete dead jobs
           </button>
         ) : null}
         {dead > 0 ? (

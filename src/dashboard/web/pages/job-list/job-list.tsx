@@ -7,16 +7,23 @@ import type { BulkVerb } from '../../components/bulk-dialog.tsx'
 import { navigate } from '../../store/route.ts'
 import { useMayOperate } from '../../store/session.ts'
 import { fragmentOf } from '../../format/fragment.ts'
-import { capitalized } from '../../format/states.ts'
+import { capitalized, statusOf, JOB_STATUSES } from '../../format/states.ts'
 import { Filters } from './filters.tsx'
 import { JobRows } from './job-rows.tsx'
-import { toApiFilter, describeFilters, filtersToRoute, filtersFromRoute } from './job-filters.ts'
+import {
+  toApiFilter,
+  describeFilters,
+  filtersToRoute,
+  filtersFromRoute,
+  activeFilters,
+} from './job-filters.ts'
 import type { JobFilters } from './job-filters.ts'
 import { ListEnd } from './list-end.tsx'
 import { Newer } from './newer.tsx'
 import { NoMatch } from './no-match.tsx'
-import { Selection } from './selection.tsx'
+import { Selection, SelectAll } from './selection.tsx'
 import { isInClaimOrder, useJobs } from './use-jobs.ts'
+import { EnqueueButton } from '../../components/enqueue-dialog.tsx'
 
 const NONE: ReadonlySet<string> = new Set()
 
@@ -39,24 +46,34 @@ export function JobList({ route }: PageProps): VNode {
 
   const isEmpty = data !== null && data.items.length === 0
   const selection = isAll ? { filter: toApiFilter(filters, at) } : { ids: [...selected] }
-  const areSuspended = isAll
-    ? filters.state === 'suspended'
-    : data?.items.every(({ id, waiting }) => !selected.has(id) || waiting === 'suspended')
+  const statuses = isAll
+    ? JOB_STATUSES.filter((status) => status === filters.state)
+    : (data?.items ?? []).filter(({ id }) => selected.has(id)).map(statusOf)
+  const selectMatching =
+    mayOperate && activeFilters(filters).length > 0 ? () => selectAll(true) : null
   return (
-    <Page title="Jobs" query={jobs.query} refetch={jobs.refetch}>
+    <Page
+      title="Jobs"
+      beside={<EnqueueButton kind={filters.kind} />}
+      query={jobs.query}
+      refetch={jobs.refetch}
+    >
       <Filters filters={filters} set={show} />
       <div class="above" hidden={isEmpty && !jobs.isStale}>
         {selected.size > 0 || isAll ? (
           <Selection
             ids={selected}
             isAll={isAll}
-            canReschedule={areSuspended !== true}
-            selectAll={() => selectAll(true)}
+            statuses={statuses}
+            selectAll={selectMatching}
             clear={clearSelection}
             start={setVerb}
           />
         ) : (
-          <Newer jobs={jobs} isInOrder={isInClaimOrder(filters)} />
+          <>
+            <SelectAll selectAll={selectMatching} />
+            <Newer jobs={jobs} isInOrder={isInClaimOrder(filters)} />
+          </>
         )}
       </div>
       {isEmpty ? (

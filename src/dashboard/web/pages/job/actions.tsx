@@ -5,7 +5,7 @@ import { useTimeContext } from '../../components/time.tsx'
 import { Link } from '../../components/link.tsx'
 import { useMayOperate } from '../../store/session.ts'
 import { CopyDialog } from './copy-dialog.tsx'
-import { cancel, force, remediesOf, retry } from './job-actions.ts'
+import { cancel, force, remediesOf, remove, retry } from './job-actions.ts'
 import type { Remedy } from './job-actions.ts'
 import { RescheduleDialog } from './reschedule-dialog.tsx'
 import { RetryButton } from './retry-button.tsx'
@@ -56,6 +56,11 @@ export function Actions({
       {mayOperate ? (
         <button type="button" onClick={() => setOpen('copy')}>
           Enqueue a copy
+        </button>
+      ) : null}
+      {mayOperate && job.state !== 'running' ? (
+        <button type="button" class="danger" onClick={() => remove(job)}>
+          Delete
         </button>
       ) : null}
       {other === null ? null : (

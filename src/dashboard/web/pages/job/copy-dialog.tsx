@@ -8,17 +8,19 @@ import { mutate } from '../../store/mutate.ts'
 import { navigate } from '../../store/route.ts'
 import { fragmentOf } from '../../format/fragment.ts'
 import { indentJson } from '../../format/indent-json.ts'
+import { filledFields, ReasonField } from '../../components/fields.tsx'
 
 /** Enqueues a copy of a job, optionally with an edited input. */
 export function CopyDialog({ job, close }: { job: JobDetailsResponse; close: () => void }): VNode {
   const stored = job.input?.text ?? null
   const initialInput = stored === null ? '' : indentJson(stored)
   const [input, setInput] = useState(initialInput)
+  const [why, setWhy] = useState('')
   const error = input === initialInput ? null : validateInput(input)
   const send = async (): Promise<void> => {
     close()
     // If the input is unchanged, the server copies the stored one, including what this page does not show.
-    const body = input === initialInput ? { id: job.id } : { id: job.id, input }
+    const body = { id: job.id, ...(input !== initialInput && { input }), ...filledFields({ why }) }
     const copied = await mutate<CopyResponse>('jobs/copy', body, {
       text: `A copy of ${job.kind} was enqueued.`,
     })
@@ -35,6 +37,7 @@ export function CopyDialog({ job, close }: { job: JobDetailsResponse; close: () 
       ) : (
         <JsonEditor label="Input" value={input} set={setInput} error={error} />
       )}
+      <ReasonField value={why} set={setWhy} />
       <div class="actions">
         <button type="button" class="main" disabled={error !== null} onClick={() => void send()}>
           Enqueue

@@ -1,24 +1,51 @@
 import type { JobResponse, ReasonResponse } from '../../../api-types/jobs.ts'
 import { mutate, mutateJob } from '../../store/mutate.ts'
 import { endHold, resume } from '../queue-list/queue-actions.ts'
+import { showBulkDialog } from '../../components/bulk-dialog.tsx'
+import type { Bulk } from '../../components/bulk-dialog.tsx'
+import { navigate } from '../../store/route.ts'
+import { fragmentOf } from '../../format/fragment.ts'
 
 type Job = Pick<JobResponse, 'id' | 'kind' | 'queue' | 'group' | 'dueAt'>
+type JobWithState = Job & Pick<JobResponse, 'state' | 'waiting'>
 
-export function retry(job: Job): Promise<void> {
-  const undo = { label: 'Cancel it again', run: () => void cancel(job) }
-  return mutateJob('jobs/retry', { ids: [job.id] }, { text: `${job.kind} runs again.`, undo })
+/** A cancelled job gets its due time back: a reminder for next month must not be sent now. */
+export function retry(job: Job & Partial<Pick<JobResponse, 'state'>>): Promise<void> {
+  const undo = { label: 'Cancel it again', run: () => void cancelAtOnce(job) }
+  const text =
+    job.state === 'cancelled' ? `${job.kind} is due as before.` : `${job.kind} runs again.`
+  return mutateJob('jobs/retry', { ids: [job.id], due: 'as-before' }, { text, undo })
 }
 
-export function cancel(job: Job): Promise<void> {
-  const undo = { label: 'Retry', run: () => void retry(job) }
+/** It asks first if an undo could not restore what is lost: the work of a run, or the children of a workflow. */
+export async function cancel(job: JobWithState): Promise<void> {
+  if (job.state !== 'running' && job.waiting !== 'suspended') return cancelAtOnce(job)
+  const note = job.state === 'running' ? '' : ' Its unfinished child jobs are cancelled too.'
+  return showBulkDialog({ ...oneJob(job, note), verb: 'Cancel' })
+}
+
+function cancelAtOnce(job: Job): Promise<void> {
+  const undo = { label: 'Undo', run: () => void retry({ ...job, state: 'cancelled' }) }
   return mutateJob('jobs/cancel', { ids: [job.id] }, { text: `${job.kind} was cancelled.`, undo })
 }
 
-/** The handler keeps running, but can no longer write. So the only undo is a new run. */
-export function force(job: Job): Promise<void> {
-  const text = `${job.kind} was force-cancelled. Its handler may still be running.`
-  const undo = { label: 'Retry', run: () => void retry(job) }
-  return mutateJob('jobs/cancel', { ids: [job.id], force: true }, { text, undo })
+export async function force(job: Job): Promise<void> {
+  showBulkDialog({ ...oneJob(job), verb: 'Cancel', isForced: true })
+}
+
+export function remove(job: Job): void {
+  showBulkDialog({
+    ...oneJob(job),
+    verb: 'Delete',
+    changed({ applied }) {
+      if (applied > 0) navigate(fragmentOf('jobs'), {}, true)
+    },
+  })
+}
+
+function oneJob({ id, kind }: Job, note = ''): Omit<Bulk, 'verb'> {
+  const description = `The job ${id} of kind \u2068${kind}\u2069.${note}`
+  return { selection: { ids: [id] }, description, closesWhenDone: true }
 }
 
 export function setTime(job: Job, at: string, why = ''): Promise<void> {

@@ -3,8 +3,9 @@ import { useState } from 'preact/hooks'
 import type { ChangeResponse, JobResponse, StepResponse } from '../../../api-types/jobs.ts'
 import type { SignalRequest } from '../../../api-types/requests.ts'
 import { Dialog } from '../../components/dialog.tsx'
-import { JsonEditor, validateJson } from '../../components/json-editor.tsx'
+import { JsonEditor, validateOptionalJson } from '../../components/json-editor.tsx'
 import { mutate } from '../../store/mutate.ts'
+import { filledFields, ReasonField, TextField } from '../../components/fields.tsx'
 
 interface SignalProps {
   readonly job: JobResponse
@@ -40,8 +41,8 @@ function SignalDialog({ job, steps, close }: SignalProps & { close: () => void }
   // Between `approved` and `rejected` the viewer must choose.
   const [name, setName] = useState(awaited.length === 1 ? (awaited[0] ?? '') : '')
   const [data, setData] = useState('')
-  const hasData = data.trim() !== ''
-  const error = hasData ? validateJson(data) : null
+  const [why, setWhy] = useState('')
+  const error = validateOptionalJson(data)
   const isAwaited = awaited.includes(name)
   const isEnded =
     !isAwaited &&
@@ -49,7 +50,7 @@ function SignalDialog({ job, steps, close }: SignalProps & { close: () => void }
   const send = (event: Event): void => {
     event.preventDefault()
     close()
-    const body: SignalRequest = { id: job.id, name, ...(hasData ? { data } : {}) }
+    const body: SignalRequest = { id: job.id, name, ...filledFields({ data, why }) }
     void mutate<ChangeResponse>('jobs/signal', body, {
       text({ applied, stored }) {
         if (applied > 0) return `The signal “${name}” was sent.`
@@ -66,28 +67,21 @@ function SignalDialog({ job, steps, close }: SignalProps & { close: () => void }
           A signal cannot be undone. This page cannot check that the data is what the handler
           expects.
         </p>
-        <label>
-          Name
-          <input
-            value={name}
-            list="awaited-signals"
-            autocomplete="off"
-            spellcheck={false}
-            onInput={(event) => setName(event.currentTarget.value)}
-          />
-        </label>
-        <datalist id="awaited-signals">
-          {awaited.map((each) => (
-            <option key={each} value={each} />
-          ))}
-        </datalist>
+        <TextField label="Name" value={name} set={setName} suggestions={awaited} />
         <p role="status" class="retrying">
           {isEnded ? 'This wait has ended, so the job would ignore the signal.' : null}
           {!isAwaited && !isEnded && name !== ''
             ? 'No recent step waits for this name. The signal is kept until one does.'
             : null}
         </p>
-        <JsonEditor label="Data as JSON (optional)" value={data} set={setData} error={error} />
+        <JsonEditor
+          rows={4}
+          label="Data as JSON (optional)"
+          value={data}
+          set={setData}
+          error={error}
+        />
+        <ReasonField value={why} set={setWhy} />
         <div class="actions">
           <button
             type="submit"

@@ -2,12 +2,8 @@ import type { VNode } from 'preact'
 import type { DecisionsResponse } from '../../../api-types/operations.ts'
 import { Moment } from '../../components/time.tsx'
 import { useQuery } from '../../store/use-query.ts'
-
-const VERBS = {
-  'pause-queue': 'paused',
-  'resume-queue': 'resumed',
-  'set-queue': 'changed the settings of',
-} as const
+import { DECISION_TYPES, GroupText } from '../../components/decision-text.tsx'
+import { Link } from '../../components/link.tsx'
 
 /** Who last changed a queue or its groups, and why. */
 export function Decisions({ queue }: { queue: string }): VNode | null {
@@ -18,7 +14,12 @@ export function Decisions({ queue }: { queue: string }): VNode | null {
   if (data === null || data.decisions.length === 0) return null
   return (
     <section>
-      <h2>Recent changes</h2>
+      <div class="h">
+        <h2>Recent changes</h2>
+        <Link page="audit" query={{ name: queue }}>
+          Show all changes
+        </Link>
+      </div>
       <dl class="facts">
         {data.decisions.map(({ at, what, group, by, why }) => (
           <>
@@ -26,16 +27,8 @@ export function Decisions({ queue }: { queue: string }): VNode | null {
               <Moment at={at} />
             </dt>
             <dd>
-              <bdi>{by ?? 'Someone'}</bdi> {VERBS[what]}{' '}
-              {group === undefined ? (
-                'the queue'
-              ) : group === null ? (
-                'a group'
-              ) : (
-                <>
-                  group <bdi>{group}</bdi>
-                </>
-              )}
+              <bdi>{by ?? 'Someone'}</bdi> {DECISION_TYPES.get(what)?.[0]}{' '}
+              {group === undefined ? 'the queue' : <GroupText group={group} />}
               {why === null ? null : (
                 <>
                   : “<bdi>{why}</bdi>”

@@ -12,6 +12,7 @@ import { LimitSummary } from '../../components/limit-summary.tsx'
 import { Link } from '../../components/link.tsx'
 import { queryCache, useQuery } from '../../store/use-query.ts'
 import { QueuePage } from './queue.tsx'
+import { AllQueuesButtons } from './all-queues.tsx'
 
 type Order = 'Queue' | 'Due' | 'Oldest' | 'Failed'
 
@@ -46,7 +47,12 @@ function QueueList(): VNode {
   const sorted =
     value === undefined ? kinds : kinds.toSorted((one, other) => value(other) - value(one))
   return (
-    <Page title="Queues" query={query} refetch={() => queryCache.refetch('queues')}>
+    <Page
+      title="Queues"
+      beside={<AllQueuesButtons of={data} />}
+      query={query}
+      refetch={() => queryCache.refetch('queues')}
+    >
       {data !== null && kinds.length === 0 ? (
         <EmptyPage
           title="No queues yet"

@@ -1,4 +1,5 @@
 import type { VNode } from 'preact'
+import { useState } from 'preact/hooks'
 import type { ScheduleResponse, SchedulesResponse } from '../../../api-types/operations.ts'
 import { Glyph } from '../../components/glyph.tsx'
 import { RelativeTime, Moment } from '../../components/time.tsx'
@@ -10,6 +11,10 @@ import { useMayOperate } from '../../store/session.ts'
 import { cronText } from '../../format/cron-text.ts'
 import { durationText } from '../../format/duration.ts'
 import { statusOf } from '../../format/states.ts'
+import { showDialog } from '../../components/dialog-host.tsx'
+import { Dialog } from '../../components/dialog.tsx'
+import { filledFields, ReasonField } from '../../components/fields.tsx'
+import { RemoveDialog } from './remove-dialog.tsx'
 
 interface ScheduleRowProps {
   readonly schedule: ScheduleResponse
@@ -119,16 +124,61 @@ function Detail({
             <button type="button" onClick={() => void runNow(name)}>
               Run now
             </button>
-            <button type="button" onClick={() => void setPaused(name, !isPaused)}>
+            <button
+              type="button"
+              onClick={() =>
+                isPaused
+                  ? void setPaused(name, false)
+                  : showDialog((close) => <PauseDialog name={name} close={close} />)
+              }
+            >
               {isPaused ? 'Resume' : 'Pause'}
+            </button>
+            <button
+              type="button"
+              class="danger"
+              onClick={() => showDialog((close) => <RemoveDialog name={name} close={close} />)}
+            >
+              Remove
             </button>
           </>
         ) : null}
         <Link page="jobs" query={{ schedule: name }}>
           Show its jobs
         </Link>
+        <Link page="audit" query={{ name }}>
+          Show its changes
+        </Link>
       </div>
     </>
+  )
+}
+
+function PauseDialog({ name, close }: { name: string; close: () => void }): VNode {
+  const [why, setWhy] = useState('')
+  const send = (event: Event): void => {
+    event.preventDefault()
+    close()
+    void setPaused(name, true, why)
+  }
+  return (
+    <Dialog title={`Pause the schedule ${name}`} close={close}>
+      <form onSubmit={send}>
+        <p>
+          It enqueues no jobs until it is resumed, also after a deploy. Missed times are not caught
+          up.
+        </p>
+        <ReasonField value={why} set={setWhy} />
+        <div class="actions">
+          <button type="submit" class="main">
+            Pause schedule
+          </button>
+          <button type="button" onClick={close}>
+            Close
+          </button>
+        </div>
+      </form>
+    </Dialog>
   )
 }
 
@@ -136,10 +186,10 @@ async function runNow(name: string): Promise<void> {
   await mutate('schedules/run', { name }, { text: `${name} enqueued a job.` })
 }
 
-async function setPaused(name: string, isPaused: boolean): Promise<void> {
+async function setPaused(name: string, isPaused: boolean, why = ''): Promise<void> {
   await mutate(
     `schedules/${isPaused ? 'pause' : 'resume'}`,
-    { name },
+    { name, ...filledFields({ why }) },
     {
       text: `${name} was ${isPaused ? 'paused' : 'resumed'}.`,
       undo: {

@@ -9,6 +9,8 @@ import type { Column } from '../../components/table.tsx'
 import { queryCache, useQuery } from '../../store/use-query.ts'
 import { pluralize } from '../../format/numbers.ts'
 import { WorkerRow } from './worker-row.tsx'
+import { filterWorkers } from '../../../worker-filter.ts'
+import { filterOf, WorkerFilters } from './worker-filters.tsx'
 
 const COLUMNS: readonly Column[] = [
   { label: 'Worker', className: 'k' },
@@ -25,7 +27,9 @@ export function WorkersPage({ route }: PageProps): VNode {
   const query = useQuery<WorkersResponse>('workers')
   const [opened, open] = useState(route.of)
   const { data } = query
-  const workers = data?.workers ?? []
+  const all = data?.workers ?? []
+  const workers = filterWorkers(all, filterOf(route))
+  const isFiltered = workers.length < all.length
   const alive = workers.filter(({ isAlive }) => isAlive)
   const lost = workers.filter(({ isAlive, isStopped }) => !isAlive && !isStopped)
   const stopped = workers.filter(({ isStopped }) => isStopped)
@@ -40,17 +44,27 @@ export function WorkersPage({ route }: PageProps): VNode {
     ))
   return (
     <Page title="Workers" query={query} refetch={() => queryCache.refetch('workers')}>
-      {data !== null && workers.length === 0 ? (
+      {data !== null && all.length === 0 ? (
         <EmptyPage title="No workers" example="await mill.worker().handle(kind, handler).start()">
           No worker was seen in the last day. Run <code>npx --no-install millrace work</code>, or
           start one in your application:
         </EmptyPage>
       ) : (
         <>
-          <p class="lead">{data === null ? '\u00A0' : sumText(alive)}</p>
-          <Table label="Workers" class="workers" columns={COLUMNS} isLoading={data === null}>
-            {rows(alive)}
-          </Table>
+          <p class="lead">
+            {data === null ? '\u00A0' : sumText(all.filter(({ isAlive }) => isAlive))}
+          </p>
+          <WorkerFilters route={route} workers={all} />
+          <p role="status" class="dim match-count">
+            {isFiltered
+              ? `${formatNumber(workers.length)} of ${pluralize(all.length, 'worker')} ${workers.length === 1 ? 'matches' : 'match'}.`
+              : ''}
+          </p>
+          {isFiltered && alive.length === 0 ? null : (
+            <Table label="Workers" class="workers" columns={COLUMNS} isLoading={data === null}>
+              {rows(alive)}
+            </Table>
+          )}
         </>
       )}
       {lost.length === 0 ? null : (

@@ -10,7 +10,7 @@ import { RelativeTime, Moment, Since } from '../../components/time.tsx'
 import { Name } from '../../components/labels.tsx'
 import { Link } from '../../components/link.tsx'
 import { useMayOperate } from '../../store/session.ts'
-import { cancel } from '../job/job-actions.ts'
+import { cancel, force } from '../job/job-actions.ts'
 import { durationText } from '../../format/duration.ts'
 
 interface WorkerRowProps {
@@ -155,7 +155,9 @@ function Running({
                   Cancel
                 </button>
               ) : (
-                'asked to stop'
+                <button type="button" title="It was asked to stop" onClick={() => void force(job)}>
+                  Force
+                </button>
               )}
             </td>
           ) : null}

@@ -1,0 +1,58 @@
+import { formatNumber } from '../../../core/numbers.ts'
+import { pluralize } from '../format/numbers.ts'
+import type { JobStatus } from '../format/states.ts'
+import type { BulkProgress } from '../store/run-batches.ts'
+
+export type BulkVerb = 'Retry' | 'Cancel' | 'Reschedule' | 'Signal' | 'Delete'
+
+interface VerbInfo {
+  readonly path: string
+  readonly done: string
+  /** Why a selection may have no jobs for it. */
+  readonly none: string
+  /** It is offered if a selected job has one of these. */
+  readonly statuses: readonly JobStatus[]
+  readonly key?: string
+}
+
+const WAITING = ['due', 'scheduled', 'retrying', 'paused'] as const
+const LIVE = [...WAITING, 'suspended', 'running'] as const
+const NONE_LIVE = 'No selected job is waiting or running.'
+
+export const VERBS: Readonly<Record<BulkVerb, VerbInfo>> = {
+  Retry: {
+    path: 'jobs/retry',
+    done: 'retried',
+    none: 'No selected job is dead or cancelled.',
+    statuses: ['dead', 'cancelled'],
+    key: 'r',
+  },
+  Cancel: { path: 'jobs/cancel', done: 'cancelled', none: NONE_LIVE, statuses: LIVE, key: 'c' },
+  Reschedule: {
+    path: 'jobs/reschedule',
+    done: 'rescheduled',
+    none: 'No selected job is waiting.',
+    statuses: WAITING,
+  },
+  Signal: {
+    path: 'jobs/signal',
+    done: 'signalled',
+    none: NONE_LIVE,
+    statuses: ['suspended'],
+    key: 's',
+  },
+  Delete: {
+    path: 'jobs/remove',
+    done: 'deleted',
+    none: 'No such job exists any more.',
+    statuses: [...LIVE, 'completed', 'dead', 'cancelled'],
+  },
+}
+
+/** `isRequest`: running jobs were only asked to stop. */
+export function resultText(verb: BulkVerb, done: BulkProgress, isRequest: boolean): string {
+  const { applied, matched } = done
+  const asked = applied === 1 ? 'asked to stop' : 'cancelled or asked to stop'
+  const result = `${pluralize(applied, 'job')} ${applied === 1 ? 'was' : 'were'} ${isRequest ? asked : VERBS[verb].done}.`
+  return matched > applied ? `${result} ${formatNumber(matched - applied)} did not change.` : result
+}

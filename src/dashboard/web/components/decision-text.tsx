@@ -1,0 +1,71 @@
+import type { VNode } from 'preact'
+import type { AuditEntryResponse } from '../../api-types/actions.ts'
+import { pluralize } from '../format/numbers.ts'
+import { Link } from './link.tsx'
+
+/** Each type of decision: what was done, and to what. */
+export const DECISION_TYPES: ReadonlyMap<string, readonly [verb: string, noun: string]> = new Map([
+  ['enqueue-jobs', ['enqueued', 'jobs']],
+  ['retry-jobs', ['retried', 'jobs']],
+  ['cancel-jobs', ['cancelled', 'jobs']],
+  ['reschedule-jobs', ['rescheduled', 'jobs']],
+  ['signal-jobs', ['sent a signal to', 'jobs']],
+  ['remove-jobs', ['deleted', 'jobs']],
+  ['pause-queue', ['paused', 'queue']],
+  ['resume-queue', ['resumed', 'queue']],
+  ['set-queue', ['changed the settings of', 'queue']],
+  ['pause-schedule', ['paused', 'schedule']],
+  ['resume-schedule', ['resumed', 'schedule']],
+  ['run-schedule', ['ran', 'schedule']],
+  ['remove-schedule', ['removed', 'schedule']],
+  ['release-lock', ['released', 'lock']],
+  ['skip-message', ['skipped a message of', 'outbox']],
+])
+
+/** `paused the queue mail`, `deleted 3 jobs of kind invoice` */
+export function DecisionText({ what, name, group, jobId, count }: AuditEntryResponse): VNode {
+  const [verb, noun] = DECISION_TYPES.get(what) ?? [what, '']
+  const named = <bdi class="b">{name}</bdi>
+  const job = (text: string): VNode =>
+    jobId === null ? (
+      <>{text}</>
+    ) : (
+      <Link page="jobs" of={jobId}>
+        {text}
+      </Link>
+    )
+  if (noun === 'jobs') {
+    return (
+      <>
+        {verb} {job(typeof count === 'number' ? pluralize(count, 'job') : 'jobs')}
+        {name === 'jobs' ? null : <> of kind {named}</>}
+        {count === null ? <span class="retrying"> (in progress, or interrupted)</span> : null}
+      </>
+    )
+  }
+  return (
+    <>
+      {verb} <GroupText group={group} />
+      {group === undefined ? '' : ' of '}the {noun}{' '}
+      {noun === 'queue' ? (
+        <Link page="queues" of={name}>
+          {named}
+        </Link>
+      ) : (
+        named
+      )}
+      {jobId === null ? null : <> ({job('its job')})</>}
+    </>
+  )
+}
+
+export function GroupText({ group }: { group: string | null | undefined }): VNode | null {
+  if (group === undefined) return null
+  return group === null ? (
+    <>a group</>
+  ) : (
+    <>
+      group <bdi>{group}</bdi>
+    </>
+  )
+}

@@ -1,0 +1,179 @@
+import type { VNode } from 'preact'
+import { useEffect, useRef, useState } from 'preact/hooks'
+import type {
+  EnqueueResponse,
+  KindOptionsResponse,
+  KindsResponse,
+} from '../../api-types/actions.ts'
+import { clock } from '../clock.ts'
+import { fragmentOf } from '../format/fragment.ts'
+import { fetchApi } from '../store/fetch-api.ts'
+import { formatError } from '../store/mutate.ts'
+import { notice } from '../store/notice.ts'
+import { navigate } from '../store/route.ts'
+import { session, useMayOperate } from '../store/session.ts'
+import { useQuery } from '../store/use-query.ts'
+import { showDialog } from './dialog-host.tsx'
+import { Dialog } from './dialog.tsx'
+import { ErrorMessage, filledFields, ReasonField, TextField } from './fields.tsx'
+import { JsonEditor, validateOptionalJson } from './json-editor.tsx'
+import { Select } from './select.tsx'
+
+export function EnqueueButton({ kind = '' }: { kind?: string }): VNode | null {
+  const open = (): void => showDialog((close) => <EnqueueDialog kind={kind} close={close} />)
+  return useMayOperate() ? (
+    <button type="button" data-key="n" onClick={open}>
+      Enqueue a job
+    </button>
+  ) : null
+}
+
+const EMPTY = { input: '', queue: '', priority: '', delay: '', dedupKey: '', group: '', why: '' }
+const PRIORITY_NAMES: Readonly<Record<number, string>> = {
+  0: 'first',
+  2: 'high',
+  5: 'normal',
+  8: 'low',
+  9: 'last',
+}
+const PRIORITIES = Array.from({ length: 10 }, (_, level) => {
+  const name = PRIORITY_NAMES[level]
+  return [String(level), name === undefined ? String(level) : `${level} (${name})`] as const
+})
+const OUTCOMES = {
+  inserted: 'The job was enqueued.',
+  kept: 'Nothing was added: this job exists already.',
+  replaced: 'A waiting job had the same key. Its input was replaced.',
+  merged: 'A waiting job had the same key. The inputs were merged.',
+} as const
+const TYPING_DELAY_MS = 300
+
+function EnqueueDialog({ kind, close }: { kind: string; close: () => void }): VNode {
+  const [fields, setFields] = useState({ ...EMPTY, kind })
+  const [error, setError] = useState<string | null>(null)
+  const [isSending, setSending] = useState(false)
+  // All attempts have the same id, so neither a double click nor a lost response enqueues twice.
+  const { current: request } = useRef({ isSending: false, id: '' })
+  const known = useQuery<KindsResponse>('kinds', 60_000).data
+  const name = fields.kind.trim()
+  const options = useKindOptions(name)
+  const inputError = validateOptionalJson(fields.input)
+  const field = (key: keyof typeof fields): { value: string; set: (value: string) => void } => ({
+    value: fields[key],
+    set: (value) => setFields((old) => ({ ...old, [key]: value })),
+  })
+
+  async function send(event: Event): Promise<void> {
+    event.preventDefault()
+    if (request.isSending) return
+    request.isSending = true
+    setSending(true)
+    setError(null)
+    try {
+      // An id contains its time, so it is not taken from when the dialog was opened.
+      request.id ||= (await readKindOptions(name))?.newId ?? ''
+      const body = filledFields({
+        ...fields,
+        kind: name,
+        queue: fields.queue.trim(),
+        id: request.id,
+      })
+      const { data } = await fetchApi<EnqueueResponse>('jobs/enqueue', { body })
+      close()
+      if (data === null) return
+      notice.set({ text: OUTCOMES[data.outcome] })
+      navigate(fragmentOf('jobs', data.id))
+    } catch (cause) {
+      setError(formatError(cause))
+      request.isSending = false
+      setSending(false)
+    }
+  }
+
+  const like = options?.like
+  return (
+    <Dialog title="Enqueue a job" close={close}>
+      <form onSubmit={(event) => void send(event)}>
+        <TextField label="Kind" suggestions={known?.kinds ?? []} {...field('kind')} />
+        <p role="status" class="dim kind-source">
+          {options === null ? null : <KindSource {...options} />}
+        </p>
+        <JsonEditor label="Input as JSON" rows={5} error={inputError} {...field('input')} />
+        <div class="field-grid">
+          <TextField
+            label="Queue"
+            placeholder={like?.queue ?? 'Default'}
+            suggestions={known?.queues ?? []}
+            {...field('queue')}
+          />
+          <Select
+            label="Priority"
+            of={[['', like ? `Default (${like.priority})` : 'Default'], ...PRIORITIES]}
+            {...field('priority')}
+          />
+          <TextField label="Delay" placeholder="None, or such as 5m" {...field('delay')} />
+          {session.get()?.seesPayloads === true ? (
+            <>
+              <TextField label="Dedup key" placeholder="Optional" {...field('dedupKey')} />
+              <TextField label="Group" placeholder="Optional" {...field('group')} />
+            </>
+          ) : null}
+        </div>
+        <ReasonField {...field('why')} />
+        <ErrorMessage>{error}</ErrorMessage>
+        <div class="actions">
+          <button
+            type="submit"
+            class="main"
+            aria-disabled={isSending}
+            disabled={name === '' || inputError !== null}
+          >
+            Enqueue
+          </button>
+          <button type="button" onClick={close}>
+            Close
+          </button>
+        </div>
+      </form>
+    </Dialog>
+  )
+}
+
+function KindSource({ isDefined, like, hasWorker }: KindOptionsResponse): VNode {
+  return (
+    <>
+      {isDefined
+        ? 'It gets the options of its definition, whose schema checks the input.'
+        : like === null
+          ? 'No job of this kind was found, so it gets the default options.'
+          : 'It gets the retries, timeout and hooks of the newest job of this kind. Only the worker checks the input.'}
+      {like?.hasGroup === true ? ' That job has a group, which is not copied.' : ''}
+      {hasWorker ? null : <span class="retrying"> No live worker handles this kind.</span>}
+    </>
+  )
+}
+
+function useKindOptions(kind: string): KindOptionsResponse | null {
+  const [found, setFound] = useState<[kind: string, KindOptionsResponse | null]>(['', null])
+  useEffect(() => {
+    if (kind === '') return undefined
+    let isStale = false
+    const cancel = clock.after(TYPING_DELAY_MS, () => {
+      // An invalid name is reported when the form is sent.
+      readKindOptions(kind).then(
+        (options) => (isStale ? undefined : setFound([kind, options])),
+        () => undefined,
+      )
+    })
+    return () => {
+      isStale = true
+      cancel()
+    }
+  }, [kind])
+  return found[0] === kind ? found[1] : null
+}
+
+async function readKindOptions(kind: string): Promise<KindOptionsResponse | null> {
+  const query = new URLSearchParams({ kind }).toString()
+  return (await fetchApi<KindOptionsResponse>(`kinds/options?${query}`)).data
+}
