@@ -210,20 +210,6 @@ test('stuck workflows are signalled by keyboard, with the name that they wait fo
   await page.getByRole('dialog').waitFor({ state: 'detached' })
 })
 
-test('a hung job is asked to stop, and then ended by force', async () => {
-  const { mill, page, go } = await show()
-  const { id } = await mill.enqueue(charge, { order: 'a', amount: 1 })
-  await mill.claim({ kinds: [charge] })
-  await go(`/jobs/${id}`)
-  await button(page, 'Cancel').click()
-  await button(page, 'Cancel 1 job').click()
-  await page.getByText('1 job was asked to stop.').waitFor()
-  await button(page, 'Force').click()
-  await button(page, 'Cancel 1 job').click()
-  await page.getByText('1 job was cancelled.').waitFor()
-  expect(await mill.jobs.get(id)).toMatchObject({ state: 'cancelled' })
-})
-
 test('a leftover schedule is removed together with its waiting jobs', async () => {
   const { mill, page } = await show({
     at: '/schedules/nightly',

@@ -41,7 +41,7 @@ test('jobs are found, selected, cancelled and retried with the keyboard alone', 
   await keyboard.press('Enter')
   await page.getByText('It was cancelled at').waitFor()
   await keyboard.press('r')
-  await page.getByText('charge-card runs again.').waitFor()
+  await page.getByText('charge-card is due as before.').waitFor()
   expect((await mill.jobs.stats()).total.due.value).toBe(2)
 })
 

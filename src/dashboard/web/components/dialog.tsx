@@ -16,8 +16,10 @@ export function Dialog({ title, close, children }: DialogProps): VNode {
     element?.showModal()
     return () => element?.close()
   }, [])
+  // The event also follows an unmount, and must then not close the dialog that has replaced this one.
+  const onClose = (): void => (dialog.current === null ? undefined : close())
   return (
-    <dialog ref={dialog} aria-labelledby={id} onClose={close}>
+    <dialog ref={dialog} aria-labelledby={id} onClose={onClose}>
       <h2 id={id}>{title}</h2>
       {children}
     </dialog>
