@@ -154,7 +154,7 @@ test.each(['remove', 'cancel'])(
     const counted = await t.mill.enqueueMany(mail, mails(5))
     await t.mill.enqueue(mail, { to: 'grace@example.org' })
     const board = asAda(t.mill)
-    const filter = { kind: ['mail'], text: 'ada@example.org' }
+    const filter = { kind: ['mail'], search: 'ada@example.org' }
     const { matched, countedAt } = jsonOf(
       await board.post(`api/jobs/${verb}`, { filter, dryRun: true }),
     )

@@ -111,7 +111,7 @@ test('erasing by a search reports the running job that remains, and what was not
       await mill.claim({ kinds: [charge] })
     },
   })
-  await page.getByLabel('Input contains').fill('ada')
+  await page.getByRole('main').getByRole('searchbox').first().fill('ada')
   await page.keyboard.press('Enter')
   await button(page, 'Select all matching jobs').click()
   await button(page, 'Delete').click()

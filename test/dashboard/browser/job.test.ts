@@ -81,7 +81,7 @@ test('a running job is asked to stop, then force-cancelled', async () => {
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'running' })
   await page.getByRole('button', { name: 'Force' }).click()
   await page.getByRole('button', { name: 'Cancel 1 job' }).click()
-  await page.getByText(/^charge-card was force-cancelled/).waitFor()
+  await page.getByText('1 job was cancelled.').waitFor()
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'cancelled' })
   expect(await run?.complete()).toBe(false)
 })

@@ -206,4 +206,4 @@ function Remains({ rest, bulk }: { rest: CountState; bulk: Bulk }): VNode | null
   )
 }
 
-const SEARCH_FIELDS = ['search', 'text', 'dedupKey']
+const SEARCH_FIELDS = ['search', 'dedupKey']

@@ -24,6 +24,8 @@ import { NoMatch } from './no-match.tsx'
 import { Selection, SelectAll } from './selection.tsx'
 import { isInClaimOrder, useJobs } from './use-jobs.ts'
 import { EnqueueButton } from '../../components/enqueue-dialog.tsx'
+import { SearchBox } from './search-box.tsx'
+import { SearchStatus } from './search-status.tsx'
 
 const NONE: ReadonlySet<string> = new Set()
 
@@ -58,7 +60,9 @@ export function JobList({ route }: PageProps): VNode {
       query={jobs.query}
       refetch={jobs.refetch}
     >
+      <SearchBox filters={filters} set={show} repeat={jobs.refetch} />
       <Filters filters={filters} set={show} />
+      <SearchStatus jobs={jobs} />
       <div class="above" hidden={isEmpty && !jobs.isStale}>
         {selected.size > 0 || isAll ? (
           <Selection
@@ -77,8 +81,8 @@ export function JobList({ route }: PageProps): VNode {
         )}
       </div>
       {isEmpty ? (
-        <NoMatch filters={filters} set={show} isSearchComplete={data.next === null} />
-      ) : (
+        <NoMatch filters={filters} set={show} data={data} />
+      ) : data === null && jobs.query.error !== null ? null : (
         <JobRows
           label="Jobs"
           isStale={jobs.isStale}
