@@ -12,7 +12,7 @@ type Filter = Readonly<Record<'text' | 'queue' | 'kind' | 'status', string>>
 
 export function filterOf({ query, hidden }: FullRoute): Filter {
   const get = (name: string): string => query.get(name) ?? ''
-  return { text: hidden.text ?? '', queue: get('queue'), kind: get('kind'), status: get('status') }
+  return { text: hidden.name ?? '', queue: get('queue'), kind: get('kind'), status: get('status') }
 }
 
 export function WorkerFilters({
@@ -27,7 +27,7 @@ export function WorkerFilters({
     value: filter[name],
     set(value) {
       const { text, ...query } = { ...filter, [name]: value }
-      navigate(fragmentOf('workers', route.of, query), { text }, true)
+      navigate(fragmentOf('workers', route.of, query), { name: text }, true)
     },
   })
   const names = (of: 'queues' | 'kinds'): readonly string[] =>
