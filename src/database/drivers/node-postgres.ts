@@ -1,10 +1,13 @@
 import { createHash } from 'node:crypto'
+import { runDetached } from '../../core/async/run-detached.ts'
 import type { Engine, Query, Row } from '../database.ts'
 import { parameterOf, urlsByHost } from './connection-url.ts'
 import { closeOrDestroy } from './deadline.ts'
 import { baseClientOf, checkSslValue, expandUrl } from './node-postgres-url.ts'
 import { callMethod, hasMethod, property, textProperty } from './property.ts'
+import { withoutRootSpans } from './root-spans.ts'
 import { createServerEngine } from './server-engine.ts'
+import { USER_STATEMENT } from './sqlstates.ts'
 import type { TlsContext } from './tls-advice.ts'
 import { connectionError } from './tls-error.ts'
 import { CONNECT_TIMEOUT_MS, type OpenWire, type Wire, type WireOptions } from './wire.ts'
@@ -116,16 +119,16 @@ class ClientWire implements Wire {
       options.onClose?.(error ?? new Error('Connection terminated'))
     }
     // Without a listener an error on an idle connection would end the process.
-    client.on('error', lose)
-    client.on('end', lose)
-    client.on('notification', ({ channel, payload }: PgNotification) =>
+    onDetached(client, 'error', lose)
+    onDetached(client, 'end', lose)
+    onDetached(client, 'notification', ({ channel, payload }: PgNotification) =>
       options.onNotification?.(channel, payload ?? ''),
     )
   }
 
   async connect(): Promise<void> {
     try {
-      await this.#client.connect()
+      await withoutRootSpans(() => this.#client.connect())
     } catch (error) {
       this.destroy()
       throw error
@@ -135,13 +138,14 @@ class ClientWire implements Wire {
   async query(query: Query): Promise<readonly Row[]> {
     const name = query.isUnprepared === true ? undefined : this.#nameOf?.(query)
     this.#coalesceWrites()
-    const { rows } = await this.#client.query({ name, text: query.text, values: [...query.values] })
+    const send = () => this.#client.query({ name, text: query.text, values: [...query.values] })
+    const { rows } = await (query.name === USER_STATEMENT ? send() : withoutRootSpans(send))
     return rows
   }
 
   async execute(text: string): Promise<void> {
     this.#coalesceWrites()
-    await this.#client.query({ text })
+    await withoutRootSpans(() => this.#client.query({ text }))
   }
 
   // Statements of the same tick leave in one packet.
@@ -186,6 +190,12 @@ class ClientWire implements Wire {
   async end(): Promise<void> {
     if (!this.#isClosed) await closeOrDestroy(this.#client.end(), () => this.destroy())
   }
+}
+
+// A socket keeps the async context in which it connected. Tracing may be suppressed there, and notifications lead to
+// the application's listeners.
+function onDetached<T>(client: PgClient, event: string, listener: (argument: T) => void): void {
+  client.on(event, (argument: T) => runDetached(listener, argument))
 }
 
 interface PgNotification {
