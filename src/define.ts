@@ -54,7 +54,7 @@ export type { StreamOptions } from './streams/stream.ts'
 export type { Backoff, BackoffType } from './core/backoff.ts'
 export type { Duration, Unit } from './core/time/duration.ts'
 export type { Json, JsonSafe, MustBeJson } from './core/json.ts'
-export type { RecordedError } from './core/recorded-error.ts'
+export type { RecordedCause, RecordedError } from './core/recorded-error.ts'
 export type { JsonOf } from './core/json-of.ts'
 export type {
   JsonOfSchema,

@@ -235,7 +235,7 @@ export type { JobStep, StepListOptions } from './jobs/inspect/steps.ts'
 export type { Waiting } from './jobs/inspect/list-options.ts'
 export type { SuspendedReason } from './jobs/inspect/suspended.ts'
 export type { JobTexts } from './jobs/inspect/text-records.ts'
-export type { RecordedError } from './core/recorded-error.ts'
+export type { RecordedCause, RecordedError } from './core/recorded-error.ts'
 
 // Change jobs
 export type { Bulk, Changed, ChangedStep, Ids, StepOptions } from './jobs/change/bulk.ts'

@@ -121,6 +121,13 @@ const TEXTS: ReadonlyMap<string, Text> = new Map<string, Text>([
     ['`PageResponse<EntryResponse>`', 'its history; `order`, `limit`, `cursor`'],
   ],
   [
+    'GET jobs/<id>/log',
+    [
+      '`PageResponse<LogLineResponse>`',
+      'its log, for viewers who see payloads; `order`, `limit`, `cursor`',
+    ],
+  ],
+  [
     'GET jobs/<id>/steps',
     [
       '`PageResponse<StepResponse>`',

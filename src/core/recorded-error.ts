@@ -9,6 +9,13 @@ export interface RecordedError {
   /** The error's own `code`, such as `ECONNREFUSED` or an SQLSTATE. */
   readonly code: string | null
   /**
+   * The HTTP status of the error, or else of its first cause that has one: `status`, `statusCode`, or the same of
+   * `response`.
+   */
+  readonly status?: number
+  /** Up to five causes, the direct one first. Absent if there is none. */
+  readonly causes?: readonly RecordedCause[]
+  /**
    * The stack, with up to five causes ("Caused by: …"), and with the first five errors of an
    * `AggregateError`.
    */
@@ -17,6 +24,15 @@ export interface RecordedError {
   readonly truncated: boolean
   /** Only in the error of a dead workflow: the `entry` of each step whose failure ended it. */
   readonly failedSteps?: readonly number[]
+}
+
+// Not an interface: `JsonSafe` would take that for an `Error`, and reject the input of hooks.
+/** A cause of an error. Its message is truncated after 500 bytes. */
+export type RecordedCause = {
+  readonly name: string
+  readonly message: string
+  readonly code?: string
+  readonly status?: number
 }
 
 /**
@@ -46,20 +62,37 @@ function recordOf(error: unknown): RecordedError {
   const name = truncateToBytes(fields.name, MAX_NAME_BYTES)
   const message = truncateToBytes(fields.message, MAX_MESSAGE_BYTES)
   const code = fields.code === null ? null : truncateToBytes(fields.code, MAX_NAME_BYTES)
-  const stack = stackOf(error, fields)
+  const chain = chainOf(error, fields)
+  const causes = chain.causes.map(recordCause)
+  const status = [fields, ...chain.causes].find((each) => each.status !== null)?.status ?? null
+  const stack = stackOf(fields, chain, MAX_STACK_BYTES - byteLength(JSON.stringify(causes)))
   return {
     name: name.text,
     message: message.text,
     code: code?.text ?? null,
+    ...(status !== null && { status }),
+    ...(causes.length > 0 && { causes }),
     stack: stack?.text ?? null,
     truncated: [name, message, code, stack].some((part) => part?.truncated === true),
+  }
+}
+
+function recordCause({ name, message, code, status }: ErrorFields): RecordedCause {
+  return {
+    name: truncateToBytes(name, MAX_CAUSE_NAME_BYTES).text,
+    message: truncateToBytes(message, MAX_CAUSE_MESSAGE_BYTES).text,
+    ...(code !== null && { code: truncateToBytes(code, MAX_CAUSE_NAME_BYTES).text }),
+    ...(status !== null && { status }),
   }
 }
 
 // In total below 32 000 bytes, including the field names.
 const MAX_NAME_BYTES = 400
 const MAX_MESSAGE_BYTES = 8_000
+// For the stack and the list of causes together.
 const MAX_STACK_BYTES = 22_000
+const MAX_CAUSE_NAME_BYTES = 100
+const MAX_CAUSE_MESSAGE_BYTES = 500
 // The limit for each error in the stack, so that a long one leaves room for its causes.
 const MAX_SECTION_BYTES = 6_000
 const MAX_CAUSES = 5
@@ -71,6 +104,7 @@ interface ErrorFields {
   readonly name: string
   readonly message: string
   readonly code: string | null
+  readonly status: number | null
   readonly stack: string | null
   readonly cause: unknown
   /** For an `AggregateError`: the number of errors, and the first few. */
@@ -95,6 +129,7 @@ function readFields(thrown: unknown): ErrorFields {
     name: stringOr(read(thrown, 'name'), 'Error'),
     message: stringOr(message, '(no readable message)'),
     code: stringOr(read(thrown, 'code'), null),
+    status: statusOf(thrown),
     stack,
     cause: read(thrown, 'cause'),
     errors: firstOf(read(thrown, 'errors')),
@@ -105,6 +140,7 @@ const NON_ERROR: ErrorFields = {
   name: 'NonError',
   message: '',
   code: null,
+  status: null,
   stack: null,
   cause: undefined,
   errors: null,
@@ -117,6 +153,18 @@ function read(object: object, property: string): unknown {
   } catch {
     return undefined
   }
+}
+
+/** HTTP clients have it in the error or in its response, the AWS SDK in `$metadata`. */
+function statusOf(error: object): number | null {
+  for (const holder of [error, read(error, 'response'), read(error, '$metadata')]) {
+    if (typeof holder !== 'object' || holder === null) continue
+    for (const property of ['status', 'statusCode', 'httpStatusCode']) {
+      const status = stringOr(read(holder, property), '')
+      if (/^[1-5]\d\d$/.test(status)) return Number(status)
+    }
+  }
+  return null
 }
 
 function firstOf(errors: unknown): ErrorFields['errors'] {
@@ -153,11 +201,11 @@ const INSPECT_OPTIONS = {
   maxStringLength: 1_000,
 }
 
-function stackOf(error: unknown, fields: ErrorFields): Part | null {
-  const sections = [...aggregatedErrorsOf(fields), ...causesOf(error, fields)]
+function stackOf(fields: ErrorFields, { causes, end }: Chain, maxBytes: number): Part | null {
+  const sections = [...aggregatedErrorsOf(fields), ...causes.map(causeSection), ...end]
   if (fields.stack === null && sections.length === 0) return null
   const parts = [sectionOf(fields), ...sections]
-  const whole = truncateToBytes(parts.map((part) => part.text).join('\n'), MAX_STACK_BYTES)
+  const whole = truncateToBytes(parts.map((part) => part.text).join('\n'), maxBytes)
   return { text: whole.text, truncated: whole.truncated || parts.some((part) => part.truncated) }
 }
 
@@ -185,19 +233,31 @@ function aggregatedErrorsOf(fields: ErrorFields): readonly Part[] {
   })
 }
 
-function causesOf(error: unknown, fields: ErrorFields): readonly Part[] {
-  const parts: Part[] = []
+interface Chain {
+  readonly causes: readonly ErrorFields[]
+  /** Says why the chain ends early, if it does. */
+  readonly end: readonly Part[]
+}
+
+function chainOf(error: unknown, fields: ErrorFields): Chain {
+  const causes: ErrorFields[] = []
   const visited = new Set([error])
   for (let cause = fields.cause; cause !== undefined && cause !== null;) {
-    if (visited.has(cause)) return [...parts, whole('Caused by: an error named above (circular)')]
-    if (parts.length === MAX_CAUSES) return [...parts, truncatedPart('Caused by: … [more causes]')]
+    if (visited.has(cause))
+      return { causes, end: [whole('Caused by: an error named above (circular)')] }
+    if (causes.length === MAX_CAUSES)
+      return { causes, end: [truncatedPart('Caused by: … [more causes]')] }
     visited.add(cause)
     const next = readFields(cause)
-    const section = sectionOf(next)
-    parts.push({ ...section, text: `Caused by: ${section.text}` })
+    causes.push(next)
     cause = next.cause
   }
-  return parts
+  return { causes, end: [] }
+}
+
+function causeSection(cause: ErrorFields): Part {
+  const section = sectionOf(cause)
+  return { ...section, text: `Caused by: ${section.text}` }
 }
 
 function whole(text: string): Part {

@@ -9,7 +9,9 @@ export type Target =
   | { readonly type: 'page'; readonly files: string }
 
 const ID = '[0-7][0-9A-HJKMNP-TV-Z]{25}'
-const API = new RegExp(`/api/((?:[a-z]+/)?[a-z-]+|jobs/(${ID})(?:/(?:journal|steps|children))?)$`)
+const API = new RegExp(
+  `/api/((?:[a-z]+/)?[a-z-]+|jobs/(${ID})(?:/(?:journal|log|steps|children))?)$`,
+)
 const LIKE_API = /\/api\/(?:[\w-]+\/){0,2}[\w-]+$/
 const FILE = /\/assets\/([\w.-]+)$/
 

@@ -233,3 +233,25 @@ function hostile(property: string): Error {
     },
   })
 }
+
+test.each<[fields: object, status: number | undefined]>([
+  [{ status: 503 }, 503],
+  [{ statusCode: '401' }, 401],
+  [{ response: { status: 429 } }, 429],
+  [{ $metadata: { httpStatusCode: 403 } }, 403],
+  [{ status: 'failed', cause: Object.assign(new Error('no'), { status: 502 }) }, 502],
+  [{ status: 1, response: null }, undefined],
+])('an error with %j has the status %s', (fields, status) => {
+  expect(recordError(Object.assign(new Error('no'), fields)).status).toBe(status)
+})
+
+test('the causes of an error are listed with their codes, the direct one first', () => {
+  const reset = Object.assign(new Error('x'.repeat(900), { cause: 'the end' }), {
+    code: 'ECONNRESET',
+  })
+  expect(recordError(new Error('fetch failed', { cause: reset })).causes).toEqual([
+    { name: 'Error', message: expect.stringMatching(/^x{400,500}[^x]/), code: 'ECONNRESET' },
+    { name: 'NonError', message: 'the end' },
+  ])
+  expect(recordError(new Error('alone'))).not.toHaveProperty('causes')
+})

@@ -218,12 +218,14 @@ test('failures are grouped, and a group is retried by the error that the viewer 
   await mill.jobs.wait(id)
   await worker.stop()
   const { json } = await boardOf(mill).get('api/failures?last=1h&kind=__proto__')
-  const error = { name: 'Error', message: 'declined # times by postgres://ada:hidden@host/db' }
+  const shown = { name: 'Error', message: 'declined # times by postgres://host/<path>' }
   expect(json).toMatchObject({
     groups: expect.arrayContaining([
-      expect.objectContaining({ error: { ...error, group: expect.any(String) } }),
+      expect.objectContaining({ error: { ...shown, exact: true, group: expect.any(String) } }),
     ]),
   })
+  // As an earlier release showed it.
+  const error = { name: 'Error', message: 'declined # times by postgres://ada:hidden@host/db' }
   const filter = { state: ['dead'], kind: ['__proto__'], error }
   expect((await board.post('api/jobs/query', filter)).json).toMatchObject({ items: [{ id }] })
   const counted = await board.post('api/jobs/retry', { filter, dryRun: true })
@@ -234,7 +236,7 @@ test('of groups that look the same after redaction, the one that was chosen is r
   const { mill } = board
   const send = defineJob('send', { input: typed<string>(), retry: { failures: 1 } })
   const failing = defineHandlers().handle(send, (password) => {
-    throw new Error(`refused by postgres://ada:${password}@host/db`)
+    throw new Error(`refused password=${password}`)
   })
   const ids = await Promise.all(['one', 'one', 'two'].map((each) => mill.enqueue(send, each)))
   const worker = mill.worker().use(failing)
@@ -242,7 +244,7 @@ test('of groups that look the same after redaction, the one that was chosen is r
   await Promise.all(ids.map(({ id }) => mill.jobs.wait(id)))
   await worker.stop()
   const { json } = await boardOf(mill).get('api/failures?kind=send')
-  const shown = { name: 'Error', message: 'refused by postgres://ada:hidden@host/db' }
+  const shown = { name: 'Error', message: 'refused password=hidden' }
   expect(json).toMatchObject({
     groups: [
       { dead: 2, error: shown },

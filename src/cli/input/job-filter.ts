@@ -5,7 +5,7 @@ import { collectGroups, collectValues, instantOption } from './values.ts'
 import { jsonOption } from './json-input.ts'
 
 /** The options that select jobs. All commands that take a filter have them. */
-export interface FilterFlags {
+export interface FilterFlags extends ErrorFlags {
   readonly kind?: readonly string[]
   readonly queue?: readonly string[]
   readonly group?: readonly string[]
@@ -21,7 +21,6 @@ export interface FilterFlags {
   readonly text?: string
   readonly input?: string
   readonly id?: readonly string[]
-  readonly error?: string
 }
 
 export function addFilterOptions(command: Command): Command {
@@ -49,8 +48,7 @@ export function addFilterOptions(command: Command): Command {
     .option('--text <text>', 'only jobs with this text in their input')
     .option('--input <json>', `only jobs whose input contains this: '{"customerId":7}'`)
     .option('--id <id>', 'only this job; repeat it for several', collectValues)
-    .option('--error <error>', ERROR_HELP)
-  return command
+  return addErrorOptions(command)
 }
 
 export function filterFromFlags(flags: FilterFlags): JobFilter {
@@ -70,19 +68,47 @@ export function filterFromFlags(flags: FilterFlags): JobFilter {
     text: flags.text,
     input: flags.input === undefined ? undefined : jsonOption('--input', flags.input),
     id: flags.id,
-    error: parseErrorKey(flags.error),
+    error: parseErrorKey(flags),
   }
   return Object.fromEntries(Object.entries(filter).filter(([, value]) => value !== undefined))
 }
 
-export const ERROR_HELP: string =
-  'only dead jobs with this error, as "jobs failures" prints it: "TypeError: no card #"'
+export interface ErrorFlags {
+  readonly error?: string
+  readonly errorStatus?: string
+  readonly errorCode?: string
+}
+
+export function addErrorOptions(command: Command): Command {
+  return command
+    .option(
+      '--error <error>',
+      'only dead jobs with this error, as "jobs failures" prints it: "TypeError: no card #"',
+    )
+    .option('--error-status <status>', 'with --error: only errors with this HTTP status, or "none"')
+    .option('--error-code <code>', 'with --error: only errors with this code, or "none"')
+}
 
 /** The name of an error ends at the first colon. */
-export function parseErrorKey(text: string | undefined): ErrorKey | undefined {
-  if (text === undefined) return undefined
-  const [name = '', ...message] = text.split(': ')
-  return { name: name.replace(/:$/, ''), message: message.join(': ') }
+export function parseErrorKey({ error, errorStatus, errorCode }: ErrorFlags): ErrorKey | undefined {
+  if (error === undefined) {
+    if (errorStatus === undefined && errorCode === undefined) return undefined
+    const flag = errorStatus === undefined ? '--error-code' : '--error-status'
+    throw new InvalidOptionError(flag, errorStatus ?? errorCode, 'pass --error with it.')
+  }
+  const [name = '', ...message] = error.split(': ')
+  return {
+    name: name.replace(/:$/, ''),
+    message: message.join(': '),
+    status: errorStatus === undefined ? undefined : parseStatus(errorStatus),
+    code: errorCode === 'none' ? null : errorCode,
+  }
+}
+
+function parseStatus(text: string): number | null {
+  if (text === 'none') return null
+  if (/^[1-5]\d\d$/.test(text)) return Number(text)
+  throw new InvalidOptionError('--error-status', text, 'expected a status such as 503, or none.')
 }
 
 const STATES: readonly JobState[] = ['pending', 'running', 'completed', 'dead', 'cancelled']

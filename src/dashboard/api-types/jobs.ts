@@ -12,12 +12,25 @@ export type WaitingName = 'due' | 'scheduled' | 'retrying' | 'paused' | 'suspend
 export interface JobErrorResponse {
   readonly name: string
   readonly message: string
+  /** The HTTP status. Absent if it has none. */
+  readonly status?: number
+  /** Such as `ECONNRESET`. Absent if it has none. */
+  readonly code?: string
+}
+
+/** The error of a run or a step. */
+export interface RunErrorResponse extends JobErrorResponse {
+  readonly stack: string | null
+  /** The direct cause first. Absent if there is none, or if an older release recorded the error. */
+  readonly causes?: readonly JobErrorResponse[]
 }
 
 /** The error of a group of failures. As a filter it selects the jobs of this group. */
 export interface GroupErrorResponse extends JobErrorResponse {
   /** Distinguishes groups that look the same after redaction. It changes with each failure. */
   readonly group: string
+  /** Without it a filter also selects similar groups: `#` matches a status, and a missing field any value. */
+  readonly exact?: boolean
 }
 
 /** A job in a list: `GET api/jobs` and `POST api/jobs/query`. */
@@ -62,6 +75,8 @@ export interface JobPageResponse extends PolledResponse {
   }
   /** The newest 50 entries, newest first. */
   readonly journal: PageResponse<EntryResponse>
+  /** The newest 50 lines of `run.log`, newest first. Null for a viewer who may not see payloads. */
+  readonly log: PageResponse<LogLineResponse> | null
   /** The newest 50 steps of a workflow, newest first. */
   readonly steps: PageResponse<StepResponse>
   /** The newest 50 signals that were sent to it, newest first. */
@@ -90,8 +105,15 @@ export interface JobDetailsResponse extends JobResponse {
   readonly expiresAt: Time | null
   readonly keptUntil: Time | null
   readonly leaseEndsAt: Time | null
+  /** The length of its lease. Only while it runs. */
+  readonly leaseMs?: number
   readonly cancelRequestedAt: Time | null
-  readonly progress: { readonly done: number; readonly total: number | null } | null
+  readonly progress: {
+    readonly done: number
+    readonly total: number | null
+    /** Absent for a viewer who may not see payloads. */
+    readonly message?: string
+  } | null
   readonly schedule: { readonly name: string; readonly boundary: Time } | null
   readonly by: string | null
   readonly why: string | null
@@ -133,7 +155,18 @@ export interface EntryResponse {
   readonly why: string | null
   readonly note: string | null
   readonly attachment: DocumentResponse | null
-  readonly error: (JobErrorResponse & { readonly stack: string | null }) | null
+  readonly error: RunErrorResponse | null
+  /** Only for a run that was lost because the event loop of its worker was blocked. */
+  readonly wasBlocked?: true
+}
+
+/** A line of `run.log`: `GET api/jobs/<id>/log`. */
+export interface LogLineResponse {
+  readonly at: Time
+  readonly run: number
+  readonly text: string
+  /** To follow the log, pass that of the newest line as `cursor`, with `order=oldest`. */
+  readonly cursor: string
 }
 
 /** A step of a workflow. Fields that do not apply are null. */
@@ -184,7 +217,10 @@ export interface ChangeResponse {
   /** If `countedAt` was passed: the time of this step. As `finishedAfter` and `finishedBefore` they find what it cancelled. */
   readonly changedAfter?: Time
   readonly changedBefore?: Time
-  /** In the first step of a dry run of `cancel` or `remove`: how many of all selected jobs are running, if any. */
+  /**
+   * In the first step of a dry run of `cancel` or `remove`: how many of all selected jobs are running, if any. After a
+   * change by `ids`: how many still are.
+   */
   readonly running?: number
   /** In a dry run of `signal`: the names that the first jobs wait for. */
   readonly signals?: readonly string[]

@@ -116,7 +116,7 @@ export interface OverviewResponse extends PolledResponse {
   }[]
 }
 
-/** Failed runs of one kind with the same error. Digits in messages are replaced by `#`. */
+/** Failed runs of one kind with the same error. Placeholders such as `#` replace the parts of a message that vary. */
 export interface FailureResponse {
   readonly kind: string
   readonly error: GroupErrorResponse

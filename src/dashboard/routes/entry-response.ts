@@ -1,4 +1,5 @@
-import type { JournalEntry } from '../../index.ts'
+import { STALL_NOTE } from '../../core/contracts/stall-note.ts'
+import type { JournalEntry, RecordedError } from '../../index.ts'
 import type { EntryResponse } from '../api-types/jobs.ts'
 import type { Redaction } from '../secrets/redaction.ts'
 import { dueTime } from './job-response.ts'
@@ -38,14 +39,17 @@ export function toEntryResponse(
       ? redaction.document(entry.attachment, { kind, part: 'attachment' })
       : null,
     error: errorWithStack(error, { kind, redaction }),
+    // The note itself is only for viewers who see payloads.
+    ...(entry.note?.startsWith(STALL_NOTE) === true && { wasBlocked: true }),
   }
 }
 
 export function errorWithStack(
-  error: EntryResponse['error'],
+  error: RecordedError | null,
   { kind, redaction }: Omit<EntryContext, 'seesPayloads'>,
 ): EntryResponse['error'] {
   if (error === null) return null
   const stack = error.stack === null ? null : redaction.text(error.stack, { kind, part: 'error' })
-  return { ...redaction.error(error, kind), stack }
+  const causes = error.causes?.map((cause) => redaction.error(cause, kind))
+  return { ...redaction.error(error, kind), stack, ...(causes !== undefined && { causes }) }
 }

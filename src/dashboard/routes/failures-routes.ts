@@ -43,7 +43,7 @@ async function readFailures(
 export function toFailureResponse(group: FailureGroup, redaction: Redaction): FailureResponse {
   return {
     kind: group.kind,
-    error: { ...redaction.error(group.error, group.kind), group: groupName(group) },
+    error: { ...redaction.error(group.error, group.kind), group: groupName(group), exact: true },
     runs: group.runs,
     dead: group.dead,
     retrying: group.retrying,

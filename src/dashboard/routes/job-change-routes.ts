@@ -58,13 +58,13 @@ export const jobChangeRoutes: Routes = {
   'POST jobs/copy': { type: 'change', handle: copy },
 }
 
-/** Only the first step of a dry run counts them. */
+/** Of a filter, only the first step of a dry run counts them. */
 async function countRunning(
   mill: Mill,
   jobs: Selection,
   { dryRun, cursor }: StepOptions,
 ): Promise<Pick<ChangeResponse, 'running'>> {
-  if (dryRun !== true || cursor !== undefined) return {}
+  if ((dryRun !== true && !isIds(jobs)) || cursor !== undefined) return {}
   const { value } = await mill.jobs.count(inStates(jobs, ['running']))
   return value === 0 ? {} : { running: value }
 }

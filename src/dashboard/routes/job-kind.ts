@@ -1,7 +1,17 @@
+import { ID } from '../../core/message-rules.ts'
 import { sum } from '../../core/numbers.ts'
+import { UnknownJobError } from '../../errors.ts'
 import { errorKey } from '../../index.ts'
+import type { ErrorKey, Mill } from '../../index.ts'
 import type { EntryResponse, JobResponse, JobPageResponse } from '../api-types/jobs.ts'
 import type { RouteContext } from '../route.ts'
+
+/** Throws `UnknownJobError`. */
+export async function kindOf(mill: Mill, id: string): Promise<string> {
+  const job = await mill.jobs.get(id, { text: true })
+  if (job === null) throw new UnknownJobError(id)
+  return job.kind
+}
 
 /** Statistics of the job's kind for the last hour; null if it did not run. */
 export async function kindInLastHour(
@@ -17,17 +27,18 @@ export async function kindInLastHour(
   if (last !== undefined && last !== null) {
     const { groups } = await statsCache.failures.get()
     // Both are redacted, as the viewer sees them.
-    const lastKey = errorKey(last)
-    const same = groups.filter(({ kind, error }) => {
-      const redactedKey = errorKey(redaction.error(error, kind))
-      return (
-        kind === job.kind &&
-        redactedKey.name === lastKey.name &&
-        redactedKey.message === lastKey.message
-      )
-    })
+    const lastGroup = groupOf(last)
+    const same = groups.filter(
+      ({ kind, error }) => kind === job.kind && groupOf(redaction.error(error, kind)) === lastGroup,
+    )
     sameError = sum(same.map(({ runs }) => runs))
   }
   const { completed, failed, runMs, waitMs } = rates
   return { completed: sum(completed), failed: sum(failed), runMs, waitMs, sameError }
+}
+
+/** Equal for the errors of one group, in which an id and a number count as the same. */
+function groupOf(error: ErrorKey): string {
+  const { name, message, status, code } = errorKey(error)
+  return JSON.stringify([name, message.replaceAll(ID, '#'), status, code])
 }

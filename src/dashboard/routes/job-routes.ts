@@ -1,15 +1,17 @@
 import { UnknownJobError } from '../../errors.ts'
 import type { JobTexts } from '../../index.ts'
-import type { JobDetailsResponse, JobPageResponse } from '../api-types/jobs.ts'
+import type { JobDetailsResponse, JobPageResponse, LogLineResponse } from '../api-types/jobs.ts'
+import type { PageResponse } from '../api-types/values.ts'
+import { HttpError } from '../http-error.ts'
 import type { RouteContext, Call, Routes } from '../route.ts'
 import type { RedactAbout } from '../secrets/redaction.ts'
 import { toEntryResponse } from './entry-response.ts'
 import { toJobResponse, timeOrNull } from './job-response.ts'
-import { kindInLastHour } from './job-kind.ts'
+import { kindInLastHour, kindOf } from './job-kind.ts'
 import { summaryWithoutGroup, toReasonResponse } from './reason-response.ts'
 import { readSteps } from './step-response.ts'
 
-const JOURNAL_PAGE_SIZE = 50
+const PAGE_SIZE = 50
 
 export const jobRoutes: Routes = {
   'GET jobs/<id>': {
@@ -24,18 +26,26 @@ export const jobRoutes: Routes = {
   'GET jobs/<id>/journal': {
     type: 'read',
     async handle(call, context) {
-      call.parameters.only('cursor', 'limit', 'order')
-      const { parameters } = call
-      const options = {
-        order: parameters.oneOf('order', ['newest', 'oldest']) ?? 'newest',
-        limit: Math.max(1, parameters.integer('limit', 200) ?? JOURNAL_PAGE_SIZE),
-        cursor: parameters.string('cursor'),
-      }
-      const job = await context.mill.jobs.get(call.id)
-      if (job === null) throw new UnknownJobError(call.id)
-      return readEntries(call, context, { kind: job.kind, options })
+      return readEntries(call, context, await pageQueryOf(call, context))
     },
   },
+  'GET jobs/<id>/log': {
+    type: 'read',
+    async handle(call, context) {
+      if (!call.seesPayloads) throw new HttpError(403, 'NO_PAYLOADS', 'You may not see logs.')
+      return readLog(call, context, await pageQueryOf(call, context))
+    },
+  },
+}
+
+async function pageQueryOf({ id, parameters }: Call, { mill }: RouteContext): Promise<PageQuery> {
+  parameters.only('cursor', 'limit', 'order')
+  const options = {
+    order: parameters.oneOf('order', ['newest', 'oldest']) ?? 'newest',
+    limit: Math.max(1, parameters.integer('limit', 200) ?? PAGE_SIZE),
+    cursor: parameters.string('cursor'),
+  }
+  return { kind: await kindOf(mill, id), options }
 }
 
 type JobPageData = Omit<JobPageResponse, 'at' | 'refresh'> & {
@@ -49,11 +59,13 @@ async function readJob(call: Call, context: RouteContext, isFull: boolean): Prom
   if (job === null) throw new UnknownJobError(call.id)
   const { kind } = job
   const hookId = 'hook' in job ? job.hook : undefined
-  const [report, journal, steps, signals, parent, hook] = await Promise.all([
+  const newest = { kind, options: { order: 'newest', limit: PAGE_SIZE } } as const
+  const [report, journal, log, steps, signals, parent, hook] = await Promise.all([
     mill.jobs.explain(call.id),
-    readEntries(call, context, { kind, options: { order: 'newest', limit: JOURNAL_PAGE_SIZE } }),
+    readEntries(call, context, newest),
+    call.seesPayloads ? readLog(call, context, newest) : null,
     readSteps(call, context, { kind }),
-    mill.jobs.signals(call.id, { order: 'newest', limit: JOURNAL_PAGE_SIZE }).page(),
+    mill.jobs.signals(call.id, newest.options).page(),
     job.parent === null ? null : mill.jobs.get(job.parent, { text: true }),
     hookId === undefined ? null : mill.jobs.get(hookId, { text: true }),
   ])
@@ -74,6 +86,7 @@ async function readJob(call: Call, context: RouteContext, isFull: boolean): Prom
     job: detailsOf(job, { call, context, isFull }),
     explain: { summary, reasons },
     journal,
+    log,
     steps,
     signals: signals.items.map(({ name, sentAt, isRead }) => ({
       name: redaction.text(name, { kind, part: 'step' }),
@@ -86,7 +99,7 @@ async function readJob(call: Call, context: RouteContext, isFull: boolean): Prom
   }
 }
 
-interface EntriesQuery {
+interface PageQuery {
   readonly kind: string
   readonly options: NonNullable<Parameters<RouteContext['mill']['jobs']['journal']>[1]>
 }
@@ -94,11 +107,26 @@ interface EntriesQuery {
 async function readEntries(
   { id, seesPayloads }: Call,
   { mill, redaction }: RouteContext,
-  { kind, options }: EntriesQuery,
+  { kind, options }: PageQuery,
 ): Promise<JobPageResponse['journal']> {
   const { items, next } = await mill.jobs.journal(id, options).page()
   const entries = items.map((entry) => toEntryResponse(entry, { kind, seesPayloads, redaction }))
   return { items: entries, next, looked: null }
+}
+
+async function readLog(
+  { id }: Call,
+  { mill, redaction }: RouteContext,
+  { kind, options }: PageQuery,
+): Promise<PageResponse<LogLineResponse>> {
+  const { items, next } = await mill.jobs.log(id, options).page()
+  const lines = items.map(({ at, run, text, cursor }) => ({
+    at: at.toISOString(),
+    run,
+    text: redaction.text(text, { kind, part: 'note' }),
+    cursor,
+  }))
+  return { items: lines, next, looked: null }
 }
 
 interface DetailsContext {
@@ -112,17 +140,23 @@ function detailsOf(job: JobTexts, { call, context, isFull }: DetailsContext): Jo
   const { redaction } = context
   const part = (stored: unknown, part: RedactAbout['part']): JobDetailsResponse['input'] =>
     seesPayloads ? redaction.document(stored, { kind: job.kind, part }, isFull) : null
-  const note = 'note' in job ? job.note : null
+  const noteOf = (text: string | null | undefined): string | null =>
+    typeof text === 'string' && seesPayloads
+      ? redaction.text(text, { kind: job.kind, part: 'note' })
+      : null
+  const progress = job.state === 'running' ? job.progress : null
+  const message = noteOf(progress?.message)
   return {
     ...toJobResponse(job, { seesPayloads, redaction }),
     expiresAt: job.state === 'pending' ? timeOrNull(job.expiresAt) : null,
     keptUntil: 'keptUntil' in job ? timeOrNull(job.keptUntil) : null,
     leaseEndsAt: job.state === 'running' ? job.leaseEndsAt.toISOString() : null,
+    ...(job.state === 'running' && { leaseMs: job.leaseMs }),
     cancelRequestedAt: job.state === 'running' ? timeOrNull(job.cancelRequestedAt) : null,
     progress:
-      job.state === 'running' && job.progress !== null
-        ? { done: job.progress.done, total: job.progress.total }
-        : null,
+      progress === null
+        ? null
+        : { done: progress.done, total: progress.total, ...(message !== null && { message }) },
     schedule:
       job.schedule === null
         ? null
@@ -135,7 +169,6 @@ function detailsOf(job: JobTexts, { call, context, isFull }: DetailsContext): Jo
     carry: part(job.carry, 'carry'),
     result: job.state === 'completed' ? part(job.result, 'result') : null,
     attachment: 'attachment' in job ? part(job.attachment, 'attachment') : null,
-    note:
-      note !== null && seesPayloads ? redaction.text(note, { kind: job.kind, part: 'note' }) : null,
+    note: noteOf('note' in job ? job.note : null),
   }
 }

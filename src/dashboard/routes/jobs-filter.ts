@@ -77,11 +77,14 @@ async function parseErrorFilter(
 ): Promise<ErrorKey | undefined> {
   const error = parameters.nested('error')
   if (error === undefined) return undefined
-  error.only('name', 'message', 'group')
+  error.only('name', 'message', 'status', 'code', 'exact', 'group')
   const [kind, ...others] = parameters.strings('kind') ?? []
   const redacted = {
     name: error.required('name'),
     message: error.required('message'),
+    status: error.integer('status', 599),
+    code: error.string('code'),
+    exact: error.boolean('exact'),
     group: error.string('group'),
     kind: others.length === 0 ? kind : undefined,
   }

@@ -5,7 +5,7 @@ import { decisionFromRequest } from '../route.ts'
 import type { Call, RouteContext, Routes } from '../route.ts'
 import { CHANGE_FIELDS, changeSelectedJobs, inStates } from './job-selection.ts'
 import { readSteps } from './step-response.ts'
-import { kindOf } from './workflow-routes.ts'
+import { kindOf } from './job-kind.ts'
 
 const SIGNAL_FIELDS = ['name', 'data', 'signalId']
 const SEND_PAGE_SIZE = 1_000

@@ -1,3 +1,4 @@
+import { withoutNumbers } from '../../core/message-rules.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { errorKey } from '../../index.ts'
 import type { ErrorKey, FailureGroup, Mill } from '../../index.ts'
@@ -29,32 +30,67 @@ export async function findStoredError(
   redacted: RedactedError,
   context: RouteContext,
 ): Promise<ErrorKey> {
-  const { name, message, group, kind } = redacted
+  const { group, kind, ...given } = redacted
   const { mill, redaction, settings } = context
-  if (settings.redact === hideSecrets && !message.includes(HIDDEN)) return { name, message }
-  const matchesRedacted = (error: ErrorKey, of: string): boolean => {
-    const seen = redaction.error(error, of)
-    return seen.name === name && seen.message === message
+  if (settings.redact === hideSecrets && !`${given.message} ${given.code}`.includes(HIDDEN)) {
+    return given
   }
+  const isExact = given.exact === true
+  const isSame = (one: ErrorKey, other: ErrorKey): boolean =>
+    one.name === other.name &&
+    one.message === other.message &&
+    (!isExact || (one.status === other.status && one.code === other.code))
+  const matchesRedacted = (error: ErrorKey, of: string): boolean =>
+    isSame(redaction.error(error, of), given)
+  const restored = (error: ErrorKey): ErrorKey =>
+    isExact ? error : { ...given, message: error.message }
   const named = group === undefined ? undefined : await errorOf(group, mill)
-  if (named !== undefined && matchesRedacted(named.error, named.kind)) return named.error
+  if (named !== undefined) {
+    const keys = [errorKey(named.error), ...(isExact ? [] : [earlierKey(named.error)])]
+    const key = keys.find((each) => matchesRedacted(each, named.kind))
+    if (key !== undefined) return restored(key)
+  }
   const { groups } = await mill.jobs.failures({ last: '30d', kind })
-  const [found, ...others] = groups.filter((each) => matchesRedacted(each.error, each.kind))
-  if (found === undefined) return { name, message }
-  if (others.every(({ error }) => isSame(error, found.error))) return found.error
-  throw new InvalidOptionError('error', message, AMBIGUOUS_MESSAGE)
+  let candidates: readonly KindError[] = groups.filter((each) =>
+    matchesRedacted(each.error, each.kind),
+  )
+  if (candidates.length === 0 && !isExact) {
+    candidates = (await earlierKeys(mill, kind)).filter((each) =>
+      matchesRedacted(each.error, each.kind),
+    )
+  }
+  const [found, ...others] = candidates
+  if (found === undefined) return given
+  if (others.every(({ error }) => isSame(error, found.error))) return restored(found.error)
+  throw new InvalidOptionError('error', given.message, AMBIGUOUS_MESSAGE)
 }
 
 const AMBIGUOUS_MESSAGE =
   'several groups of failures look like this after redaction. Pass the group field of the error that GET api/failures returns.'
 
+interface KindError {
+  readonly error: ErrorKey
+  readonly kind: string
+}
+
+/** The key as an earlier release computed it, which a script may have stored. */
+function earlierKey({ name, message }: ErrorKey): ErrorKey {
+  return { name, message: withoutNumbers.apply(message) }
+}
+
+const MAX_SCANNED_JOBS = 1_000
+
+async function earlierKeys(mill: Mill, kind: string | undefined): Promise<readonly KindError[]> {
+  const { items } = await mill.jobs.dead({ kind }, { limit: MAX_SCANNED_JOBS, within: '2s' }).page()
+  return items.flatMap((job) =>
+    job.error === null ? [] : { error: earlierKey(job.error), kind: job.kind },
+  )
+}
+
 /** A job that failed more often since then is not worth a longer search. */
 const MAX_SCANNED_ENTRIES = 200
 
-async function errorOf(
-  group: string,
-  mill: Mill,
-): Promise<{ readonly error: ErrorKey; readonly kind: string } | undefined> {
+async function errorOf(group: string, mill: Mill): Promise<KindError | undefined> {
   const [id = '', at] = group.split('@')
   const job = await mill.jobs.get(id)
   if (job === null) return undefined
@@ -63,11 +99,7 @@ async function errorOf(
     .page()
   for (const entry of items) {
     if (entry.at.getTime() !== Number(at) || !('error' in entry) || entry.error === null) continue
-    return { error: errorKey(entry.error), kind: job.kind }
+    return { error: entry.error, kind: job.kind }
   }
   return undefined
-}
-
-function isSame(one: ErrorKey, other: ErrorKey): boolean {
-  return one.name === other.name && one.message === other.message
 }

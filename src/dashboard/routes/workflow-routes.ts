@@ -1,8 +1,8 @@
-import { UnknownJobError } from '../../errors.ts'
 import type { JobSummary, Mill } from '../../index.ts'
 import type { ChildrenResponse } from '../api-types/jobs.ts'
 import type { PolledResponse } from '../api-types/values.ts'
 import type { RouteContext, Call, Routes } from '../route.ts'
+import { kindOf } from './job-kind.ts'
 import { toJobResponse } from './job-response.ts'
 import { readSteps } from './step-response.ts'
 
@@ -33,13 +33,7 @@ export const workflowRoutes: Routes = {
   },
 }
 
-export async function kindOf(mill: Mill, id: string): Promise<string> {
-  const job = await mill.jobs.get(id, { text: true })
-  if (job === null) throw new UnknownJobError(id)
-  return job.kind
-}
-
-// If the records of many children were deleted, a search for the others could be slow.
+export // If the records of many children were deleted, a search for the others could be slow.
 const SEARCH = { bodies: false, within: '100ms' } as const
 
 async function readChildren(

@@ -1,7 +1,7 @@
 import { HIDDEN, isSecretName } from './secret-names.ts'
 
 // `Authorization: Bearer eyJ…`, also alone.
-const BEARER = /\b(Bearer\s+)[\w.~+/=-]{6,}/gi
+const BEARER = /\b(Bearer\s+)[\w.~+/=#-]{6,}/gi
 const BASIC = /\b(Basic\s+)([A-Za-z\d+/]{4,}={0,2})/gi
 // `postgres://ada:pw@host`. The user name may be empty, as in Redis URLs.
 const USER_INFO = /(\/\/[^\s/:@"']*:)[^\s/@"']+(?=@)/g
@@ -20,8 +20,8 @@ const PARAMETER = /()[^\s&"'`;,)]+/y
 const WITH_SCHEME = /((?:Bearer|Basic|Token|Bot|Key|ApiKey|Negotiate|NTLM|SSWS) )[^\s"'`]+/iy
 const WITH_PARAMETERS = /((?:Digest|OAuth|AWS4-HMAC-SHA256) )[^\r\n]+/iy
 const COOKIES = /()[\w.-]{1,100}=[^\r\n]+/y
-// But not the port of `http://auth:8080/login`.
-const WITH_DIGIT = /()(?!\d{2,5}\/)(?=[^\s"'`,;)]{0,100}\d)[^\s"'`,;)]{6,}/y
+// But not the port of `http://auth:8080/login`. In the key of a group of failures, `#` stands for digits.
+const WITH_DIGIT = /()(?!(?:\d{2,5}|#)\/)(?=[^\s"'`,;)]{0,100}[\d#])[^\s"'`,;)]{6,}/y
 const WORD = /()[^\s"'`,;)]+/y
 
 /**

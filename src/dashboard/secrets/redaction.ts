@@ -1,3 +1,4 @@
+import type { ErrorKey } from '../../index.ts'
 import type { DocumentResponse, JobErrorResponse } from '../api-types/jobs.ts'
 import { hideInJson } from './hide-in-json.ts'
 import { hideSecrets } from './hide-secrets.ts'
@@ -6,7 +7,7 @@ import { hideSecrets } from './hide-secrets.ts'
 export interface RedactAbout {
   /** The kind of the job; for an event its stream. */
   readonly kind: string
-  /** `step` is the name of a step. What a step returned is a `result`, the data of a signal an `input`. */
+  /** `note` is also a line of the log or a progress message. `step` is the name of a step. What a step returned is a `result`, the data of a signal an `input`. */
   readonly part: 'input' | 'result' | 'carry' | 'attachment' | 'error' | 'note' | 'step'
 }
 
@@ -17,7 +18,7 @@ export type Redact = (value: unknown, about: RedactAbout) => unknown
 export interface Redaction {
   /** The text of an error or a note. */
   text(text: string, about: RedactAbout): string
-  error(error: JobErrorResponse, kind: string): JobErrorResponse
+  error(error: ErrorKey, kind: string): JobErrorResponse
   /** A document of a job: a value, or a `JsonText`. Null if there is none. */
   document(stored: unknown, about: RedactAbout, isFull?: boolean): DocumentResponse | null
 }
@@ -42,7 +43,12 @@ export function createRedaction(redact: Redact): Redaction {
 
   return {
     text,
-    error: ({ name, message }, kind) => ({ name, message: text(message, { kind, part: 'error' }) }),
+    error: ({ name, message, status, code }, kind) => ({
+      name,
+      message: text(message, { kind, part: 'error' }),
+      ...(typeof status === 'number' && { status }),
+      ...(typeof code === 'string' && { code: text(code, { kind, part: 'error' }) }),
+    }),
     document(stored, about, isFull = false) {
       const json = textOf(stored)
       if (json === undefined) return null

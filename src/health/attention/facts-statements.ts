@@ -1,6 +1,5 @@
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
-import { STALL_NOTE } from '../../worker/maintenance/heartbeat-statements.ts'
 import { sqlQueueOf } from '../../core/stored-queue.ts'
 import { usedSlots } from '../../jobs/inspect/explain-statements.ts'
 import {
@@ -9,6 +8,7 @@ import {
   firstJobsOfGroups,
 } from '../../jobs/inspect/group-statements.ts'
 import { KNOWN_WORKERS } from '../../jobs/inspect/known-workers.ts'
+import { STALL_NOTE } from '../../core/contracts/stall-note.ts'
 
 /** What a worker reported last. */
 export interface WorkerRow {

@@ -137,6 +137,8 @@ export type RunningJob<K extends JobKind = JobKind> = JobFacts<K> & {
   readonly startedAt: Date
   /** If the worker has not renewed its lease by then, another one may take the job. */
   readonly leaseEndsAt: Date
+  /** The option `lease` of the job, in milliseconds. */
+  readonly leaseMs: number
   readonly cancelRequestedAt: Date | null
   /** What the handler last reported with `run.progress`. Null if it reported nothing. */
   readonly progress: Progress | null

@@ -2,14 +2,14 @@ import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { NO_BODIES, RECORD_JOINS, recordColumns } from './inspect-statements.ts'
 import type { JobRow } from './inspect-statements.ts'
-import { errorMatches, NAMES_MATCH } from './match-statements.ts'
+import { errorMatches } from './error-key.ts'
+import type { ErrorParams } from './error-key.ts'
+import { NAMES_MATCH } from './match-statements.ts'
 
-export type DeadParams = {
+export type DeadParams = ErrorParams & {
   readonly kinds: string | null
   readonly queues: string | null
   readonly groups: string | null
-  readonly error_name: string | null
-  readonly error_message: string | null
   /** Jobs that died before this time, in microseconds, or at this time with a lower id. */
   readonly died_at: string
   readonly before: string

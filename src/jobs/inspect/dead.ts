@@ -8,7 +8,7 @@ import type { Runner } from '../../database/connections/executor.ts'
 import type { JobKind } from '../define/kind.ts'
 import { listDead } from './dead-statements.ts'
 import type { DeadRow } from './dead-statements.ts'
-import { errorKeyOption } from './error-key.ts'
+import { errorParams } from './error-key.ts'
 import { ALL_IDS, namesOrNull, groupsOrNull } from './filter.ts'
 import type { JobRow } from './inspect-statements.ts'
 import type { DeadFilter, DeadListOptions, DeadSummary, SearchListing } from './list-options.ts'
@@ -31,13 +31,11 @@ export function listDeadJobs<K extends JobKind>(
   checkOptions('list options', options, ['limit', 'cursor', 'within', 'signal'])
   const { within, signal, ...rest } = options
   const withinMs = within === undefined ? Infinity : checkDuration('within', within)
-  const error = filter.error === undefined ? null : errorKeyOption(filter.error)
   const params = {
     kinds: namesOrNull('kind', filter.kind),
     queues: namesOrNull('queue', filter.queue),
     groups: groupsOrNull(filter.group),
-    error_name: error?.name ?? null,
-    error_message: error?.message ?? null,
+    ...errorParams(filter.error),
   }
   const isFiltered = Object.values(params).some((value) => value !== null)
 

@@ -6,7 +6,7 @@ import { checkInstant } from '../../core/time/instant.ts'
 import { checkOptions, checkGroup } from '../../core/names.ts'
 import type { Warn } from '../../core/warn.ts'
 import { InvalidOptionError } from '../../errors.ts'
-import { errorKeyOption } from './error-key.ts'
+import { errorParams } from './error-key.ts'
 import type { JobFilter } from './list-options.ts'
 import type { JobState } from '../job.ts'
 import type { FilterParams, Order } from './match-statements.ts'
@@ -46,13 +46,11 @@ export function filterParams(filter: JobFilter): FilterParams {
   }
   // As for `get`, a string that is not an id matches nothing.
   for (const id of toArray<unknown>(filter.id) ?? []) if (typeof id !== 'string') checkId(id)
-  const error = filter.error === undefined ? null : errorKeyOption(filter.error)
   return {
     ...ofBody,
     parent: parentOrNull(filter.parent),
     created_before: instantOrNull('createdBefore', filter.createdBefore),
-    error_name: error?.name ?? null,
-    error_message: error?.message ?? null,
+    ...errorParams(filter.error),
     states: toArrayLiteral(statesOf(filter)),
     kinds: namesOrNull('kind', filter.kind),
     queues: namesOrNull('queue', filter.queue),

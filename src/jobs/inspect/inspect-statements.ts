@@ -76,9 +76,10 @@ const BODIES: BodyColumns = {
 
 // The name and the message of an error can be shown in a list. Its stack is left out.
 const BRIEF_ERROR = `(
-    select json_build_object('name', x.error -> 'name', 'message', x.error -> 'message', 'code', x.error -> 'code')::text
+    select json_object_agg(field.key, field.value)::text
     from (select ${ERROR} as error offset 0) x
-    where x.error is not null
+    cross join lateral json_each(case json_typeof(x.error) when 'object' then x.error end) field
+    where field.key in ('name', 'message', 'code', 'status', 'causes')
   )`
 
 const ifRequested = (column: string): string => `case when $bodies::boolean then ${column} end`

@@ -13,7 +13,7 @@ import type { JsonText } from '../../core/json-text.ts'
 export type JobSummary<K extends JobKind = JobKind> = SummaryOf<JobRecord<K>>
 
 /** An error without its stack. */
-export type ErrorSummary = Pick<RecordedError, 'name' | 'message' | 'code'>
+export type ErrorSummary = Pick<RecordedError, 'name' | 'message' | 'code' | 'status' | 'causes'>
 
 /** A dead job in a list of `jobs.dead()`. */
 export type DeadSummary<K extends JobKind = JobKind> = SummaryOf<DeadJob<K>>
@@ -110,7 +110,7 @@ export interface JobFilter<K extends JobKind = JobKind> {
   input?: NoInfer<NonNullable<InputPattern<InputOf<K>>>> | JsonText | undefined
   /**
    * Only dead jobs with this error: `error` of a group of `jobs.failures()`, or of any dead job.
-   * Numbers in the message do not matter.
+   * Numbers in the message do not matter, except an HTTP status. `#` matches any number.
    */
   error?: ErrorKey | undefined
 }

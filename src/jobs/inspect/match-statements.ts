@@ -1,9 +1,10 @@
-import { errorKeyOf } from './error-key.ts'
+import { errorMatches } from './error-key.ts'
+import type { ErrorParams } from './error-key.ts'
 import { waitingMatches } from './waiting-statements.ts'
 import { sqlGroupOf, sqlQueueOf } from '../../core/stored-queue.ts'
 
 /** A filter as parameters. A field that is null does not restrict. */
-export type FilterParams = {
+export type FilterParams = ErrorParams & {
   readonly states: string
   readonly kinds: string | null
   readonly queues: string | null
@@ -20,9 +21,6 @@ export type FilterParams = {
   readonly text: string | null
   /** JSON. */
   readonly input: string | null
-  /** The key of an error; both or none are null. */
-  readonly error_name: string | null
-  readonly error_message: string | null
   /** Whether a field other than `created_before` needs a column of `jobs`: then each job is looked up there. */
   readonly asks_body: boolean
 }
@@ -53,18 +51,6 @@ interface JobSource {
 }
 
 type JobSources = Readonly<Record<string, JobSource>>
-
-// Only dead jobs have an error, and a filter by error selects only these.
-export const errorMatches = (job: string): string => `(
-      $error_name::text is null
-      or (
-        select k.name = $error_name::text and k.message = $error_message::text
-        from millrace.finished f
-        cross join lateral (${errorKeyOf('f.error', 'f.reason')}) k
-        where f.job_id = ${job}
-        limit 1
-      )
-    )`
 
 // Most jobs are completed, so these are read first and the other tables only as far. Dead and cancelled jobs have an
 // index of their own, finished_rare.

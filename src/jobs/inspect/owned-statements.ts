@@ -1,12 +1,7 @@
-import {
-  BODY_MATCHES,
-  counted,
-  CREATED_BEFORE,
-  errorMatches,
-  SOURCE_MATCHES,
-} from './match-statements.ts'
+import { BODY_MATCHES, counted, CREATED_BEFORE, SOURCE_MATCHES } from './match-statements.ts'
 import type { Order } from './match-statements.ts'
 import { waitingMatches } from './waiting-statements.ts'
+import { errorMatches } from './error-key.ts'
 
 // The jobs of a schedule and those of a parent have an index of their own. A statement reads the next $bound of them
 // (`owned`), and looks each one up.

@@ -40,6 +40,7 @@ export function recordOf<K extends JobKind>(row: JobRow): JobRecord<K> {
         worker: row.worker ?? '',
         startedAt: dateOf(row.started_at),
         leaseEndsAt: dateOf(row.lease_ends_at),
+        leaseMs: decodePolicy(row.options).leaseMs,
         cancelRequestedAt: dateOrNull(row.cancel_requested_at),
         progress: progressOf(row),
         ...lastErrorOf(row),

@@ -1,6 +1,6 @@
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
-import { errorKeyOf } from '../inspect/error-key.ts'
+import { errorKeyOf, groupedMessage } from '../inspect/error-key.ts'
 
 export type FailureParams = {
   /** Failures after this time. */
@@ -17,6 +17,8 @@ export interface FailureRow {
   readonly kind: string | null
   readonly name: string | null
   readonly message: string | null
+  readonly status: string | null
+  readonly code: string | null
   readonly runs: number | null
   readonly dead: number | null
   readonly retrying: number | null
@@ -71,14 +73,14 @@ edge as materialized (
   ) f
 ),
 failures as materialized (
-  select d.kind, d.job_id, null::bigint as entry, d.at, f.reason <> 'expired' as is_run, true as is_dead, false as is_retrying, k.name, k.message
+  select d.kind, d.job_id, null::bigint as entry, d.at, f.reason <> 'expired' as is_run, true as is_dead, false as is_retrying, k.name, k.message, k.status, k.code
   from dead d
   cross join lateral (select reason, error from millrace.finished f where f.job_id = d.job_id limit 1) f
   cross join lateral (${errorKeyOf('f.error', 'f.reason')}) k
   where (d.at < (select at from edge)) is not true
     and ($kind::text is null or d.kind = $kind::text)
   union all
-  select j.kind, e.job_id, e.id, e.at, true, false, r.here is true, k.name, k.message
+  select j.kind, e.job_id, e.id, e.at, true, false, r.here is true, k.name, k.message, k.status, k.code
   from entries e
   cross join lateral (select kind from millrace.jobs j where j.id = e.job_id limit 1) j
   cross join lateral (select error from millrace.journal f where f.id = e.id limit 1) f
@@ -97,7 +99,7 @@ span as materialized (
 ),
 groups as materialized (
   select
-    kind, name, message,
+    kind, name, max(message) as message, status, code,
     count(*) filter (where is_run) as runs,
     count(*) filter (where is_dead) as dead,
     count(*) filter (where is_retrying) as retrying,
@@ -114,12 +116,12 @@ groups as materialized (
     from failures
     offset 0
   ) f
-  group by kind, name, message
+  group by kind, name, ${groupedMessage('message')}, status, code
   order by runs desc, dead desc, last_at desc
   limit $most::int
 )
 select
-  g.kind, g.name, g.message, g.runs::int4 as runs, g.dead::int4 as dead, g.retrying::int4 as retrying,
+  g.kind, g.name, g.message, g.status, g.code, g.runs::int4 as runs, g.dead::int4 as dead, g.retrying::int4 as retrying,
   ${milliseconds('g.first_at')} as first_at, ${milliseconds('g.last_at')} as last_at,
   g.example, left(e.error ->> 'stack', 8000) as stack, g.trend,
   ${milliseconds('edge.at')} as read_until

@@ -5,6 +5,7 @@ import { instantText } from '../../core/time/instant-text.ts'
 import { checkOptions } from '../../core/names.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import type { JobKind } from '../define/kind.ts'
+import { exactKey } from '../inspect/error-key.ts'
 import type { ErrorKey } from '../inspect/error-key.ts'
 import { failureGroups } from './failures-statements.ts'
 import type { FailureRow } from './failures-statements.ts'
@@ -86,7 +87,12 @@ function isGroup(row: FailureRow): row is GroupRow {
 function groupOf(row: GroupRow): FailureGroup {
   return {
     kind: row.kind,
-    error: { name: row.name ?? '', message: row.message ?? '' },
+    error: exactKey({
+      name: row.name ?? '',
+      message: row.message ?? '',
+      status: row.status === '' ? null : Number(row.status),
+      code: row.code,
+    }),
     runs: row.runs ?? 0,
     dead: row.dead ?? 0,
     retrying: row.retrying ?? 0,

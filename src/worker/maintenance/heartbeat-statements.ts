@@ -79,9 +79,6 @@ on conflict (worker) do update set stopped_at = excluded.stopped_at
 returning s.worker`,
   )
 
-/** The prefix of the note that `note_stall` writes. */
-export const STALL_NOTE = 'the event loop of its worker was blocked'
-
 const addNote = (table: string): string => `
   update millrace.${table}
   set note = concat_ws('; ', $note::text, note)

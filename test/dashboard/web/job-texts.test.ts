@@ -88,7 +88,9 @@ test('a job that ended or runs is explained by what happened to it', () => {
   expect(text({ ...end, state: 'cancelled' })).toBe(`It was cancelled at ${at(-10)}.`)
   expect(
     text({ state: 'running', startedAt: at(-42), cancelRequestedAt: at(-3), worker: 'w' }),
-  ).toBe('It has been running for 42 s in w. It was asked to stop 3 s ago.')
+  ).toBe(
+    'It has been running for 42 s in w. Cancellation was requested 3 s ago, but the handler has not stopped yet.',
+  )
 })
 
 test('a decision names who made it and why; without a name it only says what happened', () => {

@@ -192,6 +192,8 @@ export const COLUMNS: Readonly<Record<string, Readonly<Record<string, string>>>>
       kind: 'text',
       name: 'text',
       message: 'text',
+      status: 'text',
+      code: 'text',
       runs: 'int4',
       dead: 'int4',
       retrying: 'int4',

@@ -1,14 +1,19 @@
+import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { recordError } from '../../../src/core/recorded-error.ts'
+import { defineJob, InvalidOptionError } from '../../../src/index.ts'
+import type { ErrorKey, Mill } from '../../../src/index.ts'
 import { errorKey, errorKeyOf } from '../../../src/jobs/inspect/error-key.ts'
+import { withoutNumbers, withoutVariables } from '../../../src/core/message-rules.ts'
 import { ownFrame } from '../../../src/jobs/stats/failures.ts'
+import { collect } from '../../support/collect.ts'
 import { setup } from '../../support/mill.ts'
-
-const named = (name: string, message: string): Error => Object.assign(new Error(message), { name })
+import { startPglite } from '../../support/pglite.ts'
+import { CAUSES, thrown } from './error-samples.ts'
 
 test.each<[message: string, key: string]>([
   ['rate limit exceeded', 'rate limit exceeded'],
-  ['status 503 after 1200 ms', 'status # after # ms'],
+  ['status 503 after 1200 ms', 'status 503 after # ms'],
   ['', ''],
   ['   ', ''],
   ['\n\nInvalid `prisma.user.create()` call:\r\n  at 12', 'Invalid `prisma.user.create()` call:'],
@@ -19,19 +24,181 @@ test.each<[message: string, key: string]>([
   [`${'😀'.repeat(300)}1`, '😀'.repeat(200)],
   [`${'x'.repeat(150)} ${'7'.repeat(300)} y`, `${'x'.repeat(150)} # y`],
   ['1'.repeat(30), '#'],
-  [`a${'b1'.repeat(5_000)}`, 'a' + 'b#'.repeat(99) + 'b'],
+  [`a${'b1'.repeat(600)}`, '<id>'],
+  ['a\u0001b\u0002503', 'a b #'],
 ])('the message %j counts as %j, in JavaScript and in SQL', async (message, expected) => {
-  const recorded = recordError(named('HttpError', message))
+  const recorded = recordError(thrown('HttpError', message))
   const key = errorKey(recorded)
-  expect(key).toEqual({ name: 'HttpError', message: expected })
+  expect(key).toEqual({ name: 'HttpError', message: expected, exact: true })
   expect(errorKey(key)).toEqual(key)
   await using t = await setup()
   const { rows } = await t.sql.query(
-    `select k.* from (select $1::json as error) x cross join lateral (${errorKeyOf('x.error', 'null::text')}) k`,
+    `select k.name, k.message from (select $1::json as error) x cross join lateral (${errorKeyOf('x.error', 'null::text')}) k`,
     [JSON.stringify(recorded)],
   )
-  expect(rows).toEqual([key])
+  expect(rows).toEqual([{ name: 'HttpError', message: expected }])
 })
+
+const call = defineJob('call', { retry: { failures: 1 } })
+
+/** Makes a dead job for each error, and returns their ids. */
+async function die(mill: Mill, errors: readonly Error[]): Promise<string[]> {
+  await mill.enqueueMany(
+    call,
+    errors.map(() => undefined),
+  )
+  const handles = await mill.claim({ kinds: [call], limit: errors.length })
+  await Promise.all(handles.map((handle, at) => handle.fail(errors[at])))
+  return handles.map(({ id }) => id)
+}
+
+async function selected(mill: Mill, error: ErrorKey): Promise<Set<string>> {
+  return new Set((await collect(mill.jobs.dead({ error }))).map(({ id }) => id))
+}
+
+test(
+  'each cause is one group, and its key selects exactly its jobs',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const jobs: string[][] = []
+    for (const [, errors] of CAUSES) jobs.push(await die(t.mill, errors))
+    const { groups } = await t.mill.jobs.failures()
+    const listed = await collect(t.mill.jobs.dead())
+    for (const [at, [message]] of CAUSES.entries()) {
+      const ids = new Set(jobs[at])
+      const group = groups.find(({ example }) => ids.has(example))
+      expect(group).toMatchObject({ error: { message }, dead: ids.size })
+      const keys = listed.flatMap(({ id, error }) =>
+        ids.has(id) && error !== null ? [errorKey(error)] : [],
+      )
+      expect(keys).toContainEqual(group?.error)
+      for (const key of keys) expect(await selected(t.mill, key), key.message).toEqual(ids)
+      // As on the command line, which has only the text.
+      const byText = await selected(t.mill, { name: group?.error.name ?? '', message })
+      expect([...byText], message).toEqual(expect.arrayContaining([...ids]))
+    }
+    for (const { error, dead } of groups) {
+      expect(await t.mill.jobs.retry({ state: 'dead', error })).toMatchObject({ applied: dead })
+    }
+  },
+)
+
+/** The message of a key as the first release computed it. */
+function releasedKey(message: string): string {
+  const [line = ''] = message.trimStart().split('\n')
+  return line
+    .replaceAll(/[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}|[0-7][\dA-HJKMNP-TV-Z]{25}|\d+/g, '#')
+    .replaceAll(/#+/g, '#')
+}
+
+test(
+  'a key that an earlier release returned selects the same jobs as then',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const errors = CAUSES.flatMap(([, each]) => each)
+    const ids = await die(t.mill, errors)
+    const keys = errors.map(({ name, message }) => ({ name, message: releasedKey(message) }))
+    for (const key of keys) {
+      const expected = ids.filter(
+        (_id, at) => keys[at]?.name === key.name && keys[at].message === key.message,
+      )
+      expect(await selected(t.mill, key), key.message).toEqual(new Set(expected))
+    }
+  },
+)
+
+test('in a filter # matches any number, and a status or a code restricts it', async () => {
+  await using t = await setup()
+  const [denied, down, reset] = await die(t.mill, [
+    thrown('Error', 'status 401 for ada@example.org, order 1', { status: 401 }),
+    thrown('Error', 'status 503 for ada@example.org, order 2', { status: 503 }),
+    thrown('Error', 'status 0 for bo@example.org, order 3', { code: 'ECONNRESET' }),
+  ])
+  const any = 'status # for <email>, order #'
+  for (const [filter, expected] of [
+    [{ message: any }, [denied, down, reset]],
+    [{ message: 'status # for ada@example.org, order #' }, [denied, down]],
+    [{ message: 'status 503 for ada@example.org, order 77' }, [down]],
+    [{ message: 'status 401 for <email>, order #' }, [denied]],
+    [{ message: any, status: 503 }, [down]],
+    [{ message: any, status: null }, [reset]],
+    [{ message: any, code: null }, [denied, down]],
+    [{ message: any, code: 'ECONNRESET' }, [reset]],
+    [{ message: '<email>|.*' }, []],
+  ] as const) {
+    expect(await selected(t.mill, { name: 'Error', ...filter }), JSON.stringify(filter)).toEqual(
+      new Set(expected),
+    )
+  }
+})
+
+test.each<object>([
+  { status: '503' },
+  { code: 7 },
+  { code: 'a\u0000' },
+  { exact: 'yes' },
+  { causes: 1 },
+  { causes: [null] },
+])('a filter by an error with %j is rejected', async (fields) => {
+  await using t = await setup()
+  const error = { name: 'Error', message: 'no', ...fields }
+  expect(() => t.mill.jobs.dead({ error })).toThrow(InvalidOptionError)
+})
+
+const PIECES = [
+  ...String.raw`status Status_code HTTP http/1.1 code with got rows ms 503 404 200 50 7 Bad not found cus_ _ - . : :: ::1 ::ffff: / // ? @ # [ ] { ( ) " ' = , < > <id> \ 0x`.split(
+    ' ',
+  ),
+  ...'a f Z ſ K é ５ 😀 fe80 dead beef 10.0.0.1 N4fR8Lw QxTbLmWzKpRs https://a.test a@b.co 01ARZ3NDEKTSV4RRFFQ69G5FAV 3f2504e0-4f89-11d3-9a0c-0305e82c3301'.split(
+    ' ',
+  ),
+  ...[
+    ' ',
+    ' ',
+    ' ',
+    ' ',
+    ' ',
+    ': ',
+    '\t',
+    '\r',
+    '\n',
+    '[\n',
+    '`',
+    '\u00a0',
+    '\u0001',
+    '\u0002',
+    'x'.repeat(180),
+  ],
+]
+const piece = fc.oneof(
+  { weight: 6, arbitrary: fc.constantFrom(...PIECES) },
+  fc.stringMatching(/^[A-Za-z0-9]{1,18}$/),
+  fc.stringMatching(/^[0-9a-f:.]{1,12}$/),
+)
+const messages = fc.array(piece, { maxLength: 16, size: 'max' }).map((pieces) => pieces.join(''))
+
+test.each(['PostgreSQL', 'PGlite'])(
+  '%s computes the same keys as JavaScript for random messages',
+  { tags: ['slow'] },
+  async (engine) => {
+    await using t = await setup()
+    await using pglite = engine === 'PGlite' ? await startPglite() : undefined
+    const texts = fc.sample(messages, { seed: 1, numRuns: 4_000 })
+    const text = `select ${withoutVariables.sql('m')} as key, ${withoutNumbers.sql('m')} as old from json_array_elements_text($1::text::json) m`
+    const values = [JSON.stringify(texts)]
+    const { rows } = await (pglite === undefined
+      ? t.sql.query(text, values)
+      : pglite.query(text, values))
+    for (const [at, message] of texts.entries()) {
+      expect(rows[at], JSON.stringify(message)).toEqual({
+        key: withoutVariables.apply(message),
+        old: withoutNumbers.apply(message),
+      })
+    }
+  },
+)
 
 test('the frame of a stack is the first line outside of Node.js and node_modules', () => {
   const stack = [

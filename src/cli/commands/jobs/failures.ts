@@ -8,7 +8,8 @@ import type {
 } from '../../../index.ts'
 import { EXIT_OK } from '../../exit-code.ts'
 import type { ExitCode } from '../../exit-code.ts'
-import { ERROR_HELP, parseErrorKey } from '../../input/job-filter.ts'
+import { addErrorOptions, parseErrorKey } from '../../input/job-filter.ts'
+import type { ErrorFlags } from '../../input/job-filter.ts'
 import { groupCell, table } from '../../output/output.ts'
 import type { Output } from '../../output/output.ts'
 import { runReadOnly } from '../../run-command.ts'
@@ -24,13 +25,13 @@ export function addFailureCommands(group: Command): void {
       const options = { last: durationOption('--last', flags.last), kind: flags.kind }
       return runReadOnly(command, (mill, { output }) => failures(mill, output, options))
     })
-  group
+  const list = group
     .command('dead')
     .description('list dead jobs, most recently failed first')
     .option('-k, --kind <name>', 'only this kind; repeat it for several', collectValues)
     .option('-q, --queue <name>', 'only this queue; repeat it for several', collectValues)
     .option('--group <name>', 'only this group; repeat it for several', collectGroups)
-    .option('--error <error>', ERROR_HELP)
+  addErrorOptions(list)
     .option('-n, --limit <number>', 'the maximum number of jobs', '20')
     .option('--cursor <cursor>', 'continue from the cursor of the previous page')
     .option('--within <duration>', 'the time limit of the search: 10s')
@@ -39,7 +40,7 @@ export function addFailureCommands(group: Command): void {
         kind: flags.kind,
         queue: flags.queue,
         group: flags.group,
-        error: parseErrorKey(flags.error),
+        error: parseErrorKey(flags),
       }
       const options = {
         limit: countOption('--limit', flags.limit, 1),
@@ -55,11 +56,10 @@ interface FailuresFlags {
   readonly kind?: string
 }
 
-interface DeadFlags {
+interface DeadFlags extends ErrorFlags {
   readonly kind?: readonly string[]
   readonly queue?: readonly string[]
   readonly group?: readonly string[]
-  readonly error?: string
   readonly limit: string
   readonly cursor?: string
   readonly within?: string
@@ -71,7 +71,18 @@ async function failures(mill: Mill, output: Output, options: FailuresOptions): P
     found.groups.length === 0
       ? `no run failed since ${found.from.toISOString()}`
       : table(
-          ['kind', 'error', 'runs', 'dead', 'retrying', 'first', 'last', 'example'],
+          [
+            'kind',
+            'error',
+            'runs',
+            'dead',
+            'retrying',
+            'first',
+            'last',
+            'example',
+            'status',
+            'code',
+          ],
           found.groups.map((group) => [
             group.kind,
             errorText(group.error),
@@ -81,7 +92,10 @@ async function failures(mill: Mill, output: Output, options: FailuresOptions): P
             group.firstAt,
             group.lastAt,
             group.example,
+            group.error.status ?? undefined,
+            group.error.code ?? undefined,
           ]),
+          ['status', 'code'],
         ),
   )
   if (!found.isComplete) {

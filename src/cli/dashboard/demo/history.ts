@@ -6,6 +6,7 @@ import { generateRuns, MAX_FAILURES } from './past-runs.ts'
 import type { PastRun } from './past-runs.ts'
 import { sellerOf, WORKLOADS } from './workloads.ts'
 import type { Workload } from './workloads.ts'
+import { recordError } from '../../../core/recorded-error.ts'
 
 /** Rows for the tables of Millrace: the jobs that ended within the last hour. */
 export interface History {
@@ -93,7 +94,7 @@ function errorRow(error: Error | null): Row | null {
   if (error === null) return null
   const { name, message } = error
   const stack = `${name}: ${message}\n    at run (file:///shop/dist/jobs.js:41:17)`
-  return { name, message, code: null, stack, truncated: false }
+  return { ...recordError(error), stack }
 }
 
 const isoText = (at: number): string => new Date(at).toISOString()

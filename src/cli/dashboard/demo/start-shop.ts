@@ -7,6 +7,7 @@ import {
   EXPIRE_CART,
   LARGE_SELLER,
   LISTINGS,
+  PRICE_LIST,
   SMALL_SELLERS,
   simulateError,
   REPORT,
@@ -57,14 +58,27 @@ function createWorker(mill: Mill, random: Random): Worker {
   for (const workload of WORKLOADS) {
     worker.handle(workload.kind, (_input, run) => simulate(workload, random, run))
   }
+  worker.handle(PRICE_LIST, (_input, run) => importPrices(random, run))
   worker.use(fulfilmentHandlers(random))
   return worker
 }
 
-async function simulate(workload: Workload, random: Random, { signal }: Run): Promise<void> {
-  await pause(runTime(workload, random), undefined, { signal })
+async function simulate(workload: Workload, random: Random, run: Run): Promise<void> {
+  run.log(`starting ${run.kind}`)
+  await pause(runTime(workload, random), undefined, { signal: run.signal })
   const error = simulateError(workload, 0, random)
   if (error !== undefined) throw error
+}
+
+const PRICE_PAGES = 120
+
+async function importPrices(random: Random, run: Run): Promise<void> {
+  run.log('reading https://supplier.example/prices.csv?token=8c1f27e0')
+  for (let page = 1; page <= PRICE_PAGES; page += 1) {
+    await pause(2_000, undefined, { signal: run.signal })
+    run.log(`page ${page}: ${random.integer(0, 40)} prices changed`)
+    run.progress(page, PRICE_PAGES, `importing page ${page}`)
+  }
 }
 
 /** Creates the initial state: delayed jobs, jobs without a worker, a halted key, a paused queue. */
@@ -90,6 +104,7 @@ async function prepare(mill: Mill, random: Random): Promise<void> {
     input: { month: 0, format: 'csv' },
   })
   await mill.schedule('sweep-carts', { every: '1m', kind: EXPIRE_CART, input: { cart: 0 } })
+  await mill.enqueue(PRICE_LIST, { supplier: 'northwind' })
   await mill.queues.pause('imports')
 }
 

@@ -9,6 +9,8 @@ type ShopKind = JobKind<KindTypes & { input: Input; parsed: Input }>
 export interface SimulatedError {
   readonly name: string
   readonly message: (random: Random) => string
+  /** More properties of the error. */
+  readonly fields?: object
   /** The share of all runs that fail with it. */
   readonly share: number
   /** Minutes before the start of the demo between which most runs failed with it. */
@@ -84,10 +86,16 @@ export const WORKLOADS: readonly Workload[] = [
       {
         name: 'PaymentError',
         message: () => 'rate limit exceeded',
+        fields: { status: 429, code: 'rate_limit' },
         share: 0.01,
         outage: [27, 18],
       },
-      { name: 'PaymentError', message: () => 'card declined', share: 0.01 },
+      {
+        name: 'PaymentError',
+        message: () => 'card declined',
+        fields: { status: 402, code: 'card_declined' },
+        share: 0.01,
+      },
     ],
     input: (random) => ({
       order: order(random),
@@ -121,6 +129,7 @@ export const WORKLOADS: readonly Workload[] = [
         name: 'FetchError',
         message: (random) =>
           `request to https://crm.example/api/contacts/${random.integer(80_000, 89_999)} failed with status 503`,
+        fields: { status: 503, cause: new Error('no healthy upstream') },
         share: 0.12,
       },
     ],
@@ -145,6 +154,9 @@ export const REPORT: ShopKind = defineJob('build-report', {
   queue: 'reports',
 })
 
+/** A long job with a log and progress messages. */
+export const PRICE_LIST: ShopKind = defineJob('import-price-list', { input: typed<Input>() })
+
 /** The kind that a schedule enqueues. */
 export const EXPIRE_CART: ShopKind = CARTS.kind
 
@@ -161,11 +173,11 @@ export function simulateError(
   minutesAgo: number,
   random: Random,
 ): Error | undefined {
-  for (const { name, message, share, outage } of errors) {
+  for (const { name, message, fields, share, outage } of errors) {
     const [from, until] = outage ?? [0, 0]
     const isOutage = minutesAgo < from && minutesAgo >= until
     if (random.next() < (isOutage ? OUTAGE_SHARE : share)) {
-      return Object.assign(new Error(message(random)), { name })
+      return Object.assign(new Error(message(random)), { name }, fields)
     }
   }
   return undefined

@@ -1,19 +1,57 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
-import type { EntryResponse } from '../../api-types/jobs.ts'
+import type { JobErrorResponse, RunErrorResponse } from '../../api-types/jobs.ts'
+import { errorFields } from '../format/errors.ts'
 import { foldFrames } from '../format/fold-frames.ts'
 
-type RecordedError = NonNullable<EntryResponse['error']>
-
-/** An error: its first line, and its stack if there is one. */
-export function ErrorText({ error, isOpen }: { error: RecordedError; isOpen: boolean }): VNode {
+/** An error: its first line, status, code and causes, and its stack if there is one. */
+export function ErrorText({ error, isOpen }: { error: RunErrorResponse; isOpen: boolean }): VNode {
   const text = `${error.name}: ${error.message}`
-  if (error.stack === null || error.stack === '') return <p class="error">{text}</p>
   return (
-    <details class="error" open={isOpen}>
-      <summary>{text.split('\n', 1)[0]}</summary>
-      <Stack text={restOf(error.stack, text)} />
-    </details>
+    <>
+      {error.stack === null || error.stack === '' ? (
+        <p class="error">
+          {text} <ErrorFields of={error} />
+        </p>
+      ) : (
+        <details class="error" open={isOpen}>
+          <summary>
+            {text.split('\n', 1)[0]} <ErrorFields of={error} />
+          </summary>
+          <Stack text={restOf(error.stack, text)} />
+        </details>
+      )}
+      <Causes of={error} />
+    </>
+  )
+}
+
+export function ErrorFields({ of }: { of: JobErrorResponse }): VNode {
+  return (
+    <>
+      {errorFields(of).map((field) => (
+        <>
+          <bdi class="error-field">{field}</bdi>{' '}
+        </>
+      ))}
+    </>
+  )
+}
+
+export function Causes({ of: { causes } }: { of: RunErrorResponse }): VNode | null {
+  if (causes === undefined) return null
+  return (
+    <div class="d cause-chain">
+      {causes.map((cause, at) => (
+        <p key={at}>
+          <span class="dim">Caused by</span>{' '}
+          <bdi>
+            {cause.name}: {cause.message}
+          </bdi>{' '}
+          <ErrorFields of={cause} />
+        </p>
+      ))}
+    </div>
   )
 }
 

@@ -35,9 +35,10 @@ export async function mutateJob(
   body: object,
   success: SuccessNotice<ChangeResponse>,
 ): Promise<void> {
-  function text({ applied, blocked }: ChangeResponse): string {
-    if (applied > 0) return String(success.text)
-    return blocked === undefined
+  function text(response: ChangeResponse): string {
+    if (response.applied > 0)
+      return typeof success.text === 'string' ? success.text : success.text(response)
+    return response.blocked === undefined
       ? 'Nothing changed: the job is now in a different state.'
       : 'Nothing changed: a hook blocks the retry. Select the job in the job list to see the options.'
   }

@@ -14,6 +14,7 @@ import { queryCache, useQuery } from '../../store/use-query.ts'
 import { navigate } from '../../store/route.ts'
 import { fragmentOf } from '../../format/fragment.ts'
 import { FailureRow } from './failure-row.tsx'
+import { errorLine } from '../../format/errors.ts'
 
 const PERIODS = [
   ['15m', '15 minutes'],
@@ -99,7 +100,7 @@ export function FailuresPage({ route }: PageProps): VNode {
 }
 
 function textOf({ kind, error }: FailureResponse): string {
-  return `${kind} ${error.name} ${error.message}`
+  return `${kind} ${errorLine(error)}`
 }
 
 function set(filter: { last: string; kind: string }): void {

@@ -9,6 +9,8 @@ import { Count, Name } from '../../components/labels.tsx'
 import { Link } from '../../components/link.tsx'
 import { useMayOperate } from '../../store/session.ts'
 import { pluralize } from '../../format/numbers.ts'
+import { ErrorFields } from '../../components/error-text.tsx'
+import { errorLine } from '../../format/errors.ts'
 
 interface FailureRowProps {
   readonly group: FailureResponse
@@ -30,6 +32,7 @@ export function FailureRow({ group, isComplete, isOpen, toggle }: FailureRowProp
         <td class="err">
           <button type="button" class="opens" aria-expanded={isOpen} data-row="" onClick={toggle}>
             <span class="line-of-error">
+              <ErrorFields of={error} />
               {error.name}: {error.message}
             </span>
           </button>
@@ -70,7 +73,7 @@ function Detail({
 }: FailureResponse & { isComplete: boolean }): VNode {
   const [isRetrying, setRetrying] = useState(false)
   const mayOperate = useMayOperate()
-  const text = `${error.name}: ${error.message}`
+  const text = errorLine(error)
   return (
     <>
       <pre class="wrap" tabIndex={0}>

@@ -2,6 +2,7 @@ import type { JobErrorResponse, StateName, WaitingName } from '../../../api-type
 import type { JobsFilter } from '../../../api-types/requests.ts'
 import type { FullRoute, HiddenParams } from '../../store/route.ts'
 import { JOB_STATUSES } from '../../format/states.ts'
+import { errorLine } from '../../format/errors.ts'
 
 /** The filters of the page, as stored in the URL and the history entry. */
 export interface JobFilters {
@@ -106,7 +107,7 @@ export function activeFilters(
   if (dedupKey !== '') labels.push([`with key ${dedupKey}`, { ...filters, dedupKey: '' }])
   if (text !== '') labels.push([`whose input contains “${text}”`, { ...filters, text: '' }])
   if (error !== null) {
-    labels.push([`with error ${error.name}: ${error.message}`, { ...filters, error: null }])
+    labels.push([`with error ${errorLine(error)}`, { ...filters, error: null }])
   }
   return labels
 }

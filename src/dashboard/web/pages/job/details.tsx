@@ -139,6 +139,7 @@ export function Progress({ of }: { of: NonNullable<Job['progress']> }): VNode {
     <p class="progress">
       {of.total === null ? null : <progress value={of.done} max={of.total} aria-label="Progress" />}
       {text} done
+      {of.message === undefined ? null : <bdi class="progress-message">{of.message}</bdi>}
     </p>
   )
 }

@@ -47,9 +47,10 @@ export function entryText(entry: EntryResponse, isWorkflow = false): EntryText {
   }
 }
 
-function lostText({ recoveredBy }: EntryResponse): string {
+function lostText({ recoveredBy, wasBlocked }: EntryResponse): string {
   const who = recoveredBy ?? 'Another worker'
-  return `Its lease expired without a renewal. ${who} put the job back in the queue.`
+  const why = wasBlocked === true ? ', because the event loop was blocked' : ''
+  return `Its lease expired without a renewal${why}. ${who} put the job back in the queue.`
 }
 
 function deadTitle(run: string, reason: string | null): string {

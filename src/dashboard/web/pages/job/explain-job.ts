@@ -55,7 +55,7 @@ function runningText({ startedAt, worker, cancelRequestedAt }: Job, now: number)
   const since = startedAt === null ? '' : ` for ${distanceText(now - Date.parse(startedAt))}`
   const opening = `It has been running${since} in ${worker ?? 'a worker'}.`
   if (cancelRequestedAt === null) return opening
-  return `${opening} It was asked to stop ${distanceText(now - Date.parse(cancelRequestedAt))} ago.`
+  return `${opening} Cancellation was requested ${distanceText(now - Date.parse(cancelRequestedAt))} ago, but the handler has not stopped yet.`
 }
 
 function tookText({ startedAt, finishedAt, run }: Job): string {

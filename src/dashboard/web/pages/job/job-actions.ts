@@ -1,8 +1,10 @@
-import type { JobResponse, ReasonResponse } from '../../../api-types/jobs.ts'
+import type { ChangeResponse, JobResponse, ReasonResponse } from '../../../api-types/jobs.ts'
 import { mutate, mutateJob } from '../../store/mutate.ts'
 import { endHold, resume } from '../queue-list/queue-actions.ts'
 
-type Job = Pick<JobResponse, 'id' | 'kind' | 'queue' | 'group' | 'dueAt'>
+type Job = Pick<JobResponse, 'id' | 'kind' | 'queue' | 'group' | 'dueAt'> & {
+  readonly state?: string
+}
 
 export function retry(job: Job): Promise<void> {
   const undo = { label: 'Cancel it again', run: () => void cancel(job) }
@@ -10,8 +12,13 @@ export function retry(job: Job): Promise<void> {
 }
 
 export function cancel(job: Job): Promise<void> {
-  const undo = { label: 'Retry', run: () => void retry(job) }
-  return mutateJob('jobs/cancel', { ids: [job.id] }, { text: `${job.kind} was cancelled.`, undo })
+  // A job cannot be retried while it runs.
+  const undo = job.state === 'running' ? undefined : { label: 'Retry', run: () => void retry(job) }
+  const text = ({ running }: ChangeResponse): string =>
+    running === undefined
+      ? `${job.kind} was cancelled.`
+      : `Cancellation of ${job.kind} was requested. It runs until its handler stops.`
+  return mutateJob('jobs/cancel', { ids: [job.id] }, { text, undo })
 }
 
 /** The handler keeps running, but can no longer write. So the only undo is a new run. */

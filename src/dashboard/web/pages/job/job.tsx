@@ -1,10 +1,12 @@
 import type { VNode } from 'preact'
+import { useEffect } from 'preact/hooks'
 import { formatNumber } from '../../../../core/numbers.ts'
 import type {
   DocumentResponse,
   JobDetailsResponse,
   JobPageResponse,
 } from '../../../api-types/jobs.ts'
+import { clock } from '../../clock.ts'
 import { Page } from '../../layout/page.tsx'
 import { CopyButton } from '../../components/copy-button.tsx'
 import { Document } from '../../components/document.tsx'
@@ -21,7 +23,10 @@ import { Children } from './children.tsx'
 import { explainJob } from './explain-job.ts'
 import { JobDetails, KindStats, Progress } from './details.tsx'
 import { History } from './history.tsx'
+import { LastError } from './last-error.tsx'
+import { Log } from './log.tsx'
 import { NoRecord } from './no-record.tsx'
+import { runWarnings } from './run-warnings.ts'
 import { Signals } from './signals.tsx'
 import { Steps } from './steps.tsx'
 
@@ -59,10 +64,13 @@ export function JobPage({ id }: { id: string }): VNode {
   )
 }
 
+const LAST_LINES_MS = 2_000
+
 function JobContent({
   job,
   explain,
   journal,
+  log,
   steps,
   signals,
   parent,
@@ -73,6 +81,15 @@ function JobContent({
   // The error of an earlier run says nothing about a job that runs or has completed.
   const isFailing = job.state === 'dead' || job.waiting === 'retrying'
   const isWorkflow = steps.items.length > 0
+  // The page stops polling a job that has ended, but its last lines may be stored a moment later.
+  const hasJustEnded = job.finishedAt !== null && now - Date.parse(job.finishedAt) < LAST_LINES_MS
+  useEffect(
+    () =>
+      hasJustEnded
+        ? clock.after(LAST_LINES_MS, () => queryCache.refetch(`jobs/${job.id}`))
+        : undefined,
+    [hasJustEnded, job.id],
+  )
   const command = `npx --no-install millrace jobs ${isWorkflow ? 'steps' : 'journal'} ${job.id}`
   return (
     <>
@@ -87,6 +104,10 @@ function JobContent({
           </>
         ) : null}
       </p>
+      {isFailing ? <LastError job={job} journal={journal} /> : null}
+      {runWarnings({ job, journal, kind }, now).map((text) => (
+        <p class="run-warning">{text}</p>
+      ))}
       {job.progress === null ? null : <Progress of={job.progress} />}
       <Actions job={job} explain={explain} steps={steps} hasHook={hook !== undefined} />
       <div class="cols">
@@ -94,6 +115,9 @@ function JobContent({
           {isWorkflow ? <Steps job={job} steps={steps} /> : null}
           <Signals signals={signals} />
           {isWorkflow ? <Children parent={job.id} /> : null}
+          {log === null || log.items.length === 0 ? null : (
+            <Log key={job.id} job={job} newest={log} />
+          )}
           <History job={job} journal={journal} isWorkflow={isWorkflow} />
           <Documents job={job} />
         </div>
@@ -128,7 +152,7 @@ function Documents({ job }: { job: JobDetailsResponse }): VNode {
     return (
       <section>
         <h2>Input</h2>
-        <p class="dim">You do not have permission to see inputs and results.</p>
+        <p class="dim">You do not have permission to see inputs, results and logs.</p>
       </section>
     )
   }

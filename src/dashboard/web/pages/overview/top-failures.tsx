@@ -3,6 +3,7 @@ import { formatNumber } from '../../../../core/numbers.ts'
 import type { FailureResponse } from '../../../api-types/overview.ts'
 import { Empty } from '../../components/table.tsx'
 import { Link } from '../../components/link.tsx'
+import { errorLine } from '../../format/errors.ts'
 
 /** The most frequent errors. Null while loading. */
 export function TopFailures({ of }: { of: readonly FailureResponse[] | null }): VNode {
@@ -16,7 +17,7 @@ export function TopFailures({ of }: { of: readonly FailureResponse[] | null }): 
       ) : (
         <ul class="causes">
           {(of ?? []).map(({ kind, error, runs }) => {
-            const text = `${error.name}: ${error.message}`
+            const text = errorLine(error)
             return (
               <li key={`${kind} ${text}`}>
                 <Link page="failures" query={{ kind }}>
