@@ -76,7 +76,7 @@ test('a running job is asked to stop, then force-cancelled', async () => {
   await go(`/jobs/${id}`)
   await page.getByText(/^It has been running for/).waitFor()
   await page.getByRole('button', { name: 'Cancel' }).click()
-  await page.getByText(/It was asked to stop/).waitFor()
+  await page.getByText(/Cancellation was requested/).waitFor()
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'running' })
   await page.getByRole('button', { name: 'Force' }).click()
   await page.getByText(/^charge-card was force-cancelled/).waitFor()

@@ -72,7 +72,8 @@ test('a worker shows what it runs, and is asked to stop one job', async () => {
   await page.getByText('2 of 4 slots of 1 live worker busy.').waitFor()
   await page.getByRole('table', { name: 'Workers' }).getByRole('button').first().click()
   await page.getByRole('button', { name: 'Cancel' }).first().click()
-  await page.getByText('charge-card was cancelled.').waitFor()
+  // The handler may stop before the response.
+  await page.getByText(/charge-card was (cancelled|requested)/).waitFor()
   await expect.poll(async () => (await mill.jobs.stats()).total.running).toBe(1)
   await page.getByText('1 of 4 slots of 1 live worker busy.').waitFor()
 })
