@@ -1,4 +1,4 @@
-import type { JobResponse, ReasonResponse } from '../../../api-types/jobs.ts'
+import type { ChangeResponse, JobResponse, ReasonResponse } from '../../../api-types/jobs.ts'
 import { mutate, mutateJob } from '../../store/mutate.ts'
 import { endHold, resume } from '../queue-list/queue-actions.ts'
 import { showBulkDialog } from '../../components/bulk-dialog.tsx'
@@ -26,7 +26,10 @@ export async function cancel(job: JobWithState): Promise<void> {
 
 function cancelAtOnce(job: Job): Promise<void> {
   const undo = { label: 'Undo', run: () => void retry({ ...job, state: 'cancelled' }) }
-  return mutateJob('jobs/cancel', { ids: [job.id] }, { text: `${job.kind} was cancelled.`, undo })
+  // It may have started since the page was loaded.
+  const text = ({ running }: ChangeResponse): string =>
+    `${job.kind} was ${running === undefined ? 'cancelled' : 'asked to stop'}.`
+  return mutateJob('jobs/cancel', { ids: [job.id] }, { text, undo })
 }
 
 export async function force(job: Job): Promise<void> {
