@@ -31,6 +31,7 @@ export type PageName =
   | 'streams'
   | 'locks'
   | 'outboxes'
+  | 'audit'
   | 'server'
 
 /** Something that needs attention, and how to fix it. */
@@ -128,7 +129,7 @@ export interface OverviewResponse extends PolledResponse {
   }[]
 }
 
-/** Failed runs of one kind with the same error. Digits in messages are replaced by `#`. */
+/** Failed runs of one kind with the same error. Placeholders such as `#` replace the parts of a message that vary. */
 export interface FailureResponse {
   readonly kind: string
   readonly error: GroupErrorResponse

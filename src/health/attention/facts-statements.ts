@@ -8,6 +8,7 @@ import {
   firstJobsOfGroups,
 } from '../../jobs/inspect/group-statements.ts'
 import { KNOWN_WORKERS } from '../../jobs/inspect/known-workers.ts'
+import { STALL_NOTE } from '../../core/contracts/stall-note.ts'
 
 /** What a worker reported last. */
 export interface WorkerRow {

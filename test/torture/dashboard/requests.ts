@@ -56,6 +56,13 @@ export async function listRequests(sql: Client): Promise<readonly TimedRequest[]
       budget: 400,
       route: `failures?last=7d&kind=${FILLED.commonKind}`,
     },
+    {
+      page: 'Jobs',
+      what: 'options of an unknown kind',
+      budget: 1_200,
+      route: 'kinds/options?kind=unknown',
+    },
+    { page: 'Audit log', what: '', budget: 20, route: 'decisions' },
     { page: 'Workers', what: '', budget: 20, route: 'workers' },
     { page: 'Schedules', what: '', budget: 20, route: 'schedules' },
     { page: 'Locks', what: '', budget: 20, route: 'locks' },

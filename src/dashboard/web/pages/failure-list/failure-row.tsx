@@ -2,13 +2,15 @@ import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import { formatNumber } from '../../../../core/numbers.ts'
 import type { FailureResponse } from '../../../api-types/overview.ts'
-import { BulkDialog } from '../../components/bulk-dialog.tsx'
+import { BulkDialog, showBulkDialog } from '../../components/bulk-dialog.tsx'
 import { Moment } from '../../components/time.tsx'
 import { TrendBars } from '../../components/trend.tsx'
 import { Count, Name } from '../../components/labels.tsx'
 import { Link } from '../../components/link.tsx'
 import { useMayOperate } from '../../store/session.ts'
 import { pluralize } from '../../format/numbers.ts'
+import { ErrorFields } from '../../components/error-text.tsx'
+import { errorLine } from '../../format/errors.ts'
 
 interface FailureRowProps {
   readonly group: FailureResponse
@@ -30,6 +32,7 @@ export function FailureRow({ group, isComplete, isOpen, toggle }: FailureRowProp
         <td class="err">
           <button type="button" class="opens" aria-expanded={isOpen} data-row="" onClick={toggle}>
             <span class="line-of-error">
+              <ErrorFields of={error} />
               {error.name}: {error.message}
             </span>
           </button>
@@ -70,7 +73,7 @@ function Detail({
 }: FailureResponse & { isComplete: boolean }): VNode {
   const [isRetrying, setRetrying] = useState(false)
   const mayOperate = useMayOperate()
-  const text = `${error.name}: ${error.message}`
+  const text = errorLine(error)
   return (
     <>
       <pre class="wrap" tabIndex={0}>
@@ -88,6 +91,21 @@ function Detail({
         {mayOperate && dead > 0 ? (
           <button type="button" class="main" data-key="r" onClick={() => setRetrying(true)}>
             Retry {isComplete ? pluralize(dead, 'dead job') : 'all dead jobs with this error'}
+          </button>
+        ) : null}
+        {mayOperate && dead > 0 ? (
+          <button
+            type="button"
+            class="danger"
+            onClick={() =>
+              showBulkDialog({
+                verb: 'Delete',
+                selection: { filter: { state: ['dead'], kind: [kind], error } },
+                description: `Dead jobs of kind ${kind} with the error ${text}.`,
+              })
+            }
+          >
+            Delete dead jobs
           </button>
         ) : null}
         {dead > 0 ? (
