@@ -1,5 +1,6 @@
 import { sum } from '../core/numbers.ts'
 import type { Count, DurationCounts, QueueRecord, QueueStats } from '../index.ts'
+import { findingsMetric } from './findings.ts'
 import type { Snapshot, KindSnapshot } from './snapshot.ts'
 import type { Histogram, Metric, Sample } from './text-format.ts'
 import { percentileMetrics } from './percentiles.ts'
@@ -11,6 +12,7 @@ export function metricsOf(snapshot: Snapshot): readonly Metric[] {
     ...runMetrics(snapshot.kinds),
     ...percentileMetrics(snapshot),
     ...otherMetrics(snapshot),
+    findingsMetric(snapshot.findings),
   ]
 }
 

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
-import { cureParts } from '../../../src/dashboard/web/format/cure-parts.ts'
 import {
   distanceText,
   durationText,
   percentileText,
 } from '../../../src/dashboard/web/format/duration.ts'
+import { cureParts } from '../../../src/core/cure-parts.ts'
 import { foldFrames } from '../../../src/dashboard/web/format/fold-frames.ts'
 import { indentJson } from '../../../src/dashboard/web/format/indent-json.ts'
 import {
