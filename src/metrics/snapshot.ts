@@ -1,10 +1,12 @@
 import { defineStream, typed } from '../index.ts'
 import type {
+  Finding,
   HaltedKey,
   JobTotals,
   Mill,
   QueueRecord,
   QueueStats,
+  Rates,
   ScheduleRecord,
   Stats,
 } from '../index.ts'
@@ -15,10 +17,12 @@ import type { WorkerCounter } from './worker-counts.ts'
 export interface Snapshot {
   readonly stats: Stats
   readonly kinds: readonly KindSnapshot[]
+  readonly rates: Rates
   readonly queues: readonly QueueRecord[]
   readonly schedules: readonly ScheduleRecord[]
   readonly consumers: readonly { stream: string; consumer: string; lag: number }[]
   readonly halted: readonly HaltedKey[]
+  readonly findings: readonly Finding[]
 }
 
 /** A queue and kind: its jobs, and what happened since counting started. */
@@ -41,17 +45,28 @@ const ANY = { data: typed<unknown>() }
 export async function readSnapshot(mill: Mill): Promise<Snapshot> {
   const stats = await mill.jobs.stats()
   const totals = await mill.jobs.totals()
+  const rates = await mill.jobs.rates({ last: '5m' })
   const workers = createWorkerCounter(await mill.workers.list(), stats)
   const queues = await mill.queues.list()
   const schedules = await mill.schedules.list()
   const halted = await mill.outboxes.halted()
+  const findings = await mill.health.attention()
   const consumers: Snapshot['consumers'][number][] = []
   for (const { stream } of await mill.streams.list()) {
     for (const { as, lag } of await mill.streams.consumers(defineStream(stream, ANY))) {
       consumers.push({ stream, consumer: as, lag })
     }
   }
-  return { stats, kinds: kindsOf(stats, totals, workers), queues, schedules, consumers, halted }
+  return {
+    stats,
+    rates,
+    kinds: kindsOf(stats, totals, workers),
+    queues,
+    schedules,
+    consumers,
+    halted,
+    findings,
+  }
 }
 
 function kindsOf(

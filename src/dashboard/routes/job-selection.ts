@@ -108,7 +108,10 @@ async function selectJobs(call: Call, context: RouteContext): Promise<Selection>
   checkRestricts(parameters.object('filter') ?? {})
   const filter = await parseJobFilter({ ...call, parameters: fields }, context)
   const id = fields.strings('id')
-  return id === undefined ? filter : { ...filter, id }
+  if (id === undefined) return filter
+  // A search may name ids too.
+  const searched = new Set([filter.id ?? id].flat())
+  return { ...filter, id: id.filter((each) => searched.has(each)) }
 }
 
 /** The library checks this too, but would take the bounds of `countedAt` for a restriction. */
