@@ -8,7 +8,6 @@ import {
   firstJobsOfGroups,
 } from '../../jobs/inspect/group-statements.ts'
 import { KNOWN_WORKERS } from '../../jobs/inspect/known-workers.ts'
-import { STALL_NOTE } from '../../core/contracts/stall-note.ts'
 
 /** What a worker reported last. */
 export interface WorkerRow {

@@ -1,6 +1,6 @@
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
-import { STALL_NOTE } from '../../worker/maintenance/heartbeat-statements.ts'
+import { STALL_NOTE } from '../../core/contracts/stall-note.ts'
 
 export interface RecentRunsRow {
   readonly kind: string
