@@ -4,6 +4,7 @@ import { Page } from '../../layout/page.tsx'
 import { Charts, useChartKinds } from '../../components/charts/charts.tsx'
 import { Findings } from '../../components/findings.tsx'
 import { EmptyPage } from '../../components/table.tsx'
+import type { QueryState } from '../../store/query-cache.ts'
 import { queryCache, useQuery } from '../../store/use-query.ts'
 import { QueueSummary } from './queue-summary.tsx'
 import { TopFailures } from './top-failures.tsx'
@@ -16,11 +17,7 @@ export function OverviewPage(): VNode {
   // Kinds that run rarely have charts, although the last hour has nothing.
   const hasHistory = useChartKinds().length > 0
   return (
-    <Page
-      title={data === null ? 'Overview' : headingOf(data.attention.length)}
-      query={query}
-      refetch={() => queryCache.refetch('overview')}
-    >
+    <Page title={headingOf(query)} query={query} refetch={() => queryCache.refetch('overview')}>
       {data === null || data.attention.length === 0 ? null : (
         <Findings of={data.attention} here="overview" />
       )}
@@ -40,7 +37,11 @@ export function OverviewPage(): VNode {
   )
 }
 
-function headingOf(count: number): string {
+function headingOf({ data, error }: QueryState<OverviewResponse>): string {
+  // The last findings may be out of date.
+  if (error !== null) return 'Status unknown'
+  if (data === null) return 'Overview'
+  const count = data.attention.length
   if (count === 0) return 'Nothing needs attention'
   return count === 1 ? '1 thing needs attention' : `${count} things need attention`
 }

@@ -1,0 +1,81 @@
+import { defineJob } from 'millrace'
+import { expect, test } from 'vitest'
+import { until } from '../../support/until.ts'
+import { useBrowser } from './fixture.ts'
+import { openIncident } from './incident.ts'
+import { charge, fail, orders } from './shop.ts'
+
+const browser = useBrowser()
+const { show } = browser
+
+test('a notice closes by itself, but not while it has the focus', async () => {
+  const { page } = await show({
+    at: '/queues/billing',
+    fill: (mill) => mill.enqueueMany(charge, orders(1)),
+  })
+  await page.clock.install()
+  await page.reload()
+  await page.getByRole('button', { name: 'Pause queue' }).click()
+  await page.getByRole('dialog').getByRole('button', { name: 'Pause queue' }).click()
+  const notice = page.locator('.notice')
+  await notice.getByRole('button', { name: 'Close' }).focus()
+  await page.clock.runFor(60_000)
+  expect(await notice.innerText()).toContain('The queue billing was paused.')
+
+  await page.getByRole('main').focus()
+  await expect
+    .poll(async () => {
+      await page.clock.runFor(20_000)
+      return notice.count()
+    })
+    .toBe(0)
+})
+
+test('the overview has one row for each queue, with its status', async () => {
+  const { page } = await show({
+    async fill(mill) {
+      await mill.enqueue(defineJob('welcome', { queue: 'mail' }))
+      await mill.enqueue(defineJob('receipt', { queue: 'mail' }))
+      await mill.enqueue(defineJob('report', { queue: 'reports' }), undefined, { delay: '1h' })
+      await mill.queues.pause('imports')
+    },
+  })
+  const rows = page.getByRole('table', { name: 'Queues' }).locator('tbody tr')
+  await expect
+    .poll(async () => (await rows.allInnerTexts()).map((row) => row.replaceAll(/\s+/g, ' ')))
+    .toEqual([
+      expect.stringMatching(/^imports Paused 0/),
+      expect.stringMatching(/^mail No worker receipt ?welcome 2 /),
+      expect.stringMatching(/^reports Idle report 0/),
+    ])
+})
+
+test('a kind whose only run failed is shown as failing', async () => {
+  const incident = await openIncident(browser)
+  await incident.mill.enqueueMany(charge, orders(1))
+  await fail(incident.mill, 1, 'card declined')
+  await incident.passMinutes(1 / 6)
+  await until(async () => (await incident.mill.jobs.totals())[0]?.failed === 1)
+  await incident.expectFindings(/1 job died/)
+  await incident.operator.follow('Queues')
+  const cell = incident.page.getByRole('cell', { name: '100 %' })
+  expect(await cell.getAttribute('class')).toContain('dead')
+})
+
+test('each empty page says what would fill it', async () => {
+  const { page, go } = await show()
+  const headings = {
+    '': 'No jobs yet',
+    failures: 'No failures',
+    queues: 'No queues yet',
+    workers: 'No workers',
+    schedules: 'No schedules',
+    streams: 'No streams yet',
+    locks: 'No lock is held',
+    outboxes: 'No messages are waiting',
+  }
+  for (const [name, heading] of Object.entries(headings)) {
+    await go(`/${name}`)
+    await expect.poll(() => page.locator('main > .empty h2').innerText()).toBe(heading)
+  }
+})
