@@ -210,6 +210,25 @@ test('stuck workflows are signalled by keyboard, with the name that they wait fo
   await page.getByRole('dialog').waitFor({ state: 'detached' })
 })
 
+test('a retry discards a signal with bad data, so that the workflow waits again', async () => {
+  const { mill, page, go } = await show()
+  const strict = defineJob('strict', { signals: { go: typed<string>() }, retry: { failures: 1 } })
+  const worker = mill
+    .worker()
+    .handle(strict, async (_input, run) => JSON.parse(await run.waitFor('go')))
+  await worker.start()
+  const { id } = await mill.enqueue(strict)
+  await mill.signal(strict, id, 'go', 'not JSON')
+  await mill.jobs.wait(id)
+  await go(`/jobs/${id}`)
+  await button(page, 'Retry from here').click()
+  await page.getByText('Options', { exact: true }).click()
+  await page.getByLabel('Discard the signals').check()
+  await button(page, 'Retry 1 job').click()
+  await until(async () => (await count(mill, { waiting: 'suspended' })) === 1)
+  expect(await collect(mill.jobs.signals(id))).toEqual([])
+})
+
 test('a leftover schedule is removed together with its waiting jobs', async () => {
   const { mill, page } = await show({
     at: '/schedules/nightly',

@@ -18,6 +18,7 @@ import { Dialog } from './dialog.tsx'
 import { ErrorMessage, filledFields, ReasonField, TextField } from './fields.tsx'
 import { JsonEditor, validateOptionalJson } from './json-editor.tsx'
 import { Select } from './select.tsx'
+import { ApiError } from '../store/api-error.ts'
 
 export function EnqueueButton({ kind = '' }: { kind?: string }): VNode | null {
   const open = (): void => showDialog((close) => <EnqueueDialog kind={kind} close={close} />)
@@ -69,6 +70,7 @@ function EnqueueDialog({ kind, close }: { kind: string; close: () => void }): VN
     request.isSending = true
     setSending(true)
     setError(null)
+    const isFirstAttempt = request.id === ''
     try {
       // An id contains its time, so it is not taken from when the dialog was opened.
       request.id ||= (await readKindOptions(name))?.newId ?? ''
@@ -85,6 +87,8 @@ function EnqueueDialog({ kind, close }: { kind: string; close: () => void }): VN
       navigate(fragmentOf('jobs', data.id))
     } catch (cause) {
       setError(formatError(cause))
+      if (isFirstAttempt && cause instanceof ApiError && cause.code.startsWith('INVALID'))
+        request.id = ''
       request.isSending = false
       setSending(false)
     }
@@ -111,7 +115,7 @@ function EnqueueDialog({ kind, close }: { kind: string; close: () => void }): VN
             of={[['', like ? `Default (${like.priority})` : 'Default'], ...PRIORITIES]}
             {...field('priority')}
           />
-          <TextField label="Delay" placeholder="None, or such as 5m" {...field('delay')} />
+          <TextField label="Delay" placeholder="Such as 5m" {...field('delay')} />
           {session.get()?.seesPayloads === true ? (
             <>
               <TextField label="Dedup key" placeholder="Optional" {...field('dedupKey')} />

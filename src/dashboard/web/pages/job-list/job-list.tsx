@@ -105,7 +105,10 @@ export function JobList({ route }: PageProps): VNode {
           selection={selection}
           description={`${capitalized(isAll ? describeFilters(filters) : 'the selected jobs')}.`}
           close={() => setVerb(null)}
-          changed={jobs.refetch}
+          changed={() => {
+            if (verb === 'Delete') select(NONE)
+            jobs.refetch()
+          }}
         />
       )}
     </Page>
