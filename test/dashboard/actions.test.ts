@@ -23,7 +23,7 @@ function asAda(mill: Mill): ReturnType<typeof boardOf> {
 }
 
 function jsonOf<T = ChangeResponse>({ status, text }: TestResponse): T {
-  expect(status, text).toBe(200)
+  expect({ status, text }).toMatchObject({ status: 200 })
   return JSON.parse(text)
 }
 
@@ -159,7 +159,7 @@ test.each(['remove', 'cancel'])(
       await board.post(`api/jobs/${verb}`, { filter, dryRun: true }),
     )
     expect(matched).toBe(5)
-    await t.clock.advance(1_000)
+    t.clock.advance(1_000)
     await t.mill.enqueueMany(mail, mails(3))
     const applied: number[] = []
     let cursor: string | null = null

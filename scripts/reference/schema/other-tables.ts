@@ -282,16 +282,16 @@ export const OTHER_TABLES: RelationDescriptions = {
   },
   decisions: {
     about:
-      'Changes by hand to queues, schedules, locks and outboxes: who made them, and why. Kept for 90 days.',
+      'Changes by hand to queues, schedules, locks, outboxes and jobs: who made them, and why. Kept for 90 days.',
     columns: {
       id: 'A number. Later decisions have higher ones.',
       at: 'When.',
       what: 'What was done, such as `pause-queue`.',
-      name: 'The queue, schedule, lock or outbox.',
-      job_id: 'The job that it enqueued, or the message that it skipped. Null: none.',
+      name: 'The queue, schedule, lock or outbox. For jobs: their kind, or `jobs`.',
+      job_id: 'The job that it enqueued or changed, or the message that it skipped. Null: none.',
       decided_by: 'Who did it. Null: the caller did not say.',
       why: 'The reason. Null: the caller gave none.',
-      removed_jobs: 'Of `remove-jobs`: how many jobs the call has deleted.',
+      removed_jobs: 'Of a change to jobs: how many it has changed. Null until that is known.',
     },
     indexes: {
       decisions_name: 'Finds who paused a queue.',

@@ -23,6 +23,7 @@ import {
 } from '../../workflows/flows.ts'
 import { gate } from '../../support/gate.ts'
 
+const NO_DECISION = { decision: null, name: 'jobs', by: null, why: null }
 const mail = defineJob('mail', { input: typed<{ to: string }>() })
 const LATER = { delay: '1h' } as const
 
@@ -165,14 +166,7 @@ test('a job that a claim has locked is not removed, and has its payload when the
     with gone as (delete from ready returning *)
     insert into leases (job_id, worker, queue, kind, priority, started_at, lease_ends_at, due_at, lease_ms, run, failures)
     select job_id, 'w', queue, kind, priority, now(), now() + interval '1 minute', due_at, lease_ms, 1, 0 from gone`)
-  const params = {
-    ids: `{${id}}`,
-    states: '{pending}',
-    decision: null,
-    name: 'jobs',
-    by: null,
-    why: null,
-  }
+  const params = { ids: `{${id}}`, states: '{pending}', ...NO_DECISION }
 
   expect(await runnerOf(t).run(removeJobs, params)).toEqual([])
   const removing = t.mill.jobs.remove(id)
@@ -257,14 +251,7 @@ describe('nothing keeps waiting for a removed job', () => {
     await untilSuspended(t.sql, id)
     await worker.stop()
     const [orphan = ''] = await childrenOf(t.sql, id)
-    await runnerOf(t).run(removeJobs, {
-      ids: `{${id}}`,
-      states: '{pending}',
-      decision: null,
-      name: 'jobs',
-      by: null,
-      why: null,
-    })
+    await runnerOf(t).run(removeJobs, { ids: `{${id}}`, states: '{pending}', ...NO_DECISION })
 
     await t.mill
       .worker()
@@ -342,10 +329,7 @@ describe('hooks', () => {
     const params = {
       ids: `{${id}}`,
       states: '{dead}',
-      decision: null,
-      name: 'jobs',
-      by: null,
-      why: null,
+      ...NO_DECISION,
       now: new Date().toISOString(),
     }
     const { text, values } = bind(removeJobs, params, createNamespace(t.schema))

@@ -1,7 +1,6 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import { formatNumber } from '../../../core/numbers.ts'
-import type { RetryRequest } from '../../api-types/requests.ts'
 import { pluralize } from '../format/numbers.ts'
 import { notice } from '../store/notice.ts'
 import type { BulkProgress } from '../store/run-batches.ts'
@@ -10,24 +9,10 @@ import { useCount } from '../store/use-count.ts'
 import type { CountState } from '../store/use-count.ts'
 import { BulkFields, initialInput, requestFields, runningText } from './bulk-fields.tsx'
 import { resultText, VERBS } from './bulk-verbs.ts'
-import type { BulkVerb } from './bulk-verbs.ts'
+import type { Bulk } from './bulk-verbs.ts'
 import { showDialog } from './dialog-host.tsx'
 import { Dialog } from './dialog.tsx'
 import { ErrorMessage, filledFields, ReasonField } from './fields.tsx'
-
-export type { BulkVerb }
-
-export interface Bulk {
-  readonly verb: BulkVerb
-  readonly selection: Pick<RetryRequest, 'ids' | 'filter' | 'from'>
-  /** Describes the jobs: `all dead jobs of kind charge-card`. */
-  readonly description: string
-  readonly isForced?: boolean
-  /** For one job: the dialog closes by itself, and a notice has the result. */
-  readonly closesWhenDone?: boolean
-  /** Called after jobs were changed. */
-  readonly changed?: (done: BulkProgress) => void
-}
 
 export function showBulkDialog(bulk: Bulk): void {
   showDialog((close) => <BulkDialog {...bulk} close={close} />)
@@ -103,6 +88,9 @@ function Round({ bulk, close, follow }: RoundProps): VNode {
         ) : null}
         <p role="status">
           {isStarted ? resultText(verb, done, isRequest) : null}
+          {phase === 'running' && done.next !== null
+            ? ` Keep this page open until all ${formatNumber(count?.matched ?? 0)} are done.`
+            : null}
           {phase === 'stopped' ? ' Stopped before the end.' : null}
           {count?.matched === 0 ? none : null}
           {count === null && isOffered ? countingText(counting) : null}

@@ -1,7 +1,7 @@
 import type { VNode } from 'preact'
 import { pluralize } from '../format/numbers.ts'
 import type { BulkProgress } from '../store/run-batches.ts'
-import type { Bulk } from './bulk-dialog.tsx'
+import type { Bulk } from './bulk-verbs.ts'
 import { Checkbox, filledFields, TextField } from './fields.tsx'
 import { JsonEditor, validateOptionalJson } from './json-editor.tsx'
 import { MomentInput } from './moment-input.tsx'

@@ -2,8 +2,21 @@ import { formatNumber } from '../../../core/numbers.ts'
 import { pluralize } from '../format/numbers.ts'
 import type { JobStatus } from '../format/states.ts'
 import type { BulkProgress } from '../store/run-batches.ts'
+import type { RetryRequest } from '../../api-types/requests.ts'
 
 export type BulkVerb = 'Retry' | 'Cancel' | 'Reschedule' | 'Signal' | 'Delete'
+
+export interface Bulk {
+  readonly verb: BulkVerb
+  readonly selection: Pick<RetryRequest, 'ids' | 'filter' | 'from'>
+  /** Describes the jobs: `all dead jobs of kind charge-card`. */
+  readonly description: string
+  readonly isForced?: boolean
+  /** For one job: the dialog closes by itself, and a notice has the result. */
+  readonly closesWhenDone?: boolean
+  /** Called after jobs were changed. */
+  readonly changed?: (done: BulkProgress) => void
+}
 
 interface VerbInfo {
   readonly path: string

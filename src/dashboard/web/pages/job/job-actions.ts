@@ -2,7 +2,7 @@ import type { ChangeResponse, JobResponse, ReasonResponse } from '../../../api-t
 import { mutate, mutateJob } from '../../store/mutate.ts'
 import { endHold, resume } from '../queue-list/queue-actions.ts'
 import { showBulkDialog } from '../../components/bulk-dialog.tsx'
-import type { Bulk } from '../../components/bulk-dialog.tsx'
+import type { Bulk } from '../../components/bulk-verbs.ts'
 import { navigate } from '../../store/route.ts'
 import { fragmentOf } from '../../format/fragment.ts'
 
