@@ -159,3 +159,15 @@ test.each([
     }
   },
 )
+
+test('a filter does not confirm a guess of a hidden code', async () => {
+  await using t = await setup()
+  await die(t.mill, Object.assign(new Error('refused'), { code: 'token=a' }))
+  const board = boardOf(t.mill, { access: () => 'view' })
+  for (const exact of [true, false]) {
+    const error = { name: 'Error', message: 'refused', code: 'token=a', exact }
+    expect((await board.post('api/jobs/query', { state: ['dead'], error })).json).toMatchObject({
+      items: [],
+    })
+  }
+})

@@ -5,7 +5,7 @@ import type { WaitingName } from '../api-types/jobs.ts'
 import type { Parameters } from '../parameters.ts'
 import { HttpError } from '../http-error.ts'
 import type { RouteContext, Call } from '../route.ts'
-import { findStoredError } from './stored-error.ts'
+import { earlierKey, findStoredError } from './stored-error.ts'
 import { SEARCH } from '../../core/contracts/job-search.ts'
 import { createJobSearch } from '../search/job-search.ts'
 import { checkSearchable, parseSearch } from '../search/parse-search.ts'
@@ -115,7 +115,7 @@ async function parseErrorFilter(
   }
   const stored = await findStoredError(redacted, context)
   const acceptsKind = (of: string): boolean =>
-    isShownAs(stored, redacted.message, (each) => context.redaction.error(each, of))
+    isShownAs(stored, redacted, (each) => context.redaction.error(each, of))
   if (context.settings.redact !== hideSecrets) return { error: stored, acceptsKind }
   // The default treats all kinds alike.
   return acceptsKind('') ? { error: stored } : { error: stored, acceptsKind }
@@ -124,14 +124,15 @@ async function parseErrorFilter(
 /** A filter may be a guess. So it selects only jobs whose error the viewer would see as the filter has it. */
 function isShownAs(
   stored: ErrorKey,
-  message: string,
-  redact: (error: ErrorKey) => Pick<ErrorKey, 'message'>,
+  { message, code }: ErrorKey,
+  redact: (error: ErrorKey) => ErrorKey,
 ): boolean {
   try {
-    if (redact(stored).message !== message) return false
+    const shown = redact(stored)
+    if (shown.message !== message || shown.code !== code) return false
     // The server compares keys, and a guess could hide from `redact` in what its key leaves out.
-    const key = errorKey(stored)
-    return stored.message !== message || redact(key).message === key.message
+    const keys = [errorKey(stored), earlierKey(stored)]
+    return stored.message !== message || keys.every((key) => redact(key).message === key.message)
   } catch {
     return false
   }

@@ -74,7 +74,7 @@ interface KindError {
 }
 
 /** The key as an earlier release computed it, which a script may have stored. */
-function earlierKey({ name, message }: ErrorKey): ErrorKey {
+export function earlierKey({ name, message }: ErrorKey): ErrorKey {
   return { name, message: withoutNumbers.apply(message) }
 }
 

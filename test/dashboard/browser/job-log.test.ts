@@ -175,7 +175,7 @@ test('a very long run, an expired lease and lost runs are named with their worke
   )
   await go(`/jobs/${id}`)
   await page
-    .getByText(/^This run has taken far longer than its lease of .*Worker web-2 still renews/)
+    .getByText(/^This run has taken far longer than its lease of .*Worker web-2 still holds/)
     .waitFor()
   await page
     .getByText(

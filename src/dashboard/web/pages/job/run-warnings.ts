@@ -19,9 +19,12 @@ function currentRunText({ job, kind }: Facts, now: number): string {
   if (overdueMs > 0) {
     return `Its lease expired ${distanceText(overdueMs)} ago. Worker ${worker} has not renewed it: its event loop is blocked, its process has ended, or it cannot reach the database. The next worker that notices ends this run.`
   }
+  // A caller of `mill.claim` may have asked for a longer lease.
+  const remainingMs = -overdueMs
   const usualMs = kind?.runMs?.p95 ?? 0
-  if (now - Date.parse(startedAt) < LONG_RUN_FACTOR * Math.max(leaseMs, usualMs)) return ''
-  return `This run has taken far longer than its lease of ${distanceText(leaseMs)}. Worker ${worker} still renews the lease, so no other worker takes over. If the handler hangs, cancel the job, and give its kind a timeout.`
+  if (now - Date.parse(startedAt) < LONG_RUN_FACTOR * Math.max(leaseMs, remainingMs, usualMs))
+    return ''
+  return `This run has taken far longer than its lease of ${distanceText(leaseMs)}. Worker ${worker} still holds the job, so no other worker takes over. If the handler hangs, cancel the job, and give its kind a timeout.`
 }
 
 function lostRunsText({ job, journal }: Facts): string {
