@@ -149,6 +149,11 @@ function startOf(message: string): string {
   return truncate(message.replace(/^[ \t\r\n]+/, ''), MAX_LINE_LENGTH)
 }
 
+/** The part of a message that the rules read. */
+export function startSql(message: string): string {
+  return String.raw`left(ltrim(${message}, E' \t\r\n'), ${MAX_LINE_LENGTH}) collate "C"`
+}
+
 function createNormalizer(rules: readonly Rule[], lineOf: Normalizer): Normalizer {
   const compiled = rules.map((rule) => ({
     pattern: new RegExp(`${rule.start ?? ''}${rule.pattern}`, flagsOf(rule)),
@@ -164,7 +169,7 @@ function createNormalizer(rules: readonly Rule[], lineOf: Normalizer): Normalize
     },
     // With the collation C, words and cases are those of ASCII, as in JavaScript. `offset 0`: each rule runs once.
     sql(message) {
-      const start = String.raw`select left(ltrim(${message}, E' \t\r\n'), ${MAX_LINE_LENGTH}) collate "C" as line`
+      const start = `select ${startSql(message)} as line`
       let rows = `select ${lineOf.sql('line')} as line from (${start} offset 0) l`
       for (const rule of rules) rows = `select ${sqlOf(rule)} as line from (\n${rows} offset 0) l`
       return String.raw`(select replace(rtrim(left(line, ${MAX_KEY_LENGTH}), E' \t'), chr(1), '${ID}') from (${rows}) l)`

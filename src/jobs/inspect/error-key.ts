@@ -146,8 +146,11 @@ function isStorable(value: unknown): value is string {
 const LOST = 'LeaseLostError'
 const LOST_MESSAGE = 'the worker was lost, or could not renew the lease'
 
-// `error` is the recorded error; if there is none, `reason` says what happened. The JSON is parsed once.
-const fieldsOf = (error: string, reason: string): string => `
+/**
+ * The fields of a key as a subquery: `name`, `status`, `code`, and the `message` as it was recorded. Status and code may be
+ * empty. If there is no `error`, `reason` says what happened.
+ */
+export const errorFieldsOf = (error: string, reason: string): string => `
   select
     coalesce(x.name, case ${reason} when 'lost' then '${LOST}' when 'expired' then 'Expired' else 'Error' end) as name,
     case
@@ -161,12 +164,6 @@ const fieldsOf = (error: string, reason: string): string => `
     end as code
   from json_to_record(case json_typeof(${error}) when 'object' then ${error} else '{}' end)
     as x(name text, message text, status text, code text, causes jsonb)`
-
-/** `errorKey` in SQL: a subquery with the columns `name`, `message`, `status` and `code`. The last two may be empty. */
-export const errorKeyOf = (error: string, reason: string): string => `
-select e.name, ${withoutVariables.sql('e.message')} as message, e.status, e.code
-from (${fieldsOf(error, reason)}) e
-offset 0`
 
 /** Keys are of one group if this and their other columns are equal. */
 export const groupedMessage = (message: string): string => `replace(${message}, '${ID}', '#')`
@@ -190,7 +187,7 @@ export const errorMatches = (job: string): string => `(
           )
         end
         from millrace.finished f
-        cross join lateral (${fieldsOf('f.error', 'f.reason')}) e
+        cross join lateral (${errorFieldsOf('f.error', 'f.reason')}) e
         where f.job_id = ${job}
         limit 1
       )

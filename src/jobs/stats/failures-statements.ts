@@ -1,6 +1,7 @@
+import { startSql, withoutVariables } from '../../core/message-rules.ts'
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
-import { errorKeyOf, groupedMessage } from '../inspect/error-key.ts'
+import { errorFieldsOf, groupedMessage } from '../inspect/error-key.ts'
 
 export type FailureParams = {
   /** Failures after this time. */
@@ -43,6 +44,7 @@ const steps = Array.from(
 
 // A dead job is in `finished`. All other failed runs are in `journal`, also those of jobs that were dead and retried.
 // Both are read along an index in the order of time. The errors of the newest $bound of both together are looked up.
+// Many failures have the same message, so each message is normalized once.
 // `offset 0`: the step of a failure is computed once, not for each count.
 export const failureGroups: Statement<FailureParams, FailureRow> = statement(
   'failure_groups',
@@ -72,11 +74,11 @@ edge as materialized (
     limit 1 offset $bound::int - 1
   ) f
 ),
-failures as materialized (
+errors as (
   select d.kind, d.job_id, null::bigint as entry, d.at, f.reason <> 'expired' as is_run, true as is_dead, false as is_retrying, k.name, k.message, k.status, k.code
   from dead d
   cross join lateral (select reason, error from millrace.finished f where f.job_id = d.job_id limit 1) f
-  cross join lateral (${errorKeyOf('f.error', 'f.reason')}) k
+  cross join lateral (${errorFieldsOf('f.error', 'f.reason')}) k
   where (d.at < (select at from edge)) is not true
     and ($kind::text is null or d.kind = $kind::text)
   union all
@@ -84,7 +86,7 @@ failures as materialized (
   from entries e
   cross join lateral (select kind from millrace.jobs j where j.id = e.job_id limit 1) j
   cross join lateral (select error from millrace.journal f where f.id = e.id limit 1) f
-  cross join lateral (${errorKeyOf('f.error', 'e.reason')}) k
+  cross join lateral (${errorFieldsOf('f.error', 'e.reason')}) k
   left join lateral (
     select true as here
     from millrace.ready r
@@ -93,6 +95,21 @@ failures as materialized (
   ) r on true
   where (e.at < (select at from edge)) is not true
     and ($kind::text is null or j.kind = $kind::text)
+),
+failures as materialized (
+  select f.*, m.message
+  from (
+    select ${withoutVariables.sql('m.start')} as message, m.failures
+    from (
+      select ${startSql('message')} as start, array_agg(row(kind, job_id, entry, at, is_run, is_dead, is_retrying, name, status, code)) as failures
+      from errors
+      group by 1
+    ) m
+    offset 0
+  ) m
+  cross join lateral unnest(m.failures) as f(
+    kind text collate "C", job_id text collate "C", entry bigint, at timestamptz, is_run boolean, is_dead boolean, is_retrying boolean, name text, status text, code text
+  )
 ),
 span as materialized (
   select extract(epoch from $now::text::timestamptz - $after::text::timestamptz)::float8 as seconds

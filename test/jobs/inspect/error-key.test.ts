@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { recordError } from '../../../src/core/recorded-error.ts'
 import { defineJob, InvalidOptionError } from '../../../src/index.ts'
 import type { ErrorKey, Mill } from '../../../src/index.ts'
-import { errorKey, errorKeyOf } from '../../../src/jobs/inspect/error-key.ts'
+import { errorFieldsOf, errorKey } from '../../../src/jobs/inspect/error-key.ts'
 import { withoutNumbers, withoutVariables } from '../../../src/core/message-rules.ts'
 import { ownFrame } from '../../../src/jobs/stats/failures.ts'
 import { collect } from '../../support/collect.ts'
@@ -33,7 +33,7 @@ test.each<[message: string, key: string]>([
   expect(errorKey(key)).toEqual(key)
   await using t = await setup()
   const { rows } = await t.sql.query(
-    `select k.name, k.message from (select $1::json as error) x cross join lateral (${errorKeyOf('x.error', 'null::text')}) k`,
+    `select k.name, ${withoutVariables.sql('k.message')} as message from (select $1::json as error) x cross join lateral (${errorFieldsOf('x.error', 'null::text')}) k`,
     [JSON.stringify(recorded)],
   )
   expect(rows).toEqual([{ name: 'HttpError', message: expected }])

@@ -58,6 +58,7 @@ export async function listRequests(sql: Client): Promise<readonly TimedRequest[]
       route: `jobs/${id}`,
       sharesOverviewStats: true,
     })),
+    { page: 'Job', what: 'log', budget: 20, route: `jobs/${ids[0]?.id}/log` },
     { page: 'Failures', what: 'last hour', budget: 400, route: 'failures' },
     { page: 'Failures', what: 'last week', budget: 400, route: 'failures?last=7d' },
     {
