@@ -242,7 +242,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   queue_stats:
     'text, text, text, text → text, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, boolean, boolean, boolean, double precision, double precision, double precision',
   read_candidates:
-    'text, boolean, text, text, text, text, text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, integer, boolean → text, text, text, text',
+    'text, boolean, text, text, text, text, text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, integer, boolean → text, text, text, text',
   read_claimed_jobs:
     'text, text, integer, text, text, integer, double precision, text → text, text, text, text, text, text, text',
   read_events:
