@@ -58,6 +58,7 @@ export async function listRequests(sql: Client): Promise<readonly TimedRequest[]
       route: `jobs/${id}`,
       sharesOverviewStats: true,
     })),
+    { page: 'Job', what: 'log', budget: 20, route: `jobs/${ids[0]?.id}/log` },
     { page: 'Failures', what: 'last hour', budget: 400, route: 'failures' },
     { page: 'Failures', what: 'last week', budget: 400, route: 'failures?last=7d' },
     {
@@ -103,6 +104,9 @@ const SEARCHES: readonly (readonly [what: string, filter: object])[] = [
   ['a schedule', { schedule: FILLED.schedule }],
   ['a kind and key', { kind: [FILLED.kind], dedupKey: FILLED.dedupKey }],
   ['a text that no input has', { text: 'ord_none' }],
+  ['a field that no input has', { search: 'customer=-7' }],
+  ['a text that most inputs have', { search: 'EUR' }],
+  ['due, a field', { state: ['due'], search: 'number=7' }],
 ]
 
 interface StateId {
