@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { percentile } from '../../src/core/numbers.ts'
 import {
@@ -30,11 +30,13 @@ function estimate(durations: readonly number[], older: readonly number[] = []): 
   return percentilesOf(readHistogram(coarse.join(','), fine, histogram))
 }
 
-function expectClose(found: Percentiles | null, durations: readonly number[]): void {
-  for (const percent of [50, 95, 99] as const) {
+/** The names of the percentiles that are more than 25 % off. */
+function tooFar(found: Percentiles | null, durations: readonly number[]): readonly string[] {
+  return ([50, 95, 99] as const).flatMap((percent) => {
     const truth = percentile(durations, percent / 100)
-    expect(Math.abs((found?.[`p${percent}`] ?? NaN) - truth)).toBeLessThanOrEqual(truth / 4)
-  }
+    const isClose = Math.abs((found?.[`p${percent}`] ?? NaN) - truth) <= truth / 4
+    return isClose ? [] : `p${percent}`
+  })
 }
 
 // From 0 ms to three days, and the durations at the bounds, where the error is largest.
@@ -67,13 +69,14 @@ test('the stored form of a histogram does not change', () => {
 
 test('percentiles are within 25 % of the truth at both ends of every bucket', () => {
   for (const bound of FINE_BUCKETS_MS)
-    for (const ms of [bound, bound + 1]) expectClose(estimate([ms]), [ms])
+    for (const ms of [bound, bound + 1])
+      expect(tooFar(estimate([ms]), [ms]), `${ms} ms`).toEqual([])
 })
 
 test('percentiles are within 25 % of the truth for any distribution', { tags: ['slow'] }, () => {
   const property = fc.property(distribution, (durations) => {
     const found = estimate(durations)
-    expectClose(found, durations)
+    expect(tooFar(found, durations)).toEqual([])
     expect(found?.isRough).toBeUndefined()
   })
   fc.assert(property, { seed: 1_050, numRuns: 1_000 })
@@ -85,7 +88,8 @@ test(
   () => {
     const property = fc.property(distribution, distribution, (durations, older) => {
       const found = estimate(durations, older.slice(0, 5))
-      if (found?.isRough !== true) expectClose(found, [...durations, ...older.slice(0, 5)])
+      const wrong = tooFar(found, [...durations, ...older.slice(0, 5)])
+      expect(found?.isRough === true ? [] : wrong).toEqual([])
     })
     fc.assert(property, { seed: 1_050, numRuns: 1_000 })
   },

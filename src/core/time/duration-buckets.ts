@@ -15,9 +15,13 @@ export const DURATION_BUCKETS_MS: readonly number[] = [
 /** How many counts a coarse histogram has. The last one has no upper bound. */
 export const BUCKET_COUNT: number = DURATION_BUCKETS_MS.length + 1
 
+const SHORT_BUCKETS_MS = [
+  0, 1, 2, 3, 5, 7, 10, 14, 19, 25, 35, 50, 70, 100, 140, 190, 250, 350, 500, 700,
+]
+
 /** The upper bound of each fine bucket, up to a year. None is more than 1.5 times the shortest duration in its bucket. */
 export const FINE_BUCKETS_MS: readonly number[] = [
-  ...[0, 1, 2, 3, 5, 7, 10, 14, 19, 25, 35, 50, 70, 100, 140, 190, 250, 350, 500, 700],
+  ...SHORT_BUCKETS_MS,
   ...[1, 1.25, 1.75, 2.5, 3.5, 5, 7, 10, 14.5, 21, 30, 42].map((seconds) => seconds * SECOND_MS),
   ...[1, 1.5, 2.25, 3.375, 5, 7.25, 10.5, 15, 21, 30, 42].map((minutes) => minutes * 60_000),
   ...Array.from({ length: 24 }, (_each, index) => Math.floor(3_600_000 * 1.5 ** index)),

@@ -57,7 +57,7 @@ const MAX_SAMPLED_ROWS = 500
 
 // One worker counts in each minute: the others find its row or its lock, and read no job. A second sample would only repeat
 // the maximum.
-export const sampleBacklog: Statement<Record<never, never>, { sampled: number }> = statement(
+export const sampleBacklog: Statement<{ now: string }, { sampled: number }> = statement(
   'sample_backlog',
   `
 with recursive ${KNOWN_QUEUES},

@@ -172,7 +172,7 @@ export function createCleaner(options: CleanerOptions): Cleaner {
 
   /** There is one sample in a pass, so this is never a full batch. */
   async function sample(): Promise<number> {
-    await lane.run(sampleBacklog, {})
+    await lane.run(sampleBacklog, { now: instantText(safeClock.now()) })
     return 0
   }
 

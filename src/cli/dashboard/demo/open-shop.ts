@@ -51,7 +51,11 @@ export async function openShop(): Promise<Shop> {
 /** The upload is backdated, so the charts must not count it now. Its client writes its counts as it closes. */
 async function addListings(database: PGlite): Promise<void> {
   const uploader = await open(database, { logger: false })
-  await uploadListings(uploader).finally(() => uploader.close())
+  try {
+    await uploadListings(uploader)
+  } finally {
+    await uploader.close()
+  }
   await backdate(database, 'listings', LISTINGS_BACKLOG.ageMs)
   await database.query('delete from millrace.rollups where enqueued >= $1 and completed = 0', [
     LISTINGS_BACKLOG.jobs,
