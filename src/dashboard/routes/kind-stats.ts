@@ -25,13 +25,21 @@ export async function readKindStats(statsCache: StatsCache): Promise<readonly Ki
   const idle = rates.kinds
     .filter((each) => !known.has(keyOf(each.queue, each.kind)))
     .map((each) => idleKind(each))
-  return [...stats.queues, ...idle].map((each) => ({
+  const sorted = [...stats.queues, ...idle].toSorted(
+    (one, other) => compare(one.queue, other.queue) || compare(one.kind, other.kind),
+  )
+  return sorted.map((each) => ({
     ...toStatsResponse(each),
     queue: each.queue,
     kind: each.kind,
     workers: countWorkers(each.queue, each.kind),
     ...lastHour(ratesOf.get(keyOf(each.queue, each.kind)), failing.has(each.kind)),
   }))
+}
+
+/** Not by locale: names that differ must not be equal, or the kinds of a queue would not be adjacent. */
+function compare(one: string, other: string): number {
+  return Number(one > other) - Number(one < other)
 }
 
 export function toStatsResponse(total: Stats['total']): StatsResponse {

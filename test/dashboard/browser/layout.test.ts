@@ -79,3 +79,20 @@ test('each empty page says what would fill it', async () => {
     await expect.poll(() => page.locator('main > .empty h2').innerText()).toBe(heading)
   }
 })
+
+test('a queue is listed once, although one of its kinds has no jobs left', async () => {
+  const incident = await openIncident(browser)
+  const { mill, page } = incident
+  const [done, later] = [defineJob('done', { queue: 'a' }), { delay: '1h' } as const]
+  await mill.enqueue(done)
+  for (const job of await mill.claim({ kinds: [done] })) await job.complete()
+  await mill.enqueue(defineJob('waits', { queue: 'a' }), undefined, later)
+  await mill.enqueue(defineJob('waits', { queue: 'b' }), undefined, later)
+  await incident.passMinutes(1 / 6)
+  await until(async () => (await mill.jobs.totals()).some(({ completed }) => completed === 1))
+  await incident.expectFindings()
+  await incident.operator.follow('Queues')
+  await page.getByRole('heading', { name: 'Queues', level: 1 }).waitFor()
+  await page.getByRole('link', { name: 'done', exact: true }).waitFor()
+  expect(await page.getByRole('rowheader').allInnerTexts()).toEqual(['a', 'b'])
+})

@@ -27,10 +27,8 @@ export function OverviewPage(): VNode {
         <>
           <StateCounts of={data} />
           <Charts />
-          <div class="two">
-            <QueueSummary of={data} />
-            <TopFailures of={data?.failures ?? null} />
-          </div>
+          <QueueSummary of={data} />
+          <TopFailures of={data?.failures ?? null} />
         </>
       )}
     </Page>

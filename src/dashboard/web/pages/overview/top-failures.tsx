@@ -1,8 +1,8 @@
 import type { VNode } from 'preact'
-import { formatNumber } from '../../../../core/numbers.ts'
 import type { FailureResponse } from '../../../api-types/overview.ts'
 import { Empty } from '../../components/table.tsx'
 import { Link } from '../../components/link.tsx'
+import { pluralize } from '../../format/numbers.ts'
 import { errorLine } from '../../format/errors.ts'
 
 /** The most frequent errors. Null while loading. */
@@ -23,8 +23,10 @@ export function TopFailures({ of }: { of: readonly FailureResponse[] | null }): 
                 <Link page="failures" query={{ kind }}>
                   <bdi>{kind}</bdi>
                 </Link>
-                <span>{formatNumber(runs)}</span>
-                <small title={text}>{text}</small>
+                <span class="dim" title={text}>
+                  {text}
+                </span>
+                <span class="n">{pluralize(runs, 'run')}</span>
               </li>
             )
           })}
