@@ -48,7 +48,7 @@ beforeAll(async () => {
   const [login] = await mill.claim({ kinds: [signUp], limit: 1 })
   await login?.fail(new Error('refused by postgres://ada:swordfish@host/db'))
   const [lookup] = await mill.claim({ kinds: [patient] })
-  await lookup?.fail(new Error('no record of Grace'))
+  await lookup?.fail(Object.assign(new Error('no record of Grace'), { code: 'WARD_C' }))
 })
 afterAll(() => open.close())
 
@@ -121,6 +121,12 @@ test.each<readonly [redact: string, field: string, right: string, wrong: string]
     ])
   },
 )
+
+test('the code of an error cannot be guessed either', async () => {
+  const guess = (code: string) =>
+    observe('custom', { error: { name: 'Error', message: 'REDACTED', code } })
+  expect(await guess('WARD_C')).toEqual(await guess('WARD_D'))
+})
 
 test.each<readonly [redact: string, filter: object, jobs: number]>([
   ['default', { search: 'Basic monthly' }, 3],

@@ -115,6 +115,11 @@ test('ids are found however they were pasted, also by a viewer who may not see p
   expect((await viewer.post('api/jobs/query', { search: 'seven' })).status).toBe(403)
 })
 
+test('the filter text is a substring, unless it is JSON as the page prints it', async () => {
+  expect(keysOf(await query({ text: '"customerId":7' }))).toBe('seven seventy long nested')
+  expect(keysOf(await query({ text: '"customerId": 7' }))).toBe('seven nested spaced')
+})
+
 test('a search combines with the other filters, and has pages in both orders', async () => {
   const search = 'customerId=7'
   expect(keysOf(await query({ search, state: ['dead'] }))).toBe('')

@@ -62,7 +62,7 @@ export interface JobResponse {
 
 /** `GET api/jobs` and `POST api/jobs/query` */
 export interface JobsResponse extends PageResponse<JobRowResponse> {
-  /** Only if the filter has `search`. */
+  /** Only if the filter has a search. */
   readonly search?: SearchResponse
 }
 

@@ -21,7 +21,10 @@ export interface JobsFilter {
   readonly dedupKey?: string
   /** As in the search box: ids, a key, `orderId=4711`, JSON or text. Values that `redact` hides never match. */
   readonly search?: string
-  /** A substring of the input's JSON text, outside of the values that `redact` hides. */
+  /**
+   * A substring of the input's JSON text, outside of the values that `redact` hides. JSON with spaces, such as
+   * `"id": 7`, is read like `search`, unless that is set too.
+   */
   readonly text?: string
   /** Only with the state `dead`. Pass the error of a group unchanged, with its `group`. */
   readonly error?: JobErrorResponse | GroupErrorResponse

@@ -8,7 +8,7 @@ import type { RouteContext, Call } from '../route.ts'
 import { findStoredError } from './stored-error.ts'
 import { SEARCH } from '../../core/contracts/job-search.ts'
 import { createJobSearch } from '../search/job-search.ts'
-import { checkSearchable, parseSearch } from '../search/parse-search.ts'
+import { checkSearchable, parseSearch, parsePrintedJson } from '../search/parse-search.ts'
 import type { Search } from '../search/parse-search.ts'
 import { hideSecrets } from '../secrets/hide-secrets.ts'
 import { errorKey } from '../../index.ts'
@@ -36,7 +36,8 @@ export async function parseJobFilter(
 ): Promise<JobFilter> {
   const search = searchFrom(parameters)
   const inputSearch = search?.type === 'id' ? undefined : search
-  const text = parameters.string('text')
+  const text =
+    search === undefined || parameters.has('search') ? parameters.string('text') : undefined
   // Repeated searches would reveal the content of a payload or a key.
   if (!seesPayloads && ((inputSearch ?? text) !== undefined || parameters.has('dedupKey'))) {
     throw new HttpError(403, 'NO_PAYLOADS', 'You may not search in inputs and keys.')
@@ -84,7 +85,7 @@ export async function parseJobFilter(
 /** Throws `InvalidOptionError`. */
 export function searchFrom(parameters: Parameters): Search | undefined {
   const text = parameters.string('search')
-  return text === undefined ? undefined : parseSearch(text)
+  return text === undefined ? parsePrintedJson(parameters.string('text') ?? '') : parseSearch(text)
 }
 
 export function checkSeesGroups(seesPayloads: boolean): void {
@@ -115,7 +116,7 @@ async function parseErrorFilter(
   }
   const stored = await findStoredError(redacted, context)
   const acceptsKind = (of: string): boolean =>
-    isShownAs(stored, redacted.message, (each) => context.redaction.error(each, of))
+    isShownAs(stored, redacted, (each) => context.redaction.error(each, of))
   if (context.settings.redact !== hideSecrets) return { error: stored, acceptsKind }
   // The default treats all kinds alike.
   return acceptsKind('') ? { error: stored } : { error: stored, acceptsKind }
@@ -124,11 +125,12 @@ async function parseErrorFilter(
 /** A filter may be a guess. So it selects only jobs whose error the viewer would see as the filter has it. */
 function isShownAs(
   stored: ErrorKey,
-  message: string,
-  redact: (error: ErrorKey) => Pick<ErrorKey, 'message'>,
+  { message, code }: ErrorKey,
+  redact: (error: ErrorKey) => ErrorKey,
 ): boolean {
   try {
-    if (redact(stored).message !== message) return false
+    const shown = redact(stored)
+    if (shown.message !== message || (code !== undefined && shown.code !== code)) return false
     // The server compares keys, and a guess could hide from `redact` in what its key leaves out.
     const key = errorKey(stored)
     return stored.message !== message || redact(key).message === key.message

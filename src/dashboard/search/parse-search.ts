@@ -48,6 +48,13 @@ export function parseSearch(pasted: string): Search {
   return parseJson(text) ?? parseFields(text) ?? { type: 'text', text, substring }
 }
 
+/** JSON as the page prints it, with spaces. It is not a substring of the stored text. Undefined for any other text. */
+export function parsePrintedJson(text: string): Search | undefined {
+  if (!text.includes('": ') || text.length > MAX_SEARCH_LENGTH) return undefined
+  checkSearchable('text', text)
+  return parseJson(text.trim())
+}
+
 /** Throws `InvalidOptionError`. */
 export function checkSearchable(option: string, text: string): void {
   if (text.isWellFormed() && !text.includes(MASK)) return
