@@ -3,7 +3,7 @@ import { useEffect, useState } from 'preact/hooks'
 import { Page } from '../../layout/page.tsx'
 import type { PageProps } from '../../layout/page.tsx'
 import { BulkDialog } from '../../components/bulk-dialog.tsx'
-import type { BulkVerb } from '../../components/bulk-dialog.tsx'
+import type { BulkVerb } from '../../components/bulk-verbs.ts'
 import { navigate } from '../../store/route.ts'
 import { useMayOperate } from '../../store/session.ts'
 import { fragmentOf } from '../../format/fragment.ts'
@@ -105,7 +105,10 @@ export function JobList({ route }: PageProps): VNode {
           selection={selection}
           description={`${capitalized(isAll ? describeFilters(filters) : 'the selected jobs')}.`}
           close={() => setVerb(null)}
-          changed={jobs.refetch}
+          changed={() => {
+            if (verb === 'Delete') select(NONE)
+            jobs.refetch()
+          }}
         />
       )}
     </Page>
