@@ -151,7 +151,7 @@ test('the page of a job names each cause, and offers only the action that helps'
   await mill.queues.pause('sync', { group: 'acme' })
   await go(`/jobs/${id}`)
   const actions = () => page.locator('.actions > *').allInnerTexts()
-  const others = ['Cancel', 'Reschedule', 'Enqueue a copy', 'Show limits']
+  const others = ['Cancel', 'Reschedule', 'Enqueue a copy', 'Delete', 'Show limits']
   await page.getByText(/Its group has been paused since .* Its group is on hold until/).waitFor()
   await expect.poll(actions).toEqual(['Resume group', ...others, 'Show workers'])
   await page.getByRole('button', { name: 'Resume group' }).click()
