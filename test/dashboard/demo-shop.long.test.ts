@@ -23,6 +23,6 @@ test('the demo shop has counts and a backlog in every step of every range', asyn
   for (const last of TIME_RANGES) {
     const ended = (await shop.mill.jobs.timeSeries({ last })).steps.slice(0, -2)
     const gaps = ended.filter((step) => step.completed === 0 || !step.waitMs || !step.backlog)
-    expect(gaps, last).toEqual([])
+    expect({ last, gaps }).toEqual({ last, gaps: [] })
   }
 })
