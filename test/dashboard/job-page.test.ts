@@ -56,7 +56,7 @@ describe('the log of a job', { tags: ['slow'] }, () => {
     await using t = await setup()
     const id = await startLogging(t.mill, stored.toReversed())
     const board = boardOf(t.mill)
-    const page = (await board.get(`api/jobs/${id}`)).json as JobPageResponse
+    const page: JobPageResponse = Object((await board.get(`api/jobs/${id}`)).json)
     expect(page.log?.items.map(({ text }) => text)).toEqual(shown)
     expect(page.job.progress).toEqual({ done: 1, total: 2, message: shown[0] })
     expect((await board.get(`api/jobs/${id}/log`)).json).toEqual(page.log)
@@ -84,16 +84,17 @@ describe('the log of a job', { tags: ['slow'] }, () => {
       Array.from({ length: 70 }, (_, at) => String(at)),
     )
     const board = boardOf(t.mill)
-    const { log } = (await board.get(`api/jobs/${id}`)).json as JobPageResponse
+    const { log }: JobPageResponse = Object((await board.get(`api/jobs/${id}`)).json)
     expect(log?.items).toHaveLength(50)
     const texts = async (query: string): Promise<string[]> => {
       const { json } = await board.get(`api/jobs/${id}/log?${query}`)
-      return (json as PageResponse<LogLineResponse>).items.map(({ text }) => text)
+      const page: PageResponse<LogLineResponse> = Object(json)
+      return page.items.map(({ text }) => text)
     }
     expect(await texts(`cursor=${log?.next}&limit=2`)).toEqual(['19', '18'])
     expect(await texts(`order=oldest&cursor=${log?.items[2]?.cursor}`)).toEqual(['68', '69'])
     for (const query of ['cursor=x', 'limit=201', 'order=up', 'text=a']) {
-      expect((await board.get(`api/jobs/${id}/log?${query}`)).status, query).toBe(400)
+      expect((await board.get(`api/jobs/${id}/log?${query}`)).status).toBe(400)
     }
   })
 })
@@ -150,7 +151,7 @@ test.each([
       await die(t.mill, Object.assign(new Error('refused'), fields))
     }
     const board = boardOf(t.mill, options)
-    const { groups } = (await board.get('api/failures')).json as FailuresResponse
+    const { groups }: FailuresResponse = Object((await board.get('api/failures')).json)
     expect(groups).toHaveLength(5)
     for (const { error, dead, example } of groups) {
       const { json } = await board.post('api/jobs/retry', { filter: { state: ['dead'], error } })

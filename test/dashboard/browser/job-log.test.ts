@@ -129,7 +129,7 @@ test('the summary and the run have the status, the code and the causes of an err
       'code UPSTREAM',
       'Caused by Error: socket hang up code ECONNRESET',
     ]) {
-      await part.getByText(text).waitFor()
+      await expect.poll(() => part.getByText(text).isVisible()).toBe(true)
     }
   }
 })
@@ -152,7 +152,7 @@ test('a cancel of a job that goes on running is shown as a request', async () =>
   const { run } = await startRun(mill)
   await go(`/jobs/${run.id}`)
   await page.getByRole('button', { name: 'Cancel', exact: true }).click()
-  await page.getByText('Cancellation of import-feed was requested.').waitFor()
+  await page.getByRole('dialog').getByRole('button', { name: 'Cancel 1 job' }).click()
   await page
     .getByText(/Cancellation was requested .* ago, but the handler has not stopped yet/)
     .waitFor()
@@ -184,4 +184,5 @@ test('a very long run, an expired lease and lost runs are named with their worke
     .waitFor()
   await sql.query(`update leases set lease_ends_at = now() - interval '10 minutes'`)
   await page.getByText(/^Its lease expired 10 min ago. Worker web-2 has not renewed it/).waitFor()
+  expect(await page.getByText('still holds the job').count()).toBe(0)
 })

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { recordError } from '../../../src/core/recorded-error.ts'
 import { defineJob, InvalidOptionError } from '../../../src/index.ts'
@@ -73,10 +73,10 @@ test(
         ids.has(id) && error !== null ? [errorKey(error)] : [],
       )
       expect(keys).toContainEqual(group?.error)
-      for (const key of keys) expect(await selected(t.mill, key), key.message).toEqual(ids)
+      for (const key of keys) expect([key, await selected(t.mill, key)]).toEqual([key, ids])
       // As on the command line, which has only the text.
       const byText = await selected(t.mill, { name: group?.error.name ?? '', message })
-      expect([...byText], message).toEqual(expect.arrayContaining([...ids]))
+      expect([...byText]).toEqual(expect.arrayContaining([...ids]))
     }
     for (const { error, dead } of groups) {
       expect(await t.mill.jobs.retry({ state: 'dead', error })).toMatchObject({ applied: dead })
@@ -104,7 +104,7 @@ test(
       const expected = ids.filter(
         (_id, at) => keys[at]?.name === key.name && keys[at].message === key.message,
       )
-      expect(await selected(t.mill, key), key.message).toEqual(new Set(expected))
+      expect([key, await selected(t.mill, key)]).toEqual([key, new Set(expected)])
     }
   },
 )
@@ -128,9 +128,8 @@ test('in a filter # matches any number, and a status or a code restricts it', as
     [{ message: any, code: 'ECONNRESET' }, [reset]],
     [{ message: '<email>|.*' }, []],
   ] as const) {
-    expect(await selected(t.mill, { name: 'Error', ...filter }), JSON.stringify(filter)).toEqual(
-      new Set(expected),
-    )
+    const found = await selected(t.mill, { name: 'Error', ...filter })
+    expect([filter, found]).toEqual([filter, new Set(expected)])
   }
 })
 
@@ -154,23 +153,10 @@ const PIECES = [
   ...'a f Z ſ K é ５ 😀 fe80 dead beef 10.0.0.1 N4fR8Lw QxTbLmWzKpRs https://a.test a@b.co 01ARZ3NDEKTSV4RRFFQ69G5FAV 3f2504e0-4f89-11d3-9a0c-0305e82c3301'.split(
     ' ',
   ),
-  ...[
-    ' ',
-    ' ',
-    ' ',
-    ' ',
-    ' ',
-    ': ',
-    '\t',
-    '\r',
-    '\n',
-    '[\n',
-    '`',
-    '\u00a0',
-    '\u0001',
-    '\u0002',
-    'x'.repeat(180),
-  ],
+  ...Array.from('     \t\r\n`\u00a0\u0001\u0002'),
+  ': ',
+  '[\n',
+  'x'.repeat(180),
 ]
 const piece = fc.oneof(
   { weight: 6, arbitrary: fc.constantFrom(...PIECES) },
@@ -192,7 +178,8 @@ test.each(['PostgreSQL', 'PGlite'])(
       ? t.sql.query(text, values)
       : pglite.query(text, values))
     for (const [at, message] of texts.entries()) {
-      expect(rows[at], JSON.stringify(message)).toEqual({
+      expect({ message, ...Object(rows[at]) }).toEqual({
+        message,
         key: withoutVariables.apply(message),
         old: withoutNumbers.apply(message),
       })
