@@ -8,7 +8,7 @@ import type { RouteContext, Call } from '../route.ts'
 import { earlierKey, findStoredError } from './stored-error.ts'
 import { SEARCH } from '../../core/contracts/job-search.ts'
 import { createJobSearch } from '../search/job-search.ts'
-import { checkSearchable, parseSearch } from '../search/parse-search.ts'
+import { checkSearchable, parseSearch, parsePrintedJson } from '../search/parse-search.ts'
 import type { Search } from '../search/parse-search.ts'
 import { hideSecrets } from '../secrets/hide-secrets.ts'
 import { errorKey } from '../../index.ts'
@@ -36,7 +36,8 @@ export async function parseJobFilter(
 ): Promise<JobFilter> {
   const search = searchFrom(parameters)
   const inputSearch = search?.type === 'id' ? undefined : search
-  const text = parameters.string('text')
+  const text =
+    search === undefined || parameters.has('search') ? parameters.string('text') : undefined
   // Repeated searches would reveal the content of a payload or a key.
   if (!seesPayloads && ((inputSearch ?? text) !== undefined || parameters.has('dedupKey'))) {
     throw new HttpError(403, 'NO_PAYLOADS', 'You may not search in inputs and keys.')
@@ -84,7 +85,7 @@ export async function parseJobFilter(
 /** Throws `InvalidOptionError`. */
 export function searchFrom(parameters: Parameters): Search | undefined {
   const text = parameters.string('search')
-  return text === undefined ? undefined : parseSearch(text)
+  return text === undefined ? parsePrintedJson(parameters.string('text') ?? '') : parseSearch(text)
 }
 
 export function checkSeesGroups(seesPayloads: boolean): void {
