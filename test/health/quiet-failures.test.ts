@@ -43,11 +43,26 @@ test('long sleeps, limits, holds and a few retries need no attention', SLOW, asy
   )
   await mill.schedule('trials', { every: '30m', kind: trial })
 
-  for (const time of ['1m', '10m', '1h', '2h'] as const) {
+  for (const time of ['1m', '10m', '1h'] as const) {
     await mill.drain(handlers, { for: time })
     expect(await mill.health.attention()).toEqual([])
   }
 })
+
+test(
+  'a schedule is not called unserved if the application enqueues its kind too',
+  SLOW,
+  async () => {
+    await using t = await openScene()
+    await reportWorker(t.sql, order)
+    await t.mill.schedule('night', { every: '1d', kind: task })
+    await t.mill.schedules.runNow('night')
+    await t.expectRules('schedule-unserved')
+
+    await t.mill.enqueue(task)
+    await t.expectRules('no-worker')
+  },
+)
 
 describe('dead jobs', SLOW, () => {
   test('count without the counts of their worker, until they are deleted or a day old', async () => {

@@ -43,7 +43,7 @@ function hungRun(
       : `its ${kind} job has been running for ${age}, and the schedule enqueues no other until that ends.`,
     usualMs === null
       ? 'It reports no progress.'
-      : `Runs of this kind usually end within ${formatAge(usualMs)}.`,
+      : `Runs of this kind usually end within ${formatAge(Math.max(usualMs, 1_000))}.`,
     ...(others === 0
       ? []
       : [`${formatCount(others, 'more run is', 'more runs are')} far too long.`]),

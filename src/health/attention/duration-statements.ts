@@ -2,6 +2,7 @@ import { sqlIsGroupOf } from '../../core/stored-queue.ts'
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { KNOWN_QUEUES } from '../../jobs/inspect/group-statements.ts'
+import { fineSum, histogramSum } from '../../jobs/events/rollup-statements.ts'
 
 /** A run or a wait needs attention if it is this many times as long as usual. */
 export const MAX_TIMES_USUAL = 10
@@ -39,25 +40,33 @@ from runs r
 order by r.started_at, r.job_id`,
 )
 
-/** The mean run time of each kind in its slowest hour. Kinds with too few completed runs are left out. */
-export const slowestHours: Statement<
-  { kinds: string; since: string; min_runs: number },
-  { kind: string; mean_ms: number }
-> = statement(
-  'slowest_hours',
-  `
-select r.kind, coalesce(max(r.run_ms::float8 / (r.completed + r.failed)), 0) as mean_ms
+export interface RunTimesRow {
+  readonly kind: string
+  /** The mean of its slowest hour. */
+  readonly mean_ms: number
+  /** For `readHistogram`. */
+  readonly run_times: string
+  readonly fine_run_times: string | null
+}
+
+/** How long the runs of these kinds took. Kinds with too few completed runs are left out. */
+export const runTimes: Statement<{ kinds: string; since: string; min_runs: number }, RunTimesRow> =
+  statement(
+    'run_times',
+    `
+select
+  r.kind, coalesce(max(r.run_ms::float8 / (r.completed + r.failed)) filter (where r.completed > 0), 0) as mean_ms,
+  array_to_string(${histogramSum('run_times')}, ',') as run_times, ${fineSum('fine_run_times')} as fine_run_times
 from (
-  select at, kind, completed, failed, run_ms from millrace.rollups
+  select at, kind, completed, failed, run_ms, run_times, fine_run_times from millrace.rollups
   union all
-  select at, kind, completed, failed, run_ms from millrace.rollup_hours
+  select at, kind, completed, failed, run_ms, run_times, fine_run_times from millrace.rollup_hours
 ) r
 where r.at > $since::text::timestamptz
   and r.kind = any (array(select json_array_elements_text($kinds::text::json)))
-  and r.completed > 0
 group by r.kind
 having sum(r.completed) >= $min_runs::int`,
-)
+  )
 
 /** The workflows of a kind that wait far too long at the same step. */
 export interface StuckWaitRow {
@@ -73,11 +82,15 @@ export interface StuckWaitRow {
 
 const MIN_WAIT = "interval '15 minutes'"
 const MIN_ENDED_WAITS = 5
+const MAX_JOBS_OF_SCAN = 1_000
 const MAX_JOBS = 5_000
 const MAX_STEPS = 50_000
 
 const pending = (condition: string, order: string): string => `(
-      select r.job_id, r.kind, r.reason from millrace.ready r where ${condition} order by ${order} limit (select jobs from share)
+      select r.job_id, r.kind
+      from (select r.job_id, r.kind, r.reason from millrace.ready r where ${condition} order by ${order} limit (select jobs from share)) r
+      where r.reason = 'suspend'
+      limit ${MAX_JOBS_OF_SCAN}
     )`
 const ofLevel = (due: string): string =>
   pending(`r.queue = q.queue and r.priority = p.level::smallint and ${due}`, 'r.due_at, r.job_id')
@@ -115,7 +128,7 @@ suspended as materialized (
       union all ${ofLevel("r.due_at = 'infinity'")}) r
     union all ${pending(`q.has_groups and ${sqlIsGroupOf('r.queue', 'q.queue')} and r.due_at > $now::text::timestamptz`, 'r.queue, r.priority, r.due_at, r.job_id')}
   ) r
-  where r.reason = 'suspend' and (select true from millrace.steps s order by s.job_id limit 1)
+  where (select true from millrace.steps s order by s.job_id limit 1)
   order by row_number() over (partition by r.kind order by r.job_id)
   limit ${MAX_JOBS}
 ),
@@ -172,7 +185,7 @@ usual as materialized (
 )
 select
   u.kind, c.jobs::int4 as jobs,
-  (select count(*) from suspended) >= (select least(jobs, ${MAX_JOBS}) from share)
+  (select count(*) from suspended) >= (select least(jobs, ${MAX_JOBS_OF_SCAN}) from share)
     or (select count(*) from their_steps) = ${MAX_STEPS} as has_more,
   u.job_id, (extract(epoch from u.since) * 1000)::float8 as since, (extract(epoch from u.waited) * 1000)::float8 as usual_ms
 from usual u

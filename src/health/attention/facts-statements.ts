@@ -76,20 +76,35 @@ order by s.next_fire_at
 limit $most::int`,
   )
 
-/** The first schedule of a kind, and how many it has. */
+/** The schedules of a kind that have pending jobs. */
 export interface KindScheduleRow {
   readonly kind: string
+  /** The first of them. */
   readonly schedule: string
   readonly schedules: number
+  /** Their pending jobs, among the last `MAX_COUNTED_FIRES` of each. */
+  readonly jobs: number
 }
+
+export const MAX_COUNTED_FIRES = 50
 
 export const schedulesOfKinds: Statement<{ kinds: string }, KindScheduleRow> = statement(
   'schedules_of_kinds',
   `
-select s.kind, min(s.schedule) as schedule, count(*)::int4 as schedules
-from millrace.schedules s
-where s.paused_at is null and s.next_fire_at is not null
-  and s.kind = any (array(select json_array_elements_text($kinds::text::json)))
+select s.kind, min(s.schedule) as schedule, count(*)::int4 as schedules, sum(p.jobs)::int4 as jobs
+from (
+  select s.schedule, s.kind
+  from millrace.schedules s
+  where s.paused_at is null and s.kind = any (array(select json_array_elements_text($kinds::text::json)))
+  order by s.schedule
+  limit 100
+) s
+cross join lateral (
+  select count(*) as jobs
+  from (select j.id from millrace.jobs j where j.schedule = s.schedule order by j.boundary desc limit ${MAX_COUNTED_FIRES}) j
+  where (select true from millrace.ready r where r.job_id = j.id)
+) p
+where p.jobs > 0
 group by s.kind`,
 )
 

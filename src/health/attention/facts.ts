@@ -115,7 +115,7 @@ export async function readFacts(
   const [ofQueues, ofFailures, hungRuns, stuck, late, halted, lagging] = await Promise.all([
     readQueueFacts(runner, now),
     readFailureFacts(runner, now),
-    readHungRuns(runner, clock),
+    readHungRuns(runner, now),
     runner.run(stuckWaits, { max_rows: MAX_PENDING_JOBS }),
     runner.run(statements.lateSchedules, {
       before: ago(MAX_SCHEDULE_DELAY_MS),

@@ -5,6 +5,8 @@ import { ofRule } from '../rules.ts'
 import type { Facts } from './facts.ts'
 import { hasNoWorker, jobsText, lastWorkerText } from './queue-rules.ts'
 import type { DueJobs } from './queue-rules.ts'
+import { sum } from '../../core/numbers.ts'
+import { MAX_COUNTED_FIRES } from './facts-statements.ts'
 
 /** Without a worker all schedules are late for the same reason, so only the first has a finding. */
 export function lateSchedules({
@@ -37,9 +39,11 @@ export function lateSchedules({
 export function unservedSchedules(facts: Facts, all: readonly DueJobs[]): readonly Finding[] {
   const { now, claimers, command } = facts
   if (claimers.alive === 0) return []
-  return facts.unhandledSchedules.flatMap(({ schedule, kind, schedules }) => {
+  return facts.unhandledSchedules.flatMap(({ schedule, kind, schedules, jobs: own }) => {
     const due = all.filter(({ jobs }) => jobs.kind === kind)
     if (due.length === 0 || !due.every(hasNoWorker)) return []
+    // If the application enqueues the kind too, a worker is missing.
+    if (own < Math.min(MAX_COUNTED_FIRES, sum(due.map(({ jobs }) => jobs.due)))) return []
     const since = Math.min(...due.map(({ jobs }) => jobs.oldest_due_at))
     const more =
       schedules === 1 ? '' : ` The kind has ${formatCount(schedules - 1, 'more schedule')}.`
@@ -49,7 +53,7 @@ export function unservedSchedules(facts: Facts, all: readonly DueJobs[]): readon
       subject: schedule,
       kind,
       message: `the schedule enqueues ${kind}, and no live worker has a handler for it; ${lastWorkerText(facts, due)}. ${jobsText(due).replace(/^m/, 'M')} due, the oldest for ${formatAge(now - since)}.${more}`,
-      cure: `Start a worker that has a handler for ${kind}. To list its jobs: ${command(`jobs list --waiting due ${flag('--kind', kind)}`)}. If the kind no longer exists: ${command('schedules remove', [schedule])}. Then cancel its jobs: ${command(`jobs cancel --state pending ${flag('--kind', kind)}`)}`,
+      cure: `Start a worker that has a handler for ${kind}. To list its jobs: ${command(`jobs list --waiting due ${flag('--kind', kind)}`)}. If the kind no longer exists: ${command('schedules remove', [schedule])}. Then cancel its jobs: ${command(`jobs cancel --state pending ${flag('--schedule', schedule)}`)}`,
       since: new Date(since),
     } as const
   })

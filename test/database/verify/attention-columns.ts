@@ -6,7 +6,12 @@ import type { Described } from './columns-of.ts'
 
 /** The columns of the statements that find failures, and work that takes too long. */
 export const attentionColumns: readonly Described[] = [
-  columnsOf(facts.schedulesOfKinds, { kind: 'text', schedule: 'text', schedules: 'int4' }),
+  columnsOf(facts.schedulesOfKinds, {
+    kind: 'text',
+    schedule: 'text',
+    schedules: 'int4',
+    jobs: 'int4',
+  }),
   columnsOf(facts.growingQueues, { queue: 'text', enqueued: 'float8', completed: 'float8' }),
   columnsOf(facts.laggingConsumers, {
     stream: 'text',
@@ -59,7 +64,12 @@ export const attentionColumns: readonly Described[] = [
     has_progress: 'bool',
     schedule: 'text',
   }),
-  columnsOf(durations.slowestHours, { kind: 'text', mean_ms: 'float8' }),
+  columnsOf(durations.runTimes, {
+    kind: 'text',
+    mean_ms: 'float8',
+    run_times: 'text',
+    fine_run_times: 'text',
+  }),
   columnsOf(durations.stuckWaits, {
     kind: 'text',
     jobs: 'int4',
