@@ -133,7 +133,9 @@ test.each<readonly [what: string, facts: Facts, expected: readonly string[]]>([
     facts({ due: [due('mail', 'letter', 5 * MINUTE + 1)] }),
     ['waits-too-long mail'],
   ],
-  ['49 failed runs', facts({ runs: [runs('letter', 60, 49)] }), []],
+  ['10 runs, which all failed', facts({ runs: [runs('letter', 10, 10)] }), []],
+  ['11 of 21 runs failed', facts({ runs: [runs('letter', 21, 11)] }), ['runs-fail letter']],
+  ['49 failed runs, half of all', facts({ runs: [runs('letter', 98, 49)] }), []],
   [
     '50 failed runs, 5 % of all',
     facts({ runs: [runs('letter', 1_000, 50)] }),

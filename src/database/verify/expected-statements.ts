@@ -287,6 +287,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   retriable_jobs:
     'text, text → text, text, integer, text, text, text, integer, text, boolean, boolean',
   retrying_kinds: 'text, integer → text, integer',
+  run_times: 'text, text, integer → text, double precision, text, text',
   running_by_worker: 'text → text, text, text, integer',
   sample_backlog: 'text → integer',
   sample_clock: '→ double precision',
@@ -307,7 +308,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
     'text, text, boolean, text, text, text, text, text, text, text, text, text, integer, text, text → integer, text, text',
   scan_source_oldest:
     'text, text, boolean, text, text, text, text, text, text, text, text, text, integer, text, text → integer, text, text',
-  schedules_of_kinds: 'text → text, text, integer',
+  schedules_of_kinds: 'text → text, text, integer, integer',
   seek_queues:
     'text, text, integer, text, text → text, text, integer, boolean, integer, double precision, text, double precision',
   send_messages: 'text, text, text → text',
@@ -322,7 +323,6 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   settle_runs: 'text, text, text, text, text → integer, text, text',
   settled_runs: 'text, text → text, integer',
   skip_halted: 'text, text, text, text, text, text → text',
-  slowest_hours: 'text, text, integer → text, double precision',
   soonest_schedules:
     'text, boolean, integer → text, text, text, text, text, text, text, text, double precision, integer, boolean, integer, double precision, double precision, text, double precision',
   start_delays: 'text, text → text, double precision',

@@ -1,11 +1,14 @@
 import type { RecentRunsRow } from './failure-statements.ts'
 
 // One failure in three runs is too few to act on.
+const MAX_TOLERATED_FAILURES = 10
 const MIN_FAILURES = 50
 export const MIN_FAILURE_RATE = 0.05
 
 export function failsOften(failures: number, runs: number): boolean {
-  return failures >= MIN_FAILURES && failures >= MIN_FAILURE_RATE * runs
+  // A small kind needs attention once most of its runs fail. Jobs that succeed at their second run fail only half.
+  if (failures < MIN_FAILURES) return failures > MAX_TOLERATED_FAILURES && failures > runs / 2
+  return failures >= MIN_FAILURE_RATE * runs
 }
 
 /** Many runs failed, and none has ended since. The failure may be over, or all jobs may be in their backoff. */
