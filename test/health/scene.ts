@@ -6,8 +6,6 @@ import type { Scene } from './incidents.ts'
 
 export interface OpenScene extends Scene, AsyncDisposable {
   readonly url: string
-  /** Waits until `attention()` reports these rules: the client writes its counts in the background. */
-  expectRules(...rules: readonly string[]): Promise<void>
 }
 
 /** A test client whose clock begins this many minutes ago, so that it can end at the time that commands use. */
@@ -19,15 +17,16 @@ export async function openScene(minutes = 0): Promise<OpenScene> {
     mill,
     url,
     sql: other.sql,
-    expectRules: (...rules) =>
-      expect
-        .poll(async () => (await mill.health.attention()).map(({ rule }) => rule), {
-          timeout: 10_000,
-        })
-        .toEqual(rules),
     async [Symbol.asyncDispose]() {
       await other.close()
       await mill.close()
     },
   }
+}
+
+/** Waits until `attention()` reports these rules: the client writes its counts in the background. */
+export function expectRules({ mill }: Scene, ...rules: readonly string[]): Promise<void> {
+  return expect
+    .poll(async () => (await mill.health.attention()).map(({ rule }) => rule), { timeout: 10_000 })
+    .toEqual(rules)
 }

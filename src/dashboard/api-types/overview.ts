@@ -47,12 +47,12 @@ export interface FindingResponse {
   readonly cure: string
   readonly since: Time | null
   /** The page with the details, and the name of the item on it. */
-  readonly page: PageResponse
+  readonly page: LinkResponse
   /** A second page that helps, such as the list of the jobs. */
-  readonly related?: PageResponse
+  readonly related?: LinkResponse
 }
 
-export interface PageResponse {
+export interface LinkResponse {
   readonly name: PageName
   readonly of: string | null
   /** The filters of the page. If they are present, the link does not use `of`. */

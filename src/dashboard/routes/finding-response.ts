@@ -1,5 +1,5 @@
 import type { Finding } from '../../index.ts'
-import type { FindingResponse, PageName, PageResponse } from '../api-types/overview.ts'
+import type { FindingResponse, PageName, LinkResponse } from '../api-types/overview.ts'
 import { timeOrNull } from './job-response.ts'
 import { shellQuote } from '../../core/text.ts'
 
@@ -33,19 +33,19 @@ function withoutGroup(finding: Finding): Finding {
 }
 
 /** The page that shows the cause, and perhaps a second one. */
-function pagesOf(finding: Finding): readonly [page: PageResponse, related?: PageResponse] {
+function pagesOf(finding: Finding): readonly [page: LinkResponse, related?: LinkResponse] {
   const { code, rule = code, subject, kind = subject ?? '' } = finding
-  const page = (name: PageName): PageResponse => ({ name, of: subject })
-  const jobs = (query: Record<string, string>): PageResponse => ({
+  const page = (name: PageName): LinkResponse => ({ name, of: subject })
+  const jobs = (query: Record<string, string>): LinkResponse => ({
     name: 'jobs',
     of: null,
     query: { ...query, kind },
   })
-  const failures = (last: string): PageResponse => ({ ...page('failures'), query: { last, kind } })
-  const job: PageResponse = { name: 'jobs', of: finding.job ?? null }
-  const worker: PageResponse = { name: 'workers', of: finding.worker ?? null }
+  const failures = (last: string): LinkResponse => ({ ...page('failures'), query: { last, kind } })
+  const job: LinkResponse = { name: 'jobs', of: finding.job ?? null }
+  const worker: LinkResponse = { name: 'workers', of: finding.worker ?? null }
   const due = jobs({ state: 'due', queue: subject ?? '' })
-  const pages: Partial<Record<string, readonly [PageResponse, PageResponse?]>> = {
+  const pages: Partial<Record<string, readonly [LinkResponse, LinkResponse?]>> = {
     'no-worker': [page('queues'), due],
     'schedule-unserved': [page('schedules'), jobs({ state: 'due' })],
     'waits-too-long': [page('queues'), due],

@@ -1,5 +1,5 @@
 import type { VNode } from 'preact'
-import type { FindingResponse, PageName, PageResponse } from '../../api-types/overview.ts'
+import type { FindingResponse, PageName, LinkResponse } from '../../api-types/overview.ts'
 import { cureParts } from '../../../core/cure-parts.ts'
 import { sentence } from '../format/states.ts'
 import type { GlyphName } from '../format/states.ts'
@@ -86,7 +86,7 @@ function Cure({ cure }: FindingResponse): VNode {
   )
 }
 
-function DetailsLink({ name, of, query }: PageResponse): VNode {
+function DetailsLink({ name, of, query }: LinkResponse): VNode {
   return query === undefined ? (
     <Link page={name} of={of}>
       {LINKS[name]}
