@@ -9,7 +9,7 @@ import { boardOf } from '../dashboard/board.ts'
 import { millrace } from '../support/command-line.ts'
 import { hasPromtool, promtool } from '../support/promtool.ts'
 import { INCIDENTS } from './incidents.ts'
-import { expectRules, openScene } from './scene.ts'
+import { untilRules, openScene } from './scene.ts'
 
 const ALERTS = fileURLToPath(new URL('../../docs/alerts/millrace.yaml', import.meta.url))
 
@@ -21,7 +21,7 @@ test.for(Object.entries(INCIDENTS))(
     const { mill, url } = scene
     await cause(scene)
 
-    await expectRules(scene, rule)
+    await untilRules(scene, rule)
     const { findings } = await mill.health.diagnose()
     expect(findings.flatMap((each) => each.rule ?? [])).toEqual([rule])
     expect((await boardOf(mill).get('api/overview')).json).toMatchObject({
@@ -41,7 +41,7 @@ test.for(Object.entries(INCIDENTS))(
 
     await cure?.(scene)
     mill.advance('5m')
-    await expectRules(scene)
+    await untilRules(scene)
   },
 )
 

@@ -12,7 +12,7 @@ import {
   task,
   works,
 } from './incidents.ts'
-import { expectRules, openScene } from './scene.ts'
+import { untilRules, openScene } from './scene.ts'
 
 const SLOW = { tags: ['slow'] }
 
@@ -57,10 +57,10 @@ test(
     await reportWorker(t.sql, order)
     await t.mill.schedule('night', { every: '1d', kind: task })
     await t.mill.schedules.runNow('night')
-    await expectRules(t, 'schedule-unserved')
+    await untilRules(t, 'schedule-unserved')
 
     await t.mill.enqueue(task)
-    await expectRules(t, 'no-worker')
+    await untilRules(t, 'no-worker')
   },
 )
 
@@ -86,7 +86,7 @@ describe('dead jobs', SLOW, () => {
     await mill.jobs.remove({ id: first?.job ?? '' })
     expect(await mill.health.attention()).toMatchObject([{ message: '1 job died 1 min ago.' }])
     mill.advance('1d')
-    await expectRules(t)
+    await untilRules(t)
   })
 
   test('of a bad deploy are one finding, which the table of kinds marks while runs fail', async () => {
@@ -95,11 +95,11 @@ describe('dead jobs', SLOW, () => {
     const kinds = async () => JSON.parse((await boardOf(mill).get('api/overview')).text).kinds
     await enqueueTasks(mill, 50)
     await mill.drain(dies, { for: '1m' })
-    await expectRules(t, 'runs-fail')
+    await untilRules(t, 'runs-fail')
     expect(await kinds()).toMatchObject([{ failsOften: true }])
 
     mill.advance('4m')
-    await expectRules(t, 'jobs-died')
+    await untilRules(t, 'jobs-died')
     expect(await kinds()).toMatchObject([{ failsOften: false, failedShare: 1 }])
   })
 
@@ -126,10 +126,10 @@ describe('a schedule whose job died', SLOW, () => {
     await mill.drain(dies, { for: '1m' })
     await mill.schedules.runNow('night')
     const [running] = await mill.claim({ kinds: [task] })
-    await expectRules(t, 'schedule-failed')
+    await untilRules(t, 'schedule-failed')
 
     await running?.complete()
-    await expectRules(t)
+    await untilRules(t)
   })
 
   test('needs none if retention has deleted the job that succeeded', async () => {
@@ -141,11 +141,11 @@ describe('a schedule whose job died', SLOW, () => {
     await mill.schedules.runNow('night')
     await mill.drain(works, { for: '1m' })
     await mill.jobs.remove({ state: 'completed' })
-    await expectRules(t)
+    await untilRules(t)
 
     await mill.schedules.runNow('night')
     await mill.claim({ kinds: [task] })
-    await expectRules(t)
+    await untilRules(t)
   })
 })
 
@@ -161,10 +161,10 @@ describe('a long run', SLOW, () => {
     await hang(t)
     mill.advance('30m')
     await expect.poll(async () => (await mill.jobs.totals())[0]?.completed).toBe(50)
-    await expectRules(t)
+    await untilRules(t)
 
     await sql.query(`update leases set started_at = started_at - interval '1 day'`)
-    await expectRules(t, 'run-too-long')
+    await untilRules(t, 'run-too-long')
   })
 
   test('that takes the last slot is the only finding, and an error', async () => {
@@ -175,7 +175,7 @@ describe('a long run', SLOW, () => {
     await hang(t)
     t.mill.advance('10m')
 
-    await expectRules(t, 'run-too-long')
+    await untilRules(t, 'run-too-long')
     expect(await t.mill.health.attention()).toMatchObject([
       { level: 'error', message: expect.stringContaining('No slot is left, and 2 jobs are due.') },
     ])
@@ -189,10 +189,10 @@ describe('a wait for a signal', SLOW, () => {
     await payOrders(t.mill, 6, '2s')
     await t.mill.enqueue(order, 1)
     await t.mill.drain(works, { for: '5h' })
-    await expectRules(t)
+    await untilRules(t)
 
     t.mill.advance('2d')
-    await expectRules(t, 'workflow-stuck')
+    await untilRules(t, 'workflow-stuck')
   })
 
   test('needs no attention if others end by their timeout', async () => {
@@ -204,12 +204,12 @@ describe('a wait for a signal', SLOW, () => {
     })
     await mill.enqueue(order, 1)
     await mill.drain(optional, { for: '20m' })
-    await expectRules(t, 'workflow-stuck')
+    await untilRules(t, 'workflow-stuck')
 
     await mill.drain(optional, { for: '1d' })
     await mill.enqueue(order, 2)
     await mill.drain(optional, { for: '20h' })
-    await expectRules(t)
+    await untilRules(t)
   })
 
   test('stays a finding while only some of the stuck workflows have got their signal', async () => {

@@ -25,7 +25,7 @@ export async function openScene(minutes = 0): Promise<OpenScene> {
 }
 
 /** Waits until `attention()` reports these rules: the client writes its counts in the background. */
-export function expectRules({ mill }: Scene, ...rules: readonly string[]): Promise<void> {
+export function untilRules({ mill }: Scene, ...rules: readonly string[]): Promise<void> {
   return expect
     .poll(async () => (await mill.health.attention()).map(({ rule }) => rule), { timeout: 10_000 })
     .toEqual(rules)
