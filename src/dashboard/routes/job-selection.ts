@@ -68,8 +68,8 @@ const LIVE_STATES: readonly JobState[] = ['pending', 'running']
 /** The part of a selection that is in these states. */
 export function inStates(jobs: Selection, states: readonly JobState[] = LIVE_STATES): JobFilter {
   const filter: JobFilter = isIds(jobs) ? { id: jobs } : jobs
-  const selected = [filter.state ?? states].flat()
-  return { ...filter, state: states.filter((state) => selected.includes(state)) }
+  const selected = new Set([filter.state ?? states].flat())
+  return { ...filter, state: states.filter((state) => selected.has(state)) }
 }
 
 /** Leaves out the jobs that a count at this time could not have seen. */

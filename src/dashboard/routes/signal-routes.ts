@@ -84,10 +84,9 @@ async function awaitedSignals(
   const names = new Set<string>()
   for (const { id, kind } of suspended.slice(0, MAX_SAMPLED_JOBS)) {
     const { items } = await readSteps({ ...call, id }, context, { kind })
-    for (const { outcome, signal, signals } of items) {
-      if (outcome === 'waiting')
-        for (const name of [signals ?? signal ?? []].flat()) names.add(name)
-    }
+    const open = items.filter(({ outcome }) => outcome === 'waiting')
+    for (const name of open.flatMap(({ signal, signals }) => signals ?? signal ?? []))
+      names.add(name)
   }
   return [...names]
 }

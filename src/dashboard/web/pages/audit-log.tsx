@@ -22,8 +22,6 @@ export function AuditPage({ route }: PageProps): VNode {
   const path = fragmentOf('audit', null, { what, name, cursor }).replace('#/audit', 'decisions')
   const query = useQuery<AuditResponse>(path)
   const { data } = query
-  const show = (fields: Parameters<typeof fragmentOf>[2]): void =>
-    navigate(fragmentOf('audit', null, fields))
   return (
     <Page title="Audit log" query={query} refetch={() => queryCache.refetch(path)}>
       <div class="filters open">
@@ -87,4 +85,8 @@ export function AuditPage({ route }: PageProps): VNode {
       </div>
     </Page>
   )
+}
+
+function show(fields: Parameters<typeof fragmentOf>[2]): void {
+  navigate(fragmentOf('audit', null, fields))
 }

@@ -21,23 +21,26 @@ export async function runBatches(
 ): Promise<BulkProgress> {
   let progress = from
   do {
-    const batch = await runBatch(progress.next, progress)
-    const { matched, applied, next, repeated, afterFailure, blocked, changedBefore } = batch
-    progress = {
-      // The other fields keep the value of the first batch.
-      ...batch,
-      ...progress,
-      ...(changedBefore !== undefined && { changedBefore }),
-      matched: progress.matched + matched,
-      applied: progress.applied + applied,
-      next,
-      repeated: union(progress.repeated, repeated),
-      afterFailure: union(progress.afterFailure, afterFailure),
-      blocked: blocked === undefined ? progress.blocked : [...(progress.blocked ?? []), ...blocked],
-    }
+    progress = addBatch(progress, await runBatch(progress.next, progress))
     onBatch(progress)
   } while (progress.next !== null && !isStopped())
   return progress
+}
+
+function addBatch(progress: BulkProgress, batch: ChangeResponse): BulkProgress {
+  const { matched, applied, next, repeated, afterFailure, blocked, changedBefore } = batch
+  return {
+    // The other fields keep the value of the first batch.
+    ...batch,
+    ...progress,
+    ...(changedBefore !== undefined && { changedBefore }),
+    matched: progress.matched + matched,
+    applied: progress.applied + applied,
+    next,
+    repeated: union(progress.repeated, repeated),
+    afterFailure: union(progress.afterFailure, afterFailure),
+    blocked: blocked === undefined ? progress.blocked : [...(progress.blocked ?? []), ...blocked],
+  }
 }
 
 type Names = readonly string[] | undefined
