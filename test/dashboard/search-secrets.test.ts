@@ -123,9 +123,9 @@ test.each<readonly [redact: string, field: string, right: string, wrong: string]
 )
 
 test('the code of an error cannot be guessed either', async () => {
-  const guess = (code: string) =>
-    observe('custom', { error: { name: 'Error', message: 'REDACTED', code } })
-  expect(await guess('WARD_C')).toEqual(await guess('WARD_D'))
+  const shown = { name: 'Error', message: 'REDACTED' }
+  const right = await observe('custom', { error: { ...shown, code: 'WARD_C' } })
+  expect(right).toEqual(await observe('custom', { error: { ...shown, code: 'WARD_D' } }))
 })
 
 test.each<readonly [redact: string, filter: object, jobs: number]>([

@@ -44,8 +44,8 @@ beforeAll(async () => {
 afterAll(() => fixture.close())
 
 async function query(body: object, from = boardOf(board.mill)): Promise<JobsResponse> {
-  const { json, status, text } = await from.post('api/jobs/query', { order: 'oldest', ...body })
-  expect(status, text).toBe(200)
+  const { json, status } = await from.post('api/jobs/query', { order: 'oldest', ...body })
+  expect({ status, json }).toMatchObject({ status: 200 })
   return Object(json)
 }
 

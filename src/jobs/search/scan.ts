@@ -99,13 +99,11 @@ export async function* scanJobs(
     })
     let found: string[] = []
     for (const { ids, isHeavy } of batchesOf(sorted(candidates?.split(',') ?? [], order))) {
-      for (const id of await acceptedAmong(ids)) {
-        // A full step ends only before another match, so that the last page has no cursor.
-        if (found.length >= limit()) {
-          yield stepUntil(found, found.at(-1) ?? id)
-          found = []
-        }
-        found.push(id)
+      found.push(...(await acceptedAmong(ids)))
+      // A full step ends only before another match, so that the last page has no cursor.
+      while (found.length > limit()) {
+        const full = found.splice(0, limit())
+        yield stepUntil(full, full.at(-1) ?? '')
       }
       // Large inputs are candidates for every prefilter.
       if (!isHeavy) continue

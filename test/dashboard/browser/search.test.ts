@@ -87,6 +87,7 @@ test('a long search goes on by itself, and can be stopped and continued', async 
   // The button keeps the focus.
   await page.keyboard.press('Enter')
   await page.getByText('3 jobs match.').waitFor()
+  expect(await page.getByRole('progressbar').count()).toBe(0)
   await rows(page, 3)
 })
 
@@ -99,6 +100,7 @@ test('an empty result says what was searched, and an unknown id can be searched 
   await search(page, order)
   await page.getByRole('button', { name: 'Search keys and inputs for it' }).click()
   await rows(page, 1)
+  expect(await page.getByLabel('Search jobs').inputValue()).toBe(`text: ${order}`)
 })
 
 test('a read-only viewer finds ids, sees what a workflow waits for, and sees no input', async () => {
