@@ -76,6 +76,21 @@ test('streams offsets lists consumers, trim removes the oldest events, and readi
   expect((await run(['streams', 'read', 'orders', '--after', '-1'])).code).toBe(2)
 })
 
+test('streams remove-consumer deletes a consumer only while no process runs it', async () => {
+  const { run, url, schema } = await setup()
+  await using mill = await open(url, { schema })
+  await mill.publishMany(orders, numbered(1, 3))
+  await mill.streams.save(orders, 'search', 1)
+  const remove = () => run(['streams', 'remove-consumer', 'orders', 'billing'])
+  for await (const _ of mill.subscribe(orders, { as: 'billing' })) {
+    expect(await remove()).toMatchObject({ code: 1, out: expect.stringContaining('not removed') })
+    break
+  }
+  expect(await remove()).toMatchObject({ code: 0, out: 'removed\n' })
+  expect((await remove()).code).toBe(1)
+  expect(await mill.streams.consumers(orders)).toMatchObject([{ as: 'search', offset: 1 }])
+})
+
 test('streams follow prints events from an offset on, as they are assigned offsets', async () => {
   const { run, url, schema } = await setup()
   await using mill = await open(url, { schema })

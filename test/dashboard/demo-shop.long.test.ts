@@ -14,7 +14,7 @@ test('the large seller of the demo shop has an old backlog, which causes no find
   expect(large).toMatchObject([{ group: 'megastore' }])
   expect(large[0]?.oldestDueAt?.getTime()).toBeLessThan(Date.now() - 600_000)
   const subjects = (await mill.health.attention()).map(({ subject }) => subject)
-  expect(subjects).toContain('reports')
+  expect(subjects).toContain('nightly-report')
   expect(subjects).not.toContain('listings')
 })
 

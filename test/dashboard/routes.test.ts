@@ -151,7 +151,7 @@ test.each<readonly [route: string, body: unknown, status: number, text: string]>
   ['api/overview', {}, 404, 'Send GET'],
   ['api/nothing', {}, 404, 'UNKNOWN_ROUTE'],
   ['api/jobs/retry', { ids: ['x'.repeat(1_000_001)] }, 413, 'PAYLOAD_TOO_LARGE'],
-])('POST %s rejects %o', async (route, body, status, text) => {
+])('POST %s rejects body %#', async (route, body, status, text) => {
   const response = await board.post(route, body)
   expect(response.status).toBe(status)
   expect(response.text).toContain(text)

@@ -2,7 +2,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import type { Command } from 'commander'
 import { defineStream, shutdownSignal, typed } from '../../index.ts'
 import type { Mill, StreamDefinition, StreamEvent, StreamRecord } from '../../index.ts'
-import { EXIT_OK } from '../exit-code.ts'
+import { EXIT_NEGATIVE, EXIT_OK } from '../exit-code.ts'
 import type { ExitCode } from '../exit-code.ts'
 import { readJsonArgument } from '../input/json-input.ts'
 import { documentText } from '../output/json-output.ts'
@@ -60,6 +60,20 @@ export function addStreamsCommands(program: Command): void {
     .argument('<stream>')
     .action((stream: string, _options: object, command: Command) =>
       runReadOnly(command, (mill, { output }) => offsets(mill, output, stream)),
+    )
+  group
+    .command('remove-consumer')
+    .description('delete a retired consumer with its offset')
+    .argument('<stream>')
+    .argument('<consumer>')
+    .action((...[stream, consumer, , command]: [string, string, object, Command]) =>
+      runWithMill(command, async (mill, { output }) => {
+        const removed = await mill.streams.removeConsumer(anyStream(stream), consumer)
+        output.document({ removed }, () =>
+          removed ? 'removed' : 'not removed: there is no such consumer, or a process is running it',
+        )
+        return removed ? EXIT_OK : EXIT_NEGATIVE
+      }),
     )
   group
     .command('trim')

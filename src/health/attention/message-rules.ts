@@ -36,7 +36,7 @@ export function laggingConsumers(facts: Facts): readonly Finding[] {
         message: hasReader ? `${behind}.` : `${behind}, and no process is running it.`,
         cure: hasReader
           ? `Look for errors in the log of its process, or read larger batches. ${offset}`
-          : `Start the program that calls mill.subscribe or mill.consume with as: ${JSON.stringify(consumer)}. If it is retired, delete its row from the table consumers. ${offset}`,
+          : `Start the program that calls mill.subscribe or mill.consume with as: ${JSON.stringify(consumer)}. ${offset}. If it is retired: ${command('streams remove-consumer', [stream, consumer])}`,
         since: since === null ? null : new Date(since),
       }
     },

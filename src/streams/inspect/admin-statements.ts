@@ -122,3 +122,22 @@ select
   (select count(*) from gone)::int4 as removed,
   (select max(event_offset) from doomed)::float8 as looked_until`,
 )
+
+// A locked row is skipped: a batch is being committed, so the consumer is in use.
+export const deleteConsumer: Statement<{ stream: string; consumer: string }, { consumer: string }> = statement(
+  'delete_consumer',
+  `
+with free as materialized (
+  select c.token
+  from millrace.consumers c
+  where c.stream = $stream::text
+    and c.consumer = $consumer::text
+    and (c.holder is null or c.lease_ends_at <= $now::text::timestamptz)
+  for update skip locked
+)
+delete from millrace.consumers c
+where c.stream = $stream::text
+  and c.consumer = $consumer::text
+  and (select count(*) from free) = 1
+returning c.consumer`,
+)

@@ -6,7 +6,7 @@ import type { PendingWork } from '../../core/async/pending-work.ts'
 import { confirmedTime } from '../../core/time/clock-jumps.ts'
 import type { Executor, Runner } from '../../database/connections/executor.ts'
 import { InvalidOptionError } from '../../errors.ts'
-import { listConsumers, listStreams } from './admin-statements.ts'
+import { deleteConsumer, listConsumers, listStreams } from './admin-statements.ts'
 import type { StreamWakeups } from '../consume/stream-wakeups.ts'
 import type { StreamEvent } from '../event.ts'
 import { readStream } from './read.ts'
@@ -78,6 +78,11 @@ export interface Streams {
    */
   save(stream: StreamDefinition, as: string, offset: number): Promise<boolean>
   /**
+   * Deletes a retired consumer with its offset. Returns false if it does not exist, or if a process is
+   * running it. A consumer that starts under this name later is a new one.
+   */
+  removeConsumer(stream: StreamDefinition, as: string): Promise<boolean>
+  /**
    * Deletes the oldest events of a stream. The others keep their offsets, and the last event always
    * stays.
    *
@@ -137,6 +142,11 @@ export function createStreams(parts: StreamsOptions): Streams {
       const consumerKey = { stream: sourceOf(stream).name, consumer: checkName('consumer', as) }
       const checked = checkOffset('offset', offset, 0)
       return parts.track(runSave((runner) => saveForward(runner, consumerKey, checked)))
+    },
+    async removeConsumer(stream, as) {
+      const consumerKey = { stream: sourceOf(stream).name, consumer: checkName('consumer', as) }
+      const rows = await parts.track(executor.lane('maintenance').run(deleteConsumer, consumerKey))
+      return rows.length > 0
     },
     async trim(stream, options) {
       const { name } = sourceOf(stream)

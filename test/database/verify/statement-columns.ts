@@ -262,6 +262,7 @@ export const COLUMNS: Readonly<Record<string, Readonly<Record<string, string>>>>
     columnsOf(positions.eventOffsetOf, { event_offset: 'float8' }),
     columnsOf(streamAdmin.listStreams, STREAM),
     columnsOf(streamAdmin.listConsumers, LISTED_CONSUMER),
+    columnsOf(streamAdmin.deleteConsumer, { consumer: 'text' }),
     columnsOf(streamAdmin.trimEvents, { removed: 'int4', looked_until: 'float8' }),
     columnsOf(looking.nextDue, { due_at: 'float8', has_groups: 'bool' }),
     columnsOf(looking.pollAll, {

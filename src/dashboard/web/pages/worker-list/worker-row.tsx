@@ -46,7 +46,8 @@ export function WorkerRow({ worker, isOpen, toggle }: WorkerRowProps): VNode {
           <span class="gauge" aria-hidden="true">
             <i style={{ width: `${(busy / Math.max(concurrency, 1)) * 100}%` }} />
           </span>{' '}
-          {busy} of {concurrency}
+          {/* A client that calls `mill.claim` reports no concurrency. */}
+          {concurrency === 0 ? busy : `${busy} of ${concurrency}`}
         </td>
         <td class="w">
           <Limits of={worker.queues} />
