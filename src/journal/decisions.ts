@@ -82,7 +82,7 @@ export interface DecisionRow {
   readonly job_id: string | null
   readonly decided_by: string | null
   readonly why: string | null
-  readonly removed_jobs: number | null
+  readonly job_count: number | null
 }
 
 export const listDecisions: Statement<
@@ -98,7 +98,7 @@ export const listDecisions: Statement<
   `
 select
   d.id::text as entry, (extract(epoch from d.at) * 1000)::float8 as at, d.what, d.name, d.job_id, d.decided_by, d.why,
-  d.removed_jobs
+  d.job_count
 from millrace.decisions d
 where d.id < $before::text::bigint
   and d.what = any ($types::text::text[])

@@ -30,13 +30,13 @@ export const closeJobDecision: Statement<
   'close_job_decision',
   `
 with own as materialized (
-  select d.id, d.what, d.name, d.decided_by, d.why, coalesce($count::int, d.removed_jobs) as jobs
+  select d.id, d.what, d.name, d.decided_by, d.why, coalesce($count::int, d.job_count) as jobs
   from millrace.decisions d
   where d.id = $id::text::bigint
 ),
 added as (
   update millrace.decisions d
-  set removed_jobs = d.removed_jobs + (select o.jobs from own o)
+  set job_count = d.job_count + (select o.jobs from own o)
   where d.id = (
     select e.id
     from own o
@@ -44,7 +44,7 @@ added as (
       select e.id
       from millrace.decisions e
       where e.what = o.what and e.name = o.name and e.at >= $since::text::timestamptz
-        and (e.id < o.id and e.removed_jobs is not null and (e.decided_by, e.why) is not distinct from (o.decided_by, o.why)) is true
+        and (e.id < o.id and e.job_count is not null and (e.decided_by, e.why) is not distinct from (o.decided_by, o.why)) is true
       order by e.at
       limit 1
     ) e
@@ -57,7 +57,7 @@ dropped as (
   returning d.id
 )
 update millrace.decisions d
-set removed_jobs = (select o.jobs from own o)
+set job_count = (select o.jobs from own o)
 where d.id = $id::text::bigint and (select true from dropped) is null`,
 )
 

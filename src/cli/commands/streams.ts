@@ -70,7 +70,9 @@ export function addStreamsCommands(program: Command): void {
       runWithMill(command, async (mill, { output }) => {
         const removed = await mill.streams.removeConsumer(anyStream(stream), consumer)
         output.document({ removed }, () =>
-          removed ? 'removed' : 'not removed: there is no such consumer, or a process is running it',
+          removed
+            ? 'removed'
+            : 'not removed: there is no such consumer, or a process is running it',
         )
         return removed ? EXIT_OK : EXIT_NEGATIVE
       }),

@@ -22,9 +22,9 @@ comment on column millrace.logs.line is 'Its number within the run, from 1.';
 comment on column millrace.logs.message is 'The text, at most 2 kB.';
 comment on index millrace.logs_pkey is 'read_log reads the lines of a job in order; append_logs stores each once.';
 
-alter table millrace.decisions add column if not exists removed_jobs integer;
+alter table millrace.decisions add column if not exists job_count integer;
 
-comment on column millrace.decisions.removed_jobs is 'Of remove-jobs: how many jobs the call has deleted.';
+comment on column millrace.decisions.job_count is 'Of a change to jobs: how many it has changed. Null until that is known.';
 
 -- json accepts values that jsonb rejects. One such payload must not fail a search among others.
 create or replace function millrace.payload_contains(payload json, pattern jsonb) returns boolean

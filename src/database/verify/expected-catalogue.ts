@@ -264,7 +264,7 @@ export const EXPECTED_CATALOGUE: Readonly<Record<number, Readonly<Record<string,
       'group_name text, kind text, payload json, queue text, priority integer, due_at timestamp with time zone, id text returns text',
   },
   38: {
-    'column decisions.removed_jobs': 'integer',
+    'column decisions.job_count': 'integer',
     'function payload_contains': 'payload json, pattern jsonb returns boolean',
     'index logs_pkey': 'primary key on logs using btree (job_id, run, line)',
     'table logs':

@@ -51,6 +51,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   dead_rows: 'text, text → text, double precision, double precision, double precision, boolean',
   declare_limits: 'text, text, text → text',
   default_plans: '→ text',
+  delete_consumer: 'text, text, text → text',
   described_statement: '→ text',
   due_jobs: 'text, integer → text, text, double precision, boolean, double precision',
   end_transaction: 'integer, text → boolean',

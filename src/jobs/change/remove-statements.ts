@@ -107,7 +107,7 @@ unthrottled as (
   delete from millrace.throttles where ctid = any (array(select tid from windows))
 ),
 decided as (
-  insert into millrace.decisions (at, what, name, decided_by, why, removed_jobs)
+  insert into millrace.decisions (at, what, name, decided_by, why, job_count)
   select ${NOW}, 'remove-jobs', $name::text, $by::text, $why::text, cardinality(a)
   from ids
   where $decision::text is null and cardinality(a) > 0
@@ -115,7 +115,7 @@ decided as (
 ),
 counted as (
   update millrace.decisions
-  set removed_jobs = removed_jobs + (select cardinality(a) from ids)
+  set job_count = job_count + (select cardinality(a) from ids)
   where id = $decision::text::bigint
 )
 select

@@ -196,7 +196,7 @@ function toRecord(row: DecisionRow): DecisionRecord | JobDecisionRecord {
   const at = dateFrom(row.at)
   if (what === undefined) {
     const change = RECORDED_TYPES.find((each) => each === row.what) ?? 'remove-jobs'
-    return { at, what: change, name, jobId, by, why, count: row.removed_jobs }
+    return { at, what: change, name, jobId, by, why, count: row.job_count }
   }
   const { queue, ...group } = what.endsWith('-queue') ? queueFields(name) : { queue: name }
   return { at, what, name: queue, ...group, jobId, by, why }

@@ -124,9 +124,10 @@ select
 )
 
 // A locked row is skipped: a batch is being committed, so the consumer is in use.
-export const deleteConsumer: Statement<{ stream: string; consumer: string }, { consumer: string }> = statement(
-  'delete_consumer',
-  `
+export const deleteConsumer: Statement<{ stream: string; consumer: string }, { consumer: string }> =
+  statement(
+    'delete_consumer',
+    `
 with free as materialized (
   select c.token
   from millrace.consumers c
@@ -140,4 +141,4 @@ where c.stream = $stream::text
   and c.consumer = $consumer::text
   and (select count(*) from free) = 1
 returning c.consumer`,
-)
+  )

@@ -19,8 +19,8 @@ export interface Incident extends ManualSetup {
   untilCount(filter: JobFilter, count: number): Promise<void>
   /** Opens the overview, and expects one finding for each pattern. */
   expectFindings(...patterns: readonly RegExp[]): Promise<void>
-  /** Expects no finding five minutes later. */
-  expectClear(): Promise<void>
+  /** Expects no finding five minutes later, and returns the heading of the overview. */
+  headlineAfter5Minutes(): Promise<string>
 }
 
 const STEP_MS = 10_000
@@ -77,9 +77,10 @@ export async function openIncident({ open, onCleanup }: BrowserFixture): Promise
     expectFindings,
     untilCount: (filter, count) =>
       expect.poll(async () => (await mill.jobs.count(filter)).value).toBe(count),
-    async expectClear() {
+    async headlineAfter5Minutes() {
       await passMinutes(4.5)
       await expectFindings()
+      return page.getByRole('heading', { level: 1 }).innerText()
     },
   }
 }

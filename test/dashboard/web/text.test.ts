@@ -69,8 +69,9 @@ test('a count that reached its cap says so, and one thing has no plural', () => 
   ])
 })
 
+const of = (p95: number) => ({ p50: 0, p95, p99: p95 })
+
 test('a percentile has one unit, and says if it is rough', () => {
-  const of = (p95: number) => ({ p50: 0, p95, p99: p95 })
   expect(
     [117, 1_112, 162_000, 1_500_000, 9_720_000].map((ms) => percentileText(of(ms), 'p95')),
   ).toEqual(['117 ms', '1.1 s', '2.7 min', '25 min', '2.7 h'])

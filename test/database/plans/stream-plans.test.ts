@@ -5,7 +5,11 @@ import type { Query } from '../../../src/database/database.ts'
 import { createNamespace } from '../../../src/database/namespace.ts'
 import type { Namespace } from '../../../src/database/namespace.ts'
 import { bind } from '../../../src/database/statement.ts'
-import { deleteConsumer, listConsumers, trimEvents } from '../../../src/streams/inspect/admin-statements.ts'
+import {
+  deleteConsumer,
+  listConsumers,
+  trimEvents,
+} from '../../../src/streams/inspect/admin-statements.ts'
 import * as consumers from '../../../src/streams/consume/consumer-statements.ts'
 import * as positions from '../../../src/streams/consume/position-statements.ts'
 import { readEvents, readEventsOfKey } from '../../../src/streams/inspect/read-statements.ts'

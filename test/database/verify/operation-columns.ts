@@ -76,7 +76,7 @@ export const operationColumns: readonly Described[] = [
     job_id: 'text',
     decided_by: 'text',
     why: 'text',
-    removed_jobs: 'int4',
+    job_count: 'int4',
   }),
   columnsOf(pruneDecisions, { pruned: 'int4' }),
   columnsOf(queueing.nextJobs, JOB),
