@@ -79,12 +79,11 @@ function readPage(
 
 const SCAN: Readonly<Record<string, JobSearch>> = { [SEARCH]: { prefilter: {} } }
 
-/** Completed jobs have no index by kind or by key alone. The scan of a search passes them fastest. */
+/** Completed jobs have no index by kind or key. The scan of a search passes them fastest. */
 function needsScan({ kind, dedupKey, state = 'completed', ...others }: JobFilter): boolean {
   const { queue, group, error, id, parent, schedule } = others
   const isAlone = (queue ?? group ?? error ?? id ?? parent ?? schedule) === undefined
-  const hasOne = (kind === undefined) !== (dedupKey === undefined)
-  return hasOne && isAlone && state.includes('completed')
+  return (kind ?? dedupKey) !== undefined && isAlone && state.includes('completed')
 }
 
 /** Dead jobs have their own index, ordered by when they died. */
