@@ -27,6 +27,8 @@ const HEX = '[0-9a-fA-F]'
 const UUID = `${HEX}{8}-${HEX}{4}-${HEX}{4}-${HEX}{4}-${HEX}{12}`
 const ULID = '[0-7][0-9A-HJKMNP-TV-Z]{25}'
 const IN_EMAIL = String.raw`[^ \t@<>()"'\x60,;:=/\[\]]`
+const IN_TOKEN = '[A-Za-z0-9_.~+/=-]'
+const IN_BASE64 = '[A-Za-z0-9+/=]'
 const IPV4 = String.raw`\b[0-9]+\.[0-9]+\.[0-9]+\.[0-9]+`
 const IPV6 = String.raw`\b[0-9a-f]{4}(?::[0-9a-f]*){2,}|::1\b`
 
@@ -59,6 +61,12 @@ const RULES: readonly Rule[] = [
   },
   // Otherwise the end of a password would count as an e-mail address, and `redact` would miss its start.
   { pattern: String.raw`://[^ \t/]*@`, replacement: '://', guard: contains('@') },
+  // A credential is replaced as a whole. Otherwise `redact` would not recognize what the later rules leave of it.
+  {
+    pattern: String.raw`\b([Bb]earer +(?=${IN_TOKEN}{6})|[Bb]asic +(?=${IN_BASE64}{8})(?=[A-Za-z]*[0-9+/])|(?=eyJ[A-Za-z0-9_-]{8}))${IN_TOKEN}+`,
+    replacement: `$1${ID_MARK}`,
+    guard: `line ~ 'earer |asic |eyJ'`,
+  },
   // The host of a URL stays, as does the first directory of a path: they tell one cause from another.
   {
     pattern: String.raw`((?::/|^|[ "'\x60(=])/[^ \t/?"'\x60<>]*)[/?][^ \t"'\x60<>)]*`,

@@ -1,5 +1,6 @@
 import { hideSecrets } from 'millrace/dashboard'
 import { expect, test } from 'vitest'
+import { errorKey } from 'millrace'
 import { hideInJson } from '../../src/dashboard/secrets/hide-in-json.ts'
 import { hideInText } from '../../src/dashboard/secrets/hide-in-text.ts'
 
@@ -143,4 +144,14 @@ test('long strings are processed quickly', () => {
     hideInJson(JSON.stringify({ text }))
   }
   expect(performance.now() - startedAt).toBeLessThan(5_000)
+})
+
+test.each([
+  ['sent Basic YWRhOnB3MTIz', 'sent Basic <id>'],
+  ['sent Bearer abc123def.ghi456-jkl_mno twice', 'sent Bearer <id> twice'],
+  ['bad eyJhbGciOiJIUzI1NiJ9.eyJzdWIiOiJhZGEifQ.abc-Signature_tail here', 'bad <id> here'],
+  ['token: a1b2c3d4.secretpart', 'token: hidden'],
+  ['the plan Basic monthly has ended', 'the plan Basic monthly has ended'],
+])('the key of a group of failures keeps no part of a secret: %s', (message, shown) => {
+  expect(hideSecrets(errorKey({ name: 'Error', message }).message)).toBe(shown)
 })

@@ -20,8 +20,8 @@ const PARAMETER = /()[^\s&"'`;,)]+/y
 const WITH_SCHEME = /((?:Bearer|Basic|Token|Bot|Key|ApiKey|Negotiate|NTLM|SSWS) )[^\s"'`]+/iy
 const WITH_PARAMETERS = /((?:Digest|OAuth|AWS4-HMAC-SHA256) )[^\r\n]+/iy
 const COOKIES = /()[\w.-]{1,100}=[^\r\n]+/y
-// But not the port of `http://auth:8080/login`. In the key of a group of failures, `#` stands for digits.
-const WITH_DIGIT = /()(?!(?:\d{2,5}|#)\/)(?=[^\s"'`,;)]{0,100}[\d#])[^\s"'`,;)]{6,}/y
+// But not the port of `http://auth:8080/login`. In the key of a group of failures, `#` and `<id>` stand for digits.
+const WITH_DIGIT = /()(?!(?:\d{2,5}|#)\/)(?=[^\s"'`,;)]{0,100}(?:[\d#]|<id>))[^\s"'`,;)]{6,}/y
 const WORD = /()[^\s"'`,;)]+/y
 
 /**

@@ -6,7 +6,7 @@ import { insertFinished } from '../../support/finished.ts'
 import { assertEachJobInOneTable, setup } from '../../support/mill.ts'
 import type { Setup } from '../../support/mill.ts'
 
-const BROKEN = { state: 'dead', error: { name: 'HttpError', message: 'status 503' } } as const
+const BROKEN = { state: 'dead', error: { name: 'HttpError', message: 'status #' } } as const
 const visit = defineJob('visit')
 // Shorter than any statement, so that each step ends after one chunk.
 const BRIEFLY = { within: 1 }

@@ -128,7 +128,11 @@ test('a new job that would replace one that runs, and then fails, is a separate 
   await until(() => runs.length === 2)
   await until(async () => (await t.mill.jobs.get(old.id))?.state === 'pending')
   t.clock.advance(60_000)
-  await until(() => runs.length === 3)
+  // The jump may time out a check of a connection, and then the worker waits before it connects again.
+  await until(() => {
+    t.clock.advance(20)
+    return runs.length === 3
+  })
   expect(runs).toEqual([1, 2, 1])
   const outcomes: string[] = []
   await until(async () => (await t.mill.jobs.get(old.id))?.state === 'completed')
