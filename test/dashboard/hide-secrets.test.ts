@@ -27,6 +27,17 @@ test.each<readonly [what: string, stored: string, shown: string]>([
   ['any depth', '[[{"a":[{"cookie":"c"}]}]]', '[[{"a":[{"cookie":"hidden"}]}]]'],
   ['both of two equal names', '{"token":1,"token":2}', '{"token":"hidden","token":"hidden"}'],
   ['with spaces', '{ "token" : "t" , "a" : 1 }', '{ "token" : "hidden" , "a" : 1 }'],
+  [
+    'a header as a pair',
+    '[["X-Api-Key","k"],["Accept","a"]]',
+    '[["X-Api-Key","hidden"],["Accept","a"]]',
+  ],
+  [
+    'a name beside its value',
+    '{"name":"DB_PASS", "value":"pw"}',
+    '{"name":"DB_PASS", "value":"hidden"}',
+  ],
+  ['a key with a known prefix', '{"stripeKey":"sk_live_madeup1234"}', '{"stripeKey":"hidden"}'],
   ['a password in a URL', '{"url":"redis://:pw@host/1"}', '{"url":"redis://:hidden@host/1"}'],
   ['a bearer token in a string', '["Bearer abcdef.123"]', '["Bearer hidden"]'],
   [
@@ -74,7 +85,7 @@ test.each([
     ' ',
   ),
   ...'jwt idJWT cvv CVC2 pin otp ssn auth credentials accesstoken cardNumber maxTokens'.split(' '),
-  ...'discardedPassword tokenizedCard'.split(' '),
+  ...'discardedPassword tokenizedCard sessionId'.split(' '),
 ])('hides the string in the property %s', (name) => {
   expect(hideSecrets({ [name]: 'x' })).toEqual({ [name]: 'hidden' })
 })
@@ -84,6 +95,8 @@ test.each([
   { discardDraft: true, wildcard: '*', cardinality: 2, secretary: 'Ada' },
   { author: 'Ada', passenger: 'Ada', compass: 'N', boardingPass: '12A', shipping: 'air' },
   { key: 'orders/7.pdf', publicKey: 'k', passCount: 2, signature: 'Yours, Ada' },
+  { methods: ['card', 'sepa'], item: { name: 'Gift card', value: 50 }, sku: 'sk-1234-5678' },
+  { name: 'maxTokens', value: 1024 },
   { plan: 'Basic monthly', subject: 'Your basic information', level: 'basic training' },
 ])('leaves ordinary values: %j', (value) => {
   expect(hideSecrets(value)).toEqual(value)
@@ -113,6 +126,12 @@ test.each<readonly [text: string, shown: string]>([
     'https://b.example/f?X-Amz-Credential=hidden&X-Amz-Expires=60&X-Amz-Signature=hidden',
   ],
   ['https://b.example/f?sv=1&sig=a%2Bb', 'https://b.example/f?sv=1&sig=hidden'],
+  [
+    '<a:Password type="x">pw</a:Password><user>ada</user>',
+    '<a:Password type="x">hidden</a:Password><user>ada</user>',
+  ],
+  ['curl -u bob:pw --token madeup1 --retry 3', 'curl -u bob:hidden --token hidden --retry 3'],
+  ['/login?next=%2Fr%3Ftoken%3Dt1%26page%3D2', '/login?next=%2Fr%3Ftoken%3Dhidden%26page%3D2'],
   [`rejected ${JWT}`, 'rejected hidden'],
   ['key -----BEGIN RSA PRIVATE KEY-----\nAA\n-----END RSA PRIVATE KEY----- bad', 'key hidden bad'],
   ['key -----BEGIN PRIVATE KEY-----\nAA', 'key hidden'],
@@ -122,6 +141,7 @@ test.each<readonly [text: string, shown: string]>([
 
 test.each([
   'max_tokens=1024 exceeds the limit',
+  'docker run -u 1000:1000 --max-tokens 100000 <title>Password</title>',
   'missing authorization: the user is not an admin',
   'cookie: not accepted',
   'TokenExpiredError: jwt expired',
@@ -136,7 +156,9 @@ test.each([
 test('long strings are processed quickly', () => {
   const texts = ['token'.repeat(50_000), '//a:'.repeat(50_000), `Bearer${' '.repeat(200_000)}`]
   texts.push(
-    ...['token:', 'cookie:a', 'eyJ', 'a', '?', 'token: '].map((each) => each.repeat(50_000)),
+    ...['token:', 'cookie:a', 'eyJ', 'a', '?', 'token: ', '<a ', '%26a%3D', ' -u '].map((each) =>
+      each.repeat(50_000),
+    ),
   )
   const startedAt = performance.now()
   for (const text of texts) {

@@ -68,6 +68,7 @@ test.each([
   ['city=München', 'field', 'escaped plain'],
   ['url=https://a.test/?orderId=1', 'field', 'escaped'],
   ['orderId=4711', 'field', 'unreadable large'],
+  ['orderId: 4711', 'field', 'unreadable large'],
   [`user=${UUID.toUpperCase()}`, 'field', 'ids'],
   ['tenant=9', 'field', 'tenant=9'],
   ['"customerId": 7', 'json', 'seven nested spaced'],

@@ -28,6 +28,8 @@ const QUOTED = /^(?:"([^"]*)"|'([^']*)'|`([^`]*)`|“([^”]*)”|‘([^’]*)�
 const PATH = String.raw`[\p{L}_$][\p{L}\p{N}_$-]*(?:\.[\p{L}\p{N}_$-]+|\[\d*\])*`
 // Not `YWRh==`, which is Base64.
 const FIELD = new RegExp(String.raw`^(${PATH})\s*=\s*([^=\s][^]*)$`, 'u')
+// As `console.log` prints it. With any other value it is a sentence: `Error: timeout`.
+const LOGGED_FIELD = new RegExp(String.raw`^(${PATH}):\s+(-?[\d.]+|'[^']*'|"[^"]*"),?$`, 'u')
 const BETWEEN_FIELDS = new RegExp(String.raw`(?<!\s)\s+(?=${PATH}=[^=\s])`, 'u')
 
 /** Throws `InvalidOptionError`. */
@@ -45,7 +47,8 @@ export function parseSearch(pasted: string): Search {
   if (literal !== undefined) return { type: 'text', text, substring }
   const ids = (text.match(/[^\s,;"'`“”‘’[\]]+/g) ?? []).map((word) => word.toUpperCase())
   if (ids.length > 0 && ids.every(isId)) return { type: 'id', text, ids: [...new Set(ids)] }
-  return parseJson(text) ?? parseFields(text) ?? { type: 'text', text, substring }
+  const fields = parseFields(text.replace(LOGGED_FIELD, '$1=$2'))
+  return parseJson(text) ?? (fields && { ...fields, text }) ?? { type: 'text', text, substring }
 }
 
 /** JSON as the page prints it, with spaces. It is not a substring of the stored text. Undefined for any other text. */

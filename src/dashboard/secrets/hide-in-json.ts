@@ -22,7 +22,11 @@ export function hideInJson(text: string): string {
     }
     const end = endOfString(text, at)
     const value = startOfPropertyValue(text, end)
-    if (value === undefined) {
+    const paired = value === undefined ? startOfPairedSecret(text, at, end) : undefined
+    if (paired !== undefined) {
+      at = endOfValue(text, paired)
+      replace(paired, at, `"${HIDDEN}"`)
+    } else if (value === undefined) {
       const token = text.slice(at, end)
       const redacted = hideInString(token)
       if (redacted !== token) replace(at, end, redacted)
@@ -33,6 +37,26 @@ export function hideInJson(text: string): string {
     } else at = value
   }
   return copied === 0 ? text : `${parts.join('')}${text.slice(copied)}`
+}
+
+// The second item of `["X-Api-Key", "…"]`. Only after a header: `["card", "sepa"]` is a list.
+const HEADER = /^(?:x-[\w-]+|(?:proxy-)?authorization|(?:set-)?cookie|api-key)$/i
+const NEXT_ITEM = /\s*,\s*(?=")/y
+// The value of `{ "name": "password", "value": "…" }`.
+const NEXT_VALUE = /\s*,\s*"value"\s*:\s*/iy
+const MAX_NAME_LENGTH = 100
+
+/** The index of a secret whose name is the string before it, and not that of its property. */
+function startOfPairedSecret(text: string, start: number, end: number): number | undefined {
+  if (end - start > MAX_NAME_LENGTH) return undefined
+  const name = text.slice(start + 1, end - 1)
+  const next = HEADER.test(name) ? [NEXT_VALUE, NEXT_ITEM] : [NEXT_VALUE]
+  for (const pattern of next) {
+    pattern.lastIndex = end
+    if (!pattern.test(text) || !/^[\w.-]+$/.test(name)) continue
+    if (isSecretName(name, /\d/.test(text[pattern.lastIndex] ?? ''))) return pattern.lastIndex
+  }
+  return undefined
 }
 
 /** Names can have escapes: `"p\u0061ssword"` is a password. */

@@ -10,6 +10,16 @@ const SIGNED_URL = /([?&](?:amp;)?(?:[\w-]{0,20}signature|sig|hmac|key)=)[^\s&"'
 const JWT = /(?<![\w-])eyJ[\w-]{8,}\.[\w-]{8,}\.[\w-]*/g
 // A truncated message has no last line.
 const PRIVATE_KEY = /-----BEGIN [A-Z ]{0,20}PRIVATE KEY-----[^]*?(?:-----END [A-Z ]{0,40}-----|$)/g
+// The keys of Stripe, GitHub, GitLab, Slack and the APIs of language models have a prefix.
+const PREFIXED_KEY =
+  /(?<![\w-])(?:[sr]k_(?:live|test)_|whsec_|gh[opsu]_|github_pat_|glpat-|xox[abps]-|sk-(?=[\w-]{20}))[\w-]{8,}/g
+const CURL_USER = /((?<!\S)(?:-u|--user) [^\s:]{1,100}:)(?!\d+(?!\S))\S+/g
+// Each has the text that stays, the name in it, and the value: `<password>`, `--token`, and a parameter of an encoded URL.
+const OTHER_SYNTAXES = [
+  /(<([\w:-]{1,60})(?: [^<>]{0,200})?>)([^<]{1,10000})(?=<\/)/g,
+  /((?<!\S)--([\w-]{1,60}) )([^\s-]\S{5,})/g,
+  /(%(?:3F|26)([\w-]{1,60})%3D)((?:(?!%26)[^\s&"'`]){1,10000})/gi,
+]
 
 // `password=`, `"token":`, `x-api-key:`. The quotes may be escaped.
 const NAME = /(?<![\w-])([\w-]+)\\?["']?\s{0,40}([:=])[ \t]{0,40}/g
@@ -29,7 +39,15 @@ const WORD = /()[^\s"'`,;)]+/y
  * in headers and URLs, JWTs and private keys.
  */
 export function hideInText(text: string): string {
-  return hideNamedValues(text.replaceAll(PRIVATE_KEY, HIDDEN))
+  let result = hideNamedValues(text.replaceAll(PRIVATE_KEY, HIDDEN))
+  for (const pattern of OTHER_SYNTAXES) {
+    result = result.replaceAll(pattern, (match, ...[before, name = '', value = '']: string[]) =>
+      isSecretName(name, /^\d+$/.test(value)) ? `${before}${HIDDEN}` : match,
+    )
+  }
+  return result
+    .replaceAll(PREFIXED_KEY, HIDDEN)
+    .replaceAll(CURL_USER, `$1${HIDDEN}`)
     .replaceAll(BEARER, `$1${HIDDEN}`)
     .replaceAll(BASIC, (match, scheme: string, value: string) =>
       isLogin(value) ? `${scheme}${HIDDEN}` : match,

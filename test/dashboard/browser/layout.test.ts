@@ -1,4 +1,4 @@
-import { defineJob } from 'millrace'
+import { defineJob, RateLimited } from 'millrace'
 import { expect, test } from 'vitest'
 import { until } from '../../support/until.ts'
 import { useBrowser } from './fixture.ts'
@@ -31,13 +31,20 @@ test('a notice closes by itself, but not while it has the focus', async () => {
     .toBe(0)
 })
 
-test('the overview has one row for each queue, with its status', async () => {
+test('the overview has one row for each queue, with its status, and names those that are stopped', async () => {
   const { page } = await show({
     async fill(mill) {
       await mill.enqueue(defineJob('welcome', { queue: 'mail' }))
       await mill.enqueue(defineJob('receipt', { queue: 'mail' }))
       await mill.enqueue(defineJob('report', { queue: 'reports' }), undefined, { delay: '1h' })
       await mill.queues.pause('imports')
+      const limited = defineJob('charge', { queue: 'payments' })
+      await mill.enqueue(limited)
+      await mill
+        .worker()
+        .handle(limited, () => Promise.reject(new RateLimited('10m')))
+        .start()
+      await until(async () => (await mill.queues.list()).some(({ limits }) => limits?.heldUntil))
     },
   })
   const rows = page.getByRole('table', { name: 'Queues' }).locator('tbody tr')
@@ -46,8 +53,11 @@ test('the overview has one row for each queue, with its status', async () => {
     .toEqual([
       expect.stringMatching(/^imports Paused 0/),
       expect.stringMatching(/^mail No worker receipt ?welcome 2 /),
+      expect.stringMatching(/^payments .*On hold charge /),
       expect.stringMatching(/^reports Idle report 0/),
     ])
+  const lines = await page.locator('.stopped-queues p').allTextContents()
+  expect(lines).toEqual(['1 queue is paused:imports', '1 queue is on hold:payments'])
 })
 
 test('a kind whose only run failed is shown as failing', async () => {

@@ -7,6 +7,7 @@ import { EmptyPage } from '../../components/table.tsx'
 import type { QueryState } from '../../store/query-cache.ts'
 import { queryCache, useQuery } from '../../store/use-query.ts'
 import { QueueSummary } from './queue-summary.tsx'
+import { StoppedQueues } from './stopped-queues.tsx'
 import { TopFailures } from './top-failures.tsx'
 import { StateCounts } from './state-counts.tsx'
 
@@ -21,6 +22,7 @@ export function OverviewPage(): VNode {
       {data === null || data.attention.length === 0 ? null : (
         <Findings of={data.attention} here="overview" />
       )}
+      <StoppedQueues of={data} />
       {data?.kinds.length === 0 && !hasHistory ? (
         <FirstJob />
       ) : (

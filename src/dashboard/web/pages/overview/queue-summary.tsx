@@ -9,6 +9,7 @@ import { Link } from '../../components/link.tsx'
 import { Table } from '../../components/table.tsx'
 import { Since } from '../../components/time.tsx'
 import type { GlyphName } from '../../format/states.ts'
+import { heldQueues } from './stopped-queues.tsx'
 
 const MAX_QUEUES = 12
 const MAX_KINDS = 3
@@ -17,31 +18,57 @@ interface Status {
   readonly label: string
   readonly glyph: GlyphName
   readonly tone: string
-  readonly applies: (kinds: readonly KindResponse[], isPaused: boolean) => boolean
+  readonly applies: (queue: QueueFacts) => boolean
 }
 
-/** The first status that applies is shown, and queues are sorted in this order. */
+interface QueueFacts {
+  readonly kinds: readonly KindResponse[]
+  readonly isPaused: boolean
+  readonly isHeld: boolean
+}
+
+const isUnhandled = ({ due, workers }: KindResponse): boolean => due.value > 0 && workers === 0
+
+/** The first status that applies is shown. Those that come first are kept if there are too many queues. */
 const STATUSES: readonly Status[] = [
+  { label: 'Paused', glyph: 'paused', tone: 'retrying', applies: ({ isPaused }) => isPaused },
+  { label: 'On hold', glyph: 'scheduled', tone: 'retrying', applies: ({ isHeld }) => isHeld },
   {
     label: 'No worker',
     glyph: 'warn',
     tone: 'dead',
-    applies: (kinds, isPaused) =>
-      !isPaused && kinds.some(({ due, workers }) => due.value > 0 && workers === 0),
+    applies: ({ kinds }) => kinds.some(isUnhandled) && kinds.every(({ workers }) => workers === 0),
   },
-  { label: 'Paused', glyph: 'paused', tone: 'retrying', applies: (_kinds, isPaused) => isPaused },
+  {
+    label: 'Unhandled kind',
+    glyph: 'warn',
+    tone: 'dead',
+    applies: ({ kinds }) => kinds.some(isUnhandled),
+  },
   {
     label: 'Failing',
     glyph: 'retrying',
     tone: 'dead',
-    applies: (kinds) => kinds.some(({ failsOften }) => failsOften),
+    applies: ({ kinds }) => kinds.some(({ failsOften }) => failsOften),
   },
   {
     label: 'Active',
-    glyph: 'running',
+    glyph: 'completed',
     tone: 'completed',
-    applies: (kinds) =>
-      kinds.some(({ due, running, perMinute }) => due.value + running + perMinute.completed > 0),
+    applies: ({ kinds }) => kinds.some(({ perMinute }) => perMinute.completed > 0),
+  },
+  // These are not green: no run has completed lately.
+  {
+    label: 'Running',
+    glyph: 'running',
+    tone: 'running',
+    applies: ({ kinds }) => kinds.some(({ running }) => running > 0),
+  },
+  {
+    label: 'Waiting',
+    glyph: 'due',
+    tone: '',
+    applies: ({ kinds }) => kinds.some(({ due }) => due.value > 0),
   },
 ]
 const IDLE: Status = { label: 'Idle', glyph: 'due', tone: '', applies: () => true }
@@ -55,10 +82,12 @@ export function QueueSummary({ of }: { of: OverviewResponse | null }): VNode {
     kindsOf.set(kind.queue, kinds)
   }
   const paused = new Set(of?.pausedQueues)
+  const held = new Set(heldQueues(of))
   const order = [...STATUSES, IDLE]
   const queues = [...kindsOf]
     .map(([queue, kinds]) => {
-      const status = STATUSES.find(({ applies }) => applies(kinds, paused.has(queue))) ?? IDLE
+      const facts = { kinds, isPaused: paused.has(queue), isHeld: held.has(queue) }
+      const status = STATUSES.find(({ applies }) => applies(facts)) ?? IDLE
       return { queue, kinds, status }
     })
     .toSorted((one, other) => order.indexOf(one.status) - order.indexOf(other.status))
