@@ -17,7 +17,7 @@ export interface Finding {
   readonly group?: string
   /** The kind of the jobs, or of most of them, if the subject is a queue or a schedule. */
   readonly kind?: string
-  /** The id of a job that shows the problem. */
+  /** The id of a job that shows the problem. If jobs wait for a slot: a running one that seems to hang. */
   readonly job?: string
   /** The id of a worker that has the problem. */
   readonly worker?: string

@@ -3,9 +3,10 @@ import type { StoredQueue } from '../core/stored-queue.ts'
 import { statement } from '../database/statement.ts'
 import type { Statement } from '../database/statement.ts'
 import { freeSlots, startable } from '../jobs/inspect/capacity-statements.ts'
-import { servesQueue, usedSlots } from '../jobs/inspect/explain-statements.ts'
+import { servesQueue } from '../jobs/inspect/explain-statements.ts'
 import { firstJobsOfGroups } from '../jobs/inspect/group-statements.ts'
 import { RESTRICTED_QUEUES } from './statements.ts'
+import { usedSlots } from '../jobs/inspect/known-workers.ts'
 
 /** A queue that has limits, a hold or a paused group. */
 export interface RestrictedRow {

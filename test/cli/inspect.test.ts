@@ -79,7 +79,7 @@ test('stats --attention lists what needs attention, and exits with 1 if there is
   const { code, out } = await millrace(['stats', '--attention', ...found.args])
   expect(code).toBe(1)
   expect(out).toMatch(
-    /^error front: 1 job is due, .* No live worker claims visit .*\n {2}Start a worker/,
+    /^error front: no worker is alive, and 1 job is due, .* for visit, .*\n {2}Start a worker/,
   )
   const json = await millrace(['stats', '--attention', '--json', ...found.args])
   expect(json.code).toBe(1)

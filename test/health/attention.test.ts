@@ -36,6 +36,7 @@ function facts(
     retrying: new Map(),
     dead: [],
     hungRuns: [],
+    usualRunMs: new Map(),
     stuckWaits: [],
     failedSchedules: [],
     unhandledSchedules: [],
@@ -62,7 +63,16 @@ function runs(
   more: Partial<RecentRunsRow> = {},
 ): RecentRunsRow {
   const recent = { recent_runs: all, recent_failed: failed, recent_lost: 0 }
-  return { kind, runs: all, failed, lost: 0, has_recovered: false, ...recent, ...more }
+  return {
+    kind,
+    runs: all,
+    failed,
+    lost: 0,
+    has_recovered: false,
+    last_failed_at: NOW - 150 * SECOND,
+    ...recent,
+    ...more,
+  }
 }
 
 function lost(count: number): LostRunsRow {
@@ -76,7 +86,9 @@ const findingsOf = (input: Facts, targets: Readonly<Record<string, number>> = {}
     subject === null ? code : `${code} ${subject}`,
   )
 
-const busy = (jobs: number, kind = 'letter') => [{ worker: 'app-1', queue: 'mail', kind, jobs }]
+const busy = (jobs: number, kind = 'letter') => [
+  { worker: 'app-1', queue: 'mail', kind, jobs, job_id: kind, last_started_at: NOW - 2 * MINUTE },
+]
 
 test.each<readonly [what: string, facts: Facts, expected: readonly string[]]>([
   ['nothing is due', facts({}), []],
@@ -300,8 +312,78 @@ test('a finding says in numbers what is wrong, and names the command that helps'
       since: new Date(NOW - 2 * HOUR - 14 * MINUTE),
     },
     expect.objectContaining({
-      message: '2,704 runs failed in the last hour, 8 % of all 33,800.',
+      message: '2,704 runs failed in the last hour, 8 % of all 33,800, the last 2 min ago.',
       cure: expect.stringContaining('millrace jobs retry --state dead --kind charge-card'),
     }),
   ])
+})
+
+const only = (input: Facts) => {
+  const findings = attention(input, () => undefined)
+  expect(findings).toHaveLength(1)
+  return findings[0]
+}
+
+test.each([2 * MINUTE, HOUR])(
+  'after %i ms of waiting, runs that hang in all slots are named as the cause',
+  (waited) => {
+    const running = [...busy(3, 'sync'), ...busy(7, 'hook')]
+    const full = { due: [due('mail', 'letter', waited, { due: 5_000 })], running }
+    const usual = (ms: number) =>
+      new Map([
+        ['hook', ms],
+        ['sync', 100],
+      ])
+
+    const stalled = only(facts({ ...full, usualRunMs: usual(2 * SECOND) }))
+    expect(stalled).toMatchObject({ level: 'error', job: 'hook', worker: 'app-1' })
+    expect(stalled?.message).toContain(
+      'busy with hook and sync. No run has ended there for 2 min, although runs of hook and sync usually end within 2 s.',
+    )
+    expect(stalled?.cure).not.toMatch(/cancel|more workers/)
+
+    const slow = only(facts({ ...full, usualRunMs: usual(MINUTE) }))
+    expect(slow?.message).toMatch(/busy with hook and sync\.$/)
+    expect(slow?.cure).not.toContain('cancel')
+  },
+)
+
+test('short runs that keep ending do not count as hanging', () => {
+  const running = [
+    ...busy(9),
+    ...busy(1, 'card').map((each) => ({ ...each, last_started_at: NOW })),
+  ]
+  const input = facts({
+    due: [due('mail', 'letter', 2 * MINUTE)],
+    running,
+    usualRunMs: new Map([['letter', 100]]),
+  })
+  expect(only(input)?.level).toBe('warning')
+})
+
+test('only a large backlog of the kind that holds the slots may be a mistake', () => {
+  const backlog = (jobs: number) =>
+    only(facts({ due: [due('mail', 'letter', 72 * SECOND, { due: jobs })], running: busy(10) }))
+  expect(backlog(4_000)).toMatchObject({
+    message:
+      '4,000 jobs are due (letter), the oldest for 1 min 12 s. All 10 slots of its 1 worker are busy with letter.',
+    cure: expect.stringContaining('jobs cancel --waiting due --queue mail --kind letter'),
+  })
+  expect(backlog(40)?.cure).not.toContain('cancel')
+})
+
+test('without any live worker the finding says so, stands alone, and offers no cancel', () => {
+  const finding = only(
+    facts({
+      due: [due('mail', 'letter', 3 * MINUTE)],
+      workers: [worker({ seen_at: NOW - 3 * MINUTE })],
+      lateSchedules: [{ schedule: 'night', kind: 'k', needs_kind: false, next_fire_at: 0 }],
+      lostRuns: lost(16),
+      expiredLeases: { leases: 16, since: NOW - 2 * MINUTE },
+    }),
+  )
+  expect(finding?.message).toBe(
+    'no worker is alive, and 3 jobs are due, the oldest for 3 min. Of the workers for letter, the last was seen 3 min ago.',
+  )
+  expect(finding?.cure).not.toContain('cancel')
 })

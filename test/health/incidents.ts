@@ -131,11 +131,17 @@ async function catchUp({ mill, sql }: Scene): Promise<void> {
 
 const recover = ({ mill }: Scene): Promise<unknown> => mill.drain(works, { for: '3m' })
 
+async function workOff({ mill }: Scene): Promise<void> {
+  await mill.jobs.cancel({ state: 'running' }, { force: true })
+  await mill.drain(works)
+}
+
 /** An incident for each rule. */
 export const INCIDENTS: Readonly<Record<Rule, Incident>> = {
   'no-worker': {
     minutes: 0,
     cause: ({ mill }) => mill.enqueue(task),
+    cure: recover,
     shows: 'send it',
     alert: 'NoWorker',
     page: 'queues',
@@ -160,6 +166,7 @@ export const INCIDENTS: Readonly<Record<Rule, Incident>> = {
       await hang(scene)
       scene.mill.advance('6m')
     },
+    cure: workOff,
     shows: 'send it',
     alert: 'WaitsTooLong',
     page: 'queues',
@@ -292,6 +299,7 @@ export const INCIDENTS: Readonly<Record<Rule, Incident>> = {
       await hang(scene)
       scene.mill.advance('2m')
     },
+    cure: workOff,
     shows: 'send it',
     alert: 'WorkersFull',
     page: 'workers',

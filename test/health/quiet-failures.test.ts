@@ -182,7 +182,61 @@ describe('a long run', SLOW, () => {
   })
 })
 
+test(
+  'short runs that hang in all slots are an error after a minute, which leads to the running jobs',
+  SLOW,
+  async () => {
+    await using t = await openScene()
+    await completeTasks(t.mill)
+    await reportWorker(t.sql, task, 1)
+    await enqueueTasks(t.mill, 3)
+    await hang(t)
+    t.mill.advance('2m')
+
+    await expect
+      .poll(() => t.mill.health.attention())
+      .toMatchObject([{ rule: 'workers-full', level: 'error' }])
+    expect((await boardOf(t.mill).get('api/overview')).json).toMatchObject({
+      attention: [{ page: { name: 'jobs', query: { state: 'running' } } }],
+    })
+  },
+)
+
+test(
+  'doctor does not pass leases that have just expired, and reports the loss of all workers once',
+  SLOW,
+  async () => {
+    await using t = await openScene()
+    const { mill } = t
+    await enqueueTasks(mill, 6)
+    await mill.claim({ kinds: [task], limit: 6, lease: '1s' })
+    mill.advance('30s')
+    expect((await mill.health.diagnose()).passed.join()).not.toMatch(/\blease/)
+
+    await mill.enqueue(task)
+    await mill.enqueue(order, 1, { delay: '1h' })
+    mill.advance('2m')
+    const { findings } = await mill.health.diagnose()
+    const aboutWorkers = findings.filter(({ message }) => message.includes('worker'))
+    expect(aboutWorkers.map(({ code }) => code)).toEqual(['no-worker'])
+  },
+)
+
 describe('a wait for a signal', SLOW, () => {
+  test.each([
+    ['paid', 'paid'],
+    ['paid:ada@example.com', "'paid:<suffix>'"],
+  ] as const)('named %s has %s in its command', async (name, shown) => {
+    await using t = await openScene()
+    await payOrders(t.mill, 5, '2s')
+    const { id } = await t.mill.enqueue(order, 1)
+    await t.mill.drain(works, { for: '1h' })
+    await t.sql.query('update steps set name = $1', [name])
+
+    const [finding] = await t.mill.health.attention()
+    expect(finding?.cure).toContain(`jobs signal ${id} ${shown} <json>`)
+  })
+
   test('needs no attention if some waits of its kind always take hours', async () => {
     await using t = await openScene()
     await payOrders(t.mill, 2, '3h')

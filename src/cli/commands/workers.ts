@@ -3,6 +3,7 @@ import type { WorkerLimit, WorkerRecord } from '../../index.ts'
 import { EXIT_OK } from '../exit-code.ts'
 import { table } from '../output/output.ts'
 import { runReadOnly } from '../run-command.ts'
+import { busySlotsOf } from '../../core/busy-slots.ts'
 
 export function addWorkersCommand(program: Command): void {
   program
@@ -25,7 +26,7 @@ function workerTable(workers: readonly WorkerRecord[]): string {
       each.id,
       stateText(each),
       each.seenAt,
-      each.concurrency === 0 ? each.busy : `${each.busy} of ${each.concurrency}`,
+      each.concurrency === 0 ? each.busy : `${busySlotsOf(each)} of ${each.concurrency}`,
       limitsText(each.queues),
       each.kinds.length,
       each.running[0]?.startedAt,

@@ -45,10 +45,13 @@ function pagesOf(finding: Finding): readonly [page: LinkResponse, related?: Link
   const job: LinkResponse = { name: 'jobs', of: finding.job ?? null }
   const worker: LinkResponse = { name: 'workers', of: finding.worker ?? null }
   const due = jobs({ state: 'due', queue: subject ?? '' })
+  // Only runs that hang in the slots give a finding about waiting jobs a `job`.
+  const running: LinkResponse = { name: 'jobs', of: null, query: { state: 'running' } }
+  const stalled = finding.job === undefined ? null : ([running, job] as const)
   const pages: Partial<Record<string, readonly [LinkResponse, LinkResponse?]>> = {
     'no-worker': [page('queues'), due],
     'schedule-unserved': [page('schedules'), jobs({ state: 'due' })],
-    'waits-too-long': [page('queues'), due],
+    'waits-too-long': stalled ?? [page('queues'), due],
     'backlog-grows': [page('queues'), due],
     'run-too-long': [job, jobs({ state: 'running' })],
     'workflow-stuck': [jobs({ state: 'suspended' }), job],
@@ -58,7 +61,7 @@ function pagesOf(finding: Finding): readonly [page: LinkResponse, related?: Link
     'schedule-late': [page('schedules')],
     'schedule-blocked': [job, page('schedules')],
     'keys-halted': [page('outboxes')],
-    'workers-full': [page('workers'), due],
+    'workers-full': stalled ?? [page('workers'), due],
     'pause-forgotten': [page('queues')],
     'consumer-stopped': [page('streams')],
     'consumer-behind': [page('streams')],

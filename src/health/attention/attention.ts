@@ -26,7 +26,7 @@ export function attention(facts: Facts, targetOf: TargetOf): readonly Finding[] 
   const unserved = unservedSchedules(facts, due)
   const unservedKinds = unserved.flatMap(({ kind }) => kind ?? [])
   const served = due.filter(({ jobs }) => !unservedKinds.includes(jobs.kind))
-  return [
+  const findings = [
     ...unserved,
     ...notIn(unserved, lateSchedules(facts)),
     ...aboutWaits(facts, served, targetOf),
@@ -35,7 +35,21 @@ export function attention(facts: Facts, targetOf: TargetOf): readonly Finding[] 
     ...pausedTooLong(facts),
     ...stoppedTooLong(facts),
     ...laggingConsumers(facts),
-  ].toSorted(byUrgency)
+  ]
+  const isDown = reportsNoLiveWorker(facts, findings)
+  return findings
+    .filter(({ rule }) => !isDown || !EFFECTS_OF_NO_WORKER.has(rule))
+    .toSorted(byUrgency)
+}
+
+const EFFECTS_OF_NO_WORKER: ReadonlySet<string | undefined> = new Set([
+  'schedule-late',
+  'runs-lost',
+])
+
+/** Whether one of these findings says that no worker is alive at all. */
+export function reportsNoLiveWorker({ claimers }: Facts, findings: readonly Finding[]): boolean {
+  return claimers.isEmpty && findings.some(({ rule }) => rule === 'no-worker')
 }
 
 function aboutWaits(facts: Facts, all: readonly DueJobs[], targetOf: TargetOf): readonly Finding[] {

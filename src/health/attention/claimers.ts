@@ -6,6 +6,8 @@ import type { RunningRow, WorkerRow } from './facts-statements.ts'
 export interface Claimers {
   /** How many workers are alive. */
   readonly alive: number
+  /** No worker is alive, and no program that calls `mill.claim` holds a job. */
+  readonly isEmpty: boolean
   of(queue: string, kind: string): Claims
   /** Whether a live worker claims from this queue, whatever the kind. */
   servesQueue(queue: string): boolean
@@ -19,6 +21,8 @@ export interface Claims {
   /** How many of them they may run at once, and how many slots of these are in use. */
   readonly slots: number
   readonly busy: number
+  /** The runs that hold these slots. */
+  readonly holders: readonly RunningRow[]
   /** Whether this worker is one of them. */
   includes(worker: string): boolean
   /** When a worker for such jobs was last seen, if none is alive. */
@@ -50,6 +54,7 @@ export function createClaimers(options: ClaimersOptions): Claimers {
 
   return {
     alive: liveWorkers.length,
+    isEmpty: liveWorkers.length === 0 && manualClaims.length === 0,
     servesQueue: (queue) => liveWorkers.some((worker) => worker.serves(queue)),
     handlesKind: (kind) => liveWorkers.some((worker) => worker.handles(kind)),
     of(queue, kind) {
@@ -66,6 +71,7 @@ export function createClaimers(options: ClaimersOptions): Claimers {
         // It is not known how many jobs such a program takes, so its capacity counts as unlimited.
         slots: !isManual ? sum(capacities.map(({ slots }) => slots)) : Number.POSITIVE_INFINITY,
         busy: sum(capacities.map(({ busy }) => busy)),
+        holders: capacities.flatMap(({ holders }) => holders),
         includes: (worker) => alive.some(({ id }) => id === worker),
         lastSeenAt: seen.length === 0 ? null : Math.max(...seen.map(({ seenAt }) => seenAt)),
         hasPausedWorker: liveWorkers.some((worker) => worker.isPaused && worker.handles(kind)),
@@ -87,6 +93,7 @@ interface KnownWorker {
 interface Capacity {
   readonly slots: number
   readonly busy: number
+  readonly holders: readonly RunningRow[]
 }
 
 function readWorker(row: WorkerRow, running: readonly RunningRow[]): KnownWorker {
@@ -94,8 +101,6 @@ function readWorker(row: WorkerRow, running: readonly RunningRow[]): KnownWorker
   const kinds = parseLimits(row.kinds)
   const served = servedQueues([...queues.keys()])
   const queueCaps = queueCapsOf(new Map([...queues].flatMap(([name, cap]) => limited(name, cap))))
-  const jobs = (isCounted: (each: RunningRow) => boolean): number =>
-    sum(running.filter(isCounted).map((each) => each.jobs))
   return {
     id: row.worker,
     seenAt: row.seen_at,
@@ -106,10 +111,14 @@ function readWorker(row: WorkerRow, running: readonly RunningRow[]): KnownWorker
     // The tightest of the three limits.
     capacityFor(queue, kind) {
       const capacities = [
-        { slots: row.concurrency, busy: jobs(() => true) },
-        { slots: queueCaps.get(queue), busy: jobs((each) => each.queue === queue) },
-        { slots: kinds.get(kind), busy: jobs((each) => each.kind === kind) },
-      ].flatMap(({ slots, busy }) => (slots === undefined || slots === null ? [] : { slots, busy }))
+        { slots: row.concurrency, holders: running },
+        { slots: queueCaps.get(queue), holders: running.filter((each) => each.queue === queue) },
+        { slots: kinds.get(kind), holders: running.filter((each) => each.kind === kind) },
+      ].flatMap(({ slots, holders }) =>
+        slots === undefined || slots === null
+          ? []
+          : { slots, holders, busy: sum(holders.map(({ jobs }) => jobs)) },
+      )
       return capacities.reduce((one, other) => (free(other) < free(one) ? other : one))
     },
   }

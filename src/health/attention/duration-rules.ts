@@ -7,6 +7,8 @@ import type { Facts } from './facts.ts'
 import type { HungRun } from './hung-runs.ts'
 import { jobsText, waitsForSlot } from './queue-rules.ts'
 import type { DueJobs } from './queue-rules.ts'
+import type { Command } from '../command.ts'
+import type { StuckWaitRow } from './duration-statements.ts'
 
 export interface HungRunFindings {
   readonly findings: readonly Finding[]
@@ -22,7 +24,9 @@ export function hungRuns(facts: Facts, due: readonly DueJobs[]): HungRunFindings
     const behind = due.filter(
       (each) =>
         waitsForSlot(facts, each) &&
-        runs.filter(({ worker }) => each.claims.includes(worker)).length >= each.claims.busy,
+        runs.some(({ worker }) => each.claims.includes(worker)) &&
+        facts.hungRuns.filter(({ worker }) => each.claims.includes(worker)).length >=
+          each.claims.busy,
     )
     blocked.push(...behind)
     const run = runs.find(({ schedule }) => schedule !== null) ?? runs[0]
@@ -62,7 +66,7 @@ function hungRun(
   }
 }
 
-/** One finding for each kind. The names of steps may contain personal data, so they are left out. */
+/** One finding for each kind. */
 export function stuckWorkflows({ now, command, stuckWaits }: Facts): readonly Finding[] {
   return stuckWaits.flatMap((oldest) => {
     const { kind, job_id: job, since, usual_ms: usualMs, has_more: hasMore } = oldest
@@ -77,8 +81,15 @@ export function stuckWorkflows({ now, command, stuckWaits }: Facts): readonly Fi
       subject: kind,
       job,
       message: `${who} waited for a signal for ${jobs === 1 ? age : `up to ${age}`}. This wait usually ends within ${formatAge(Math.max(usualMs, 1_000))}.`,
-      cure: `Check the sender of the signal. To see the wait: ${command('jobs steps', [job])}. To list all that wait: ${command(`jobs list --oldest --waiting suspended ${flag('--kind', kind)}`)}. To send it by hand: ${command('jobs signal', [job], '<name>')}`,
+      cure: `Check the sender of the signal. To see the wait: ${command('jobs steps', [job])}. To list all that wait: ${command(`jobs list --oldest --waiting suspended ${flag('--kind', kind)}`)}. To send it by hand: ${signalCommand(command, oldest)}`,
       since: new Date(since),
     } as const
   })
+}
+
+/** The kind declares the name of a signal. Its suffix may contain personal data, so that is left out. */
+function signalCommand(command: Command, { job_id: job, signal }: StuckWaitRow): string {
+  return signal === null
+    ? command('jobs signal', [job], '<name> <json>')
+    : command('jobs signal', [job, signal.replace(/:.*/s, ':<suffix>')], '<json>')
 }

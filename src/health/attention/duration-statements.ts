@@ -78,6 +78,8 @@ export interface StuckWaitRow {
   readonly job_id: string
   readonly since: number
   readonly usual_ms: number
+  /** What that one waits for. Null: any of several signals. */
+  readonly signal: string | null
 }
 
 const MIN_WAIT = "interval '15 minutes'"
@@ -187,7 +189,13 @@ select
   u.kind, c.jobs::int4 as jobs,
   (select count(*) from suspended) >= (select least(jobs, ${MAX_JOBS_OF_SCAN}) from share)
     or (select count(*) from their_steps) = ${MAX_STEPS} as has_more,
-  u.job_id, (extract(epoch from u.since) * 1000)::float8 as since, (extract(epoch from u.waited) * 1000)::float8 as usual_ms
+  u.job_id, (extract(epoch from u.since) * 1000)::float8 as since, (extract(epoch from u.waited) * 1000)::float8 as usual_ms,
+  (
+    select case when s.accepts is null then s.name when json_array_length(s.accepts) = 1 then s.accepts ->> 0 end
+    from millrace.steps s
+    where s.job_id = u.job_id and s.name = u.name
+    limit 1
+  ) as signal
 from usual u
 cross join lateral (
   select count(*) as jobs from unnest(u.starts) s (at) where $now::text::timestamptz - s.at > ${MAX_TIMES_USUAL} * u.waited

@@ -1,13 +1,12 @@
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { sqlQueueOf } from '../../core/stored-queue.ts'
-import { usedSlots } from '../../jobs/inspect/explain-statements.ts'
 import {
   KNOWN_QUEUES,
   STOPPED_GROUPS,
   firstJobsOfGroups,
 } from '../../jobs/inspect/group-statements.ts'
-import { KNOWN_WORKERS } from '../../jobs/inspect/known-workers.ts'
+import { KNOWN_WORKERS, usedSlots } from '../../jobs/inspect/known-workers.ts'
 
 /** What a worker reported last. */
 export interface WorkerRow {
@@ -42,13 +41,18 @@ export interface RunningRow {
   readonly queue: string
   readonly kind: string
   readonly jobs: number
+  /** One of them. */
+  readonly job_id: string
+  readonly last_started_at: number
 }
 
 /** The running jobs, by worker. An expired lease belongs to no worker. */
 export const runningByWorker: Statement<Record<string, never>, RunningRow> = statement(
   'running_by_worker',
   `
-select l.worker, ${sqlQueueOf('l.queue')} as queue, l.kind, count(*)::int4 as jobs
+select
+  l.worker, ${sqlQueueOf('l.queue')} as queue, l.kind, count(*)::int4 as jobs, min(l.job_id) as job_id,
+  (extract(epoch from max(l.started_at)) * 1000)::float8 as last_started_at
 from millrace.leases l
 where l.lease_ends_at > $now::text::timestamptz
 group by 1, 2, 3`,

@@ -24,8 +24,9 @@ import type {
   LostRunsRow,
   RecentRunsRow,
 } from './failure-statements.ts'
-import { readHungRuns } from './hung-runs.ts'
-import type { HungRun } from './hung-runs.ts'
+import { readRunFacts } from './hung-runs.ts'
+import type { RunFacts } from './hung-runs.ts'
+import { stalledMsOf } from './slots.ts'
 import { createCommand } from '../command.ts'
 import type { Command } from '../command.ts'
 import { LIMITS } from '../doctor/check.ts'
@@ -37,7 +38,7 @@ import { stoppedQueues } from '../../queues/status-statements.ts'
 import type { StoppedRow } from '../../queues/status-statements.ts'
 
 /** Everything that the rules evaluate. Times are in milliseconds since the Unix epoch. */
-export interface Facts {
+export interface Facts extends RunFacts {
   readonly now: number
   readonly command: Command
   readonly due: readonly DueRow[]
@@ -58,7 +59,6 @@ export interface Facts {
   readonly retrying: ReadonlyMap<string, number>
   /** The jobs that died within a day. */
   readonly dead: readonly DeadJobsRow[]
-  readonly hungRuns: readonly HungRun[]
   readonly stuckWaits: readonly StuckWaitRow[]
   readonly lateSchedules: readonly LateScheduleRow[]
   readonly failedSchedules: readonly FailedScheduleRow[]
@@ -99,10 +99,11 @@ const MAX_ROWS = 10_000
 
 /** Whether many jobs are due, and not only since a moment ago. */
 export function isLargeBacklog(due: readonly DueRow[], now: number): boolean {
-  return (
-    due.some((jobs) => now - jobs.oldest_due_at > BACKLOG_WINDOW_MS) &&
-    (due.some((jobs) => jobs.has_more) || sum(due.map((jobs) => jobs.due)) > MAX_STEADY_BACKLOG)
-  )
+  return due.some((jobs) => now - jobs.oldest_due_at > BACKLOG_WINDOW_MS) && areMany(due)
+}
+
+export function areMany(due: readonly DueRow[]): boolean {
+  return due.some((jobs) => jobs.has_more) || sum(due.map((jobs) => jobs.due)) > MAX_STEADY_BACKLOG
 }
 
 /** Every statement here is bounded, so it is safe to run with millions of jobs. */
@@ -112,10 +113,9 @@ export async function readFacts(
 ): Promise<Facts> {
   const now = clock.now()
   const ago = (ms: number): string => instantText(now - ms)
-  const [ofQueues, ofFailures, hungRuns, stuck, late, halted, lagging] = await Promise.all([
+  const [ofQueues, ofFailures, stuck, late, halted, lagging] = await Promise.all([
     readQueueFacts(runner, now),
     readFailureFacts(runner, now),
-    readHungRuns(runner, now),
     runner.run(stuckWaits, { max_rows: MAX_PENDING_JOBS }),
     runner.run(statements.lateSchedules, {
       before: ago(MAX_SCHEDULE_DELAY_MS),
@@ -132,7 +132,6 @@ export async function readFacts(
     command: createCommand(namespace),
     ...ofQueues,
     ...ofFailures,
-    hungRuns,
     stuckWaits: stuck,
     lateSchedules: late,
     haltedKeys: halted,
@@ -160,9 +159,14 @@ async function readQueueFacts(runner: Runner, now: number) {
   )
   const isRestricted = queues.some((row) => row.limits_version !== null || hasGroup(row.queue))
   const restrictions = isRestricted ? [...(await readRestrictions(runner, now))] : []
+  const stalledKinds = due
+    .map(({ queue, kind }) => claimers.of(queue, kind))
+    .filter((claims) => stalledMsOf(claims, now) !== null)
+    .flatMap(({ holders }) => holders.map(({ kind }) => kind))
   return {
     due,
     claimers,
+    ...(await readRunFacts(runner, now, stalledKinds)),
     pausedSince: new Map(
       queues.flatMap(({ queue, paused_at: since }) =>
         since === null || hasGroup(queue) ? [] : [[queueOf(queue), since] as const],

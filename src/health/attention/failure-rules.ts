@@ -16,7 +16,7 @@ interface LostOption {
 
 /** Kinds that have a high failure rate and still fail, the most failures first. */
 export function failingRuns(facts: Facts, { countsLost }: LostOption): readonly Finding[] {
-  const { command, retrying } = facts
+  const { now, command, retrying } = facts
   return facts.runs.flatMap((row) => {
     const { kind, runs, recent_runs: recentRuns } = row
     const failed = row.failed - (countsLost ? 0 : row.lost)
@@ -38,7 +38,7 @@ export function failingRuns(facts: Facts, { countsLost }: LostOption): readonly 
       ...ofRule('runs-fail'),
       level: 'error',
       subject: kind,
-      message: `${text}${waiting > 0 ? ' None has succeeded since, and jobs wait for their retry.' : ''}`,
+      message: `${text}, the last ${minutesText(now - row.last_failed_at)} ago.${waiting > 0 ? ' None has succeeded since, and jobs wait for their retry.' : ''}`,
       cure: `To see the errors: ${command(`jobs failures ${ofKind}`)}. Once the cause is fixed: ${command(cure)}`,
       since: null,
     } as const
@@ -46,7 +46,11 @@ export function failingRuns(facts: Facts, { countsLost }: LostOption): readonly 
 }
 
 function rateText(failed: number, runs: number, period: string): string {
-  return `${formatCount(failed, 'run')} failed in the last ${period}, ${Math.floor((failed / runs) * 100)} % of all ${formatNumber(runs)}.`
+  return `${formatCount(failed, 'run')} failed in the last ${period}, ${Math.floor((failed / runs) * 100)} % of all ${formatNumber(runs)}`
+}
+
+function minutesText(ms: number): string {
+  return ms < 60_000 ? 'less than a minute' : formatAge(ms - (ms % 60_000))
 }
 
 /** Jobs that died within a day and are still dead. It reads the jobs themselves: a killed worker loses its counts. */

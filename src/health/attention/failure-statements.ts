@@ -14,6 +14,8 @@ export interface RecentRunsRow {
   readonly recent_lost: number
   /** A run has succeeded after the last failure. */
   readonly has_recovered: boolean
+  /** Up to a minute too early, since older counts are summed by minute. */
+  readonly last_failed_at: number
 }
 
 const sums = (name: string): string =>
@@ -33,7 +35,8 @@ select
   ${sums('runs')},
   ${sums('failed')},
   ${sums('lost')},
-  (max(r.at) filter (where r.runs > r.failed) > max(r.at) filter (where r.failed > 0)) is true as has_recovered
+  (max(r.at) filter (where r.runs > r.failed) > max(r.at) filter (where r.failed > 0)) is true as has_recovered,
+  (extract(epoch from max(r.at) filter (where r.failed > 0)) * 1000)::float8 as last_failed_at
 from (
   select
     r.at, r.kind, r.failed, r.lost, r.at > $recent_since::text::timestamptz as is_recent,

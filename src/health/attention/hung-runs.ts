@@ -17,23 +17,35 @@ const MAX_RUN_WITHOUT_HISTORY_MS = 6 * 3_600_000
 const HISTORY_MS = 22 * 86_400_000
 const MIN_COMPLETED_RUNS = 3
 
-/** The oldest first. */
-export async function readHungRuns(runner: Runner, now: number): Promise<readonly HungRun[]> {
+export interface RunFacts {
+  /** The oldest first. */
+  readonly hungRuns: readonly HungRun[]
+  /** The usual time of a run. Read only for kinds that have long runs, or hold slots in which no run ends. */
+  readonly usualRunMs: ReadonlyMap<string, number>
+}
+
+export async function readRunFacts(
+  runner: Runner,
+  now: number,
+  stalledKinds: readonly string[],
+): Promise<RunFacts> {
   const runs = await runner.run(longRuns, { before: instantText(now - MIN_RUN_MS) })
-  if (runs.length === 0) return []
+  const kinds = [...new Set([...runs.map(({ kind }) => kind), ...stalledKinds])]
+  if (kinds.length === 0) return { hungRuns: [], usualRunMs: new Map() }
   const times = await runner.run(runTimes, {
-    kinds: JSON.stringify([...new Set(runs.map(({ kind }) => kind))]),
+    kinds: JSON.stringify(kinds),
     since: instantText(now - HISTORY_MS),
     min_runs: MIN_COMPLETED_RUNS,
   })
-  const usual = new Map(times.map((row) => [row.kind, usualMsOf(row)]))
-  return runs
-    .map((run) => ({ ...run, usualMs: usual.get(run.kind) ?? null }))
+  const usualRunMs = new Map(times.map((row) => [row.kind, usualMsOf(row)]))
+  const hungRuns = runs
+    .map((run) => ({ ...run, usualMs: usualRunMs.get(run.kind) ?? null }))
     .filter(({ started_at: startedAt, has_progress: hasProgress, usualMs }) =>
       usualMs === null
         ? !hasProgress && now - startedAt > MAX_RUN_WITHOUT_HISTORY_MS
         : now - startedAt > MAX_TIMES_USUAL * usualMs,
     )
+  return { hungRuns, usualRunMs }
 }
 
 // A mean hides a few long runs among short ones, and a histogram has an upper bound.

@@ -6,8 +6,10 @@ import type { Claims } from './claimers.ts'
 import type { DueRow } from './facts-statements.ts'
 import type { Facts } from './facts.ts'
 import { queueFields } from '../../core/stored-queue.ts'
-import { isLargeBacklog, LONG_PAUSE_THRESHOLD_MS } from './facts.ts'
+import { areMany, isLargeBacklog, LONG_PAUSE_THRESHOLD_MS } from './facts.ts'
 import { ofRule } from '../rules.ts'
+import { holdersOf, isFull, stallOf } from './slots.ts'
+import type { Stall } from './slots.ts'
 import { DEFAULT_TARGET_MS } from '../targets.ts'
 import type { TargetOf } from '../targets.ts'
 
@@ -26,14 +28,17 @@ export function withoutWorker(facts: Facts, all: readonly DueJobs[]): readonly F
   return byQueue(unclaimed).map(([queue, due]) => {
     const since = oldestOf(due)
     const kinds = formatNames(due.map(({ jobs }) => jobs.kind))
+    const waiting = `${jobsText(due)} due, the oldest for ${formatAge(facts.now - since)}`
     const isPaused = due.some(({ claims }) => claims.hasPausedWorker)
     return {
       ...ofRule('no-worker'),
       level: 'error',
       subject: queue,
       kind: mainKindOf(due),
-      message: `${jobsText(due)} due, the oldest for ${formatAge(facts.now - since)}. No live worker claims ${kinds} from this queue; ${lastWorkerText(facts, due)}.`,
-      cure: `${isPaused ? 'Call worker.resume(), or start' : 'Start'} a worker that has a handler for ${kinds}: ${facts.command(`work <module> ${flag('--queue', queue)}`)}. ${listOrCancel(facts, queue, due)}`,
+      message: facts.claimers.isEmpty
+        ? `no worker is alive, and ${waiting}. Of the workers for ${kinds}, ${lastWorkerText(facts, due)}.`
+        : `${waiting}. No live worker claims ${kinds} from this queue; ${lastWorkerText(facts, due)}.`,
+      cure: `${isPaused ? 'Call worker.resume(), or start' : 'Start'} a worker that has a handler for ${kinds}: ${facts.command(`work <module> ${flag('--queue', queue)}`)}. To list the waiting jobs: ${facts.command(`jobs list --oldest ${filterOf(queue, due)}`)}`,
       since: new Date(since),
     }
   })
@@ -61,21 +66,21 @@ export function waitingTooLong(
     (due) => !hasNoWorker(due) && facts.now - due.jobs.oldest_due_at > maxWaitOf(due.jobs.queue),
   )
   return byQueue(late).map(([queue, due]) => {
-    const since = oldestOf(due)
     const cause = isLimited(queue)
       ? ' They wait for its limits, so more workers would not help.'
-      : due.every(isFull)
-        ? ' All slots of its workers are busy.'
+      : due.every(({ claims }) => isFull(claims))
+        ? ` All slots of its workers are busy${holdersText(due)}.`
         : ''
-    return {
+    const finding: Finding = {
       ...ofRule('waits-too-long'),
       level: isLimited(queue) ? 'warning' : 'error',
       subject: queue,
       kind: mainKindOf(due),
-      message: `${jobsText(due)} due, the oldest for ${formatAge(facts.now - since)}. The target of this queue is ${formatAge(maxWaitOf(queue))}.${cause}`,
+      message: `${backlogText(facts, due)} The target of this queue is ${formatAge(maxWaitOf(queue))}.${cause}`,
       cure: backlogCure(facts, queue, due),
-      since: new Date(since),
+      since: new Date(oldestOf(due)),
     }
+    return withStall(facts, finding, findStall(facts, queue, due))
   })
 }
 
@@ -99,48 +104,87 @@ export function growingBacklogs(facts: Facts, all: readonly DueJobs[]): readonly
 
 /** One finding for all queues: the same workers often serve many. */
 export function withoutFreeSlot(facts: Facts, all: readonly DueJobs[]): readonly Finding[] {
-  const [first, ...others] = byQueue(all.filter((due) => waitsForSlot(facts, due)))
-  if (first === undefined) return []
-  const [queue, due] = first
-  const since = oldestOf(due)
+  const queues = byQueue(all.filter((due) => waitsForSlot(facts, due)))
+  const shown = queues.find(([queue, due]) => findStall(facts, queue, due) !== null) ?? queues[0]
+  if (shown === undefined) return []
+  const [queue, due] = shown
   const { slots, workers } = due[0]?.claims ?? { slots: 0, workers: 0 }
+  const subject = slots === 1 ? 'The only slot' : `All ${formatNumber(slots)} slots`
   const more =
-    others.length === 0 ? '' : ` So do jobs of ${formatCount(others.length, 'other queue')}.`
-  return [
-    {
-      ...ofRule('workers-full'),
-      level: 'warning',
-      subject: queue,
-      kind: mainKindOf(due),
-      message: `all ${formatNumber(slots)} slots of its ${formatCount(workers, 'worker')} are busy, and a due job has waited for ${formatAge(facts.now - since)}.${more}`,
-      cure: backlogCure(facts, queue, due),
-      since: new Date(since),
-    },
-  ]
+    queues.length === 1 ? '' : ` Jobs of ${formatCount(queues.length - 1, 'other queue')} wait too.`
+  const finding: Finding = {
+    ...ofRule('workers-full'),
+    level: 'warning',
+    subject: queue,
+    kind: mainKindOf(due),
+    message: `${backlogText(facts, due)}${more} ${subject} of its ${formatCount(workers, 'worker')} ${slots === 1 ? 'is' : 'are'} busy${holdersText(due)}.`,
+    cure: backlogCure(facts, queue, due),
+    since: new Date(oldestOf(due)),
+  }
+  return [withStall(facts, finding, findStall(facts, queue, due))]
+}
+
+function backlogText({ now }: Facts, due: readonly DueJobs[]): string {
+  const kinds = formatNames(
+    due.toSorted((one, other) => other.jobs.due - one.jobs.due).map(({ jobs }) => jobs.kind),
+  )
+  return `${jobsText(due)} due (${kinds}), the oldest for ${formatAge(now - oldestOf(due))}.`
+}
+
+function holdersText(due: readonly DueJobs[]): string {
+  const { kinds } = holdersOf(due.map(({ claims }) => claims))
+  return kinds.length === 0 ? '' : ` with ${formatNames(kinds)}`
+}
+
+function findStall(facts: Facts, queue: string, due: readonly DueJobs[]): Stall | null {
+  if (facts.waitingForLimits.has(queue)) return null
+  return due.flatMap(({ claims }) => stallOf(claims, facts.now, facts.usualRunMs) ?? [])[0] ?? null
+}
+
+/** If the runs in the slots hang, they are the cause, and the waiting jobs are not. */
+function withStall({ command }: Facts, finding: Finding, stall: Stall | null): Finding {
+  if (stall === null) return finding
+  const { ms, kinds, usualMs, run } = stall
+  return {
+    ...finding,
+    level: 'error',
+    job: run.job_id,
+    worker: run.worker,
+    message: `${finding.message} No run has ended there for ${formatAge(ms)}, although runs of ${formatNames(kinds)} usually end within ${formatAge(Math.max(usualMs, 1_000))}.`,
+    cure: `The running jobs probably hang, for example in a call that gets no response. To list them: ${command('jobs list --oldest --state running')}. To see one: ${command('jobs show', [run.job_id])}. Give their kinds a timeout, and restart the workers.`,
+  }
 }
 
 export function waitsForSlot({ now, waitingForLimits }: Facts, due: DueJobs): boolean {
   return (
-    isFull(due) &&
+    isFull(due.claims) &&
     !waitingForLimits.has(due.jobs.queue) &&
     now - due.jobs.oldest_due_at > FULL_WORKERS_THRESHOLD_MS
   )
 }
 
-function isFull({ claims }: DueJobs): boolean {
-  return claims.workers > 0 && claims.busy >= claims.slots
-}
-
 function backlogCure(facts: Facts, queue: string, due: readonly DueJobs[]): string {
   const { command, waitingForLimits } = facts
-  return waitingForLimits.has(queue)
-    ? `To see the limits: ${command('queues list')}. To raise one: ${command('queues limit', [queue], '--concurrency <number>')}`
-    : `Start more workers, or raise their concurrency option. ${listOrCancel(facts, queue, due)}`
+  if (waitingForLimits.has(queue))
+    return `To see the limits: ${command('queues list')}. To raise one: ${command('queues limit', [queue], '--concurrency <number>')}`
+  const filter = filterOf(queue, due)
+  const cure = `Start more workers, or raise their concurrency option. To list the waiting jobs: ${command(`jobs list --oldest ${filter}`)}`
+  return isFlood(due)
+    ? `${cure}. If they were enqueued by mistake: ${command(`jobs cancel ${filter}`)}`
+    : `${cure}. To list the running jobs: ${command('jobs list --oldest --state running')}`
 }
 
-function listOrCancel({ command }: Facts, queue: string, due: readonly DueJobs[]): string {
-  const filter = `--waiting due ${flag('--queue', queue)} ${flag('--kind', mainKindOf(due))}`
-  return `To list the waiting jobs: ${command(`jobs list --oldest ${filter}`)}. If they were enqueued by mistake: ${command(`jobs cancel ${filter}`)}`
+/** One kind has a large backlog, and holds the slots too. Other waiting jobs are victims, and must not be cancelled. */
+function isFlood(due: readonly DueJobs[]): boolean {
+  const kind = mainKindOf(due)
+  return due.some(
+    ({ jobs, claims }) =>
+      jobs.kind === kind && areMany([jobs]) && holdersOf([claims]).areMostly([kind]),
+  )
+}
+
+function filterOf(queue: string, due: readonly DueJobs[]): string {
+  return `--waiting due ${flag('--queue', queue)} ${flag('--kind', mainKindOf(due))}`
 }
 
 /** The kind with the most due jobs. */

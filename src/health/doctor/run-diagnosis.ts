@@ -1,6 +1,6 @@
 import type { Executor } from '../../database/connections/executor.ts'
 import { DatabaseError } from '../../errors.ts'
-import { attention } from '../attention/attention.ts'
+import { attention, reportsNoLiveWorker } from '../attention/attention.ts'
 import { readFacts } from '../attention/facts.ts'
 import type { Facts } from '../attention/facts.ts'
 import type { Diagnosis, Finding } from '../finding.ts'
@@ -94,9 +94,11 @@ async function runChecks(
   const tables = await check('the tables', checkTables)
   if (tables?.areReadable === true) {
     const jobs = await check('the jobs', (context) => checkAttention(context, targetOf))
-    await check('expired leases', checkLeases)
+    // Without any worker, leases expire and no queue is served. That needs no further findings.
+    const isDown = jobs !== undefined && reportsNoLiveWorker(jobs.facts, jobs.findings ?? [])
+    if (!isDown) await check('expired leases', checkLeases)
     await check('the releases of workers', checkReleases)
-    if (jobs !== undefined) {
+    if (jobs !== undefined && !isDown) {
       await check('jobs that are due later', (context) => checkFutureJobs(context, jobs.facts))
     }
     await check('groups', checkGroups)

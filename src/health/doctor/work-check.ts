@@ -23,9 +23,12 @@ export async function checkLeases({
   limits,
 }: CheckContext): Promise<CheckResult> {
   const now = executor.clock.now()
-  const before = instantText(now - limits.leaseMs)
+  const before = instantText(now)
   const [row] = await runner.run(expiredLeases, { before, most: MAX_COUNTED_LEASES })
-  if (row === undefined || row.since === null) return { passed: ['no lease has expired'] }
+  if (row === undefined || row.since === null)
+    return { passed: ['no running job has an expired lease'] }
+  // Another worker may be about to take the jobs over.
+  if (now - row.since <= limits.leaseMs) return {}
   const found = lapsedLeases({
     now,
     command: createCommand(executor.namespace),
@@ -89,7 +92,10 @@ export async function checkFutureJobs(
         level: 'warning',
         subject: kind,
         message: `a job of this kind is due in ${next}, and no live worker has a handler for it.`,
-        cure: `Deploy a worker with a handler for it: mill.worker().handle(…). If the kind no longer exists: ${command(`jobs cancel --state pending ${flag('--kind', kind)}`)}`,
+        cure:
+          claimers.alive === 0
+            ? `No worker is alive. Start one that has a handler for it: ${command('work <module>')}`
+            : `Deploy a worker with a handler for it: mill.worker().handle(…). If the kind no longer exists: ${command(`jobs cancel --state pending ${flag('--kind', kind)}`)}`,
         since: null,
       }
     })

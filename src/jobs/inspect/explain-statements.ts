@@ -3,7 +3,7 @@ import type { Statement } from '../../database/statement.ts'
 import type { StoredQueue } from '../../core/stored-queue.ts'
 import { sqlQueueOf } from '../../core/stored-queue.ts'
 import { untilToken } from './capacity-statements.ts'
-import { KNOWN_WORKERS } from './known-workers.ts'
+import { KNOWN_WORKERS, usedSlots } from './known-workers.ts'
 
 /** A job and everything that may keep workers from taking it. What does not apply to its state is null or 0. */
 export interface ExplainRow {
@@ -71,13 +71,6 @@ const asLike = (name: string): string =>
 /** Whether a name or pattern of a worker matches a queue. */
 export const servesQueue = (name: string, queue: string): string =>
   `(${name} = ${queue} or (strpos(${name}, '*') > 0 and ${queue} like ${asLike(name)}))`
-
-/**
- * How many slots a worker uses that holds this many leases. More leases than slots are prefetched jobs, or batches, which
- * take one slot each. Only its last report tells these apart.
- */
-export const usedSlots = (worker: string, leases: string): string =>
-  `case when ${leases} > ${worker}.concurrency then greatest(1, ${worker}.busy) else coalesce(${leases}, 0) end`
 
 // The conditions of the claim: due, not expired, of a kind that the workers take.
 const CLAIMABLE = `

@@ -8,3 +8,10 @@ export const KNOWN_WORKERS = `(
     where s.stopped_at > $now::text::timestamptz - interval '24 hours'
       and s.worker not in (select worker from millrace.workers)
   )`
+
+/**
+ * How many slots a worker uses that holds this many leases. More leases than slots are prefetched jobs, or batches, which
+ * take one slot each. Only its last report tells these apart.
+ */
+export const usedSlots = (worker: string, leases: string): string =>
+  `case when ${leases} > ${worker}.concurrency then greatest(1, ${worker}.busy) else coalesce(${leases}, 0) end`

@@ -9,6 +9,7 @@ import {
   hasGroups,
 } from '../inspect/group-statements.ts'
 import { endedInQueue } from './count-statements.ts'
+import { usedSlots } from '../inspect/known-workers.ts'
 
 /** The numbers of a queue and kind. Without any job there is one row, in which both are null. */
 export interface StatsRow {
@@ -189,9 +190,12 @@ counted as (
   group by queue, kind
 ),
 workers as (
-  select count(*) as alive, coalesce(sum(concurrency), 0) as slots, coalesce(sum(busy), 0) as busy
-  from millrace.workers
-  where seen_at > $alive_after::text::timestamptz
+  select
+    count(*) as alive, coalesce(sum(w.concurrency), 0) as slots,
+    coalesce(sum(least(w.concurrency, ${usedSlots('w', 'l.jobs')})), 0) as busy
+  from millrace.workers w
+  left join (select l.worker, count(*) as jobs from millrace.leases l group by l.worker) l on l.worker = w.worker
+  where w.seen_at > $alive_after::text::timestamptz
 )
 select
   c.queue, c.kind,

@@ -52,7 +52,7 @@ export interface Stats {
   readonly total: Omit<QueueStats, 'queue' | 'kind'>
   /** Sorted by queue and kind. Omitted where there are no jobs. */
   readonly queues: readonly QueueStats[]
-  /** Workers that reported within the last two minutes. `busy` is as old as their report. */
+  /** Workers that reported within the last two minutes. `busy` counts the jobs that they hold now, and never exceeds `slots`. */
   readonly workers: {
     readonly alive: number
     readonly slots: number

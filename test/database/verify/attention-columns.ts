@@ -29,6 +29,7 @@ export const attentionColumns: readonly Described[] = [
     lost: 'float8',
     recent_lost: 'float8',
     has_recovered: 'bool',
+    last_failed_at: 'float8',
   }),
   columnsOf(failures.retryingKinds, { kind: 'text', jobs: 'int4' }),
   columnsOf(failures.deadKinds, {
@@ -77,5 +78,6 @@ export const attentionColumns: readonly Described[] = [
     job_id: 'text',
     since: 'float8',
     usual_ms: 'float8',
+    signal: 'text',
   }),
 ]

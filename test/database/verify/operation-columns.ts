@@ -115,6 +115,8 @@ export const healthColumns: readonly Described[] = [
     queue: 'text',
     kind: 'text',
     jobs: 'int4',
+    job_id: 'text',
+    last_started_at: 'float8',
   }),
   ...attentionColumns,
   columnsOf(attention.lateSchedules, LATE),

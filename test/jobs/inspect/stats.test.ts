@@ -249,7 +249,16 @@ test('workers with a heartbeat in the last two minutes count, with their slots',
   await row('one', 119_999)
   await row('two', 0)
   const { workers } = await t.mill.jobs.stats()
-  expect(workers).toEqual({ alive: 2, slots: 10, busy: 4 })
+  expect(workers).toEqual({ alive: 2, slots: 10, busy: 0 })
+
+  // Busy slots follow the jobs at once, although the reports are older.
+  for (let count = 0; count < 3; count += 1) await t.mill.enqueue(visit)
+  await t.mill.claim({ kinds: [visit], limit: 3 })
+  await t.sql.query(`update leases set worker = 'two'`)
+  expect((await t.mill.jobs.stats()).workers.busy).toBe(3)
+
+  await t.sql.query(`update workers set concurrency = 1 where worker = 'two'`)
+  expect((await t.mill.jobs.stats()).workers).toEqual({ alive: 2, slots: 6, busy: 1 })
 })
 
 /** The statistics of the only queue and kind. */

@@ -27,6 +27,7 @@ import { Limits } from './limits.tsx'
 import { NextRows } from './next-rows.tsx'
 import { PauseDialog } from './pause-dialog.tsx'
 import { endHold, resume } from './queue-actions.ts'
+import { busySlotsOf } from '../../../../core/busy-slots.ts'
 
 /** One queue: its limits, groups, next jobs, workers and defaults. The list of groups starts at `group`. */
 export function QueuePage({ queue, group }: { queue: string; group: string }): VNode {
@@ -197,7 +198,7 @@ function Workers({ queue }: { queue: string }): VNode {
                 <Name>{worker}</Name>
               </Link>{' '}
               <span class="faint">
-                {busy} of {concurrency} busy
+                {busySlotsOf({ busy, concurrency })} of {concurrency} busy
               </span>
             </li>
           ))}

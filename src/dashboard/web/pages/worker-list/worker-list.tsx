@@ -11,6 +11,7 @@ import { pluralize } from '../../format/numbers.ts'
 import { WorkerRow } from './worker-row.tsx'
 import { filterWorkers } from '../../../worker-filter.ts'
 import { filterOf, WorkerFilters } from './worker-filters.tsx'
+import { busySlotsOf } from '../../../../core/busy-slots.ts'
 
 const COLUMNS: readonly Column[] = [
   { label: 'Worker', className: 'k' },
@@ -89,7 +90,7 @@ export function WorkersPage({ route }: PageProps): VNode {
 
 function sumText(workers: readonly WorkerResponse[]): string {
   if (workers.length === 0) return 'No live worker. Jobs wait until one starts.'
-  const busy = workers.reduce((sum, worker) => sum + worker.busy, 0)
+  const busy = workers.reduce((sum, worker) => sum + busySlotsOf(worker), 0)
   const slots = workers.reduce((sum, worker) => sum + worker.concurrency, 0)
   const full = busy >= slots ? ' All are busy.' : ''
   return `${formatNumber(busy)} of ${pluralize(slots, 'slot')} of ${pluralize(workers.length, 'live worker')} busy.${full}`

@@ -12,6 +12,7 @@ import { Link } from '../../components/link.tsx'
 import { useMayOperate } from '../../store/session.ts'
 import { cancel, force } from '../job/job-actions.ts'
 import { durationText } from '../../format/duration.ts'
+import { busySlotsOf } from '../../../../core/busy-slots.ts'
 
 interface WorkerRowProps {
   readonly worker: WorkerResponse
@@ -44,10 +45,10 @@ export function WorkerRow({ worker, isOpen, toggle }: WorkerRowProps): VNode {
         </td>
         <td class="busy">
           <span class="gauge" aria-hidden="true">
-            <i style={{ width: `${(busy / Math.max(concurrency, 1)) * 100}%` }} />
+            <i style={{ width: `${(busySlotsOf(worker) / Math.max(concurrency, 1)) * 100}%` }} />
           </span>{' '}
           {/* A client that calls `mill.claim` reports no concurrency. */}
-          {concurrency === 0 ? busy : `${busy} of ${concurrency}`}
+          {concurrency === 0 ? busy : `${busySlotsOf(worker)} of ${concurrency}`}
         </td>
         <td class="w">
           <Limits of={worker.queues} />
