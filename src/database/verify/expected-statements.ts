@@ -256,7 +256,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   read_steps:
     'text[], text[] → text, text, integer, text, text, text, double precision, double precision, integer, integer, integer, integer, boolean, text, boolean, integer, integer, boolean, text, double precision, text, text, double precision, text, double precision',
   recent_runs:
-    'text, text → text, double precision, double precision, double precision, double precision, double precision, double precision, boolean',
+    'text, text → text, double precision, double precision, double precision, double precision, double precision, double precision, boolean, double precision',
   record_migration: 'integer, text, text, integer, timestamp with time zone, text →',
   recover_runs: 'text, text, text, text, text → text, integer, text, text, text, text, text',
   redrive_jobs: 'text, text, text, boolean, text, boolean, boolean, text, text, text → text',
@@ -289,7 +289,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
     'text, text → text, text, integer, text, text, text, integer, text, boolean, boolean',
   retrying_kinds: 'text, integer → text, integer',
   run_times: 'text, text, integer → text, double precision, text, text',
-  running_by_worker: 'text → text, text, text, integer',
+  running_by_worker: 'text → text, text, text, integer, text, double precision',
   sample_backlog: 'text → integer',
   sample_clock: '→ double precision',
   save_carry: 'text, integer, text, text → text',
@@ -330,7 +330,8 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   stray_leases:
     'text, text → text, integer, text, integer, text, integer, boolean, double precision, double precision, text',
   stream_ends: 'text → double precision, double precision',
-  stuck_waits: 'integer, text → text, integer, boolean, text, double precision, double precision',
+  stuck_waits:
+    'integer, text → text, integer, boolean, text, double precision, double precision, text',
   sum_rollups: 'text, integer → integer',
   sum_time_steps: 'text, integer → integer',
   take_consumer: 'text, text, text, text, double precision → double precision',
