@@ -21,6 +21,8 @@ export interface Finding {
   readonly job?: string
   /** The id of a worker that has the problem. */
   readonly worker?: string
+  /** Only if it follows from another finding, which says that no worker is alive. The dashboard and the CLI's text leave it out. */
+  readonly isEffect?: true
   /** What is wrong, in sentences with numbers. Contains no inputs and no dedup keys. */
   readonly message: string
   /** The command, call or statement that helps. */

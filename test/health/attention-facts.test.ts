@@ -8,7 +8,6 @@ import {
 } from '../../src/index.ts'
 import { manualSetup } from '../support/mill.ts'
 import { until } from '../support/until.ts'
-import { reportWorker } from './incidents.ts'
 
 const letter = defineJob('letter', { queue: 'mail', retry: { failures: 1 } })
 
@@ -64,8 +63,6 @@ test('each rule reads what it needs from the tables', async () => {
   clock.advance(5_000)
   await mill.enqueue(letter)
 
-  // Without any live worker, the late schedule and the lost runs would be left out.
-  await reportWorker(sql)
   const found = await mill.health.attention()
 
   expect(found.map(({ code, subject }) => `${code} ${subject}`)).toEqual([

@@ -318,8 +318,14 @@ test('a finding says in numbers what is wrong, and names the command that helps'
   ])
 })
 
+const usual = (ms: number) =>
+  new Map([
+    ['hook', ms],
+    ['sync', 100],
+  ])
+
 const only = (input: Facts) => {
-  const findings = attention(input, () => undefined)
+  const findings = attention(input, () => undefined).filter(({ isEffect }) => !isEffect)
   expect(findings).toHaveLength(1)
   return findings[0]
 }
@@ -329,11 +335,6 @@ test.each([2 * MINUTE, HOUR])(
   (waited) => {
     const running = [...busy(3, 'sync'), ...busy(7, 'hook')]
     const full = { due: [due('mail', 'letter', waited, { due: 5_000 })], running }
-    const usual = (ms: number) =>
-      new Map([
-        ['hook', ms],
-        ['sync', 100],
-      ])
 
     const stalled = only(facts({ ...full, usualRunMs: usual(2 * SECOND) }))
     expect(stalled).toMatchObject({ level: 'error', job: 'hook', worker: 'app-1' })
@@ -361,9 +362,10 @@ test('short runs that keep ending do not count as hanging', () => {
   expect(only(input)?.level).toBe('warning')
 })
 
+const backlog = (jobs: number) =>
+  only(facts({ due: [due('mail', 'letter', 72 * SECOND, { due: jobs })], running: busy(10) }))
+
 test('only a large backlog of the kind that holds the slots may be a mistake', () => {
-  const backlog = (jobs: number) =>
-    only(facts({ due: [due('mail', 'letter', 72 * SECOND, { due: jobs })], running: busy(10) }))
   expect(backlog(4_000)).toMatchObject({
     message:
       '4,000 jobs are due (letter), the oldest for 1 min 12 s. All 10 slots of its 1 worker are busy with letter.',

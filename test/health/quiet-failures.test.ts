@@ -13,6 +13,7 @@ import {
   works,
 } from './incidents.ts'
 import { untilRules, openScene } from './scene.ts'
+import { millrace } from '../support/command-line.ts'
 
 const SLOW = { tags: ['slow'] }
 
@@ -206,7 +207,7 @@ test(
   'doctor does not pass leases that have just expired, and reports the loss of all workers once',
   SLOW,
   async () => {
-    await using t = await openScene()
+    await using t = await openScene(2.5)
     const { mill } = t
     await enqueueTasks(mill, 6)
     await mill.claim({ kinds: [task], limit: 6, lease: '1s' })
@@ -218,7 +219,20 @@ test(
     mill.advance('2m')
     const { findings } = await mill.health.diagnose()
     const aboutWorkers = findings.filter(({ message }) => message.includes('worker'))
-    expect(aboutWorkers.map(({ code }) => code)).toEqual(['no-worker'])
+    expect(aboutWorkers.map(({ code }) => code)).toEqual([
+      'no-worker',
+      'expired-leases',
+      'queue-unserved',
+      'kind-unknown',
+    ])
+    const { out } = await millrace(['doctor', '--schema', mill.schema], {
+      env: { DATABASE_URL: t.url },
+    })
+    expect(out).toContain('no worker is alive')
+    expect(out).not.toMatch(/\blease |is due in/)
+    expect((await boardOf(mill).get('api/doctor')).text).toMatch(
+      /^(?!.*expired-leases).*no worker is alive/s,
+    )
   },
 )
 

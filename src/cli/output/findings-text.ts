@@ -5,6 +5,7 @@ import { cureParts } from '../../core/cure-parts.ts'
 /** A line for what is wrong, and its cure below it. */
 export function findingsText(findings: readonly Finding[]): string {
   return findings
+    .filter(({ isEffect }) => !isEffect)
     .map(({ level, subject, message, cure }) => {
       const about = subject === null ? '' : `${bold(printable(subject))}: `
       return `${level} ${about}${printable(message)}\n  ${cureText(cure)}`

@@ -3,7 +3,16 @@ import type { FindingResponse, PageName, LinkResponse } from '../api-types/overv
 import { timeOrNull } from './job-response.ts'
 import { shellQuote } from '../../core/text.ts'
 
-export function toFindingResponse(finding: Finding, seesPayloads: boolean): FindingResponse {
+export function toFindingResponses(
+  findings: readonly Finding[],
+  seesPayloads: boolean,
+): readonly FindingResponse[] {
+  return findings
+    .filter(({ isEffect }) => !isEffect)
+    .map((each) => toFindingResponse(each, seesPayloads))
+}
+
+function toFindingResponse(finding: Finding, seesPayloads: boolean): FindingResponse {
   const { code, rule, level, subject, message, cure, since } = seesPayloads
     ? finding
     : withoutGroup(finding)

@@ -2,7 +2,7 @@ import type { OverviewResponse, RatesResponse } from '../api-types/overview.ts'
 import type { Rates } from '../../index.ts'
 import type { RouteContext, Routes } from '../route.ts'
 import { toFailureResponse } from './failures-routes.ts'
-import { toFindingResponse } from './finding-response.ts'
+import { toFindingResponses } from './finding-response.ts'
 import { timeOrNull } from './job-response.ts'
 import { readKindStats, toStatsResponse } from './kind-stats.ts'
 import { toLimitStatusResponse } from './limits-response.ts'
@@ -25,7 +25,7 @@ export const overviewRoutes: Routes = {
         const { findings, ...others } = await mill.health.diagnose({ targets })
         return {
           ...others,
-          findings: findings.map((each) => toFindingResponse(each, seesPayloads)),
+          findings: toFindingResponses(findings, seesPayloads),
         }
       })
     },
@@ -50,7 +50,7 @@ async function readOverview(
   ])
   return {
     at: stats.at,
-    attention: attention.map((each) => toFindingResponse(each, seesPayloads)),
+    attention: toFindingResponses(attention, seesPayloads),
     total: toStatsResponse(stats.total),
     workers: stats.workers,
     nextRetryAt: timeOrNull(stats.total.nextRetryAt),

@@ -36,20 +36,23 @@ export function attention(facts: Facts, targetOf: TargetOf): readonly Finding[] 
     ...stoppedTooLong(facts),
     ...laggingConsumers(facts),
   ]
-  const isDown = reportsNoLiveWorker(facts, findings)
-  return findings
-    .filter(({ rule }) => !isDown || !EFFECTS_OF_NO_WORKER.has(rule))
-    .toSorted(byUrgency)
+  return markEffects(facts, findings).toSorted(byUrgency)
 }
 
-const EFFECTS_OF_NO_WORKER: ReadonlySet<string | undefined> = new Set([
+const EFFECTS_OF_NO_WORKER: ReadonlySet<string> = new Set([
   'schedule-late',
   'runs-lost',
+  'expired-leases',
+  'queue-unserved',
+  'kind-unknown',
 ])
 
-/** Whether one of these findings says that no worker is alive at all. */
-export function reportsNoLiveWorker({ claimers }: Facts, findings: readonly Finding[]): boolean {
-  return claimers.isEmpty && findings.some(({ rule }) => rule === 'no-worker')
+/** Marks what follows from a finding that no worker is alive. It is not left out, because programs may watch for its code. */
+export function markEffects({ claimers }: Facts, findings: readonly Finding[]): readonly Finding[] {
+  if (!claimers.isEmpty || !findings.some(({ rule }) => rule === 'no-worker')) return findings
+  return findings.map((each) =>
+    EFFECTS_OF_NO_WORKER.has(each.code) ? { ...each, isEffect: true } : each,
+  )
 }
 
 function aboutWaits(facts: Facts, all: readonly DueJobs[], targetOf: TargetOf): readonly Finding[] {

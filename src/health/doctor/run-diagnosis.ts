@@ -1,6 +1,6 @@
 import type { Executor } from '../../database/connections/executor.ts'
 import { DatabaseError } from '../../errors.ts'
-import { attention, reportsNoLiveWorker } from '../attention/attention.ts'
+import { attention, markEffects } from '../attention/attention.ts'
 import { readFacts } from '../attention/facts.ts'
 import type { Facts } from '../attention/facts.ts'
 import type { Diagnosis, Finding } from '../finding.ts'
@@ -40,7 +40,7 @@ export async function runDiagnosis(
   executor: Executor,
   options: RunDiagnosisOptions,
 ): Promise<Diagnosis> {
-  const results: CheckResult[] = []
+  const results: Result[] = []
   let context: CheckContext | undefined
 
   async function connect(): Promise<CheckContext> {
@@ -84,6 +84,9 @@ export async function runDiagnosis(
   return diagnosisOf(executor, results)
 }
 
+/** Only the check of the jobs has facts. */
+type Result = CheckResult & { readonly facts?: Facts }
+
 type Check<T> = (context: CheckContext) => T | Promise<T>
 
 async function runChecks(
@@ -94,11 +97,9 @@ async function runChecks(
   const tables = await check('the tables', checkTables)
   if (tables?.areReadable === true) {
     const jobs = await check('the jobs', (context) => checkAttention(context, targetOf))
-    // Without any worker, leases expire and no queue is served. That needs no further findings.
-    const isDown = jobs !== undefined && reportsNoLiveWorker(jobs.facts, jobs.findings ?? [])
-    if (!isDown) await check('expired leases', checkLeases)
+    await check('expired leases', checkLeases)
     await check('the releases of workers', checkReleases)
-    if (jobs !== undefined && !isDown) {
+    if (jobs !== undefined) {
       await check('jobs that are due later', (context) => checkFutureJobs(context, jobs.facts))
     }
     await check('groups', checkGroups)
@@ -127,8 +128,10 @@ async function checkAttention(
   return { facts, findings: findings.filter(({ rule }) => rule !== 'leases-expired'), passed }
 }
 
-function diagnosisOf(executor: Executor, results: readonly CheckResult[]): Diagnosis {
-  const findings = results.flatMap((result) => result.findings ?? [])
+function diagnosisOf(executor: Executor, results: readonly Result[]): Diagnosis {
+  const all = results.flatMap((result) => result.findings ?? [])
+  const facts = results.find((result) => result.facts !== undefined)?.facts
+  const findings = facts === undefined ? all : markEffects(facts, all)
   const ofLevel = (level: Finding['level']): readonly Finding[] =>
     findings.filter((each) => each.level === level)
   return {
