@@ -59,6 +59,8 @@ import { workerId } from './worker/worker-context.ts'
 import type { WorkerContext } from './worker/worker-context.ts'
 import { freeMessageKeys } from './outbox/turns.ts'
 import { createReadPreviews } from './jobs/search/previews.ts'
+import { namespaceFlags } from './database/migrate/migration-command.ts'
+import { createReadMessageOrder } from './outbox/message-order.ts'
 
 /** The dependencies of a client. */
 export interface ClientParts {
@@ -149,7 +151,13 @@ export class Client implements Mill {
     const { clock, events, lane, origin } = executor
     const runner = (): Runner => lane('read')
     const longRunner = (): Runner => lane('look')
-    const context: ClientContext = { clock, origin, readPreviews: createReadPreviews(longRunner) }
+    const context: ClientContext = {
+      clock,
+      origin,
+      readPreviews: createReadPreviews(longRunner),
+      readMessageOrder: createReadMessageOrder(runner),
+      commandFlags: namespaceFlags(executor.namespace),
+    }
     Object.defineProperty(this, CLIENT_CONTEXT, { value: context })
     const warn = createWarn(executor)
     this.#jobs = createJobs({

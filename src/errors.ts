@@ -99,9 +99,9 @@ export class NotMigratedError extends MillraceError {
   readonly schema: string
   readonly problems: readonly MigrationProblem[]
 
-  constructor(schema: string, problems: readonly MigrationProblem[]) {
+  constructor(schema: string, problems: readonly MigrationProblem[], preface = '') {
     const lines = problems.map((problem) => `${problem.what}. Run: ${problem.command}`)
-    super(lines.join('; '))
+    super(preface + lines.join('; '))
     this.schema = schema
     this.problems = problems
   }

@@ -137,6 +137,7 @@ export type {
 // Manage queues
 export type {
   GroupDecisionOptions,
+  ResumeOptions,
   NextJob,
   NextOptions,
   QueueRecord,

@@ -1,6 +1,5 @@
 import { createDatabaseClock } from '../core/time/clock.ts'
 import type { Clock, DatabaseClock } from '../core/time/clock.ts'
-import { NotMigratedError } from '../errors.ts'
 import { notice } from '../core/contracts/telemetry.ts'
 import type { Origin } from '../core/contracts/telemetry.ts'
 import { inspectDatabase } from './verify/check.ts'
@@ -8,6 +7,7 @@ import { requireEnvironment, labelIfMissing } from './environment/environment.ts
 import type { Engine, Queryable, Session } from './database.ts'
 import { dateHistory, migrateUp, MIGRATION_TIMEOUT_MS } from './migrate/migrate.ts'
 import type { Namespace } from './namespace.ts'
+import { notMigratedError } from './verify/other-installations.ts'
 
 export interface Timing {
   readonly clock: Clock
@@ -49,7 +49,7 @@ export async function startCheck(
     await withSession(engine, MIGRATION_TIMEOUT_MS, (session) => migrateUp(session, namespace))
     ;({ problems, warning } = await inspectDatabase(queryable, namespace))
   }
-  if (problems.length > 0) throw new NotMigratedError(namespace.schema, problems)
+  if (problems.length > 0) throw await notMigratedError(queryable, namespace, problems)
   if (warning !== undefined) {
     const { what: message, command } = warning
     notice({ origin, level: 'warn', message, facts: { command } })

@@ -60,17 +60,19 @@ export function readDecision({ by, why }: RawOptions): DecisionParams {
  */
 export const decided = (
   what: DecisionWhat,
-  { name, job = 'null', changed }: DecidedParts,
+  { name, job = 'null', count, changed }: DecidedParts,
 ): string => `
 decided as (
-  insert into millrace.decisions (at, what, name, job_id, decided_by, why)
-  select $now::text::timestamptz, '${what}', ${name}, ${job}, $by::text, $why::text
+  insert into millrace.decisions (at, what, name, job_id, decided_by, why${count === undefined ? '' : ', job_count'})
+  select $now::text::timestamptz, '${what}', ${name}, ${job}, $by::text, $why::text${count === undefined ? '' : `, ${count}`}
   from ${changed}
 )`
 
 interface DecidedParts {
   readonly name: string
   readonly job?: string
+  /** How many limits were set, or pauses ended. Older releases ignore it, whereas a new type would hide the decision from them. */
+  readonly count?: string
   readonly changed: string
 }
 

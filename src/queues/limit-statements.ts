@@ -77,7 +77,7 @@ changed as (
   on conflict (queue) do update set ${OVERRIDE}, changed_at = ${NEXT_CHANGE}, used_at = excluded.used_at
   returning queue
 ),
-${decided('set-queue', { name: 'queue', changed: 'changed' })},
+${decided('set-queue', { name: 'queue', changed: 'changed', count: '(select count(*) from jsonb_object_keys($limits::text::jsonb))' })},
 ${ANNOUNCED}`,
 )
 

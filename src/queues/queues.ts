@@ -46,6 +46,11 @@ export interface GroupDecisionOptions extends DecisionOptions {
   group?: string
 }
 
+export interface ResumeOptions extends GroupDecisionOptions {
+  /** Ends only the pause: a hold after `RateLimited` lasts until its time. Default false. */
+  keepHold?: boolean | undefined
+}
+
 /** A pending job, without input and carry. */
 export type NextJob = Extract<JobSummary, { readonly state: 'pending' }>
 
@@ -83,7 +88,7 @@ export interface Queues {
   /** Ends a pause and a hold. Within a second workers take jobs from the queue again. Paused groups stay paused. */
   resume(queue: string): Promise<void>
   /** The same for one `group`, or with who does it and why: see `mill.decisions`. */
-  resume(queue: string, options?: GroupDecisionOptions): Promise<void>
+  resume(queue: string, options?: ResumeOptions): Promise<void>
   /**
    * Sets limits of a queue for all workers together. Each member overrides the one that its kinds declare, and null
    * means no limit. The call replaces the previous override; `{}` removes it. A deploy does not change it.
@@ -186,9 +191,12 @@ export function createQueues({
       await queueSettings.readChange(runner())
     },
     async resume(queue: string, ...rest: unknown[]) {
-      const target = readTarget('resume()', queue, rest)
+      const target = readTarget('resume()', queue, rest, ['keepHold'])
+      const { keepHold = false } = decisionOptions('resume()', rest, ['group', 'keepHold'])
+      if (typeof keepHold !== 'boolean')
+        throw new InvalidOptionError('keepHold', keepHold, 'expected true or false')
       await checkWildcard('resume', queue)
-      await runner().run(resumeQueue, target)
+      await runner().run(resumeQueue, { ...target, keeps_hold: keepHold })
       await queueSettings.readChange(runner())
     },
     async limit(queue: string, limits: QueueLimits, ...rest: unknown[]) {
@@ -213,8 +221,9 @@ function readTarget(
   call: string,
   queue: string,
   rest: readonly unknown[],
+  more: readonly string[] = [],
 ): DecisionParams & { readonly queue: StoredQueue } {
-  const options = decisionOptions(call, rest, ['group'])
+  const options = decisionOptions(call, rest, ['group', ...more])
   // Otherwise a missing tenant id would pause or limit all tenants.
   if ('group' in options && options['group'] === undefined)
     throw new InvalidOptionError(

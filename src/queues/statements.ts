@@ -166,7 +166,10 @@ ${ANNOUNCED}`,
 )
 
 // Also ends a hold. The row of a group is deleted, because every client reads all rows of `queues`.
-export const resumeQueue: Statement<Named & DecisionParams, Named> = statement(
+export const resumeQueue: Statement<
+  Named & DecisionParams & { readonly keeps_hold: boolean },
+  Named
+> = statement(
   'resume_queue',
   `
 with resumed as (
@@ -186,6 +189,7 @@ of_queue as (
   update millrace.queue_limits l
   set changed_at = ${NEXT_CHANGE}, held_until = case when l.queue <> $queue::text then l.held_until end
   where l.queue = ${sqlQueueOf('$queue::text')}
+    and not $keeps_hold::boolean
     and (select h.held_until > $now::text::timestamptz from millrace.queue_limits h where h.queue = $queue::text)
   returning l.queue
 ),
@@ -200,7 +204,7 @@ released as (
 changed as (
   select queue from resumed union select queue from removed union select queue from released
 ),
-${decided('resume-queue', { name: 'queue', changed: 'changed' })},
+${decided('resume-queue', { name: 'queue', changed: 'changed', count: '(select count(*) from resumed) + (select count(*) from removed)' })},
 ${ANNOUNCED}`,
 )
 

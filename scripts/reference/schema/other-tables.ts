@@ -291,7 +291,8 @@ export const OTHER_TABLES: RelationDescriptions = {
       job_id: 'The job that it enqueued or changed, or the message that it skipped. Null: none.',
       decided_by: 'Who did it. Null: the caller did not say.',
       why: 'The reason. Null: the caller gave none.',
-      job_count: 'Of a change to jobs: how many it has changed. Null until that is known.',
+      job_count:
+        'Of a change to jobs: how many it has changed. Null until that is known. Of a change to a queue: how many limits it has set, or pauses it has ended.',
     },
     indexes: {
       decisions_name: 'Finds who paused a queue.',

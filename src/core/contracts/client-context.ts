@@ -15,7 +15,18 @@ export interface ClientContext {
   readonly origin: Origin
   /** Absent in older copies of the package. */
   readonly readPreviews?: ReadPreviews
+  readonly readMessageOrder?: ReadMessageOrder
+  /** What a `millrace` command needs at its end to reach this installation: ` --schema shop`. */
+  readonly commandFlags?: string
 }
+
+/** Finds the outbox messages with a key among these jobs. */
+export type ReadMessageOrder = (ids: readonly string[]) => Promise<{
+  /** Whether the installation has any such message. */
+  readonly hasAny: boolean
+  /** For each message: whether it halts its key if it is dead. False once it was skipped. */
+  readonly halts: ReadonlyMap<string, boolean>
+}>
 
 /** Throws `InvalidOptionError` if `mill` is not a client. The error shows `usage`, an example of the call. */
 export function contextOf(mill: unknown, usage: string): ClientContext {

@@ -74,6 +74,8 @@ export interface AuditEntryResponse {
   readonly at: Time
   /** Such as `pause-queue` or `remove-jobs`. Later releases may add types. */
   readonly what: string
+  /** `limits-set`, `limits-removed` or `hold-ended`, if `what` alone does not say that. */
+  readonly detail?: string
   /** The queue, schedule, lock or outbox. For jobs: their kind, or `jobs` if that is not known. */
   readonly name: string
   /** Absent if it is not about a group. Null for a viewer who may not see payloads. */

@@ -125,8 +125,13 @@ export interface JobPageResponse extends PolledResponse {
   } | null
 }
 
+/** `blocking`: later messages of its key wait for it. `skipped`: they go ahead without it. */
+export type MessageOrder = 'blocking' | 'skipped'
+
 /** Keys, payloads and notes are null for a viewer who may not see payloads. */
 export interface JobDetailsResponse extends JobResponse {
+  /** Only for an undelivered outbox message with a key. */
+  readonly messageOrder?: MessageOrder
   readonly expiresAt: Time | null
   readonly keptUntil: Time | null
   readonly leaseEndsAt: Time | null
@@ -216,6 +221,8 @@ export interface StepResponse {
   readonly error: EntryResponse['error']
   /** The id of the job that `run.call` started. Its result and its error are in its own response. */
   readonly child: string | null
+  /** Only for a failed call whose child was retried, and has completed since. */
+  readonly hasChildCompleted?: true
   /** The jobs of `run.callMany`. `ended` is null until all have ended. */
   readonly children: {
     readonly started: number
@@ -247,6 +254,11 @@ export interface ChangeResponse {
    * change by `ids`: how many still are.
    */
   readonly running?: number
+  /**
+   * In the first step of a dry run of `cancel`, `remove` or `retry`: it changes the order of outbox messages with a key.
+   * `maybe`: not all selected jobs were checked.
+   */
+  readonly reorders?: 'yes' | 'maybe'
   /** In a dry run of `signal`: the names that the first jobs wait for. */
   readonly signals?: readonly string[]
   /** For a retry: steps that run again. */

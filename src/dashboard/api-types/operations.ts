@@ -53,6 +53,8 @@ export interface DecisionResponse {
   readonly at: Time
   /** `resume-queue` also ends a hold. `set-queue` changes defaults or limits. */
   readonly what: 'pause-queue' | 'resume-queue' | 'set-queue'
+  /** `limits-set`, `limits-removed` or `hold-ended`, if it is one of these. */
+  readonly detail?: string
   /** Absent if it applies to the whole queue. Null for a viewer who may not see payloads. */
   readonly group?: string | null
   readonly by: string | null

@@ -17,6 +17,8 @@ export interface SessionResponse {
   readonly seesPayloads: boolean
   /** Whether this viewer may delete jobs and remove schedules: see the option `allowDelete`. */
   readonly mayDelete: boolean
+  /** Append it to a `millrace` command: ` --schema shop`. Empty for the default schema without a prefix. */
+  readonly commandFlags: string
   /** URL templates with the placeholders `{traceId}`, `{id}` and `{worker}`. */
   readonly links: { readonly trace: string | null; readonly logs: string | null }
 }

@@ -109,6 +109,8 @@ export interface SignalRequest extends ChangeRequest {
 export interface QueueRequest {
   readonly queue: string
   readonly why?: string
+  /** Only for `resume`: ends the pause, but not a hold. */
+  readonly keepHold?: boolean
   /** Only for `defaults`. */
   readonly defaults?: Readonly<Record<string, unknown>>
   /** Required for `limit`: the override, as for `mill.queues.limit`. `{}` removes it. */

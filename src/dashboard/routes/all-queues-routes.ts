@@ -32,7 +32,8 @@ export const allQueuesRoutes: Routes = {
       const paused = (await mill.queues.list()).filter(isPausedWithAll)
       return changeQueues(call, context, {
         queues: paused.map(({ queue }) => queue).toSorted(),
-        change: (queue) => mill.queues.resume(queue, decision),
+        // A hold protects a partner, and was not part of the pause.
+        change: (queue) => mill.queues.resume(queue, { ...decision, keepHold: true }),
       })
     },
   },

@@ -9,6 +9,7 @@ import type { RouteContext, Call, Routes } from '../route.ts'
 import { HIDDEN } from '../secrets/secret-names.ts'
 import { CHANGE_FIELDS, changeSelectedJobs, inStates, isIds, priorityOf } from './job-selection.ts'
 import type { Selection } from './job-selection.ts'
+import { findReordering } from './message-order.ts'
 
 export const jobChangeRoutes: Routes = {
   'POST jobs/cancel': {
@@ -18,9 +19,10 @@ export const jobChangeRoutes: Routes = {
       call.parameters.only(...CHANGE_FIELDS, 'force')
       const force = call.parameters.boolean('force')
       return changeSelectedJobs(call, context, {
-        what: 'cancel-jobs',
+        what: force ? 'force-cancel-jobs' : 'cancel-jobs',
         apply: async (jobs, options) => ({
           ...toChangeResponse(await mill.jobs.cancel(jobs, { ...options, force })),
+          ...(await findReordering(context, 'cancel', { ...options, jobs })),
           ...(await countRunning(mill, jobs, options)),
         }),
       })
@@ -50,6 +52,7 @@ export const jobChangeRoutes: Routes = {
         what: 'remove-jobs',
         apply: async (jobs, options) => ({
           ...toChangeResponse(await mill.jobs.remove(jobs, options)),
+          ...(await findReordering(context, 'remove', { ...options, jobs })),
           ...(await countRunning(mill, jobs, options)),
         }),
       })
@@ -88,6 +91,7 @@ async function retry(call: Call, context: RouteContext): Promise<ChangeResponse>
       const { repeated, afterFailure, blocked } = result
       return {
         ...toChangeResponse(result),
+        ...(await findReordering(context, 'retry', { ...options, jobs })),
         ...(blocked !== undefined && { blocked }),
         ...(repeated !== undefined && { repeated: repeated.map(nameOf) }),
         ...(afterFailure !== undefined && { afterFailure: afterFailure.map(nameOf) }),

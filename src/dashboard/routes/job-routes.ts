@@ -10,6 +10,7 @@ import { toJobResponse, timeOrNull } from './job-response.ts'
 import { kindInLastHour, kindOf } from './job-kind.ts'
 import { summaryWithoutGroup, toReasonResponse } from './reason-response.ts'
 import { readSteps } from './step-response.ts'
+import { orderOf } from './message-order.ts'
 
 const PAGE_SIZE = 50
 
@@ -60,7 +61,7 @@ async function readJob(call: Call, context: RouteContext, isFull: boolean): Prom
   const { kind } = job
   const hookId = 'hook' in job ? job.hook : undefined
   const newest = { kind, options: { order: 'newest', limit: PAGE_SIZE } } as const
-  const [report, journal, log, steps, signals, parent, hook] = await Promise.all([
+  const [report, journal, log, steps, signals, parent, hook, [messageOrder]] = await Promise.all([
     mill.jobs.explain(call.id),
     readEntries(call, context, newest),
     call.seesPayloads ? readLog(call, context, newest) : null,
@@ -68,6 +69,7 @@ async function readJob(call: Call, context: RouteContext, isFull: boolean): Prom
     mill.jobs.signals(call.id, newest.options).page(),
     job.parent === null ? null : mill.jobs.get(job.parent, { text: true }),
     hookId === undefined ? null : mill.jobs.get(hookId, { text: true }),
+    job.dedupKey === null ? [] : orderOf(context.clientContext, [job]),
   ])
   const reasons = report.reasons.map((reason) =>
     toReasonResponse(reason, (text, part) => redaction.text(text, { kind, part })),
@@ -83,7 +85,7 @@ async function readJob(call: Call, context: RouteContext, isFull: boolean): Prom
   return {
     at: report.at,
     isFinal: [job, hook].every((each) => each?.state !== 'pending' && each?.state !== 'running'),
-    job: detailsOf(job, { call, context, isFull }),
+    job: { ...detailsOf(job, { call, context, isFull }), ...(messageOrder && { messageOrder }) },
     explain: { summary, reasons },
     journal,
     log,

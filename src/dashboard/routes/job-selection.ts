@@ -1,5 +1,5 @@
 import { InvalidOptionError } from '../../errors.ts'
-import type { JobDecision, JobFilter, JobState, Priority, StepOptions } from '../../index.ts'
+import type { JobDecision, JobFilter, JobState, Priority, StepOptions, Mill } from '../../index.ts'
 import type { ChangeResponse } from '../api-types/jobs.ts'
 import type { Parameters } from '../parameters.ts'
 import { decisionFromRequest } from '../route.ts'
@@ -43,14 +43,19 @@ export async function changeSelectedJobs(
     countedAt === undefined || isIds(selected)
       ? selected
       : asCounted(selected, countedAt, what === 'retry-jobs')
-  const step = (): Promise<ChangeResponse> =>
-    apply(jobs, { ...decision, dryRun, cursor, limit, within: '2s' })
+  const step = (which = jobs): Promise<ChangeResponse> =>
+    apply(which, { ...decision, dryRun, cursor, limit, within: '2s' })
   if (dryRun) return { ...(await step()), countedAt: (countedAt ?? startedAt).toISOString() }
   const since = cursor === undefined ? undefined : countedAt
-  // A removal is recorded in its own commit.
+  const subject = await subjectOf(context.mill, jobs)
+  // A removal is recorded in its own commit, with the kind of its filter.
   const response = await (what === 'remove-jobs'
-    ? step()
-    : context.mill.decisions.record({ what, ...subjectOf(jobs), ...decision, since }, step))
+    ? step(
+        isIds(jobs) || subject.kind === undefined
+          ? jobs
+          : { ...jobs, kind: jobs.kind ?? subject.kind },
+      )
+    : context.mill.decisions.record({ what, ...subject, ...decision, since }, () => step()))
   if (countedAt === undefined) return response
   return {
     ...response,
@@ -85,9 +90,20 @@ function asCounted(filter: JobFilter, countedAt: Date, isOfEnded: boolean): JobF
 }
 
 /** What the audit log says about the jobs. Other fields of a filter may contain personal data. */
-function subjectOf(jobs: Selection): Pick<JobDecision, 'kind' | 'jobId'> {
+async function subjectOf(
+  mill: Mill,
+  jobs: Selection,
+): Promise<Pick<JobDecision, 'kind' | 'jobId'>> {
   const { id, kind }: JobFilter = isIds(jobs) ? { id: jobs } : jobs
-  return { kind: onlyName(kind), jobId: onlyName(id) }
+  return { kind: onlyName(kind) ?? (await commonKind(mill, id)), jobId: onlyName(id) }
+}
+
+const MAX_IDS_FOR_KIND = 1_000
+
+async function commonKind(mill: Mill, id: JobFilter['id']): Promise<string | undefined> {
+  if (id === undefined || [id].flat().length > MAX_IDS_FOR_KIND) return undefined
+  const { items } = await mill.jobs.list({ id }, { bodies: false, limit: MAX_IDS_FOR_KIND }).page()
+  return onlyName([...new Set(items.map(({ kind }) => kind))])
 }
 
 function onlyName(names: unknown): string | undefined {

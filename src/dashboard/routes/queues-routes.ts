@@ -61,8 +61,12 @@ export const queuesRoutes: Routes = {
     type: 'change',
     async handle(call, { mill }) {
       const { parameters } = call
-      parameters.only(...TARGET_FIELDS)
-      await mill.queues.resume(parameters.required('queue'), await groupDecision(call, mill))
+      parameters.only(...TARGET_FIELDS, 'keepHold')
+      const keepHold = parameters.boolean('keepHold')
+      await mill.queues.resume(parameters.required('queue'), {
+        ...(await groupDecision(call, mill)),
+        keepHold,
+      })
       return {}
     },
   },
@@ -130,9 +134,16 @@ async function readDecisions(
   const { items } = await mill.decisions.list({ name: queue, limit: MAX_DECISIONS }).page()
   return {
     // A schedule, lock or outbox may have the same name.
-    decisions: items.flatMap(({ at, what, by, why, ...decision }) =>
+    decisions: items.flatMap(({ at, what, detail, by, why, ...decision }) =>
       what === 'pause-queue' || what === 'resume-queue' || what === 'set-queue'
-        ? { at: at.toISOString(), what, ...groupField(decision, seesPayloads), by, why }
+        ? {
+            at: at.toISOString(),
+            what,
+            ...(detail && { detail }),
+            ...groupField(decision, seesPayloads),
+            by,
+            why,
+          }
         : [],
     ),
   }

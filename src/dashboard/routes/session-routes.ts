@@ -4,11 +4,12 @@ import type { Routes } from '../route.ts'
 export const sessionRoutes: Routes = {
   'GET session': {
     type: 'read',
-    async handle({ viewer, seesPayloads }, { settings }): Promise<SessionResponse> {
+    async handle({ viewer, seesPayloads }, { settings, clientContext }): Promise<SessionResponse> {
       const { RELEASE } = await import('../packed-page.ts')
       const { title, links } = settings
       const mayDelete = settings.allowDelete && viewer.level === 'operate'
-      return { ...viewer, title, version: RELEASE, seesPayloads, mayDelete, links }
+      const { commandFlags = '' } = clientContext
+      return { ...viewer, title, version: RELEASE, seesPayloads, mayDelete, links, commandFlags }
     },
   },
 }

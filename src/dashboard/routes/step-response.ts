@@ -1,5 +1,5 @@
 import { JsonText } from '../../index.ts'
-import type { CallCounts, JobStep, ListOptions } from '../../index.ts'
+import type { CallCounts, JobStep, ListOptions, Mill } from '../../index.ts'
 import type { DocumentResponse, StepResponse } from '../api-types/jobs.ts'
 import type { PageResponse } from '../api-types/values.ts'
 import type { RouteContext, Call } from '../route.ts'
@@ -25,7 +25,24 @@ export async function readSteps(
   const options = { order, limit: Math.max(1, limit), cursor, text: true }
   const { items, next } = await mill.jobs.steps(id, options).page()
   const context = { kind, seesPayloads, redaction, isFull }
-  return { items: items.map((step) => toStepResponse(step, context)), next, looked: null }
+  const completed = await completedChildren(mill, items)
+  const responses = items.map((step): StepResponse => ({
+    ...toStepResponse(step, context),
+    ...(completed.has(step.child) && { hasChildCompleted: true }),
+  }))
+  return { items: responses, next, looked: null }
+}
+
+/** The children of failed calls that have completed after a retry of their own. */
+async function completedChildren(
+  mill: Mill,
+  steps: readonly JobStep[],
+): Promise<ReadonlySet<string | null>> {
+  const id = steps.flatMap(({ outcome, child }) => (outcome === 'failed' ? (child ?? []) : []))
+  if (id.length === 0) return new Set()
+  const options = { bodies: false, limit: id.length } as const
+  const { items } = await mill.jobs.list({ id, state: 'completed' }, options).page()
+  return new Set(items.map((job) => job.id))
 }
 
 interface StepContext extends EntryContext {

@@ -14,11 +14,16 @@ export function millraceCommand(
   namespace: Pick<Namespace, 'schema' | 'prefix'>,
   args: string,
 ): string {
+  return `npx --no-install millrace ${args}${namespaceFlags(namespace)}`
+}
+
+/** The options that select this namespace, each after a space. Empty for the default one. */
+export function namespaceFlags(namespace: Pick<Namespace, 'schema' | 'prefix'>): string {
   const flags = [
     namespace.schema === 'millrace' ? '' : ` ${flag('--schema', namespace.schema)}`,
     namespace.prefix === '' ? '' : ` ${flag('--prefix', namespace.prefix)}`,
   ]
-  return `npx --no-install millrace ${args}${flags.join('')}`
+  return flags.join('')
 }
 
 /**

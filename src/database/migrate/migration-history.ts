@@ -171,7 +171,7 @@ function behindProblem({ released, applied, namespace }: Comparison): readonly D
 }
 
 /** The namespace, for messages. */
-export function namespaceText({ schema, prefix }: Namespace): string {
+export function namespaceText({ schema, prefix }: Pick<Namespace, 'schema' | 'prefix'>): string {
   return prefix === '' ? `schema "${schema}"` : `schema "${schema}" with prefix "${prefix}"`
 }
 

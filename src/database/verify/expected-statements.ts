@@ -144,6 +144,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
     'text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, integer, text, integer, boolean → text, integer, text, integer, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text',
   list_ids_oldest:
     'text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, integer, text, integer, boolean → text, integer, text, integer, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text',
+  list_installations: 'integer → text, text',
   list_jobs_newest:
     'text, text, text, integer, text, text, text, text, text, text, boolean, text, text, text, text, text, integer, text, text, text, text, text, text, text, text, integer, boolean → text, integer, text, integer, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text',
   list_jobs_oldest:
@@ -198,6 +199,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
     'text, text, text, integer, text, text, text, text, text, text, boolean, text, text, text, text, text, integer, text, text, text, text, text, text, text, text → text, text',
   merge_into_keys: 'text, text, text, text → text',
   merged_asks: 'text, text → text',
+  messages_among: 'text → text, boolean',
   migration_history: '→ integer, text, text, integer, double precision, text',
   missing_rights: 'text, text → text',
   move_consumer:
@@ -283,7 +285,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   restart_job: 'text, text, integer, text, text → text',
   restricted_queues:
     'text, text → text, text, text, text, text, double precision, double precision, double precision, boolean, text',
-  resume_queue: 'text, text, text, text → text',
+  resume_queue: 'text, text, boolean, text, text → text',
   resume_schedule: 'text, text, integer, text, text, text → text',
   retriable_jobs:
     'text, text → text, text, integer, text, text, text, integer, text, boolean, boolean',

@@ -1,5 +1,4 @@
 import { checkOptions } from '../../core/names.ts'
-import { NotMigratedError } from '../../errors.ts'
 import { inspectDatabase } from './check.ts'
 import { createEngine } from '../connect.ts'
 import type { Database } from '../connect.ts'
@@ -10,6 +9,7 @@ import { textProperty } from '../drivers/property.ts'
 import { createNamespace } from '../namespace.ts'
 import type { Namespace } from '../namespace.ts'
 import { definedStatements, render } from '../statement.ts'
+import { notMigratedError } from './other-installations.ts'
 
 /**
  * Checks every statement of the package against a database, before one of them fails in production.
@@ -98,7 +98,7 @@ const STATEMENT_TIMEOUT_MS = 30_000
 async function verifyOn(session: Session, namespace: Namespace): Promise<Verification> {
   const { problems } = await inspectDatabase(session, namespace)
   const missing = problems.filter(({ code }) => code === 'missing')
-  if (missing.length > 0) throw new NotMigratedError(namespace.schema, missing)
+  if (missing.length > 0) throw await notMigratedError(session, namespace, missing)
   const { EXPECTED_STATEMENTS } = await import('./expected-statements.ts')
   const describable = definedStatements().filter(isDescribable)
   const disagreements: Disagreement[] = problems.map(({ what, command }) => ({

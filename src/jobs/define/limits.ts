@@ -4,6 +4,12 @@ import { formatNumber } from '../../core/numbers.ts'
 import { checkDuration } from '../../core/time/duration.ts'
 import type { Duration } from '../../core/time/duration.ts'
 import { InvalidOptionError } from '../../errors.ts'
+import {
+  MAX_CONCURRENCY,
+  MAX_COUNT,
+  MAX_PERIOD_MS,
+  MIN_PERIOD_MS,
+} from '../../core/limit-bounds.ts'
 
 /**
  * How many runs may start in a period. With the option `cost` it counts costs instead of runs.
@@ -58,10 +64,6 @@ interface StoredRate {
   readonly tokensPerMs: number
 }
 
-const MAX_CONCURRENCY = 10_000
-const MAX_COUNT = 1_000_000_000
-const MIN_PERIOD_MS = 100
-const MAX_PERIOD_MS = 86_400_000
 // Without a burst the bucket has a little slack, which makes up for a worker that wakes late.
 const MAX_SLACK_MS = 50
 const MAX_SLACK_SHARE = 0.05

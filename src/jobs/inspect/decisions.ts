@@ -59,6 +59,8 @@ export interface DecisionListOptions {
 export interface DecisionRecord {
   readonly at: Date
   readonly what: DecisionWhat
+  /** What `set-queue` did to the override of limits, or that `resume-queue` ended only a hold. Later releases may add values. */
+  readonly detail?: 'limits-set' | 'limits-removed' | 'hold-ended'
   /** The queue, schedule, lock or outbox. */
   readonly name: string
   /** The group of the queue, if the decision was about one. */
@@ -74,6 +76,7 @@ export interface DecisionRecord {
 export type JobDecisionWhat =
   | 'remove-jobs'
   | 'cancel-jobs'
+  | 'force-cancel-jobs'
   | 'retry-jobs'
   | 'reschedule-jobs'
   | 'signal-jobs'
@@ -99,6 +102,7 @@ export interface JobDecision extends DecisionOptions {
 
 const RECORDED_TYPES: readonly JobDecisionWhat[] = [
   'cancel-jobs',
+  'force-cancel-jobs',
   'retry-jobs',
   'reschedule-jobs',
   'signal-jobs',
@@ -199,7 +203,13 @@ function toRecord(row: DecisionRow): DecisionRecord | JobDecisionRecord {
     return { at, what: change, name, jobId, by, why, count: row.job_count }
   }
   const { queue, ...group } = what.endsWith('-queue') ? queueFields(name) : { queue: name }
-  return { at, what, name: queue, ...group, jobId, by, why }
+  return { at, what, ...detailOf(row), name: queue, ...group, jobId, by, why }
+}
+
+function detailOf({ what, job_count: count }: DecisionRow): Pick<DecisionRecord, 'detail'> {
+  if (what === 'resume-queue' && count === 0) return { detail: 'hold-ended' }
+  if (what !== 'set-queue' || count === null) return {}
+  return { detail: count === 0 ? 'limits-removed' : 'limits-set' }
 }
 
 function isKey(key: string): boolean {

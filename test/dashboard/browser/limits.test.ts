@@ -55,7 +55,10 @@ test('an override is corrected after an error, saved, removed and restored with 
   const dialog = page.getByRole('dialog', { name: 'Limits of queue sync' })
   await dialog.waitFor()
   await page.keyboard.type('0\n')
-  await dialog.getByRole('alert').getByText('to run no jobs, use queues.pause().').waitFor()
+  await dialog
+    .getByRole('alert')
+    .getByText('To run no jobs, close this dialog and use Pause.')
+    .waitFor()
   await page.keyboard.press('Backspace')
   for (const text of ['5', '100/90s', '', 'none', '', '', 'slow partner']) {
     await page.keyboard.type(text)

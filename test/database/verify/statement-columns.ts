@@ -101,6 +101,8 @@ import * as refusing from '../../../src/worker/unreadable/unreadable-statements.
 import * as seeking from '../../../src/worker/claim/queues/queue-statements.ts'
 import * as settling from '../../../src/worker/settle/settle-statements.ts'
 import { limitColumns } from './limit-columns.ts'
+import { messagesAmong } from '../../../src/outbox/message-order.ts'
+import { listInstallations } from '../../../src/database/verify/other-installations.ts'
 
 const HELD = { ...MOVED, lease_ends_at: 'float8' } as const
 const LAPSED = {
@@ -186,6 +188,8 @@ export const COLUMNS: Readonly<Record<string, Readonly<Record<string, string>>>>
       has_more_messages: 'bool',
       has_more_keys: 'bool',
     }),
+    columnsOf(messagesAmong, { job_id: 'text', halts: 'bool' }),
+    columnsOf(listInstallations, { schema: 'text', prefix: 'text' }),
     columnsOf(outboxAdmin.skipHalted, { id: 'text' }),
     columnsOf(inspecting.getJob, JOB),
     columnsOf(failureGroups, {

@@ -8,7 +8,7 @@ import { useBulkRun } from '../store/use-bulk-run.ts'
 import { useCount } from '../store/use-count.ts'
 import type { CountState } from '../store/use-count.ts'
 import { BulkFields, initialInput, requestFields, runningText } from './bulk-fields.tsx'
-import { resultText, VERBS } from './bulk-verbs.ts'
+import { reorderText, resultText, VERBS } from './bulk-verbs.ts'
 import type { Bulk } from './bulk-verbs.ts'
 import { showDialog } from './dialog-host.tsx'
 import { Dialog } from './dialog.tsx'
@@ -69,6 +69,7 @@ function Round({ bulk, close, follow }: RoundProps): VNode {
 
   const jobs = count === null || count.matched === 0 ? 'jobs' : pluralize(count.matched, 'job')
   const main = verb === 'Delete' ? 'main danger' : 'main'
+  const reordering = count === null ? null : reorderText(verb, count)
   const isStarted = phase !== 'confirming'
   return (
     <Dialog title={`${verb} ${isStarted ? 'jobs' : jobs}`} close={close}>
@@ -76,6 +77,7 @@ function Round({ bulk, close, follow }: RoundProps): VNode {
         <p>{bulk.description}</p>
         {!isStarted && isOffered ? (
           <>
+            {reordering === null ? null : <p class="retrying">{reordering}</p>}
             <BulkFields
               {...{ bulk, count, input }}
               set={(part) => setInput({ ...input, ...part })}

@@ -62,6 +62,20 @@ export const VERBS: Readonly<Record<BulkVerb, VerbInfo>> = {
   },
 }
 
+/** What a change means for the order of outbox messages, after its dry run. */
+export function reorderText(verb: BulkVerb, { reorders, matched }: BulkProgress): string | null {
+  if (reorders === undefined) return null
+  const isOne = matched === 1
+  const subject = isOne
+    ? 'This is an outbox message with a key.'
+    : `The selection ${reorders === 'yes' ? 'includes' : 'may include'} outbox messages with a key.`
+  const [it, its] = isOne ? ['it', 'its'] : ['they', 'their']
+  const late = `will arrive after newer messages of ${its} key that have gone ahead`
+  if (verb === 'Retry') return `${subject} ${isOne ? 'It' : 'They'} ${late}.`
+  const retried = verb === 'Cancel' ? ` After Undo or Retry, ${it} will arrive out of order.` : ''
+  return `${subject} Later messages of ${its} key go ahead without ${isOne ? 'it' : 'them'}.${retried}`
+}
+
 /** `isRequest`: running jobs were only asked to stop. */
 export function resultText(verb: BulkVerb, done: BulkProgress, isRequest: boolean): string {
   const { applied, matched } = done

@@ -8,6 +8,7 @@ export const DECISION_TYPES: ReadonlyMap<string, readonly [verb: string, noun: s
   ['enqueue-jobs', ['enqueued', 'jobs']],
   ['retry-jobs', ['retried', 'jobs']],
   ['cancel-jobs', ['cancelled', 'jobs']],
+  ['force-cancel-jobs', ['force-cancelled', 'jobs']],
   ['reschedule-jobs', ['rescheduled', 'jobs']],
   ['signal-jobs', ['sent a signal to', 'jobs']],
   ['remove-jobs', ['deleted', 'jobs']],
@@ -22,9 +23,27 @@ export const DECISION_TYPES: ReadonlyMap<string, readonly [verb: string, noun: s
   ['skip-message', ['skipped a message of', 'outbox']],
 ])
 
+const DETAILS: ReadonlyMap<string, string> = new Map([
+  ['limits-set', 'overrode the limits of'],
+  ['limits-removed', 'removed the limit override of'],
+  ['hold-ended', 'ended the hold of'],
+])
+
+export function decisionVerb(what: string, detail = ''): string {
+  return DETAILS.get(detail) ?? DECISION_TYPES.get(what)?.[0] ?? what
+}
+
 /** `paused the queue mail`, `deleted 3 jobs of kind invoice` */
-export function DecisionText({ what, name, group, jobId, count }: AuditEntryResponse): VNode {
-  const [verb, noun] = DECISION_TYPES.get(what) ?? [what, '']
+export function DecisionText({
+  what,
+  detail,
+  name,
+  group,
+  jobId,
+  count,
+}: AuditEntryResponse): VNode {
+  const verb = decisionVerb(what, detail)
+  const noun = DECISION_TYPES.get(what)?.[1] ?? ''
   const named = <bdi class="b">{name}</bdi>
   const job = (text: string): VNode =>
     jobId === null ? (

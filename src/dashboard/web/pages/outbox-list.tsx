@@ -157,7 +157,13 @@ function Halted({
                 <button
                   type="button"
                   onClick={() =>
-                    void retry({ ...halt, kind: 'The message', queue: '', dueAt: null })
+                    void retry({
+                      ...halt,
+                      kind: 'The message',
+                      queue: '',
+                      dueAt: null,
+                      messageOrder: 'blocking',
+                    })
                   }
                 >
                   Retry

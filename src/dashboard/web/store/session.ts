@@ -26,3 +26,9 @@ export async function loadSession(): Promise<void> {
 export function useMayOperate(): boolean {
   return useValue(session)?.level === 'operate'
 }
+
+/** A command for this installation. Null until that is known: without its flags it would reach another one. */
+export function useCommand(args: string): string | null {
+  const flags = useValue(session)?.commandFlags
+  return flags === undefined ? null : `npx --no-install millrace ${args}${flags}`
+}

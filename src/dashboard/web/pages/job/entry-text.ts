@@ -35,6 +35,8 @@ export function entryText(entry: EntryResponse, isWorkflow = false): EntryText {
     case 'dead':
       if (isWorkflow && entry.reason === 'expired')
         return { glyph: 'dead', title: 'It expired', detail: null }
+      if (isWorkflow && entry.reason === 'failed')
+        return { glyph: 'dead', title: `${run} failed, which ended the workflow`, detail: null }
       return { glyph: 'dead', title: deadTitle(run, entry.reason), detail: null }
     case 'merged':
       return {

@@ -1,4 +1,4 @@
-import type { JobPageResponse } from '../../../api-types/jobs.ts'
+import type { JobPageResponse, StepResponse } from '../../../api-types/jobs.ts'
 import { distanceText } from '../../format/duration.ts'
 import { pluralize } from '../../format/numbers.ts'
 import { sentence } from '../../format/states.ts'
@@ -7,6 +7,7 @@ import { sentence } from '../../format/states.ts'
 export function explainJob(
   { job, explain }: Pick<JobPageResponse, 'job' | 'explain'>,
   now: number,
+  steps: readonly StepResponse[] = [],
 ): string {
   switch (job.state) {
     case 'pending':
@@ -16,7 +17,7 @@ export function explainJob(
     case 'completed':
       return `It completed at ${job.finishedAt}${tookText(job)}.`
     case 'dead':
-      return deadText(job)
+      return deadText(job, steps)
     case 'cancelled':
       return `${job.by ?? 'It was cancelled'}${job.by === null ? '' : ' cancelled it'} at ${job.finishedAt}${
         job.why === null ? '' : `: “${job.why}”`
@@ -64,9 +65,28 @@ function tookText({ startedAt, finishedAt, run }: Job): string {
   return `. Run ${run} took ${distanceText(took)}`
 }
 
-function deadText(job: Job): string {
+const STEP_ERRORS: ReadonlySet<string | undefined> = new Set([
+  'StepFailedError',
+  'CallFailedError',
+  'WaitTimeoutError',
+])
+
+/** A workflow dies before its own limit if it does not catch the failure of a step. */
+function failedStepText({ error }: Job, steps: readonly StepResponse[]): string {
+  const call = steps.find(({ child }) => child !== null && error?.message.includes(child))
+  if (call?.hasChildCompleted)
+    return 'Its child job had failed, and has completed since. Retry the workflow to continue with the result of the child.'
+  return `${call === undefined ? 'A step or wait failed' : 'A child job did not complete'}, which ends a workflow without further retries.`
+}
+
+function deadText(job: Job, steps: readonly StepResponse[]): string {
   const { reason, finishedAt, failures, failureLimit, crashLimit, expiresAt } = job
   const since = `It has been dead since ${finishedAt}.`
+  const hasFailedStep = steps.some(({ outcome }) => outcome === 'failed' || outcome === 'timed-out')
+  const isByStep =
+    STEP_ERRORS.has(job.error?.name) ||
+    (hasFailedStep && failures < failureLimit && crashLimit === undefined)
+  if (reason === 'failed' && isByStep) return `${since} ${failedStepText(job, steps)}`
   if (reason === 'failed' && crashLimit !== undefined && failures < failureLimit) {
     return `${since} Its run was interrupted; the crash limit is ${crashLimit}.`
   }

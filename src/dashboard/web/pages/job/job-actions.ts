@@ -1,4 +1,9 @@
-import type { ChangeResponse, JobResponse, ReasonResponse } from '../../../api-types/jobs.ts'
+import type {
+  ChangeResponse,
+  JobDetailsResponse,
+  JobResponse,
+  ReasonResponse,
+} from '../../../api-types/jobs.ts'
 import { mutate, mutateJob } from '../../store/mutate.ts'
 import { endHold, resume } from '../queue-list/queue-actions.ts'
 import { showBulkDialog } from '../../components/bulk-dialog.tsx'
@@ -6,21 +11,27 @@ import type { Bulk } from '../../components/bulk-verbs.ts'
 import { navigate } from '../../store/route.ts'
 import { fragmentOf } from '../../format/fragment.ts'
 
-type Job = Pick<JobResponse, 'id' | 'kind' | 'queue' | 'group' | 'dueAt'>
+type Job = Pick<JobDetailsResponse, 'id' | 'kind' | 'queue' | 'group' | 'dueAt' | 'messageOrder'>
 type JobWithState = Job & Pick<JobResponse, 'state' | 'waiting'>
 
 /** A cancelled job gets its due time back: a reminder for next month must not be sent now. */
-export function retry(job: Job & Partial<Pick<JobResponse, 'state'>>): Promise<void> {
-  const undo = { label: 'Cancel it again', run: () => void cancelAtOnce(job) }
+export async function retry(job: Job & Partial<Pick<JobResponse, 'state'>>): Promise<void> {
+  if (job.messageOrder === 'skipped') return showBulkDialog({ ...oneJob(job), verb: 'Retry' })
+  const undo = {
+    label: 'Cancel it again',
+    run: () => void cancel({ ...job, state: 'pending', waiting: null }),
+  }
   const text =
     job.state === 'cancelled' ? `${job.kind} is due as before.` : `${job.kind} runs again.`
   return mutateJob('jobs/retry', { ids: [job.id], due: 'as-before' }, { text, undo })
 }
 
-/** It asks first if an undo could not restore what is lost: the work of a run, or the children of a workflow. */
+/** It asks first if an undo could not restore what is lost: the work of a run, the children of a workflow, or the order of messages. */
 export async function cancel(job: JobWithState): Promise<void> {
-  if (job.state !== 'running' && job.waiting !== 'suspended') return cancelAtOnce(job)
-  const note = job.state === 'running' ? '' : ' Its unfinished child jobs are cancelled too.'
+  const isSuspended = job.waiting === 'suspended'
+  if (job.state !== 'running' && !isSuspended && job.messageOrder === undefined)
+    return cancelAtOnce(job)
+  const note = isSuspended ? ' Its unfinished child jobs are cancelled too.' : ''
   return showBulkDialog({ ...oneJob(job, note), verb: 'Cancel' })
 }
 

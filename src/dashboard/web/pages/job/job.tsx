@@ -15,7 +15,7 @@ import { Name, State } from '../../components/labels.tsx'
 import { Link } from '../../components/link.tsx'
 import { fetchApi } from '../../store/fetch-api.ts'
 import { queryCache, useQuery } from '../../store/use-query.ts'
-import { session } from '../../store/session.ts'
+import { session, useCommand } from '../../store/session.ts'
 import { useValue } from '../../store/value.ts'
 import { statusOf } from '../../format/states.ts'
 import { Actions } from './actions.tsx'
@@ -90,11 +90,11 @@ function JobContent({
         : undefined,
     [hasJustEnded, job.id],
   )
-  const command = `npx --no-install millrace jobs ${isWorkflow ? 'steps' : 'journal'} ${job.id}`
+  const command = useCommand(`jobs ${isWorkflow ? 'steps' : 'journal'} ${job.id}`)
   return (
     <>
       <p class="why">
-        <Sentence text={explainJob({ job, explain }, now)} />{' '}
+        <Sentence text={explainJob({ job, explain }, now, steps.items)} />{' '}
         {kind !== null && kind.sameError > 1 && isFailing ? (
           <>
             <Link page="failures" query={{ kind: job.kind }}>
@@ -124,15 +124,17 @@ function JobContent({
         <aside>
           <JobDetails job={job} parent={parent} hook={hook} />
           {kind === null ? null : <KindStats name={job.kind} of={kind} />}
-          <section>
-            <div class="h">
-              <h2>On the command line</h2>
-              <CopyButton text={command} />
-            </div>
-            <pre class="wrap" tabIndex={0}>
-              {command}
-            </pre>
-          </section>
+          {command === null ? null : (
+            <section>
+              <div class="h">
+                <h2>On the command line</h2>
+                <CopyButton text={command} />
+              </div>
+              <pre class="wrap" tabIndex={0}>
+                {command}
+              </pre>
+            </section>
+          )}
         </aside>
       </div>
     </>

@@ -29,6 +29,12 @@ function outcomeText(step: StepResponse, now: number, hasEnded: boolean): StepTe
     case 'timed-out':
       return { glyph: 'warn', tone: 'retrying', text: `no signal arrived within ${took}` }
     case 'failed':
+      if (step.hasChildCompleted)
+        return {
+          glyph: 'warn',
+          tone: 'retrying',
+          text: 'child job completed only after this call had failed',
+        }
       return {
         glyph: 'dead',
         text: type === 'call' ? 'child job did not complete' : `failed after ${took}`,

@@ -62,7 +62,10 @@ function AllQueuesDialog({ verb, of, close }: DialogProps): VNode {
     void changeAll(verb, why)
   }
   const affected = new Set(queues)
-  const kinds = of.kinds.filter(({ queue }) => affected.has(queue))
+  const held = of.queues.flatMap(({ queue, limits }) =>
+    verb === 'Resume' && affected.has(queue) && limits?.heldUntil ? queue : [],
+  )
+  const kinds = of.kinds.filter(({ queue }) => affected.has(queue) && !held.includes(queue))
   const due = {
     value: sum(kinds.map(({ due }) => due.value)),
     exact: kinds.every(({ due }) => due.exact),
@@ -91,6 +94,11 @@ function AllQueuesDialog({ verb, of, close }: DialogProps): VNode {
             </>
           )}
         </p>
+        {held.length === 0 ? null : (
+          <p class="dim">
+            These stay on hold after a rate limit error: <Names of={held} />.
+          </p>
+        )}
         {others.length === 0 ? null : (
           <p class="dim">
             Paused for another reason, and not resumed with the others:{' '}

@@ -2,7 +2,7 @@ import type { VNode } from 'preact'
 import type { DecisionsResponse } from '../../../api-types/operations.ts'
 import { Moment } from '../../components/time.tsx'
 import { useQuery } from '../../store/use-query.ts'
-import { DECISION_TYPES, GroupText } from '../../components/decision-text.tsx'
+import { decisionVerb, GroupText } from '../../components/decision-text.tsx'
 import { Link } from '../../components/link.tsx'
 
 /** Who last changed a queue or its groups, and why. */
@@ -21,13 +21,13 @@ export function Decisions({ queue }: { queue: string }): VNode | null {
         </Link>
       </div>
       <dl class="facts">
-        {data.decisions.map(({ at, what, group, by, why }) => (
+        {data.decisions.map(({ at, what, detail, group, by, why }) => (
           <>
             <dt>
               <Moment at={at} />
             </dt>
             <dd>
-              <bdi>{by ?? 'Someone'}</bdi> {DECISION_TYPES.get(what)?.[0]}{' '}
+              <bdi>{by ?? 'Someone'}</bdi> {decisionVerb(what, detail)}{' '}
               {group === undefined ? 'the queue' : <GroupText group={group} />}
               {why === null ? null : (
                 <>

@@ -20,13 +20,14 @@ interface LimitsDialogProps {
   readonly close: () => void
 }
 
-/** Changes or removes the override of a queue or a group. It stays open if the server rejects a value. */
+/** Changes or removes the override of a queue or a group. It stays open if a value is invalid. */
 export function LimitsDialog({ target, override, inherited, close }: LimitsDialogProps): VNode {
   const [own, setOwn] = useState(toLimitFields(override))
   const [perGroup, setPerGroup] = useState(toLimitFields(override.perGroup))
   const [why, setWhy] = useState('')
   const [errorText, setErrorText] = useState<string | null>(null)
   const isGroup = target.group !== undefined
+  const legend = isGroup ? 'This group' : 'Whole queue'
 
   async function save(limits: object): Promise<void> {
     try {
@@ -51,10 +52,14 @@ export function LimitsDialog({ target, override, inherited, close }: LimitsDialo
 
   const send = (event: Event): void => {
     event.preventDefault()
-    void save({
-      ...parseLimitFields(own),
-      ...(!isGroup && { perGroup: parseLimitFields(perGroup) }),
-    })
+    try {
+      void save({
+        ...parseLimitFields(own, legend),
+        ...(!isGroup && { perGroup: parseLimitFields(perGroup, 'Each group') }),
+      })
+    } catch (error) {
+      setErrorText(formatError(error))
+    }
   }
   return (
     <Dialog title={`Limits of ${targetText(target)}`} close={close}>
@@ -62,14 +67,9 @@ export function LimitsDialog({ target, override, inherited, close }: LimitsDialo
         <p class="dim">
           They apply to all workers together, and a deploy does not change them. An empty field
           keeps {isGroup ? 'the limit for each group' : 'the declared limit'}, and <code>none</code>{' '}
-          lifts it. Write a rate as <code>100/1m</code>.
+          lifts it. Write a rate as <code>100 per min</code> or <code>100/1m</code>.
         </p>
-        <Fields
-          legend={isGroup ? 'This group' : 'Whole queue'}
-          value={own}
-          inherited={toLimitFields(inherited)}
-          set={setOwn}
-        />
+        <Fields legend={legend} value={own} inherited={toLimitFields(inherited)} set={setOwn} />
         {isGroup ? null : (
           <Fields
             legend="Each group"

@@ -10,13 +10,17 @@ export function targetText({ queue, group, groupOf }: QueueTarget): string {
   return groupOf === undefined ? `queue ${queue}` : 'group'
 }
 
-export async function resume(target: QueueTarget): Promise<void> {
+export async function resume(target: QueueTarget, keepHold = false): Promise<void> {
   const undo = { label: 'Pause it again', run: () => void pause(target, '') }
-  await mutate('queues/resume', target, { text: `The ${targetText(target)} was resumed.`, undo })
+  await mutate(
+    'queues/resume',
+    { ...target, keepHold },
+    { text: `The ${targetText(target)} was resumed.`, undo },
+  )
 }
 
 export async function pause(target: QueueTarget, why: string): Promise<void> {
-  const undo = { label: 'Resume', run: () => void resume(target) }
+  const undo = { label: 'Resume', run: () => void resume(target, true) }
   const body = { ...target, ...(why === '' ? {} : { why }) }
   await mutate('queues/pause', body, {
     text: `The ${targetText(target)} was paused. Running jobs continue.`,

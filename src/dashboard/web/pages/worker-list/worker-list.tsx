@@ -11,6 +11,7 @@ import { pluralize } from '../../format/numbers.ts'
 import { WorkerRow } from './worker-row.tsx'
 import { filterWorkers } from '../../../worker-filter.ts'
 import { filterOf, WorkerFilters } from './worker-filters.tsx'
+import { useCommand } from '../../store/session.ts'
 
 const COLUMNS: readonly Column[] = [
   { label: 'Worker', className: 'k' },
@@ -24,6 +25,7 @@ const COLUMNS: readonly Column[] = [
 
 /** The workers, with their running jobs and free slots. */
 export function WorkersPage({ route }: PageProps): VNode {
+  const command = useCommand('work')
   const query = useQuery<WorkersResponse>('workers')
   const [opened, open] = useState(route.of)
   const { data } = query
@@ -46,8 +48,8 @@ export function WorkersPage({ route }: PageProps): VNode {
     <Page title="Workers" query={query} refetch={() => queryCache.refetch('workers')}>
       {data !== null && all.length === 0 ? (
         <EmptyPage title="No workers" example="await mill.worker().handle(kind, handler).start()">
-          No worker was seen in the last day. Run <code>npx --no-install millrace work</code>, or
-          start one in your application:
+          No worker was seen in the last day. Run <code>{command}</code>, or start one in your
+          application:
         </EmptyPage>
       ) : (
         <>
