@@ -191,8 +191,11 @@ export function createQueues({
       await queueSettings.readChange(runner())
     },
     async resume(queue: string, ...rest: unknown[]) {
-      const target = readTarget('resume()', queue, rest, ['keepHold'])
-      const { keepHold = false } = decisionOptions('resume()', rest, ['group', 'keepHold'])
+      const { keepHold = false, ...options } = decisionOptions('resume()', rest, [
+        'group',
+        'keepHold',
+      ])
+      const target = readTarget('resume()', queue, [options])
       if (typeof keepHold !== 'boolean')
         throw new InvalidOptionError('keepHold', keepHold, 'expected true or false')
       await checkWildcard('resume', queue)
@@ -221,9 +224,8 @@ function readTarget(
   call: string,
   queue: string,
   rest: readonly unknown[],
-  more: readonly string[] = [],
 ): DecisionParams & { readonly queue: StoredQueue } {
-  const options = decisionOptions(call, rest, ['group', ...more])
+  const options = decisionOptions(call, rest, ['group'])
   // Otherwise a missing tenant id would pause or limit all tenants.
   if ('group' in options && options['group'] === undefined)
     throw new InvalidOptionError(
