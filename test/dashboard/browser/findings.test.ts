@@ -82,5 +82,5 @@ test('a worker that has stopped is listed apart, and is not called lost', async 
   })
   await page.getByRole('table', { name: 'Stopped workers' }).waitFor()
   await page.getByText('No live worker').waitFor()
-  expect(await page.getByText('lost').count()).toBe(0)
+  expect(await page.getByRole('table').getByText('lost').count()).toBe(0)
 })

@@ -62,7 +62,8 @@ test('bad deploy: one bug is one group, whose jobs are retried after the rollbac
   await broken.start()
   await mill.enqueueMany(receipt, orders(12))
   await incident.untilCount({ state: 'dead' }, 12)
-  await incident.expectFindings(/send-receipt: 12 jobs died/)
+  // `runs-fail` replaces `jobs-died` once the worker has written its counts.
+  await incident.expectFindings(/send-receipt: 12 (jobs died|runs failed)/)
 
   await operator.follow('Open failures')
   await operator.findsCause(
