@@ -9,7 +9,7 @@ import { chromium } from 'playwright-core'
 import { packageFolder } from './tools.mjs'
 
 const PAGES =
-  'overview jobs failures queues queues/reports workers schedules streams locks outboxes server'
+  'overview jobs failures queues queues/reports workers schedules streams locks outboxes audit server'
 
 const { values, positionals } = parseArgs({
   options: { all: { type: 'boolean' } },
@@ -25,7 +25,7 @@ try {
   const [line] = await once(dashboard.stdout, 'data')
   const { url } = JSON.parse(String(line))
   if (values.all === true) {
-    await takeAll(url, 1120, 'light')
+    await takeAll(url, 1280, 'light')
     await takeAll(url, 375, 'dark')
   } else await takeForDocs(url)
 } finally {
@@ -36,9 +36,10 @@ try {
 /** @param {string} url */
 async function takeForDocs(url) {
   const folder = join(packageFolder, 'docs', 'images')
-  const page = await browser.newPage({ viewport: { width: 1120, height: 980 } })
+  const page = await browser.newPage({ viewport: { width: 1280, height: 980 } })
   await page.goto(url)
   await page.getByText('need attention').waitFor()
+  await page.locator('canvas').nth(3).waitFor()
   await page.screenshot({ path: join(folder, 'dashboard-overview.png') })
   await openDeadJob(page, url)
   await page.screenshot({ path: join(folder, 'dashboard-job.png') })

@@ -13,9 +13,9 @@ test('the large seller of the demo shop has an old backlog, which causes no find
   const large = groups.filter(({ due }) => due.value > 1_000)
   expect(large).toMatchObject([{ group: 'megastore' }])
   expect(large[0]?.oldestDueAt?.getTime()).toBeLessThan(Date.now() - 600_000)
-  const subjects = (await mill.health.attention()).map(({ subject }) => subject)
-  expect(subjects).toContain('nightly-report')
-  expect(subjects).not.toContain('listings')
+  const findings = await mill.health.attention()
+  expect(findings.map(({ code }) => code)).toContain('no-worker')
+  expect(findings.map(({ subject }) => subject)).not.toContain('listings')
 })
 
 test('the demo shop has counts and a backlog in every step of every range', async () => {

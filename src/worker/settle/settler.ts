@@ -13,6 +13,7 @@ import type { BatchSettler } from './batch-settler.ts'
 import type { JobUpdate } from './settle-statements.ts'
 import { settlementOf } from './settlement.ts'
 import type { Settlement } from './settlement.ts'
+import { millraceCommand } from '../../database/migrate/migration-command.ts'
 
 /**
  * Writes what became of each run: completed, retry later, paused, released, dead. Outcomes that
@@ -69,7 +70,7 @@ export function createSettler(options: SettlerOptions): Settler {
   const keyed = { ...options, lanes: createLanePool(options.executor, 'settle keyed') }
   const warnNotSettled = warn('a run could not be settled; its job comes back when the lease ends')
   const warnNotSettledYet = warn(
-    'the tables of Millrace reject the outcome of a run; the worker retries until they are repaired. Run: npx --no-install millrace doctor',
+    `the tables of Millrace reject the outcome of a run; the worker retries until they are repaired. Run: ${millraceCommand(options.executor.origin, 'doctor')}`,
   )
   const warnNotHandedBack = warn('a claimed job could not be handed back')
 

@@ -23,6 +23,7 @@ import type {
   WrittenStep,
 } from './step-statements.ts'
 import { decodeValue } from './step-values.ts'
+import { millraceCommand } from '../../database/migrate/migration-command.ts'
 
 /**
  * Reads and writes the logs of workflows, in batches for all runs of a worker. Every write is safe to
@@ -100,7 +101,7 @@ export function createStepStore(options: StepStoreOptions): StepStore {
   const { clock, events } = executor
   const lane = executor.lane('steps')
   const onFailure = createWarnings({ worker, origin: executor.origin, clock }).of(
-    'the tables of Millrace reject a step; the worker retries until they are repaired. Run: npx --no-install millrace doctor',
+    `the tables of Millrace reject a step; the worker retries until they are repaired. Run: ${millraceCommand(executor.origin, 'doctor')}`,
   )
 
   function retryWhileLeased<T>(

@@ -147,7 +147,7 @@ test.each<object>([
 })
 
 const PIECES = [
-  ...['Bearer ', 'Basic ', 'YWRhOnB3MTIz', 'eyJhbGciOiJI'],
+  ...'Bearer |Basic |YWRhOnB3MTIz|eyJhbGciOiJI'.split('|'),
   ...String.raw`status Status_code HTTP http/1.1 code with got rows ms 503 404 200 50 7 Bad not found cus_ _ - . : :: ::1 ::ffff: / // ? @ # [ ] { ( ) " ' = , < > <id> \ 0x`.split(
     ' ',
   ),
