@@ -43,11 +43,11 @@ function estimate({ coarse, fine }: Histogram, overallRank: number): Estimate {
   const lowestRank = rank - (count - known)
   const isCertain = lowestRank > 0 && bucketAt(within, lowestRank) === bucketAt(within, rank)
   const chosen = bucketAt(within, isCertain ? rank : (rank / count) * known)
-  const shortest = (FINE_BUCKETS_MS[chosen - 1] ?? -1) + 1
-  const longest = FINE_BUCKETS_MS[chosen]
-  if (longest === undefined) return { ms: shortest, isRough: true }
+  const minMs = (FINE_BUCKETS_MS[chosen - 1] ?? -1) + 1
+  const maxMs = FINE_BUCKETS_MS[chosen]
+  if (maxMs === undefined) return { ms: minMs, isRough: true }
   // The harmonic mean has the same relative error at both ends of the bucket: at most 20 %.
-  return { ms: Math.round(2 / (1 / shortest + 1 / longest)), isRough: !isCertain }
+  return { ms: Math.round(2 / (1 / minMs + 1 / maxMs)), isRough: !isCertain }
 }
 
 /** The bucket of the `rank`th shortest duration; -1 if there are fewer. */

@@ -26,14 +26,13 @@ function orders(length: number, from = 4_700): Order[] {
   }))
 }
 
-test('partner down: the status and the cause are shown, and the dead jobs are retried', async () => {
+test('partner down: the address and the status are shown, and the dead jobs are retried', async () => {
   const incident = await openIncident(browser)
   const { mill, operator } = incident
   let isDown = true
   const worker = mill.worker().handle(ship, ({ orderId }) => {
     if (!isDown) return
-    const cause = new Error('upstream connect error')
-    const error = new Error(`POST https://carrier.example/orders/${orderId} failed`, { cause })
+    const error = new Error(`POST https://carrier.example/orders/${orderId} failed`)
     throw Object.assign(error, { status: 503 })
   })
   await worker.start()

@@ -77,7 +77,7 @@ test('a running job is asked to stop, then force-cancelled', async () => {
   await page.getByText(/^It has been running for/).waitFor()
   await page.getByRole('button', { name: 'Cancel' }).click()
   await page.getByRole('button', { name: 'Cancel 1 job' }).click()
-  await page.getByText(/Cancellation was requested/).waitFor()
+  await page.getByText(/Cancellation was requested.*has not stopped/).waitFor()
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'running' })
   await page.getByRole('button', { name: 'Force' }).click()
   await page.getByRole('button', { name: 'Cancel 1 job' }).click()

@@ -54,7 +54,7 @@ test('a queue is paused and resumed, and gets defaults', async () => {
   expect(await mill.jobs.get(id)).toMatchObject({ priority: 8 })
 })
 
-test('a worker shows what it runs, and is asked to stop one job', async () => {
+test('a worker shows what it runs, and the cancellation of one job is requested', async () => {
   using held = gate()
   const { mill, page } = await show({
     async fill(mill) {
@@ -73,7 +73,7 @@ test('a worker shows what it runs, and is asked to stop one job', async () => {
   await page.getByRole('table', { name: 'Workers' }).getByRole('button').first().click()
   await page.getByRole('button', { name: 'Cancel' }).first().click()
   await page.getByRole('button', { name: 'Cancel 1 job' }).click()
-  await page.getByText('1 job was asked to stop.').waitFor()
+  await page.getByText('Cancellation was requested for 1 job.').waitFor()
   await expect.poll(async () => (await mill.jobs.stats()).total.running).toBe(1)
   await page.getByText('1 of 4 slots of 1 live worker busy.').waitFor()
 })

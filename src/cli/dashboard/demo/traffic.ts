@@ -16,7 +16,7 @@ interface Incident {
   readonly lengthMs: number
   readonly load?: number
   readonly failedShare?: number
-  /** The longest wait at its height. */
+  /** The max wait time at the peak. */
   readonly waitMs?: number
 }
 
@@ -95,10 +95,10 @@ function incidentAt(
   }
 }
 
-function addWaits(sums: Sums, runs: number, longestMs: number): void {
+function addWaits(sums: Sums, runs: number, maxWaitMs: number): void {
   const runsBefore = (sample: number): number => Math.round((runs * sample) / WAIT_SAMPLES)
   for (let sample = 0; sample < WAIT_SAMPLES; sample += 1) {
-    const waitMs = Math.round(2 + ((sample + 0.5) / WAIT_SAMPLES) ** 3 * longestMs)
+    const waitMs = Math.round(2 + ((sample + 0.5) / WAIT_SAMPLES) ** 3 * maxWaitMs)
     const count = runsBefore(sample + 1) - runsBefore(sample)
     increase(sums.waits, fineBucketOf(waitMs), count)
     sums.wait_ms += count * waitMs

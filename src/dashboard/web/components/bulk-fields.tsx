@@ -71,7 +71,7 @@ export function BulkFields(props: BulkFieldsProps): VNode | null {
       return count?.running === undefined ? null : (
         <>
           <p>
-            {runningText(count.running)} Handlers are asked to stop, and one that hangs keeps its
+            {runningText(count.running)} Handlers get an abort signal, and one that hangs keeps its
             job.
           </p>
           <Checkbox isChecked={input.force} set={(force) => set({ force })}>

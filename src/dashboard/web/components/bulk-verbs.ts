@@ -76,10 +76,12 @@ export function reorderText(verb: BulkVerb, { reorders, matched }: BulkProgress)
   return `${subject} Later messages of ${its} key go ahead without ${isOne ? 'it' : 'them'}.${retried}`
 }
 
-/** `isRequest`: running jobs were only asked to stop. */
+/** `isRequest`: the jobs include running ones, which go on until their handlers stop. */
 export function resultText(verb: BulkVerb, done: BulkProgress, isRequest: boolean): string {
   const { applied, matched } = done
-  const asked = applied === 1 ? 'asked to stop' : 'cancelled or asked to stop'
-  const result = `${pluralize(applied, 'job')} ${applied === 1 ? 'was' : 'were'} ${isRequest ? asked : VERBS[verb].done}.`
+  const jobs = pluralize(applied, 'job')
+  const result = isRequest
+    ? `Cancellation was requested for ${jobs}.`
+    : `${jobs} ${applied === 1 ? 'was' : 'were'} ${VERBS[verb].done}.`
   return matched > applied ? `${result} ${formatNumber(matched - applied)} did not change.` : result
 }

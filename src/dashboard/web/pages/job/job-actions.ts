@@ -39,7 +39,9 @@ function cancelAtOnce(job: Job): Promise<void> {
   const undo = { label: 'Undo', run: () => void retry({ ...job, state: 'cancelled' }) }
   // It may have started since the page was loaded.
   const text = ({ running }: ChangeResponse): string =>
-    `${job.kind} was ${running === undefined ? 'cancelled' : 'asked to stop'}.`
+    running === undefined
+      ? `${job.kind} was cancelled.`
+      : `Cancellation was requested for ${job.kind}.`
   return mutateJob('jobs/cancel', { ids: [job.id] }, { text, undo })
 }
 

@@ -19,7 +19,7 @@ export function Log({ job, newest }: LogProps): VNode {
   const [isFollowing, setFollowing] = useState(true)
   const box = useRef<HTMLDivElement>(null)
 
-  // Earlier lines are inserted above, and the viewer has asked to see them.
+  // Earlier lines are inserted above, and the viewer has requested them.
   const showEarlier = async (): Promise<void> => {
     await loadEarlier()
     setFollowing(false)

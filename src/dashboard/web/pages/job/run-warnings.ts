@@ -19,7 +19,7 @@ function currentRunText({ job, kind }: Facts, now: number): string {
   if (overdueMs > 0) {
     return `Its lease expired ${distanceText(overdueMs)} ago. Worker ${worker} has not renewed it: its event loop is blocked, its process has ended, or it cannot reach the database. The next worker that notices ends this run.`
   }
-  // A caller of `mill.claim` may have asked for a longer lease.
+  // A caller of `mill.claim` may have requested a longer lease.
   const remainingMs = -overdueMs
   const usualMs = kind?.runMs?.p95 ?? 0
   if (now - Date.parse(startedAt) < LONG_RUN_FACTOR * Math.max(leaseMs, remainingMs, usualMs))

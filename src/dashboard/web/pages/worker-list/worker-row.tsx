@@ -157,7 +157,11 @@ function Running({
                   Cancel
                 </button>
               ) : (
-                <button type="button" title="It was asked to stop" onClick={() => void force(job)}>
+                <button
+                  type="button"
+                  title="Cancellation was requested"
+                  onClick={() => void force(job)}
+                >
                   Force
                 </button>
               )}
