@@ -1,25 +1,18 @@
 import { spawnSync } from 'node:child_process'
-import {
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  readdirSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs'
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
-import { readPage } from '../support/guide.ts'
+import { manualPages, readPage } from '../support/guide.ts'
 import { runProgram } from '../support/program.ts'
 
 const root = fileURLToPath(new URL('../../', import.meta.url))
-const guide = readdirSync(join(root, 'docs/guide')).map((name) => `docs/guide/${name}`)
-const pages = ['README.md', ...guide].filter(isSelfContained).map((path) => ({
-  path,
-  page: readPage(readFileSync(join(root, path), 'utf8')),
-}))
+const pages = manualPages()
+  .filter(isSelfContained)
+  .map((path) => ({
+    path,
+    page: readPage(readFileSync(join(root, path), 'utf8')),
+  }))
 const runnable = pages.flatMap(({ path, page }) =>
   page.runnable.map((block) => [`${path} line ${block.line}`, block] as const),
 )
@@ -31,7 +24,7 @@ function isSelfContained(path: string): boolean {
   return !existsSync(example) || readFileSync(join(root, path), 'utf8').includes('<!-- assumes')
 }
 
-test('all TypeScript in the README and the guide compiles, and errors are reported with their line', () => {
+test('all TypeScript in the manual compiles, and errors are reported with their line', () => {
   const programs = pages.flatMap(({ path, page }) => [
     [fileName(path), page.program] as const,
     ...page.runnable.map((block) => [fileName(path, block.line), block.program] as const),

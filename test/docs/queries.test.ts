@@ -1,15 +1,15 @@
-import { readdirSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
-import { readPage } from '../support/guide.ts'
+import { manualPages, readPage } from '../support/guide.ts'
 import { setup } from '../support/mill.ts'
 
-const guide = fileURLToPath(new URL('../../docs/guide/', import.meta.url))
-const queries = readdirSync(guide).flatMap((name) =>
-  readPage(readFileSync(`${guide}${name}`, 'utf8')).queries.map((query) => [name, query] as const),
+const root = fileURLToPath(new URL('../../', import.meta.url))
+const queries = manualPages().flatMap((name) =>
+  readPage(readFileSync(`${root}${name}`, 'utf8')).queries.map((query) => [name, query] as const),
 )
 
-test('every query of the guide runs', async () => {
+test('every query of the manual runs', async () => {
   await using t = await setup()
   expect(queries.length).toBeGreaterThan(0)
   for (const [name, query] of queries) {

@@ -1,3 +1,18 @@
+import { readdirSync } from 'node:fs'
+
+// Their code blocks are declarations from the source, not programs.
+const GENERATED = new Set(
+  ['dashboard-api', 'errors', 'schema'].map((name) => `docs/reference/${name}.md`),
+)
+
+/** The paths of the README, the guide and the reference, from the root of the repository. */
+export function manualPages(): readonly string[] {
+  const pages = ['docs/guide', 'docs/reference'].flatMap((folder) =>
+    readdirSync(new URL(`../../${folder}`, import.meta.url)).map((name) => `${folder}/${name}`),
+  )
+  return ['README.md', ...pages.filter((path) => !GENERATED.has(path))]
+}
+
 /**
  * The TypeScript of a documentation page. A page is one program: its `ts` blocks in order, with the
  * declarations in `<!-- assumes … -->`, which readers do not see. A block marked `ts run` is a
