@@ -1,7 +1,10 @@
 /**
- * `millrace/define`: for code that only defines jobs, streams and outboxes, also in a browser or at
- * the edge. Nothing here imports from Node.
+ * Defines job kinds, streams and outboxes without importing from Node.js, so it also works in a
+ * browser or an edge runtime.
+ *
+ * @packageDocumentation
  */
+
 export { defineJob } from './jobs/define/kind.ts'
 export { defineStream } from './streams/stream.ts'
 export { defineOutbox } from './outbox/outbox.ts'

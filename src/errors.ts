@@ -1,6 +1,9 @@
 import { recogniseInAllCopies } from './core/copies.ts'
 
-/** The base of all errors. Each class has a stable `code`, and its message says what to do. */
+/**
+ * The base class of the errors that Millrace throws. Each subclass has a stable `code`, and its
+ * message explains how to fix the problem.
+ */
 export abstract class MillraceError extends Error {
   abstract readonly code: string
 
@@ -23,6 +26,7 @@ export interface InputIssue {
 export class InvalidInputError extends MillraceError {
   readonly code = 'INVALID_INPUT'
   readonly kind: string
+  /** The validation issues. */
   readonly issues: readonly InputIssue[]
 
   constructor(kind: string, issues: readonly InputIssue[], options?: ErrorOptions) {
@@ -37,8 +41,8 @@ export class InvalidInputError extends MillraceError {
 }
 
 /**
- * The string is not a valid name for a queue, a kind or a schema, or not a valid dedup key. The
- * message states the rule.
+ * A name of a queue, kind or schema, or a deduplication key, is not valid. The message states the
+ * rule.
  */
 export class InvalidNameError extends MillraceError {
   readonly code = 'INVALID_NAME'
@@ -53,12 +57,17 @@ export class InvalidNameError extends MillraceError {
   }
 }
 
-/** The rule that an option violates, and the error that was thrown while its value was parsed. */
+/**
+ * The rule that an invalid option violates, as passed to `InvalidOptionError`. `cause` is the error
+ * that was thrown while the value was parsed.
+ */
 export interface BrokenRule extends ErrorOptions {
   readonly text: string
 }
 
-/** The option does not exist, or its value is not allowed. Millrace never ignores or corrects an option. */
+/**
+ * An option is unknown, or its value is not valid. Millrace never ignores or corrects an option.
+ */
 export class InvalidOptionError extends MillraceError {
   readonly code = 'INVALID_OPTION'
   readonly option: string
@@ -72,10 +81,15 @@ export class InvalidOptionError extends MillraceError {
   }
 }
 
-/** A payload is larger than `maxPayload`, or a notification than PostgreSQL allows. Nothing was written. */
+/**
+ * A payload exceeds `maxPayload`, or a notification exceeds PostgreSQL's limit. Nothing was
+ * written.
+ */
 export class PayloadTooLargeError extends MillraceError {
   readonly code = 'PAYLOAD_TOO_LARGE'
+  /** The size of the payload, in bytes. */
   readonly bytes: number
+  /** The maximum size, in bytes. */
   readonly limit: number
 
   constructor(what: string, bytes: number, limit: number) {
@@ -87,15 +101,16 @@ export class PayloadTooLargeError extends MillraceError {
   }
 }
 
-/** A problem with the tables, and the command that solves it. */
+/** A problem with the tables, and the command that fixes it. */
 export interface MigrationProblem {
   readonly what: string
   readonly command: string
 }
 
-/** The tables do not match what this release needs. Each problem has the command that solves it. */
+/** The tables do not match what this release needs. Each problem has the command that fixes it. */
 export class NotMigratedError extends MillraceError {
   readonly code = 'NOT_MIGRATED'
+  /** The PostgreSQL schema of the tables. */
   readonly schema: string
   readonly problems: readonly MigrationProblem[]
 
@@ -107,7 +122,7 @@ export class NotMigratedError extends MillraceError {
   }
 }
 
-/** A migration was not applied. The database is as it was before. */
+/** A migration failed and was not applied. It left the database unchanged. */
 export class MigrationError extends MillraceError {
   readonly code = 'MIGRATION'
   readonly migration: string
@@ -119,8 +134,8 @@ export class MigrationError extends MillraceError {
 }
 
 /**
- * The run has lost its job: its lease expired, and another worker may run the job. Stop the work;
- * its result is not recorded. For a consumer of a stream, `id` is its name and `run` its token.
+ * The run has lost its lease, so another worker may run the job. Stop the work; its result is not
+ * recorded. For a stream consumer, `id` is the consumer's name and `run` is its token.
  */
 export class LeaseLostError extends MillraceError {
   readonly code = 'LEASE_LOST'
@@ -138,9 +153,10 @@ export class LeaseLostError extends MillraceError {
   }
 }
 
-/** The run took longer than the `timeout` of the job. This counts as a failure. */
+/** The run exceeded the job's `timeout`. This counts as a failure. */
 export class RunTimeoutError extends MillraceError {
   readonly code = 'RUN_TIMEOUT'
+  /** The id of the job. */
   readonly id: string
   readonly timeoutMs: number
 
@@ -154,13 +170,14 @@ export class RunTimeoutError extends MillraceError {
 }
 
 /**
- * The job was cancelled while it ran. Stop the work and throw this error: the job ends as cancelled.
- * If the handler returns instead, the job is completed.
+ * The job was cancelled while it ran. Stop the work and rethrow this error, so that the job ends as
+ * cancelled. If the handler returns instead, the job is completed.
  */
 export class CancelledError extends MillraceError {
   readonly code = 'CANCELLED'
+  /** The id of the job. */
   readonly id: string
-  /** The option `by` of the cancel. Null if none was passed. */
+  /** The `by` option passed to `cancel`. Null if there was none. */
   readonly by: string | null
 
   constructor(id: string, by: string | null) {
@@ -172,7 +189,10 @@ export class CancelledError extends MillraceError {
   }
 }
 
-/** The worker is stopping. Throw this error in the handler to hand the job back without a failure. */
+/**
+ * The worker is stopping. Rethrow this error from the handler to hand the job back without a
+ * failure.
+ */
 export class ShutdownError extends MillraceError {
   readonly code = 'SHUTDOWN'
 
@@ -181,7 +201,7 @@ export class ShutdownError extends MillraceError {
   }
 }
 
-/** A kind has no handler here, or more than one. */
+/** A kind has no handler where one is needed, or has more than one. */
 export class UnknownKindError extends MillraceError {
   readonly code = 'UNKNOWN_KIND'
   readonly kind: string
@@ -192,9 +212,10 @@ export class UnknownKindError extends MillraceError {
   }
 }
 
-/** There is no job with this id. Its record may have been deleted, as its `keep` says. */
+/** No job has this id. Its record may have been deleted according to its `keep` option. */
 export class UnknownJobError extends MillraceError {
   readonly code = 'UNKNOWN_JOB'
+  /** The id of the job. */
   readonly id: string
 
   constructor(id: string) {
@@ -203,9 +224,13 @@ export class UnknownJobError extends MillraceError {
   }
 }
 
-/** The job did not end within the `timeout` of `jobs.wait()`, a step within that of `jobs.waitForStep()`, or a signal did not arrive within that of `run.waitFor()`. */
+/**
+ * The `timeout` of `jobs.wait()`, `jobs.waitForStep()` or `run.waitFor()` expired before the job
+ * ended, the step completed or the signal arrived.
+ */
 export class WaitTimeoutError extends MillraceError {
   readonly code = 'WAIT_TIMEOUT'
+  /** The id of the job. */
   readonly id: string
   readonly timeoutMs: number
 
@@ -222,15 +247,18 @@ export class WaitTimeoutError extends MillraceError {
 /** PostgreSQL reported an error or did not respond. */
 export class DatabaseError extends MillraceError {
   readonly code = 'DATABASE'
-  /** PostgreSQL's error code, five characters. Null: the server did not respond. */
+  /** PostgreSQL's five-character error code. Null if the server did not respond. */
   readonly sqlstate: string | null
   /** The name of the statement. `millrace statements <name>` prints its text. */
   readonly statement: string | null
-  /** The same call may succeed later. */
+  /** Whether the same call may succeed later. */
   readonly retryable: boolean
-  /** The connection was lost before the response: the statement may have taken effect, or not. */
+  /**
+   * Whether the connection was lost before the response, so that the statement may or may not have
+   * taken effect.
+   */
   readonly outcomeUnknown: boolean
-  /** There was no connection, so the statement was not sent. */
+  /** Whether the statement was never sent, because there was no connection. */
   readonly unsent: boolean
 
   constructor(message: string, facts: DatabaseErrorFacts, options?: ErrorOptions) {
@@ -243,16 +271,17 @@ export class DatabaseError extends MillraceError {
   }
 }
 
+/** The fields that the constructor of `DatabaseError` takes. */
 export interface DatabaseErrorFacts {
   readonly sqlstate: string | null
   readonly statement: string | null
   readonly retryable: boolean
   readonly outcomeUnknown: boolean
-  /** Default: true if `statement` is null. */
+  /** Whether the statement was never sent. Default: `true` if `statement` is null. */
   readonly unsent?: boolean | undefined
 }
 
-/** The client or the worker was closed, before the call or during it. */
+/** The client or the worker was closed before or during the call. */
 export class ClosedError extends MillraceError {
   readonly code = 'CLOSED'
 

@@ -1,3 +1,10 @@
+/**
+ * Durable jobs, workflows, schedules, streams and locks on PostgreSQL. Start with `open`,
+ * `defineJob` and `defineHandlers`.
+ *
+ * @packageDocumentation
+ */
+
 /// <reference lib="esnext.disposable" preserve="true" />
 
 // Open a database

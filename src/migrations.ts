@@ -13,57 +13,59 @@ import type { MigrationStatus } from './database/migrate/migration-status.ts'
 import { createNamespace } from './database/namespace.ts'
 import type { Namespace } from './database/namespace.ts'
 
+/** Options for `migrations`. */
 export interface MigrationsOptions {
-  /** Default: `millrace`. */
+  /** The PostgreSQL schema that contains the tables. Default: `'millrace'`. */
   schema?: string | undefined
   /** The prefix of all table names. Default: none. */
   prefix?: string | undefined
 }
 
+/** Options for `Migrations.up`. */
 export interface UpOptions {
   /**
-   * Also apply migrations that are missing but older than the newest applied one. Default: false,
+   * Also applies missing migrations that are older than the newest applied one. Default: `false`,
    * which throws an error if there are any.
    */
   late?: boolean | undefined
 }
 
+/** The result of `Migrations.label`. */
 export interface Labelled {
   readonly environment: string
   /** The other labels that the data had before. Empty if there were none. */
   readonly former: readonly string[]
 }
 
+/** Options for `Migrations.label`. */
 export interface LabelOptions {
-  /** Return the labels that would be replaced, and change nothing. Default: false. */
+  /** Returns the labels that would be replaced, without changing anything. Default: `false`. */
   dryRun?: boolean | undefined
 }
 
+/** Options for `Migrations.grants`. */
 export interface GrantOptions {
-  /** Return the statements without running them. Default: false. */
+  /** Returns the statements without running them. Default: `false`. */
   dryRun?: boolean | undefined
 }
 
 /**
- * Creates, updates and checks the tables of Millrace, as the command `millrace migrate` does. It
- * connects when you first use it. Call `close` at the end, or declare it with `await using`.
- *
- * @example
- * await using tables = migrations({ env: 'DATABASE_URL' }, { schema: 'work' })
- * await tables.up()
+ * Creates, updates and checks the tables of Millrace, as the command `millrace migrate` does.
+ * `migrations()` returns it, and it connects when you first use it. Call `close` at the end, or
+ * declare it with `await using`.
  */
 export interface Migrations extends AsyncDisposable {
   /**
-   * Applies missing migrations, each in its own transaction. If another process does the same, this
-   * one waits for it. Throws `MigrationError` if a migration fails; then this one and all later ones
-   * are not applied. Throws `NotMigratedError` if the history of migrations does not match this
-   * release.
+   * Applies missing migrations, each in its own transaction. If another process is migrating, the
+   * call waits for it. Throws `MigrationError` if a migration fails, in which case neither it nor
+   * any later one is applied. Throws `NotMigratedError` if the history of migrations does not match
+   * this release.
    *
    * Roles that were passed to `grants` get the same privileges on new objects. Sequences that are
    * behind their tables are advanced, and lost rows of the history are restored.
    */
   up(options?: UpOptions): Promise<Migrated>
-  /** Returns the version, and every problem with the command that solves it. Changes nothing. */
+  /** Returns the version, and every problem with the command that fixes it. Changes nothing. */
   status(): Promise<MigrationStatus>
   /**
    * Writes the migrations as SQL files, for another tool, and returns their paths. Needs no database.
@@ -76,8 +78,8 @@ export interface Migrations extends AsyncDisposable {
   grants(role: string, options?: GrantOptions): Promise<readonly string[]>
   /**
    * Labels the data with an environment, and replaces an earlier label. Use it for a copy of
-   * production: then clients of staging can work on it. They also run the jobs in it. Throws
-   * `InvalidNameError`.
+   * production, so that staging clients can connect to it. They will also run the jobs in the copy.
+   * Throws `InvalidNameError`.
    */
   label(environment: string, options?: LabelOptions): Promise<Labelled>
   /** Closes the connection. A second call does nothing. */
@@ -85,8 +87,16 @@ export interface Migrations extends AsyncDisposable {
 }
 
 /**
- * Creates, updates and checks the tables of a database. Throws `InvalidNameError` if the schema or
- * the prefix is not allowed.
+ * Returns an object that creates, updates and checks Millrace's tables in a database. Throws
+ * `InvalidNameError` if the schema or the prefix is not valid.
+ *
+ * @example
+ * ```ts
+ * import { migrations } from 'millrace'
+ *
+ * await using tables = migrations({ env: 'DATABASE_URL' }, { schema: 'work' })
+ * await tables.up()
+ * ```
  */
 export function migrations(database: Database, options: MigrationsOptions = {}): Migrations {
   return new DefaultMigrations(database, createNamespace(options.schema, options.prefix))

@@ -25,105 +25,180 @@ import type { Transaction } from './worker/transaction/run-transaction.ts'
 import type { TransactionOf, TransactionSource } from './worker/transaction/transaction-source.ts'
 import type { Worker } from './worker/api.ts'
 
-/** A client. Use it to enqueue jobs, to inspect and change them, and to create workers. */
+/**
+ * The client that `open` returns. Use it to enqueue jobs, to inspect and change them, and to create
+ * workers.
+ *
+ * @example
+ * ```ts
+ * import { open } from 'millrace'
+ *
+ * const mill = await open({ env: 'DATABASE_URL' })
+ * const { id } = await mill.enqueue(welcome, { userId: 'ada' })
+ * console.log(await mill.jobs.get(id))
+ * await mill.close()
+ * ```
+ */
 export interface Mill extends Producer, LockVerbs, AsyncDisposable {
+  /** Finds, inspects, cancels, retries and deletes jobs. */
   readonly jobs: Jobs
+  /** Pauses queues, and sets their limits and defaults. */
   readonly queues: Queues
+  /** Lists the workers of all processes. */
   readonly workers: Workers
+  /** The audit log of manual changes. */
   readonly decisions: Decisions
+  /** Lists, pauses, removes and triggers schedules. Create one with `schedule`. */
   readonly schedules: Schedules
+  /** Reads and trims streams, and manages their consumers. */
   readonly streams: Streams
+  /** Inspects outboxes, and unblocks halted keys. */
   readonly outboxes: Outboxes
+  /** Reports problems with jobs, workers and the database server. */
   readonly health: Health
-  /** The same as `jobs.signal`: outside of a transaction it also takes a filter. */
+  /**
+   * Sends a signal to workflows. This is the same method as `jobs.signal`: unlike
+   * `mill.in(tx).signal`, it also accepts a filter.
+   */
   readonly signal: Jobs['signal']
   /**
-   * Returns the same methods for your own transaction. What they write is committed or rolled back
-   * with your data.
+   * Returns a producer that writes in your own transaction, through an adapter with a `query`
+   * method. Its writes are committed or rolled back together with your data.
    *
    * @example
-   * await sql.begin(async (tx) => mill.in(tx).enqueue(welcome, { userId }))
+   * ```ts
+   * const producer = mill.in({ query: (text, values) => connection.execute(text, values) })
+   * await producer.enqueue(welcome, { userId })
+   * ```
    */
   in(transaction: OwnTransaction): Producer
+  /**
+   * Returns a producer that writes in a transaction of your database library or ORM. Its writes are
+   * committed or rolled back together with your data.
+   *
+   * @example
+   * ```ts
+   * await sql.begin(async (tx) => {
+   *   await tx`insert into users (id) values (${userId})`
+   *   await mill.in(tx).enqueue(welcome, { userId })
+   * })
+   * ```
+   */
   in<T>(transaction: T & Tx<T>): Producer
   /**
-   * Creates or changes a schedule, which enqueues a job by a cron pattern or at fixed intervals. Any
-   * worker of the same schema and prefix fires it, whatever kinds it handles.
+   * Creates or updates a schedule, which enqueues a job on a cron pattern or at a fixed interval.
+   * Any worker with the same schema and prefix fires it, whichever kinds it handles.
    *
-   * Call it each time your application starts. The same options change nothing. Changed options
-   * apply to later jobs, and a changed timing also resets the next fire time. A paused schedule
-   * stays paused.
+   * Call it each time your application starts. With unchanged options it has no effect. Changed
+   * options apply to later jobs, and changed timing also resets the next fire time. A paused
+   * schedule stays paused.
    *
-   * The input and the options of the kind are checked and stored now. Later changes of the kind or
-   * its queue apply when you call this again. If the `merge` of the kind is a function, only workers
-   * that handle the kind can fire the schedule.
+   * The input and the kind's options are validated and stored by this call. Later changes to the
+   * kind or its queue apply when you call it again. If the kind's `merge` is a function, only
+   * workers that handle the kind can fire the schedule.
    *
    * Throws `InvalidNameError`, `InvalidOptionError`, `InvalidInputError` or `PayloadTooLargeError`
    * before anything is written.
    *
    * @example
-   * await mill.schedule('totals', { cron: '0 6 * * MON-FRI', timezone: 'Europe/Berlin', kind: totals })
-   * await mill.schedule('sweep', { every: '10m', kind: sweep, input: { most: 500 }, overlap: 'skip' })
+   * ```ts
+   * await mill.schedule('report', { cron: '0 6 * * MON-FRI', timezone: 'Europe/Berlin', kind: report })
+   * await mill.schedule('sweep', { every: '10m', kind: sweep, input: { max: 500 }, overlap: 'skip' })
+   * ```
    */
   schedule<K extends JobKind>(name: string, options: ScheduleOptions<K>): Promise<ScheduleRecord>
-  /** Creates a worker. It does nothing until you call `start` or `run`. */
-  worker(options?: WorkerOptions): Worker
   /**
-   * Claims jobs that your own code runs, without a worker. Each handle is one run, and you end it
-   * with one of its methods. Renew its lease with `handle.heartbeat`; it is not renewed
-   * automatically.
-   *
-   * Resolves at once, with an empty array if no job is due. Throws `InvalidOptionError`, and
-   * `DatabaseError` if the database is not available for 10 seconds.
+   * Creates a worker. It does nothing until you call `start` or `run`.
    *
    * @example
+   * ```ts
+   * const worker = mill.worker({ concurrency: 20 }).handle(welcome, ({ userId }) => sendMail(userId))
+   * await worker.start()
+   * ```
+   */
+  worker(options?: WorkerOptions): Worker
+  /**
+   * Claims jobs for your own code to run, without a worker. Each handle represents one run, which
+   * you end with one of its methods. The lease is not renewed automatically: call
+   * `handle.heartbeat`.
+   *
+   * It does not wait for jobs, and returns an empty array if none is due. Throws
+   * `InvalidOptionError`, and `DatabaseError` if the database is unavailable for 10 seconds.
+   *
+   * @example
+   * ```ts
    * for (const job of await mill.claim({ kinds: [charge], limit: 10, lease: '5m' })) {
    *   await job.complete(await chargeCard(job.input))
    * }
+   * ```
    */
   claim<const Kinds extends readonly JobKind[]>(
     options: ClaimOptions<Kinds>,
   ): Promise<readonly JobHandle<Kinds[number]>[]>
   /**
    * Listens on a channel until you close the listener or leave the loop. All listeners of a client
-   * share one connection. Messages are not stored, so some may get lost: a `resync` tells you when.
+   * share one connection. Messages are not stored, so some may be lost; a `resync` message tells
+   * you when that may have happened.
    *
-   * Throws `InvalidNameError`, and `InvalidOptionError` if the client was opened with `wake: 'poll'`.
-   * The loop throws `DatabaseError` behind a pooler that does not forward notifications.
+   * Throws `InvalidNameError`, and `InvalidOptionError` if the client was opened with
+   * `wake: 'poll'`. The loop throws `DatabaseError` behind a pooler that does not forward
+   * notifications.
    *
    * @example
+   * ```ts
    * for await (const message of mill.listen('prices', { signal })) {
-   *   if (message.type === 'resync') await loadAll()
-   *   else update(JSON.parse(message.payload))
+   *   if (message.type === 'resync') await cache.reload()
+   *   else cache.update(JSON.parse(message.payload))
    * }
+   * ```
    */
   listen(channel: string, options?: ListenOptions): Listener
   /**
-   * Reads the events of a stream one by one, as the consumer `as`. When the loop requests the next
-   * event, the previous one is acknowledged. `break` or an error does not acknowledge it, so each
-   * event is handled at least once.
+   * Reads the events of a stream one by one, as the consumer named by `options.as`. When the loop
+   * requests the next event, the previous one is acknowledged. `break` or an error does not
+   * acknowledge it, so each event is handled at least once.
    *
-   * Only one process at a time reads for a consumer. Others wait, and take over when it closes or its
-   * lease ends.
+   * Only one process at a time reads for a consumer. Others wait, and take over when it closes or
+   * its lease expires.
    *
    * Throws `InvalidOptionError`, `InvalidNameError` or `ClosedError`. The loop throws
    * `LeaseLostError`, `EventsTrimmedError` or `InvalidEventError`.
    *
    * @example
+   * ```ts
    * for await (const event of mill.subscribe(orders, { as: 'billing' })) {
-   *   await bill(event.data)
+   *   console.log(event.offset, event.data.status)
    * }
+   * ```
    */
   subscribe<S extends StreamDefinition>(
     stream: S,
     options: SubscribeOptions,
   ): Subscription<DataOf<S>>
   /**
-   * Reads events in batches, with exactly-once effects: what `fn` writes on `tx` is committed
-   * together with the offset of the consumer. `tx` is a transaction on a connection of Millrace. With
-   * `transaction: db`, your own library opens it on the same database.
+   * Reads events in batches with exactly-once effects, in transactions that your own library opens.
+   * What `fn` writes on `tx` is committed together with the consumer's offset.
+   * `options.transaction` must be connected to the same database as the client.
    *
-   * Resolves when the signal aborts or the client closes, after the current batch. A closing client
+   * It resolves and rejects like the overload without `transaction`.
+   *
+   * @example
+   * ```ts
+   * await mill.consume(orders, { as: 'totals', transaction: sql }, async (events, tx) => {
+   *   await tx`update totals set orders = orders + ${events.length}`
+   * })
+   * ```
+   */
+  consume<S extends StreamDefinition, Db extends TransactionSource>(
+    stream: S,
+    options: ConsumeOptions & { transaction: Db },
+    fn: (events: readonly StreamEvent<DataOf<S>>[], tx: TransactionOf<Db>) => Promise<void>,
+  ): Promise<void>
+  /**
+   * Reads events in batches with exactly-once effects. What `fn` writes on `tx` is committed
+   * together with the consumer's offset. `tx` is a transaction on one of Millrace's connections.
+   *
+   * Resolves after the current batch when the signal aborts or the client closes. A closing client
    * rolls the batch back after 25 seconds.
    *
    * Rejects with the error that `fn` throws, after a rollback, and with the same errors as
@@ -131,15 +206,12 @@ export interface Mill extends Producer, LockVerbs, AsyncDisposable {
    * process waits for its turn again.
    *
    * @example
+   * ```ts
    * await mill.consume(orders, { as: 'totals', signal }, async (events, tx) => {
    *   await tx.query('update totals set orders = orders + $1', [events.length])
    * })
+   * ```
    */
-  consume<S extends StreamDefinition, Db extends TransactionSource>(
-    stream: S,
-    options: ConsumeOptions & { transaction: Db },
-    fn: (events: readonly StreamEvent<DataOf<S>>[], tx: TransactionOf<Db>) => Promise<void>,
-  ): Promise<void>
   consume<S extends StreamDefinition>(
     stream: S,
     options: ConsumeOptions,

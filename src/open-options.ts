@@ -5,64 +5,74 @@ import { InvalidOptionError } from './errors.ts'
 import { stderrLogger } from './telemetry/logger.ts'
 import type { Logger } from './telemetry/logger.ts'
 
+/** Options for `open`. */
 export interface OpenOptions {
-  /** The schema of the tables. Default `millrace`. */
+  /** The PostgreSQL schema that contains the tables. Default: `'millrace'`. */
   schema?: string | undefined
-  /** The prefix of all table names. Default none. */
+  /** The prefix of all table names. Default: none. */
   prefix?: string | undefined
   /**
-   * What to do if the tables are not at the version that this release needs. `check` throws
-   * `NotMigratedError`, `auto` migrates them. Default `check`, and `auto` for an embedded database.
+   * What to do if the tables are not at the version that this release needs: `'check'` throws
+   * `NotMigratedError`, and `'auto'` migrates them. Default: `'check'`, or `'auto'` for an embedded
+   * database.
    */
   migrate?: 'check' | 'auto' | undefined
   /**
-   * The environment of this client, such as `'production'` or `'staging'`. The first client that sets
-   * it labels the data. Then clients with another environment are rejected
-   * (`WrongEnvironmentError`), so that staging does not run the jobs in a copy of production.
-   * Default none: no label and no check.
+   * The environment of this client, such as `'production'` or `'staging'`. The first client that
+   * sets it labels the data. Clients with a different environment are then rejected with
+   * `WrongEnvironmentError`, so that staging does not run the jobs in a copy of production.
+   * Default: no label and no check.
    */
   environment?: string | undefined
   /**
-   * `listen` wakes workers by LISTEN and NOTIFY. `poll` uses neither, for workers behind a pooler in
-   * transaction mode. Workers of other clients then find the jobs of this client at their next
-   * `poll`. Default `listen`.
+   * How workers learn of new jobs. `'listen'` uses `LISTEN` and `NOTIFY`. `'poll'` uses neither,
+   * and is meant for workers behind a pooler in transaction mode; workers of other clients then
+   * find this client's jobs at their next `poll`. Default: `'listen'`.
    */
   wake?: 'listen' | 'poll' | undefined
   /**
-   * The maximum number of connections of this client, with all its workers: at least 4.
-   * `run.transaction` and consumers use up to `connections - 3` at once; further ones wait. No
-   * effect on an embedded database. Default: no limit, and idle connections close.
+   * The maximum number of connections for this client and all its workers: at least 4.
+   * `run.transaction` and consumers use up to `connections - 3` concurrently, and further calls
+   * wait. Has no effect on an embedded database. Default: no limit, and idle connections are
+   * closed.
    */
   connections?: number | undefined
   /**
-   * Send the events of jobs to other processes, for their `mill.jobs.events()`. Every listening
-   * process then gets more notifications, about one for 40 events. Default false.
+   * Whether to send job events to other processes, which read them with `mill.jobs.events()`. Every
+   * listening process then receives about one extra notification per 40 events. Default: `false`.
    */
   events?: boolean | undefined
-  /** The largest payload allowed, in bytes of JSON. Default 262 144 (256 kB). */
+  /** The maximum size of a payload, in bytes of JSON. Default: 262 144 (256 kB). */
   maxPayload?: number | undefined
   /**
-   * Use prepared statements on the connections of Millrace. Default true. If a pooler does not
-   * support them, the client stops using them after the first failure; false avoids that failure.
+   * Whether Millrace uses prepared statements on its own connections. If a pooler does not support
+   * them, the client stops using them after the first failure; `false` avoids that failure.
+   * Default: `true`.
    */
   prepare?: boolean | undefined
   /**
-   * How `jobs.get`, `list`, `journal`, `wait` and `streams.read` return stored JSON: as `values`, or
-   * as `text`, a `JsonText` with the exact characters, for tools that show or copy it. Default
-   * `values`. Handlers, subscribers and merge functions always get values.
+   * How `jobs.get`, `list`, `journal`, `wait` and `streams.read` return stored JSON. `'values'`
+   * returns parsed values. `'text'` returns a `JsonText` with the exact characters, for tools that
+   * display or copy it. Handlers, subscribers and merge functions always receive parsed values.
+   * Default: `'values'`.
    */
   documents?: 'values' | 'text' | undefined
   /**
-   * Receives log messages for operators. Default: warnings and errors go to standard error. False:
-   * no log.
+   * Receives log messages for operators. `false` disables logging. Default: warnings and errors are
+   * written to standard error.
    */
   logger?: Logger | false | undefined
   /**
-   * Creates spans for enqueues and runs: `tracing()` of `millrace/otel`. Default: none.
+   * Creates spans for enqueues and runs. Pass `tracing()` from `millrace/otel`. Default: no
+   * tracing.
    *
    * @example
+   * ```ts
+   * import { open } from 'millrace'
    * import { tracing } from 'millrace/otel'
+   *
    * const mill = await open({ env: 'DATABASE_URL' }, { tracing: tracing() })
+   * ```
    */
   tracing?: Tracing | undefined
 }

@@ -8,17 +8,24 @@ import { openSettings } from './open-options.ts'
 import type { OpenOptions } from './open-options.ts'
 
 /**
- * Opens a client. `open()` starts an embedded PostgreSQL in memory, which ends with the process. For
- * another database pass `{ env: 'DATABASE_URL' }`, a URL, a directory for an embedded database
- * (`'./data'`), or your own pg.Pool, postgres.js `sql` or PGlite. Of a pool only the configuration is
- * used: Millrace opens connections of its own.
+ * Connects to a database and returns a client.
  *
- * Throws `NotMigratedError`, with the command to run, if the tables are not at the version that this
- * release needs. Throws `InvalidOptionError` for unknown options and bad values, and `DatabaseError`
- * if the database cannot be reached.
+ * Without arguments, it starts an embedded PostgreSQL in memory, whose data is lost when the
+ * process exits. For any other database, pass `{ env: 'DATABASE_URL' }`, a URL, a directory for an
+ * embedded database (`'./data'`), or your own `pg.Pool`, postgres.js `sql` or PGlite instance.
+ * Millrace uses only the configuration of a pool, and opens its own connections.
+ *
+ * Throws `NotMigratedError`, with the command to run, if the tables are not at the version that
+ * this release needs. Throws `InvalidOptionError` for an unknown option or an invalid value, and
+ * `DatabaseError` if the database cannot be reached.
  *
  * @example
+ * ```ts
+ * import { open } from 'millrace'
+ *
  * await using mill = await open({ env: 'DATABASE_URL' })
+ * await mill.enqueue(welcome, { userId: 'ada' })
+ * ```
  */
 export async function open(
   ...given: readonly [] | readonly [database: Database, options?: OpenOptions]

@@ -23,8 +23,9 @@ export interface Channels {
   close(): void
 }
 
+/** Options for `mill.listen`. */
 export interface ListenOptions {
-  /** Ends the iteration, without an error. */
+  /** Ends the iteration without an error when it aborts. */
   signal?: AbortSignal | undefined
 }
 

@@ -4,26 +4,28 @@ import { NotListeningError } from '../database/notifier/notifier.ts'
 import { DatabaseError } from '../errors.ts'
 
 /**
- * A message on a channel, or a `resync`: messages may be missing, because the connection was lost for
- * a while or the reader fell 1 000 messages behind. If you keep data up to date by messages, load it
- * again then.
+ * A message on a channel, or a `resync`. A `resync` means that messages may be missing, because the
+ * connection was interrupted or the reader fell 1 000 messages behind. Reload any data that you
+ * keep up to date from messages.
  */
 export type ChannelMessage =
   | { readonly type: 'message'; readonly payload: string }
   | { readonly type: 'resync' }
 
 /**
- * Listens on one channel, from the call of `listen` on. Messages wait in memory until you read them.
- * Only the newest 1 000 are kept; a `resync` replaces older ones.
+ * An async iterable over the messages of one channel, starting at the call of `listen`. Messages
+ * are buffered in memory until you read them. Only the newest 1 000 are kept, and a `resync`
+ * replaces older ones.
  */
 export interface Listener extends AsyncIterable<ChannelMessage>, AsyncDisposable {
   /**
-   * Resolves when the server has confirmed the subscription: later messages arrive. Waits as long as
-   * the database is not available. Rejects with `DatabaseError` behind a pooler that does not
-   * forward notifications, and with `ClosedError` if the listener or its client is closed.
+   * Resolves when the server has confirmed the subscription, after which messages are received.
+   * Waits as long as the database is not available. Rejects with `DatabaseError` behind a pooler
+   * that does not forward notifications, and with `ClosedError` if the listener or its client is
+   * closed.
    */
   ready(): Promise<void>
-  /** Stops listening. A loop over the messages ends when it has read those that had arrived. */
+  /** Stops listening. A loop over the messages ends once it has read the buffered ones. */
   close(): Promise<void>
 }
 

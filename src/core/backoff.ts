@@ -5,32 +5,49 @@ import { halvesOf } from './id-halves.ts'
 import { checkOptions } from './names.ts'
 
 /**
- * How long a job waits after its n-th failure: `fixed` base · `linear` base × n · `exponential` base
- * × factorⁿ⁻¹ · `fibonacci` base × (fib(n) − 1), which retries at once after the first two failures.
- * `cap` is the longest wait. Then a random part of the wait is subtracted, at most the fraction
+ * The delay before a retry. After the n-th failure it is:
+ *
+ * - `fixed`: `base`
+ * - `linear`: `base` × n
+ * - `exponential`: `base` × `factor`ⁿ⁻¹
+ * - `fibonacci`: `base` × (fib(n) − 1), so the first two retries are immediate
+ *
+ * The delay is limited to `cap`. Then a random part of it is subtracted, up to the fraction
  * `jitter`.
  *
- * Defaults: base `'1s'`, factor 2, cap `'1h'` (or the base, if that is longer), jitter 0.5.
- *
  * @example
+ * ```ts
+ * import { defineJob } from 'millrace'
+ *
  * defineJob('charge', { retry: { backoff: { type: 'exponential', base: '10s', cap: '30m' } } })
+ * ```
  */
 export type Backoff =
   | BackoffType
   | {
+      /** The formula for the delay. */
       type: 'fixed' | 'linear' | 'fibonacci'
+      /** The base delay. Default: `'1s'`. */
       base?: Duration | undefined
+      /** The maximum delay. Default: `'1h'`, or `base` if that is longer. */
       cap?: Duration | undefined
+      /** The largest fraction of the delay that is subtracted at random. Default: 0.5. */
       jitter?: number | undefined
     }
   | {
+      /** The formula for the delay. */
       type: 'exponential'
+      /** The base delay. Default: `'1s'`. */
       base?: Duration | undefined
+      /** The multiplier for each further failure. Default: 2. */
       factor?: number | undefined
+      /** The maximum delay. Default: `'1h'`, or `base` if that is longer. */
       cap?: Duration | undefined
+      /** The largest fraction of the delay that is subtracted at random. Default: 0.5. */
       jitter?: number | undefined
     }
 
+/** The name of a backoff formula: see `Backoff`. */
 export type BackoffType = 'fixed' | 'linear' | 'exponential' | 'fibonacci'
 
 /** A checked backoff, with the defaults filled in. */

@@ -1,9 +1,14 @@
 /**
- * The type of `JSON.parse(JSON.stringify(value))` for a value of type `T`. A `bigint`, `Map` or `Set` stays in the type, so
- * that a definition with one does not compile: the first cannot be written, and the others would lose their content.
+ * The type of `JSON.parse(JSON.stringify(value))` for a value of type `T`. A `bigint`, `Map` or
+ * `Set` remains in the type, so that a definition with one does not compile: a `bigint` cannot be
+ * serialised, and the others would lose their content.
  *
  * @example
+ * ```ts
+ * import type { JsonOf } from 'millrace'
+ *
  * type Stored = JsonOf<{ at: Date; format(): string }> // { at: string }
+ * ```
  */
 export type JsonOf<T> = unknown extends T
   ? T

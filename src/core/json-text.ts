@@ -1,25 +1,35 @@
 import { recogniseInAllCopies } from './copies.ts'
 
 /**
- * JSON text that is stored exactly as written. A JavaScript value would change some of it: numbers
- * with many digits, `1.0`, duplicate keys. Pass it in place of an input or of the data of an event.
- * Handlers get the parsed value. With `open({ documents: 'text' })`, records contain it too.
+ * JSON text that is stored exactly as written. Use it where parsing would change the document, as
+ * with very large numbers, `1.0` or duplicate keys.
+ *
+ * Pass it instead of a job's input or an event's data. Handlers receive the parsed value. With the
+ * `open` option `documents: 'text'`, records contain `JsonText` too.
  *
  * @example
- * await mill.enqueue(anything, new JsonText('{"account":9007199254740993}'))
+ * ```ts
+ * import { JsonText, defineJob, typed } from 'millrace'
+ *
+ * const anyJson = defineJob('import', { input: typed<unknown>() })
+ * await mill.enqueue(anyJson, new JsonText('{"account":9007199254740993}'))
+ * ```
  */
 export class JsonText {
+  /** The JSON text. */
   readonly text: string
 
+  /** Wraps a string of JSON. */
   constructor(text: string) {
     this.text = text
   }
 
-  /** The parsed value. Throws `SyntaxError`. */
+  /** Returns the parsed value. Throws `SyntaxError` if the text is not valid JSON. */
   toJSON(): unknown {
     return JSON.parse(this.text)
   }
 
+  /** Returns the JSON text. */
   toString(): string {
     return this.text
   }

@@ -1,9 +1,11 @@
 import { depthOf, JsonText } from './json-text.ts'
 
 /**
- * Values that JSON can store without a change. `JSON.stringify` alone changes some silently: NaN
- * becomes null, a Map becomes `{}`, a Date becomes a string. Millrace rejects such values with an
- * error that names the path. Only properties that are `undefined` are left out, as always in JSON.
+ * A value that can be stored as JSON unchanged.
+ *
+ * `JSON.stringify` alone changes some values silently: `NaN` becomes `null`, a `Map` becomes `{}`,
+ * and a `Date` becomes a string. Millrace rejects such values with an error that names the path.
+ * Only properties that are `undefined` are omitted, as always in JSON.
  *
  * Objects with a `toJSON` method are rejected too, because the handler would get the result of the
  * method and not the object. Instances of other classes are stored as their own properties.
@@ -33,8 +35,8 @@ export type JsonSafe<T> = unknown extends T
       : { [Key in keyof T]: JsonSafe<T[Key]> }
 
 /**
- * Add it to the type of a parameter with `&`. It changes nothing if T survives JSON, and otherwise
- * produces a readable compile error.
+ * A compile-time check that `T` can be stored as JSON. Intersect it with the type of a parameter:
+ * it has no effect if `T` is valid, and otherwise causes a readable compile error.
  */
 export type MustBeJson<T, Where extends string> = [T] extends [Json]
   ? unknown

@@ -1,8 +1,13 @@
 /**
- * Exactly one of the variants. The keys of the others do not compile.
+ * A union that accepts exactly one of its variants. Mixing keys of different variants is a compile
+ * error.
  *
  * @example
+ * ```ts
+ * import type { Duration, OneOf } from 'millrace'
+ *
  * type When = OneOf<{ delay?: Duration } | { at?: Date }> // { delay, at } does not compile
+ * ```
  */
 export type OneOf<
   Variants,

@@ -1,7 +1,7 @@
 import { inspect, types } from 'node:util'
 import { byteLength, storableText } from './text.ts'
 
-/** An error of a run, as it is stored: text only, at most 32 kB as JSON. */
+/** The stored form of an error that a run threw. It is at most 32 kB as JSON. */
 export interface RecordedError {
   /** The name of the error. `NonError` if the handler threw something else. */
   readonly name: string
@@ -9,8 +9,8 @@ export interface RecordedError {
   /** The error's own `code`, such as `ECONNREFUSED` or an SQLSTATE. */
   readonly code: string | null
   /**
-   * The HTTP status of the error, or else of its first cause that has one: `status`, `statusCode`, or the same of
-   * `response`.
+   * The HTTP status of the error, or else of its first cause that has one: `status` or
+   * `statusCode`, on the error or on its `response`.
    */
   readonly status?: number
   /** Up to five causes, the direct one first. Absent if there is none. */
@@ -22,12 +22,12 @@ export interface RecordedError {
   readonly stack: string | null
   /** Whether a field was truncated. A marker shows where. */
   readonly truncated: boolean
-  /** Only in the error of a dead workflow: the `entry` of each step whose failure ended it. */
+  /** For a dead workflow, the `entry` of each step whose failure ended it. */
   readonly failedSteps?: readonly number[]
 }
 
 // Not an interface: `JsonSafe` would take that for an `Error`, and reject the input of hooks.
-/** A cause of an error. Its message is truncated after 500 bytes. */
+/** One cause of a recorded error. Its message is truncated after 500 bytes. */
 export type RecordedCause = {
   readonly name: string
   readonly message: string

@@ -4,9 +4,9 @@ import type { MustBeJson } from './json.ts'
 import type { JsonOf } from './json-of.ts'
 
 /**
- * Any schema that follows Standard Schema v1: zod, valibot, arktype and others. `In` is the type of
- * the input, `Out` the type that the schema returns. The interface is copied here, so that no package
- * is needed for it.
+ * A schema that implements Standard Schema v1, as those of zod, valibot and arktype do. `In` is the
+ * type that it accepts, and `Out` the type that it returns. The interface is declared here so that
+ * Millrace needs no package for it.
  */
 export interface Schema<In = unknown, Out = unknown> {
   readonly '~standard': {
@@ -17,10 +17,12 @@ export interface Schema<In = unknown, Out = unknown> {
   }
 }
 
+/** The result of validating a value with a Standard Schema: the parsed value, or the issues. */
 export type SchemaResult<Out> =
   | { readonly value: Out; readonly issues?: undefined }
   | { readonly issues: readonly SchemaIssue[] }
 
+/** A validation problem that a Standard Schema reports. */
 export interface SchemaIssue {
   readonly message: string
   readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined
@@ -32,7 +34,7 @@ export type SchemaIn<S extends Schema> = NonNullable<S['~standard']['types']>['i
 /** The output type of a schema. */
 export type SchemaOut<S extends Schema> = NonNullable<S['~standard']['types']>['output']
 
-/** What `jsonOf<T>()` returns. */
+/** The type of the schema that `jsonOf<T>()` returns. */
 export interface JsonOfSchema<T> extends Schema<T, JsonOf<T>> {
   readonly '~stringifies': unknown
 }
@@ -44,7 +46,9 @@ export interface JsonOfSchema<T> extends Schema<T, JsonOf<T>> {
 // oxlint-disable-next-line typescript/no-explicit-any -- only `any` can be assigned to a type parameter
 export type Undecided = any
 
-/** The type of what is stored for a schema: its input, or with `jsonOf` the JSON of that. */
+/**
+ * The type of what is stored for a schema: its input, or the JSON form of the input with `jsonOf`.
+ */
 export type SchemaStored<S extends Schema> = S extends { readonly '~stringifies': Undecided }
   ? SchemaOut<S> & S['~stringifies']
   : SchemaIn<S>
@@ -55,10 +59,15 @@ export type MustStoreJson<S extends Schema, Where extends string> =
   | (S extends { readonly '~stringifies': unknown } ? MustBeJson<SchemaOut<S>, Where> : never)
 
 /**
- * A schema that only carries a type. It checks nothing at run time. For a type with a `Date`, use `jsonOf`.
+ * Declares a type without validating it at run time. Use it wherever a schema is expected. For a
+ * type that contains a `Date`, use `jsonOf`.
  *
  * @example
+ * ```ts
+ * import { defineJob, typed } from 'millrace'
+ *
  * const resize = defineJob('resize', { input: typed<{ url: string; width: number }>() })
+ * ```
  */
 export function typed<T>(): Schema<T, T> {
   return {
@@ -71,13 +80,21 @@ export function typed<T>(): Schema<T, T> {
 }
 
 /**
- * Like `typed`, for values that JSON changes. The caller passes a `T`, which is stored as `JSON.stringify` writes it.
- * Handlers and the functions of a kind get that JSON: a `Date` is a string, and an instance has only its own fields, or is
- * what its `toJSON` returns.
+ * Declares a type that changes when it is serialised, such as one with a `Date`. Like `typed`, it
+ * validates nothing.
+ *
+ * The caller passes a `T`, which is stored with `JSON.stringify`. Handlers and the functions of a
+ * kind receive the JSON form: a `Date` becomes a string, and a class instance becomes its own
+ * fields or the result of its `toJSON`.
  *
  * @example
- * const remind = defineJob('remind', { input: jsonOf<{ user: string; at: Date }>() })
- * worker.handle(remind, ({ user, at }) => send(user, new Date(at)))
+ * ```ts
+ * import { defineJob, jsonOf } from 'millrace'
+ *
+ * const remind = defineJob('remind', { input: jsonOf<{ userId: string; at: Date }>() })
+ * await mill.enqueue(remind, { userId: 'ada', at: new Date() })
+ * worker.handle(remind, ({ at }) => console.log(new Date(at))) // `at` is a string
+ * ```
  */
 export function jsonOf<T>(): JsonOfSchema<T> {
   return {

@@ -1,4 +1,4 @@
-/** The access level of a request. A `Response` is sent unchanged. */
+/** The access level that the dashboard grants a request. A `Response` is sent unchanged. */
 export type Access =
   | 'none'
   | 'view'
@@ -6,7 +6,7 @@ export type Access =
   | { readonly level: 'view' | 'operate'; readonly by: string }
   | Response
 
-/** The `access` option. */
+/** The type of the dashboard's `access` option: a function that authorises each request. */
 export type AccessCheck<Context> = (request: Request, context: Context) => Access | Promise<Access>
 
 /** A person or program with access to the dashboard. */

@@ -11,20 +11,31 @@ import { dashboardSettings } from './options.ts'
 import type { DashboardOptions } from './options.ts'
 import { createRedaction } from './secrets/redaction.ts'
 
-/** A dashboard, for any server. */
+/** The request handlers that `dashboard()` returns, for Fetch API and `node:http` servers. */
 export interface Dashboard<Context> {
   /**
    * Handles a Fetch API request, for Hono, Next.js and others.
    *
    * @example
-   * app.all('/admin/jobs/*', (c) => board.fetch(c.req.raw, { user: c.get('user') }))
+   * ```ts
+   * import { Hono } from 'hono'
+   * import { dashboard } from 'millrace/dashboard'
+   *
+   * const board = dashboard(mill, { access: (request) => (isAdmin(request) ? 'operate' : 'none') })
+   * new Hono().all('/admin/jobs/*', (c) => board.fetch(c.req.raw))
+   * ```
    */
   fetch(request: Request, ...context: ContextArgs<Context>): Promise<Response>
   /**
    * Handles a `node:http` request, for Express, Fastify and others.
    *
    * @example
-   * app.use('/admin/jobs', requireLogin, board.node)
+   * ```ts
+   * import { dashboard } from 'millrace/dashboard'
+   *
+   * const board = dashboard(mill, { access: (request) => (isAdmin(request) ? 'operate' : 'none') })
+   * app.use('/admin/jobs', board.node)
+   * ```
    */
   node(
     request: NodeRequest,
@@ -33,21 +44,28 @@ export interface Dashboard<Context> {
   ): Promise<void>
 }
 
-/** The second argument is optional if `access` needs no context. */
+/** The context argument of `Dashboard.fetch`. It is optional if `access` needs no context. */
 export type ContextArgs<Context> = unknown extends Context
   ? [context?: Context]
   : [context: Context]
 
 /**
- * Creates a web UI for operators, and the JSON API behind it. Mount it at any path of your application.
+ * Creates a web UI for operators, and the JSON API behind it. Mount it at any path of your
+ * application.
  *
- * Throws `InvalidOptionError`, also if `access` is missing: no dashboard is open by accident.
+ * Throws `InvalidOptionError`, including when `access` is missing, so that a dashboard is never
+ * public by accident.
  *
  * @example
- * const board = dashboard<{ user?: User }>(mill, {
+ * ```ts
+ * import { dashboard } from 'millrace/dashboard'
+ *
+ * // With Express, the context is the request, to which your middleware has added `user`.
+ * const board = dashboard<{ user?: { isAdmin: boolean } }>(mill, {
  *   access: (_request, { user }) => (user?.isAdmin ? 'operate' : 'none'),
  * })
  * app.use('/admin/jobs', requireLogin, board.node)
+ * ```
  */
 export function dashboard<Context = unknown>(
   mill: Mill,

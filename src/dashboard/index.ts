@@ -1,3 +1,9 @@
+/**
+ * A web UI for operators, and its JSON API, to mount in your application. Start with `dashboard`.
+ *
+ * @packageDocumentation
+ */
+
 export { dashboard } from './dashboard.ts'
 export type { ContextArgs, Dashboard } from './dashboard.ts'
 export type { Access, AccessCheck } from './access.ts'

@@ -10,10 +10,14 @@ export type NodeRequest = IncomingMessage & {
   readonly body?: unknown
 }
 
+/** Options for one call of `Dashboard.node`. */
 export interface NodeOptions<Context> {
-  /** The body, if a parser has read it and it is not in `request.body`. */
+  /** The request body, if a parser has already read it. Default: `request.body`. */
   readonly body?: unknown
-  /** Passed to `access`. Defaults to the request, to which Express authentication middleware adds `user`. */
+  /**
+   * The context that is passed to `access`. Default: the request, to which Express authentication
+   * middleware adds `user`.
+   */
   readonly context?: Context | undefined
 }
 

@@ -5,10 +5,11 @@ import type { AccessCheck } from './access.ts'
 import { hideSecrets } from './secrets/hide-secrets.ts'
 import type { Redact } from './secrets/redaction.ts'
 
-/** The options of `dashboard()`. Only `access` is required. */
+/** Options for `dashboard()`. Only `access` is required. */
 export interface DashboardOptions<Context> {
   /**
-   * Decides who may do what. It is called for each request, with the context passed to `fetch` or `node`.
+   * Authorises requests. It is called for each request, with the context passed to `fetch` or
+   * `node`.
    *
    * - `'none'`: the dashboard responds with 403.
    * - `'view'`: read-only access.
@@ -19,44 +20,48 @@ export interface DashboardOptions<Context> {
    * Any other result, or a thrown error, counts as `'none'` and is logged.
    *
    * @example
-   * access: (_request, { user }) =>
-   *   user === undefined ? 'none' : { level: user.isAdmin ? 'operate' : 'view', by: user.name }
+   * ```ts
+   * import { dashboard } from 'millrace/dashboard'
+   *
+   * dashboard<{ user?: { name: string; isAdmin: boolean } }>(mill, {
+   *   access: (_request, { user }) =>
+   *     user === undefined ? 'none' : { level: user.isAdmin ? 'operate' : 'view', by: user.name },
+   * })
+   * ```
    */
   access: AccessCheck<Context>
-  /** Shown in the header and in the browser's tab, for example `'shop, production'`. Default none. */
+  /**
+   * Shown in the header and in the browser's tab, for example `'shop, production'`. Default: none.
+   */
   title?: string | undefined
   /**
-   * Lets those who may `operate` delete jobs and remove schedules, which cannot be undone. Default false.
+   * Lets users with `operate` access delete jobs and remove schedules, which cannot be undone.
+   * Default: `false`.
    */
   allowDelete?: boolean | undefined
   /**
-   * The kinds of your application. A job that an operator enqueues is then validated and gets all options of its kind.
-   * Other kinds get the options of their newest job. Default none.
+   * The kinds of your application. A job that an operator enqueues is then validated and gets all
+   * options of its kind. Jobs of other kinds get the options of the newest job of their kind.
+   * Default: none.
    */
   kinds?: readonly JobKind[] | undefined
   /**
-   * Who sees inputs, results, carries, attachments, notes, keys and groups: those who may `view`, only those
-   * who may `operate`, or no one. Default `'operate'`.
+   * Who sees inputs, results, carries, attachments, notes, keys and groups: users with `'view'`
+   * access, only users with `'operate'` access, or no one (`'never'`). Default: `'operate'`.
    */
   payloads?: 'view' | 'operate' | 'never' | undefined
   /**
-   * Replaces values before they leave the server. Default `hideSecrets`. Your function receives the
+   * Redacts values before they leave the server. Default: `hideSecrets`. Your function receives the
    * parsed document, or the text of an error or a note, and returns what the viewer sees.
-   *
-   * @example
-   * redact: (value, about) => (about.kind === 'import-patient' ? 'hidden' : hideSecrets(value))
    */
   redact?: Redact | undefined
   /**
-   * How long a due job may wait before the overview reports it, by queue name. Default 5
-   * minutes.
+   * How long a due job may wait before the overview reports it, per queue name. Default: 5 minutes.
    */
   targets?: Readonly<Record<string, Duration>> | undefined
   /**
-   * Links from a job to other tools. `{traceId}`, `{id}` and `{worker}` are replaced.
-   *
-   * @example
-   * links: { trace: 'https://grafana.example/explore?traceId={traceId}' }
+   * URL templates for links from a job to other tools. `{traceId}`, `{id}` and `{worker}` are
+   * replaced, as in `'https://grafana.example/explore?traceId={traceId}'`. Default: none.
    */
   links?: { readonly trace?: string | undefined; readonly logs?: string | undefined } | undefined
 }

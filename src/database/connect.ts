@@ -10,31 +10,35 @@ import { createPostgresJsEngine } from './drivers/postgres-js.ts'
 import { hasMethod, nameOf, property } from './drivers/property.ts'
 import { isWholeDatabase } from './drivers/whole-database.ts'
 
-/** A `pg.Pool`. Millrace reads its configuration and opens connections of its own. */
+/** A `pg.Pool`. Millrace reads its configuration and opens its own connections. */
 export interface PgPool {
+  /** Runs a statement. Declared only so that TypeScript recognises the type. */
   query(text: string, values?: never): unknown
   readonly totalCount: number
   readonly options: object
 }
 
-/** The `sql` of postgres.js. Millrace reads its configuration and opens connections of its own. */
+/** The `sql` of postgres.js. Millrace reads its configuration and opens its own connections. */
 export interface PostgresJs {
+  /** Runs a statement. Declared only so that TypeScript recognises the type. */
   unsafe(text: string, values?: never): unknown
+  /** Opens a transaction. Declared only so that TypeScript recognises the type. */
   begin(...values: never[]): unknown
   readonly options: object
 }
 
 /**
- * A PGlite: PostgreSQL inside this process. Millrace shares its one connection with the
+ * A PGlite instance: PostgreSQL inside this process. Millrace shares its single connection with the
  * application.
  */
 export interface Embedded {
+  /** Runs a statement. Declared only so that TypeScript recognises the type. */
   query(text: string, values?: never): unknown
   readonly waitReady: Promise<void>
 }
 
 /**
- * Where the data is:
+ * The database to connect to. It is one of:
  *
  * - a PostgreSQL URL
  * - `'memory:'`, an embedded database in memory
@@ -45,6 +49,8 @@ export interface Embedded {
  *
  * @example
  * ```ts
+ * import type { Database } from 'millrace'
+ *
  * const fromVariable: Database = { env: 'DATABASE_URL' }
  * const embedded: Database = './data'
  * const failover: Database = 'postgres://app@a:5432,b:5432/shop'

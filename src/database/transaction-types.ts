@@ -63,10 +63,14 @@ type WantsTransaction =
   'mill.in() wants a transaction; this is a pool or a whole database. Use mill.enqueue(), or open a transaction and pass that.'
 
 /**
- * Your own adapter: it runs a statement, with `$1 …` for the values, inside a transaction of yours.
- * It returns `{ rows }` or an array of rows.
+ * An adapter for a transaction of a library that Millrace does not support directly. Pass it to
+ * `mill.in`.
  */
 export interface OwnTransaction {
+  /**
+   * Runs a statement in your transaction, with `$1`, `$2` and so on for `values`. Returns
+   * `{ rows }` or an array of rows.
+   */
   query(text: string, values: Value[]): unknown
   readonly totalCount?: never
   readonly waitReady?: never
@@ -75,16 +79,21 @@ export interface OwnTransaction {
 }
 
 /**
- * `T` if it can be a transaction. Otherwise a sentence that says why not, so that the misuse shows
- * as a compile error. Two cases do not show in the type and are rejected at run time: a connection
- * of pg or Slonik, or an entity manager of TypeORM or MikroORM, outside of a transaction.
+ * Checks at compile time that `T` is a transaction of a supported library. It resolves to `T` if
+ * so, and otherwise to a message that appears in the compile error.
+ *
+ * Some mistakes are not visible in the type, and are rejected at run time: a pg or Slonik
+ * connection, or a TypeORM or MikroORM entity manager, that is not in a transaction.
  *
  * @example
  * ```ts
- * declare function inside<T>(tx: T & Tx<T>): void
+ * import type { Tx } from 'millrace'
  *
- * await sql.begin(async (tx) => inside(tx))
- * inside(pool) // does not compile
+ * async function enqueueWelcome<T>(tx: T & Tx<T>, userId: string) {
+ *   await mill.in<T>(tx).enqueue(welcome, { userId })
+ * }
+ *
+ * await sql.begin((tx) => enqueueWelcome(tx, 'ada'))
  * ```
  */
 export type Tx<T> = T extends OfBun | TransactionHost<unknown>

@@ -12,25 +12,30 @@ import { runDiagnosis } from './doctor/run-diagnosis.ts'
 import type { Diagnosis } from './finding.ts'
 import { readTargets } from './targets.ts'
 
-/** Options of `diagnose()`. */
+/** Options for `diagnose()`. */
 export interface DiagnoseOptions {
-  /** The schema of the tables. Default: `millrace`. */
+  /** The PostgreSQL schema that contains the tables. Default: `'millrace'`. */
   schema?: string | undefined
   /** The prefix of all table names. Default: none. */
   prefix?: string | undefined
-  /** How long a due job may wait, by the name of its queue. Default 5 minutes. */
+  /** How long a due job may wait before it is reported, per queue name. Default: 5 minutes. */
   targets?: Readonly<Record<string, Duration>> | undefined
 }
 
 /**
- * The same as `mill.health.diagnose()`, without a client. So it also works where `open()` fails:
- * before the tables exist, with missing privileges, and while the server cannot be reached.
+ * Runs the checks of `mill.health.diagnose()` without a client. It therefore also works where
+ * `open()` fails: before the tables exist, with missing privileges, and while the server cannot be
+ * reached.
  *
- * Throws `InvalidOptionError` and `InvalidNameError`.
+ * Throws `InvalidOptionError` or `InvalidNameError`.
  *
  * @example
+ * ```ts
+ * import { diagnose } from 'millrace'
+ *
  * const { findings } = await diagnose({ env: 'DATABASE_URL' })
  * for (const { message, cure } of findings) console.log(message, cure)
+ * ```
  */
 export function diagnose(database: Database, options: DiagnoseOptions = {}): Promise<Diagnosis> {
   checkOptions('diagnose()', options, ['schema', 'prefix', 'targets'])

@@ -1,39 +1,46 @@
-/** Something that needs attention, and its cure. */
+/** A problem that a health check found, and how to fix it. */
 export interface Finding {
   readonly code: FindingCode
   /**
-   * The exact rule of `attention()`, such as `jobs-died`; several rules share a code. Later releases may add rules.
-   * Absent for the checks of the server.
+   * The rule of `attention()` that produced it, such as `jobs-died`; multiple rules share a code.
+   * Later releases may add rules. Absent for the checks of the server.
    */
   readonly rule?: string
-  /** `error`: jobs do not run, or fail. `warning`: it can wait until tomorrow. */
+  /** `error` means that jobs do not run, or fail. `warning` means that it is not urgent. */
   readonly level: 'error' | 'warning'
   /**
-   * The queue, kind, schedule, outbox, stream or table. Null: the whole database. The message does not
-   * repeat it, so print both.
+   * The queue, kind, schedule, outbox, stream or table. Null for the whole database. The message
+   * does not repeat it, so print both.
    */
   readonly subject: string | null
-  /** Only if it is about one group of the queue. `message` and `cure` then contain that name. */
+  /** Set if it is about one group of the queue. `message` and `cure` then contain that name. */
   readonly group?: string
   /** The kind of the jobs, or of most of them, if the subject is a queue or a schedule. */
   readonly kind?: string
-  /** The id of a job that shows the problem. If jobs wait for a slot: a running one that seems to hang. */
+  /**
+   * The id of a job that shows the problem. If jobs are waiting for a slot, this is a running job
+   * that seems to hang.
+   */
   readonly job?: string
   /** The id of a worker that has the problem. */
   readonly worker?: string
-  /** Only if it follows from another finding, which says that no worker is alive. The dashboard and the CLI's text leave it out. */
+  /**
+   * Set if it is a consequence of another finding, that no worker is alive. The dashboard and the
+   * CLI's text output omit it.
+   */
   readonly isEffect?: true
-  /** What is wrong, in sentences with numbers. Contains no inputs and no dedup keys. */
+  /** A description of the problem, with figures. It contains no inputs and no dedup keys. */
   readonly message: string
-  /** The command, call or statement that helps. */
+  /** The command, call or statement that fixes the problem. */
   readonly cure: string
   /** When the problem started, if that is known. */
   readonly since: Date | null
 }
 
+/** Identifies the type of a `Finding`. */
 export type FindingCode = AttentionCode | DoctorCode
 
-/** What `mill.health.diagnose()` finds in addition to the attention codes. */
+/** The finding codes that only `diagnose` reports, in addition to those of `AttentionCode`. */
 export type DoctorCode =
   | 'unreachable'
   | 'not-migrated'
@@ -59,10 +66,10 @@ export type DoctorCode =
   | 'older-workers'
   | 'many-groups'
 
-/** What `mill.health.diagnose()` found. */
+/** The result of `diagnose`: the findings, and the checks that passed or were skipped. */
 export interface Diagnosis {
   readonly at: Date
-  /** Errors first. Empty: nothing is wrong. */
+  /** The findings, errors first. Empty if nothing is wrong. */
   readonly findings: readonly Finding[]
   /** The checks that passed, one sentence each. */
   readonly passed: readonly string[]
@@ -70,7 +77,10 @@ export interface Diagnosis {
   readonly skipped: readonly string[]
 }
 
-/** What `mill.health.attention()` checks for, in the order of its results. `rule` is more exact. */
+/**
+ * The finding codes that `mill.health.attention()` reports, in the order of its results. A
+ * finding's `rule` is more specific.
+ */
 export type AttentionCode =
   | 'no-worker'
   | 'waits-too-long'

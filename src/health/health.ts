@@ -9,38 +9,48 @@ import { runDiagnosis } from './doctor/run-diagnosis.ts'
 import type { Diagnosis, Finding } from './finding.ts'
 import { readTargets } from './targets.ts'
 
-/** Options of `mill.health`. */
+/** Options for the methods of `mill.health`. */
 export interface HealthOptions {
-  /** How long a due job may wait, by the name of its queue. Default 5 minutes. */
+  /** How long a due job may wait before it is reported, per queue name. Default: 5 minutes. */
   targets?: Readonly<Record<string, Duration>> | undefined
 }
 
-/** Finds what is wrong, and how to fix it. */
+/**
+ * Reports problems with jobs, workers and the database server, and how to fix them. Available as
+ * `mill.health`.
+ */
 export interface Health {
   /**
-   * Lists what needs attention, the most urgent first: jobs that no worker claims or that wait too
-   * long, runs that fail or hang, dead jobs, stuck workflows, schedules that are late, blocked or
-   * failed, halted outboxes, full workers, forgotten pauses, consumers that are behind, and workers
-   * that were killed. An empty list means that all is well. A finding clears within five minutes of its cure.
+   * Lists the problems that need attention, most urgent first.
+   *
+   * It reports jobs that no worker claims or that wait too long, runs that fail or hang, dead jobs,
+   * stuck workflows, schedules that are late, blocked or failed, halted outboxes, full workers,
+   * forgotten pauses, consumers that are behind, and workers that were killed. An empty list means
+   * that all is well. A finding clears within five minutes after its cause is fixed.
    *
    * It only reads, and every statement is bounded. Throws `InvalidOptionError`.
    *
    * @example
-   * for (const { subject, message, cure } of await mill.health.attention({ targets: { mail: '1m' } })) {
-   *   console.log(`${subject}: ${message} ${cure}`)
-   * }
+   * ```ts
+   * const findings = await mill.health.attention({ targets: { mail: '1m' } })
+   * for (const { subject, message, cure } of findings) console.log(subject, message, cure)
+   * ```
    */
   attention(options?: HealthOptions): Promise<readonly Finding[]>
   /**
-   * Does the same, and examines the server: version and settings, tables, privileges, connections,
-   * clocks, notifications, the pooler, old snapshots, dead rows, and expired leases. It also reports
-   * which checks passed, and what this role may not see.
+   * Runs the checks of `attention`, and also examines the server. This covers its version and
+   * settings, tables, privileges, connections, clocks, notifications, the pooler, old snapshots,
+   * dead rows, and expired leases. It also reports which checks passed, and what this role may not
+   * see.
    *
-   * It takes about a second, on two dedicated connections. Every statement is read-only, and times out
-   * after five seconds. Throws `InvalidOptionError`; a database that cannot be reached is a finding.
+   * It takes about a second, on two dedicated connections. Every statement is read-only, and times
+   * out after five seconds. Throws `InvalidOptionError`; a database that cannot be reached is a
+   * finding.
    *
    * @example
+   * ```ts
    * const { findings, passed } = await mill.health.diagnose()
+   * ```
    */
   diagnose(options?: HealthOptions): Promise<Diagnosis>
 }

@@ -1,18 +1,20 @@
 import type { RecordedError } from '../core/recorded-error.ts'
 
-/** `pending` and `running` jobs are live. The others have ended. */
+/** The state of a job. `pending` and `running` jobs are live, and the others have ended. */
 export type JobState = 'pending' | 'running' | 'completed' | 'dead' | 'cancelled'
 
 /**
- * What `enqueue` did: `inserted` a new job, or found one with the same dedup key (or the same id)
- * and `kept` it as it was, `replaced` its input, or `merged` both inputs.
+ * What `enqueue` did. `inserted` means that it created a job. Otherwise it found a job with the
+ * same deduplication key or id, and `kept` it unchanged, `replaced` its input, or `merged` both
+ * inputs.
  */
 export type EnqueueOutcome = 'inserted' | 'kept' | 'replaced' | 'merged'
 
-/** What `enqueue` returns. */
+/** The result of `enqueue`. */
 export interface EnqueueResult {
-  /** The job that does the work: a new one, or the one that was found. */
+  /** The id of the job that will do the work: the new job, or the existing duplicate. */
   readonly id: string
+  /** Whether a job was created, or what happened to the existing one. */
   readonly outcome: EnqueueOutcome
   /**
    * The id that this call requested: the one you passed, or a new one. It equals `id` if the job is new. Another
@@ -21,7 +23,7 @@ export interface EnqueueResult {
   readonly asked: string
 }
 
-/** What a run reported with `run.progress(done, total, message)`. */
+/** The progress that a run reported with `run.progress`. */
 export interface Progress {
   readonly done: number
   /** Null if the run does not know it. */
@@ -44,7 +46,7 @@ export interface Entry {
   readonly attachment: unknown
 }
 
-/** The fields of a journal entry for a run. */
+/** The fields of a journal entry that describes a run. */
 export interface RunEntry extends Entry {
   readonly run: number
   readonly worker: string
@@ -53,12 +55,15 @@ export interface RunEntry extends Entry {
 }
 
 /**
- * One entry in the history of a job: a run, or a change from outside, such as a cancel. `outcome` says which.
+ * One entry in the history of a job: a run, or an external change such as a cancellation. Check
+ * `outcome` to narrow the type.
  *
  * @example
+ * ```ts
  * for await (const entry of mill.jobs.journal(id)) {
- *   if (entry.outcome === 'retried') report(entry.error.message)
+ *   if (entry.outcome === 'retried') console.log(entry.error.message)
  * }
+ * ```
  */
 export type JournalEntry =
   | (RunEntry & {
@@ -88,7 +93,10 @@ export type JournalEntry =
   | (Entry & {
       readonly outcome: 'cancelled'
       readonly run: number
-      /** Of a job that was retried since: when it would have been due without the cancel. */
+      /**
+       * For a job that has since been retried, when it would have been due without the
+       * cancellation.
+       */
       readonly wasDueAt?: Date
       readonly by: string | null
       readonly why: string | null

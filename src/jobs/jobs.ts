@@ -36,32 +36,43 @@ import type { RemoveOptions } from './change/remove.ts'
 import type { LogLine } from './inspect/logs.ts'
 
 /**
- * Reads jobs, and changes them manually: `mill.jobs`. `which` is an id, an array of ids or a filter.
+ * Finds, inspects and changes jobs. Available as `mill.jobs`.
+ *
+ * The `which` parameter of its methods is an id, an array of ids or a filter.
  */
 export interface Jobs extends SignalSender<Ids | Omit<JobFilter, 'kind'>> {
-  /**
-   * Returns a job, or null if there is no record of it. With a kind, its input and result are typed, and a job of
-   * another kind returns null. With `{ text: true }` its documents are returned as the exact JSON text that is stored.
-   *
-   * @example
-   * const job = await mill.jobs.get(charge, id)
-   * if (job?.state === 'completed') return job.result
-   */
+  /** Returns a job, or `null` if there is no record of it. */
   get(id: string): Promise<JobRecord | null>
-  get(id: string, options: { readonly text: true }): Promise<JobTexts | null>
-  get<K extends JobKind>(kind: K, id: string): Promise<JobRecord<K> | null>
   /**
-   * Lists jobs, newest first. Iterate over the list, or read one page of it. Some filters are slow
-   * among millions of jobs: see `JobFilter`. `within` limits the time of a page.
+   * Returns a job with its documents as the exact stored JSON text, or `null` if there is no record
+   * of it.
+   */
+  get(id: string, options: { readonly text: true }): Promise<JobTexts | null>
+  /**
+   * Returns a job with typed input and result, or `null` if there is no record of it or it is of
+   * another kind.
    *
    * @example
-   * for await (const job of mill.jobs.list({ state: 'dead' })) …
-   * const { items } = await mill.jobs.list({ state: 'dead' }, { bodies: false, limit: 50 }).page()
+   * ```ts
+   * const job = await mill.jobs.get(charge, id)
+   * if (job?.state === 'completed') console.log(job.result.receipt)
+   * ```
    */
+  get<K extends JobKind>(kind: K, id: string): Promise<JobRecord<K> | null>
+  /** Lists jobs as summaries, newest first, without their inputs and other documents. */
   list<K extends JobKind = JobKind>(
     filter: JobFilter<K>,
     options: SummaryListOptions,
   ): SearchListing<JobSummary<K>>
+  /**
+   * Lists jobs, newest first. Iterate over the list, or read one page of it. Some filters are slow
+   * among millions of jobs: see `JobFilter`. The `within` option limits the time per page.
+   *
+   * @example
+   * ```ts
+   * for await (const job of mill.jobs.list({ state: 'dead' })) console.log(job.id, job.input)
+   * ```
+   */
   list<K extends JobKind = JobKind>(
     filter?: JobFilter<K>,
     options?: JobListOptions,
@@ -70,101 +81,127 @@ export interface Jobs extends SignalSender<Ids | Omit<JobFilter, 'kind'>> {
    * Lists dead jobs by the time they died, newest first, without inputs and other documents.
    *
    * @example
+   * ```ts
    * const { items, next } = await mill.jobs.dead({ kind: 'charge' }, { limit: 50 }).page()
+   * ```
    */
   dead<K extends JobKind = JobKind>(
     filter?: DeadFilter<K>,
     options?: DeadListOptions,
   ): SearchListing<DeadSummary<K>>
   /**
-   * Groups the failures of the last hour by kind and error: failed runs, including those of jobs that are
-   * retried, and lost workers. Errors are the same if their names and the first lines of their
-   * messages are; numbers in them do not matter. The newest 5 000 dead jobs and 5 000 journal entries
-   * are read.
+   * Groups recent failures by kind and error; by default those of the last hour. It counts failed
+   * runs, including those of jobs that will be retried, and lost workers. Errors are grouped by
+   * their name and the first line of their message, ignoring numbers. It reads the newest 5 000
+   * dead jobs and 5 000 journal entries.
    *
    * @example
+   * ```ts
    * const { groups } = await mill.jobs.failures({ last: '1d' })
-   * const [{ kind, error }] = groups
-   * await mill.jobs.retry({ state: 'dead', kind, error })
+   * for (const { kind, error, runs } of groups) console.log(kind, error.message, runs)
+   * ```
    */
   failures(options?: FailuresOptions): Promise<Failures>
-  /** The history of a job: each run, and each change from outside. Oldest first. */
+  /** Lists the history of a job, oldest first: each run, and each external change. */
   journal(id: string, options?: ListOptions): Listing<JournalEntry>
   /**
-   * The lines of `run.log`, of all runs, oldest first.
+   * Lists the lines that all runs of a job wrote with `run.log`, oldest first.
    *
    * @example
+   * ```ts
    * for await (const { at, text } of mill.jobs.log(id)) console.log(at, text)
+   * ```
    */
   log(id: string, options?: ListOptions): Listing<LogLine>
   /**
-   * The steps of a workflow, in the order in which it started them. A wait is listed from its start, a
-   * `run.step` once an attempt has ended, or its last one has started. The list is empty for any other job.
+   * Lists the steps of a workflow in the order in which they started. A wait is listed as soon as
+   * it starts. A `run.step` is listed once an attempt has ended or its last attempt has started.
+   * The list is empty for a job that is not a workflow.
    *
    * @example
+   * ```ts
    * for await (const { name, outcome } of mill.jobs.steps(id)) console.log(name, outcome)
+   * ```
    */
   steps(id: string, options?: StepListOptions): Listing<JobStep>
-  /** The signals that were sent to a job, oldest first, without their data. */
+  /** Lists the signals that were sent to a job, oldest first, without their data. */
   signals(id: string, options?: ListOptions): Listing<JobSignal>
   /**
-   * Waits until a job has ended, and returns it. A job that fails and is retried has not ended. The
-   * client learns of the end by a notification, or by polling within a second.
+   * Waits until a job has ended, and returns it. A job that will be retried has not ended. The
+   * client detects the end through a notification, or by polling within a second.
    *
-   * Throws `UnknownJobError` if there is no record of the job, or it is of another kind;
-   * `WaitTimeoutError` after `timeout` (default: none); or the reason of `signal`.
-   *
-   * @example
-   * const job = await mill.jobs.wait(charge, id, { timeout: '30s' })
-   * if (job.state === 'completed') return job.result
+   * Throws `UnknownJobError` if there is no record of the job, `WaitTimeoutError` after `timeout`
+   * (default: none), or the reason of `signal`.
    */
   wait(id: string, options?: WaitOptions): Promise<FinishedJob>
-  wait<K extends JobKind>(kind: K, id: string, options?: WaitOptions): Promise<FinishedJob<K>>
   /**
-   * Waits until a step of a workflow has completed, and returns its recorded result. The job continues. The name
-   * may also be that of a call, a signal or a sleep. The client polls, every 20 ms at first and at least every 250 ms.
-   *
-   * Throws `StepFailedError` or `CallFailedError` if the step has failed permanently; `StepNotReachedError` if the
-   * job has ended without it; `UnknownJobError`; `WaitTimeoutError` after `timeout` (default: none); or the
-   * reason of `signal`.
+   * Waits until a job has ended, and returns it with typed input and result. It works like
+   * `wait(id)`, but also throws `UnknownJobError` if the job is of another kind.
    *
    * @example
+   * ```ts
+   * const job = await mill.jobs.wait(charge, id, { timeout: '30s' })
+   * if (job.state === 'completed') console.log(job.result.receipt)
+   * ```
+   */
+  wait<K extends JobKind>(kind: K, id: string, options?: WaitOptions): Promise<FinishedJob<K>>
+  /**
+   * Waits until a step of a workflow has completed, and returns its recorded result. The job
+   * continues. The name may also be that of a call, a signal or a sleep. The client polls every 20
+   * ms at first and at least every 250 ms.
+   *
+   * Throws `StepFailedError` or `CallFailedError` if the step has failed permanently;
+   * `StepNotReachedError` if the job has ended without it; `UnknownJobError`; `WaitTimeoutError`
+   * after `timeout` (default: none); or the reason of `signal`.
+   *
+   * @example
+   * ```ts
    * const seat = await mill.jobs.waitForStep(id, 'reserve', { timeout: '5s' })
+   * ```
    */
   waitForStep(id: string, name: string, options?: WaitForStepOptions): Promise<unknown>
   /**
-   * Cancels jobs. A pending job ends at once. A running job must stop itself: its `run.signal`
-   * aborts with `CancelledError` within a second, in whatever process it runs. If its handler
-   * returns anyway, the job is completed; otherwise it is cancelled. With `force` a running
-   * job ends at once, and what its handler returns is ignored. `applied` counts the jobs that have ended or got a
-   * cancel request.
+   * Cancels jobs. A pending job is cancelled immediately. Cancelling a running job is cooperative:
+   * its `run.signal` aborts with `CancelledError` within a second, in whichever process runs it. If
+   * its handler returns anyway, the job is completed; otherwise it is cancelled. With `force` a
+   * running job ends immediately, and what its handler returns is ignored. `applied` counts the
+   * jobs that have ended or whose cancellation was requested.
    *
    * Jobs are changed 500 at a time. With `within` the call ends after that time, and `next` is the
-   * `cursor` to resume from. An empty filter or a blank `text` is an error. Throws `DatabaseError` if
-   * another transaction has held one of the jobs for five seconds.
+   * `cursor` to resume from. An empty filter or a blank `text` is an error. Throws `DatabaseError`
+   * if another transaction has locked one of the jobs for five seconds.
    *
    * @example
+   * ```ts
    * await mill.jobs.cancel(id, { by: 'ada', why: 'the order was withdrawn' })
    * await mill.jobs.cancel({ kind: 'report', state: 'pending' }, { dryRun: true })
+   * ```
    */
   cancel(which: Ids | JobFilter, options?: CancelOptions): Promise<ChangedStep>
   /**
-   * Runs dead or cancelled jobs again. They have no failures and no expiry, and are due now unless you pass `due`. They keep
-   * their id, and the journal keeps how they had ended. Jobs in other states do not change.
+   * Runs dead or cancelled jobs again. Their failure count and expiry are cleared, and they are due
+   * now unless you pass `due`. They keep their id, and the journal records how they had ended. Jobs
+   * in other states do not change.
    *
-   * A workflow repeats the failure that ended it. It keeps completed steps, and failures that its handler
-   * caught and recovered from. With `from` it also repeats that step and all later ones.
+   * A workflow repeats the step whose failure ended it. It keeps completed steps, and failures that
+   * its handler caught and recovered from. With `from` it also repeats that step and all later
+   * ones.
    *
    * @example
-   * await mill.jobs.retry({ kind: 'charge', state: 'dead', finishedAfter: outageStart })
+   * ```ts
+   * await mill.jobs.retry({ kind: 'charge', state: 'dead' })
+   * ```
    */
   retry(which: Ids | JobFilter, options?: RetryOptions): Promise<RetryResult>
   /**
-   * Changes when pending jobs are due, their priority or their queue. Jobs in other states do not change.
+   * Changes when pending jobs are due, their priority or their queue. Jobs in other states do not
+   * change.
    *
    * @example
-   * await mill.jobs.reschedule(id, { delay: 0 })   // now
+   * ```ts
+   * await mill.jobs.reschedule(id, { delay: 0 }) // due now
    * await mill.jobs.reschedule({ queue: 'mail', state: 'pending' }, { priority: 'low' })
+   * ```
    */
   reschedule(
     which: Ids | JobFilter,
@@ -172,113 +209,147 @@ export interface Jobs extends SignalSender<Ids | Omit<JobFilter, 'kind'>> {
     options?: RescheduleOptions,
   ): Promise<ChangedStep>
   /**
-   * Deletes pending and ended jobs with everything stored for them: input, result, journal, log, steps, signals and the
-   * completed hook. It cannot be undone, and fires no hook. Running jobs only count in `matched`.
+   * Deletes pending and ended jobs with everything stored for them: input, result, journal, log,
+   * steps, signals and the completed hook. It cannot be undone, and fires no hook. Running jobs are
+   * counted in `matched`, but not deleted.
    *
-   * Nothing keeps waiting: a parent sees the child as cancelled, unfinished children are cancelled, the next message
-   * of the key gets its turn, and `jobs.wait` throws `UnknownJobError`. An empty filter, or a field that is undefined,
-   * is an error. `decisions.list({ what: 'remove-jobs' })` has who removed how many jobs, and of the filter only the kind.
+   * Nothing is left waiting for a deleted job: a parent sees the child as cancelled, unfinished
+   * children are cancelled, the next message of the key gets its turn, and `jobs.wait` throws
+   * `UnknownJobError`. An empty filter, or a field that is undefined, is an error.
+   * `decisions.list({ what: 'remove-jobs' })` shows who removed how many jobs, but no part of the
+   * filter except the kind.
    *
    * @example
+   * ```ts
    * await mill.jobs.remove({ input: { customerId: 7 } }, { by: 'ada', why: 'erasure request' })
+   * ```
    */
   remove(which: Ids | JobFilter, options?: RemoveOptions): Promise<ChangedStep>
   /**
    * Enqueues a copy of a job, whatever its state: the same kind, input, queue, priority and
-   * options, due now. It has no dedup key, no expiry and no schedule, and starts without a carry. The journal of the
-   * new job names the original. Throws `UnknownJobError`, `InvalidInputError` or `PayloadTooLargeError`.
+   * options, due now. It has no dedup key, no expiry and no schedule, and starts without a carry.
+   * The journal of the new job names the original. Throws `UnknownJobError`, `InvalidInputError` or
+   * `PayloadTooLargeError`.
    *
-   * The copy of a message from an outbox is delivered at once, outside of the order of its key.
+   * The copy of a message from an outbox is delivered immediately, outside the order of its key.
    *
    * @example
-   * const { id } = await mill.jobs.copy(old, { input: { ...job.input, cents: 500 }, by: 'ada' })
+   * ```ts
+   * const copy = await mill.jobs.copy(id, { input: { cents: 500 }, by: 'ada' })
+   * ```
    */
   copy(id: string, options?: CopyOptions): Promise<{ readonly id: string }>
   /**
-   * Returns a kind with the stored options of a job: queue, priority, retries, lease, timeout, retention, cost and hooks.
-   * It is for tools that enqueue without the definition. It accepts any input, and has no group, key or expiry. Throws
-   * `UnknownJobError`.
+   * Returns a kind with the stored options of a job: queue, priority, retries, lease, timeout,
+   * retention, cost and hooks. It is for tools that enqueue without the definition. It accepts any
+   * input, and has no group, key or expiry. Throws `UnknownJobError`.
    *
    * @example
+   * ```ts
    * await mill.enqueue(await mill.jobs.kindOf(id), { orderId: 7 }, { delay: '5m' })
+   * ```
    */
   kindOf(id: string): Promise<JobKind>
   /**
    * Deletes the records of jobs that ended before a time, or longer ago than a duration, with their
-   * journals. Their `keep` option is ignored. Jobs that have not ended stay. The server
-   * reads all jobs that have ended, even in a dry run.
+   * journals. Their `keep` option is ignored. Jobs that have not ended are kept. The server reads
+   * all jobs that have ended, even in a dry run.
    *
    * @example
+   * ```ts
    * await mill.jobs.cleanup({ finishedBefore: '30d', state: 'completed' })
+   * ```
    */
   cleanup(filter: CleanupFilter, options?: Bulk): Promise<Changed>
   /**
-   * Explains why a pending job is not running: it is not due or suspended, its queue is paused, there is
-   * no worker for it, a limit is reached, or other jobs come first. Throws `UnknownJobError`.
+   * Explains why a pending job is not running: it is not due yet, it is suspended, its queue is
+   * paused, there is no worker for it, a limit is reached, or other jobs come first. Throws
+   * `UnknownJobError`.
    *
    * @example
+   * ```ts
    * const { summary, reasons } = await mill.jobs.explain(id)
+   * ```
    */
   explain(id: string): Promise<ExplainReport>
   /**
-   * Events of jobs as they happen: created, started, completed … They come from all processes that
-   * opened their client with `events: true`. The first one is `{ event: 'resync' }`, when the
-   * client has started to listen. Events can get lost, so use them for display, not for application logic. The
-   * iteration ends with `signal`, or when the client closes. Throws `InvalidOptionError` if the client was opened with
-   * `wake: 'poll'`.
+   * Streams job events (`created`, `started`, `completed` and so on) from all processes that opened
+   * their client with `events: true`. The first item is `{ event: 'resync' }`, once the client is
+   * listening. Events can be lost, so use them for display, not for application logic.
+   *
+   * The iteration ends when `signal` aborts or the client closes. Throws `InvalidOptionError` if
+   * the client was opened with `wake: 'poll'`.
    *
    * @example
-   * for await (const news of mill.jobs.events({ signal })) {
-   *   if (news.event === 'dead') alert(`${news.kind} ${news.id} is dead`)
+   * ```ts
+   * for await (const item of mill.jobs.events({ signal })) {
+   *   if (item.event === 'dead') console.warn(`${item.kind} ${item.id} is dead`)
    * }
+   * ```
    */
   events(options?: EventsOptions): AsyncIterable<JobNews>
   /**
-   * Counts jobs by queue and kind, in one snapshot: waiting and why, running, dead, and done in the
-   * last minute. Counts are exact up to 100 000 in a queue. It takes a few milliseconds, but about 300 ms for each
-   * queue in which 100 000 jobs wait. So do not call it in each request, or pass `queue`: then it
-   * reads only those queues.
-   *
-   * @example
-   * const { total, workers } = await mill.jobs.stats()
-   * if (total.due.value > 0 && workers.alive === 0) alert('no worker is running')
+   * Counts jobs by queue and kind, like `stats()`. With `queue`, it reads only those queues, which
+   * is faster.
    */
   stats(options: StatsOptions | undefined): Promise<Stats>
-  stats(): Promise<Stats>
   /**
-   * Counts the jobs that `list` would return. With `queue`, and states other than `completed`, the server reads only
-   * that queue, in one snapshot. Other filters cost as much as for a list.
+   * Counts jobs by queue and kind in one snapshot: waiting (by reason), running, dead, and finished
+   * in the last minute. Counts are exact up to 100 000 per queue.
+   *
+   * It usually takes a few milliseconds, but about 300 ms for each queue with 100 000 waiting jobs.
+   * Do not call it on every request unless you pass `queue`.
    *
    * @example
-   * const { value, exact } = await mill.jobs.count({ queue: 'mail', state: 'pending' }, { upTo: 1_000 })
+   * ```ts
+   * const { total, workers } = await mill.jobs.stats()
+   * if (total.due.value > 0 && workers.alive === 0) console.warn('no worker is running')
+   * ```
+   */
+  stats(): Promise<Stats>
+  /**
+   * Counts the jobs that `list` would return. With `queue`, and states other than `completed`, the
+   * server reads only that queue, in one snapshot. Other filters cost as much as for a list.
+   *
+   * @example
+   * ```ts
+   * const { value, exact } = await mill.jobs.count({ queue: 'mail', state: 'pending' })
+   * ```
    */
   count<K extends JobKind = JobKind>(filter?: JobFilter<K>, options?: CountOptions): Promise<Count>
   /**
-   * How many jobs were enqueued, completed and failed, per time step, and how long they waited and ran,
-   * by queue and kind. The numbers are up to ten seconds old. Jobs that the SQL function `enqueue` created are not
-   * counted.
+   * Returns throughput and latency by queue and kind: how many jobs were enqueued, completed and
+   * failed per interval, and how long they waited and ran. The numbers are up to ten seconds old.
+   * Jobs that the SQL function `enqueue` created are not counted.
    *
    * @example
+   * ```ts
    * const { total, kinds } = await mill.jobs.rates({ last: '1h', every: '1m' })
    * const failed = total.failed.reduce((sum, each) => sum + each, 0)
+   * ```
    */
   rates(options?: RatesOptions): Promise<Rates>
   /**
-   * Throughput, failures, wait time and backlog in 60 to 120 steps, of all jobs or of a queue or kind, as the charts of
-   * the dashboard show them. It is fast for any range, because workers store the sums of each step.
+   * Returns throughput, failures, wait time and backlog in 60 to 120 intervals, as shown in the
+   * dashboard's charts. It covers all jobs, or one queue or kind. It is fast for any range, because
+   * workers store the sums of each interval.
    *
    * @example
+   * ```ts
    * const { steps } = await mill.jobs.timeSeries({ last: '30d', queue: 'mail' })
    * const peak = Math.max(...steps.map(({ backlog }) => backlog?.value ?? 0))
+   * ```
    */
   timeSeries(options?: TimeSeriesOptions): Promise<TimeSeries>
   /**
-   * The same counts since counting began, by queue and kind, for monitoring. Beyond 1 000 pairs of queue
-   * and kind the rest is summed as queue `other` and kind `other`. `millrace/metrics` writes them for
-   * Prometheus.
+   * Returns cumulative counters by queue and kind, for monitoring. Beyond 1 000 pairs of queue and
+   * kind, the rest is summed under queue `other` and kind `other`. `millrace/metrics` exports these
+   * counters for Prometheus.
    *
    * @example
+   * ```ts
    * const died = (await mill.jobs.totals()).reduce((sum, { dead }) => sum + dead, 0)
+   * ```
    */
   totals(): Promise<readonly JobTotals[]>
 }

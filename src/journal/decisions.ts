@@ -5,11 +5,11 @@ import type { Statement } from '../database/statement.ts'
 import { sqlQueueOf } from '../core/stored-queue.ts'
 import type { RawOptions } from '../core/names.ts'
 
-/** Recorded with a manual change: see `mill.decisions`. */
+/** Who made a manual change and why, as recorded in `mill.decisions`. */
 export interface DecisionOptions {
-  /** Who makes the change: at most 1 000 bytes. */
+  /** Who makes the change. At most 1 000 bytes. Default: none. */
   by?: string | undefined
-  /** Why: at most 1 000 bytes. */
+  /** The reason for the change. At most 1 000 bytes. Default: none. */
   why?: string | undefined
 }
 

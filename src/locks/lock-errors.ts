@@ -3,10 +3,11 @@ import { MillraceError, describeValue } from '../errors.ts'
 
 /**
  * The lock is no longer held: it expired before it was renewed, a user released it manually, or its
- * client was closed. Stop the work that it guards.
+ * client was closed. Stop the guarded work.
  */
 export class LockLostError extends MillraceError {
   readonly code = 'LOCK_LOST'
+  /** The name of the lock. */
   readonly lock: string
   /** The token of this lock. The next holder has a larger one. */
   readonly token: number
@@ -21,10 +22,12 @@ export class LockLostError extends MillraceError {
   }
 }
 
-/** The lock did not become free within the time of the option `wait`. */
+/** The lock did not become free within the time set by the `wait` option. */
 export class LockWaitError extends MillraceError {
   readonly code = 'LOCK_WAIT'
+  /** The name of the lock. */
   readonly lock: string
+  /** The `wait` option, in milliseconds. */
   readonly waitMs: number
 
   constructor(lock: string, waitMs: number) {

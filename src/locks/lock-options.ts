@@ -3,23 +3,24 @@ import { checkLeaseDuration, checkDuration } from '../core/time/duration.ts'
 import { checkName, checkOptions } from '../core/names.ts'
 import { InvalidOptionError } from '../errors.ts'
 
-/** Options of `mill.tryLock`. */
+/** Options for `mill.tryLock`. */
 export interface LockOptions {
   /**
-   * How long the lock lasts if it is not renewed. Others wait this long if the process dies. Choose
-   * more than the longest pause that you expect, as for garbage collection or a suspended
-   * container.
+   * How long the lock lasts unless it is renewed, and so how long others wait if this process dies.
+   * Choose a value above the longest pause that you expect, for example from garbage collection or
+   * a suspended container.
    */
   ttl: Duration
-  /** Renew the lock at a third of its `ttl` until it is released. Default true. */
+  /**
+   * Whether to renew the lock automatically, after each third of its `ttl`, until it is released.
+   * Default: `true`.
+   */
   renew?: boolean | undefined
 }
 
-/** Options of `mill.lock` and `mill.withLock`. */
+/** Options for `mill.lock` and `mill.withLock`. */
 export interface LockWaitOptions extends LockOptions {
-  /**
-   * How long to wait for the lock; then the call rejects with `LockWaitError`. Default: no limit.
-   */
+  /** How long to wait for the lock before rejecting with `LockWaitError`. Default: no limit. */
   wait?: Duration | undefined
   /**
    * Stops waiting, and rejects with the signal's reason. It does not release a lock that was taken.

@@ -6,7 +6,7 @@ import type { DecisionOptions } from '../journal/decisions.ts'
 import { InvalidOptionError } from '../errors.ts'
 import { breakLock, listLocks } from './lock-admin-statements.ts'
 
-/** A lock that a process holds, as `mill.locks.list` shows it. */
+/** A lock that a process holds, as listed by `mill.locks.list`. */
 export interface LockRecord {
   readonly name: string
   /** The process that holds it, as `host:pid`. */
@@ -14,34 +14,35 @@ export interface LockRecord {
   readonly token: number
   readonly acquiredAt: Date
   readonly expiresAt: Date
-  /** How many waited for it within the last five seconds. */
+  /** How many callers waited for it within the last five seconds. */
   readonly waiting: number
 }
 
-/** Options of `mill.locks.list`. */
+/** Options for `mill.locks.list`. */
 export interface LockListOptions {
-  /** Only names after this one, in the order of their bytes. Default: from the first. */
+  /** Only names after this one, in byte order. Default: all names. */
   after?: string | undefined
-  /** How many to return at most. Default 1 000, which is also the maximum. */
+  /** The maximum number of locks to return. Default and maximum: 1 000. */
   limit?: number | undefined
 }
 
-/** Shows the locks that are held, and releases one manually. */
+/** Lists the locks that are held, and releases them by force. Available as `mill.locks`. */
 export interface Locks {
-  /** The locks that are held, sorted by name. Throws `InvalidOptionError`. */
+  /** Lists the locks that are held, sorted by name. Throws `InvalidOptionError`. */
   list(options?: LockListOptions): Promise<readonly LockRecord[]>
   /**
-   * Takes a lock from its holder, for example from a process that hangs. Returns false if it was
-   * not held.
+   * Releases a lock by force, for example if its holder hangs. Returns false if it was not held.
    *
-   * The holder learns of it at once by a notification, or else at its next renewal. Until then two
-   * processes may work at the same time, so writes should check the lock's token.
+   * The holder finds out immediately through a notification, or otherwise at its next renewal.
+   * Until then two processes may work at the same time, so writes should check the lock's token.
    *
    * @example
+   * ```ts
    * await mill.locks.release('nightly report')
+   * ```
    */
   release(name: string): Promise<boolean>
-  /** The same, and records who does it and why: see `mill.decisions`. */
+  /** Releases a lock by force, and records `by` and `why` in `mill.decisions`. */
   release(name: string, options?: DecisionOptions): Promise<boolean>
 }
 

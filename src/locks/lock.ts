@@ -8,21 +8,23 @@ import { LockLostError } from './lock-errors.ts'
 import type { RenewableLock, LockRenewal } from './lock-renewal.ts'
 
 /**
- * A lock that this process holds, until it is released or lost.
+ * A distributed lock that this process holds until it is released or lost.
  *
- * A process can be suspended for longer than its lock lasts, and continue without knowing that
- * another one has it. So pass `signal` to the work that the lock guards. Store `token` with the
- * data, and reject writes with an older one.
+ * A process can be suspended for longer than the lock's `ttl`, and resume without knowing that
+ * another process has the lock. So pass `signal` to the guarded work, store `token` with the data,
+ * and reject writes with a lower token.
  *
  * @example
+ * ```ts
  * await using lock = await mill.tryLock('nightly report', { ttl: '30s' })
  * if (lock !== null) await writeReport({ token: lock.token, signal: lock.signal })
+ * ```
  */
 export interface Lock extends AsyncDisposable {
   readonly name: string
   /**
-   * An integer, far below 2^53. Each holder's token is greater than those of all earlier
-   * holders of this name.
+   * The fencing token: an integer far below 2^53. Each holder's token is greater than those of all
+   * earlier holders of this name.
    */
   readonly token: number
   /**
@@ -42,11 +44,10 @@ export interface Lock extends AsyncDisposable {
    */
   renew(ttl?: Duration): Promise<boolean>
   /**
-   * Releases the lock, and wakes the next one that waits for it. Returns false if the lock was lost
-   * before.
+   * Releases the lock, and wakes the next waiter. Returns false if the lock was already lost.
    *
    * Throws `DatabaseError` if the database cannot be reached until the lock expires. The end of an
-   * `await using` block does not throw; the lock then expires by itself.
+   * `await using` block does not throw; the lock then simply expires.
    */
   release(): Promise<boolean>
 }

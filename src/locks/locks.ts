@@ -20,45 +20,53 @@ import { inSection, LOCK_SECTION, registerLock } from '../core/run-scope.ts'
 import { createWarn } from '../core/warn.ts'
 
 /**
- * Locks: one process at a time. A lock is a row in the table `locks`. One statement takes it,
- * renewals keep it, and it expires by itself if its holder dies. Each holder gets a greater token,
- * so that the guarded data can reject a stale writer.
+ * The methods of the client that acquire distributed locks.
+ *
+ * A lock is a row in the `locks` table. It is acquired with one statement, kept by renewals, and
+ * expires if its holder dies. Each holder gets a higher fencing token, so that the guarded resource
+ * can reject a stale writer.
  */
 export interface LockVerbs {
-  /** Lists the locks that are held, and releases one manually. */
+  /** Lists the locks that are held, and releases them by force. */
   readonly locks: Locks
   /**
-   * Takes the lock if it is free. Returns null at once if it is held, or if others wait for it.
-   * `ttl` is required: it is how long others wait if this process dies.
+   * Acquires the lock if it is free. Returns null immediately if it is held, or if others are
+   * waiting for it. `ttl` is required: it is how long others wait if this process dies.
    *
    * Throws `InvalidNameError`, `InvalidOptionError`, and `DatabaseError` if the database cannot be
-   * reached for 10 s.
+   * reached for 10 seconds.
    *
    * @example
+   * ```ts
    * await using lock = await mill.tryLock('nightly report', { ttl: '30s' })
-   * if (lock === null) return
+   * if (lock !== null) await writeReport({ signal: lock.signal })
+   * ```
    */
   tryLock(name: string, options: LockOptions): Promise<Lock | null>
   /**
-   * Waits until the lock is free, and takes it. Callers get it in the order of their calls. While the
-   * database cannot be reached, the call keeps waiting.
+   * Waits until the lock is free, and acquires it. Callers get it in the order of their calls.
+   * While the database cannot be reached, the call keeps waiting.
    *
    * Rejects with `LockWaitError` after `wait`, with the reason of `signal`, or with `ClosedError`
    * if the client is closed. Throws `InvalidNameError` and `InvalidOptionError`.
    *
    * @example
+   * ```ts
    * await using lock = await mill.lock('import', { ttl: '30s', wait: '5m' })
+   * ```
    */
   lock(name: string, options: LockWaitOptions): Promise<Lock>
   /**
-   * Waits like `lock`, calls `fn`, and releases the lock when `fn` has ended. Returns what `fn`
-   * returned.
+   * Runs `fn` while holding a lock, and returns its result. It waits like `lock`, and releases the
+   * lock when `fn` settles.
    *
    * Rejects with the error that `fn` threw, or with `LockLostError` if the lock was lost before
    * `fn` returned.
    *
    * @example
-   * await mill.withLock('import', { ttl: '30s' }, (lock) => importAll({ signal: lock.signal }))
+   * ```ts
+   * await mill.withLock('report', { ttl: '30s' }, (lock) => writeReport({ signal: lock.signal }))
+   * ```
    */
   withLock<T>(
     name: string,

@@ -1,2 +1,8 @@
+/**
+ * A Prometheus exporter for jobs, queues and workers. Start with `metrics`.
+ *
+ * @packageDocumentation
+ */
+
 export { metrics } from './metrics.ts'
 export type { Metrics } from './metrics.ts'

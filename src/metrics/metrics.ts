@@ -5,35 +5,53 @@ import { readSnapshot } from './snapshot.ts'
 import { metricsOf } from './families.ts'
 import { CONTENT_TYPE, formatMetrics } from './text-format.ts'
 
-/** The metrics of a database for Prometheus. */
+/** A Prometheus exporter, as returned by `metrics()`. */
 export interface Metrics {
   /**
    * Handles a Fetch API request, for Hono, Next.js and others.
    *
    * @example
-   * app.get('/metrics', (c) => exporter.fetch(c.req.raw))
+   * ```ts
+   * import { Hono } from 'hono'
+   * import { metrics } from 'millrace/metrics'
+   *
+   * const exporter = metrics(mill)
+   * new Hono().get('/metrics', (c) => exporter.fetch(c.req.raw))
+   * ```
    */
   fetch(request: Request): Promise<Response>
   /**
    * Handles a `node:http` request, for Express, Fastify and others. Never rejects.
    *
    * @example
-   * app.get('/metrics', exporter.node)
+   * ```ts
+   * import { metrics } from 'millrace/metrics'
+   *
+   * app.get('/metrics', metrics(mill).node)
+   * ```
    */
   node(request: IncomingMessage, response: ServerResponse): Promise<void>
-  /** The response body of `fetch` and `node`. Throws `DatabaseError` if the database cannot be read. */
+  /**
+   * Returns the metrics in the Prometheus text format, as `fetch` and `node` send them. Throws
+   * `DatabaseError` if the database cannot be read.
+   */
   text(): Promise<string>
 }
 
 const CACHE_TTL_MS = 10_000
 
 /**
- * Exports the metrics of all processes that use the client's database and schema. Scrape one process only:
- * all report the same values. The result is cached for ten seconds, however many scrapers there are.
+ * Creates a Prometheus exporter for the metrics of all processes that use the client's database and
+ * schema. Scrape one process only: all report the same values. The result is cached for ten
+ * seconds, however many scrapers there are.
  *
  * @example
+ * ```ts
+ * import { createServer } from 'node:http'
  * import { metrics } from 'millrace/metrics'
+ *
  * createServer(metrics(mill).node).listen(9464, '127.0.0.1')
+ * ```
  */
 export function metrics(mill: Mill): Metrics {
   const { clock } = contextOf(mill, 'metrics(await open(database))')

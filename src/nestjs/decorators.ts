@@ -10,7 +10,7 @@ import type {
   OutboxDefinition,
 } from '../index.ts'
 
-/** Compiles only on a method that fits `Expected`. */
+/** A method decorator that compiles only on a method of type `Expected`. */
 export type HandlerDecorator<Expected> = <Method extends Expected>(
   prototype: object,
   method: string | symbol,
@@ -22,9 +22,14 @@ export type HandlerDecorator<Expected> = <Method extends Expected>(
  *
  * @example
  * ```ts
+ * import type { ParsedOf, Run } from 'millrace'
+ * import { Handle } from 'millrace/nestjs'
+ *
  * class Mailer {
  *   @Handle(welcome, { concurrency: 5 })
- *   async send({ email }: ParsedOf<typeof welcome>, run: Run<typeof welcome>) {}
+ *   async send({ userId }: ParsedOf<typeof welcome>, run: Run<typeof welcome>) {
+ *     await sendMail(userId, { signal: run.signal })
+ *   }
  * }
  * ```
  */
@@ -36,13 +41,19 @@ export function Handle<K extends JobKind>(
 }
 
 /**
- * Makes a method of a provider or controller handle many jobs of a kind in one call, as `handleMany` does.
+ * Makes a method of a provider or controller handle many jobs of a kind in one call, as
+ * `handleMany` does.
  *
  * @example
  * ```ts
+ * import type { BatchJob } from 'millrace'
+ * import { HandleMany } from 'millrace/nestjs'
+ *
  * class Indexer {
  *   @HandleMany(index, { size: 100, within: '50ms' })
- *   async add(jobs: readonly BatchJob<typeof index>[], { signal }: Batch) {}
+ *   async add(jobs: readonly BatchJob<typeof index>[]) {
+ *     await search.add(jobs.map(({ input }) => input))
+ *   }
  * }
  * ```
  */
@@ -58,7 +69,22 @@ export function HandleMany<K extends JobKind>(
   )
 }
 
-/** Makes a method of a provider or controller deliver the messages of an outbox. */
+/**
+ * Makes a method of a provider or controller deliver the messages of an outbox.
+ *
+ * @example
+ * ```ts
+ * import { Deliver } from 'millrace/nestjs'
+ *
+ * class Webhooks {
+ *   @Deliver(webhooks)
+ *   async post(message: { orderId: string; status: string }) {
+ *     const response = await fetch(url, { method: 'POST', body: JSON.stringify(message) })
+ *     if (!response.ok) throw new Error(`the receiver responded with ${response.status}`)
+ *   }
+ * }
+ * ```
+ */
 export function Deliver<O extends OutboxDefinition>(
   outbox: O,
   options?: HandlerOptions,

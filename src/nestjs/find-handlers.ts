@@ -11,8 +11,18 @@ type Provider = ReturnType<DiscoveryService['getProviders']>[number]
 type NestModule = NonNullable<ReturnType<ModulesContainer['get']>>
 
 /**
- * The decorated methods of an application as a list of handlers, for tests or a worker of your own.
- * Throws `UnknownKindError` if two methods handle one kind.
+ * Returns the decorated methods of an application as a list of handlers, for tests or a worker of
+ * your own. Throws `UnknownKindError` if two methods handle one kind.
+ *
+ * @example
+ * ```ts
+ * import type { INestApplication } from '@nestjs/common'
+ * import { findHandlers } from 'millrace/nestjs'
+ *
+ * async function runDueJobs(app: INestApplication) {
+ *   await mill.worker().use(findHandlers(app)).run({ until: 'idle' })
+ * }
+ * ```
  */
 export function findHandlers(app: Pick<INestApplicationContext, 'get'>): Handlers<string> {
   return handlersIn(app.get(ModulesContainer, { strict: false })) ?? defineHandlers()

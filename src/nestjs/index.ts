@@ -1,4 +1,10 @@
-/** `millrace/nestjs`: a client to inject, and a worker for the methods of providers. */
+/**
+ * The NestJS integration: an injectable client, and decorators that make provider methods job
+ * handlers. Start with `MillraceModule`.
+ *
+ * @packageDocumentation
+ */
+
 export { MillraceModule } from './millrace-module.ts'
 export { InjectMill, MILL } from './inject-mill.ts'
 export { InjectWorker, WORKER } from './inject-worker.ts'

@@ -4,10 +4,19 @@ import { Inject } from '@nestjs/common'
 export const MILL: symbol = Symbol.for('millrace.mill')
 
 /**
- * Injects the client.
+ * Injects the Millrace client into a constructor parameter or a property.
  *
  * @example
- * constructor(@InjectMill() private readonly mill: Mill) {}
+ * ```ts
+ * import { Injectable } from '@nestjs/common'
+ * import type { Mill } from 'millrace'
+ * import { InjectMill } from 'millrace/nestjs'
+ *
+ * @Injectable()
+ * class Users {
+ *   constructor(@InjectMill() private readonly mill: Mill) {}
+ * }
+ * ```
  */
 export function InjectMill(): PropertyDecorator & ParameterDecorator {
   return Inject(MILL)

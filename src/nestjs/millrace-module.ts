@@ -20,11 +20,17 @@ const ConfigurableModule: ConfigurableModuleCls<
   .build().ConfigurableModuleClass
 
 /**
- * Opens a client that every module can inject, and runs a worker for all decorated methods. Import it
- * once, with `forRoot` or `forRootAsync`.
+ * The NestJS module of Millrace. It opens a client that every module can inject, and runs a worker
+ * for all decorated methods. Import it once, with `forRoot` or `forRootAsync`.
  *
  * @example
- * imports: [MillraceModule.forRoot({ database: { env: 'DATABASE_URL' } })]
+ * ```ts
+ * import { Module } from '@nestjs/common'
+ * import { MillraceModule } from 'millrace/nestjs'
+ *
+ * @Module({ imports: [MillraceModule.forRoot({ database: { env: 'DATABASE_URL' } })] })
+ * class AppModule {}
+ * ```
  */
 export class MillraceModule extends ConfigurableModule {}
 

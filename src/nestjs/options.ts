@@ -1,11 +1,17 @@
 import { InvalidOptionError } from '../index.ts'
 import type { Database, OpenOptions, WorkerOptions } from '../index.ts'
 
-/** The options of `open()`, and two more. The default `logger` is Nest's logger. */
+/**
+ * Options for `MillraceModule`: those of `open()`, plus `database` and `worker`. The default
+ * `logger` is Nest's logger.
+ */
 export interface MillraceModuleOptions extends OpenOptions {
   /** The first argument of `open()`: `{ env: 'DATABASE_URL' }`, a URL, a pool, or `'memory:'`. */
   database: Database
-  /** The options of `mill.worker()`, including `middleware`. False: this process runs no jobs. */
+  /**
+   * The options of `mill.worker()`, including `middleware`. With `false`, this process runs no
+   * jobs. Default: a worker with default options.
+   */
   worker?: WorkerOptions | boolean | undefined
 }
 

@@ -15,13 +15,15 @@ import { commonAttributes, commonValue, SCHEMA_URL, spanName } from './attribute
 import { createInstruments } from './instruments.ts'
 import { contextOf, linksTo, spanContextFrom } from './trace-context.ts'
 
+/** Options for `tracing`. */
 export interface TracingOptions {
   /**
    * Makes each run a child of the span that enqueued its job, so that one trace leads from the
-   * request to the job. Default false: each run starts its own trace, with a link to that span.
+   * request to the job. Default: `false`, so each run starts its own trace, with a link to that
+   * span.
    */
   parent?: boolean | undefined
-  /** Creates a span for each statement that records the outcomes of runs. Default false. */
+  /** Creates a span for each statement that records the outcomes of runs. Default: `false`. */
   settle?: boolean | undefined
 }
 
@@ -29,14 +31,19 @@ export interface TracingOptions {
  * Traces jobs with OpenTelemetry: a span for each enqueue and one for each run, and the metrics of
  * messaging clients. Spans that a handler creates are children of the run's span.
  *
- * Register your OpenTelemetry SDK before you call `open`. Names and attributes follow version 1.44.0
- * of the semantic conventions for messaging. These are still in development, so names may change.
+ * Register your OpenTelemetry SDK before you call `open`. Names and attributes follow version
+ * 1.44.0 of the semantic conventions for messaging. These are still in development, so names may
+ * change.
  *
  * Throws `InvalidOptionError`.
  *
  * @example
+ * ```ts
+ * import { open } from 'millrace'
  * import { tracing } from 'millrace/otel'
+ *
  * const mill = await open({ env: 'DATABASE_URL' }, { tracing: tracing() })
+ * ```
  */
 export function tracing(options: TracingOptions = {}): Tracing {
   for (const [name, value] of Object.entries(options)) {

@@ -14,36 +14,36 @@ import type { QueueLimits } from '../jobs/define/limits.ts'
 // (`turns.ts`).
 
 /**
- * Options of `defineOutbox`. Only `message` is required. `queue`, `retry`, `lease`, `timeout` and
+ * Options for `defineOutbox`. Only `message` is required. `queue`, `retry`, `lease`, `timeout` and
  * `keep` work as for jobs.
  */
 export interface OutboxOptions<S extends Schema> extends Pick<
   StampedOptions,
   'queue' | 'retry' | 'lease' | 'timeout' | 'keep'
 > {
-  /** The schema of a message: any Standard Schema, `typed<T>()` or `jsonOf<T>()`. */
+  /** The schema of a message: a Standard Schema, `typed<T>()` or `jsonOf<T>()`. */
   message: S & MustStoreJson<S, 'message'>
   /**
-   * Gets the parsed message and returns its key. Messages with the same key are delivered one after
-   * another, in the order of their commits. If it returns undefined, or is omitted, the message
-   * has no key and no order.
+   * Returns the ordering key of a parsed message. Messages with the same key are delivered one
+   * after another, in commit order. If it is omitted or returns `undefined`, the message has no key
+   * and is unordered.
    */
   key?: ((message: SchemaOut<S>) => string | undefined) | undefined
   /**
    * What happens to the later messages of a key when one is dead, because it failed too often or
    * gave up.
    *
-   * - `'continue'` (the default): they are delivered. If the dead message is sent again, it goes
-   *   before those that still wait.
-   * - `'halt'`: they wait until you send the dead message again (`mill.jobs.retry`), skip it
+   * - `'continue'` (the default): they are delivered. If the dead message is retried, it goes ahead
+   *   of those that are still waiting.
+   * - `'halt'`: they wait until you retry the dead message (`mill.jobs.retry`), skip it
    *   (`mill.outboxes.skip`), or its record is deleted.
    */
   onDead?: 'continue' | 'halt' | undefined
-  /** The group of a message, as for a job. The groups of the queue take turns. */
+  /** The group of a message, as for a job. The groups of the queue take turns. Default: none. */
   group?: string | ((message: SchemaOut<S>) => string | undefined) | undefined
-  /** How much of a rate limit each attempt uses. Default 1. */
+  /** How many units of a rate limit each attempt uses. Default: 1. */
   cost?: number | ((message: SchemaOut<S>) => number | undefined) | undefined
-  /** Limits of the outbox's `queue`, for all workers together. */
+  /** Limits for the outbox's `queue`, across all workers. Default: none. */
   limits?: QueueLimits | undefined
 }
 
@@ -59,22 +59,27 @@ const KIND_OPTIONS = ['queue', 'retry', 'lease', 'timeout', 'keep', 'limits'] as
 const DERIVABLE_OPTIONS = ['group', 'cost'] as const
 
 /**
- * Defines an outbox: messages for other services, each delivered after the commit of its
- * transaction, at least once. Export it, and use it both to send (`mill.send`) and to deliver
+ * Defines an outbox: messages for other services, each delivered at least once after its
+ * transaction commits. Export it, and use it both to send (`mill.send`) and to deliver
  * (`mill.worker().deliver`).
  *
- * A message is checked when it is sent, and parsed again before it is delivered. Each one is a job
- * whose kind has the name of the outbox, so `mill.jobs` shows and changes messages too.
+ * A message is validated when it is sent, and parsed again before it is delivered. Each one is a
+ * job whose kind has the name of the outbox, so `mill.jobs` shows and changes messages too.
  *
  * Throws `InvalidNameError` for a name that is blank, longer than 200 bytes or begins with
- * `millrace.`, and `InvalidOptionError` for an unknown option or a value that is not allowed.
+ * `millrace.`, and `InvalidOptionError` for an unknown option or an invalid value.
  *
  * @example
+ * ```ts
+ * import { defineOutbox } from 'millrace'
+ * import { z } from 'zod'
+ *
  * export const webhooks = defineOutbox('webhooks', {
- *   message: z.object({ order: z.number(), status: z.string() }),
- *   key: ({ order }) => `order-${order}`,
+ *   message: z.object({ orderId: z.string(), status: z.string() }),
+ *   key: ({ orderId }) => orderId,
  *   retry: { failures: 20 },
  * })
+ * ```
  */
 export function defineOutbox<const Name extends string, S extends Schema>(
   name: Name,

@@ -20,16 +20,16 @@ export interface HaltedKey {
    */
   readonly id: string
   readonly deadSince: Date
-  /** How many later messages wait. Counts to 1 000 at most. */
+  /** How many later messages wait. Capped at 1 000. */
   readonly waiting: number
 }
 
-/** An outbox with messages that have a key and are not delivered yet. */
+/** The message counts of an outbox that has undelivered messages with a key. */
 export interface OutboxNumbers {
   readonly outbox: string
   /** Messages that wait for their turn, for a worker or for a retry. */
   readonly waiting: Count
-  /** Messages that a worker delivers at this moment, also those without a key. */
+  /** Messages that are being delivered, including those without a key. */
   readonly running: number
   /** Keys with such messages. */
   readonly keys: Count
@@ -37,40 +37,49 @@ export interface OutboxNumbers {
   readonly halted: Count
 }
 
-/** Shows outboxes, and continues halted keys. Messages are jobs, so everything else is in `mill.jobs`. */
+/**
+ * Inspects outboxes, and unblocks halted keys. Available as `mill.outboxes`. Messages are jobs, so
+ * use `mill.jobs` for everything else.
+ */
 export interface Outboxes {
   /**
-   * Lists the outboxes with messages that wait, run or are halted, in the order of their names; at most
-   * 1 000. It counts 20 000 messages at most, the same number of each outbox. Messages without a key are
-   * plain jobs: an outbox that has only such messages is not listed.
+   * Lists up to 1 000 outboxes that have waiting, running or halted messages, sorted by name. It
+   * counts at most 20 000 messages, divided equally among the outboxes. Messages without a key are
+   * plain jobs, so an outbox that has only such messages is not listed.
    *
    * @example
+   * ```ts
    * for (const { outbox, waiting, halted } of await mill.outboxes.list()) {
-   *   console.log(`${outbox}: ${waiting.value} messages wait, ${halted.value} keys are halted`)
+   *   console.log(`${outbox}: ${waiting.value} waiting messages, ${halted.value} halted keys`)
    * }
+   * ```
    */
   list(): Promise<readonly OutboxNumbers[]>
   /**
-   * Lists the halted keys of one outbox, or of all; at most 1 000.
+   * Lists up to 1 000 halted keys, of one outbox or of all.
    *
    * @example
+   * ```ts
    * for (const { key, id, waiting } of await mill.outboxes.halted(webhooks)) {
-   *   console.log(`${key}: ${waiting} wait for ${id}`)
+   *   console.log(`${key}: ${waiting} messages are waiting for ${id}`)
    * }
+   * ```
    */
   halted(outbox?: OutboxDefinition | string): Promise<readonly HaltedKey[]>
   /**
    * Skips the dead message of a halted key, so that later ones are delivered. The message stays
-   * dead. If you send it again, it goes before those that still wait.
+   * dead. If you retry it, it goes ahead of those that are still waiting.
    *
    * Returns the message that was skipped, or null if the key is not halted. Throws
    * `InvalidNameError`.
    *
    * @example
+   * ```ts
    * await mill.outboxes.skip(webhooks, 'order-7')
+   * ```
    */
   skip(outbox: OutboxDefinition | string, key: string): Promise<{ readonly id: string } | null>
-  /** The same, and records who does it and why: see `mill.decisions`. */
+  /** Skips the dead message of a halted key, and records `by` and `why` in `mill.decisions`. */
   skip(
     outbox: OutboxDefinition | string,
     key: string,

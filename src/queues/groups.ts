@@ -11,27 +11,34 @@ import { decodeLimits } from './limit-status.ts'
 import { GROUP_COUNT_LIMIT, listGroups } from './status-statements.ts'
 import type { GroupRow } from './status-statements.ts'
 
-/** A group of a queue. */
+/** A group of a queue, as listed by `mill.queues.groups`. */
 export interface GroupRecord {
   readonly group: string
   readonly running: number
-  /** Exact up to 10 000. */
+  /** The number of due jobs, exact up to 10 000. */
   readonly due: Count
   readonly oldestDueAt: Date | null
-  /** The group itself is paused. A pause of its queue does not show here. */
+  /** Whether the group itself is paused. A pause of its queue is not reflected here. */
   readonly paused: boolean
   /** No job of the group starts before this time, because a run threw `RateLimited`. */
   readonly heldUntil: Date | null
-  /** Its own limits from `queues.limit`. Null: `perGroup` of the queue applies. */
+  /** Its own limits from `queues.limit`. Null if the queue's `perGroup` applies. */
   readonly override: Limits | null
 }
 
+/** Options for `mill.queues.groups`. */
 export interface GroupListOptions {
-  /** Starts at this name, or at the next one if there is no such group. Names are sorted by their bytes in UTF-8. */
+  /**
+   * Starts at this name, or at the next one if there is no such group. Names are sorted by their
+   * bytes in UTF-8. Default: the first group.
+   */
   from?: string | undefined
-  /** The page size, default 100. If set, it also limits the total of an iteration. */
+  /**
+   * The page size. If you set it, it also limits the total number of items in an iteration.
+   * Default: pages of 100, and no limit on an iteration.
+   */
   limit?: number | undefined
-  /** Where to continue: `next` of the previous page. */
+  /** Where to continue: `next` from the previous page. Default: the first page. */
   cursor?: Cursor | string | undefined
 }
 

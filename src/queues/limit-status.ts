@@ -10,32 +10,36 @@ import type { RestrictedRow } from './status-statements.ts'
 
 /** The limits of a queue, and their current use. In each rate, `per` is in milliseconds. */
 export interface LimitStatus {
-  /** From the option `limits` of its kinds. */
+  /** The limits declared in the `limits` option of its kinds. */
   readonly declared: QueueLimits
-  /** From `queues.limit`. */
+  /** The limits set with `queues.limit`. */
   readonly override: QueueLimits
-  /** Who set the override, and why. */
+  /** Who set the override. */
   readonly overrideBy: string | null
+  /** Why the override was set. */
   readonly overrideWhy: string | null
-  /** What applies: each member of the override, and the declared ones for the rest. */
+  /** The limits in effect: each field of the override, and the declared value for the rest. */
   readonly effective: QueueLimits
   /** No job of the queue starts before this time, because a run threw `RateLimited`. */
   readonly heldUntil: Date | null
   /** Its running jobs, in all workers. */
   readonly running: number
-  /** It has due jobs, and they wait because of limits or holds. More workers would not help. */
+  /** Whether due jobs are waiting because of limits or holds. More workers would not help. */
   readonly isWaiting: boolean
-  /** Workers whose runs the limits do not count. If that lasts, they run an older release. */
+  /** Workers whose runs the limits do not count. If this persists, they run an older release. */
   readonly uncountedWorkers: readonly string[]
 }
 
-/** What limits, holds and paused groups add to the record of a queue. */
+/** The fields of a queue record that describe its limits, holds and paused groups. */
 export interface Restrictions {
-  /** Absent if the queue has no limits, and neither it nor a group had a hold lately. */
+  /**
+   * The limits and their use. Absent if the queue has no limits, and neither it nor a group had a
+   * hold recently.
+   */
   readonly limits?: LimitStatus
   /**
-   * How many due jobs its limits, holds and paused groups allow to start within a second. At least 1 while a job
-   * waits for a rate. Absent if it has none of these.
+   * How many due jobs may start within a second, given the queue's limits, holds and paused groups.
+   * At least 1 while a job is waiting for a rate limit. Absent if the queue has none of these.
    */
   readonly startable?: number
 }

@@ -22,32 +22,40 @@ import { overrideLimits } from './limit-statements.ts'
 import { readRestrictions } from './limit-status.ts'
 import type { Restrictions } from './limit-status.ts'
 
-/** A queue, and whether it is paused. */
+/** A queue with its pause state, defaults and limits, as listed by `mill.queues.list`. */
 export interface QueueRecord extends Restrictions {
   readonly queue: string
   readonly paused: boolean
   readonly pausedSince: Date | null
-  /** Who paused it. Null: it is not paused, or the caller passed no `by`. */
+  /** Who paused it. Null if it is not paused, or the caller passed no `by`. */
   readonly pausedBy: string | null
   readonly pausedWhy: string | null
-  /** The defaults for its new jobs. Null: none are set. */
+  /** The defaults for its new jobs. Null if none are set. */
   readonly defaults: QueueDefaults | null
 }
 
+/** Options for `mill.queues.next`. */
 export interface NextOptions {
-  /** How many jobs, at most 1 000. Default 50. */
+  /** The maximum number of jobs to return, up to 1 000. Default: 50. */
   limit?: number | undefined
-  /** Only the jobs of this group. */
+  /** Only the jobs of this group. Default: all groups. */
   group?: string | undefined
 }
 
+/** Options for a change that can apply to one group of a queue. */
 export interface GroupDecisionOptions extends DecisionOptions {
-  /** Applies the change to this group of the queue only. An explicit undefined is an error. */
+  /**
+   * Applies the change only to this group. An explicit `undefined` is an error. Default: the whole
+   * queue.
+   */
   group?: string
 }
 
+/** Options for `mill.queues.resume`. */
 export interface ResumeOptions extends GroupDecisionOptions {
-  /** Ends only the pause: a hold after `RateLimited` lasts until its time. Default false. */
+  /**
+   * Ends only the pause, and keeps a hold set by `RateLimited` until it expires. Default: `false`.
+   */
   keepHold?: boolean | undefined
 }
 
@@ -55,48 +63,68 @@ export interface ResumeOptions extends GroupDecisionOptions {
 export type NextJob = Extract<JobSummary, { readonly state: 'pending' }>
 
 /**
- * Pauses queues and sets their defaults. You do not create queues: a queue exists as soon as a job
- * names it.
+ * Pauses queues, and sets their limits and defaults. Available as `mill.queues`.
+ *
+ * You do not create queues: a queue exists as soon as a job names it.
  */
 export interface Queues {
   /** Lists the queues that have waiting jobs, workers or settings. */
   list(): Promise<readonly QueueRecord[]>
   /**
    * Lists the due jobs of a queue in the order in which workers take them: by priority, then by due
-   * time, then by id. It is fast, however many jobs are due. A paused queue lists those that a
-   * resume would release.
+   * time, then by id. It is fast, however many jobs are due. For a paused queue, it lists the jobs
+   * that would run if you resumed it.
    *
-   * A worker runs only the kinds that it handles. While several priorities wait, it also keeps every
-   * fourth slot for a lower one (`fairness`), so some jobs start earlier than their position
-   * suggests. Groups take turns: the list has the first job of each, then the second.
+   * A worker runs only the kinds that it handles. While jobs of multiple priorities are waiting, it
+   * also reserves every fourth slot for a lower one (`fairness`), so some jobs start earlier than
+   * their position suggests. Groups take turns: the list has the first job of each, then the
+   * second.
    *
    * @example
+   * ```ts
    * const [first] = await mill.queues.next('mail', { limit: 1 })
+   * ```
    */
   next(queue: string, options?: NextOptions): Promise<readonly NextJob[]>
   /**
-   * Pauses a queue. Within a second no worker takes jobs from it any more. Running jobs continue, and
-   * you can still enqueue. Pausing a paused queue changes nothing. Throws `InvalidOptionError` for a
+   * Pauses a queue. Workers stop claiming its jobs within a second. Running jobs continue, and you
+   * can still enqueue. Pausing a paused queue changes nothing. Throws `InvalidOptionError` for a
    * pattern such as `'*'`.
    *
    * @example
-   * await mill.queues.pause('mail', { by: 'ada', why: 'the provider is down' })
+   * ```ts
+   * await mill.queues.pause('mail')
+   * ```
    */
   pause(queue: string): Promise<void>
-  /** The same for one `group`, or with who does it and why: see `mill.decisions`. */
-  pause(queue: string, options?: GroupDecisionOptions): Promise<void>
-  /** Ends a pause and a hold. Within a second workers take jobs from the queue again. Paused groups stay paused. */
-  resume(queue: string): Promise<void>
-  /** The same for one `group`, or with who does it and why: see `mill.decisions`. */
-  resume(queue: string, options?: ResumeOptions): Promise<void>
   /**
-   * Sets limits of a queue for all workers together. Each member overrides the one that its kinds declare, and null
-   * means no limit. The call replaces the previous override; `{}` removes it. A deploy does not change it.
-   *
-   * It applies from the next claim on, also to jobs that already wait. Throws `InvalidOptionError`.
+   * Pauses a queue or one of its groups, and records `by` and `why` in `mill.decisions`.
    *
    * @example
+   * ```ts
+   * await mill.queues.pause('mail', { group: 'acme', by: 'ada', why: 'unpaid invoice' })
+   * ```
+   */
+  pause(queue: string, options?: GroupDecisionOptions): Promise<void>
+  /**
+   * Resumes a paused queue, and ends a hold set by `RateLimited`. Workers claim its jobs again
+   * within a second. Paused groups stay paused.
+   */
+  resume(queue: string): Promise<void>
+  /** Resumes a queue or one of its groups, and records `by` and `why` in `mill.decisions`. */
+  resume(queue: string, options?: ResumeOptions): Promise<void>
+  /**
+   * Overrides the limits of a queue, across all workers. Each field overrides the value that the
+   * queue's kinds declare, and `null` means no limit. The call replaces the previous override, and
+   * `{}` removes it. A deploy does not change it.
+   *
+   * It takes effect at the next claim, including for jobs that are already waiting. Throws
+   * `InvalidOptionError`.
+   *
+   * @example
+   * ```ts
    * await mill.queues.limit('sync', { concurrency: 5, rate: { limit: 100, per: '1m' } })
+   * ```
    */
   limit(
     queue: string,
@@ -104,10 +132,12 @@ export interface Queues {
     options?: DecisionOptions & { group?: never },
   ): Promise<void>
   /**
-   * The same for one group, in place of `perGroup`.
+   * Overrides the limits of one group, which then apply instead of the queue's `perGroup`.
    *
    * @example
+   * ```ts
    * await mill.queues.limit('sync', { concurrency: 10 }, { group: 'acme' })
+   * ```
    */
   limit(
     queue: string,
@@ -118,21 +148,27 @@ export interface Queues {
    * Lists the groups of a queue that have pending or running jobs, or settings. Sorted by name.
    *
    * @example
-   * for await (const { group, running, due } of mill.queues.groups('sync')) …
+   * ```ts
+   * for await (const { group, running, due } of mill.queues.groups('sync')) {
+   *   console.log(group, running, due.value)
+   * }
+   * ```
    */
   groups(queue: string, options?: GroupListOptions): Listing<GroupRecord>
   /**
    * Sets defaults for new jobs of a queue. They apply where neither `enqueue` nor the kind sets an
    * option. They replace the defaults that were set before; `{}` removes them.
    *
-   * Jobs that this client enqueues have them at once. Other clients know them within a second if they
-   * have a worker, and otherwise within five. Throws `InvalidOptionError`.
+   * This client applies them immediately. Other clients apply them within a second if they have a
+   * worker, and otherwise within five seconds. Throws `InvalidOptionError`.
    *
    * @example
+   * ```ts
    * await mill.queues.set('mail', { priority: 'low', retry: { failures: 3 } })
+   * ```
    */
   set(queue: string, defaults: QueueDefaults): Promise<void>
-  /** The same, and records who does it and why: see `mill.decisions`. */
+  /** Sets defaults for new jobs of a queue, and records `by` and `why` in `mill.decisions`. */
   set(queue: string, defaults: QueueDefaults, options?: DecisionOptions): Promise<void>
 }
 

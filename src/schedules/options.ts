@@ -13,10 +13,10 @@ import { readTiming } from './time/timing.ts'
 import type { Timing } from './time/timing.ts'
 
 /**
- * Options of `mill.schedule`: when it fires, which job it enqueues, and options of the job as for
+ * Options for `mill.schedule`: when it fires, which job it enqueues, and job options like those of
  * `enqueue`. Pass `cron` or `every`.
  *
- * - `cron`: 5 fields (minute, hour, day, month, weekday), or 6 with seconds first. Fields take
+ * - `cron`: 5 fields (minute, hour, day, month, weekday), or 6 with seconds first. Fields accept
  *   lists, ranges, steps, names, `L`, `W` and `#`. Or one of `@hourly`, `@daily`, `@weekly`,
  *   `@monthly`, `@yearly`. `timezone` is an IANA name, by default UTC.
  * - `every`: a duration of at least 100 ms, counted from the registration. `cron: '@every 5m'`
@@ -26,22 +26,28 @@ export type ScheduleOptions<K extends JobKind> = OneOf<
   { cron: string; timezone?: string | undefined } | { every: Duration }
 > &
   Omit<StampedOptions, 'expires'> & {
+    /** The kind of job to enqueue. */
     kind: K
-    /** How long a job may wait after the schedule fired. Then it is dead. Default: no limit. */
+    /**
+     * How long after the schedule fires a job may stay pending before it is dead. Default: no
+     * limit.
+     */
     expires?: Duration | undefined
-    /** The dedup key of the jobs, or `{ key, scope, due }`. Default: those of the kind. */
+    /**
+     * The deduplication key of the jobs, or `{ key, scope, due }`. Default: the kind's settings.
+     */
     dedup?: EnqueueDedup | undefined
     /**
-     * What happens to the times that passed while no worker ran.
+     * What to do about fire times that were missed while no worker was running.
      *
-     * - `'last'` (the default): the latest one gets a job.
-     * - `'skip'`: none gets a job, except one that is at most 10 s late.
-     * - `{ all: n }`: the latest `n` get a job each, with `n` from 1 to 1 000.
+     * - `'last'` (the default): enqueue a job for the latest one.
+     * - `'skip'`: enqueue none, unless one is at most 10 seconds late.
+     * - `{ all: n }`: enqueue a job for each of the latest `n`, from 1 to 1 000.
      */
     catchUp?: CatchUp | undefined
     /**
-     * With `'skip'`, the schedule does not fire while its last job is pending or running. Default
-     * `'allow'`.
+     * Whether jobs of this schedule may overlap. With `'skip'`, the schedule does not fire while
+     * its last job is pending or running. Default: `'allow'`.
      */
     overlap?: 'allow' | 'skip' | undefined
   } & (undefined extends InputOf<K>

@@ -5,12 +5,12 @@ import type { Timing } from './time/timing.ts'
 import { queueFields } from '../core/stored-queue.ts'
 
 /**
- * Which of the times that passed while no worker ran get a job: none (`'skip'`), the latest
- * (`'last'`), or the latest `n` (`{ all: n }`).
+ * Which missed fire times of a schedule get a job: none (`'skip'`), the latest (`'last'`), or the
+ * latest `n` (`{ all: n }`). A time is missed if no worker was running.
  */
 export type CatchUp = 'skip' | 'last' | { readonly all: number }
 
-/** A schedule, as `mill.schedule` returns it and `mill.schedules.list` lists it. */
+/** A schedule, as returned by `mill.schedule` and `mill.schedules.list`. */
 export interface ScheduleRecord {
   readonly name: string
   readonly kind: string
@@ -26,7 +26,10 @@ export interface ScheduleRecord {
   readonly overlap: 'allow' | 'skip'
   /** When it fires next. Null while it is paused, or if it never fires again. */
   readonly nextFireAt: Date | null
-  /** The last time at which it enqueued a job, regular or by `runNow`. Null if it never did. */
+  /**
+   * The last time at which it enqueued a job, on schedule or through `runNow`. Null if it never
+   * did.
+   */
   readonly lastFireAt: Date | null
   /** The last job that it enqueued, or the job into which that one was merged. */
   readonly lastJobId: string | null

@@ -1,9 +1,10 @@
 import { recogniseInAllCopies } from '../core/copies.ts'
 import { MillraceError, describeValue } from '../errors.ts'
 
-/** There is no schedule of this name. */
+/** No schedule has this name. */
 export class UnknownScheduleError extends MillraceError {
   readonly code = 'UNKNOWN_SCHEDULE'
+  /** The name that was not found. */
   readonly schedule: string
 
   constructor(schedule: string) {

@@ -35,39 +35,47 @@ import { warnAboutUndefined } from '../jobs/inspect/filter.ts'
 // (`fire/`). `time/` computes the times, also where clocks change.
 
 /**
- * Shows schedules, and pauses, resumes, removes or runs them. Workers follow a change within a
- * second.
+ * Lists, pauses, resumes, removes and triggers schedules. Available as `mill.schedules`. Workers
+ * pick up a change within a second.
  */
 export interface Schedules {
-  /** All schedules, sorted by name. */
+  /** Lists all schedules, sorted by name. */
   list(): Promise<readonly ScheduleRecord[]>
-  /** These schedules with their next five times and last jobs, in two statements. Unknown names are left out. */
+  /**
+   * Returns the named schedules, each with its next five fire times and its last job. It uses two
+   * statements, and omits unknown names.
+   */
   overview(names: readonly string[]): Promise<readonly ScheduleOverview[]>
   /**
-   * The next times at which the schedule fires: 5, or `count`, at most 1 000. For a paused
-   * schedule, those that it would have if you resumed it now. Throws `UnknownScheduleError`.
+   * Returns the next fire times of a schedule: 5 by default, and at most 1 000. For a paused
+   * schedule, it returns the times that would apply if you resumed it now. Throws
+   * `UnknownScheduleError`.
    *
    * @example
-   * await mill.schedules.next('totals', 3)
+   * ```ts
+   * await mill.schedules.next('report', 3)
+   * ```
    */
   next(name: string, count?: number): Promise<readonly Date[]>
   /**
-   * Stops the schedule until `resume`. Registering it again does not resume it. Throws
+   * Pauses a schedule until you call `resume`. Registering it again does not resume it. Throws
    * `UnknownScheduleError`.
    */
   pause(name: string): Promise<void>
-  /** The same, and records who does it and why: see `mill.decisions`. */
+  /** Pauses a schedule, and records `by` and `why` in `mill.decisions`. */
   pause(name: string, options?: DecisionOptions): Promise<void>
   /**
-   * Ends a pause. The schedule fires at its next time from now on; missed times are not caught up.
+   * Resumes a paused schedule. It fires at its next regular time; missed times are not caught up.
    * Throws `UnknownScheduleError`.
    */
   resume(name: string): Promise<void>
-  /** The same, and records who does it and why: see `mill.decisions`. */
+  /** Resumes a schedule, and records `by` and `why` in `mill.decisions`. */
   resume(name: string, options?: DecisionOptions): Promise<void>
-  /** Removes the schedule. Jobs that it has enqueued stay. Returns false if there was none. */
+  /**
+   * Removes a schedule, but not the jobs that it has enqueued. Returns `false` if it did not exist.
+   */
   remove(name: string): Promise<boolean>
-  /** The same, and records who does it and why: see `mill.decisions`. */
+  /** Removes a schedule, and records `by` and `why` in `mill.decisions`. */
   remove(name: string, options?: DecisionOptions): Promise<boolean>
   /**
    * Enqueues the schedule's job now, even if the schedule is paused. Its next regular time does not
@@ -75,42 +83,48 @@ export interface Schedules {
    * that it is never a regular time. Throws `UnknownScheduleError`.
    *
    * @example
-   * const { id } = await mill.schedules.runNow('totals')
+   * ```ts
+   * const { id } = await mill.schedules.runNow('report')
+   * ```
    */
   runNow(name: string): Promise<EnqueueResult>
-  /** The same, and records who does it and why: see `mill.decisions`. */
+  /** Enqueues the schedule's job now, and records `by` and `why` in `mill.decisions`. */
   runNow(name: string, options?: DecisionOptions): Promise<EnqueueResult>
   /**
-   * Removes all schedules whose names are not in `declared`, so that schedules that you delete from
-   * the code stop. Returns the names of those that it removed; with `dryRun` it only returns them.
+   * Removes all schedules whose names are not in `declared`, so that a schedule stops when you
+   * delete it from your code. Returns the removed names.
    *
-   * If several applications share a namespace, begin the names of each with its own `prefix`: then
-   * the schedules of the others stay.
+   * If multiple applications share the tables, give each its own name `prefix`, so that it does not
+   * remove the schedules of the others.
    *
    * @example
+   * ```ts
    * const declared = await Promise.all([
-   *   mill.schedule('billing/dunning', { cron: '0 6 * * *', kind: dun }),
-   *   mill.schedule('billing/sweep', { every: '1h', kind: sweep }),
+   *   mill.schedule('billing/report', { cron: '0 6 * * *', kind: report }),
+   *   mill.schedule('billing/sweep', { every: '1h', kind: sweep, input: { max: 500 } }),
    * ])
    * const names = declared.map(({ name }) => name)
    * await mill.schedules.prune(names, { prefix: 'billing/' })
+   * ```
    */
   prune(declared: Iterable<string>, options?: PruneOptions): Promise<readonly string[]>
 }
 
-/** A schedule, as `mill.schedules.overview` returns it. */
+/**
+ * A schedule with its next fire times and its last job, as returned by `mill.schedules.overview`.
+ */
 export interface ScheduleOverview extends ScheduleRecord {
-  /** As `mill.schedules.next` returns them. */
+  /** The next five fire times, as returned by `mill.schedules.next`. */
   readonly next: readonly Date[]
-  /** Null if it has enqueued none, or the record was deleted. */
+  /** The last job that it enqueued. Null if it has enqueued none, or the record was deleted. */
   readonly lastJob: JobSummary | null
 }
 
-/** Options of `mill.schedules.prune`. */
+/** Options for `mill.schedules.prune`. */
 export interface PruneOptions {
   /** Only schedules whose names begin with this string, which must not be empty. Default: all. */
   prefix?: string | undefined
-  /** Removes nothing, and returns the names only. Default false. */
+  /** Returns the names without removing anything. Default: `false`. */
   dryRun?: boolean | undefined
 }
 

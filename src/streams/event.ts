@@ -15,7 +15,7 @@ import type { StoredEvent } from './inspect/read-statements.ts'
 import { sourceOf } from './stream.ts'
 import { InvalidEventError } from './stream-errors.ts'
 
-/** An event, as `subscribe`, `consume` and `mill.streams.read` return it. */
+/** An event of a stream, as returned by `subscribe`, `consume` and `mill.streams.read`. */
 export interface StreamEvent<Data = unknown> {
   /**
    * Its position in the stream: 1, 2, 3 and so on, without gaps. It never changes, and no other

@@ -7,7 +7,7 @@ import { checkFrom } from './consume/position.ts'
 import type { From } from './consume/position.ts'
 import { sourceOf } from './stream.ts'
 
-/** Options of `mill.subscribe`. */
+/** Options for `mill.subscribe`. */
 export interface SubscribeOptions {
   /**
    * The name of the consumer. Its position in the stream is saved under this name, and only one
@@ -15,8 +15,8 @@ export interface SubscribeOptions {
    */
   as: string
   /**
-   * Where a new consumer begins. One that has saved a position continues there. Default: at the
-   * first event.
+   * Where a new consumer begins. A consumer with a saved offset continues from that offset.
+   * Default: at the first event.
    */
   from?: From | undefined
   /**
@@ -30,17 +30,17 @@ export interface SubscribeOptions {
    */
   onInvalid?: 'throw' | 'skip' | undefined
   /**
-   * How long another process waits to take over if this one dies. It is renewed meanwhile. Default
-   * `'30s'`, at most 24 days.
+   * How long another process waits to take over if this one dies. The lease is renewed
+   * automatically. At most 24 days. Default: `'30s'`.
    */
   lease?: Duration | undefined
-  /** Stops reading, as `close` does. */
+  /** Stops reading when it aborts, like `close`. */
   signal?: AbortSignal | undefined
 }
 
-/** Options of `mill.consume`. */
+/** Options for `mill.consume`. */
 export interface ConsumeOptions extends SubscribeOptions {
-  /** How many events a batch has at most. Default 100, at most 10 000. */
+  /** The maximum number of events per batch, up to 10 000. Default: 100. */
   limit?: number | undefined
 }
 

@@ -8,8 +8,11 @@ import type { InputIssue } from '../errors.ts'
  */
 export class EventsTrimmedError extends MillraceError {
   readonly code = 'EVENTS_TRIMMED'
+  /** The name of the stream. */
   readonly stream: string
+  /** The first missing offset. */
   readonly from: number
+  /** The last missing offset. */
   readonly to: number
 
   constructor(stream: string, from: number, to: number) {
@@ -28,11 +31,14 @@ export class EventsTrimmedError extends MillraceError {
  */
 export class InvalidEventError extends MillraceError {
   readonly code = 'INVALID_EVENT'
+  /** The name of the stream. */
   readonly stream: string
+  /** The offset of the event. */
   readonly offset: number
+  /** The validation issues. */
   readonly issues: readonly InputIssue[]
 
-  /** `cause` is the error of the schema or of the JSON parser. */
+  /** Creates the error. `cause` is the error of the schema or of the JSON parser. */
   constructor(stream: string, offset: number, cause: unknown) {
     const issues = issuesOf(cause)
     const lines = issues.map(({ path, message }) => [...path.map(String), message].join(': '))

@@ -4,24 +4,29 @@ import { isSchema } from '../core/schema.ts'
 import type { MustStoreJson, Schema, SchemaIn, SchemaOut } from '../core/schema.ts'
 import { InvalidOptionError } from '../errors.ts'
 
-/** Options of `defineStream`. */
+/** Options for `defineStream`. */
 export interface StreamOptions<S extends Schema> {
-  /** The schema of each event's data: any Standard Schema, `typed<T>()` or `jsonOf<T>()`. */
+  /** The schema of each event's data: a Standard Schema, `typed<T>()` or `jsonOf<T>()`. */
   data: S & MustStoreJson<S, 'data'>
 }
 
 /**
  * Defines a stream of events. Export it, and use it both to publish and to read. The data of an
- * event is checked when it is published, stored as passed, and parsed again by the reader's
+ * event is validated when it is published, stored as passed, and parsed again by the reader's
  * schema.
  *
  * Throws `InvalidNameError` for a name that is blank, longer than 200 bytes or begins with
  * `millrace.`, and `InvalidOptionError` if `data` is not a schema.
  *
  * @example
+ * ```ts
+ * import { defineStream } from 'millrace'
+ * import { z } from 'zod'
+ *
  * export const orders = defineStream('orders', {
- *   data: z.object({ order: z.number(), status: z.enum(['placed', 'paid', 'shipped']) }),
+ *   data: z.object({ orderId: z.string(), status: z.enum(['placed', 'paid', 'shipped']) }),
  * })
+ * ```
  */
 export function defineStream<const Name extends string, S extends Schema>(
   name: Name,

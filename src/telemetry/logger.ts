@@ -1,11 +1,15 @@
 import { noticeChannel } from '../core/contracts/telemetry.ts'
 import type { Notice, Origin } from '../core/contracts/telemetry.ts'
 
-/** A logger with the interface of pino: first an object with fields, then the message. */
+/** A logger with pino's interface: each method takes an object of fields, then the message. */
 export interface Logger {
+  /** Logs an error. */
   error(facts: object, message: string): void
+  /** Logs a warning. */
   warn(facts: object, message: string): void
+  /** Logs an informational message. */
   info(facts: object, message: string): void
+  /** Logs a debug message. */
   debug(facts: object, message: string): void
 }
 

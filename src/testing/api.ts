@@ -16,90 +16,142 @@ import type {
 import type { StoredMessageOf } from '../core/contracts/message-producer.ts'
 import type { Leak, LeakType, RunReport } from './reports.ts'
 
+/** Options for `testMill`. */
 export interface TestMillOptions extends Pick<OpenOptions, 'maxPayload' | 'tracing' | 'events'> {
-  /** Where the clock starts. Default: now. */
+  /** The initial time of the clock. Default: now. */
   now?: Date | undefined
   /**
-   * Anything that `open()` takes. The test gets a schema `millrace_test_<n>` there, which no other
-   * test uses at the same time. Default: an embedded database.
+   * The database, in any form that `open()` accepts. The test gets a schema `millrace_test_<n>`
+   * there, which no other test uses at the same time. Default: an embedded database.
    */
   database?: Database | undefined
-  /** Default false: tests make jobs fail on purpose, and `drain()` reports the errors. */
+  /**
+   * The logger, as for `open()`. Default: `false`, because tests make jobs fail on purpose and
+   * `drain()` reports the errors.
+   */
   logger?: OpenOptions['logger']
-  /** Called at the start and whenever the clock moves. Set your fake `Date` here. */
+  /** Called at the start and whenever the clock moves. Set your fake `Date` here. Default: none. */
   onTime?: ((now: Date) => unknown) | undefined
 }
 
+/** Options for the `drain` method of a test client. */
 export interface DrainOptions {
   /**
-   * Also runs what becomes due within this time. The clock jumps from each due time to the next,
-   * and then to the end. Default 0: the clock does not move.
+   * Also runs the jobs that become due within this time. The clock jumps from each due time to the
+   * next, and then to the end. Default: 0, so the clock does not move.
    */
   for?: Duration | undefined
-  /** Throws `DrainError` if more runs than this are due, or schedules fire more often. Default 1 000. */
+  /**
+   * The maximum number of runs, and of schedule firings. Beyond it, `drain` throws `DrainError`.
+   * Default: 1 000.
+   */
   limit?: number | undefined
-  /** False: ignores the limits and holds of queues and groups. Default true: at one job a minute, `drain()` runs one. */
+  /**
+   * Whether to respect the limits and holds of queues and groups. With a rate of one job a minute,
+   * for example, `drain()` runs one job. Default: `true`.
+   */
   limits?: boolean | undefined
   /**
    * Handlers that replace those of the same kinds, for example to stub the children of a workflow.
+   * Default: none.
    */
   stubs?: Handlers<string> | readonly Handlers<string>[] | undefined
-  /** What you pass to `mill.worker()`. The middleware of lists and handlers runs without this. */
+  /**
+   * The worker middleware, as you would pass it to `mill.worker()`. The middleware of lists and
+   * handlers always runs. Default: none.
+   */
   middleware?: readonly Middleware[] | undefined
 }
 
+/** Options for `leaks` and `assertNoLeaks`. */
 export interface LeakOptions {
-  /** What the test leaves on purpose. */
+  /** The types of leak that the test leaves on purpose. Default: none. */
   ignore?: readonly LeakType[] | undefined
 }
 
-/** A value whose objects may lack properties, at any depth. Arrays keep their length. */
+/**
+ * A deep partial of `T`: objects may lack properties at any depth, but arrays keep their length.
+ */
 export type PartOf<T> = T extends object ? { readonly [Key in keyof T]?: PartOf<T[Key]> } : T
 
-/** A client with empty tables, whose clock is frozen until the test moves it. */
+/**
+ * The client that `testMill` returns. Its tables start empty, and its clock is frozen until the
+ * test advances it.
+ */
 export interface TestMill extends Mill {
   /** The time of the client's clock. */
   readonly now: Date
   /** The schema of the tables, for your own SQL. */
   readonly schema: string
-  /** Moves the clock by a duration or to a time, in one jump. It runs no jobs. */
+  /**
+   * Advances the clock by a duration or to a time, in one jump. It does not run any jobs.
+   *
+   * @example
+   * ```ts
+   * import { testMill } from 'millrace/testing'
+   *
+   * await using mill = await testMill()
+   * await mill.enqueue(welcome, { userId: 'ada' }, { delay: '1h' })
+   * mill.advance('1h')
+   * await mill.drain(handlers)
+   * ```
+   */
   advance(by: Duration | Date): void
   /**
    * Runs the due jobs that the handlers can run, one at a time, until none is left. Returns the
-   * runs in order. A handler that throws is reported, and does not make this call reject.
+   * runs in order. If a handler throws, the error is in its report, and the call does not reject.
    *
    * Throws `DrainError` if the work does not end.
    *
    * @example
-   * const runs = await mill.drain(handlers, { for: '3d' }) // with retries, delays and schedules
+   * ```ts
+   * import { testMill } from 'millrace/testing'
    *
+   * await using mill = await testMill()
+   * await mill.enqueue(welcome, { userId: 'ada' })
+   * const runs = await mill.drain(handlers, { for: '3d' }) // includes retries and schedules
+   * ```
    */
   drain(
     handlers: Handlers<string> | readonly Handlers<string>[],
     options?: DrainOptions,
   ): Promise<RunReport[]>
-  /** The inputs of the pending jobs of a kind, oldest first. */
+  /** Returns the inputs of the pending jobs of a kind, oldest first. */
   enqueued<K extends JobKind>(kind: K): Promise<StoredInputOf<K>[]>
-  /** The messages of an outbox that wait for their delivery, oldest first. */
+  /** Returns the undelivered messages of an outbox, oldest first. */
   sent<O extends OutboxDefinition>(outbox: O): Promise<StoredMessageOf<O>[]>
-  /** The data of all events of a stream, oldest first. */
+  /** Returns the data of all events of a stream, oldest first. */
   published<S extends StreamDefinition>(stream: S): Promise<DataOf<S>[]>
   /**
-   * Returns the oldest pending job whose input has these properties. Throws `AssertionError` if
-   * there is none.
+   * Asserts that a job of this kind is pending whose input has these properties, and returns the
+   * oldest one. Throws `AssertionError` otherwise.
+   *
+   * @example
+   * ```ts
+   * import { testMill } from 'millrace/testing'
+   *
+   * await using mill = await testMill()
+   * await signUp(mill, 'ada')
+   * await mill.assertEnqueued(welcome, { userId: 'ada' })
+   * ```
    */
   assertEnqueued<K extends JobKind>(
     kind: K,
     input?: PartOf<InputOf<K>> | PartOf<StoredInputOf<K>>,
   ): Promise<PendingJob<K>>
-  /** Throws `AssertionError` if the input of a pending job has these properties. */
+  /**
+   * Asserts that no job of this kind is pending whose input has these properties. Throws
+   * `AssertionError` otherwise.
+   */
   assertNotEnqueued<K extends JobKind>(
     kind: K,
     input?: PartOf<InputOf<K>> | PartOf<StoredInputOf<K>>,
   ): Promise<void>
-  /** What the test has left behind: unfinished and dead jobs, workers, locks and consumers. */
+  /**
+   * Lists what the test has left behind: unfinished and dead jobs, workers, locks and consumers.
+   */
   leaks(options?: LeakOptions): Promise<Leak[]>
-  /** Throws `AssertionError` if `leaks()` finds any. */
+  /** Asserts that `leaks()` finds nothing. Throws `AssertionError` otherwise. */
   assertNoLeaks(options?: LeakOptions): Promise<void>
   /** Stops workers and consumers, empties the tables, and sets the clock back to its start. */
   reset(): Promise<void>

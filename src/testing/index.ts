@@ -1,3 +1,10 @@
+/**
+ * Helpers for testing code that uses Millrace. `testMill` opens a client with empty tables and a
+ * manual clock, and `runHandler` runs one handler without a database.
+ *
+ * @packageDocumentation
+ */
+
 export { testMill } from './test-mill.ts'
 export { runHandler } from './run-handler.ts'
 export { DrainError } from './drain/drain-error.ts'

@@ -1,12 +1,12 @@
 import type { CarryOf, JobKind, Progress, RecordedError, StoredResultOf } from '../index.ts'
 
-/** One run, as the database has recorded it. */
+/** One run that `drain` executed, as recorded in the database. */
 export interface RunReport {
   /** The id of the job. */
   readonly id: string
   readonly kind: string
   readonly queue: string
-  /** Absent if the job has no group. */
+  /** The group (such as a tenant) within the queue. Absent if there is none. */
   readonly group?: string
   readonly input: unknown
   /** 1 for the first run of the job. */
@@ -21,24 +21,27 @@ export interface RunReport {
     | 'stale-recovered'
   /** When the run ended. */
   readonly at: Date
-  /** When the job runs again. Null: it has ended. The latest possible `Date`: it waits for a signal or a child. */
+  /**
+   * When the job runs again. Null if it has ended, and the maximum `Date` if it is waiting for a
+   * signal or a child.
+   */
   readonly dueAt: Date | null
-  /** Null unless the job completed and its kind declares a result. */
+  /** The result. Null unless the job completed and its kind declares a result. */
   readonly result: unknown
   readonly error: RecordedError | null
   readonly note: string | null
   readonly attachment: unknown
 }
 
-/** What a worker would record of a run. */
+/** The result of `runHandler`: what a worker would have recorded for the run. */
 export interface HandlerReport<K extends JobKind = JobKind> {
   readonly outcome: 'completed' | 'retried' | 'paused' | 'dead' | 'released'
-  /** Null unless the job completed and its kind declares a result. */
+  /** The result. Null unless the job completed and its kind declares a result. */
   readonly result: StoredResultOf<K> | null
   readonly error: RecordedError | null
   /** When the job would run again after a failure or a pause. */
   readonly dueAt: Date | null
-  /** What the next run would get. Null: no carry was stored. */
+  /** The carry that the next run would receive. Null if no carry was stored. */
   readonly carry: CarryOf<K> | null
   readonly note: string | null
   readonly attachment: unknown
@@ -46,22 +49,24 @@ export interface HandlerReport<K extends JobKind = JobKind> {
   readonly progress: Progress | null
   /** The lines of `run.log`. Absent if there are none. */
   readonly log?: readonly string[]
-  /** Only after `run.restart`, with the outcome `paused`. */
+  /** The new input, if the handler called `run.restart`. The outcome is then `paused`. */
   readonly restart?: { readonly input: unknown }
-  /** The jobs of `run.enqueue`. A run that failed enqueues none. */
+  /** The jobs passed to `run.enqueue`. A run that failed enqueues none. */
   readonly enqueued: readonly EnqueuedJob[]
 }
 
+/** A job that a handler enqueued with `run.enqueue`, as reported by `runHandler`. */
 export interface EnqueuedJob {
   readonly kind: string
   readonly input: unknown
   readonly queue: string
-  /** Absent if the job has no group. */
+  /** The group (such as a tenant) within the queue. Absent if there is none. */
   readonly group?: string
   readonly priority: number
   readonly dueAt: Date
 }
 
+/** The type of a leak: a pending, running or dead job, a lock, a consumer or a worker. */
 export type LeakType = 'pending' | 'running' | 'dead' | 'lock' | 'consumer' | 'worker'
 
 /** Something that a test has left behind. */

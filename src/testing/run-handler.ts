@@ -23,22 +23,28 @@ import type { Written } from './handler-report.ts'
 import type { HandlerReport } from './reports.ts'
 import { SUSPEND_DELAY_MS } from '../worker/steps/late-handlers.ts'
 
+/** Options for `runHandler`. */
 export interface RunHandlerOptions<K extends JobKind = JobKind> {
-  /** How many runs failed before this one. Default 0. */
+  /** How many runs failed before this one. Default: 0. */
   failures?: number | undefined
-  /** `run.number`. Default: one more than `failures`. */
+  /** The value of `run.number`. Default: one more than `failures`. */
   number?: number | undefined
-  /** What an earlier run left. Default, and for null: the initial carry of the kind. */
+  /** The carry that an earlier run saved. Default, also for `null`: the kind's initial carry. */
   carry?: CarryOf<K> | null | undefined
-  /** What `run.history()` returns, oldest first. Default none. */
+  /** What `run.history()` returns, oldest first. Default: none. */
   history?: readonly JournalEntry[] | undefined
   /** The time from which delays count. Default: now. */
   now?: Date | undefined
-  /** Aborts `run.signal` with its reason, such as a `ShutdownError`. */
+  /**
+   * A signal that aborts `run.signal` with its reason, such as a `ShutdownError`. Default: none.
+   */
   signal?: AbortSignal | undefined
-  /** What you pass to `mill.worker()`. The middleware of lists and handlers runs without this. */
+  /**
+   * The worker middleware, as you would pass it to `mill.worker()`. The middleware of lists and
+   * handlers always runs. Default: none.
+   */
   middleware?: readonly Middleware[] | undefined
-  /** As for `open()`. */
+  /** The maximum size of a payload in bytes of JSON, as for `open()`. Default: 262 144 (256 kB). */
   maxPayload?: number | undefined
 }
 
@@ -61,14 +67,18 @@ const OPTIONS = [
 ]
 
 /**
- * Runs one handler once, without a database. The worker's own code reads the input and decides the
- * outcome. A handler that throws is reported, and does not make this call reject.
+ * Runs one handler once, without a database. The worker's own code parses the input and determines
+ * the outcome. If the handler throws, the error is in the report, and the call does not reject.
  *
  * Throws `InvalidInputError` as `enqueue` does, `UnknownKindError` if the kind has no handler, and
  * `InvalidOptionError` if the handler calls `run.transaction`, or starts a child job.
  *
  * @example
- * const { outcome } = await runHandler(handlers, welcome, { userId: 7 }, { failures: 2 })
+ * ```ts
+ * import { runHandler } from 'millrace/testing'
+ *
+ * const { outcome } = await runHandler(handlers, welcome, { userId: 'ada' }, { failures: 2 })
+ * ```
  */
 export async function runHandler<K extends JobKind>(
   handlers: Handlers<string> | readonly Handlers<string>[],

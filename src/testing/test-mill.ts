@@ -23,9 +23,16 @@ const OPTIONS = ['now', 'database', 'onTime', 'logger', 'maxPayload', 'tracing',
  * of the test, so that the next one can use its database.
  *
  * @example
- * await using mill = await testMill()
- * await signUp(mill, 'ada@example.org')
- * expect(await mill.drain(handlers)).toMatchObject([{ kind: 'welcome', outcome: 'completed' }])
+ * ```ts
+ * import { testMill } from 'millrace/testing'
+ * import { expect, test } from 'vitest'
+ *
+ * test('a new user gets a welcome mail', async () => {
+ *   await using mill = await testMill()
+ *   await signUp(mill, 'ada')
+ *   expect(await mill.drain(handlers)).toMatchObject([{ kind: 'welcome', outcome: 'completed' }])
+ * })
+ * ```
  */
 export async function testMill(options: TestMillOptions = {}): Promise<TestMill> {
   checkOptions('testMill()', options, OPTIONS)

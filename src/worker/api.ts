@@ -28,30 +28,49 @@ import type { BatchHandler } from './batch/batch-handler.ts'
 import { createCallers } from './control/callers.ts'
 
 /**
- * Takes jobs of the kinds that it has handlers for, and runs them.
+ * Claims and runs jobs of the kinds that it has handlers for. Create one with `mill.worker()`.
  *
  * @example
- * const worker = mill.worker({ concurrency: 20 }).use(mailHandlers)
- * await worker.run({ signal: shutdownSignal() })   // resolves when all jobs have ended
+ * ```ts
+ * import { shutdownSignal } from 'millrace'
+ *
+ * const worker = mill.worker({ concurrency: 20 }).use(handlers)
+ * await worker.run({ signal: shutdownSignal() })
+ * ```
  */
 export interface Worker<Names extends string = never> extends AsyncDisposable {
-  /** `host:pid:random`. The journal and `explain` name the worker by it. */
+  /** The worker's id, `host:pid:random`, as it appears in the journal and in `explain`. */
   readonly id: string
   /** The jobs whose handlers are running. */
   readonly running: readonly JobAtWork[]
   /** True from `pause` until `resume`. */
   readonly isPaused: boolean
-  /** Adds the handler of a kind. Throws `UnknownKindError` if there is one already. Only before `start`. */
+  /**
+   * Registers the handler of a kind. Call it before `start`. Throws `UnknownKindError` if the kind
+   * already has a handler.
+   *
+   * @example
+   * ```ts
+   * worker.handle(welcome, async ({ userId }, run) => {
+   *   await sendMail(userId, { signal: run.signal })
+   * })
+   * ```
+   */
   handle<K extends JobKind>(
     kind: K,
     handler: Once<K, Names>,
     options?: HandlerOptions,
   ): Worker<Names | NameOf<K>>
   /**
-   * Adds a handler that gets many jobs of a kind in one call. Only before `start`.
+   * Registers a handler that receives a batch of jobs in one call. Call it before `start`.
    *
    * @example
-   * worker.handleMany(index, (jobs) => search.add(jobs.map(({ input }) => input)), { size: 100, within: '50ms' })
+   * ```ts
+   * worker.handleMany(index, (jobs) => search.add(jobs.map(({ input }) => input)), {
+   *   size: 100,
+   *   within: '50ms',
+   * })
+   * ```
    */
   handleMany<K extends JobKind>(
     kind: K,
@@ -59,53 +78,70 @@ export interface Worker<Names extends string = never> extends AsyncDisposable {
     options: BatchOptions,
   ): Worker<Names | NameOf<K>>
   /**
-   * Adds the function that delivers the messages of an outbox: those of one key in order, those of different
-   * keys at the same time. Throws `UnknownKindError` if there is one already. Only before `start`.
+   * Registers the function that delivers the messages of an outbox. Messages with the same key are
+   * delivered in order, and different keys concurrently. Call it before `start`. Throws
+   * `UnknownKindError` if the outbox already has one.
    *
    * @example
+   * ```ts
    * worker.deliver(webhooks, async (message, { id, signal }) => {
    *   const headers = { 'content-type': 'application/json', 'idempotency-key': id }
-   *   const response = await fetch(url, { method: 'POST', headers, body: JSON.stringify(message), signal })
+   *   const body = JSON.stringify(message)
+   *   const response = await fetch(url, { method: 'POST', headers, body, signal })
    *   if (!response.ok) throw new Error(`the receiver responded with ${response.status}`)
    * })
+   * ```
    */
   deliver<O extends OutboxDefinition>(
     outbox: O,
     deliver: Deliver<O>,
     options?: HandlerOptions,
   ): Worker<Names | O['name']>
-  /** Adds the handlers of `defineHandlers()`. Only before `start`. */
+  /** Registers lists of handlers created with `defineHandlers()`. Call it before `start`. */
   use(...handlers: readonly Handlers<string>[]): this
-  /** Starts claiming jobs. A second call changes nothing. */
+  /** Starts claiming jobs in the background. A second call has no effect. */
   start(): Promise<void>
   /**
-   * Stops claiming jobs, and waits up to `grace` (25 s) for running handlers. Their signals abort with
-   * `ShutdownError`, at once or as the option `abort` says. What still runs then goes to other workers,
-   * without a failure. A second call ends the grace period.
+   * Stops claiming jobs, and waits up to `grace` for running handlers. The default is the worker's
+   * `grace` option (25 seconds).
    *
+   * Their signals abort with `ShutdownError`, immediately or as set by the `abort` option. Jobs
+   * that are still running after the grace period are handed to other workers, which does not count
+   * as a failure. A second call ends the grace period.
    */
   stop(options?: { grace?: Duration | undefined }): Promise<void>
   /**
-   * Calls `start`, and `stop` when the signal aborts. Resolves when all jobs have ended.
+   * Runs the worker until `signal` aborts: calls `start`, then `stop`. Resolves when the running
+   * jobs have ended.
    *
-   * With `until: 'idle'` it fires the schedules that are due, and also stops when no job that it could run is due.
-   * It then rejects if the database keeps failing.
+   * With `until: 'idle'`, it fires the schedules that are due, and also stops when no job that it
+   * could run is due. In that mode it rejects if the database keeps failing.
+   *
+   * @example
+   * ```ts
+   * await mill.worker().use(handlers).run({ until: 'idle' })
+   * ```
    */
   run(options?: { signal?: AbortSignal | undefined; until?: 'idle' | undefined }): Promise<void>
   /**
-   * Changes `concurrency` or `queues` at once. Running jobs go on, also above a lower limit or in a removed queue.
-   * Throws as `mill.worker()` does.
+   * Changes `concurrency` or `queues` with immediate effect. Running jobs continue, even if they
+   * exceed a lower limit or their queue was removed. Throws the same errors as `mill.worker()`.
    *
    * @example
+   * ```ts
    * worker.set({ concurrency: 2, queues: ['mail'] })
+   * ```
    */
   set(changes: WorkerChanges): void
   /**
-   * Starts no more jobs in this worker, and aborts none. Resolves when no run is left, or at `resume`. A handler may
-   * await it: then it does not wait for the runs that do so. The worker still fires schedules and does maintenance.
+   * Stops this worker from starting jobs, without aborting those that are running. Resolves when no
+   * run is left, or when you call `resume`.
+   *
+   * A handler may await it: the call does not wait for the runs that do so. A paused worker still
+   * fires schedules and does maintenance.
    */
   pause(): Promise<void>
-  /** Takes jobs again after `pause`. */
+  /** Resumes claiming jobs after `pause`. */
   resume(): void
 }
 

@@ -7,19 +7,21 @@ import { outboxSource } from '../outbox/outbox.ts'
 import type { Run } from './run/run.ts'
 import { stampedOn } from './run/stamped.ts'
 
-/** One attempt to deliver a message. */
+/** One attempt to deliver an outbox message: the second argument of the delivery function. */
 export interface Delivery {
-  /** The id of the message, the same for every attempt: use it as idempotency key. */
+  /** The id of the message, the same for every attempt: use it as an idempotency key. */
   readonly id: string
-  /** Messages of one key are delivered in order. Null: this message has no key. */
+  /** The ordering key: messages with the same key are delivered in order. Null if there is none. */
   readonly key: string | null
-  /** Absent if the message has no group. */
+  /** The group (such as a tenant) within the queue. Absent if there is none. */
   readonly group?: string
-  /** 1 for the first attempt. Attempts of other workers count, too. */
+  /** The number of this attempt across all workers, starting at 1. */
   readonly number: number
   /** How many attempts failed before this one. */
   readonly failures: number
-  /** Aborts at a shutdown, a cancel, a timeout, or when another worker has taken over the message. */
+  /**
+   * Aborts on shutdown, cancellation or timeout, or when another worker has taken over the message.
+   */
   readonly signal: AbortSignal
   /** When the `timeout` of this attempt expires; null without one. */
   readonly deadline: Date | null
@@ -28,9 +30,9 @@ export interface Delivery {
 }
 
 /**
- * Delivers one message. When it returns, the message is delivered, whatever the return value. When it throws,
- * the worker tries again as the `retry` of the outbox says; throw `RetryIn` to choose the time, `GiveUp` to
- * stop trying.
+ * A function that delivers one outbox message. If it returns, the message counts as delivered,
+ * whatever the return value. If it throws, the worker retries according to the outbox's `retry`
+ * option. Throw `RetryIn` to choose the delay, or `GiveUp` to stop retrying.
  */
 export type Deliver<O extends OutboxDefinition> = (
   message: MessageOf<O>,

@@ -17,65 +17,89 @@ import type {
   BatchSettings,
 } from './batch/batch-handler.ts'
 
-/** What a handler may return: its result or what `run.pause` returned, or a promise of either. */
+/** The return type of a handler: its result, the value of `run.pause`, or a promise of either. */
 export type HandlerReturn<Result> = Result | Paused | Promise<Result | Paused>
 
-/** Runs a job. When it returns, the job is completed; when it throws, the run has failed. */
+/** A function that runs a job. If it returns, the job is completed. If it throws, the run fails. */
 export type Handler<K extends JobKind> = (
   input: ParsedOf<K>,
   run: Run<K>,
 ) => HandlerReturn<ResultOf<K>>
 
 /**
- * When a shutdown aborts `run.signal`: at once (`'at-stop'`), so that a long job can stop at a checkpoint,
- * or when the grace period ends (`'after-grace'`), so that a short request can finish.
+ * When a shutdown aborts `run.signal`. `'at-stop'` aborts immediately, so that a long job can stop
+ * at a checkpoint. `'after-grace'` waits for the end of the grace period, so that a short request
+ * can finish.
  */
 export type AbortMode = 'at-stop' | 'after-grace'
 
+/** Options for one handler, passed to `handle` or `deliver`. */
 export interface HandlerOptions {
   /** When a shutdown aborts `run.signal`. Default: the worker's `abort`. */
   abort?: AbortMode | undefined
-  /** How many jobs of this kind may run at once in a worker. Default: as many as the worker's `concurrency`. */
+  /**
+   * How many jobs of this kind may run concurrently in one worker. Default: the worker's
+   * `concurrency`.
+   */
   concurrency?: number | undefined
-  /** Runs around this handler, inside the middleware of its list and its worker. The first is outermost. */
-  middleware?: readonly Middleware[] | undefined
-}
-
-/** The options of `handleMany`. Here `concurrency` counts batches. A batch takes one slot of its worker. */
-export interface BatchOptions extends HandlerOptions, Batching {}
-
-export interface HandlersOptions {
-  /** Runs around each handler of this list, inside the middleware of the worker. The first is outermost. */
+  /**
+   * Middleware for this handler. It runs inside the middleware of the list and of the worker, and
+   * the first entry is outermost. Default: none.
+   */
   middleware?: readonly Middleware[] | undefined
 }
 
 /**
- * Handlers that several workers can share, and that `millrace work <module>` can run.
- *
- * @example
- * export const mailHandlers = defineHandlers().handle(welcome, async ({ userId }, run) => {
- *   await mailer.send(userId, { signal: run.signal })
- * })
+ * Options for `handleMany`. Here `concurrency` counts batches, and each batch takes one slot of its
+ * worker.
+ */
+export interface BatchOptions extends HandlerOptions, Batching {}
+
+/** Options for `defineHandlers`. */
+export interface HandlersOptions {
+  /**
+   * Middleware for every handler of this list. It runs inside the middleware of the worker, and the
+   * first entry is outermost. Default: none.
+   */
+  middleware?: readonly Middleware[] | undefined
+}
+
+/**
+ * An immutable list of handlers, created with `defineHandlers`. Workers and tests can share it, and
+ * `millrace work <module>` can run it.
  */
 export interface Handlers<Names extends string = never> {
-  /** Adds the handler of a kind. Throws `UnknownKindError` if there is one already; in a chain that does not compile. */
+  /**
+   * Returns a new list that also has the handler of this kind. Throws `UnknownKindError` if the
+   * kind already has a handler; in a chain of calls, that is a compile error.
+   */
   handle<K extends JobKind>(
     kind: K,
     handler: Once<K, Names>,
     options?: HandlerOptions,
   ): Handlers<Names | NameOf<K>>
   /**
-   * Adds a handler that gets many jobs of a kind in one call. Each job keeps its own outcome, retries and record.
+   * Returns a new list that also has a batch handler, which receives many jobs of a kind in one
+   * call. Each job keeps its own outcome, retries and record.
    *
    * @example
-   * defineHandlers().handleMany(index, (jobs) => search.add(jobs.map(({ input }) => input)), { size: 100 })
+   * ```ts
+   * import { defineHandlers } from 'millrace'
+   *
+   * defineHandlers().handleMany(index, (jobs) => search.add(jobs.map(({ input }) => input)), {
+   *   size: 100,
+   * })
+   * ```
    */
   handleMany<K extends JobKind>(
     kind: K,
     handler: Once<K, Names, BatchHandler<K>>,
     options: BatchOptions,
   ): Handlers<Names | NameOf<K>>
-  /** Adds the function that delivers the messages of an outbox. Throws `UnknownKindError` if there is one already. */
+  /**
+   * Returns a new list that also has the delivery function of this outbox. Throws
+   * `UnknownKindError` if the outbox already has one.
+   */
   deliver<O extends OutboxDefinition>(
     outbox: O,
     deliver: Deliver<O>,
@@ -83,6 +107,7 @@ export interface Handlers<Names extends string = never> {
   ): Handlers<Names | O['name']>
 }
 
+/** The type of a handler argument. It causes a compile error if the kind already has a handler. */
 export type Once<K extends JobKind, Names extends string, H = Handler<K>> =
   string extends NameOf<K>
     ? H
@@ -106,8 +131,17 @@ export interface HandledKind {
 }
 
 /**
- * Creates a list of handlers. `handle` and `deliver` return a new list and leave the old one as it
- * is.
+ * Creates an empty list of handlers. The list is immutable: `handle`, `handleMany` and `deliver`
+ * return a new one. Pass the result to `worker.use`.
+ *
+ * @example
+ * ```ts
+ * import { defineHandlers } from 'millrace'
+ *
+ * export const handlers = defineHandlers()
+ *   .handle(welcome, ({ userId }, run) => sendMail(userId, { signal: run.signal }))
+ *   .handle(charge, (input) => chargeCard(input))
+ * ```
  */
 export function defineHandlers(options: HandlersOptions = {}): Handlers {
   checkOptions('defineHandlers()', options, ['middleware'])
@@ -143,7 +177,7 @@ export function handledKindsOf(handlers: unknown): ReadonlyMap<string, HandledKi
   return handled
 }
 
-/** True for values that `defineHandlers()` returned. */
+/** Checks whether a value is a list of handlers created with `defineHandlers()`. */
 export function isHandlers(value: unknown): value is Handlers<string> {
   return isObject(value) && contents.has(value)
 }

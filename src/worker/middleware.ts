@@ -4,26 +4,32 @@ import { pausedValue } from './run/run.ts'
 import type { Run } from './run/run.ts'
 import { raceWithAbandonment } from './run/abandonment.ts'
 
-/** The arguments that the handler is about to get. */
+/** The first argument of a middleware: the input and the run that the handler will receive. */
 export interface MiddlewareContext {
-  /** The input of the job, or the message of an outbox, after its schema has read it. */
+  /** The input of the job, or the message of an outbox, as parsed by its schema. */
   readonly input: unknown
   readonly run: Run
 }
 
 /**
- * Runs around handlers. `next()` calls the handler, and resolves or rejects as the handler does.
+ * A function that wraps handlers. `next()` calls the handler, and resolves or rejects as the
+ * handler does.
  *
- * The handler's result or error decides the run, even if the middleware catches the error. To fail
- * the run with another error, throw it. A middleware that does not call `next()` must throw, or
- * return `run.pause(…)`.
+ * The handler's result or error determines the outcome of the run, even if the middleware catches
+ * the error. To fail the run with a different error, throw it. A middleware that does not call
+ * `next()` must throw or return `run.pause(…)`.
  *
  * In a workflow, `next()` also resolves when the run is suspended, and rejects with the error of a
- * step that will be tried again. The run is decided by then.
+ * step that will be retried. The outcome of the run is already fixed at that point.
  *
  * @example
- * const report: Middleware = ({ run }, next) => next().catch((error) => log.error(run.id, error))
- * mill.worker({ middleware: [report] })
+ * ```ts
+ * import type { Middleware } from 'millrace'
+ *
+ * const logErrors: Middleware = ({ run }, next) =>
+ *   next().catch((error: unknown) => console.error(run.id, error))
+ * mill.worker({ middleware: [logErrors] })
+ * ```
  */
 export type Middleware = (context: MiddlewareContext, next: () => Promise<unknown>) => unknown
 

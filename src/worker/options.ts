@@ -14,54 +14,59 @@ import { escapeQueueName } from '../core/queue-patterns.ts'
 import { queueCapsOf, servedQueues } from './claim/queues/served-queues.ts'
 import type { QueueCaps, ServedQueues } from './claim/queues/served-queues.ts'
 
+/** Options for `mill.worker()`. */
 export interface WorkerOptions {
   /**
-   * The queues to take jobs from. Default: the queues of the kinds that have a handler here.
+   * The queues to claim jobs from. Default: the queues of the kinds that this worker handles.
    *
-   * - `['mail', 'tenant-*']`: names and patterns, in which `*` matches any string (`[*]` for a star).
-   *   Queues that appear later count, too.
+   * - `['mail', 'tenant-*']`: names and patterns, in which `*` matches any string and `[*]` a
+   *   literal asterisk. Patterns also match queues that appear later.
    * - `'all'`: every queue.
-   * - `{ mail: 5, 'tenant-*': 1 }`: with the number of jobs that may run at once, of each queue in this worker.
+   * - `{ mail: 5, 'tenant-*': 1 }`: the same, with a concurrency limit for each queue in this
+   *   worker.
    */
   queues?: 'all' | readonly string[] | Readonly<Record<string, number>> | undefined
-  /** How many jobs run at once. Default 10. */
+  /** The maximum number of jobs that run concurrently in this worker. Default: 10. */
   concurrency?: number | undefined
   /**
-   * How low priorities get their share while higher ones keep coming. `'rotate'` (default, the same as
-   * `{ rotate: 4 }`) keeps every fourth slot of a queue for a lower priority than the highest that waits,
-   * every sixteenth for the next lower, and so on. `'strict'` always takes the highest priority.
-   *
+   * Keeps low-priority jobs from starving. `'rotate'`, the same as `{ rotate: 4 }`, reserves every
+   * fourth slot of a queue for a priority below the highest waiting one, every sixteenth for the
+   * next lower, and so on. `'strict'` always takes the highest priority. Default: `'rotate'`.
    */
   fairness?: 'rotate' | 'strict' | { rotate: number } | undefined
   /**
-   * Jobs are dead after this many failures in this worker, even if their own limit (`retry.failures`) is
-   * higher. Default: the limit of each job.
-   *
+   * Caps the failure limit in this worker: jobs are dead after this many failures, even if their
+   * `retry.failures` is higher. Default: the limit of each job.
    */
   failures?: number | undefined
-  /** How long `stop` waits for handlers before their jobs go to other workers. Default 25 s; 0: not at all. */
+  /**
+   * How long `stop` waits for handlers before it hands their jobs to other workers. 0 means that it
+   * does not wait. Default: 25 seconds.
+   */
   grace?: Duration | undefined
   /**
-   * When `stop` aborts `run.signal`: `'at-stop'` (default) or `'after-grace'`. A handler's own `abort` wins.
-   * Jobs with `retry.crashes: 1` always get the grace period.
+   * When `stop` aborts `run.signal`. A handler's own `abort` takes precedence, and jobs with
+   * `retry.crashes: 1` always get the grace period. Default: `'at-stop'`.
    */
   abort?: AbortMode | undefined
   /**
-   * How many jobs to claim before there is a slot for them. The worker does so only while jobs are so
-   * short that these start within 50 ms. Default 2 000; 0 claims only for free slots. If the process is
-   * killed, that counts for these jobs too. So a job that one crash would end is never prefetched.
+   * The maximum number of jobs to prefetch. The worker prefetches only while jobs are so short that
+   * prefetched ones start within 50 ms. 0 claims only for free slots. Default: 2 000.
+   *
+   * If the process is killed, that counts as a crash for prefetched jobs too, so a job that one
+   * crash would make dead is never prefetched.
    */
   ahead?: number | undefined
   /**
-   * How often to check for jobs that no notification announced. Default and maximum 30 s. While no
-   * notifications arrive the worker checks at least once a second.
+   * How often to poll for jobs that no notification announced. While notifications are not
+   * arriving, the worker polls at least once a second. Default and maximum: 30 seconds.
    */
   poll?: Duration | undefined
-  /** Runs around every handler of this worker. The first is outermost. */
+  /** Middleware for every handler of this worker. The first entry is outermost. Default: none. */
   middleware?: readonly Middleware[] | undefined
 }
 
-/** The options that `worker.set` changes. One that is left out stays as it is. */
+/** The options that `worker.set` can change. Omitted options keep their value. */
 export type WorkerChanges = Pick<WorkerOptions, 'concurrency' | 'queues'>
 
 /** The checked options, with defaults filled in, and the handlers. */

@@ -4,17 +4,24 @@ import { pendingShutdowns } from '../core/async/closing.ts'
 import { outlivesTerminal } from './hangup.ts'
 
 /**
- * A signal that aborts when the process is asked to end: by SIGTERM or SIGINT, by SIGHUP when its
- * terminal is closed (not under `nohup`), by SIGUSR2 when nodemon restarts it. Pass it to
- * `worker.run`, which then stops gracefully. A second signal after more than a second ends the
- * process at once. Within that second it counts as the same request: a terminal and npm both send
- * one.
+ * Returns an `AbortSignal` that aborts when the process is told to exit. Pass it to `worker.run`
+ * for a graceful shutdown.
  *
- * If the program itself listens for SIGHUP or SIGUSR2, these are left to it. After either of them the
- * process ends by that signal, as it would without Millrace.
+ * It reacts to `SIGTERM` and `SIGINT`, to `SIGHUP` when the terminal is closed (except under
+ * `nohup`), and to `SIGUSR2` when nodemon restarts the process. A second signal more than a second
+ * later terminates the process immediately. Within that second it counts as the same request,
+ * because a terminal and npm both send one.
+ *
+ * If your program has its own listener for `SIGHUP` or `SIGUSR2`, Millrace leaves that signal to
+ * it. After a shutdown caused by either of them, the process terminates with that signal, as it
+ * would without Millrace.
  *
  * @example
+ * ```ts
+ * import { shutdownSignal } from 'millrace'
+ *
  * await mill.worker().use(handlers).run({ signal: shutdownSignal() })
+ * ```
  */
 export function shutdownSignal(): AbortSignal {
   const controller = new AbortController()

@@ -5,10 +5,10 @@ import type { StoredQueue } from '../stored-queue.ts'
 import { queueFields } from '../stored-queue.ts'
 
 /**
- * The events of jobs, on the diagnostics channel `millrace:job`. The process that changed a job
- * publishes the event, after the commit. Events from different connections may arrive out of order:
- * the start of a run may come before the end of the run before it. Compare `run` to see which is
- * newer.
+ * The name of a job event, as published on the diagnostics channel `millrace:job`. The process that
+ * changed a job publishes the event, after the commit. Events from different connections may arrive
+ * out of order: the start of a run may come before the end of the run before it. Compare `run` to
+ * see which is newer.
  *
  * Without subscribers an event costs only a small object and a check of a flag, so it is published
  * for every job.
@@ -26,8 +26,8 @@ export type JobEventName =
   | 'dead'
 
 /**
- * A message on `millrace:job`. It never contains payloads, results or errors; find those in the
- * record and the journal.
+ * A message on the diagnostics channel `millrace:job`. It never contains payloads, results or
+ * errors, which are in the job's record and journal.
  */
 export interface JobEvent {
   readonly origin: Origin
@@ -35,13 +35,13 @@ export interface JobEvent {
   readonly id: string
   readonly kind: string
   readonly queue: string
-  /** Absent if the job has no group. */
+  /** The group (such as a tenant) within the queue. Absent if there is none. */
   readonly group?: string
-  /** The run that the event is about, or the last run before it. 0: the job has not run yet. */
+  /** The run that the event is about, or the last run before it. 0 if the job has not run yet. */
   readonly run: number
   /**
-   * The worker of the run; for `recovered`, the worker that was lost. Null: the event is not about a
-   * run.
+   * The worker of the run; for `recovered`, the worker that was lost. Null if the event is not
+   * about a run.
    */
   readonly worker: string | null
   /**
@@ -50,8 +50,7 @@ export interface JobEvent {
    */
   readonly asked: string | null
   /**
-   * The event was written in a transaction that was still open. If that rolls back, no event
-   * reports it.
+   * Whether the change was made in a transaction that was still open. No event reports a rollback.
    */
   readonly inTransaction: boolean
   /** When the event was published, by the client's clock. */

@@ -16,26 +16,29 @@ export interface Origin {
   readonly prefix: string
 }
 
-/** A statement, on `millrace:statement`. */
+/** An SQL statement, as traced on the diagnostics channel `millrace:statement`. */
 export interface StatementContext {
   readonly origin: Origin
   readonly statement: string
   readonly lane: string
 }
 
-/** A run, from the claim until its outcome is known, on `millrace:run`. */
+/**
+ * A run, as traced on the diagnostics channel `millrace:run` from its claim until its outcome is
+ * known.
+ */
 export interface RunContext {
   readonly origin: Origin
   readonly id: string
   readonly kind: string
   readonly queue: string
-  /** Absent if the job has no group. */
+  /** The group (such as a tenant) within the queue. Absent if there is none. */
   readonly group?: string
   readonly run: number
   readonly worker: string
 }
 
-/** Something that an operator should know, on `millrace:notice`. */
+/** A log message for operators, as published on the diagnostics channel `millrace:notice`. */
 export interface Notice {
   readonly origin: Origin
   readonly level: 'error' | 'warn' | 'info' | 'debug'

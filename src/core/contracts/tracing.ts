@@ -1,8 +1,8 @@
 import type { RecordedError } from '../recorded-error.ts'
 
 /**
- * The value of the option `tracing` of `open`. It creates a span for each enqueue and each run.
- * `tracing()` of `millrace/otel` returns one for OpenTelemetry.
+ * The type of the `tracing` option of `open`, which creates a span for each enqueue and each run.
+ * `tracing()` from `millrace/otel` returns an implementation for OpenTelemetry.
  */
 export interface Tracing {
   /** Called by `open`. `elapsed` returns milliseconds, as `performance.now()` does. */
@@ -20,7 +20,9 @@ export interface TraceContext {
 
 /** Traces the jobs of one client. */
 export interface JobTracing {
-  /** A call of `enqueue`, `enqueueMany` or `send`. `queue`: undefined if the jobs may have several. */
+  /**
+   * A call of `enqueue`, `enqueueMany` or `send`. `queue`: undefined if the jobs may have multiple.
+   */
   send(call: { readonly kind: string; readonly queue: string | undefined }): SendSpan
   /** A job that is written later, with the end of the run that enqueues it. */
   create(job: TracedJob): TraceContext | null
@@ -37,7 +39,7 @@ export interface JobTracing {
   readonly stepFailed?: ((job: TracedJob) => void) | undefined
   /** Jobs that `mill.claim` returned. `begunAt`: the value of `elapsed` at the call. */
   receive(jobs: readonly TracedRun[], begunAt: number): void
-  /** A statement that records the outcomes of runs. Undefined: these have no spans. */
+  /** A statement that records the outcomes of runs. Undefined if these have no spans. */
   readonly settle: SettleSpan | undefined
 }
 
@@ -51,7 +53,7 @@ export interface TracedJob {
 export interface TracedRun extends TracedJob {
   readonly run: number
   readonly worker: string
-  /** Null: the job was enqueued without tracing. */
+  /** Null if the job was enqueued without tracing. */
   readonly context: TraceContext | null
 }
 
@@ -59,7 +61,7 @@ export interface TracedRun extends TracedJob {
 type Within = <T>(work: () => T) => T
 
 export interface SendSpan {
-  /** To be stored with the jobs. Null: nothing is traced. */
+  /** To be stored with the jobs. Null if nothing is traced. */
   readonly context: TraceContext | null
   readonly within: Within
   end(sent: Sent): void
@@ -69,7 +71,7 @@ export interface SendSpan {
 /** What a call wrote, or tried to write. */
 export interface Sent {
   readonly count: number
-  /** Undefined: the jobs are in several queues. */
+  /** Undefined if the jobs are in multiple queues. */
   readonly queue: string | undefined
   /** Only if the call was for one job. */
   readonly id?: string

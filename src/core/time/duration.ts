@@ -1,16 +1,18 @@
 import ms from 'ms'
 import { InvalidOptionError } from '../../errors.ts'
 
-/** Milliseconds, seconds, minutes, hours, days, weeks. */
+/** The unit of a `Duration`: milliseconds, seconds, minutes, hours, days or weeks. */
 export type Unit = 'ms' | 's' | 'm' | 'h' | 'd' | 'w'
 
 /**
- * `'250ms'`, `'30s'`, `'5m'`, `'1h'`, `'7d'`, `'2w'`, or a number of **milliseconds** (not of
- * seconds). It must be whole milliseconds, more than 0 and at most 100 years. Options that accept 0
- * say so.
+ * A length of time: a string such as `'250ms'`, `'30s'`, `'5m'`, `'1h'`, `'7d'` or `'2w'`, or a
+ * number of **milliseconds**. It must be a whole number of milliseconds, greater than 0 and at most
+ * 100 years. Options that accept 0 state so.
  *
  * @example
+ * ```ts
  * await mill.enqueue(welcome, { userId }, { delay: '5m' })
+ * ```
  */
 export type Duration = number | `${number}${Unit}`
 
@@ -22,13 +24,18 @@ export interface DurationLimits {
 }
 
 /**
- * Converts a string, for example from a configuration, to milliseconds. The string is a number and
- * one of the units `ms s m h d w`. `'0s'` is 0, which not every option accepts.
+ * Parses a duration string, such as a configuration value, and returns milliseconds. The string is
+ * a number followed by `ms`, `s`, `m`, `h`, `d` or `w`. `'0s'` returns 0, which not every option
+ * accepts.
  *
- * Throws `InvalidOptionError` for anything else, also for a number without a unit.
+ * Throws `InvalidOptionError` for anything else, including a number without a unit.
  *
  * @example
+ * ```ts
+ * import { duration } from 'millrace'
+ *
  * const grace = duration(process.env['GRACE'] ?? '30s') // 30000
+ * ```
  */
 export function duration(text: string): number {
   if (typeof text !== 'string') throw new InvalidOptionError('duration', text, GRAMMAR)

@@ -2,12 +2,15 @@ import { sum } from '../numbers.ts'
 import { COARSE_BUCKETS, DURATION_BUCKETS_MS, FINE_BUCKETS_MS } from './duration-buckets.ts'
 import type { Histogram } from './duration-buckets.ts'
 
-/** In milliseconds: half of the jobs took at most `p50`. They are computed from a histogram, and within 25 % of the truth. */
+/**
+ * Percentiles of a duration, in milliseconds. They are estimated from a histogram, and are accurate
+ * to within 25%.
+ */
 export interface Percentiles {
   readonly p50: number
   readonly p95: number
   readonly p99: number
-  /** Present if they may be several times too high or too low, because an older release counted in wide buckets. */
+  /** Set if the values may be off by a large factor, because an older release used wide buckets. */
   readonly isRough?: true
 }
 

@@ -1,4 +1,4 @@
-/** How far back a time series reaches. */
+/** The period that a time series covers, up to now. */
 export type TimeRange = '1h' | '6h' | '24h' | '7d' | '30d' | '90d'
 
 /** The steps of a range. Each starts at a multiple of `everyMs` since 1970, and the last one is in progress. */

@@ -2,12 +2,21 @@ import { hideInJson } from './hide-in-json.ts'
 import { hideInText } from './hide-in-text.ts'
 
 /**
- * The default `redact` option. Replaces the values of properties with names like `password`, `token` or
- * `privateKey` with the string `hidden`, at any depth. In strings it replaces such assignments, credentials in
- * headers and URLs, JWTs and private keys.
+ * Hides secrets in a value. This is the default of the dashboard's `redact` option.
+ *
+ * It replaces the values of properties with names like `password`, `token` or `privateKey` with the
+ * string `hidden`, at any depth. In strings it replaces such assignments, credentials in headers
+ * and URLs, JWTs and private keys.
  *
  * @example
- * redact: (value, about) => (about.kind === 'import-patient' ? 'hidden' : hideSecrets(value))
+ * ```ts
+ * import { dashboard, hideSecrets } from 'millrace/dashboard'
+ *
+ * dashboard(mill, {
+ *   access: (request) => (isAdmin(request) ? 'operate' : 'none'),
+ *   redact: (value, { kind }) => (kind === 'import-patient' ? 'hidden' : hideSecrets(value)),
+ * })
+ * ```
  */
 export function hideSecrets(value: unknown): unknown {
   if (typeof value === 'string') return hideInText(value)

@@ -5,13 +5,18 @@ import { hideSecrets } from './hide-secrets.ts'
 
 /** Describes the value that is passed to the `redact` option. */
 export interface RedactAbout {
-  /** The kind of the job; for an event its stream. */
+  /** The kind of the job, or the stream of an event. */
   readonly kind: string
-  /** `note` is also a line of the log or a progress message. `step` is the name of a step. What a step returned is a `result`, the data of a signal an `input`. */
+  /**
+   * Which part the value is. Log lines and progress messages count as `note`, and `step` is the
+   * name of a step. A step's return value is a `result`, and a signal's data is an `input`.
+   */
   readonly part: 'input' | 'result' | 'carry' | 'attachment' | 'error' | 'note' | 'step'
 }
 
-/** The `redact` option. Returns what the viewer sees in place of `value`. */
+/**
+ * The type of the dashboard's `redact` option. It returns what the viewer sees instead of `value`.
+ */
 export type Redact = (value: unknown, about: RedactAbout) => unknown
 
 /** Applies `redact` to everything that is stored and could hold a secret. */

@@ -25,7 +25,7 @@ import { isWholeDatabase } from './whole-database.ts'
  * anything unknown. Statements reject after the transaction has ended. If the library does not show
  * whether it has, the server is queried before the first statement of each call.
  *
- * @example
+ * For example:
  * ```ts
  * const client = await pool.connect()
  * await client.query('begin')

@@ -2,15 +2,19 @@ import { recogniseInAllCopies } from '../../core/copies.ts'
 import { MillraceError, describeValue } from '../../errors.ts'
 
 /**
- * The data belongs to another environment than the one passed to `open()`. Usually the database is
- * a copy of production.
+ * The data belongs to a different environment from the one passed to `open()`. Usually the database
+ * is a copy of production.
  */
 export class WrongEnvironmentError extends MillraceError {
   readonly code = 'WRONG_ENVIRONMENT'
+  /** The PostgreSQL schema of the tables. */
   readonly schema: string
   /** The environment of this client. */
   readonly environment: string
-  /** The environment of the data. Several if data of several environments was merged. */
+  /**
+   * The environments of the data. There is more than one if data from multiple environments was
+   * merged.
+   */
   readonly labels: readonly string[]
 
   constructor(

@@ -46,17 +46,17 @@ export interface MigrateOptions {
   readonly migrations?: readonly Migration[] | undefined
 }
 
+/** The result of `Migrations.up`. */
 export interface Migrated {
   /** The files that this call applied, in order; empty when there was nothing to do. */
   readonly applied: readonly string[]
   /**
-   * The number of migrations whose lost history was written again. Missing if the history was
-   * there.
+   * The number of migrations whose missing history rows were restored. Absent if none were missing.
    */
   readonly restored?: number | undefined
-  /** The roles that got privileges on new objects. Missing if there were none. */
+  /** The roles that got privileges on new objects. Absent if there were none. */
   readonly granted?: readonly string[] | undefined
-  /** The sequences that were behind their tables and were advanced. Missing if there were none. */
+  /** The sequences that were behind their tables and were advanced. Absent if there were none. */
   readonly advanced?: readonly string[] | undefined
 }
 

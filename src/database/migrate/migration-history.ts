@@ -13,10 +13,14 @@ import { bind } from '../statement.ts'
  */
 export interface DatabaseProblem extends MigrationProblem {
   readonly code: ProblemCode
-  /** With the code `behind`: the sequences that are behind their tables. Missing if the version is behind. */
+  /**
+   * With the code `behind`: the sequences that are behind their tables. Absent if the schema
+   * version is behind.
+   */
   readonly sequences?: readonly string[] | undefined
 }
 
+/** Identifies the type of a `DatabaseProblem`. */
 export type ProblemCode =
   | 'missing'
   | 'forgotten'

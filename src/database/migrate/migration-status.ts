@@ -7,19 +7,19 @@ import { versionOf } from './migration-history.ts'
 import type { AppliedMigration, DatabaseProblem } from './migration-history.ts'
 import type { Namespace } from '../namespace.ts'
 
-/** One migration as the database and this release see it. */
+/** The state of one migration in the database. */
 export interface MigrationState {
   readonly id: number
   /** The file: `0001-jobs.sql`. */
   readonly name: string
-  /** `unknown`: the history has it, this release does not. */
+  /** `unknown` means that the database has this migration, but this release does not. */
   readonly state: 'applied' | 'pending' | 'unknown'
   readonly appliedAt: Date | null
   /** The release that applied it; null while pending, or when another tool ran the exported file. */
   readonly release: string | null
 }
 
-/** The version of a namespace, and all problems with it. */
+/** The result of `Migrations.status`: the version of the tables, and all problems with them. */
 export interface MigrationStatus {
   readonly schema: string
   readonly prefix: string
@@ -33,7 +33,7 @@ export interface MigrationStatus {
   /** The newest migration of this release. */
   readonly needed: number
   readonly migrations: readonly MigrationState[]
-  /** Empty when this release can work with the database. */
+  /** The problems found. Empty if this release can work with the database. */
   readonly problems: readonly DatabaseProblem[]
 }
 

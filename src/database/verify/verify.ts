@@ -11,24 +11,24 @@ import type { Namespace } from '../namespace.ts'
 import { definedStatements, render } from '../statement.ts'
 import { notMigratedError } from './other-installations.ts'
 
-/**
- * Checks every statement of the package against a database, before one of them fails in production.
- * The server describes the parameters and columns of each, and `verify` compares them with
- * `expected-statements.ts`, which was written in the same way on a correct database. No statement
- * runs and nothing changes. The start check is part of it, and finds what statements do not show,
- * such as missing indexes.
- */
+// Checks every statement of the package against a database, before one of them fails in production.
+// The server describes the parameters and columns of each, and `verify` compares them with
+// `expected-statements.ts`, which was written in the same way on a correct database. No statement
+// runs and nothing changes. The start check is part of it, and finds what statements do not show,
+// such as missing indexes.
+
+/** Options for `statements` and `verify`. */
 export interface StatementsOptions {
-  /** Default: `millrace`. */
+  /** The PostgreSQL schema that contains the tables. Default: `'millrace'`. */
   schema?: string | undefined
   /** The prefix of all table names. Default: none. */
   prefix?: string | undefined
 }
 
-/** A statement as Millrace sends it. */
+/** An SQL statement, exactly as Millrace sends it. */
 export interface StatementText {
   readonly name: string
-  /** With `$1 …` for the parameters. */
+  /** The SQL text, with `$1`, `$2` and so on for the parameters. */
   readonly text: string
   /** The names of the parameters, in order. */
   readonly parameters: readonly string[]
@@ -36,7 +36,7 @@ export interface StatementText {
 
 /** A difference between the database and what the code expects. */
 export interface Disagreement {
-  /** The statement that does not fit. Null if the start check found the difference. */
+  /** The statement that does not match. Null if the startup check found the difference. */
   readonly statement: string | null
   /**
    * The position in the text that `statements()` returns, from 1. Null if the server reports none.
@@ -44,10 +44,11 @@ export interface Disagreement {
   readonly line: number | null
   readonly column: number | null
   readonly what: string
-  /** The command that solves it, if there is one. */
+  /** The command that fixes it, if there is one. */
   readonly command: string | null
 }
 
+/** The result of `verify`. */
 export interface Verification {
   /** The number of statements that were checked. */
   readonly described: number
@@ -56,12 +57,16 @@ export interface Verification {
 }
 
 /**
- * All statements that Millrace sends, sorted by name, with the names of one namespace. Use it for
- * reviews, for `pg_stat_statements`, and for tests of your own. Throws `InvalidOptionError`,
+ * Returns all SQL statements that Millrace sends for one schema and prefix, sorted by name. Use it
+ * for reviews, with `pg_stat_statements`, or in your own tests. Throws `InvalidOptionError` or
  * `InvalidNameError`.
  *
  * @example
+ * ```ts
+ * import { statements } from 'millrace'
+ *
  * const claim = statements({ schema: 'work' }).find(({ name }) => name === 'claim_jobs')
+ * ```
  */
 export function statements(options: StatementsOptions = {}): readonly StatementText[] {
   const namespace = namespaceOf('statements()', options)
@@ -73,14 +78,20 @@ export function statements(options: StatementsOptions = {}): readonly StatementT
 }
 
 /**
- * Lets the server check every statement, and lists all differences. Changes nothing. Throws
- * `NotMigratedError` if there are no tables, and `DatabaseError` if the database cannot be reached.
+ * Checks every statement of Millrace against a database, and returns all differences from what this
+ * release expects. The server describes the statements without running them, so nothing changes. It
+ * includes the startup check, which finds problems such as missing indexes.
+ *
+ * Throws `NotMigratedError` if there are no tables, and `DatabaseError` if the database cannot be
+ * reached.
  *
  * @example
- * test('the database fits this release of millrace', async () => {
- *   const { disagreements } = await verify({ env: 'DATABASE_URL' })
- *   expect(disagreements).toEqual([])
- * })
+ * ```ts
+ * import { verify } from 'millrace'
+ *
+ * const { disagreements } = await verify({ env: 'DATABASE_URL' })
+ * for (const { what, command } of disagreements) console.error(what, command)
+ * ```
  */
 export async function verify(
   database: Database,

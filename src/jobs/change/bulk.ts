@@ -25,22 +25,28 @@ import { cursorOf } from '../inspect/listing.ts'
 import { warnAboutFilter, warnAboutUndefined } from '../inspect/filter.ts'
 import type { JobState } from '../job.ts'
 
-/** An id, or several. */
+/** A job id, or an array of job ids. */
 export type Ids = string | readonly string[]
 
-/** The result of a change to several jobs. */
+/** The result of a bulk change to jobs. */
 export interface Changed {
-  /** Jobs that matched. */
+  /** The number of jobs that matched. */
   readonly matched: number
-  /** Jobs that were changed. The others were in a state that does not allow it. 0 in a dry run. */
+  /**
+   * The number of jobs that were changed; 0 in a dry run. The others were in a state that does not
+   * allow the change.
+   */
   readonly applied: number
 }
 
-/** Options for changes to many jobs. They are applied in chunks of 500, each in its own transaction. */
+/**
+ * Options for bulk changes to jobs. Changes are applied in chunks of 500 jobs, each in its own
+ * transaction.
+ */
 export interface Bulk {
-  /** Counts the jobs that match and changes nothing. Default false. */
+  /** Counts the jobs that match and changes nothing. Default: `false`. */
   dryRun?: boolean | undefined
-  /** Called after each chunk with the number of jobs so far. */
+  /** Called after each chunk with the number of jobs processed so far. */
   onProgress?: ((done: number) => void) | undefined
   /** Aborts the call between two chunks and rejects with its reason. Jobs changed so far stay changed. */
   signal?: AbortSignal | undefined
@@ -50,32 +56,35 @@ export const BULK_OPTIONS: readonly string[] = ['dryRun', 'onProgress', 'signal'
 
 /** Options for `cancel`, `retry`, `reschedule` and `remove`. */
 export interface StepOptions extends Bulk {
-  /** Who makes the change, for the journal: at most 1 000 bytes. */
+  /** Who makes the change, recorded in the journal. At most 1 000 bytes. Default: none. */
   by?: string | undefined
-  /** Why, for the journal: at most 1 000 bytes. */
+  /** The reason for the change, recorded in the journal. At most 1 000 bytes. Default: none. */
   why?: string | undefined
   /**
-   * Ends the call after this time, when the current chunk is done. `next` is the cursor to resume from.
-   * Default: when all jobs are done.
+   * A time limit for the call, which returns after the current chunk. Pass the result's `next` as
+   * `cursor` to continue. Default: no limit.
    *
    * @example
-   * let cursor: string | null = null
-   * do {
-   *   const step = await mill.jobs.retry({ state: 'dead' }, { within: '2s', cursor })
-   *   cursor = step.next
-   * } while (cursor !== null)
+   * ```ts
+   * let result = await mill.jobs.retry({ state: 'dead' }, { within: '2s' })
+   * while (result.next !== null) {
+   *   result = await mill.jobs.retry({ state: 'dead' }, { within: '2s', cursor: result.next })
+   * }
+   * ```
    */
   within?: Duration | undefined
   /**
-   * Where to resume: `next` of the previous step, with the same ids or filter. Null for the first step. With a
-   * filter, later steps leave out jobs that were enqueued after the first one began, and `retry` also
-   * those that ended after it. So a job that is retried and fails again is not retried by a later
-   * step, or by a step that is repeated.
+   * Where to continue: `next` from the previous call with the same ids or filter. Omit it or pass
+   * `null` for the first call.
+   *
+   * With a filter, later calls skip jobs that were enqueued after the first call began, and `retry`
+   * also skips jobs that ended after it began. A job that is retried and fails again is therefore
+   * not retried by a later or repeated call.
    */
   cursor?: Cursor | string | null | undefined
   /**
-   * Ends the call when this many jobs have matched, in the order of their ids. Pass the result of a dry run, so that
-   * no more jobs change than were confirmed. Default: no limit.
+   * The maximum number of jobs to match, in id order. Pass `matched` from a dry run, so that no
+   * more jobs change than you confirmed. Default: no limit.
    */
   limit?: number | undefined
 }
@@ -91,7 +100,7 @@ export const STEP_OPTIONS: readonly string[] = [
 
 /** The result of `cancel`, `retry`, `reschedule` and `remove`. */
 export interface ChangedStep extends Changed {
-  /** The cursor of the next step. Null: all jobs are done. */
+  /** The `cursor` for the next call. Null if all jobs have been processed. */
   readonly next: Cursor | null
 }
 

@@ -7,8 +7,12 @@ import type { JobFilter } from '../inspect/list-options.ts'
 import { releaseRerunsOf } from '../dedup/rerun-statements.ts'
 import { createRelatives, emitCancelled } from '../workflow/relatives.ts'
 
+/** Options for `mill.jobs.cancel`. */
 export interface CancelOptions extends StepOptions {
-  /** Ends running jobs at once, without waiting for their handlers. Their results are not recorded. Default false. */
+  /**
+   * Ends running jobs immediately, without waiting for their handlers. Their results are not
+   * recorded. Default: `false`.
+   */
   force?: boolean | undefined
 }
 

@@ -13,12 +13,13 @@ import type { CleanupParams, CleanupRow } from './cleanup-statements.ts'
 import type { JobKind } from '../define/kind.ts'
 import { kindOption, warnAboutFilter, warnAboutUndefined } from '../inspect/filter.ts'
 
-/** Which records of ended jobs to delete. */
+/** The filter of `mill.jobs.cleanup`: which records of ended jobs to delete. */
 export interface CleanupFilter {
   /** Jobs that ended before this time, or longer ago than this duration. */
   finishedBefore: Date | Duration
+  /** Only jobs of this kind. Default: all kinds. */
   kind?: JobKind | string | undefined
-  /** Default: completed, dead and cancelled jobs. */
+  /** Only jobs in this state. Default: completed, dead and cancelled jobs. */
   state?: EndState | undefined
 }
 

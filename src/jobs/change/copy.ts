@@ -9,16 +9,19 @@ import { retryUntil } from '../enqueue/insert.ts'
 import type { BulkContext } from './bulk.ts'
 import { copyJob } from './copy-statements.ts'
 
+/** Options for `mill.jobs.copy`. */
 export interface CopyOptions {
   /** A different input. It is not validated until a worker runs the job. Default: the input of the original. */
   input?: unknown
-  /** Who copies, for the journal of the new job: at most 1 000 bytes. */
+  /** Who makes the copy, recorded in the new job's journal. At most 1 000 bytes. Default: none. */
   by?: string | undefined
-  /** Why, for the same journal: at most 1 000 bytes. */
+  /**
+   * The reason for the copy, recorded in the new job's journal. At most 1 000 bytes. Default: none.
+   */
   why?: string | undefined
   /**
-   * The id of the new job, a ULID. Use it if you may have to repeat the call: a second call with the same id changes
-   * nothing. Default: a new id.
+   * The id of the new job, which must be a ULID. It makes the call idempotent: a second call with
+   * the same id changes nothing. Default: a new id.
    */
   id?: string | undefined
 }

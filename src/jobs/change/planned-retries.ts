@@ -10,9 +10,12 @@ import type { EndedRow, RedriveParams } from './redrive-statements.ts'
 export interface BlockedJob {
   readonly id: string
   /**
-   * - `hook-unfinished`: its hook, or that of a child, has not ended. Retry when it has.
-   * - `hook-has-run`: it is a workflow, or has one as a child, and the hook may have undone its steps. Needs `force`.
-   * - `hook-obsolete`: it is a hook itself, and its job was retried. Needs `force`.
+   * Why it was skipped:
+   *
+   * - `hook-unfinished`: its hook, or the hook of a child, has not ended. Retry after it has.
+   * - `hook-has-run`: it is a workflow or has one as a child, and the hook may have undone its
+   *   steps. Requires `force`.
+   * - `hook-obsolete`: it is itself a hook, and its job was retried. Requires `force`.
    */
   readonly reason: NonNullable<HookState> | 'hook-obsolete'
 }

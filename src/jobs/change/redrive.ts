@@ -6,33 +6,42 @@ import type { JobFilter } from '../inspect/list-options.ts'
 import { isRetriable, planJobs, retryPlanned } from './planned-retries.ts'
 import type { BlockedJob, PlannedJob } from './planned-retries.ts'
 
+/** Options for `mill.jobs.retry`. */
 export interface RetryOptions extends StepOptions {
   /**
-   * `'as-before'` undoes a cancel: the job is due when it would have been, or now if that time has passed. Dead jobs
-   * are due now in any case. Default `'now'`.
+   * When the jobs are due. `'as-before'` undoes a cancellation: the job is due when it would have
+   * been, or now if that time has passed. Dead jobs are due now in any case. Default: `'now'`.
    */
   due?: 'now' | 'as-before' | undefined
   /**
-   * The name of a step. A workflow forgets it and all steps that began after it. Those that had completed run again
-   * with new idempotency keys. Jobs without this step do not change.
+   * The name of the step from which to repeat a workflow. The records of this step and of all steps
+   * that began after it are discarded. Those that had completed run again with new idempotency
+   * keys. Jobs without this step do not change. Default: completed steps are kept.
    */
   from?: string | undefined
-  /** Deletes the signals that forgotten waits had read, so that they get the next ones. Default false. */
+  /**
+   * Deletes the signals that discarded waits had read, so that those waits receive the next ones.
+   * Default: `false`.
+   */
   discardSignals?: boolean | undefined
   /**
-   * Also retries a workflow whose `whenDead` or `whenCancelled` job has run. Steps that the hook has undone stay recorded,
-   * so repeat them with `from`. After a completed hook, failed steps then get new idempotency keys too. Default false.
+   * Also retries a workflow whose `whenDead` or `whenCancelled` job has run. Steps that the hook
+   * has undone stay recorded, so repeat them with `from`. After a completed hook, failed steps then
+   * get new idempotency keys too. Default: `false`.
    */
   force?: boolean | undefined
 }
 
-/** A step of the workflows of a kind. */
+/** Identifies a workflow step by the names of its kind and of the step. */
 export interface KindStep {
   readonly kind: string
   readonly step: string
 }
 
-/** The result of `retry`, also of a dry run. An array has up to 100 entries, and is left out if it is empty. */
+/**
+ * The result of `mill.jobs.retry`, including a dry run. Each array has up to 100 entries, and is
+ * omitted if it is empty.
+ */
 export interface RetryResult extends ChangedStep {
   /** With `from`: the steps whose work is done again. */
   readonly repeated?: readonly KindStep[]

@@ -11,6 +11,7 @@ import { pendingHooksAmong } from './cancel-statements.ts'
 import { jobsInCleanup, removeJobs, removeLinks } from './remove-statements.ts'
 import type { RemovedRow } from './remove-statements.ts'
 
+/** Options for `mill.jobs.remove`. */
 export type RemoveOptions = StepOptions
 
 export interface RemoveContext extends BulkContext {

@@ -13,17 +13,25 @@ import type { RescheduleParams } from './reschedule-statements.ts'
 import { readOption } from '../define/stamped-options.ts'
 import { queueOf } from '../../core/stored-queue.ts'
 
-/** A new time (`at` or `delay`), priority or queue. What you leave out stays. */
+/**
+ * The changes that `mill.jobs.reschedule` makes: a new time (`at` or `delay`), priority or queue.
+ * Whatever you omit stays unchanged.
+ */
 export interface Reschedule {
   /** When the jobs are due. A time in the past means now. */
   at?: Date | undefined
   /** How long from now the jobs are due. 0 means now. */
   delay?: Duration | undefined
+  /** The new priority. */
   priority?: Priority | undefined
-  /** The jobs keep their group, time and options. A worker must serve this queue: see its option `queues`. */
+  /**
+   * The new queue. The jobs keep their group, due time and options. A worker must serve this queue:
+   * see its `queues` option.
+   */
   queue?: string | undefined
 }
 
+/** Options for `mill.jobs.reschedule`. */
 export type RescheduleOptions = StepOptions
 
 /** Changes when pending jobs are due, their priority or their queue. Jobs in other states stay as they are. */

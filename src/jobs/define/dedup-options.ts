@@ -11,27 +11,36 @@ import { InvalidOptionError } from '../../errors.ts'
 export type DedupKey<In> = string | ((input: In) => string | undefined)
 
 /**
- * When a waiting job is due after a call has updated it: at the `'earlier'` of the two times (default), or at the time of
- * the `'new'` call, even if that is later. A call without `delay` or `at` means now.
+ * The due time of a waiting job after a duplicate call updates it: the `'earlier'` of the two times
+ * (the default), or that of the `'new'` call, even if it is later. A call without `delay` or `at`
+ * is due now.
  */
 export type DedupDue = 'earlier' | 'new'
 
 /**
- * When two jobs of a kind are duplicates. Each kind has its own keys.
+ * Defines when two jobs of a kind are duplicates. Each kind has its own keys.
  *
- * - a key alone, or `scope: 'pending'`: if a job with the key is waiting, `enqueue` updates it (see
- *   `merge`) and creates no other;
- * - `scope: 'live'`: a running job counts too. `enqueue` then changes nothing and returns its id.
- *   With `rerun: true` it creates a job that waits, and runs once after the current run;
- * - `scope: 'record'`: a job in any state counts, until retention deletes its record. `enqueue` changes
- *   nothing and returns its id. It cannot be combined with `merge`;
- * - `throttle`: at most one job per key within this duration;
- * - `debounce`: the job runs when there has been no call for this long, with the last input, and at the
- *   latest `atMost` after the first call. It never runs before the `delay` or `at` of the last call.
+ * - A key alone, or `scope: 'pending'`: if a job with the key is waiting, `enqueue` updates it (see
+ *   `merge`) instead of creating another.
+ * - `scope: 'live'`: a running job counts too. `enqueue` then changes nothing and returns that
+ *   job's id. With `rerun: true`, it creates a job that runs once after the current run.
+ * - `scope: 'record'`: a job in any state counts, until retention deletes its record. `enqueue`
+ *   changes nothing and returns that job's id. It cannot be combined with `merge`.
+ * - `throttle`: at most one job per key within this duration.
+ * - `debounce`: the job runs with the last input once there has been no call for this duration, but
+ *   no later than `atMost` after the first call. It never runs before the `delay` or `at` of the
+ *   last call.
  *
  * @example
- * defineJob('index', { input: typed<{ document: string }>(), dedup: ({ document }) => document })
- * defineJob('save', { input: typed<{ id: string }>(), dedup: { key: ({ id }) => id, debounce: '2s' } })
+ * ```ts
+ * import { defineJob, typed } from 'millrace'
+ *
+ * defineJob('index', { input: typed<{ id: string }>(), dedup: ({ id }) => id })
+ * defineJob('save', {
+ *   input: typed<{ id: string }>(),
+ *   dedup: { key: ({ id }) => id, debounce: '2s' },
+ * })
+ * ```
  */
 export type Dedup<In> =
   | DedupKey<In>
@@ -49,19 +58,29 @@ export type Dedup<In> =
     >
 
 /**
- * The dedup key of one call, or its rule. What the call leaves out comes from the kind. A `scope` replaces the kind's
- * `scope`, `throttle` or `debounce`, for this call only.
+ * The deduplication key or settings of one `enqueue` call. Whatever you omit comes from the kind. A
+ * `scope` replaces the kind's `scope`, `throttle` or `debounce` for this call only.
  *
  * @example
- * await mill.enqueue(ship, { order }, { dedup: { key: order, scope: 'record' } }) // once per order
- * await mill.enqueue(remind, { user }, { at, dedup: { key: user, due: 'new' } }) // moves the waiting job
+ * ```ts
+ * // At most one job per order, as long as its record exists.
+ * await mill.enqueue(ship, { orderId }, { dedup: { key: orderId, scope: 'record' } })
+ * // Moves the job that is already waiting.
+ * await mill.enqueue(ship, { orderId }, { delay: '1h', dedup: { key: orderId, due: 'new' } })
+ * ```
  */
 export type EnqueueDedup =
   | string
   | OneOf<
       | {
+          /** The deduplication key. Default: the kind's key. */
           key?: string | undefined
+          /**
+           * Which jobs count as duplicates: waiting ones (`'pending'`), or running ones too
+           * (`'live'`).
+           */
           scope?: 'pending' | 'live' | undefined
+          /** The due time of a waiting job that this call updates. */
           due?: DedupDue | undefined
         }
       | { key?: string | undefined; scope: 'record' }

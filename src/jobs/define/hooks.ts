@@ -4,19 +4,26 @@ import { joinOptions } from './trace-context.ts'
 import type { StoredQueue } from '../../core/stored-queue.ts'
 
 /**
- * The input of a `whenDead` or `whenCancelled` job: the job that has ended.
+ * The input of a `whenDead` or `whenCancelled` job, which describes the job that ended.
  *
  * @example
+ * ```ts
+ * import { defineJob, type HookInput, typed } from 'millrace'
+ *
  * const refund = defineJob('refund', { input: typed<HookInput<{ orderId: string }>>() })
  * const order = defineJob('order', { input: typed<{ orderId: string }>(), whenDead: refund })
+ * ```
  */
 export interface HookInput<Input = unknown, Reason = DeadReason | 'cancelled'> {
+  /** The id of the job that ended. */
   readonly id: string
+  /** The name of its kind. */
   readonly kind: string
-  /** As passed to `enqueue`. Null if the job has no input. */
+  /** Its input, as passed to `enqueue`. Null if it has no input. */
   readonly input: Input
+  /** Why it ended. */
   readonly reason: Reason
-  /** Null if the job has expired or was cancelled. */
+  /** Its last error. Null if it expired or was cancelled. */
   readonly error: RecordedError | null
 }
 

@@ -20,7 +20,7 @@ import type { DeclaredSignals, Signals } from './signals.ts'
 import type { AttemptOptions } from './step-options.ts'
 import type { QueueLimits } from './limits.ts'
 
-/** The types of a kind. TypeScript infers them from the options of `defineJob`. */
+/** The types of a job kind. TypeScript infers them from the options of `defineJob`. */
 export interface KindTypes {
   name: string
   input: unknown
@@ -32,47 +32,52 @@ export interface KindTypes {
 }
 
 /**
- * A kind of job: its name, and the types of its input and result. `defineJob` creates it;
- * `enqueue`, `worker.handle` and `mill.jobs` take it.
+ * A job kind: a name, with the types of its input and result. `defineJob` creates it, and you pass
+ * it to `enqueue`, `worker.handle` and `mill.jobs`.
  */
 export interface JobKind<T extends KindTypes = KindTypes> {
   readonly name: T['name']
   // Never set at run time. A single covariant property, so that every kind can be assigned to `JobKind`.
   readonly '~types'?: T | undefined
   /**
-   * Whether a job is of this kind. If so, TypeScript knows the types of its input and result.
+   * Checks whether a job is of this kind, and narrows the types of its input and result.
    *
    * @example
+   * ```ts
    * const job = await mill.jobs.get(id)
-   * if (job !== null && welcome.is(job)) return job.input.userId
+   * if (job !== null && welcome.is(job)) console.log(job.input.userId)
+   * ```
    */
   is(job: JobRecord): job is JobRecord<JobKind<T>>
 }
 
 type TypesOf<K extends JobKind> = NonNullable<K['~types']>
 
+/** The name of a job kind, as a literal type. */
 export type NameOf<K extends JobKind> = K['name']
 
-/** What `enqueue` takes. */
+/** The input type that `enqueue` accepts for a kind. */
 export type InputOf<K extends JobKind> = TypesOf<K>['input']
 
-/** What the handler gets: the input as the schema returned it. */
+/** The input type that a kind's handler receives: the output of its schema. */
 export type ParsedOf<K extends JobKind> = TypesOf<K>['parsed']
 
-/** What a run can leave for the next one. */
+/** The type of a kind's carry: the data that one run saves for the next. */
 export type CarryOf<K extends JobKind> = TypesOf<K>['carry']
 
-/** What the handler returns. */
+/** The type that a kind's handler returns. */
 export type ResultOf<K extends JobKind> = TypesOf<K>['result']
 
-/** The input in a record: as it was passed, or with `jsonOf` its JSON. */
+/** The type of the input in a job record: the value as passed, or its JSON form with `jsonOf`. */
 export type StoredInputOf<K extends JobKind> = TypesOf<K>['stored'] extends
   | { input: Undecided }
   | undefined
   ? NonNullable<TypesOf<K>['stored']>['input']
   : InputOf<K>
 
-/** The result in a record: as it was returned, or with `jsonOf` its JSON. */
+/**
+ * The type of the result in a job record: the value as returned, or its JSON form with `jsonOf`.
+ */
 export type StoredResultOf<K extends JobKind> = TypesOf<K>['stored'] extends
   | { result: Undecided }
   | undefined
@@ -86,26 +91,28 @@ export interface JobFacts<K extends JobKind = JobKind> {
   readonly id: string
   readonly kind: NameOf<K>
   readonly queue: string
-  /** Absent if the job has no group. */
+  /** The group (such as a tenant) within the queue. Absent if there is none. */
   readonly group?: string
   /** From 0 (first) to 9 (last). */
   readonly priority: number
   readonly dedupKey: string | null
-  /** As passed to `enqueue`, or with `jsonOf` its JSON. The handler gets what the schema returns for it. */
+  /**
+   * The input as passed to `enqueue` (its JSON form with `jsonOf`), before the schema parses it.
+   */
   readonly input: StoredInputOf<K>
   /**
-   * What earlier runs saved for the next one. Null while it is the kind's default, or if the kind has no carry.
+   * The data that earlier runs saved. Null while it is the default, or if the kind has no carry.
    */
   readonly carry: CarryOf<K> | null
   /** How many runs have started. */
   readonly run: number
   readonly failures: number
-  /** At this number of failures the job is dead. */
+  /** The number of failures at which the job is dead. */
   readonly failureLimit: number
-  /** Its `retry.crashes`. Absent if crashes count as failures. */
+  /** The job's `retry.crashes`. Absent if crashes count as failures. */
   readonly crashLimit?: number
   readonly createdAt: Date
-  /** The schedule that enqueued the job, and for which time. */
+  /** The schedule that enqueued the job, and the scheduled time. */
   readonly schedule: { readonly name: string; readonly boundary: Date } | null
   /** The id of the workflow that called this job. Null if none did, or its record was deleted. */
   readonly parent: string | null
@@ -113,16 +120,16 @@ export interface JobFacts<K extends JobKind = JobKind> {
   readonly traceId: string | null
 }
 
-/** A job that waits: for a worker, for its due time, or for its next run. */
+/** A job that is waiting for a worker, for its due time, or for its next run. */
 export type PendingJob<K extends JobKind = JobKind> = JobFacts<K> & {
   readonly state: 'pending'
-  /** `retrying` after a failure, `paused` by its handler. Otherwise `due`, or `scheduled` for later. */
+  /** `retrying` after a failure, `paused` by its handler, `scheduled` for later, or `due`. */
   readonly waiting: 'due' | 'scheduled' | 'retrying' | 'paused'
-  /** With `paused`: it is a workflow that sleeps, or waits for a signal or a child. */
+  /** Set with `paused` if it is a workflow that sleeps, or waits for a signal or a child. */
   readonly suspended?: true
   /**
-   * When it may run. While it waits for another job with its key, or is suspended without a sleep
-   * or a timeout: the latest possible `Date`, in the year 275760.
+   * The earliest time it may run. This is the maximum `Date` (year 275760) while it waits for
+   * another job with its key, or is suspended without a sleep or a timeout.
    */
   readonly dueAt: Date
   readonly expiresAt: Date | null
@@ -135,14 +142,14 @@ export type RunningJob<K extends JobKind = JobKind> = JobFacts<K> & {
   readonly state: 'running'
   readonly worker: string
   readonly startedAt: Date
-  /** If the worker has not renewed its lease by then, another one may take the job. */
+  /** When its lease expires unless it is renewed. Another worker may then take the job. */
   readonly leaseEndsAt: Date
-  /** The option `lease` of the job, in milliseconds. */
+  /** The job's `lease` option, in milliseconds. */
   readonly leaseMs: number
   readonly cancelRequestedAt: Date | null
   /** What the handler last reported with `run.progress`. Null if it reported nothing. */
   readonly progress: Progress | null
-  /** As for a pending job. */
+  /** The error of its last failure. Absent if it has no failures, or the last one was a crash. */
   readonly lastError?: RecordedError
 }
 
@@ -154,15 +161,17 @@ export interface Ended {
   readonly worker: string | null
   readonly note: string | null
   readonly attachment: unknown
-  /** When the record may be deleted. Null: never. */
+  /** When the record may be deleted. Null if it is kept forever. */
   readonly keptUntil: Date | null
   /** The id of the job that `whenDead` or `whenCancelled` has enqueued, if any. */
   readonly hook?: string
 }
 
+/** A job whose handler succeeded, with its result. */
 export type CompletedJob<K extends JobKind = JobKind> = JobFacts<K> &
   Ended & { readonly state: 'completed'; readonly result: StoredResultOf<K> }
 
+/** A job that failed permanently or expired. It runs again only if you retry it. */
 export type DeadJob<K extends JobKind = JobKind> = JobFacts<K> &
   Ended & {
     readonly state: 'dead'
@@ -170,6 +179,7 @@ export type DeadJob<K extends JobKind = JobKind> = JobFacts<K> &
     readonly error: RecordedError | null
   }
 
+/** A job that was cancelled before it could complete. */
 export type CancelledJob<K extends JobKind = JobKind> = JobFacts<K> &
   Ended & {
     readonly state: 'cancelled'
@@ -179,17 +189,20 @@ export type CancelledJob<K extends JobKind = JobKind> = JobFacts<K> &
     readonly wasDueAt?: Date
   }
 
+/** A job that has ended: completed, dead or cancelled. */
 export type FinishedJob<K extends JobKind = JobKind> =
   | CompletedJob<K>
   | DeadJob<K>
   | CancelledJob<K>
 
 /**
- * A job as it was when it was read. Check `state` to access the fields that only some states have.
+ * A snapshot of a job. Check `state` to access the fields that only some states have.
  *
  * @example
+ * ```ts
  * const job = await mill.jobs.get(charge, id)
- * if (job?.state === 'completed') return job.result
+ * if (job?.state === 'completed') console.log(job.result.receipt)
+ * ```
  */
 export type JobRecord<K extends JobKind = JobKind> = PendingJob<K> | RunningJob<K> | FinishedJob<K>
 
@@ -199,14 +212,19 @@ type Derivable<In> = {
 }
 
 /**
- * The options of `defineJob`. Those of `StampedOptions` (`queue`, `priority`, `retry` …) can be values, or
- * functions of the parsed input that `enqueue` calls. A function that returns undefined leaves the default.
+ * Options for `defineJob`. Those of `StampedOptions` (`queue`, `priority`, `retry` and so on) can
+ * also be functions of the parsed input, which `enqueue` calls. If such a function returns
+ * `undefined`, the default applies.
  *
  * @example
+ * ```ts
+ * import { defineJob, typed } from 'millrace'
+ *
  * defineJob('charge', {
  *   input: typed<{ cents: number }>(),
  *   priority: ({ cents }) => (cents > 100_000 ? 'high' : 'normal'),
  * })
+ * ```
  */
 export interface JobOptions<
   S extends Schema,
@@ -217,45 +235,46 @@ export interface JobOptions<
   Cancelled extends JobKind = JobKind,
 > extends Derivable<SchemaOut<S>> {
   /**
-   * The type of the input: a Standard Schema (zod, valibot, arktype), which also validates each input,
-   * or `typed<T>()` or `jsonOf<T>()`, which do not. Without it the kind takes no input.
+   * The schema of the input: a Standard Schema (zod, valibot, arktype), which validates each input,
+   * or `typed<T>()` or `jsonOf<T>()`, which only declare a type. Default: no input.
    */
   input?: (S & MustStoreJson<S, 'input'>) | undefined
   /**
-   * The type of what the handler returns. Without it no result is stored. The schema does not validate results: by then
-   * the handler has done its work, and an error could not undo it.
+   * The type that the handler returns. Results are not validated, because an error could not undo
+   * the handler's work. Default: no result is stored.
    */
   result?: (R & MustStoreJson<R, 'result'>) | undefined
   /**
-   * What `run.carry` is in the first run: a value, or a function of the input. Later runs get what
-   * the last one left. Each run gets a copy.
+   * The initial value of `run.carry`, or a function of the input that returns it. Later runs
+   * receive a copy of what the previous run saved. Default: no carry.
    */
   carry?: ((Carry | ((input: SchemaOut<S>) => Carry)) & MustBeJson<Carry, 'carry'>) | undefined
-  /** When two jobs are duplicates, so that only one of them runs. Default: never. */
+  /** Defines when two jobs are duplicates, so that only one runs. Default: no deduplication. */
   dedup?: Dedup<SchemaOut<S>> | undefined
   /**
-   * What `enqueue` does if a job with the same key is already waiting. Default `'replace'`: it gets
-   * the new input.
+   * What `enqueue` does if a job with the same key is already waiting. Default: `'replace'`, which
+   * gives that job the new input.
    */
   merge?: Merge<SchemaStored<S>, NoInfer<Carry>, SchemaIn<S>> | undefined
-  /** The signals that can be sent to a job until it ends: for each name the type of its data. See `run.waitFor`. */
+  /**
+   * The signals that a job accepts, with the schema of each one's data: see `run.waitFor`. Default:
+   * none.
+   */
   signals?: DeclaredSignals<Sigs> | undefined
   /**
-   * Limits of the kind's `queue`, for all workers together. They apply to every job in that queue, also to those of
-   * other kinds and those that already wait. A worker stores them when it starts. `queues.limit` overrides them.
-   *
-   * @example
-   * limits: { concurrency: 50, rate: { limit: 600, per: '1m' }, perGroup: { concurrency: 2 } }
+   * Limits for the kind's `queue`, across all workers. They apply to every job in that queue,
+   * including jobs of other kinds and jobs that are already waiting. A worker stores them when it
+   * starts, and `queues.limit` overrides them. Default: none.
    */
   limits?: QueueLimits | undefined
-  /** The defaults for `run.step` and for `run.transaction` with a name. */
+  /** Default options for `run.step` and for `run.transaction` with a name. */
   steps?: AttemptOptions | undefined
   /**
-   * A kind to enqueue in the commit that makes a job dead, whatever the cause. Its input is a `HookInput`. It is stored
-   * with each job at its enqueue.
+   * A kind that is enqueued in the same commit that makes a job dead, whatever the cause. Its input
+   * is a `HookInput`. The option is stored with each job when it is enqueued. Default: none.
    */
   whenDead?: (Dead & MustAccept<Dead, SchemaStored<S>, DeadReason>) | undefined
-  /** The same for a job that is cancelled, also by the end of its parent. */
+  /** Like `whenDead`, for a job that is cancelled, even because its parent ended. Default: none. */
   whenCancelled?: (Cancelled & MustAccept<Cancelled, SchemaStored<S>, 'cancelled'>) | undefined
 }
 
@@ -270,19 +289,24 @@ type Undeclared = Schema
 type NoSignals = Record<never, never>
 
 /**
- * Defines a kind of job. It has no connection and no handler, so the code that enqueues and the
- * code that handles it can both import it. All options have defaults: see `StampedOptions`.
+ * Defines a job kind. The definition has no connection and no handler, so both producers and
+ * workers can import it. All options are optional: see `StampedOptions` for the defaults.
  *
  * Throws `InvalidNameError` if the name is blank, longer than 200 bytes or starts with `millrace.`,
- * and `InvalidOptionError` if an option does not exist or is out of range.
+ * and `InvalidOptionError` if an option is unknown or out of range.
  *
  * @example
+ * ```ts
+ * import { defineJob } from 'millrace'
+ * import { z } from 'zod'
+ *
  * export const welcome = defineJob('welcome-email', {
  *   input: z.object({ userId: z.string() }),
  *   queue: 'mail',
  *   retry: { failures: 5 },
  *   timeout: '2m',
  * })
+ * ```
  */
 export function defineJob<
   const Name extends string,

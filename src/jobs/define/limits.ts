@@ -12,35 +12,49 @@ import {
 } from '../../core/limit-bounds.ts'
 
 /**
- * How many runs may start in a period. With the option `cost` it counts costs instead of runs.
+ * A rate limit: how many runs may start per period. With the `cost` option, it counts costs instead
+ * of runs.
  *
  * @example
- * { limit: 600, per: '1m' }
+ * ```ts
+ * import type { Rate } from 'millrace'
+ *
+ * const rate: Rate = { limit: 600, per: '1m' }
+ * ```
  */
 export interface Rate {
-  /** An integer from 1 to 10⁹. */
+  /** The number of runs (or the total cost) per period: an integer from 1 to 10⁹. */
   limit: number
-  /** From 100 ms to one day. */
+  /** The length of the period, from 100 ms to one day. */
   per: Duration
   /**
-   * How many may start at once after an idle time, at most `limit`. A period can then have up to
-   * `limit + burst - 1` starts. By default the starts are spread evenly, and no period has more than `limit`.
+   * How many runs may start together after an idle period, at most `limit`. A period can then have
+   * up to `limit + burst - 1` starts. Default: starts are spread evenly, and no period has more
+   * than `limit`.
    */
   burst?: number | undefined
 }
 
-/** Limits that apply to all workers together. Null: no limit. */
+/** Concurrency and rate limits that apply across all workers. `null` means no limit. */
 export interface Limits {
-  /** How many jobs may run at once: 1 to 10 000. */
+  /** How many jobs may run concurrently: 1 to 10 000. */
   concurrency?: number | null | undefined
+  /** How many runs may start per period. */
   rate?: Rate | null | undefined
 }
 
 /**
- * The limits of a queue.
+ * The limits of a queue and its groups, across all workers.
  *
  * @example
- * { concurrency: 50, rate: { limit: 600, per: '1m' }, perGroup: { concurrency: 2 } }
+ * ```ts
+ * import { defineJob } from 'millrace'
+ *
+ * defineJob('sync', {
+ *   queue: 'sync',
+ *   limits: { concurrency: 50, rate: { limit: 600, per: '1m' }, perGroup: { concurrency: 2 } },
+ * })
+ * ```
  */
 export interface QueueLimits extends Limits {
   /** The limits of each of its groups. They do not apply to jobs without a group. */

@@ -28,10 +28,14 @@ export type MergeDecision<In, Carry> = 'keep' | 'replace' | 'independent' | Merg
  * - `'replace'` (default): the waiting job gets the new input;
  * - `'keep'`: the waiting job stays as it is;
  * - `'independent'`: both jobs run;
- * - a function decides, and can combine the inputs. It must not be async. Inputs are as they were passed to `enqueue`,
- *   before the schema transformed them. With `jsonOf` they are the stored JSON.
+ * - a function, which decides and can combine the inputs. It must not be async. Inputs are as they
+ *   were passed to `enqueue`, before the schema transformed them. With `jsonOf` they are the stored
+ *   JSON.
  *
  * @example
+ * ```ts
+ * import { defineJob, typed } from 'millrace'
+ *
  * defineJob('recount', {
  *   input: typed<{ shop: string; products: string[] }>(),
  *   dedup: ({ shop }) => shop,
@@ -42,6 +46,7 @@ export type MergeDecision<In, Carry> = 'keep' | 'replace' | 'independent' | Merg
  *     },
  *   }),
  * })
+ * ```
  */
 export type Merge<In, Carry, Passed = In> =
   | 'keep'

@@ -19,23 +19,31 @@ import { joinOptions } from './trace-context.ts'
 import type { StoredQueue } from '../../core/stored-queue.ts'
 
 /**
- * Options of one `enqueue`. They override those of the kind. All of `StampedOptions` can be passed, as values. `delay`
- * or `at` sets the earliest time at which the job may run; default now. A time in the past means now.
+ * Options for one `enqueue` call, which override those of the kind. They include all
+ * `StampedOptions`, as values.
+ *
+ * `delay` (a duration) or `at` (a `Date`) sets the earliest time at which the job may run. The
+ * default is now, and a time in the past also means now.
  *
  * @example
+ * ```ts
  * await mill.enqueue(welcome, { userId }, { delay: '5m', priority: 'high' })
+ * ```
  */
 export type EnqueueOptions = StampedOptions & {
   /**
-   * A custom id, a ULID. Use it if you may have to repeat the call: while there is a record
-   * of the job, a second call with the same id changes nothing. Default: a new id.
+   * A custom job id, which must be a ULID. It makes the call idempotent: as long as the job's
+   * record exists, a second call with the same id changes nothing. Default: a new id.
    */
   id?: string | undefined
-  /** The dedup key of this job, or `{ key, scope, due }`. Default: those of the kind. */
+  /** The deduplication key of this job, or `{ key, scope, due }`. Default: the kind's settings. */
   dedup?: EnqueueDedup | undefined
 } & OneOf<{ delay?: Duration | undefined } | { at?: Date | undefined }>
 
-/** Arguments after the kind: input and options. A kind without input needs none. An input that was read back can be passed again. */
+/**
+ * The arguments that follow the kind in a call: the input and the options. The input is optional if
+ * the kind has none. An input read from a job record is accepted too.
+ */
 export type InputArgs<K extends JobKind, Options> =
   undefined extends InputOf<K>
     ? [input?: InputOf<K> | StoredInputOf<K>, options?: Options]

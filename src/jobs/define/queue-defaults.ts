@@ -5,10 +5,13 @@ import { readOption, STAMPED_OPTIONS } from './stamped-options.ts'
 import type { Settings, StampedOptions } from './stamped-options.ts'
 
 /**
- * Default options for the jobs of a queue. They apply where neither the call nor the kind sets them.
+ * Default options for the jobs of a queue. They apply where neither the call nor the kind sets
+ * them.
  *
  * @example
+ * ```ts
  * await mill.queues.set('mail', { retry: { failures: 3 }, timeout: '1m' })
+ * ```
  */
 export type QueueDefaults = Omit<StampedOptions, 'queue' | 'group' | 'cost'>
 

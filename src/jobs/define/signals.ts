@@ -3,10 +3,10 @@ import { isSchema } from '../../core/schema.ts'
 import type { MustStoreJson, Schema } from '../../core/schema.ts'
 import { InvalidNameError, InvalidOptionError } from '../../errors.ts'
 
-/** The signals of a kind: for each name the schema of its data. */
+/** The signals of a kind: a map from each name to the schema of its data. */
 export type Signals = Readonly<Record<string, Schema>>
 
-/** The option `signals` of `defineJob`. */
+/** The type of the `signals` option of `defineJob`. */
 export type DeclaredSignals<Sigs extends Signals> = {
   readonly [N in keyof Sigs]: N extends `${string}:${string}`
     ? 'a signal name has no colon'

@@ -8,72 +8,87 @@ import { checkName, checkOptions, checkGroup } from '../../core/names.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { checkCount } from './limits.ts'
 
-/** From 0 (first) to 9 (last). `high` is 2, `normal` 5, `low` 8. */
+/** A job's priority, from 0 (runs first) to 9 (last). `'high'` is 2, `'normal'` 5 and `'low'` 8. */
 export type Priority = 'high' | 'normal' | 'low' | 0 | 1 | 2 | 3 | 4 | 5 | 6 | 7 | 8 | 9
 
 /**
- * How often a job may fail, and how long it waits before it runs again.
+ * A retry policy: how often a job may fail, and how long it waits before it runs again.
  *
  * @example
+ * ```ts
+ * import { defineJob } from 'millrace'
+ *
  * defineJob('charge', { retry: { failures: 5, backoff: { type: 'fixed', base: '10s' } } })
+ * ```
  */
 export interface Retry {
-  /** The job is dead at this failure. 1: an error is never retried. Default 10. */
+  /**
+   * The number of failures at which the job is dead. 1 means no retry after an error. Default: 10.
+   */
   failures?: number | undefined
   /**
-   * The job is dead at this crash, that is, when its lease has expired this many times: 1 to 1 000.
-   * Crashes then do not count as failures. By default they do.
+   * The number of crashes (expired leases) at which the job is dead: 1 to 1 000. If it is set,
+   * crashes do not count as failures. Default: crashes count as failures.
    *
    * - `{ failures: 1, crashes: 2 }`: no retry after an error, but the job survives one crash.
-   * - `{ failures: 1, crashes: 1 }`: at most once. A shutdown lets the run use the grace period, and a
-   *   run that is interrupted makes the job dead.
+   * - `{ failures: 1, crashes: 1 }`: at most once. A shutdown lets the run use the grace period,
+   *   and an interrupted run makes the job dead.
    */
   crashes?: number | undefined
-  /** Default: exponential from 1 s, at most 1 h. */
+  /** The delay before each retry. Default: exponential from 1 second, up to 1 hour. */
   backoff?: Backoff | undefined
 }
 
-/** How long the record of a job is kept after the job has ended. 0: until the next cleanup. */
+/** How long a job's record is kept after the job has ended. 0 means until the next cleanup. */
 export type Keep = Duration | 'forever'
 
-/** How long records are kept, by final state. Default 7 days; 30 days for dead jobs. */
+/** How long job records are kept, by final state. */
 export interface KeepOptions {
+  /** How long completed jobs are kept. Default: 7 days. */
   completed?: Keep | undefined
+  /** How long cancelled jobs are kept. Default: 7 days. */
   cancelled?: Keep | undefined
+  /** How long dead jobs are kept. Default: 30 days. */
   dead?: Keep | undefined
 }
 
 /**
- * Options that are stored with each job when it is enqueued. If you change them in the kind, only
- * later jobs change. `enqueue` takes them too, for one job.
+ * Job options that are stored with each job when it is enqueued. Changing them in the kind affects
+ * only later jobs. You can also pass them to `enqueue`, for a single job.
  */
 export interface StampedOptions {
-  /** The queue that workers take the job from. Default `'default'`. */
+  /** The queue that workers take the job from. Default: `'default'`. */
   queue?: string | undefined
   /**
    * A tenant, a customer or another key within the queue: 1 to 200 bytes. The groups of a queue take
    * turns, and `limits.perGroup` applies to each. Default: none.
    */
   group?: string | undefined
-  /** How much of a rate limit each run uses: an integer from 1 to 10⁹. Default 1. */
+  /** How many units of a rate limit each run uses: an integer from 1 to 10⁹. Default: 1. */
   cost?: number | undefined
-  /** Default `'normal'`. */
+  /** The job's priority within its queue. Default: `'normal'`. */
   priority?: Priority | undefined
-  /** Default: dead at the 10th failure, exponential backoff from 1 s, at most 1 h. */
+  /**
+   * The retry policy. Default: dead at the 10th failure, with exponential backoff from 1 second up
+   * to 1 hour.
+   */
   retry?: Retry | undefined
   /**
    * How long a worker may hold the job without renewing its lease. After a crash, another worker
-   * takes the job when this time is over. At most 24 days. Default `'60s'`.
+   * takes the job once the lease has expired. At most 24 days. Default: `'60s'`.
    */
   lease?: Duration | undefined
-  /** How long one run may take. A run that takes longer has failed. At most 24 days. Default: no limit. */
+  /** The time limit of one run. A run that exceeds it fails. At most 24 days. Default: no limit. */
   timeout?: Duration | undefined
   /**
-   * A job that is still pending at this time is dead, even if it waits for a retry or after a pause. A run that has
-   * already started continues. A duration from the enqueue, or a `Date`. Default: never.
+   * When the job expires: a duration from the enqueue, or a `Date`. A job that is pending at that
+   * time is dead, even if it is waiting for a retry or is paused. A run that has already started
+   * continues. Default: never.
    */
   expires?: Duration | Date | undefined
-  /** How long the record is kept after the job has ended. Default 7 days; 30 days for dead jobs. */
+  /**
+   * How long the record is kept after the job has ended. Default: 7 days, or 30 days for dead jobs.
+   */
   keep?: KeepOptions | undefined
 }
 

@@ -6,14 +6,21 @@ import type { RawOptions } from '../../core/names.ts'
 import { readOption } from './stamped-options.ts'
 import type { Retry } from './stamped-options.ts'
 
-/** How a step of a workflow is attempted. These are not stored with the job, so a release can change them. */
+/**
+ * The retry policy and timeout of a workflow step. They are not stored with the job, so a deploy
+ * can change them for existing jobs.
+ */
 export interface AttemptOptions {
   /**
-   * Retries the step in place: its promise stays pending, and the run continues. A backoff over a minute ends the run.
-   * Defaults: the job's `failures`, and an exponential backoff from 1 s, at most 30 s.
+   * Retries the step within the current run, while its promise stays pending. A backoff of more
+   * than a minute ends the run. Its fields default to the job's `failures`, and to exponential
+   * backoff from 1 second up to 30 seconds. Without `retry`, each attempt is a new run.
    */
   retry?: Omit<Retry, 'crashes'> | undefined
-  /** How long one attempt may take. Then its signal aborts, and it has failed. Default: no limit. */
+  /**
+   * The time limit of one attempt. After it, the attempt fails and its signal aborts. Default: no
+   * limit.
+   */
   timeout?: Duration | undefined
 }
 

@@ -15,23 +15,36 @@ import type { KnownDefaults } from '../define/queue-defaults.ts'
 import type { SignalSender } from '../workflow/signal-sender.ts'
 
 /**
- * The methods that write inside your own transaction: `mill.in(tx)` returns a producer. The client has
- * the same methods, outside of your transaction.
+ * The methods that enqueue jobs and send events, messages and signals. `mill.in(tx)` returns a
+ * producer that writes in your transaction. The client has the same methods, which commit
+ * immediately.
  *
  * @example
- * await mill.in(tx).enqueue(welcome, { userId }) // committed or rolled back with your data
+ * ```ts
+ * await sql.begin(async (tx) => {
+ *   const producer = mill.in(tx)
+ *   await producer.enqueue(ship, { orderId })
+ *   await producer.publish(orders, { orderId, status: 'paid' })
+ * })
+ * ```
  */
 export interface Producer extends JobProducer, EventProducer, MessageProducer, SignalSender {
   /**
-   * Sends a string to all current listeners of the channel (`mill.listen`). It is not
-   * stored. `payload` has at most 7 999 bytes of UTF-8; default empty. In your transaction it is sent
-   * when you commit, and identical payloads are sent once. If the connection breaks, it may be sent twice.
+   * Sends a string to all current listeners of the channel (`mill.listen`). The message is not
+   * stored.
    *
-   * Throws `InvalidNameError`, `InvalidOptionError` (if the payload contains U+0000 or a lone surrogate) or
-   * `PayloadTooLargeError` before anything is sent, and `DatabaseError` if the database cannot be reached for 10 s.
+   * `payload` is at most 7 999 bytes of UTF-8, and empty by default. In your transaction it is sent
+   * when you commit, and identical payloads are sent once. If the connection breaks, it may be sent
+   * twice.
+   *
+   * Throws `InvalidNameError`, `InvalidOptionError` (if the payload contains U+0000 or a lone
+   * surrogate) or `PayloadTooLargeError` before anything is sent, and `DatabaseError` if the
+   * database cannot be reached for 10 seconds.
    *
    * @example
+   * ```ts
    * await mill.notify('prices', JSON.stringify({ id: 7 }))
+   * ```
    */
   notify(channel: string, payload?: string): Promise<void>
 }
@@ -43,21 +56,25 @@ export interface JobProducer {
    * job is written, and the job exists if you commit.
    *
    * Throws `InvalidInputError`, `InvalidOptionError` or `PayloadTooLargeError` before anything is
-   * written, and `DatabaseError` if the database cannot be reached for 10 s.
+   * written, and `DatabaseError` if the database cannot be reached for 10 seconds.
    *
    * @example
+   * ```ts
    * const { id } = await mill.enqueue(welcome, { userId }, { delay: '5m' })
+   * ```
    */
   enqueue<K extends JobKind>(kind: K, ...args: InputArgs<K, EnqueueOptions>): Promise<EnqueueResult>
   /**
-   * Enqueues any number of jobs of a kind: all of them, or none. Results come in the order of the
-   * inputs. `options` are the same for all jobs, or a function that returns those of each.
+   * Enqueues any number of jobs of one kind, atomically. The results are in the order of the
+   * inputs. `options` is an object for all jobs, or a function that returns the options of each.
    *
-   * Inputs can also come from a stream. They are read as they are needed, and written in statements
-   * of up to 5 000 jobs. If the source pauses for an hour, the call fails when the next input comes.
+   * `inputs` can be an async iterable. It is read lazily and written in statements of up to 5 000
+   * jobs. If the source stalls for an hour, the call fails when the next input arrives.
    *
    * @example
+   * ```ts
    * await mill.enqueueMany(welcome, [{ userId: 'ada' }, { userId: 'grace' }])
+   * ```
    */
   enqueueMany<K extends JobKind>(
     kind: K,

@@ -7,20 +7,23 @@ import { decodeEvents } from './event-text.ts'
 import type { SentEvent } from './event-text.ts'
 
 /**
- * An event of a job, from a process that opened its client with `events: true`. Or `resync`: events
- * before it may be missing, because listening has just started, was interrupted, or the reader was
- * 10 000 events behind.
+ * An item from `mill.jobs.events`: a job event, or `resync`. Events come from processes that opened
+ * their client with `events: true`. `resync` means that earlier events may be missing, because
+ * listening has just started or was interrupted, or the reader fell 10 000 events behind.
  *
  * @example
- * for await (const news of mill.jobs.events({ signal })) {
- *   if (news.event === 'resync') await reloadList()
- *   else if (news.event === 'dead') alert(`${news.kind} ${news.id}`)
+ * ```ts
+ * for await (const item of mill.jobs.events({ signal })) {
+ *   if (item.event === 'resync') await cache.reload()
+ *   else console.log(item.event, item.kind, item.id)
  * }
+ * ```
  */
 export type JobNews = SentEvent | { readonly event: 'resync' }
 
+/** Options for `mill.jobs.events`. */
 export interface EventsOptions {
-  /** Ends the iteration, without an error. */
+  /** Ends the iteration without an error when it aborts. */
   signal?: AbortSignal | undefined
 }
 

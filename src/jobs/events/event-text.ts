@@ -1,7 +1,7 @@
 import type { JobEvent, JobEventName, EventJob } from '../../core/contracts/job-events.ts'
 import { queueFields } from '../../core/stored-queue.ts'
 
-/** An event of a job, as other processes receive it. */
+/** A job event, as other processes receive it. */
 export type SentEvent = Omit<JobEvent, 'origin'>
 
 /** An event as JSON, with one letter for each field, so that many fit a notification. */

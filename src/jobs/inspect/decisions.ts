@@ -14,30 +14,45 @@ import { ANY_KIND, closeDecision, openJobDecision } from '../../journal/job-deci
 import type { OpenParams } from '../../journal/job-decisions.ts'
 
 /**
- * The audit log of manual changes: `mill.decisions`. Other changes to jobs than removals and those passed to `record`
- * are only in the journal of each job. Decisions are kept for 90 days, and the pause of a queue as long as it lasts.
+ * The audit log of manual changes, available as `mill.decisions`.
+ *
+ * Changes to jobs appear here only if they are removals or were passed to `record`; others are only
+ * in each job's journal. Entries are kept for 90 days, and the pause of a queue is kept as long as
+ * it lasts.
  */
 export interface Decisions {
-  /**
-   * Lists decisions, newest first. A change that had no effect, such as a second pause, is not recorded.
-   * Changes to jobs are listed only with their `what`, such as `'remove-jobs'`, or with `what: 'all'`.
-   *
-   * @example
-   * for await (const { at, what, by, why } of mill.decisions.list({ name: 'mail' })) …
-   */
+  /** Lists the recorded changes to jobs of one type, such as `'remove-jobs'`, newest first. */
   list(
     options: Omit<DecisionListOptions, 'what'> & { what: JobDecisionWhat },
   ): Listing<JobDecisionRecord>
+  /** Lists all recorded changes, including changes to jobs, newest first. */
   list(
     options: Omit<DecisionListOptions, 'what'> & { what: 'all' },
   ): Listing<DecisionRecord | JobDecisionRecord>
-  list(options?: DecisionListOptions): Listing<DecisionRecord>
   /**
-   * Records a change to jobs, as the dashboard does, and returns the result of `change`. The record is written first, so
-   * no change lacks one. It is deleted again if `applied` is 0, or the arguments of the change are invalid.
+   * Lists changes to queues, schedules, locks and outboxes, newest first. A change that had no
+   * effect, such as a second pause, is not recorded. To list changes to jobs, pass their `what`, or
+   * `what: 'all'`.
    *
    * @example
-   * await mill.decisions.record({ what: 'signal-jobs', jobId: id, by: 'ada' }, () => mill.signal(order, id, 'approved'))
+   * ```ts
+   * for await (const { at, what, by, why } of mill.decisions.list({ name: 'mail' })) {
+   *   console.log(at, what, by, why)
+   * }
+   * ```
+   */
+  list(options?: DecisionListOptions): Listing<DecisionRecord>
+  /**
+   * Records a change to jobs, as the dashboard does, and returns the result of `change`. The record
+   * is written first, so that no change goes unrecorded. It is deleted again if `applied` is 0, or
+   * the arguments of the change are invalid.
+   *
+   * @example
+   * ```ts
+   * await mill.decisions.record({ what: 'cancel-jobs', jobId: id, by: 'ada' }, () =>
+   *   mill.jobs.cancel(id),
+   * )
+   * ```
    */
   record<T extends { readonly applied: number; readonly stored?: number }>(
     decision: JobDecision,
@@ -45,21 +60,29 @@ export interface Decisions {
   ): Promise<T>
 }
 
+/** Options for `mill.decisions.list`. */
 export interface DecisionListOptions {
-  /** Default: all types of `DecisionWhat`. */
+  /** Only changes of this type. Default: all types in `DecisionWhat`. */
   what?: DecisionWhat | undefined
-  /** The name of a queue, schedule, lock or outbox. Default: all. */
+  /** Only changes to the queue, schedule, lock or outbox with this name. Default: all. */
   name?: string | undefined
-  /** The page size, default 100. If set, it also limits the total of an iteration. */
+  /**
+   * The page size. If you set it, it also limits the total number of items in an iteration.
+   * Default: pages of 100, and no limit on an iteration.
+   */
   limit?: number | undefined
-  /** Where to continue: `next` of the previous page. */
+  /** Where to continue: `next` from the previous page. Default: the first page. */
   cursor?: Cursor | string | undefined
 }
 
+/** An entry of the audit log: a manual change to a queue, schedule, lock or outbox. */
 export interface DecisionRecord {
   readonly at: Date
   readonly what: DecisionWhat
-  /** What `set-queue` did to the override of limits, or that `resume-queue` ended only a hold. Later releases may add values. */
+  /**
+   * What `set-queue` did to the override of limits, or `hold-ended` if `resume-queue` only ended a
+   * hold. Later releases may add values.
+   */
   readonly detail?: 'limits-set' | 'limits-removed' | 'hold-ended'
   /** The queue, schedule, lock or outbox. */
   readonly name: string
@@ -67,12 +90,15 @@ export interface DecisionRecord {
   readonly group?: string
   /** The job that `run-schedule` enqueued, or the message that `skip-message` skipped. */
   readonly jobId: string | null
-  /** Null: the caller did not specify it. */
+  /** Who made the change. Null if the caller passed no `by`. */
   readonly by: string | null
   readonly why: string | null
 }
 
-/** The types of changes to jobs. They are not in `DecisionWhat`, because programs switch over that type. */
+/**
+ * The types of changes to jobs in the audit log. They are separate from `DecisionWhat`, so that an
+ * exhaustive `switch` over that type keeps compiling.
+ */
 export type JobDecisionWhat =
   | 'remove-jobs'
   | 'cancel-jobs'
@@ -82,21 +108,30 @@ export type JobDecisionWhat =
   | 'signal-jobs'
   | 'enqueue-jobs'
 
-/** A call of `jobs.remove` or `decisions.record`. Its `name` is the kind of the jobs if that is known, else `jobs`. */
+/**
+ * An audit log entry for a call of `jobs.remove` or `decisions.record`. Its `name` is the kind of
+ * the jobs if that is known, and otherwise `jobs`.
+ */
 export interface JobDecisionRecord extends Omit<DecisionRecord, 'what'> {
   readonly what: JobDecisionWhat
-  /** How many jobs were changed; a removal includes completed hooks. Null: the change is in progress, or was interrupted. */
+  /**
+   * How many jobs were changed; a removal includes completed hooks. Null if the change is in
+   * progress, or was interrupted.
+   */
   readonly count: number | null
 }
 
-/** What `decisions.record` stores. */
+/** The description of a change to jobs that you pass to `decisions.record`. */
 export interface JobDecision extends DecisionOptions {
   what: Exclude<JobDecisionWhat, 'remove-jobs'>
-  /** The kind of the jobs, if they have the same. */
+  /** The kind of the jobs, if they all have the same one. */
   kind?: string | undefined
-  /** The job, if it is only one. */
+  /** The id of the job, if there is only one. */
   jobId?: string | undefined
-  /** For a later step of a change: when the first one began. The steps then share one record. */
+  /**
+   * For a change made in multiple calls, the time at which the first began. The calls then share
+   * one record.
+   */
   since?: Date | undefined
 }
 

@@ -3,14 +3,14 @@ import type { RecordedError } from '../../core/recorded-error.ts'
 import { InvalidOptionError } from '../../errors.ts'
 
 /**
- * The key by which failures are grouped. Two errors are the same if their names, statuses, codes and the first
- * lines of their messages are. In the message, `#`, `<id>`, `<email>`, `<ip>` and `<path>` replace the parts that
- * vary. An HTTP status stays.
+ * The key by which failures are grouped. Two errors have the same key if their name, status, code
+ * and the first line of their message are equal. In the message, `#`, `<id>`, `<email>`, `<ip>` and
+ * `<path>` replace the parts that vary. An HTTP status is kept.
  */
 export interface ErrorKey {
   /**
-   * The name of the error. `LeaseLostError`: the worker was lost, or could not renew the lease.
-   * `Expired`: the job did not start in time.
+   * The name of the error. It is `LeaseLostError` if the worker was lost or could not renew the
+   * lease, and `Expired` if the job did not start in time.
    */
   readonly name: string
   /** The first line of the message, truncated after about 200 characters. */
@@ -20,8 +20,9 @@ export interface ErrorKey {
   /** The code of the error, or else of its first cause that has one. In a filter, null selects errors without one. */
   readonly code?: string | null | undefined
   /**
-   * Set in the keys of `errorKey` and `jobs.failures`: as a filter, the key selects its group and nothing else.
-   * Without it, `#` also matches a status, and a missing `status` or `code` matches any.
+   * Set in the keys that `errorKey` and `jobs.failures` return. As a filter, such a key selects
+   * exactly its group. Without it, `#` also matches a status, and a missing `status` or `code`
+   * matches any value.
    */
   readonly exact?: boolean | undefined
 }
@@ -29,10 +30,17 @@ export interface ErrorKey {
 type KeyedError = ErrorKey & Pick<RecordedError, 'causes'>
 
 /**
- * The key of an error. As a filter it selects the group of the error.
+ * Returns the key by which an error is grouped with similar ones. Use it as the `error` of a filter
+ * to select that group.
  *
  * @example
- * errorKey({ name: 'HttpError', message: 'order 4711 was refused\n…' }) // order # was refused
+ * ```ts
+ * import { errorKey } from 'millrace'
+ *
+ * const error = errorKey({ name: 'HttpError', message: 'order 4711 was rejected' })
+ * console.log(error.message) // order # was rejected
+ * await mill.jobs.retry({ state: 'dead', error })
+ * ```
  */
 export function errorKey(error: ErrorKey): ErrorKey {
   const { name, message, status, exact } = error

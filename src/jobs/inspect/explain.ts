@@ -16,8 +16,9 @@ import { limitReasons, limitSubject, limitWaitText } from './limit-reasons.ts'
 import type { ReachedLimit } from './limit-reasons.ts'
 
 /**
- * Why a pending job is not running, by the conditions of the claim itself. Workers report once a minute, so one
- * that was killed counts for up to two minutes more. A program that calls `mill.claim` counts only while it holds a job.
+ * One reason why a pending job is not running, based on the conditions that workers use to claim
+ * jobs. Workers report once a minute, so a killed worker is still counted for up to two minutes. A
+ * program that calls `mill.claim` is counted only while it holds a job.
  */
 export type ExplainReason =
   | {
@@ -28,25 +29,33 @@ export type ExplainReason =
       readonly error?: string
       /** With `paused`: what a workflow waits for. */
       readonly suspended?: SuspendedReason
-      /** With `paused`: it waits for a rate or a hold. `dueAt` is then the earliest next start in its queue or group. */
+      /**
+       * With `paused`: set if the job is waiting for a rate limit or a hold. `dueAt` is then the
+       * earliest next start in its queue or group.
+       */
       readonly limit?: ReachedLimit
     }
   | {
       readonly code: 'queue-paused'
       readonly queue: string
-      /** Only this group of the queue is paused. */
+      /** Set if only this group of the queue is paused. */
       readonly group?: string
       readonly since: Date
     }
   | {
-      /** No worker takes this kind from this queue. `lastSeenAt`: when the last one reported, within a day. */
+      /**
+       * No worker claims this kind from this queue. `lastSeenAt` is when such a worker last
+       * reported, if that was within a day.
+       */
       readonly code: 'no-worker'
       readonly queue: string
       readonly kind: string
       readonly lastSeenAt: Date | null
     }
   | {
-      /** The sum over all workers that are at the limit. */
+      /**
+       * The workers are at their limit for this kind. The numbers are summed over those workers.
+       */
       readonly code: 'kind-at-cap'
       readonly kind: string
       readonly running: number
@@ -56,11 +65,14 @@ export type ExplainReason =
       readonly code: 'queue-at-cap' | 'worker-full'
       readonly running: number
       readonly cap: number
-      /** With `queue-at-cap`: it is the limit for all workers together, and not that of each worker. */
+      /** With `queue-at-cap`: set if the limit applies across all workers, not to each worker. */
       readonly limit?: ReachedLimit
     }
   | {
-      /** Due jobs of its queue or group that come first, by priority or time: at least as many as there are free slots. */
+      /**
+       * Other due jobs of its queue or group come first, by priority or time, and will fill all
+       * free slots.
+       */
       readonly code: 'behind'
       readonly ahead: Count
     }
@@ -71,19 +83,23 @@ export type ExplainReason =
       readonly by: string
     }
   | {
-      /** An earlier message of its key is dead and stops the key (`onDead: 'halt'`). */
+      /** An earlier message of its key is dead and halts the key (`onDead: 'halt'`). */
       readonly code: 'key-halted'
       readonly dedupKey: string
       readonly by: string
     }
   | { readonly code: 'expired'; readonly expiresAt: Date }
 
+/** The result of `mill.jobs.explain`: why a job is not running. */
 export interface ExplainReport {
   readonly id: string
   readonly state: JobState
   /** The explanation in a sentence. */
   readonly summary: string
-  /** In the order in which to fix them. Empty when a worker may take the job now, and for a job that is not pending. */
+  /**
+   * The reasons, in the order in which to fix them. Empty when a worker may take the job now, and
+   * for a job that is not pending.
+   */
   readonly reasons: readonly ExplainReason[]
   readonly at: Date
 }

@@ -1,7 +1,7 @@
 import { JsonText } from '../../core/json-text.ts'
 import { InvalidOptionError, describeValue } from '../../errors.ts'
 
-/** A part of an input. */
+/** A pattern for the `input` filter: any part of an input, at any depth. */
 export type InputPattern<T> = unknown extends T
   ? NonNullable<unknown>
   : T extends Date

@@ -2,11 +2,11 @@ import { groupOf } from '../../core/stored-queue.ts'
 import type { StoredQueue } from '../../core/stored-queue.ts'
 import { dateFrom } from '../../core/time/instant-text.ts'
 
-/** A limit for all workers that keeps a job from starting. */
+/** A limit or hold that applies across all workers and keeps a job from starting. */
 export interface ReachedLimit {
-  /** `hold`: a run threw `RateLimited`. */
+  /** The type of limit. `hold` means that a run threw `RateLimited`. */
   readonly type: 'concurrency' | 'rate' | 'hold'
-  /** Absent if it is the limit of the whole queue. */
+  /** The group that the limit applies to. Absent if it applies to the whole queue. */
   readonly group?: string
 }
 

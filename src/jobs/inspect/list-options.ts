@@ -7,15 +7,15 @@ import type { InputPattern } from './input-pattern.ts'
 import type { JsonText } from '../../core/json-text.ts'
 
 /**
- * A job in a list with `bodies: false`: without input, carry, attachment and result, and without
- * the stack of its error.
+ * A job without its input, carry, attachment, result and error stack, as listed with
+ * `bodies: false`.
  */
 export type JobSummary<K extends JobKind = JobKind> = SummaryOf<JobRecord<K>>
 
 /** An error without its stack. */
 export type ErrorSummary = Pick<RecordedError, 'name' | 'message' | 'code' | 'status' | 'causes'>
 
-/** A dead job in a list of `jobs.dead()`. */
+/** A dead job without its documents, as listed by `mill.jobs.dead`. */
 export type DeadSummary<K extends JobKind = JobKind> = SummaryOf<DeadJob<K>>
 
 type Bodies = 'input' | 'carry' | 'attachment' | 'result'
@@ -24,27 +24,33 @@ type SummaryOf<Job> = Job extends { readonly error: unknown }
   ? Omit<Job, Bodies | 'error'> & { readonly error: ErrorSummary | null }
   : Omit<Job, Bodies>
 
-/** A position in a list. An opaque string that stays valid and is URL-safe. */
+/** A position in a list. It is an opaque, URL-safe string that does not expire. */
 export type Cursor = string & { readonly '~cursor': true }
 
-/** One page of a list. `next` is the cursor of the next page; null: this is the last one. */
+/** One page of a list. */
 export interface Page<T> {
   readonly items: readonly T[]
+  /** The cursor of the next page. Null if this is the last page. */
   readonly next: Cursor | null
 }
 
 /**
- * A list. Iterate over it to get everything, or call `page()` to get one page. Until then nothing is read.
+ * A lazy list. Iterate over it to get all items, or call `page()` to get one page. Nothing is read
+ * until you do.
  *
  * @example
- * for await (const job of mill.jobs.list({ state: 'dead' })) …
+ * ```ts
+ * for await (const job of mill.jobs.list({ state: 'dead' })) console.log(job.id)
+ *
  * const { items, next } = await mill.jobs.list({ state: 'dead' }, { limit: 50 }).page()
+ * ```
  */
 export interface Listing<T> extends AsyncIterable<T> {
+  /** Reads one page. To read the following page, pass its `next` as the `cursor` of a new list. */
   page(): Promise<Page<T>>
 }
 
-/** How far a search went. */
+/** The progress of a search: how many jobs it has scanned, and up to which time. */
 export interface Looked {
   /** How many jobs it read, whether they matched or not. */
   readonly count: number
@@ -54,123 +60,154 @@ export interface Looked {
   readonly ended: boolean
 }
 
-/** A page of a search. With a time limit it may be empty and still have `next`. */
+/**
+ * One page of search results. With a time limit, it may be empty and still have a `next` cursor.
+ */
 export interface SearchPage<T> extends Page<T> {
+  /** How far the search got. */
   readonly looked: Looked
 }
 
-/** The results of a search. Each page says how far the search went. */
+/** A lazy list of search results. Each page also reports the progress of the search. */
 export interface SearchListing<T> extends Listing<T> {
+  /** Reads one page, with the progress of the search. */
   page(): Promise<SearchPage<T>>
 }
 
 /**
  * Selects the jobs that match all the fields you set. Time bounds are exclusive.
  *
- * Some filters are slow if few jobs match, because the server then searches all completed jobs.
- * Their comments say so. They are fast if `state` leaves out `'completed'`, except `text` and `input`. With the
- * option `trustIds` of a list, times are fast too.
+ * Some fields are slow if few jobs match, because the server then scans all completed jobs; their
+ * comments note this. Except for `text` and `input`, they are fast if `state` excludes
+ * `'completed'`. With the list option `trustIds`, time bounds are fast too.
  *
  * @example
- * mill.jobs.list({ kind: 'charge', state: ['dead', 'cancelled'], finishedAfter: yesterday })
+ * ```ts
+ * mill.jobs.list({
+ *   kind: 'charge',
+ *   state: ['dead', 'cancelled'],
+ *   finishedAfter: new Date(Date.now() - 3_600_000),
+ * })
+ * ```
  */
 export interface JobFilter<K extends JobKind = JobKind> {
-  /** The server reads only these jobs. An empty array matches nothing. */
+  /** Only jobs with these ids; the server reads no others. An empty array matches nothing. */
   id?: string | readonly string[] | undefined
-  /** If the kind is rare or does not exist, the server searches all completed jobs. */
+  /** Only jobs of these kinds. For a rare or unknown kind, the server scans all completed jobs. */
   kind?: K | string | readonly (K | string)[] | undefined
-  /** If the queue is rare or does not exist, the server searches all completed jobs. */
+  /**
+   * Only jobs in these queues. For a rare or unknown queue, the server scans all completed jobs.
+   */
   queue?: string | readonly string[] | undefined
-  /** One group or several. Without `queue` it matches that group in every queue. */
+  /** Only jobs in these groups. Without `queue`, it matches the groups in every queue. */
   group?: string | readonly string[] | undefined
+  /** Only jobs in these states. */
   state?: JobState | readonly JobState[] | undefined
-  /** Why pending jobs wait, as in `PendingJob`. Without `state` only pending jobs match. */
+  /**
+   * Only pending jobs that wait for these reasons: see `PendingJob`. Without `state`, jobs in other
+   * states do not match.
+   */
   waiting?: Waiting | readonly Waiting[] | undefined
-  /** If few jobs match, the server searches all completed jobs. */
+  /** Only jobs enqueued after this time. If few match, the server scans all completed jobs. */
   createdAfter?: Date | undefined
-  /** If few jobs match, the server searches all completed jobs. */
+  /** Only jobs enqueued before this time. If few match, the server scans all completed jobs. */
   createdBefore?: Date | undefined
-  /** If few jobs match, the server searches all completed jobs. */
+  /** Only jobs that ended after this time. If few match, the server scans all completed jobs. */
   finishedAfter?: Date | undefined
-  /** If few jobs match, the server searches all completed jobs. */
+  /** Only jobs that ended before this time. If few match, the server scans all completed jobs. */
   finishedBefore?: Date | undefined
-  /** The server searches all completed jobs. */
+  /** Only jobs with this deduplication key. The server scans all completed jobs. */
   dedupKey?: string | undefined
-  /** The name of the schedule that enqueued the job. */
+  /** Only jobs enqueued by the schedule with this name. */
   schedule?: string | undefined
-  /** The id of the workflow that called the job. The server reads only the children of that job. */
+  /** Only the children of the workflow with this id. The server reads no other jobs. */
   parent?: string | undefined
-  /** A substring of the input's JSON text. The server searches all jobs. */
+  /** Only jobs whose input, as JSON text, contains this substring. The server scans all jobs. */
   text?: string | undefined
   /**
-   * Only jobs whose input contains this value, as with PostgreSQL's `@>`: `{ customerId: 7 }`. Objects may have more
-   * fields, and arrays more items. An empty object, an empty array or `undefined` inside it is an error. The server
-   * searches all jobs of the other fields.
+   * Only jobs whose input contains this value, as with PostgreSQL's `@>`: `{ customerId: 7 }`.
+   * Objects may have more fields, and arrays more items. An empty object, an empty array or
+   * `undefined` inside it is an error. The server scans all jobs that match the other fields.
    */
   input?: NoInfer<NonNullable<InputPattern<InputOf<K>>>> | JsonText | undefined
   /**
-   * Only dead jobs with this error: `error` of a group of `jobs.failures()`, or of any dead job.
-   * Numbers in the message do not matter, except an HTTP status. `#` matches any number.
+   * Only dead jobs with this error. Pass the `error` of a group from `jobs.failures()`, or of any
+   * dead job. Numbers in the message are ignored, except an HTTP status, and `#` matches any
+   * number.
    */
   error?: ErrorKey | undefined
 }
 
+/** Options for listing jobs, journal entries, log lines and signals. */
 export interface ListOptions {
-  /** Default `'newest'` first. */
+  /**
+   * The sort order. Default: `'newest'` first for jobs, and `'oldest'` first for the journal, log
+   * and signals of a job.
+   */
   order?: 'newest' | 'oldest' | undefined
   /**
-   * The page size, default 100. It also limits the total of an iteration, which otherwise yields all items.
+   * The page size. If you set it, it also limits the total number of items in an iteration.
+   * Default: pages of 100, and no limit on an iteration.
    */
   limit?: number | undefined
-  /** Where to continue: `next` of the previous page. */
+  /** Where to continue: `next` from the previous page. Default: the first page. */
   cursor?: Cursor | string | undefined
+  /** Aborts the listing, which then rejects with the signal's reason. */
   signal?: AbortSignal | undefined
 }
 
+/** Options for `mill.jobs.list`. */
 export interface JobListOptions extends ListOptions {
   /**
-   * Skips this many jobs, for numbered pages: at most 100 000. The server reads the skipped jobs, and pages shift when
-   * jobs are added, so prefer `cursor`. It cannot be combined with `cursor` or `within`.
+   * Skips this many jobs, for numbered pages: at most 100 000. The server reads the skipped jobs,
+   * and pages shift when jobs are added, so prefer `cursor`. It cannot be combined with `cursor` or
+   * `within`. Default: 0.
    */
   offset?: number | undefined
   /**
    * Starts the list at this time: with the jobs enqueued before it, or after it if the oldest come
-   * first. It uses the timestamps in the ids.
+   * first. It uses the timestamps in the ids. Default: the start of the list.
    */
   from?: Date | undefined
   /**
-   * How long a page may search. After that time it ends with the jobs it has found, perhaps fewer
-   * than `limit`, and `next` continues from there. Default: until the page is full.
+   * A time limit for each page. When it is reached, the page contains the jobs found so far, which
+   * may be fewer than `limit`, and `next` continues from there. Default: no limit.
    */
   within?: Duration | undefined
   /**
-   * Searches `createdAfter`, `createdBefore` and `finishedBefore` by the timestamps in the ids, which is fast even
-   * among millions of jobs. It misses jobs with a custom `id` if that was generated more than ten minutes before the
-   * job was enqueued, or more than a minute after. Default false.
+   * Searches `createdAfter`, `createdBefore` and `finishedBefore` by the timestamps in the ids,
+   * which is fast even among millions of jobs. It misses jobs with a custom `id` if that was
+   * generated more than ten minutes before the job was enqueued, or more than a minute after.
+   * Default: `false`.
    */
   trustIds?: boolean | undefined
-  /** `false` returns `JobSummary`. Default true: full records. */
+  /** Whether to return full records. Pass `false` for a `JobSummary`. Default: `true`. */
   bodies?: true | undefined
 }
 
-/** Options for a list of `JobSummary`. */
+/** Options for `mill.jobs.list` when it returns summaries instead of full records. */
 export interface SummaryListOptions extends Omit<JobListOptions, 'bodies'> {
-  /** Leaves out input, carry, attachment and result, and the stack of the error. */
+  /** Omits the input, carry, attachment, result and error stack. */
   bodies: false
 }
 
-/** Which dead jobs to list. */
+/** The filter of `mill.jobs.dead`. Its fields work as in `JobFilter`. */
 export interface DeadFilter<K extends JobKind = JobKind> {
+  /** Only jobs of these kinds. */
   kind?: JobFilter<K>['kind']
+  /** Only jobs in these queues. */
   queue?: JobFilter['queue']
+  /** Only jobs in these groups. */
   group?: JobFilter['group']
+  /** Only jobs that died with this error. */
   error?: JobFilter['error']
 }
 
+/** Options for `mill.jobs.dead`. */
 export interface DeadListOptions extends Pick<ListOptions, 'limit' | 'cursor' | 'signal'> {
   /**
-   * How long a page may search. After that time it ends with the jobs it has found, perhaps fewer
-   * than `limit`, and `next` continues from there. Default: until the page is full.
+   * A time limit for each page. When it is reached, the page contains the jobs found so far, which
+   * may be fewer than `limit`, and `next` continues from there. Default: no limit.
    */
   within?: Duration | undefined
 }

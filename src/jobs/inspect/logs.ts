@@ -9,13 +9,15 @@ import { cursorOf, listing } from './listing.ts'
 import { dateOf } from './records.ts'
 import { checkId } from './filter.ts'
 
-/** A line of `run.log`. */
+/** A line written with `run.log`. */
 export interface LogLine {
   readonly at: Date
   /** The number of the run that wrote it. */
   readonly run: number
   readonly text: string
-  /** Pass it as `cursor` to read the lines after this one, also those that are not written yet. */
+  /**
+   * Pass it as `cursor` to read the lines after this one, including those that are not written yet.
+   */
   readonly cursor: Cursor
 }
 

@@ -12,7 +12,7 @@ import type { Count } from '../stats/stats.ts'
 import { listSteps } from './steps-statements.ts'
 import type { ListedStepRow } from './steps-statements.ts'
 
-/** A step of a workflow, a sleep, a wait for a signal, or a call. */
+/** The record of a workflow step, sleep, signal wait or child call. */
 export interface JobStep {
   /** Its position in the order in which the handler started its steps. The numbers may have gaps. */
   readonly entry: number
@@ -22,7 +22,7 @@ export interface JobStep {
   readonly outcome: 'waiting' | 'completed' | 'failed' | 'timed-out'
   /** The run that recorded it last. */
   readonly run: number
-  /** Only if attempts of the step have failed: how many. */
+  /** The number of failed attempts. Absent if there were none. */
   readonly failures?: number
   /**
    * Only for `run.receive`: the names of its signals. Its `value` is `{ signal, data }`, or undefined after a timeout.
@@ -42,8 +42,9 @@ export interface JobStep {
   readonly children: { readonly started: number; readonly unfinished: Count } | null
 }
 
+/** Options for `mill.jobs.steps`. */
 export interface StepListOptions extends ListOptions {
-  /** Default `'oldest'` first. */
+  /** The sort order. Default: `'oldest'` first. */
   order?: ListOptions['order']
   /** Returns each value as a `JsonText`, exactly as it is stored. Default: follows the client's `documents` option. */
   text?: boolean | undefined

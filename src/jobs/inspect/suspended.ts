@@ -3,13 +3,15 @@ import type { ExplainRow } from './explain-statements.ts'
 import { dateOrNull, documentOf } from './records.ts'
 import type { JobStep } from './steps.ts'
 
-/** A workflow sleeps, or waits for a signal or a child. */
+/** What a suspended workflow is waiting for: the end of a sleep, a signal or a child. */
 export interface SuspendedReason {
   /** The latest 20 steps that are open, in order. The loser of a `Promise.race` is among them. */
   readonly steps: readonly Pick<JobStep, 'name' | 'type' | 'until' | 'signals'>[]
   /** How many steps are open. */
   readonly open: number
-  /** When it continues at the latest. Null: only a signal or the end of a child wakes it. */
+  /**
+   * The latest time at which it continues. Null if only a signal or the end of a child can wake it.
+   */
   readonly dueAt: Date | null
 }
 

@@ -6,8 +6,8 @@ import type { JobRecord, CarryOf, JobKind, StoredInputOf, StoredResultOf } from 
 import type { JournalEntry } from '../job.ts'
 
 /**
- * A job with its documents as they are stored, from `jobs.get(id, { text: true })`. Null: there is
- * none.
+ * A job record whose documents are the exact stored JSON text, as returned by
+ * `jobs.get(id, { text: true })`. A missing document is `null`.
  */
 export type JobTexts = TextsOf<JobRecord>
 

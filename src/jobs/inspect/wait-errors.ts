@@ -4,10 +4,12 @@ import { MillraceError, describeValue } from '../../errors.ts'
 /** How many steps the message names. */
 export const MAX_SHOWN_STEPS = 20
 
-/** The job ended without an outcome of the step that `jobs.waitForStep()` waited for. */
+/** The job ended before the step that `jobs.waitForStep()` was waiting for had an outcome. */
 export class StepNotReachedError extends MillraceError {
   readonly code = 'STEP_NOT_REACHED'
+  /** The id of the job. */
   readonly id: string
+  /** The name of the step. */
   readonly step: string
   /** How the job ended. */
   readonly state: 'completed' | 'dead' | 'cancelled'

@@ -12,8 +12,12 @@ import type { AwaitedStepRow } from './wait-statements.ts'
 import { waitUntil } from './wait.ts'
 import type { WaitContext, WaitOptions } from './wait.ts'
 
+/** Options for `mill.jobs.waitForStep`. */
 export interface WaitForStepOptions extends WaitOptions {
-  /** As in `run.step`: also finds the step in jobs that recorded it under this earlier name. */
+  /**
+   * An earlier name of the step, as in `run.step`. Jobs that recorded the step under that name
+   * match too. Default: none.
+   */
   renamedFrom?: string | undefined
 }
 

@@ -24,8 +24,9 @@ import type { AwaitedStep } from './awaited-steps.ts'
 import { announceWaits, endedJobs } from './wait-statements.ts'
 import type { FinishedJob, JobRecord } from '../define/kind.ts'
 
+/** Options for `mill.jobs.wait`. */
 export interface WaitOptions {
-  /** Rejects with `WaitTimeoutError` after this time. Default: waits forever. */
+  /** How long to wait before rejecting with `WaitTimeoutError`. Default: no limit. */
   timeout?: Duration | undefined
   /** Aborts the wait and rejects with its reason. The job continues. */
   signal?: AbortSignal | undefined

@@ -8,8 +8,12 @@ import { countDeaths, countQueueJobs } from './count-statements.ts'
 import { COUNT_LIMIT } from './stats-statements.ts'
 import type { Count } from './stats.ts'
 
+/** Options for `mill.jobs.count`. */
 export interface CountOptions {
-  /** Stops at this number, and returns it with `exact: false` if there are more. Default 100 000. May be `Infinity`. */
+  /**
+   * Stops counting at this number, and returns it with `exact: false` if there are more jobs. May
+   * be `Infinity`. Default: 100 000.
+   */
   upTo?: number | undefined
   /** Aborts a long count between two statements. */
   signal?: AbortSignal | undefined

@@ -12,17 +12,18 @@ import type { FailureRow } from './failures-statements.ts'
 import { kindOption } from '../inspect/filter.ts'
 import { dateOf, documentOf } from '../inspect/records.ts'
 
+/** Options for `mill.jobs.failures`. */
 export interface FailuresOptions {
-  /** How far back to look. Default `'1h'`. */
+  /** How far back to look. Default: `'1h'`. */
   last?: Duration | undefined
-  /** Only failures of this kind. */
+  /** Only failures of this kind. Default: all kinds. */
   kind?: JobKind | string | undefined
 }
 
 /** Failures of one kind with the same error. */
 export interface FailureGroup {
   readonly kind: string
-  /** The key of the group. Pass it as the filter `error` to `dead`, `list`, `retry` … */
+  /** The key of the group. Pass it as the `error` filter to `dead`, `list`, `retry` and so on. */
   readonly error: ErrorKey
   /** Runs that failed, or were lost with their worker. */
   readonly runs: number
@@ -32,22 +33,26 @@ export interface FailureGroup {
   readonly retrying: number
   readonly firstAt: Date
   readonly lastAt: Date
-  /** The most recent job with this error. */
+  /** The id of the most recent job with this error. */
   readonly example: string
-  /** The line of code that threw it: the first of the stack outside of Node.js and `node_modules`. */
+  /** The line of code that threw it: the first stack frame outside Node.js and `node_modules`. */
   readonly frame: string | null
-  /** Failed runs in 12 steps of the same length, the oldest first. */
+  /** The failed runs in 12 equal intervals, oldest first. */
   readonly trend: readonly number[]
 }
 
+/** The result of `mill.jobs.failures`: recent failures, grouped by kind and error. */
 export interface Failures {
   /** The start of the period: `last` before now. */
   readonly from: Date
-  /** All failures since then were counted. It is later than `from` if there were too many to read. */
+  /**
+   * The time since which all failures were counted. It is later than `from` if there were too many
+   * to read.
+   */
   readonly until: Date
   /** Whether all failures since `from` were counted. */
   readonly isComplete: boolean
-  /** The most frequent first, at most 100. */
+  /** The groups, most frequent first. At most 100. */
   readonly groups: readonly FailureGroup[]
 }
 

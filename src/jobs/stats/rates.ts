@@ -14,23 +14,24 @@ import { InvalidOptionError } from '../../errors.ts'
 import { jobRates, jobRatesByHour } from './rates-statements.ts'
 import type { RateRow, RateStep } from './rates-statements.ts'
 
+/** Options for `mill.jobs.rates`. */
 export interface RatesOptions {
-  /** How far back, at most 90 days. Default 1 hour. */
+  /** The period to cover, at most 90 days. Default: `'1h'`. */
   last?: Duration | undefined
   /**
-   * The length of a step: whole minutes, or whole hours if `last` is more than 6 hours. Default: the
-   * shortest of 1, 5 minutes, 1, 6 hours and 1 day that gives at most 100 steps. Steps of whole hours
-   * are fast to read, also with hundreds of queues.
+   * The length of an interval: whole minutes, or whole hours if `last` is more than 6 hours.
+   * Intervals of whole hours are fast to read, even with hundreds of queues. Default: the shortest
+   * of `'1m'`, `'5m'`, `'1h'`, `'6h'` and `'1d'` that results in at most 100 intervals.
    */
   every?: Duration | undefined
 }
 
-/** The counts for each step, oldest first. The last step is still in progress, so its counts still grow. */
+/** Counts per interval, oldest first. The last interval is still in progress. */
 export interface RateSeries {
   readonly enqueued: readonly number[]
   /** Runs that completed. */
   readonly completed: readonly number[]
-  /** Runs that failed, whether or not the job is retried. Lost runs are among them. */
+  /** Runs that failed, whether or not the job is retried. Includes lost runs. */
   readonly failed: readonly number[]
   /** Jobs that died, including those that expired before they ran. */
   readonly dead: readonly number[]
@@ -38,19 +39,23 @@ export interface RateSeries {
   readonly lost: readonly number[]
   /** All runs that ended, over the whole period. That includes those that paused, or were suspended at a wait. */
   readonly runs?: number
-  /** How long handlers ran, over the whole period. Null: nothing was measured. */
+  /** How long handlers ran, over the whole period. Null if nothing was measured. */
   readonly runMs: Percentiles | null
-  /** How long jobs were due before they ran, over the whole period. Null: nothing was measured. */
+  /**
+   * How long jobs were due before they ran, over the whole period. Null if nothing was measured.
+   */
   readonly waitMs: Percentiles | null
 }
 
+/** The result of `mill.jobs.rates`: throughput and latency, in total and by queue and kind. */
 export interface Rates {
-  /** When the first step begins: a multiple of `everyMs` since 1970, in UTC. */
+  /** When the first interval begins: a multiple of `everyMs` since 1970, in UTC. */
   readonly from: Date
   readonly to: Date
+  /** The length of an interval, in milliseconds. */
   readonly everyMs: number
   readonly total: RateSeries
-  /** Sorted by queue and kind. Omitted where nothing happened. */
+  /** The series of each queue and kind, sorted by both. Those without activity are omitted. */
   readonly kinds: readonly (RateSeries & { readonly queue: string; readonly kind: string })[]
 }
 

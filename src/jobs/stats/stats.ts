@@ -6,39 +6,46 @@ import { checkOptions } from '../../core/names.ts'
 import { namesOrNull, warnAboutFilter } from '../inspect/filter.ts'
 import type { BulkContext } from '../change/bulk.ts'
 
-/** A count. With `exact: false` it is a lower bound. */
+/** A count that may be capped. If `exact` is `false`, `value` is a lower bound. */
 export interface Count {
   readonly value: number
   readonly exact: boolean
 }
 
-/** The jobs of one queue and kind. A pending job counts once: as `due`, `scheduled`, `retrying`, `paused` or `suspended`. */
+/**
+ * The job counts of one queue and kind. A pending job counts once: as `due`, `scheduled`,
+ * `retrying`, `paused` or `suspended`.
+ */
 export interface QueueStats {
   readonly queue: string
   readonly kind: string
-  /** Workers may take them now, unless the queue is paused. */
+  /** Jobs that workers may claim now, unless the queue is paused. */
   readonly due: Count
-  /** Due later, because they were enqueued for a later time. */
+  /** Jobs that were enqueued for a later time. */
   readonly scheduled: Count
-  /** Due later, after a failure or the death of a worker. */
+  /** Jobs that are due later, after a failure or a worker crash. */
   readonly retrying: Count
-  /** Due later, because their handler called `run.pause`. */
+  /** Jobs that are due later because their handler called `run.pause`. */
   readonly paused: Count
   /** Workflows that sleep, or wait for a signal or a child. */
   readonly suspended: Count
   readonly running: number
   /** Dead jobs whose records are still kept. */
   readonly dead: Count
-  /** Since when the oldest due job has been waiting; null when there is none. Paused and held groups do not count. */
+  /**
+   * When the oldest due job became due. Null if there is none. Paused and held groups do not count.
+   */
   readonly oldestDueAt: Date | null
   /**
    * When the next of the `retrying` jobs is due; null when there is none. One that was not counted may be
    * due earlier.
    */
   readonly nextRetryAt: Date | null
-  /** The same for the `scheduled` jobs. */
+  /** Like `nextRetryAt`, for the `scheduled` jobs. */
   readonly nextScheduledAt: Date | null
-  /** Runs that completed and failed and jobs enqueued in the last minute. Up to ten seconds old. */
+  /**
+   * The completed runs, failed runs and enqueued jobs of the last minute. Up to ten seconds old.
+   */
   readonly perMinute: {
     readonly completed: number
     readonly failed: number
@@ -46,11 +53,11 @@ export interface QueueStats {
   }
 }
 
-/** All numbers come from one snapshot. */
+/** The result of `mill.jobs.stats`: job and worker counts, all from one snapshot. */
 export interface Stats {
   readonly at: Date
   readonly total: Omit<QueueStats, 'queue' | 'kind'>
-  /** Sorted by queue and kind. Omitted where there are no jobs. */
+  /** The counts of each queue and kind, sorted by both. Those without jobs are omitted. */
   readonly queues: readonly QueueStats[]
   /** Workers that reported within the last two minutes. `busy` counts the jobs that they hold now, and never exceeds `slots`. */
   readonly workers: {
@@ -64,8 +71,9 @@ export interface Stats {
 export const WORKER_ALIVE_TTL_MS = 120_000
 const THROUGHPUT_WINDOW_MS = 60_000
 
+/** Options for `mill.jobs.stats`. */
 export interface StatsOptions {
-  /** Counts only these queues. `workers` still has all workers. Default: all queues. */
+  /** Counts only these queues. `workers` still covers all workers. Default: all queues. */
   queue?: string | readonly string[] | undefined
 }
 

@@ -11,8 +11,12 @@ import { InvalidOptionError } from '../../errors.ts'
 import type { Count } from './stats.ts'
 import { timeSeries } from './time-series-statements.ts'
 
+/** Options for `mill.jobs.timeSeries`. */
 export interface TimeSeriesOptions {
-  /** How far back. It sets the length of a step, from a minute to a day. Default `'1h'`. */
+  /**
+   * The period to cover. It determines the length of an interval, from a minute to a day. Default:
+   * `'1h'`.
+   */
   last?: TimeRange | undefined
   /** Only this queue, with its groups. Default: all. */
   queue?: string | undefined
@@ -20,6 +24,7 @@ export interface TimeSeriesOptions {
   kind?: string | undefined
 }
 
+/** One interval of a time series. */
 export interface TimeStep {
   readonly enqueued: number
   /** Runs that completed. */
@@ -28,18 +33,23 @@ export interface TimeStep {
   readonly failed: number
   /** Jobs that died. */
   readonly dead: number
-  /** How long jobs were due before they started in this step. Null: none started. */
+  /** How long jobs were due before they started in this interval. Null if none started. */
   readonly waitMs: Percentiles | null
-  /** The highest count of due jobs. Workers count them once a minute. Null: unknown, as when no worker ran. */
+  /**
+   * The highest count of due jobs. Workers count them once a minute. Null if it is unknown, for
+   * example because no worker ran.
+   */
   readonly backlog: Count | null
 }
 
+/** The result of `mill.jobs.timeSeries`. */
 export interface TimeSeries {
-  /** When the first step begins: a multiple of `everyMs` since 1970, in UTC. */
+  /** When the first interval begins: a multiple of `everyMs` since 1970, in UTC. */
   readonly from: Date
   readonly to: Date
+  /** The length of an interval, in milliseconds. */
   readonly everyMs: number
-  /** Oldest first. The last one is in progress. */
+  /** The intervals, oldest first. The last one is still in progress. */
   readonly steps: readonly TimeStep[]
 }
 

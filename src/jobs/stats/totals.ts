@@ -5,8 +5,8 @@ import { jobTotals } from './rates-statements.ts'
 /** A histogram of durations. */
 export interface DurationCounts {
   /**
-   * The counts of 16 buckets, up to 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 300,
-   * 900 and 3600 seconds, and the count of longer ones.
+   * The counts of 17 buckets: durations up to 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5,
+   * 10, 30, 60, 300, 900 and 3 600 seconds, and longer ones.
    */
   readonly buckets: readonly number[]
   /** The sum of all durations, in milliseconds. */
@@ -14,8 +14,8 @@ export interface DurationCounts {
 }
 
 /**
- * What has happened to the jobs of a queue and kind since counting began. The numbers never decrease, even when records
- * are deleted.
+ * Cumulative counters for the jobs of one queue and kind. The numbers never decrease, even when
+ * records are deleted.
  */
 export interface JobTotals {
   readonly queue: string
@@ -23,7 +23,7 @@ export interface JobTotals {
   readonly enqueued: number
   /** Runs that completed. */
   readonly completed: number
-  /** Runs that failed. Lost runs are among them. */
+  /** Runs that failed. Includes lost runs. */
   readonly failed: number
   /** Jobs that died. */
   readonly dead: number

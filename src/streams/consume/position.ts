@@ -8,7 +8,7 @@ import { offsetBeyondEndError, checkOffset } from './save-offset.ts'
 import type { Sequencer } from '../publish/sequence.ts'
 
 /**
- * Where a new consumer begins. One that has saved a position continues there.
+ * Where a new consumer begins. A consumer with a saved offset continues from that offset.
  *
  * - `'saved'`, `'start'`: at the first event that still exists.
  * - `'end'`: after the last event, so it gets only new ones.

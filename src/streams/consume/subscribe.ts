@@ -12,18 +12,18 @@ import type { StoredEvent } from '../inspect/read-statements.ts'
 import { isOutage } from '../../database/connections/with-retries.ts'
 
 /**
- * The events of a stream, one by one, in the order of their offsets. Use it in a `for await` loop.
+ * An async iterable over the events of a stream, in offset order. Use it in a `for await` loop.
  *
  * When the loop requests the next event, the previous one is acknowledged. If the loop ends by
- * `break` or an error, the last event is not acknowledged, and is read again next time. Meanwhile
- * the next events are read ahead, two batches at most.
+ * `break` or an error, the last event is not acknowledged, and is read again next time. Up to two
+ * batches of events are prefetched.
  *
  * Reading starts when the loop requests the first event.
  */
 export interface Subscription<Data> extends AsyncIterable<StreamEvent<Data>>, AsyncDisposable {
   /**
    * Saves the position and ends the loop. Another process that waits for this consumer's name takes
-   * over at once.
+   * over immediately.
    */
   close(): Promise<void>
 }

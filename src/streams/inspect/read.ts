@@ -15,13 +15,13 @@ import type { Sequencers } from '../publish/sequence.ts'
 import { sourceOf } from '../stream.ts'
 import { EventsTrimmedError } from '../stream-errors.ts'
 
-/** Options of `mill.streams.read`. */
+/** Options for `mill.streams.read`. */
 export interface ReadOptions {
   /** Only events after this offset. Default: from the first event that exists. */
   after?: number | undefined
-  /** How many events to return at most. Default 100, at most 10 000. */
+  /** The maximum number of events to return, up to 10 000. Default: 100. */
   limit?: number | undefined
-  /** Only events with this key. */
+  /** Only events with this key. Default: all events. */
   key?: string | undefined
   /**
    * What to do if events after `after` were trimmed: throw `EventsTrimmedError` (the default), or
@@ -30,12 +30,12 @@ export interface ReadOptions {
   onTrimmed?: 'throw' | 'skip' | undefined
   /**
    * What to do with an event that does not match the schema: throw `InvalidEventError` (the
-   * default), or leave it out.
+   * default), or skip it.
    */
   onInvalid?: 'throw' | 'skip' | undefined
   /**
-   * Whether events that have no offset yet get one first. Default true. With false nothing is
-   * written, and events that no reader has seen yet may be missing.
+   * Whether to first assign offsets to events that have none yet. With `false`, nothing is written,
+   * and events that no reader has seen may be missing. Default: `true`.
    */
   sequence?: boolean | undefined
 }

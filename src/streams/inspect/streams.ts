@@ -18,18 +18,18 @@ import { trimStream } from './trim.ts'
 import type { Trimmed, TrimOptions } from './trim.ts'
 import { waitForOffset } from './wait-offset.ts'
 
-/** A stream, as `mill.streams.list` shows it. */
+/** A stream, as listed by `mill.streams.list`. */
 export interface StreamRecord {
   readonly stream: string
   /** The largest offset. 0 if no event has one yet. */
   readonly head: number
-  /** How many events exist, without those that were trimmed. */
+  /** How many events exist, excluding those that were trimmed. */
   readonly events: number
-  /** How many published events have no offset yet. Counts to 10 000 at most. */
+  /** How many published events have no offset yet. Capped at 10 000. */
   readonly waiting: number
 }
 
-/** A consumer, as `mill.streams.consumers` shows it. */
+/** A consumer of a stream, as listed by `mill.streams.consumers`. */
 export interface ConsumerRecord {
   /** Its name. */
   readonly as: string
@@ -41,15 +41,17 @@ export interface ConsumerRecord {
   readonly holder: string | null
 }
 
-/** Reads, lists and trims streams, and shows their consumers. */
+/** Reads, lists and trims streams, and manages their consumers. Available as `mill.streams`. */
 export interface Streams {
   /**
-   * Reads events in the order of their offsets, without a consumer.
+   * Reads events in offset order, without a consumer.
    *
-   * Throws `EventsTrimmedError`, `InvalidEventError`, `InvalidOptionError`, `DatabaseError`.
+   * Throws `EventsTrimmedError`, `InvalidEventError`, `InvalidOptionError` or `DatabaseError`.
    *
    * @example
+   * ```ts
    * const events = await mill.streams.read(orders, { after: 100, limit: 50 })
+   * ```
    */
   read<S extends StreamDefinition>(
     stream: S,
@@ -62,19 +64,21 @@ export interface Streams {
    * `signal` to stop waiting. The call then rejects with the signal's reason.
    *
    * @example
-   * const published = await mill.publish(orders, { order: 7 })
+   * ```ts
+   * const published = await mill.publish(orders, { orderId, status: 'paid' })
    * const offset = await mill.streams.offset(orders, published)
+   * ```
    */
   offset(
     stream: StreamDefinition,
     published: Published | string,
     options?: { signal?: AbortSignal | undefined },
   ): Promise<number>
-  /** The consumers of a stream, sorted by name. */
+  /** Lists the consumers of a stream, sorted by name. */
   consumers(stream: StreamDefinition): Promise<readonly ConsumerRecord[]>
   /**
-   * Sets the offset of a consumer, forward only. Returns false if the saved one is not smaller.
-   * Throws `InvalidOptionError` for an offset after the last event.
+   * Moves a consumer's offset forward. Returns `false` if the saved offset is already at or past
+   * `offset`. Throws `InvalidOptionError` for an offset after the last event.
    */
   save(stream: StreamDefinition, as: string, offset: number): Promise<boolean>
   /**
@@ -83,17 +87,19 @@ export interface Streams {
    */
   removeConsumer(stream: StreamDefinition, as: string): Promise<boolean>
   /**
-   * Deletes the oldest events of a stream. The others keep their offsets, and the last event always
-   * stays.
+   * Deletes the oldest events of a stream. The others keep their offsets, and the last event is
+   * always kept.
    *
    * A consumer that has not read the deleted events gets `EventsTrimmedError`: check `consumers`
    * first. Throws `InvalidOptionError` for an offset after the last event.
    *
    * @example
+   * ```ts
    * await mill.streams.trim(orders, { before: '30d' })
+   * ```
    */
   trim(stream: StreamDefinition, options: TrimOptions): Promise<Trimmed>
-  /** All streams that have events, sorted by name. */
+  /** Lists all streams that have events, sorted by name. */
   list(): Promise<readonly StreamRecord[]>
 }
 

@@ -9,11 +9,11 @@ import { trimEvents } from './admin-statements.ts'
 import { streamEnds } from '../consume/position-statements.ts'
 import { checkOffset } from '../consume/save-offset.ts'
 
-/** Options of `mill.streams.trim`. */
+/** Options for `mill.streams.trim`. */
 export interface TrimOptions {
   /**
-   * An offset: deletes the events before it. A `Date`, or an age such as `'7d'`: deletes the events
-   * before the first one that was published then or later.
+   * Where to trim. An offset deletes the events before it. A `Date`, or an age such as `'7d'`,
+   * deletes the events before the first one that was published at or after that time.
    */
   before: number | Date | Exclude<Duration, number>
 }

@@ -4,7 +4,7 @@ import type { RunReport } from '../reports.ts'
 /** `drain()` cannot finish: the jobs never end, or another session blocks its next action. */
 export class DrainError extends MillraceError {
   readonly code = 'DRAIN_FAILED'
-  /** The runs until then. */
+  /** The runs up to the failure. */
   declare readonly runs: readonly RunReport[]
 
   constructor(message: string, runs: readonly RunReport[]) {

@@ -5,25 +5,28 @@ import type { JobKind, ParsedOf, ResultOf } from '../../jobs/define/kind.ts'
 import { checkCount } from '../../jobs/define/limits.ts'
 import type { Paused, Run } from '../run/run.ts'
 
-/** One job of a batch. Its `run` has no workflow methods and no `transaction`: they throw `InvalidOptionError`. */
+/**
+ * One job of a batch. The workflow methods and `transaction` of its `run` are not supported, and
+ * throw `InvalidOptionError`.
+ */
 export interface BatchJob<K extends JobKind = JobKind> {
   readonly input: ParsedOf<K>
   readonly run: Run<K>
 }
 
-/** What the jobs of a batch share. */
+/** The second argument of a batch handler: the context that the jobs of the batch share. */
 export interface Batch {
-  /** Aborts at a shutdown, or when the `run.signal` of every job has aborted. */
+  /** Aborts on shutdown, or when the `run.signal` of every job has aborted. */
   readonly signal: AbortSignal
-  /** The group of its jobs, if they all have the same one, as with `perGroup`. */
+  /** The group of its jobs, if they all have the same one, as they do with `perGroup`. */
   readonly group?: string
 }
 
 type JobOutcome<Result> = Result | Error | Paused
 
 /**
- * The outcome of one job: its result, an `Error` that fails it, or what its `run.pause` returned. It may also be a
- * promise, or an entry from `Promise.allSettled`.
+ * The outcome of one job of a batch: its result, an `Error` that fails it, or the value of its
+ * `run.pause`. It may also be a promise, or an entry from `Promise.allSettled`.
  */
 export type BatchOutcome<Result> =
   | JobOutcome<Result>
@@ -35,24 +38,29 @@ type BatchReturn<Result> =
   | (undefined extends Result ? void : never)
 
 /**
- * Runs many jobs in one call. Returning nothing completes all of them, and throwing fails all. To decide for each job,
- * return an array with one outcome for each, in their order.
+ * A function that runs a batch of jobs in one call. Returning nothing completes all of them, and
+ * throwing fails all of them. To decide per job, return an array of outcomes in the order of
+ * `jobs`.
  */
 export type BatchHandler<K extends JobKind> = (
   jobs: readonly BatchJob<K>[],
   batch: Batch,
 ) => BatchReturn<ResultOf<K>> | Promise<BatchReturn<ResultOf<K>>>
 
-/** How batches are formed. */
+/** Options that control how batches are formed. */
 export interface Batching {
   /**
-   * The maximum number of jobs in a call: 1 to 1 000. After each failure a job is in a batch of at most half
-   * the size, and alone at its last attempt. So a bad job does not end the others.
+   * The maximum number of jobs per call: 1 to 1 000. After each failure, a job runs in a batch of
+   * at most half the size, and its last attempt runs alone, so one bad job cannot make the others
+   * dead.
    */
   size: number
-  /** How long the first job may wait for more, at most a minute. Default 0: a batch has the jobs that are due. */
+  /**
+   * How long the first job may wait for the batch to fill, at most one minute. Default: 0, so a
+   * batch contains the jobs that are already due.
+   */
   within?: Duration | undefined
-  /** All jobs of a batch have the same queue and group. Default false. */
+  /** Whether all jobs of a batch must have the same queue and group. Default: `false`. */
   perGroup?: boolean | undefined
 }
 

@@ -8,24 +8,24 @@ import { namesOf, queuesOf } from '../options.ts'
 import { servedQueues } from '../claim/queues/served-queues.ts'
 import type { ServedQueues } from '../claim/queues/served-queues.ts'
 
-/** Which jobs to claim, and for how long. */
+/** Options for `mill.claim`: which jobs to claim, and for how long. */
 export interface ClaimOptions<Kinds extends readonly JobKind[]> {
-  /** Only jobs of these kinds. */
+  /** The kinds to claim. */
   kinds: Kinds
   /**
    * Queues to claim from: names or patterns, as for a worker: `['mail', 'tenant-*']`, or `'all'`.
    * Default: the queues that the kinds name, and `default` for kinds that name none.
    */
   queues?: 'all' | readonly string[] | undefined
-  /** At most this many jobs, up to 500. 0 or less claims none. Default 1. */
-  limit?: number | undefined
   /**
-   * How long no other worker takes these jobs. At most 24 days. Default: the `lease` of each job.
+   * The maximum number of jobs to claim, up to 500. A value of 0 or less claims none. Default: 1.
    */
+  limit?: number | undefined
+  /** How long the jobs are reserved for you. At most 24 days. Default: the `lease` of each job. */
   lease?: Duration | undefined
   /**
-   * True: once the lease has ended, all methods of the handle return false. Default: the job can
-   * still be completed, retried and so on, until another worker takes it.
+   * If `true`, all methods of the handle return `false` once the lease has expired. Default:
+   * `false`, so you can still complete or retry the job until another worker takes it.
    */
   strict?: boolean | undefined
 }

@@ -27,65 +27,70 @@ import type { Hold } from '../settle/control-errors.ts'
 import { isInstance } from '../is-instance.ts'
 
 /**
- * A job that you claimed with `mill.claim`, to run it yourself. End it with one of the methods. The
- * rules are those of a worker, but nothing happens automatically: the lease is not renewed, and the
- * job's `timeout` has no effect.
+ * A job that you claimed with `mill.claim` to run it yourself. End the run with one of the methods.
+ * The rules are the same as in a worker, but nothing happens automatically: the lease is not
+ * renewed, and the job's `timeout` has no effect.
  *
- * Each method returns whether it had an effect. False: the handle has lost the job or has ended
- * it already, and nothing was written. If a method throws, the job is not ended, and you can
+ * Each method returns whether it took effect. `false` means that the handle has lost the job or has
+ * already ended it, and nothing was written. If a method throws, the run has not ended, and you can
  * call another one.
  */
 export interface Handle<K extends JobKind> extends AsyncDisposable {
   readonly id: string
   readonly kind: NameOf<K>
   readonly queue: string
-  /** Absent if the job has no group. */
+  /** The group (such as a tenant) within the queue. Absent if there is none. */
   readonly group?: string
-  /** The input, as the schema of the kind returns it. */
+  /** The input, as parsed by the kind's schema. */
   readonly input: ParsedOf<K>
   /**
-   * The number of this run: 1 for the first, greater for each later one. Never used twice, so it
-   * can serve as a fencing token.
+   * The number of this run: 1 for the first, and higher for each later one. It is never reused, so
+   * it can serve as a fencing token.
    */
   readonly run: number
   /** How many runs of this job failed before this one. */
   readonly failures: number
   /**
-   * Names the span in which the job was enqueued. Null: it was enqueued without `tracing`.
+   * The trace context of the span that enqueued the job. Null if it was enqueued without `tracing`.
    *
    * @example
+   * ```ts
    * import { context, propagation, ROOT_CONTEXT } from '@opentelemetry/api'
-   * const enqueued = propagation.extract(ROOT_CONTEXT, handle.trace ?? {})
-   * await context.with(enqueued, () => work(handle.input)) // your spans are children of the enqueue
+   *
+   * for (const job of await mill.claim({ kinds: [charge] })) {
+   *   // Spans that `chargeCard` creates become children of the enqueue span.
+   *   const parent = propagation.extract(ROOT_CONTEXT, job.trace ?? {})
+   *   await job.complete(await context.with(parent, () => chargeCard(job.input)))
+   * }
+   * ```
    */
   readonly trace: TraceContext | null
-  /** When the lease ends. Until then no worker takes the job. `heartbeat` moves it. */
+  /** When the lease expires. Until then no worker takes the job. `heartbeat` extends it. */
   readonly leaseEndsAt: Date
   /** Data for the next run. `retry` and `pause` save it. */
   carry: CarryOf<K>
-  /** Completes the job. The result is stored if the kind has one. */
+  /** Completes the job. The result is stored if the kind declares one. */
   complete(
     ...result: undefined extends ResultOf<K> ? [result?: ResultOf<K>] : [result: ResultOf<K>]
   ): Promise<boolean>
   /**
-   * Fails this run. The job runs again after `delay`, or after its backoff. It is dead if this was
-   * its last failure. `error` is recorded. If it is a `RateLimited`, the run does not fail: it sets a hold, as in a
-   * worker.
+   * Fails this run and records `error`. The job runs again after `delay` or its backoff, or is dead
+   * if it has reached its failure limit. If `error` is a `RateLimited`, the run does not fail and a
+   * hold is set, as in a worker.
    */
   retry(options?: { delay?: Duration | undefined; error?: unknown }): Promise<boolean>
-  /** Ends the job: it is dead at once, however many failures it has left. */
+  /** Makes the job dead immediately, however many retries it has left. */
   fail(error: unknown): Promise<boolean>
-  /** The job runs again later. That is not a failure. */
+  /** Ends this run, and runs the job again later. This does not count as a failure. */
   pause(until: PauseUntil): Promise<boolean>
   /**
-   * Puts the job back at its position in the queue. That is not a failure. The end of an `await using`
-   * block does this too, except with `retry.crashes: 1`: that job is dead.
-   *
+   * Returns the job to its position in the queue. This does not count as a failure. Leaving an
+   * `await using` block does the same, except that a job with `retry.crashes: 1` is then dead.
    */
   release(): Promise<boolean>
   /**
-   * Extends the lease: it ends after this time, counted from now. Default: the length it had at the
-   * claim. Returns false if the lease has ended.
+   * Renews the lease, so that it expires `extend` from now. The default is its length at the claim.
+   * Returns `false` if the lease has expired.
    */
   heartbeat(extend?: Duration): Promise<boolean>
 }

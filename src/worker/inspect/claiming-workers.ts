@@ -2,12 +2,16 @@ import { servedQueues } from '../claim/queues/served-queues.ts'
 import type { WorkerRecord } from './workers.ts'
 
 /**
- * Counts the live workers that claim jobs of a kind from a queue. Programs that call `mill.claim` are not
- * among them, because they do not report.
+ * Returns a function that counts the live workers that claim a given kind from a given queue.
+ * Programs that call `mill.claim` are not counted, because they send no heartbeats.
  *
  * @example
- * const claiming = claimingWorkers(await mill.workers.list())
- * if (claiming('mail', 'welcome') === 0) alert('no worker sends mail')
+ * ```ts
+ * import { claimingWorkers } from 'millrace'
+ *
+ * const countWorkers = claimingWorkers(await mill.workers.list())
+ * if (countWorkers('mail', 'welcome') === 0) console.warn('no worker sends mail')
+ * ```
  */
 export function claimingWorkers(
   workers: readonly WorkerRecord[],

@@ -11,54 +11,63 @@ import type { WorkerRow } from './worker-statements.ts'
 import type { StoredStall } from '../maintenance/stall-reports.ts'
 import type { JobAtWork } from '../run/active-run.ts'
 
-/** Inspects workers, in whatever process they run: `mill.workers`. */
+/** Inspects the workers of all processes. Available as `mill.workers`. */
 export interface Workers {
   /**
-   * Lists the workers that reported within a day, each with the jobs that it runs: live workers by
-   * name, then those that stopped or were lost, the last seen first. It takes a few milliseconds.
+   * Lists the workers that have reported in the last day, each with its running jobs. Live workers
+   * come first, sorted by name, followed by stopped and lost workers, most recently seen first. The
+   * query takes a few milliseconds.
    *
-   * A client that claims manually (`mill.claim`) does not report. It is listed while it has jobs,
-   * with `concurrency` 0 and without queues and kinds.
+   * A client that claims manually (`mill.claim`) does not report. It is listed while it holds jobs,
+   * with `concurrency` 0 and no queues or kinds.
    *
    * @example
+   * ```ts
    * for (const { id, isAlive, running } of await mill.workers.list()) {
-   *   if (!isAlive && running.length > 0) alert(`${id} is gone, with ${running.length} jobs`)
+   *   if (!isAlive && running.length > 0) console.warn(`${id} was lost with ${running.length} jobs`)
    * }
-   *
+   * ```
    */
   list(): Promise<readonly WorkerRecord[]>
 }
 
-/** A worker, and what it does. */
+/** A worker and its current activity, as listed by `mill.workers.list`. */
 export interface WorkerRecord {
   /** Host, process id and a random part. */
   readonly id: string
   readonly startedAt: Date
   /** When it last reported. It does so once a minute. */
   readonly seenAt: Date
-  /** False if it has stopped, or has not reported for two minutes. Its jobs then go to other workers when their leases end. */
+  /**
+   * False if it has stopped, or has not reported for two minutes. Its jobs then go to other workers
+   * when their leases expire.
+   */
   readonly isAlive: boolean
-  /** Only if it has stopped cleanly. `seenAt` is then the time of its stop. */
+  /** Set if it stopped cleanly. `seenAt` is then the time at which it stopped. */
   readonly isStopped?: true
-  /** Only while it is paused by `worker.pause()`. It has no `queues` then. */
+  /** Set while it is paused by `worker.pause()`. `queues` is then empty. */
   readonly isPaused?: true
-  /** How many jobs it runs at once. */
+  /** The maximum number of jobs that it runs concurrently. */
   readonly concurrency: number
   /**
    * How many jobs it holds at this moment. There may be more than `concurrency`: a worker prefetches
    * short jobs, and a batch takes one slot.
    */
   readonly busy: number
-  /** Its queues as passed in its options; `*` is all. */
+  /** Its queues, as passed in its options. `*` means all queues. */
   readonly queues: readonly WorkerLimit[]
+  /** The kinds that it handles. */
   readonly kinds: readonly WorkerLimit[]
   /** Its jobs, the oldest run first: at most 100 per worker, and 1 000 in total. */
   readonly running: readonly WorkerJob[]
-  /** The last time its event loop was blocked for a third of a lease or longer. Absent: never. */
+  /**
+   * The last time its event loop was blocked for a third of a lease or longer. Absent if that has
+   * not happened.
+   */
   readonly lastStall?: WorkerStall
 }
 
-/** A time in which the event loop of a worker was blocked, or its process suspended. */
+/** A period during which a worker's event loop was blocked, or its process was suspended. */
 export interface WorkerStall {
   /** When it ended. */
   readonly at: Date
@@ -67,9 +76,10 @@ export interface WorkerStall {
   readonly jobs: readonly JobAtWork[]
 }
 
-/** A queue or kind, and how many of its jobs the worker runs at once. Null: no limit of its own. */
+/** A queue or kind that a worker serves, with its concurrency limit in that worker. */
 export interface WorkerLimit {
   readonly name: string
+  /** The maximum number of concurrent jobs. Null if it has no limit of its own. */
   readonly limit: number | null
 }
 

@@ -15,40 +15,53 @@ import type { Transaction } from '../transaction/run-transaction.ts'
 import type { TransactionOf, TransactionSource } from '../transaction/transaction-source.ts'
 import type { RunStepOptions, StepFunction, WorkflowRun } from '../steps/workflow-run.ts'
 
-/** How long to pause, or until when. */
+/** The length of a pause: `{ for: duration }` or `{ until: date }`. */
 export type PauseUntil = OneOf<{ for: Duration } | { until: Date }>
 
 declare const paused: unique symbol
 
-/** What `run.pause` and `run.restart` return. A handler can return it. */
+/** The value of `run.pause` and `run.restart`, which a handler can return instead of a result. */
 export interface Paused {
   readonly [paused]: true
 }
 
-/** One execution of a job. The handler gets it as its second argument. */
+/**
+ * One attempt to execute a job. The handler receives it as its second argument.
+ *
+ * @example
+ * ```ts
+ * worker.handle(welcome, async ({ userId }, run) => {
+ *   run.log(`attempt ${run.number}`)
+ *   await sendMail(userId, { signal: run.signal })
+ * })
+ * ```
+ */
 export interface Run<K extends JobKind = JobKind> extends WorkflowRun<K> {
   /** The job's id. */
   readonly id: string
   readonly kind: NameOf<K>
   readonly queue: string
-  /** Absent if the job has no group. */
+  /** The group (such as a tenant) within the queue. Absent if there is none. */
   readonly group?: string
   /**
-   * The number of this run: 1 for the first, greater for each later one. Never used twice, so it
-   * can serve as a fencing token.
+   * The number of this run: 1 for the first, and higher for each later one. It is never reused, so
+   * it can serve as a fencing token.
    */
   readonly number: number
   /** How many runs of this job failed before this one. */
   readonly failures: number
-  /** The job is dead at this failure: its `retry.failures`, or the worker's limit if that is lower. */
+  /**
+   * The number of failures at which the job is dead: its `retry.failures`, or the worker's limit if
+   * that is lower.
+   */
   readonly failureLimit: number
-  /** Whether the job is dead if this run fails. A step has its own attempts. */
+  /** Whether the job is dead if this run fails. Steps count their attempts separately. */
   readonly isLastAttempt: boolean
   /** When the job was enqueued. */
   readonly createdAt: Date
   /** When this run became due: at the enqueue, or at the end of a delay, a backoff or a pause. */
   readonly dueAt: Date
-  /** 0 to 9, 0 first. */
+  /** The job's priority, from 0 (first) to 9 (last). */
   readonly priority: number
   readonly dedupKey: string | null
   /**
@@ -56,23 +69,25 @@ export interface Run<K extends JobKind = JobKind> extends WorkflowRun<K> {
    * `CancelledError` or `ShutdownError`.
    */
   readonly signal: AbortSignal
-  /** When this run times out. Null: the job has no `timeout`. */
+  /** When this run times out. Null if the job has no `timeout`. */
   readonly deadline: Date | null
   /**
-   * Data that is kept for the next run of this job. Its initial value is the kind's default.
-   * Assign to it or change it. A pause, a failure and `checkpoint` save it. When the job
-   * completes, it is not saved.
+   * Data that is kept for the next run of this job, starting with the kind's `carry`. You can
+   * assign to it or mutate it. It is saved by a pause, a failure and `checkpoint`, but not when the
+   * job completes.
    *
-   * It must be JSON. If it is not, the pause or `checkpoint` throws. A handler that does not catch
-   * this error ends the job: it is dead at once, and keeps the last carry that was saved.
+   * It must be valid JSON, or else the pause or `checkpoint` throws. If the handler does not catch
+   * that error, the job is dead immediately and keeps the last saved carry.
    */
   carry: CarryOf<K>
   /**
-   * Reads what happened to this job before, oldest first: the newest 100 entries, or `limit`, which
-   * is 10 000 at most.
+   * Returns the job's earlier journal entries, oldest first. It reads the newest `limit` entries:
+   * 100 by default, and at most 10 000.
    *
    * @example
-   * const refusals = (await run.history()).filter((entry) => entry.note === 'refused')
+   * ```ts
+   * const failures = (await run.history()).filter((entry) => entry.outcome === 'retried')
+   * ```
    */
   history(options?: { limit?: number | undefined }): Promise<readonly JournalEntry[]>
   /**
@@ -80,14 +95,14 @@ export interface Run<K extends JobKind = JobKind> extends WorkflowRun<K> {
    */
   note(text: string): void
   /**
-   * Stores a value with the record of this run, as `JSON.stringify` writes it. Only the last one is
-   * kept. If it cannot be stored, the record says why, and the run does not fail.
+   * Stores a value with the record of this run, serialised with `JSON.stringify`. Only the last one
+   * is kept. If it cannot be stored, the reason is recorded instead, and the run does not fail.
    */
   attach(json: unknown): void
   /**
-   * Saves the carry now, if it has changed. If the process crashes, the next run starts with it.
-   * Throws `LeaseLostError` if this run has lost its lease, and `DatabaseError` if the database
-   * cannot be reached for 10 seconds.
+   * Saves the carry if it has changed, so that the next run starts with it after a crash. Throws
+   * `LeaseLostError` if this run has lost its lease, and `DatabaseError` if the database cannot be
+   * reached for 10 seconds.
    */
   checkpoint(): Promise<void>
   /**
@@ -96,28 +111,43 @@ export interface Run<K extends JobKind = JobKind> extends WorkflowRun<K> {
    */
   log(text: string): void
   /**
-   * Reports progress. `jobs.get` shows it while the job runs. Written at most once a second. The message is
-   * truncated to 1 kB. `NaN` and `Infinity` are ignored.
+   * Reports progress with a message, which `jobs.get` shows while the job runs. It is written at
+   * most once a second. The message is truncated to 1 kB. `NaN` and `Infinity` are ignored.
    */
   progress(done: number, total: number | undefined, message: string | undefined): void
+  /**
+   * Reports progress, which `jobs.get` shows while the job runs. Omit `total` if it is unknown. It
+   * is written at most once a second. `NaN` and `Infinity` are ignored.
+   */
   progress(done: number, total?: number): void
   /**
-   * Ends this run without a failure. The job runs again later, with its carry. It pauses even if
-   * the handler does not return the value of this call. If the handler throws afterwards, the run
-   * fails. Cannot be combined with `transaction`.
+   * Ends this run without a failure, and runs the job again later with its carry. The job pauses
+   * even if the handler does not return the value of this call. If the handler throws afterwards,
+   * the run fails. It cannot be combined with `transaction`.
    *
    * @example
-   * return run.pause({ for: '5m' })
+   * ```ts
+   * worker.handle(ship, async ({ orderId }, run) => {
+   *   if (!(await isPaid(orderId))) return run.pause({ for: '5m' })
+   *   return shipOrder(orderId)
+   * })
+   * ```
    */
   pause(until: PauseUntil): Paused
   /**
-   * When the handler returns, the job starts over with this input, an empty step log, new
-   * idempotency keys and the initial carry. It keeps its id, its options, its dedup key and unread
-   * signals. Unfinished children are cancelled. Use it for endless loops. If the input is invalid,
-   * the job is dead.
+   * Restarts the job with a new input when the handler returns. Use it for endless loops.
+   *
+   * The job starts with an empty step log, new idempotency keys and the initial carry. It keeps its
+   * id, options, deduplication key and unread signals. Unfinished children are cancelled. If the
+   * input is invalid, the job is dead.
    *
    * @example
-   * return run.restart({ ...input, month: input.month + 1 })
+   * ```ts
+   * worker.handle(billing, async ({ month }, run) => {
+   *   await run.sleep('next month', '30d')
+   *   return run.restart({ month: month + 1 })
+   * })
+   * ```
    */
   restart<I extends InputOf<K> = InputOf<K>>(
     ...input: NoInfer<
@@ -125,51 +155,77 @@ export interface Run<K extends JobKind = JobKind> extends WorkflowRun<K> {
     >
   ): Paused
   /**
-   * Enqueues a job atomically with this run's outcome. The job exists only if the handler returns or
-   * pauses, and is created in the same commit. Resolves when the input is validated; you need not
-   * await it. If the input is invalid, it rejects. A handler that does not catch this ends its job:
-   * it is dead at once, because another run would fail in the same way.
+   * Enqueues a job in the same commit as this run's outcome, so the job exists only if the handler
+   * returns or pauses.
+   *
+   * Resolves when the input has been validated; you need not await it. It rejects if the input is
+   * invalid. If the handler does not catch that error, its job is dead immediately, because a retry
+   * would fail in the same way.
+   *
+   * @example
+   * ```ts
+   * await run.enqueue(ship, { orderId })
+   * ```
    */
   enqueue<J extends JobKind>(kind: J, ...args: InputArgs<J, EnqueueOptions>): Promise<void>
   /**
-   * Runs `fn` in a transaction that also completes the job. Either both are committed, or neither
-   * is, so the effects happen exactly once. Without `db`, the transaction uses one of Millrace's
-   * connections. With `db`, your own library opens it, on the same database.
+   * Runs `fn` in a transaction that also completes the job, so its writes happen exactly once. The
+   * transaction uses one of Millrace's connections, at `READ COMMITTED`.
    *
-   * It can be called once in a run. The isolation level is READ COMMITTED. If the kind has a
-   * `result`, the value that `fn` returns is stored. What the handler does afterwards does not
-   * change the outcome.
+   * You can call it once per run. If the kind has a `result`, the return value of `fn` is stored.
+   * Nothing that the handler does afterwards changes the outcome.
    *
-   * Throws `LeaseLostError`, and rolls everything back, if this run has lost its lease. Throws
-   * `InvalidOptionError` for a second call, after a pause, and if `db` is another database. On
-   * Millrace's own connections, the server terminates a transaction that is idle for longer than
-   * the job's `lease`.
+   * Throws `LeaseLostError` and rolls back if this run has lost its lease. Throws
+   * `InvalidOptionError` on a second call or after a pause. The server terminates a transaction
+   * that is idle for longer than the job's `lease`.
    *
    * @example
+   * ```ts
    * await run.transaction(async (tx) => {
-   *   await tx.query('update accounts set balance = balance - $1 where id = $2', [amount, account])
+   *   await tx.query('update orders set paid = true where id = $1', [orderId])
    * })
+   * ```
    */
   transaction<T>(fn: (tx: Transaction) => Promise<T>): Promise<T>
+  /**
+   * Runs `fn` in a transaction of your own library that also completes the job, so its writes
+   * happen exactly once.
+   *
+   * It works like `transaction(fn)`, except that `db` opens the transaction, and Millrace sets no
+   * idle timeout. Throws `InvalidOptionError` if `db` is connected to a different database.
+   *
+   * @example
+   * ```ts
+   * await run.transaction(sql, async (tx) => {
+   *   await tx`update orders set paid = true where id = ${orderId}`
+   * })
+   * ```
+   */
   transaction<Db extends TransactionSource, T>(
     db: Db,
     fn: (tx: TransactionOf<Db>) => Promise<T>,
   ): Promise<T>
   /**
-   * A step of a workflow that writes to the same database. Its writes and its record are one commit, so
-   * they happen exactly once. It does not end the job, and a run may have any number of them. Failures
-   * are handled as in `step`.
+   * Runs `fn` as a transactional workflow step. Its writes are committed together with the step's
+   * record, so they happen exactly once. It does not complete the job, and a run may have any
+   * number of such steps. Failures are handled as in `step`.
    *
    * @example
-   * await run.transaction('book', async (tx) => {
-   *   await tx.query('update accounts set balance = balance - $1 where id = $2', [amount, account])
+   * ```ts
+   * await run.transaction('mark as paid', async (tx) => {
+   *   await tx.query('update orders set paid = true where id = $1', [orderId])
    * })
+   * ```
    */
   transaction<T>(
     name: string,
     fn: StepFunction<[tx: Transaction], T>,
     options?: RunStepOptions,
   ): Promise<T>
+  /**
+   * Runs `fn` as a transactional workflow step, in a transaction of your own library. It works like
+   * `transaction(name, fn)`. `db` must be connected to the same database as the client.
+   */
   transaction<Db extends TransactionSource, T>(
     name: string,
     db: Db,

@@ -7,8 +7,19 @@ import { checkOptions } from '../../core/names.ts'
 import { checkInstant } from '../../core/time/instant.ts'
 import { InvalidOptionError } from '../../errors.ts'
 
-/** Throw this in a handler: the job is dead at once and is not retried. */
+/**
+ * Throw this in a handler to make the job dead immediately, without further retries.
+ *
+ * @example
+ * ```ts
+ * import { GiveUp } from 'millrace'
+ *
+ * const response = await fetch(url)
+ * if (response.status === 404) throw new GiveUp('the account no longer exists')
+ * ```
+ */
 export class GiveUp extends Error {
+  /** Creates the error. `why` is its message, which is recorded with the job. */
   constructor(why: string, options?: ErrorOptions) {
     super(why, options)
     this.name = 'GiveUp'
@@ -16,12 +27,22 @@ export class GiveUp extends Error {
 }
 
 /**
- * Throw this in a handler: the next run starts after `delay`, and not after the backoff. It counts
- * as a failure, so the job is dead when it reaches its limit.
+ * Throw this in a handler to retry after `delay` instead of the usual backoff. It counts as a
+ * failure, so the job is dead when it reaches its failure limit.
+ *
+ * @example
+ * ```ts
+ * import { RetryIn } from 'millrace'
+ *
+ * const response = await fetch(url)
+ * if (response.status === 503) throw new RetryIn('10m', 'the service is down for maintenance')
+ * ```
  */
 export class RetryIn extends Error {
+  /** The delay before the next run, in milliseconds. */
   readonly delayMs: number
 
+  /** Creates the error. `why` is its message, which is recorded with the run. */
   constructor(delay: Duration, why = 'the handler requested a later run', options?: ErrorOptions) {
     super(why, options)
     this.name = 'RetryIn'
@@ -29,8 +50,12 @@ export class RetryIn extends Error {
   }
 }
 
+/** Options for `RateLimited`. */
 export interface RateLimitedOptions extends ErrorOptions {
-  /** What to hold. Default: the group of the job, or its queue if it has no group. */
+  /**
+   * Whether the hold applies to the job's group or to its whole queue. Default: the group, or the
+   * queue if the job has no group.
+   */
   scope?: 'group' | 'queue' | undefined
 }
 
@@ -38,18 +63,32 @@ const MIN_HOLD_MS = 100
 const MAX_HOLD_MS = 7 * 86_400_000
 
 /**
- * Throw this when another service responds with HTTP 429. No job of this group or queue starts for that time, in any
- * worker, and then this job runs again. It does not count as a failure. It also works in a step, a delivery and a batch.
+ * Throw this in a handler when another service rate-limits you, for example with HTTP 429. It puts
+ * the job's group or queue on hold: no worker starts any of its jobs for the given time, and then
+ * this job runs again. It does not count as a failure. It also works in a step, a delivery and a
+ * batch.
  *
  * @example
- * if (response.status === 429) throw new RateLimited(Number(response.headers.get('retry-after') ?? 30) * 1000)
+ * ```ts
+ * import { RateLimited } from 'millrace'
+ *
+ * const response = await fetch(url)
+ * if (response.status === 429) {
+ *   const seconds = Number(response.headers.get('retry-after')) || 30
+ *   throw new RateLimited(seconds * 1000)
+ * }
+ * ```
  */
 export class RateLimited extends Error {
-  /** In milliseconds from the end of the run, or a time. */
+  /** The end of the hold: a number of milliseconds from the end of the run, or a `Date`. */
   readonly until: number | Date
+  /** The `scope` option. */
   readonly scope: 'group' | 'queue'
 
-  /** `until`: at most 7 days. Less than 100 ms, or a time in the past, counts as 100 ms. */
+  /**
+   * Creates the error. `until` is a duration or a `Date`, at most 7 days from now. Less than 100
+   * ms, or a time in the past, counts as 100 ms.
+   */
   constructor(until: Duration | Date, options: RateLimitedOptions = {}) {
     super('the handler reported a rate limit', options)
     this.name = 'RateLimited'

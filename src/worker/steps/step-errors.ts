@@ -6,13 +6,17 @@ import { controlErrorOf, GiveUp } from '../settle/control-errors.ts'
 const STEP_ADVICE =
   'A retry of the job calls the step again, so check first that nothing has compensated it. To compensate, catch StepFailedError and end with GiveUp.'
 
-/** A step has failed permanently. Every later run gets this error. */
+/** A workflow step has failed permanently. Every later run of the job gets the same error. */
 export class StepFailedError extends MillraceError {
   readonly code = 'STEP_FAILED'
+  /** The name of the step. */
   readonly step: string
-  /** What the step threw, as it was recorded. */
+  /** The error that the step threw, as it was recorded. */
   declare readonly cause: RecordedError
-  /** An attempt timed out or was lost with its worker. The step may have taken effect, or may still do so. */
+  /**
+   * Whether an attempt timed out or its worker was lost. If so, the step may have taken effect, or
+   * may still do so.
+   */
   readonly inDoubt: boolean
 
   constructor(
@@ -44,13 +48,17 @@ export interface FailedChild {
   readonly error: RecordedError | null
 }
 
-/** The child job of `run.call` is dead or was cancelled. Every later run gets this error. */
+/**
+ * The child job of `run.call` is dead or was cancelled. Every later run of the parent gets the same
+ * error.
+ */
 export class CallFailedError extends MillraceError {
   readonly code = 'CALL_FAILED'
   /** The kind of the child. */
   readonly kind: string
   /** The id of the child. */
   readonly id: string
+  /** How the child ended. */
   readonly state: 'dead' | 'cancelled'
   /** The last error of the child. Undefined if it was cancelled or has expired. */
   declare readonly cause: RecordedError | undefined

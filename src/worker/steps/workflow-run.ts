@@ -8,86 +8,137 @@ import type { AttemptOptions } from '../../jobs/define/step-options.ts'
 import type { SignalName, SignalOf } from '../../jobs/workflow/signal-sender.ts'
 
 /**
- * The methods that make a handler a workflow. After each wait, failure or crash a worker calls the
- * handler again from the top, and what is recorded returns at once. Each name is used once in a run.
+ * The methods of `Run` that make a handler a durable workflow.
  *
- * A wait abandons the handler: its promise is never settled, and no `finally` runs.
+ * After each wait, failure or crash, a worker calls the handler again from the start, and steps
+ * that are already recorded return their results immediately. Each step name must be unique within
+ * a run.
+ *
+ * A wait abandons the handler: its promise never settles, and `finally` blocks do not run. Use
+ * `defer` for cleanup.
+ *
+ * @example
+ * ```ts
+ * worker.handle(order, async ({ orderId, cents }, run) => {
+ *   await run.step('charge', (key) => chargeCard({ cents, key }))
+ *   await run.waitFor('packed', { timeout: '7d' })
+ *   await run.call(ship, { orderId })
+ * })
+ * ```
  */
 export interface WorkflowRun<K extends JobKind = JobKind> {
   /**
-   * Calls `fn` and records its result. `fn` gets an idempotency key that is the same at every attempt.
+   * Runs `fn` as a durable step and records its result, which later runs return without calling
+   * `fn`. `fn` receives an idempotency key that is the same for every attempt.
    *
-   * If `fn` throws, it is called again after a backoff: in this run if the step has a `retry`, otherwise in
-   * a new one. At its limit of failures, or after `GiveUp`, the step throws `StepFailedError`, now and in
-   * every later run. `fn` gets its second argument only if the step or the kind has `retry` or `timeout` for steps.
+   * If `fn` throws, it is retried after a backoff: in the same run if the step has `retry`, and
+   * otherwise in a new run. At its failure limit, or after `GiveUp`, the step throws
+   * `StepFailedError`, in this and every later run. `fn` receives its second argument only if
+   * `retry` or `timeout` is set on the step or in the kind's `steps`.
    *
    * @example
-   * const { receipt } = await run.step('charge', (key) => bank.charge({ key, cents }))
+   * ```ts
+   * const { receipt } = await run.step('charge', (key) => chargeCard({ cents, key }))
+   * ```
    */
   step<T>(
     name: string,
     fn: StepFunction<[key: string, attempt: StepAttempt], T>,
     options?: RunStepOptions,
   ): Promise<T>
+  /**
+   * Runs `fn` as a durable step and records its result. In this overload, `fn` takes only the
+   * idempotency key.
+   */
   step<T>(name: string, fn: StepFunction<[key: string], T>, options?: RunStepOptions): Promise<T>
   /**
-   * Calls `fn` when this run ends, however it ends. Unlike `finally`, that includes a wait. The last one is called first.
+   * Registers a cleanup function that is called when this run ends for any reason. Unlike a
+   * `finally` block, it also runs at a wait. The functions are called in reverse order.
    *
    * @example
-   * const browser = await launch()
-   * run.defer(() => browser.close())
+   * ```ts
+   * import { open as openFile } from 'node:fs/promises'
+   *
+   * const file = await openFile('orders.csv')
+   * run.defer(() => file.close())
+   * ```
    */
   defer(fn: () => unknown): void
   /**
-   * Continues after a duration, or at a time. Meanwhile the job uses no slot and no connection.
+   * Suspends the workflow for a duration, or until a time. A sleeping job uses no worker slot and
+   * no connection.
    *
    * @example
+   * ```ts
    * await run.sleep('before the survey', '1d')
+   * ```
    */
   sleep(name: string, until: Duration | Date): Promise<void>
   /**
    * Waits for a signal that the kind declares, and returns its data. The signal may have been sent
-   * before. Throws `WaitTimeoutError` after `timeout` (default: none).
+   * before the wait began. Throws `WaitTimeoutError` after `timeout` (default: none).
    *
    * @example
+   * ```ts
    * const { parcel } = await run.waitFor('packed', { timeout: '7d' })
+   * ```
    */
   waitFor<N extends SignalName<K>>(
     name: N,
     options?: { timeout?: Duration | undefined },
   ): Promise<SignalOf<K, N>>
   /**
-   * Returns the oldest unread signal with one of these names, or null after `timeout` (default: none). Each signal is
-   * returned once. `name` is the name of this wait among the steps.
+   * Waits for the oldest unread signal with one of the given names, and returns it. Each signal is
+   * returned once. `name` identifies this wait among the steps, and must be unique.
    *
    * @example
-   * const event = await run.receive(`event ${count}`, ['add', 'checkout'], { timeout: '1h' })
-   * if (event?.signal === 'add') items.push(event.data)
+   * ```ts
+   * const { data } = await run.receive('first parcel', ['packed'])
+   * ```
    */
   receive<N extends SignalName<K>>(
     name: string,
     signals: readonly N[],
     options?: { timeout?: undefined },
   ): Promise<ReceivedSignal<K, N>>
+  /**
+   * Waits for the oldest unread signal with one of the given names, and returns it, or `null` after
+   * `timeout`. Each signal is returned once. `name` identifies this wait among the steps, and must
+   * be unique.
+   *
+   * @example
+   * ```ts
+   * for (let count = 1; ; count++) {
+   *   const event = await run.receive(`parcel ${count}`, ['packed'], { timeout: '1h' })
+   *   if (event === null) break
+   *   await run.step(`notify ${count}`, () => sendMail(userId))
+   * }
+   * ```
+   */
   receive<N extends SignalName<K>>(
     name: string,
     signals: readonly N[],
     options: { timeout?: Duration | undefined },
   ): Promise<ReceivedSignal<K, N> | null>
   /**
-   * Starts a child job once, and returns its result. Throws `CallFailedError` if the child is dead or
-   * was cancelled. When this job ends, its unfinished children are cancelled.
+   * Starts a child job once, waits for it, and returns its result. Throws `CallFailedError` if the
+   * child is dead or was cancelled. When the parent ends, its unfinished children are cancelled.
    *
    * @example
-   * const { pdf } = await run.call(invoice, { order })
+   * ```ts
+   * const { receipt } = await run.call(charge, { cents })
+   * ```
    */
   call<J extends JobKind>(kind: J, ...args: InputArgs<J, CallOptions>): Promise<StoredResultOf<J>>
   /**
-   * Starts a child job for each input, up to a million, and returns when all have ended. Until all are
-   * started, each run reads the inputs again, so keep their order.
+   * Starts a child job for each input, up to a million, and waits until all have ended. Returns the
+   * number of children in each final state. Until all children are started, each run reads the
+   * inputs again, so their order must be stable.
    *
    * @example
-   * const { dead } = await run.callMany(resize, pictures)
+   * ```ts
+   * const { dead } = await run.callMany(welcome, [{ userId: 'ada' }, { userId: 'grace' }])
+   * ```
    */
   callMany<J extends JobKind>(
     kind: J,
@@ -96,35 +147,39 @@ export interface WorkflowRun<K extends JobKind = JobKind> {
   ): Promise<CallCounts>
 }
 
-/** What `run.receive` returns. Check `signal` to get the type of `data`. */
+/** A signal returned by `run.receive`. Check `signal` to narrow the type of `data`. */
 export type ReceivedSignal<K extends JobKind, N extends string> = N extends unknown
   ? { readonly signal: N; readonly data: SignalOf<K, N> }
   : never
 
-/** The function of a step. Its result is stored as JSON. */
+/** The function that a workflow step runs. Its result is stored as JSON. */
 export type StepFunction<Args extends unknown[], T> = ((...args: Args) => T | Promise<T>) &
   MustBeJson<T, 'what a step returns'>
 
-/** The second argument of the function of a step. */
+/** The current attempt of a step: the second argument of its function. */
 export interface StepAttempt {
-  /** Aborts at the `timeout` of the step, and with `run.signal`. */
+  /** Aborts when the step's `timeout` expires, or when `run.signal` aborts. */
   readonly signal: AbortSignal
-  /** Counts from 1. */
+  /** The number of this attempt, starting at 1. */
   readonly attempt: number
 }
 
+/** Options for `run.step`, and for `run.transaction` with a name. */
 export interface RunStepOptions extends AttemptOptions {
-  /** The name that the step had in an earlier release. It keeps its record and its idempotency key. */
+  /**
+   * The step's name in an earlier version of your code. The step keeps its record and its
+   * idempotency key. Default: none.
+   */
   renamedFrom?: string | undefined
 }
 
-/** The options of `enqueue`, without `id` and `dedup`. */
+/** Options for `run.call` and `run.callMany`: those of `enqueue`, except `id` and `dedup`. */
 export type CallOptions = StampedOptions & {
-  /** The name of the call among the steps. Default: the name of the kind. */
+  /** The step name of this call. Default: the name of the kind. */
   name?: string | undefined
 } & OneOf<{ delay?: Duration | undefined } | { at?: Date | undefined }>
 
-/** How the children of `run.callMany` have ended. */
+/** The result of `run.callMany`: the number of children in each final state. */
 export interface CallCounts {
   readonly completed: number
   readonly dead: number

@@ -21,7 +21,7 @@ import type { LeaseParams } from './transaction-statements.ts'
  * committed or rolled back together with your own writes.
  */
 export interface Transaction extends Producer {
-  /** Runs a statement of yours, with `$1 …` for values. */
+  /** Runs an SQL statement in the transaction. Use `$1`, `$2` and so on for `values`. */
   query<Row = Record<string, unknown>>(
     text: string,
     values?: readonly unknown[],

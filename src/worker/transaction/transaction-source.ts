@@ -6,9 +6,9 @@ import type { TransactionHost } from '../../database/transaction-types.ts'
 import { InvalidOptionError } from '../../errors.ts'
 
 /**
- * An object of your library that opens transactions, for `run.transaction(db, fn)`: such as a
- * pg pool, the `sql` of postgres.js or Bun, the database object of a query builder or ORM, or the
- * `TransactionHost` of nestjs-cls.
+ * An object of your database library that can open transactions, for `run.transaction(db, fn)`.
+ * Examples are a `pg.Pool`, the `sql` of postgres.js or Bun, the database object of a query builder
+ * or ORM, and the `TransactionHost` of nestjs-cls.
  */
 export type TransactionSource =
   | { transaction(...values: never[]): unknown }
