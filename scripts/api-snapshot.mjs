@@ -41,7 +41,7 @@ export async function createApiSnapshot(folder) {
  * @param {string} folder
  * @returns {Map<Declaration, string[]>} Each with the entries that export it.
  */
-function exportedDeclarations(folder) {
+export function exportedDeclarations(folder) {
   /** @type {Map<Declaration, string[]>} */
   const declarations = new Map()
   for (const { entry, path } of entriesOf(folder)) {

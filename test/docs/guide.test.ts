@@ -1,8 +1,8 @@
-import { spawnSync } from 'node:child_process'
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
+import { compilerErrors } from '../support/compiler.ts'
 import { manualPages, readPage } from '../support/guide.ts'
 import { runProgram } from '../support/program.ts'
 
@@ -80,30 +80,6 @@ test('the programs of a page keep their line numbers and their expected output',
   expect(blocks).toEqual([{ line: 2, program: '\nprint()\nexport {}\n', output: '1\n2\n' }])
   expect(() => readPage('```ts\nx')).toThrow('the block that starts in line 1 does not end')
 })
-
-/** The output of the compiler, one line per error. */
-function compilerErrors(programs: ReadonlyMap<string, string>): readonly string[] {
-  mkdirSync(join(root, 'build'), { recursive: true })
-  const project = mkdtempSync(join(root, 'build', 'guide-'))
-  try {
-    for (const [file, program] of programs) writeFileSync(join(project, file), program)
-    const config = {
-      extends: '../../tsconfig.json',
-      compilerOptions: { isolatedDeclarations: false, declaration: false, declarationMap: false },
-      include: ['*.ts'],
-      exclude: [],
-    }
-    writeFileSync(join(project, 'tsconfig.json'), JSON.stringify(config))
-    const compiler = join(root, 'node_modules/typescript/bin/tsc')
-    const done = spawnSync(process.execPath, [compiler, '-p', project], {
-      cwd: project,
-      encoding: 'utf8',
-    })
-    return done.stdout.split('\n').filter((line) => line.includes('error TS'))
-  } finally {
-    rmSync(project, { recursive: true })
-  }
-}
 
 function fileName(path: string, line?: number): string {
   const name = path.replaceAll(/[^\w]+/g, '-')

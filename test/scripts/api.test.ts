@@ -54,6 +54,39 @@ test('api.txt has the public types of this build', () => {
   expect(status).toBe(0)
 })
 
+test('every export, public method and option has a doc comment', { tags: ['slow'] }, () => {
+  const { status, stderr } = api('--comments')
+  expect(stderr).toBe('')
+  expect(status).toBe(0)
+})
+
+test('each part of the API without a doc comment is named', { tags: ['slow'] }, () => {
+  writeFileSync(
+    join(folder, 'index.d.ts'),
+    `interface Base { inherited(): void }
+    /** A till. */
+    export interface Till extends Base {
+      total: number
+      /** Pays all. */
+      pay(): void
+      // Not a doc comment.
+      pay(cents: number): void
+    }
+    /** @example till() */
+    export type TillOptions = { /** The name. */ name: string } & { currency: string };`,
+  )
+  const { status, stderr } = api('--comments', folder)
+  expect(stderr.replaceAll(' has no doc comment', '').trimEnd().split('\n')).toEqual([
+    'index.d.ts: Till.pay (signature 2)',
+    'index.d.ts: TillOptions',
+    'index.d.ts: TillOptions.currency',
+    'cart.d.ts: Cart',
+    'cart.d.ts: add (signature 2)',
+    'index.d.ts: Base.inherited',
+  ])
+  expect(status).toBe(1)
+})
+
 test('the snapshot has the exports of each entry and what they refer to, and nothing else', () => {
   api(folder)
   expect(readFileSync(join(folder, 'api.txt'), 'utf8').split('\n\n').slice(1)).toEqual([
