@@ -5,16 +5,16 @@ const NO_SERVER =
 
 /** The rows of the guides that have no scenario, by peer, each with the reason. */
 export const EXEMPTIONS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
-  'pg-boss': { needs: NO_BEHAVIOUR },
-  'graphile-worker': { needs: NO_BEHAVIOUR },
+  'pg-boss': { Requires: NO_BEHAVIOUR },
+  'graphile-worker': { Requires: NO_BEHAVIOUR },
   BullMQ: {
-    needs: NO_BEHAVIOUR,
+    Requires: NO_BEHAVIOUR,
     '`lifo`': 'Millrace has nothing to compare it with.',
     ...because(PRO, [
-      'tenants that take turns',
-      'many jobs in one call',
+      'Round-robin between tenants',
+      'Batch handlers',
       'Pro: `group: { id }`',
-      'Pro: `group.concurrency`, `group.limit` of the worker',
+      "Pro: the worker's `group.concurrency`, `group.limit`",
       'Pro: `setGroupConcurrency`, `setGroupRateLimit`',
       'Pro: `rateLimitGroup`',
       'Pro: `pauseGroup`, `resumeGroup`',
@@ -23,22 +23,22 @@ export const EXEMPTIONS: Readonly<Record<string, Readonly<Record<string, string>
     ]),
   },
   DBOS: {
-    'a transaction of a data source':
+    'data source transaction':
       'The data sources that were tried (postgres 4.24, Prisma 5.1) call functions that DBOS 5.3 no longer has.',
   },
   Inngest: because(NO_SERVER, [
     '`inngest.send`',
     '`step.sleep`',
     '`step.waitForEvent`',
-    'an event that is matched',
-    '`retries`, plus 1',
+    'a matching event',
+    '`retries` + 1',
     '`onFailure`',
     '`step.invoke`',
     '`idempotency`',
     '`concurrency`',
     '`throttle`',
     '`key` of `concurrency` or `throttle`',
-    'their limit, with a `key`',
+    'limits with a `key`',
     '`rateLimit`, which skips events',
     '`batchEvents`: `maxSize`, `timeout`, `key`',
   ]),

@@ -65,11 +65,11 @@ export const failures: readonly Scenario<BullmqSide>[] = [
   },
   {
     title: 'by default a failing job runs once, and ten times in Millrace',
-    rows: ['a failing job, by default'],
+    rows: ['Default attempts'],
     peer: async (side) => (await bullDelays(side, {})).length + 1,
     millrace: async (side) => (await millDelays(side, {})).length + 1,
     differs: {
-      stated: 'BullMQ runs a failing job once by default, Millrace ten times',
+      stated: 'BullMQ runs a failing job once, and Millrace ten times',
       peer: 1,
       millrace: 10,
     },
@@ -101,21 +101,21 @@ export const failures: readonly Scenario<BullmqSide>[] = [
     peer: async (side) => (await bullDelays(side, { attempts: 3 })).map((delay) => delay > 0),
     millrace: async (side) => (await millDelays(side, { failures: 3 })).map((delay) => delay > 0),
     differs: {
-      stated: 'Without a `backoff`, retries wait',
+      stated: 'Without a `backoff`, Millrace waits',
       peer: [false, false],
       millrace: [true, true],
     },
   },
   {
     title: 'a job with one attempt survives one crash',
-    rows: ['`maxStalledCount: 1` (the default)'],
+    rows: ['`maxStalledCount: 1` (default)'],
     peer: (side) => bullAfterCrashes(side, 1),
     millrace: (side) => millAfterCrashes(side, 1),
     same: 'completed',
   },
   {
     title: 'a job fails at its second crash',
-    rows: ['`maxStalledCount: 1` (the default)'],
+    rows: ['`maxStalledCount: 1` (default)'],
     peer: (side) => bullAfterCrashes(side, 2),
     millrace: (side) => millAfterCrashes(side, 2),
     same: 'failed',

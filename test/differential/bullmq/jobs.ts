@@ -39,7 +39,7 @@ export const jobs: readonly Scenario<BullmqSide>[] = [
   },
   {
     title: 'by default a worker runs one job at a time, and ten in Millrace',
-    rows: ['`new Worker`', 'jobs of one queue'],
+    rows: ['`new Worker`', 'Jobs in one queue'],
     async peer({ queue, work, hold, logged }) {
       await queue.addBulk(Array.from({ length: 12 }, () => ({ name: 'job', data: {} })))
       work(() => hold('run'))
@@ -93,7 +93,7 @@ export const jobs: readonly Scenario<BullmqSide>[] = [
   },
   {
     title: 'jobs without a priority go first, and no job starts while a better one waits',
-    rows: ['`priority`: none, then 1, 2, …', 'priority'],
+    rows: ['`priority`: none, then 1, 2, …', 'Priority'],
     async peer({ queue, work, log, logged }) {
       for (const priority of [2, 1, 0, 0, 0, 0, 0])
         await queue.add(`${priority}`, {}, priority === 0 ? {} : { priority })
@@ -128,14 +128,14 @@ export const jobs: readonly Scenario<BullmqSide>[] = [
       return state
     },
     differs: {
-      stated: 'the record stays for some minutes',
+      stated: 'Records remain for a few minutes',
       peer: 'unknown',
       millrace: 'completed',
     },
   },
   {
     title: 'a record that is older than its age is deleted',
-    rows: ['`{ age }` in seconds, or a count'],
+    rows: ['with `{ age }` in seconds, or a count'],
     async peer({ queue, work, untilState }) {
       const options = { removeOnFail: { age: 1 } }
       const old = await queue.add('job', {}, options)
@@ -163,7 +163,7 @@ export const jobs: readonly Scenario<BullmqSide>[] = [
   },
   {
     title: 'a number is a count of records, and a duration in Millrace',
-    rows: ['`{ age }` in seconds, or a count'],
+    rows: ['with `{ age }` in seconds, or a count'],
     async peer({ queue, work, untilState }) {
       const added = await queue.addBulk(
         named('a', 'b', 'c').map((data) => ({ name: 'job', data, opts: { removeOnComplete: 2 } })),
@@ -184,7 +184,7 @@ export const jobs: readonly Scenario<BullmqSide>[] = [
   },
   {
     title: 'a completed job is kept by default',
-    rows: ['a completed job, by default'],
+    rows: ['Completed jobs, by default'],
     async peer({ queue, work, untilState }) {
       const { id } = await queue.add('job', {})
       work(() => {})

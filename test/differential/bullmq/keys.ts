@@ -105,11 +105,11 @@ export const keys: readonly Scenario<BullmqSide>[] = [
       for (const name of ['job', 'other']) await mill.enqueue(defineJob(name), undefined, RECORD)
       return (await pending(mill)).length
     },
-    differs: { stated: 'unique within a kind, not a queue', peer: 1, millrace: 2 },
+    differs: { stated: 'unique per kind, not per queue', peer: 1, millrace: 2 },
   },
   {
     title: 'a jobId is free again when its job has ended and is removed',
-    rows: ['`jobId` where finished jobs are removed'],
+    rows: ['`jobId`, if finished jobs are removed'],
     peer: (side) =>
       throughLife(bullQueue(side, { jobId: 'key', removeOnComplete: true, removeOnFail: true })),
     millrace: async (side) => throughLife(await millQueue(side, keeping, { dedup: LIVE })),
@@ -132,7 +132,7 @@ export const keys: readonly Scenario<BullmqSide>[] = [
       return throughLife(await millQueue(side, kind, {}))
     },
     differs: {
-      stated: 'the last input also replaces that of a waiting job',
+      stated: "The latest input also replaces a waiting job's input",
       peer: ['first', 'last while it runs', 'after its end'],
       millrace: ['while it waits', 'last while it runs', 'after its end'],
     },
@@ -151,7 +151,7 @@ export const keys: readonly Scenario<BullmqSide>[] = [
       throughLife(bullQueue(side, { deduplication: { id: 'key', ttl: HOUR_MS } }), true),
     millrace: async (side) => throughLife(await millQueue(side, throttled, {}), true),
     differs: {
-      stated: 'a dead job ends the window',
+      stated: 'A dead job ends the window',
       peer: ['first'],
       millrace: ['first', 'after its end'],
     },

@@ -26,11 +26,7 @@ async function bullStartsAtOnce({
 export const limits: readonly Scenario<BullmqSide>[] = [
   {
     title: 'a limiter starts max jobs at once, as a rate with that burst does',
-    rows: [
-      '`limiter: { max, duration }`',
-      '`limiter`, `setGlobalRateLimit`',
-      'a rate for all workers',
-    ],
+    rows: ['`limiter: { max, duration }`', '`limiter`, `setGlobalRateLimit`', 'Global rate limit'],
     peer: bullStartsAtOnce,
     millrace: (side) => startsAtOnce(side, { limit: 3, per: '1h', burst: 3 }, 3),
     same: 3,
@@ -61,7 +57,7 @@ export const limits: readonly Scenario<BullmqSide>[] = [
   },
   {
     title: 'a global concurrency limits the runs of all workers together',
-    rows: ['`setGlobalConcurrency`', 'concurrency for all workers'],
+    rows: ['`setGlobalConcurrency`', 'Global concurrency'],
     async peer({ queue, work, hold, sorted, release }) {
       await queue.setGlobalConcurrency(3)
       await queue.addBulk(BULK)
@@ -106,7 +102,7 @@ export const limits: readonly Scenario<BullmqSide>[] = [
       return logged(3)
     },
     differs: {
-      stated: 'goes behind the jobs that are due',
+      stated: 'moves behind the jobs that are due',
       peer: ['a', 'a', 'b'],
       millrace: ['a', 'b', 'a'],
     },

@@ -242,7 +242,7 @@ export const operations: readonly Scenario<BullmqSide>[] = [
       await mill.jobs.retry(id)
       return (await logged(4)).length
     },
-    differs: { stated: 'gets all its attempts again', peer: 3, millrace: 4 },
+    differs: { stated: 'restores all attempts, not just one', peer: 3, millrace: 4 },
   },
   {
     title: 'a paused queue accepts jobs, and starts them when it is resumed',

@@ -82,7 +82,7 @@ export const records: readonly Scenario<BullmqSide>[] = [
   },
   {
     title: 'a job that has moved to another queue runs only there',
-    rows: ['`remove`, and `add` to another queue'],
+    rows: ['`remove`, then `add` to another queue'],
     async peer({ queue, create, work, log, logged }) {
       const added = await queue.add('job', { name: 'a' })
       const urgent = create('Queue', [`${queue.name}-urgent`])

@@ -59,6 +59,6 @@ export const schedulers: readonly Scenario<BullmqSide>[] = [
     async millrace({ mill }) {
       return hoursUntil((await mill.schedule('job', { every: '5h', kind: job })).nextFireAt ?? 0)
     },
-    differs: { stated: 'the first job comes after one interval', peer: 0, millrace: 5 },
+    differs: { stated: 'The first job runs after one interval', peer: 0, millrace: 5 },
   },
 ]

@@ -63,7 +63,7 @@ export const queues: readonly Scenario<DbosSide>[] = [
       })
       return logged(2)
     },
-    differs: { stated: 'A suspended workflow has no slot', peer: ['a'], millrace: ['a', 'b'] },
+    differs: { stated: 'A suspended workflow holds no slot', peer: ['a'], millrace: ['a', 'b'] },
   },
   {
     title: 'workerConcurrency limits the workflows of one process',

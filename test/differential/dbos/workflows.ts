@@ -48,7 +48,7 @@ export const workflows: readonly Scenario<DbosSide>[] = [
       await mill.jobs.wait((await mill.enqueue(job, undefined, { retry: { failures: 1 } })).id)
       return logged(1)
     },
-    differs: { stated: 'Each step needs a name of its own', peer: [1, 2], millrace: [1] },
+    differs: { stated: 'Each step needs a unique name', peer: [1, 2], millrace: [1] },
   },
   {
     title: 'a step may return a Date, whereas Millrace stores its text',
@@ -151,14 +151,14 @@ export const workflows: readonly Scenario<DbosSide>[] = [
       return [seat, await mill.jobs.waitForStep(id, 'pay', { timeout: 200 }).catch(() => 'throws')]
     },
     differs: {
-      stated: 'which throws at its timeout',
+      stated: 'which throws on timeout',
       peer: ['7A', null],
       millrace: ['7A', 'throws'],
     },
   },
   {
     title: 'maxAttempts counts the first attempt, and the workflow can catch the last error',
-    rows: ['`maxAttempts` of a step'],
+    rows: ["a step's `maxAttempts`"],
     async peer({ DBOS, workflow, log, fail, logged }) {
       const options = {
         name: 'charge',
@@ -183,7 +183,7 @@ export const workflows: readonly Scenario<DbosSide>[] = [
   },
   {
     title: 'by default neither a step nor a workflow is retried after an error',
-    rows: ['no retries, the default'],
+    rows: ['no retries (default)'],
     async peer({ DBOS, workflow, fail, logged }) {
       const inStep = await workflow(() =>
         DBOS.runStep(async () => fail('step'), { name: 'charge' }),
@@ -251,7 +251,7 @@ export const workflows: readonly Scenario<DbosSide>[] = [
   },
   {
     title: 'a parent gets the result of a child, and can catch its error',
-    rows: ['a child workflow'],
+    rows: ['child workflow'],
     async peer({ workflow }) {
       const child = workflow(async (name) =>
         name === 'bad' ? Promise.reject(new Error('broken')) : name,
@@ -277,7 +277,7 @@ export const workflows: readonly Scenario<DbosSide>[] = [
   },
   {
     title: 'a child that nobody awaits outlives its parent, as a job of run.enqueue does',
-    rows: ['a child that is not awaited'],
+    rows: ['detached child'],
     async peer({ DBOS, workflow, hold, log, logged, release }) {
       const child = workflow(() =>
         DBOS.runStep(() => hold('started').then(() => log('ended')), { name: 'work' }),

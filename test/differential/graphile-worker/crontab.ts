@@ -43,7 +43,7 @@ async function millAfterOutage({ frozen }: MillraceSide, catchUp: CatchUp): Prom
 export const crontab: readonly Scenario<GraphileSide>[] = [
   {
     title: 'a line of the crontab has the same times, in UTC',
-    rows: ['a line of the crontab'],
+    rows: ['a crontab line'],
     async peer({ graphile }) {
       return PATTERNS.map((pattern) => {
         const [{ match }] = graphile.parseCrontab(`${pattern} job`)
@@ -78,7 +78,7 @@ export const crontab: readonly Scenario<GraphileSide>[] = [
   },
   {
     title: 'without fill, an item skips the times that it missed',
-    rows: ['a line of the crontab'],
+    rows: ['a crontab line'],
     peer: (side) => graphileAfterOutage(side, '', 0),
     millrace: (side) => millAfterOutage(side, 'skip'),
     same: [],

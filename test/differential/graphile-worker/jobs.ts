@@ -60,7 +60,7 @@ export const jobs: readonly Scenario<GraphileSide>[] = [
   },
   {
     title: 'a job that SQL adds in a transaction exists only after the commit',
-    rows: ['`add_job` in a transaction', 'enqueue in your transaction'],
+    rows: ['`add_job` in a transaction', 'Enqueue in your transaction'],
     async peer({ url, stored }) {
       await rollBackAndCommit(url, (client, name) =>
         client.query("select graphile_worker.add_job('job', $1)", [{ name }]),
@@ -116,7 +116,7 @@ export const jobs: readonly Scenario<GraphileSide>[] = [
   },
   {
     title: 'no job starts while one with a better priority waits',
-    rows: ['`priority`, smallest first', 'priority'],
+    rows: ['`priority`, smallest first', 'Priority'],
     async peer({ utils, run, log, logged }) {
       for (const priority of [1, 0, -1, -1, -1, -1, -1])
         await utils.addJob('job', { name: `${priority}` }, { priority })
@@ -144,7 +144,7 @@ export const jobs: readonly Scenario<GraphileSide>[] = [
   },
   {
     title: 'by default a job has 25 attempts, with delays that grow to six hours',
-    rows: ['the delay before a retry', 'a failing job, by default'],
+    rows: ['retry delay', 'Default attempts'],
     peer: (side) => graphileDelays(side, {}),
     async millrace({ frozen }) {
       const backoff = {
@@ -175,7 +175,7 @@ export const jobs: readonly Scenario<GraphileSide>[] = [
   },
   {
     title: 'a job that failed for good stays, and can be run again',
-    rows: ['a job that failed for good'],
+    rows: ['permanently failed jobs'],
     async peer({ utils, runOnce, log, fail, logged }) {
       const { id } = await utils.addJob('job', {}, { maxAttempts: 1 })
       await runOnce(() => fail('failed'))
@@ -202,7 +202,7 @@ export const jobs: readonly Scenario<GraphileSide>[] = [
   },
   {
     title: 'a completed job is deleted, and is kept in Millrace',
-    rows: ['a completed job, by default'],
+    rows: ['Completed jobs, by default'],
     async peer({ utils, runOnce, stored }) {
       await utils.addJob('job')
       await runOnce(() => {})
@@ -218,7 +218,7 @@ export const jobs: readonly Scenario<GraphileSide>[] = [
   },
   {
     title: 'a named queue runs one job at a time in all workers, beside other queues',
-    rows: ['`queueName`', 'jobs of one queue', 'concurrency for all workers'],
+    rows: ['`queueName`', 'Jobs in one queue', 'Global concurrency'],
     async peer({ utils, run, hold, sorted, release }) {
       for (const name of ['a', 'a', 'b', 'b'])
         await utils.addJob('job', { name }, { queueName: name })
@@ -290,7 +290,7 @@ export const jobs: readonly Scenario<GraphileSide>[] = [
   },
   {
     title: 'only the entries of a batch that failed run again',
-    rows: ['a batch job, whose task returns promises', 'many jobs in one call'],
+    rows: ['batch jobs', 'Batch handlers'],
     async peer({ utils, run, log, logged }) {
       await utils.addJob('job', named('a', 'bad', 'c'), { maxAttempts: 2 })
       await run((entries: Named[]) => {

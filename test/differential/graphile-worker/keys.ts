@@ -117,7 +117,7 @@ export const keys: readonly Scenario<GraphileSide>[] = [
       return logged(3)
     },
     differs: {
-      stated: 'is still retried, maybe after the new one',
+      stated: 'is still retried, possibly after the new one',
       peer: ['old', 'new'],
       millrace: ['old', 'new', 'old'],
     },
@@ -134,7 +134,7 @@ export const keys: readonly Scenario<GraphileSide>[] = [
       await mill.enqueue(job, { name: 'b' }, { dedup: REPLACE, priority: 6 })
       return (await mill.jobs.get(id))?.priority
     },
-    differs: { stated: 'The better priority stays', peer: 6, millrace: 4 },
+    differs: { stated: 'the more urgent priority wins', peer: 6, millrace: 4 },
   },
   {
     title: 'a jobKey is unique among all tasks, and a dedup key within its kind',
@@ -148,7 +148,7 @@ export const keys: readonly Scenario<GraphileSide>[] = [
         await mill.enqueue(defineJob(kind), undefined, { dedup: REPLACE })
       return (await pending(mill)).length
     },
-    differs: { stated: 'unique within a kind', peer: 1, millrace: 2 },
+    differs: { stated: 'unique per kind', peer: 1, millrace: 2 },
   },
   {
     title: 'preserve_run_at keeps the first time, and dedup the earliest',
@@ -156,7 +156,7 @@ export const keys: readonly Scenario<GraphileSide>[] = [
     peer: (side) => graphileAdds(side, 'preserve_run_at', [2, 3, 1]),
     millrace: (side) => millAdds(side, [job, 'key'], [2, 3, 1]),
     differs: {
-      stated: 'the earlier time wins',
+      stated: 'The earlier time wins',
       peer: [
         [{ name: '2' }, 2],
         [{ name: '3' }, 2],
@@ -208,11 +208,15 @@ export const keys: readonly Scenario<GraphileSide>[] = [
         )
       return logged(2)
     },
-    differs: { stated: 'a dead job frees its key', peer: ['first'], millrace: ['first', 'second'] },
+    differs: {
+      stated: 'A dead job releases its key',
+      peer: ['first'],
+      millrace: ['first', 'second'],
+    },
   },
   {
     title: 'array payloads of one key are joined',
-    rows: ['array payloads that are joined'],
+    rows: ['merged array payloads'],
     async peer({ utils, stored }) {
       for (const hour of [1, 2])
         await utils.addJob('job', [hour], { jobKey: 'key', runAt: inHours(hour) })

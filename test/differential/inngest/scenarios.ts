@@ -46,6 +46,6 @@ export const inngestScenarios: readonly Scenario<InngestSide>[] = [
       await mill.jobs.wait((await mill.enqueue(job)).id)
       return logged(1)
     },
-    differs: { stated: 'Each step needs a name of its own', peer: [1, 2], millrace: [1] },
+    differs: { stated: 'Each step needs a unique name', peer: [1, 2], millrace: [1] },
   },
 ]

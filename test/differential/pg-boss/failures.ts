@@ -43,15 +43,15 @@ export const failures: readonly Scenario<PgBossSide>[] = [
   },
   {
     title: 'by default a failing job runs three times, and ten times in Millrace',
-    rows: ['a failing job, by default'],
+    rows: ['Default attempts'],
     peer: async ({ frozen }) => (await bossDelays(await frozen())).length + 1,
     millrace: async ({ frozen }) =>
       (await retryDelays(await frozen(), defineJob('job'))).length + 1,
-    differs: { stated: 'dead at the 10th failure', peer: 3, millrace: 10 },
+    differs: { stated: '| Default attempts | 10 |', peer: 3, millrace: 10 },
   },
   {
     title: 'retryDelay is the exact delay of each retry, also above an hour',
-    rows: ['`retryDelay`, by default 0'],
+    rows: ['`retryDelay` (default 0)'],
     peer: async ({ frozen }) => bossDelays(await frozen({ retryDelay: 7_200 })),
     async millrace({ frozen }) {
       const backoff = { type: 'fixed', base: '2h', jitter: 0 } as const
@@ -95,7 +95,7 @@ export const failures: readonly Scenario<PgBossSide>[] = [
       }
     },
     differs: {
-      stated: 'jitter also shortens the cap',
+      stated: 'Jitter also shortens capped delays',
       peer: { above: false, below: false },
       millrace: { above: false, below: true },
     },
@@ -170,14 +170,14 @@ export const failures: readonly Scenario<PgBossSide>[] = [
       return Promise.all(jobs.map(({ id }) => stateOf(mill, id)))
     },
     differs: {
-      stated: 'the job is then dead',
+      stated: 'An expired job becomes dead',
       peer: ['gone', 'created'],
       millrace: ['dead', 'pending'],
     },
   },
   {
     title: 'deleteAfterSeconds deletes completed, failed and cancelled jobs, and 0 keeps them',
-    rows: ['`deleteAfterSeconds`', 'a completed job, by default'],
+    rows: ['`deleteAfterSeconds`', 'Completed jobs, by default'],
     async peer({ frozen }) {
       const { boss, advance } = await frozen({ retryLimit: 0 })
       const ids: string[] = []

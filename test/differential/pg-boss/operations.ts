@@ -137,7 +137,7 @@ export const operations: readonly Scenario<PgBossSide>[] = [
       await mill.jobs.retry(id)
       return (await logged(4)).length
     },
-    differs: { stated: 'gets all its attempts again', peer: 3, millrace: 4 },
+    differs: { stated: 'restores all attempts, not just one', peer: 3, millrace: 4 },
   },
   {
     title: 'deleteJob deletes a job in any state, whereas Millrace leaves a running one',
@@ -158,7 +158,7 @@ export const operations: readonly Scenario<PgBossSide>[] = [
       return Promise.all(ids.map((id) => stateOf(mill, id)))
     },
     differs: {
-      stated: 'leaves a running job',
+      stated: 'skips running jobs',
       peer: ['gone', 'gone', 'gone'],
       millrace: ['gone', 'running', 'gone'],
     },
@@ -192,7 +192,7 @@ export const operations: readonly Scenario<PgBossSide>[] = [
   },
   {
     title: 'offWork waits for the running job, and no other starts until work is called again',
-    rows: ['`offWork`, and `work` again'],
+    rows: ['`offWork`, then `work`'],
     async peer(side) {
       const boss = await side.start()
       for (const data of named('a', 'b')) await boss.send('job', data)

@@ -93,7 +93,7 @@ export const policies: readonly Scenario<PgBossSide>[] = [
     peer: async ({ frozen }) => bossAroundRetry(await frozen({ policy: 'short' })),
     millrace: async ({ frozen }) => millAroundRetry(await frozen(), short),
     differs: {
-      stated: 'a job that waits for a retry holds its key',
+      stated: 'A job awaiting a retry still holds its key',
       peer: ['second', 'failed'],
       millrace: ['failed'],
     },
@@ -125,7 +125,7 @@ export const policies: readonly Scenario<PgBossSide>[] = [
     peer: async ({ frozen }) => bossAroundRetry(await frozen({ policy: 'stately' })),
     millrace: async ({ frozen }) => millAroundRetry(await frozen(), stately),
     differs: {
-      stated: 'a job that waits for a retry holds its key',
+      stated: 'A job awaiting a retry still holds its key',
       peer: ['second', 'failed'],
       millrace: ['failed'],
     },
@@ -206,7 +206,7 @@ export const policies: readonly Scenario<PgBossSide>[] = [
       return names
     },
     differs: {
-      stated: 'the window starts at the first call',
+      stated: 'The window starts at the first call',
       peer: ['0:25', '1:15'],
       millrace: ['0:25', '1:40'],
     },
@@ -232,14 +232,14 @@ export const policies: readonly Scenario<PgBossSide>[] = [
       return { now: await drained(mill, kind), later: await drained(mill, kind, '2m') }
     },
     differs: {
-      stated: 'no job runs at once, and the last input wins',
+      stated: 'No job runs immediately, and the last input wins',
       peer: { now: ['a'], later: ['b'] },
       millrace: { now: [], later: ['c'] },
     },
   },
   {
     title: 'groupConcurrency limits each group, and a tier raises the limit of one',
-    rows: ['`group`, `groupConcurrency`', 'concurrency for all workers'],
+    rows: ['`group`, `groupConcurrency`', 'Global concurrency'],
     async peer({ start }) {
       const boss = await start()
       for (const group of [{ id: 'acme', tier: 'gold' }, { id: 'bolt' }])
@@ -286,7 +286,7 @@ export const policies: readonly Scenario<PgBossSide>[] = [
   },
   {
     title: 'each call names its singletonKey, and only jobs of the same key are dropped',
-    rows: ['`singletonKey` of `send`'],
+    rows: ['`singletonKey` in `send`'],
     async peer({ start }) {
       const boss = await start({ policy: 'exclusive' })
       for (const name of ['a1', 'a2', 'b1'])
@@ -303,7 +303,7 @@ export const policies: readonly Scenario<PgBossSide>[] = [
   },
   {
     title: 'a singletonKey drops no job without a policy, whereas a dedup key always does',
-    rows: ['`singletonKey` of `send`'],
+    rows: ['`singletonKey` in `send`'],
     async peer({ start }) {
       const boss = await start()
       for (const data of named('a', 'b')) await boss.send('job', data, KEY)
@@ -315,7 +315,7 @@ export const policies: readonly Scenario<PgBossSide>[] = [
       return drained(mill, keeping)
     },
     differs: {
-      stated: 'leave it out if the queue has no policy',
+      stated: 'Omit it if the queue has no policy',
       peer: ['a', 'b'],
       millrace: ['a'],
     },

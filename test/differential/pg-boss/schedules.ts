@@ -65,23 +65,23 @@ export const schedules: readonly Scenario<PgBossSide>[] = [
   },
   {
     title: 'by default a schedule skips the times that it missed',
-    rows: ["`missed: 'skip'` (the default), `'once'`"],
+    rows: ["`missed: 'skip'` (default), `'once'`"],
     peer: (side) => bossAfterOutage(side, {}, 3.5 * HOUR_MS),
     millrace: (side) => millAfterOutage(side, 'skip', 3.5 * HOUR_MS),
     same: 0,
   },
   {
     title: "missed: 'once' creates one job for all the times that were missed",
-    rows: ["`missed: 'skip'` (the default), `'once'`"],
+    rows: ["`missed: 'skip'` (default), `'once'`"],
     peer: (side) => bossAfterOutage(side, { missed: 'once' }, 3.5 * HOUR_MS),
     millrace: (side) => millAfterOutage(side, 'last', 3.5 * HOUR_MS),
     same: 1,
   },
   {
     title: 'a time that is half a minute old still gets its job, whereas Millrace skips it',
-    rows: ["`missed: 'skip'` (the default), `'once'`"],
+    rows: ["`missed: 'skip'` (default), `'once'`"],
     peer: (side) => bossAfterOutage(side, {}, 15.5 * 60_000),
     millrace: (side) => millAfterOutage(side, 'skip', 15.5 * 60_000),
-    differs: { stated: 'skips a time after 10 seconds, not 60', peer: 1, millrace: 0 },
+    differs: { stated: 'missed after 10 seconds, not 60', peer: 1, millrace: 0 },
   },
 ]

@@ -35,7 +35,7 @@ export const sending: readonly Scenario<PgBossSide>[] = [
   },
   {
     title: 'localConcurrency limits the runs of one queue, and is 1 by default',
-    rows: ['`localConcurrency`, by default 1', 'jobs of one queue'],
+    rows: ['`localConcurrency` (default 1)', 'Jobs in one queue'],
     async peer({ start, hold, sorted }) {
       const boss = await start()
       await boss.createQueue('other')
@@ -57,7 +57,7 @@ export const sending: readonly Scenario<PgBossSide>[] = [
   },
   {
     title: 'a job that is sent in a transaction exists only after the commit',
-    rows: ['option `db`', 'enqueue in your transaction'],
+    rows: ['`db` option', 'Enqueue in your transaction'],
     async peer({ start, url }) {
       const boss = await start()
       await rollBackAndCommit(url, (client, name) =>
@@ -74,7 +74,7 @@ export const sending: readonly Scenario<PgBossSide>[] = [
   },
   {
     title: 'each job of a batch has its own outcome',
-    rows: ['`batchSize`, `perJobResults`', 'many jobs in one call'],
+    rows: ['`batchSize`, `perJobResults`', 'Batch handlers'],
     async peer({ start, log, logged }) {
       const boss = await start({ retryLimit: 1 })
       for (const data of named('a', 'bad', 'c')) await boss.send('job', data)
@@ -146,7 +146,7 @@ export const sending: readonly Scenario<PgBossSide>[] = [
   },
   {
     title: 'no job starts while one with a better priority waits',
-    rows: ['`priority`, largest first', 'priority'],
+    rows: ['`priority`, largest first', 'Priority'],
     async peer({ start }) {
       const boss = await start()
       for (const priority of [-1, 0, 1, 1, 1, 1, 1])
@@ -211,7 +211,7 @@ export const sending: readonly Scenario<PgBossSide>[] = [
       return logged(1)
     },
     differs: {
-      stated: 'goes on after dead children',
+      stated: 'continues even if children are dead',
       peer: [],
       millrace: [{ completed: 0, dead: 1, cancelled: 0 }],
     },
@@ -243,7 +243,7 @@ export const sending: readonly Scenario<PgBossSide>[] = [
       return Promise.all(readers)
     },
     differs: {
-      stated: 'by default with earlier events',
+      stated: 'a new consumer also receives earlier events',
       peer: [['after'], ['after']],
       millrace: [
         ['before', 'after'],
