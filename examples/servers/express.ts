@@ -17,7 +17,7 @@ app.post('/signup', express.json(), async (request, response) => {
 const server = app.listen(port, '127.0.0.1')
 await once(server, 'listening')
 const address = server.address()
-if (typeof address === 'object') process.stdout.write(`http://127.0.0.1:${address?.port}\n`)
+if (typeof address === 'object') console.log(`http://127.0.0.1:${address?.port}`)
 
 await mill.worker().use(handlers).run({ signal: shutdownSignal() })
 await once(server.close(), 'close') // requests in progress still need the client

@@ -19,4 +19,4 @@ app.addHook('onClose', async () => {
 })
 shutdownSignal().addEventListener('abort', () => void app.close())
 
-process.stdout.write(`${await app.listen({ port, host: '127.0.0.1' })}\n`)
+console.log(await app.listen({ port, host: '127.0.0.1' }))

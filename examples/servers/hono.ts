@@ -15,7 +15,7 @@ app.post('/signup', async (c) => {
 })
 
 const server = serve({ fetch: app.fetch, port, hostname: '127.0.0.1' }, (address) => {
-  process.stdout.write(`http://127.0.0.1:${address.port}\n`)
+  console.log(`http://127.0.0.1:${address.port}`)
 })
 
 await mill.worker().use(handlers).run({ signal: shutdownSignal() })

@@ -1,4 +1,4 @@
-// What the three servers of this folder share: a table, a kind of job, its handler and the client.
+// Shared by the three servers in this folder: a table, a job kind, its handler and the client.
 import { defineHandlers, defineJob, open } from 'millrace'
 import type { Handlers, Mill } from 'millrace'
 import { Pool } from 'pg'
@@ -22,7 +22,7 @@ export const pool: Pool = new Pool({ connectionString: process.env['DATABASE_URL
 pool.on('error', (error) => process.emitWarning(error)) // an idle connection was lost
 await pool.query('create table if not exists users (email text primary key)')
 
-/** Stores the user and the job, or neither. Returns null if the address is taken. */
+/** Stores both the user and the job, or neither. Returns null if the address is taken. */
 export async function signUp({ email }: User): Promise<{ id: string } | null> {
   const tx = await pool.connect()
   try {

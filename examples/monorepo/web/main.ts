@@ -15,4 +15,4 @@ app.addHook('onClose', () => mill.close())
 shutdownSignal().addEventListener('abort', () => void app.close())
 
 const port = Number(process.env['PORT'] ?? 3000)
-process.stdout.write(`${await app.listen({ port, host: '127.0.0.1' })}\n`)
+console.log(await app.listen({ port, host: '127.0.0.1' }))

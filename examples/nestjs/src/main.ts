@@ -3,9 +3,9 @@ import { AppModule } from './app.module.js'
 
 async function bootstrap(): Promise<void> {
   const app = await NestFactory.create(AppModule)
-  app.enableShutdownHooks() // SIGTERM lets running jobs end
+  app.enableShutdownHooks() // on SIGTERM, wait for running jobs
   await app.listen(process.env['PORT'] ?? 3000, '127.0.0.1')
-  process.stdout.write(`${await app.getUrl()}\n`)
+  console.log(await app.getUrl())
 }
 
 void bootstrap()

@@ -1,7 +1,7 @@
 import { open } from 'millrace'
 import type { Mill } from 'millrace'
 
-// Next.js evaluates this module again after a change. Only globalThis stays.
+// Module variables do not survive a hot reload, but globalThis does.
 const shared: typeof globalThis & { mill?: Promise<Mill> } = globalThis
 
 export function getMill(): Promise<Mill> {
