@@ -46,7 +46,8 @@ export async function runProgram(argv: readonly string[]): Promise<void> {
   }
 }
 
-function createProgram(isJson: boolean): Command {
+/** Creates all commands. With `isJson`, commander does not print usage errors as text. */
+export function createProgram(isJson: boolean): Command {
   const program = new Command('millrace')
     .description('Background jobs in the PostgreSQL that your application already uses.')
     .version(RELEASE, '-V, --version')

@@ -11,7 +11,7 @@ export function addBenchCommand(program: Command): void {
       'measure enqueueing, running and latency on your server, in a new schema that is dropped at the end',
     )
     .option('--jobs <number>', 'how many jobs to enqueue in bulk, and to run', '20000')
-    .option('-c, --concurrency <number>', 'how many jobs the second worker runs at once', '100')
+    .option('-c, --concurrency <number>', 'the concurrency of the second worker', '100')
     .action((flags: BenchFlags, command: Command) =>
       runCommand(command, async ({ config, output }) => {
         rejectNamespaceOptions(command)

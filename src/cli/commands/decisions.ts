@@ -9,9 +9,9 @@ export function addDecisionsCommand(program: Command): void {
   program
     .command('decisions')
     .description('list who paused, resumed, limited, released or skipped something, newest first')
-    .argument('[name]', 'of a queue, schedule, lock or outbox')
+    .argument('[name]', 'only changes to this queue, schedule, lock or outbox')
     .option('-n, --limit <number>', 'the maximum number of entries', '20')
-    .option('--jobs', 'also list removals of jobs, and changes of jobs in the dashboard')
+    .option('--jobs', 'also list job removals, and job changes made in the dashboard')
     .action((name: string | undefined, flags: DecisionFlags, command: Command) => {
       const limit = countOption('--limit', flags.limit, 1)
       return runReadOnly(command, async (mill, { output }) => {

@@ -24,7 +24,7 @@ export function addEnqueueCommand(program: Command): void {
     .argument('<kind>', 'the kind of job')
     .argument('[json]', 'its input; - reads it from standard input')
     .option('-q, --queue <name>', 'the queue (default: default)')
-    .option('--priority <0-9>', '0 is first; or high, normal, low (default: normal)')
+    .option('--priority <0-9>', '0 runs first; or high, normal, low (default: normal)')
     .addOption(
       new Option('--delay <duration>', 'start it after this delay: 30s, 5m').conflicts('at'),
     )
@@ -32,20 +32,23 @@ export function addEnqueueCommand(program: Command): void {
     .option('--expires <duration>', 'expire it if it has not started within this duration: 1h')
     .option('--timeout <duration>', 'how long a run may take (default: no limit)')
     .option('--id <ulid>', 'your own id; enqueueing the same id again has no effect')
-    .option('--dedup-key <key>', 'create no job if another one of the kind has this key')
+    .option('--dedup-key <key>', 'deduplicate against other jobs of the kind with this key')
     .addOption(
-      new Option('--dedup-scope <scope>', 'which jobs count (default: pending)').choices(SCOPES),
+      new Option(
+        '--dedup-scope <scope>',
+        'which jobs count as duplicates (default: pending)',
+      ).choices(SCOPES),
     )
     .addOption(
       new Option(
         '--dedup-due <due>',
-        'the time of a job that is replaced (default: earlier)',
+        'which due time a replaced job gets (default: earlier)',
       ).choices(['earlier', 'new']),
     )
     .addOption(
       new Option(
         '--merge <strategy>',
-        'what happens to the waiting job of the key (default: replace)',
+        'what happens to the waiting job with this key (default: replace)',
       ).choices(['replace', 'keep']),
     )
     .action(async (...[kind, json, flags, command]: Arguments) => {

@@ -14,17 +14,20 @@ export function addImportCommand(program: Command): void {
     )
     .argument('[module]', 'a module that exports your kinds and outboxes: ./jobs.js')
     .option('--dry-run', 'only report what would move and what cannot')
-    .option('--from-schema <name>', 'the schema of the old tables (default: that of the source)')
+    .option(
+      '--from-schema <name>',
+      'the schema of the old tables (default: pgboss, graphile_worker or bullmq)',
+    )
     .option(
       '--redis <url>',
-      'bullmq: the Redis that has the queues (default: tables in the database)',
+      'bullmq: the Redis server that holds the queues (default: tables in the database)',
     )
     .option('--from-prefix <text>', 'with --redis: the prefix of the old queues (default: bull)')
-    .option('--only <name>', 'only this old queue or task; repeat for more', collectValues)
-    .option('--kind <old=new>', 'the kind for an old queue or task; repeat for more', collectValues)
+    .option('--only <name>', 'only this old queue or task; repeatable', collectValues)
+    .option('--kind <old=new>', 'the kind for an old queue or task; repeatable', collectValues)
     .option(
       '--priority <old=new>',
-      'the new priority for an old priority; repeat for more',
+      'the new priority for an old priority; repeatable',
       collectValues,
     )
     .option(

@@ -37,7 +37,7 @@ export function addMigrateCommands(program: Command): void {
     )
   group
     .command('grants')
-    .description('grant the role of the application the privileges it needs')
+    .description('grant the application role the privileges it needs')
     .requiredOption('--role <name>', 'the role of the application')
     .option('--dry-run', 'only print the SQL; needs no database')
     .action((options: GrantsOptions, command: Command) =>

@@ -17,7 +17,7 @@ export function addSchedulesCommands(program: Command): void {
   addSetCommand(group)
   addWriteCommands(group)
   addDecisionOptions(group.command('run'))
-    .description('enqueue its job now, even if it is paused')
+    .description('enqueue the job of a schedule now, even if it is paused')
     .argument('<schedule>')
     .action((name: string, flags: DecisionFlags, command: Command) =>
       runWithMill(command, async (mill, { output }) => {

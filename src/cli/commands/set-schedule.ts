@@ -34,7 +34,7 @@ export function addSetCommand(group: Command): void {
     .option('--catch-up <number>', 'how many missed fire times get a job, 0 for none (default: 1)')
     .option('--skip-overlap', 'skip a fire time while the previous job has not ended')
     .option('-q, --queue <name>', 'the queue of its jobs (default: default)')
-    .option('--priority <0-9>', '0 is first; or high, normal, low (default: normal)')
+    .option('--priority <0-9>', '0 runs first; or high, normal, low (default: normal)')
     .action(async (...[name, kind, json, flags, command]: Arguments) => {
       const options = {
         ...timingOf(flags),

@@ -16,7 +16,7 @@ export function addStatsCommand(program: Command): void {
   program
     .command('stats')
     .description('show how many jobs are due, scheduled, running and dead, by queue and kind')
-    .option('-q, --queue <name>', 'only this queue; repeat it for several', collectValues)
+    .option('-q, --queue <name>', 'only this queue; repeatable', collectValues)
     .option('-w, --watch', 'refresh until you stop it')
     .option('--every <duration>', 'the refresh interval of --watch', '2s')
     .option('--attention', 'list only what needs attention; exits with 1 if there is anything')

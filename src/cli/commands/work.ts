@@ -19,10 +19,10 @@ export function addWorkCommand(program: Command): void {
     .argument('<module>', 'a JavaScript module that exports handlers')
     .option(
       '-q, --queue <name>',
-      "claim jobs from this queue; repeat it for more. mail=5 runs at most 5 jobs of mail at once, 'tenant-*' matches all queues with this prefix, '*' matches all",
+      "claim jobs from this queue; repeatable. mail=5 runs at most 5 jobs from mail concurrently, 'tenant-*' matches all queues with this prefix, '*' matches all",
       collectValues,
     )
-    .option('-c, --concurrency <number>', 'how many jobs run at once (default: 10)')
+    .option('-c, --concurrency <number>', 'how many jobs run concurrently (default: 10)')
     .option(
       '--connections <number>',
       'the maximum number of connections, at least 4 (default: no limit)',

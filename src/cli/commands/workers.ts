@@ -8,7 +8,7 @@ import { busySlotsOf } from '../../core/busy-slots.ts'
 export function addWorkersCommand(program: Command): void {
   program
     .command('workers')
-    .description('list the workers that were seen within a day, and what they run')
+    .description('list the workers seen in the last day, and what they are running')
     .action((_options: object, command: Command) =>
       runReadOnly(command, async (mill, { output }) => {
         const workers = await mill.workers.list()

@@ -25,17 +25,13 @@ export interface FilterFlags extends ErrorFlags {
 
 export function addFilterOptions(command: Command): Command {
   command
-    .option('-k, --kind <name>', 'only this kind; repeat it for several', collectValues)
-    .option('-q, --queue <name>', 'only this queue; repeat it for several', collectValues)
-    .option('--group <name>', 'only this group; repeat it for several', collectGroups)
-    .option(
-      '--state <state>',
-      `only this state; repeat it for several: ${STATES.join(', ')}`,
-      collectValues,
-    )
+    .option('-k, --kind <name>', 'only this kind; repeatable', collectValues)
+    .option('-q, --queue <name>', 'only this queue; repeatable', collectValues)
+    .option('--group <name>', 'only this group; repeatable', collectGroups)
+    .option('--state <state>', `only this state; repeatable: ${STATES.join(', ')}`, collectValues)
     .option(
       '--waiting <why>',
-      `only pending jobs that wait for this reason; repeat it for several: ${WAITING.join(', ')}`,
+      `only pending jobs that wait for this reason; repeatable: ${WAITING.join(', ')}`,
       collectValues,
     )
     .option('--created-after <time>', 'only jobs enqueued after this time')
@@ -47,7 +43,7 @@ export function addFilterOptions(command: Command): Command {
     .option('--parent <id>', 'only the child jobs of this workflow')
     .option('--text <text>', 'only jobs with this text in their input')
     .option('--input <json>', `only jobs whose input contains this: '{"customerId":7}'`)
-    .option('--id <id>', 'only this job; repeat it for several', collectValues)
+    .option('--id <id>', 'only this job; repeatable', collectValues)
   return addErrorOptions(command)
 }
 

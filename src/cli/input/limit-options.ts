@@ -15,9 +15,9 @@ export interface LimitFlags {
 
 export function addLimitOptions(command: Command): Command {
   return command
-    .option('--concurrency <number>', 'how many jobs may run at once, in all workers together')
+    .option('--concurrency <number>', 'how many jobs may run concurrently, across all workers')
     .option('--rate <count/period>', 'how many jobs may start in a period: 100/1m, 5/s')
-    .option('--burst <number>', 'with --rate: how many may start at once (default: spread evenly)')
+    .option('--burst <number>', 'with --rate: how many may start together (default: spread evenly)')
     .addOption(perGroupOption('--group-concurrency <number>', '--concurrency for each group'))
     .addOption(perGroupOption('--group-rate <count/period>', '--rate for each group'))
     .addOption(perGroupOption('--group-burst <number>', '--burst for --group-rate'))

@@ -55,10 +55,10 @@ export interface RetryFlags {
 
 export function addRetryOptions(command: Command): Command {
   return command
-    .option('--failures <number>', 'after how many failures a job is dead (default: 10)')
+    .option('--failures <number>', 'the number of failures after which a job is dead (default: 10)')
     .option(
       '--crashes <number>',
-      'after how many crashes a job is dead (default: they count as failures)',
+      'the number of crashes after which a job is dead (default: they count as failures)',
     )
 }
 

@@ -105,8 +105,8 @@ function selectJobs(ids: readonly string[], flags: ChangeFlags, command: string)
 
 export function addCancelCommand(group: Command): void {
   addChangeOptions(group.command('cancel'))
-    .description('cancel pending jobs, and ask running ones to stop')
-    .option('--force', 'end running jobs at once')
+    .description('cancel pending jobs, and request cancellation of running ones')
+    .option('--force', 'cancel running jobs immediately')
     .action((ids: readonly string[], flags: CancelFlags, command: Command) =>
       runChange(
         command,
@@ -128,8 +128,8 @@ export function addRescheduleCommand(group: Command): void {
   addChangeOptions(group.command('reschedule'))
     .description('change when pending jobs start, their priority or their queue')
     .option('--at <time>', 'start at this time: 2030-01-31T12:00:00Z; a past time means now')
-    .option('--delay <duration>', 'start after this time: 30s, 5m; 0s is now')
-    .option('--priority <0-9>', '0 is first; or high, normal, low')
+    .option('--delay <duration>', 'start after this delay: 30s, 5m; 0s is now')
+    .option('--priority <0-9>', '0 runs first; or high, normal, low')
     .option('--to-queue <name>', 'move them to this queue; they keep their group')
     .action((ids: readonly string[], flags: RescheduleFlags, command: Command) => {
       const to = rescheduleOf(flags)

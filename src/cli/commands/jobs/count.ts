@@ -7,8 +7,8 @@ import { runReadOnly } from '../../run-command.ts'
 
 export function addCountCommand(group: Command): void {
   addFilterOptions(group.command('count'))
-    .description('count jobs; a + means that there are more')
-    .option('--up-to <number>', 'stop at this number', '100000')
+    .description('count jobs; a trailing + means more than --up-to')
+    .option('--up-to <number>', 'stop counting at this number', '100000')
     .action((flags: FilterFlags & { readonly upTo: string }, command: Command) => {
       const filter = filterFromFlags(flags)
       const upTo = countOption('--up-to', flags.upTo, 1)

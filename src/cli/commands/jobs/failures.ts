@@ -28,9 +28,9 @@ export function addFailureCommands(group: Command): void {
   const list = group
     .command('dead')
     .description('list dead jobs, most recently failed first')
-    .option('-k, --kind <name>', 'only this kind; repeat it for several', collectValues)
-    .option('-q, --queue <name>', 'only this queue; repeat it for several', collectValues)
-    .option('--group <name>', 'only this group; repeat it for several', collectGroups)
+    .option('-k, --kind <name>', 'only this kind; repeatable', collectValues)
+    .option('-q, --queue <name>', 'only this queue; repeatable', collectValues)
+    .option('--group <name>', 'only this group; repeatable', collectGroups)
   addErrorOptions(list)
     .option('-n, --limit <number>', 'the maximum number of jobs', '20')
     .option('--cursor <cursor>', 'continue from the cursor of the previous page')

@@ -13,9 +13,7 @@ const INCOMPLETE =
 
 export function addRemoveCommand(group: Command): void {
   addChangeOptions(group.command('remove'))
-    .description(
-      'delete pending and ended jobs with everything stored for them; it cannot be undone',
-    )
+    .description('delete pending and ended jobs with all their data; this cannot be undone')
     .option('--yes', 'with a filter: do not ask for confirmation')
     .action((ids: readonly string[], flags: RemoveFlags, command: Command) =>
       runChange(

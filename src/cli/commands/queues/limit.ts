@@ -37,10 +37,10 @@ interface Context {
  */
 export function addLimitCommand(parent: Command): void {
   addDecisionOptions(addLimitOptions(parent.command('limit')))
-    .description('override limits of a queue for all workers together; without options, show them')
+    .description('override the limits of a queue across all workers; without options, show them')
     .argument('<queue>', '', queueArgument)
     .option('--group <name>', 'the limits of this group, instead of the queue', groupOption)
-    .option('--reset', 'remove the earlier override')
+    .option('--reset', 'remove the previous override')
     .addHelpText('after', HELP)
     .action((queue: string, flags: Flags, command: Command) => {
       const { group } = flags
@@ -58,7 +58,7 @@ export function addLimitCommand(parent: Command): void {
 
 const HELP = `
 Limits that you do not pass stay as they are. Instead of a number or a rate, pass none for no limit, or default to
-remove the override of that limit. An override lasts until you remove it, also after a deploy.`
+remove the override of that limit. An override lasts until you remove it, even across deploys.`
 
 function changeOf(flags: Flags): Change | undefined {
   const { own, perGroup } = changesFromFlags(flags)

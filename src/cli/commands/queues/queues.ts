@@ -51,7 +51,7 @@ export function addQueuesCommands(program: Command): void {
   addDecisionOptions(addRetryOptions(group.command('set')))
     .description('set defaults for new jobs of a queue; without options it removes them')
     .argument('<queue>')
-    .option('--priority <0-9>', '0 is first; or high, normal, low')
+    .option('--priority <0-9>', '0 runs first; or high, normal, low')
     .option('--lease <duration>', 'how long a job stays leased to an unresponsive worker: 30s, 5m')
     .option('--timeout <duration>', 'how long a run may take')
     .option('--expires <duration>', 'expire jobs that have not started within this duration')
