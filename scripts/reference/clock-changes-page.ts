@@ -3,15 +3,14 @@ import type { ClockChange } from '../../test/schedules/time/clock-changes.ts'
 
 const HEAD = `# Clock changes
 
-When schedules with a cron pattern run on days when the clocks change. In short:
+This page shows when cron schedules fire on the days when daylight saving time starts or ends. There are two rules:
 
-- A pattern that names hours (\`30 2 * * *\`) runs once. If the clock skips its time, it runs when the gap is over. If the
-  time comes twice, it runs the first time.
-- A pattern for all hours (\`*/15 * * * *\`) runs by real time, so also in both hours that have the same name.
+- A pattern with specific hours (\`30 2 * * *\`) fires once. If the clock skips its time, it fires at the end of the gap. If
+  its time occurs twice, it fires at the first occurrence.
+- A pattern that matches every hour (\`*/15 * * * *\`) follows elapsed time, so it fires in both occurrences of a repeated hour.
 
-Each table lists all runs between two times. Times are local, with their distance from UTC. [Schedules and time
-zones](../guide/schedules-and-time-zones.md#when-clocks-change) has the rules. \`npm run reference\` writes this page from the
-values that the tests check.
+See [Schedules](../guide/schedules-and-time-zones.md#when-clocks-change) for details. Each table lists all fire times in a
+period, in local time with the UTC offset. \`npm run reference\` generates this page from the test cases.
 `
 
 /** `docs/reference/clock-changes.md`: the values that the tests check. */
@@ -30,7 +29,7 @@ function section(title: string, changes: readonly ClockChange[]): string {
     const local = fires.map((at) => localText(at, zone)).join('<br>')
     return `| \`${cron}\` | ${local} | ${localText(from, zone)} to<br>${localText(to, zone)} |`
   })
-  return `\n## ${title}\n\n| cron | runs at | between |\n|---|---|---|\n${rows.join('\n')}\n`
+  return `\n## ${title}\n\n| Pattern | Fires at | Period |\n|---|---|---|\n${rows.join('\n')}\n`
 }
 
 function localText(at: string, zone: string): string {

@@ -12,21 +12,21 @@ export function dashboardApiPage(): string {
       `dashboard-api-page.ts lacks a text for [${missing.join()}], and has one too many for [${old.join()}]`,
     )
   }
-  const rows = [...TEXTS].map(([route, [answer, text]]) => {
+  const rows = [...TEXTS].map(([route, [response, text]]) => {
     const [method, name] = route.split(' ')
     const path = name === 'metrics' ? name : `api/${name}`
     const level = ROUTES.get(route)?.type === 'change' ? 'operate' : 'view'
-    return `| ${method} | \`${path}\` | ${route.endsWith('health') ? 'none' : level} | ${answer} | ${text} |`
+    return `| ${method} | \`${path}\` | ${route.endsWith('health') ? 'none' : level} | ${response} | ${text} |`
   })
   const files = FILES.map(([name, title]) => `### ${title}\n\n\`\`\`ts\n${typesIn(name)}\n\`\`\`\n`)
   return `${HEAD}\n${TABLE}\n${rows.join('\n')}\n\n${ERRORS}\n## Types\n\n${files.join('\n')}`
 }
 
-/** Those that the handler answers itself. */
+/** The routes that the handler serves itself. */
 const OTHERS = ['GET health', 'GET metrics']
 
 const FILES: readonly (readonly [name: string, title: string])[] = [
-  ['values', 'Common to all answers'],
+  ['values', 'Common types'],
   ['requests', 'Requests'],
   ['overview', 'Session, overview, failures, doctor'],
   ['charts', 'Charts'],
@@ -41,9 +41,9 @@ function typesIn(name: string): string {
   return text.replaceAll(/^import [^']*'[^']*'\n/gm, '').trim()
 }
 
-const HEAD = `# JSON API of the dashboard
+const HEAD = `# Dashboard API
 
-Everything that the page of the [dashboard](../guide/dashboard.md) does goes through this API, so scripts can do the same:
+The [dashboard](../guide/dashboard.md) does everything through this JSON API, so your scripts can use it too:
 
 \`\`\`sh
 npx --no-install millrace dashboard --port 4311
@@ -52,143 +52,184 @@ curl -s http://127.0.0.1:4311/api/jobs/retry -H 'content-type: application/json'
   -d '{"filter":{"state":["dead"],"kind":["charge-card"]},"why":"the card service is back"}'
 \`\`\`
 
-- Reads are \`GET\`, with names in the query string. Where a filter has \`group\`, \`dedupKey\`, \`search\`, \`text\` or \`error\`, and for
-  the list of groups, the read is a \`POST\`: addresses are written to logs.
-- Changes are \`POST\` with a JSON body of at most 1 MB and \`content-type: application/json\`.
-- Times are ISO 8601 in UTC. A page of a list has \`next\`: pass it as \`cursor\`. A page may be empty and still have \`next\`,
-  because a search stops after a second.
-- Answers with \`refresh\` are shared between all who ask. Ask again after so many milliseconds. With \`If-None-Match\` an
-  unchanged answer is 304; the headers \`millrace-at\` and \`millrace-refresh\` have its new time.
+- **Reads** use \`GET\` with query parameters. Because URLs end up in logs, two reads use \`POST\` instead: the list of groups,
+  and any filter with \`group\`, \`dedupKey\`, \`search\`, \`text\` or \`error\`.
+- **Changes** use \`POST\` with \`content-type: application/json\` and a body of at most 1 MB.
+- **Times** are ISO 8601 strings in UTC.
+- **Lists** are paginated. To get the next page, pass the response's \`next\` as \`cursor\`. A search stops after a second, so a
+  page can be empty and still have \`next\`.
+- **Responses with \`refresh\`** are cached and shared by all viewers. Poll again after that many milliseconds. If you send
+  \`If-None-Match\` and nothing has changed, the status is 304, and the headers \`millrace-at\` and \`millrace-refresh\` have the new
+  time and interval.
 
-\`npm run reference\` writes this page from the source.
+\`npm run reference\` generates this page from the source.
 
 ## Routes
 `
 
-const TABLE = `| | route | level | answer | |
+const TABLE = `| Method | Route | Access level | Response | Description |
 | --- | --- | --- | --- | --- |`
 
 const ERRORS = `## Errors
 
-Errors are \`{ "error": { "code": "UNKNOWN_JOB", "message": "…" } }\`. [Errors](errors.md) describes the codes of Millrace.
+An error response has the form \`{ "error": { "code": "UNKNOWN_JOB", "message": "…" } }\`. [Errors](errors.md) describes the
+codes that come from the library.
 
-| status | codes |
-| --- | --- |
-| 400 | \`INVALID_OPTION\`, \`INVALID_NAME\`, \`INVALID_INPUT\`, \`NOT_JSON\`: the message has the value and the cure |
-| 401 | the password of the command is missing or wrong |
-| 403 | \`NO_ACCESS\`; \`READ_ONLY\`: the level is \`view\`; \`DELETE_DISABLED\`: \`allowDelete\` is not set; \`NO_PAYLOADS\`: a search in inputs, keys or groups, or the list of groups, by a viewer who may not see them; \`CROSS_SITE\`: the request comes from a page of another site |
-| 404 | \`UNKNOWN_JOB\`, \`UNKNOWN_SCHEDULE\`, \`EVENTS_TRIMMED\`, \`UNKNOWN_ROUTE\` |
-| 413 | \`PAYLOAD_TOO_LARGE\` |
-| 500 | \`FAILED\`: the log of the server says what |
-| 503 | \`DATABASE\`, \`CLOSED\`, \`NOT_MIGRATED\`, with \`retry-after\` |
+| Status | Code | Meaning |
+| --- | --- | --- |
+| 400 | \`INVALID_OPTION\`, \`INVALID_NAME\`, \`INVALID_INPUT\`, \`NOT_JSON\` | The request is invalid. The message has the value and the fix |
+| 401 | | \`millrace dashboard\` only: the password is missing or wrong |
+| 403 | \`NO_ACCESS\` | The viewer has no access |
+| 403 | \`READ_ONLY\` | The viewer's level is \`view\` |
+| 403 | \`DELETE_DISABLED\` | \`allowDelete\` is not set |
+| 403 | \`NO_PAYLOADS\` | A viewer who may not see payloads requested a log, the list of groups, or a search in inputs, keys or groups |
+| 403 | \`CROSS_SITE\` | The request comes from a page on another site |
+| 404 | \`UNKNOWN_JOB\`, \`UNKNOWN_SCHEDULE\`, \`EVENTS_TRIMMED\`, \`UNKNOWN_ROUTE\` | The object or route does not exist |
+| 413 | \`PAYLOAD_TOO_LARGE\` | The body or the payload is too large |
+| 429 | | \`millrace dashboard\` only: too many wrong passwords |
+| 500 | \`FAILED\` | An unexpected error. See the server's log |
+| 503 | \`DATABASE\`, \`CLOSED\`, \`NOT_MIGRATED\` | The database or the client is unavailable. The response has a \`retry-after\` header |
 `
 
-type Text = readonly [answer: string, text: string]
+type Text = readonly [response: string, text: string]
 
 const CHANGED = '`ChangeResponse`'
 const TEXTS: ReadonlyMap<string, Text> = new Map<string, Text>([
-  ['GET session', ['`SessionResponse`', 'who looks, and what they may do']],
-  ['GET overview', ['`OverviewResponse`', 'what needs attention, and the numbers of all queues']],
+  ['GET session', ['`SessionResponse`', 'The viewer and their permissions']],
+  ['GET overview', ['`OverviewResponse`', 'Findings, and statistics for all queues']],
   [
     'GET charts',
     [
       '`ChartsResponse`',
-      'throughput, failures, wait time and backlog; `queue`, `kind`, `last` (`1h`, `6h`, `24h`, `7d`, `30d` or `90d`)',
+      'Throughput, failures, wait time and backlog. Parameters: `queue`, `kind`, `last` (`1h`, `6h`, `24h`, `7d`, `30d` or `90d`)',
     ],
   ],
-  ['GET charts/kinds', ['`ChartKindsResponse`', 'the queues and kinds that have or had jobs']],
+  ['GET charts/kinds', ['`ChartKindsResponse`', 'The queues and kinds that have or had jobs']],
   [
     'GET doctor',
-    ['`DoctorResponse`', 'what is wrong with the server and the jobs, and what was checked'],
+    ['`DoctorResponse`', 'Problems with the server and the jobs, and the checks that ran'],
   ],
   [
     'GET jobs',
     [
       '`JobsResponse`',
-      'members of `JobsQuery` in the query string; dead jobs alone come in the order of their deaths',
+      'Lists jobs. Parameters: the fields of `JobsQuery`. A list of only dead jobs is ordered by time of death',
     ],
   ],
-  ['POST jobs/query', ['`JobsResponse`', 'the same with `JobsQuery` as the body']],
+  ['POST jobs/query', ['`JobsResponse`', 'The same, with `JobsQuery` as the body']],
   [
     'GET jobs/<id>',
     [
       '`JobPageResponse`',
-      'the job, why it waits, its history. `full=true` has documents over 64 kB too',
+      'A job, why it is waiting, and its history. `full=true` includes documents over 64 kB',
     ],
   ],
   [
     'GET jobs/<id>/journal',
-    ['`PageResponse<EntryResponse>`', 'its history; `order`, `limit`, `cursor`'],
+    [
+      '`PageResponse<EntryResponse>`',
+      'The history of a job. Parameters: `order`, `limit`, `cursor`',
+    ],
   ],
   [
     'GET jobs/<id>/log',
     [
       '`PageResponse<LogLineResponse>`',
-      'its log, for viewers who see payloads; `order`, `limit`, `cursor`',
+      'The log of a job, for viewers who may see payloads. Parameters: `order`, `limit`, `cursor`',
     ],
   ],
   [
     'GET jobs/<id>/steps',
     [
       '`PageResponse<StepResponse>`',
-      'its steps; `order`, `limit`, `cursor`. `full=true` has values over 2 kB too',
+      'The steps of a workflow. Parameters: `order`, `limit`, `cursor`. `full=true` includes values over 2 kB',
     ],
   ],
-  ['GET jobs/<id>/children', ['`ChildrenResponse`', 'its newest child jobs']],
-  ['POST jobs/signal', [CHANGED, '`SignalRequest`; `applied` is 0 if the job has ended']],
-  ['POST jobs/cancel', [CHANGED, '`CancelRequest`']],
-  ['POST jobs/retry', [CHANGED, '`RetryRequest`']],
-  ['POST jobs/reschedule', [CHANGED, '`RescheduleRequest`']],
-  ['POST jobs/remove', [CHANGED, '`ChangeRequest`; needs `allowDelete`. Running jobs stay']],
-  ['POST jobs/enqueue', ['`EnqueueResponse`', '`EnqueueRequest`']],
-  ['GET kinds', ['`KindsResponse`', 'the kinds and queues in use']],
-  ['GET kinds/options', ['`KindOptionsResponse`', 'what a new job of `kind` would get']],
-  ['GET decisions', ['`AuditResponse`', 'the audit log; `what`, `name`, `limit`, `cursor`']],
-  ['POST jobs/copy', ['`CopyResponse`', '`CopyRequest`']],
-  ['GET failures', ['`FailuresResponse`', 'groups by kind and error; `last` such as `1h`, `kind`']],
-  ['GET queues', ['`QueuesResponse`', 'queues with their limits, and the numbers of their kinds']],
-  ['GET queues/next', ['`NextJobsResponse`', 'the next jobs of `queue`, at most `limit`']],
+  ['GET jobs/<id>/children', ['`ChildrenResponse`', 'The newest child jobs of a workflow']],
+  ['POST jobs/signal', [CHANGED, 'Body: `SignalRequest`. `applied` is 0 if the job has ended']],
+  ['POST jobs/cancel', [CHANGED, 'Body: `CancelRequest`']],
+  ['POST jobs/retry', [CHANGED, 'Body: `RetryRequest`']],
+  ['POST jobs/reschedule', [CHANGED, 'Body: `RescheduleRequest`']],
+  [
+    'POST jobs/remove',
+    [CHANGED, 'Body: `ChangeRequest`. Requires `allowDelete`. Running jobs are not deleted'],
+  ],
+  ['POST jobs/enqueue', ['`EnqueueResponse`', 'Body: `EnqueueRequest`']],
+  ['GET kinds', ['`KindsResponse`', 'The kinds and queues in use']],
+  [
+    'GET kinds/options',
+    ['`KindOptionsResponse`', 'The options that a new job of `kind` would get'],
+  ],
+  [
+    'GET decisions',
+    ['`AuditResponse`', 'The audit log. Parameters: `what`, `name`, `limit`, `cursor`'],
+  ],
+  ['POST jobs/copy', ['`CopyResponse`', 'Body: `CopyRequest`']],
+  [
+    'GET failures',
+    [
+      '`FailuresResponse`',
+      'Failures grouped by kind and error. Parameters: `last` (such as `1h`), `kind`',
+    ],
+  ],
+  ['GET queues', ['`QueuesResponse`', 'Queues with their limits, and statistics by kind']],
+  [
+    'GET queues/next',
+    ['`NextJobsResponse`', 'The next jobs in a queue. Parameters: `queue`, `limit`'],
+  ],
   [
     'GET queues/decisions',
-    ['`DecisionsResponse`', 'the last 10 manual changes of `queue` and its groups'],
+    ['`DecisionsResponse`', 'The last 10 manual changes to `queue` and its groups'],
   ],
   [
     'POST queues/groups',
-    ['`GroupsResponse`', '`GroupsQuery`; only for a viewer who may see payloads'],
+    ['`GroupsResponse`', 'Body: `GroupsQuery`. Only for viewers who may see payloads'],
   ],
-  ['POST queues/pause', ['', '`QueueRequest`']],
-  ['POST queues/resume', ['', '`QueueRequest`; also ends a hold']],
-  ['POST queues/pause-all', ['`AllQueuesResponse`', 'pauses the queues that are in use now']],
-  ['POST queues/resume-all', ['`AllQueuesResponse`', 'resumes only those that `pause-all` paused']],
-  ['POST queues/limit', ['', '`QueueRequest`; `limits` replaces the override']],
-  ['POST queues/defaults', ['', '`QueueRequest`; `defaults` replaces those that were set']],
+  ['POST queues/pause', ['', 'Body: `QueueRequest`']],
+  ['POST queues/resume', ['', 'Body: `QueueRequest`. Also ends a hold']],
+  ['POST queues/pause-all', ['`AllQueuesResponse`', 'Pauses all queues that are currently in use']],
+  [
+    'POST queues/resume-all',
+    ['`AllQueuesResponse`', 'Resumes only the queues that `pause-all` paused'],
+  ],
+  ['POST queues/limit', ['', 'Body: `QueueRequest`. `limits` replaces the override']],
+  ['POST queues/defaults', ['', 'Body: `QueueRequest`. `defaults` replaces the previous defaults']],
   [
     'GET workers',
     [
       '`WorkersResponse`',
-      'workers of the last day, with their running jobs; `text` (part of a name), `queue`, `kind`, `status` (`live`, `busy`, `idle`, `lost`, `stopped`)',
+      'The workers seen in the last day, with their running jobs. Parameters: `text` (part of a name), `queue`, `kind`, `status` (`live`, `busy`, `idle`, `lost`, `stopped`)',
     ],
   ],
   [
     'GET schedules',
     [
       '`SchedulesResponse`',
-      'all, or the one with `name`. Of more than 100 the list has the next time only',
+      'All schedules, or the one with `name`. If there are more than 100, each has only its next fire time',
     ],
   ],
-  ['POST schedules/pause', ['', '`NameRequest`']],
-  ['POST schedules/resume', ['', '`NameRequest`']],
-  ['POST schedules/remove', ['`RemoveScheduleResponse`', '`NameRequest`; needs `allowDelete`']],
-  ['POST schedules/run', ['`CopyResponse`', '`NameRequest`: enqueues its job now']],
-  ['GET streams', ['`StreamsResponse`', 'streams with their consumers']],
+  ['POST schedules/pause', ['', 'Body: `NameRequest`']],
+  ['POST schedules/resume', ['', 'Body: `NameRequest`']],
+  [
+    'POST schedules/remove',
+    ['`RemoveScheduleResponse`', 'Body: `NameRequest`. Requires `allowDelete`'],
+  ],
+  [
+    'POST schedules/run',
+    ['`CopyResponse`', 'Body: `NameRequest`. Enqueues the job of the schedule now'],
+  ],
+  ['GET streams', ['`StreamsResponse`', 'Streams with their consumers']],
   [
     'GET streams/events',
-    ['`EventsResponse`', 'events of `stream` after the offset `after`, at most `limit`'],
+    [
+      '`EventsResponse`',
+      'The events of a stream. Parameters: `stream`, `after` (an offset), `limit`',
+    ],
   ],
-  ['GET locks', ['`LocksResponse`', 'at most 1,000; those after the name `after`']],
-  ['POST locks/release', ['', '`NameRequest`: its holder may still be at work']],
-  ['GET outboxes', ['`OutboxesResponse`', 'keys that a dead message stops']],
-  ['POST outboxes/skip', ['', '`SkipRequest`']],
-  ['GET health', ['', '200 if the database answers within a second, else 503; no body']],
-  ['GET metrics', ['text', 'metrics for Prometheus']],
+  ['GET locks', ['`LocksResponse`', 'Up to 1 000 locks. Parameter: `after` (a name)']],
+  ['POST locks/release', ['', 'Body: `NameRequest`. The holder may still be running']],
+  ['GET outboxes', ['`OutboxesResponse`', 'The keys that a dead message has halted']],
+  ['POST outboxes/skip', ['', 'Body: `SkipRequest`']],
+  ['GET health', ['', '200 if the database responds within a second, otherwise 503. No body']],
+  ['GET metrics', ['text', 'Metrics for Prometheus']],
 ])

@@ -20,8 +20,8 @@ function sections(sources: readonly string[]): string {
 
 const HEAD = `# Errors
 
-The message of an error quotes the value that is wrong, and says what to do. Each class has a \`code\` that stays the same
-between releases, and facts as fields:
+The errors that Millrace throws extend \`MillraceError\`. The message quotes the invalid value and explains how to fix it. Each
+class has a \`code\` that is stable across releases, and fields with the details:
 
 \`\`\`ts
 import { DatabaseError } from 'millrace'
@@ -29,20 +29,20 @@ import { DatabaseError } from 'millrace'
 try {
   await mill.enqueue(welcome, { userId: 7 })
 } catch (error) {
-  if (error instanceof DatabaseError && error.retryable) await tryLater()
+  if (error instanceof DatabaseError && error.retryable) console.warn('The database is unavailable')
   else throw error
 }
 \`\`\`
 
-All of them extend \`MillraceError\`. \`instanceof\` also works if an application has two copies of the package. The command
-\`millrace\` prints the code before the message.
+\`instanceof\` works even if your application has two copies of the package. The \`millrace\` command prints the code before the
+message.
 
-\`npm run reference\` writes this page from the comments in the source.
+\`npm run reference\` generates this page from the doc comments in the source.
 `
 
 const TO_THROW = `## Errors to throw in a handler
 
-These say what happens to the job. They have no code.
+Throw one of these to control what happens to the job. They have no \`code\`.
 `
 
 interface ErrorClass {

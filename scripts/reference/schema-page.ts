@@ -67,19 +67,21 @@ export async function schemaPage(runQuery: RunQuery): Promise<string> {
 
 const HEAD = `# Schema
 
-What \`millrace migrate up\` creates, with the default schema \`millrace\` and no prefix. This page is written by
-\`npm run reference\`.
+This page lists what \`millrace migrate up\` creates, with the default schema \`millrace\` and no prefix. \`npm run reference\`
+generates it from a migrated database.
 
 ## Views
 
-Use these for your own queries. Their columns stay the same when the tables change.`
+Use the views for your own queries. Their columns stay the same when the tables change.`
 
 const TABLES_HEAD = `## Tables
 
-For looking at plans and for reading the source. Any release may change them. Do not write to them: \`mill.jobs\` and the
-command \`millrace\` can change jobs.
+The tables are internal, and any release may change them. They are listed to help you read query plans and the source. Do not
+write to them: change jobs with \`mill.jobs\` or the \`millrace\` command.
 
-A job has one row in \`jobs\` and one in exactly one of \`ready\` (pending), \`leases\` (running) and \`finished\` (ended).`
+Each job has one row in \`jobs\`, and one row in exactly one of \`ready\` (pending), \`leases\` (running) and \`finished\` (ended).
+
+In the columns named \`queue\` of the job tables, a job with a group has the queue name, U+001F and the group name.`
 
 type StringRow = Readonly<Record<string, string>>
 
@@ -106,7 +108,7 @@ function columnTable(relation: string, columns: readonly StringRow[]): string {
     const text = DESCRIPTIONS[relation]?.columns[name] ?? ''
     return `| \`${name}\` | ${type}${nullable} | ${text.replaceAll('|', '\\|')} |`
   })
-  return ['| column | type | |', '| --- | --- | --- |', ...rows].join('\n')
+  return ['| Column | Type | Description |', '| --- | --- | --- |', ...rows].join('\n')
 }
 
 function indexList(relation: string, indexes: readonly StringRow[]): readonly string[] {
@@ -143,7 +145,7 @@ const SHORT_TYPE = (type: string): string =>
 
 const COLUMNS = `
 select c.relname as relation, a.attname as name, ${SHORT_TYPE('format_type(a.atttypid, a.atttypmod)')} as type,
-  case when c.relkind = 'r' and not a.attnotnull then ', null' else '' end as nullable
+  case when c.relkind = 'r' and not a.attnotnull then ', nullable' else '' end as nullable
 from pg_attribute a
 join pg_class c on c.oid = a.attrelid
 where c.relnamespace = 'millrace'::regnamespace and c.relkind in ('r', 'v') and a.attnum > 0 and not a.attisdropped

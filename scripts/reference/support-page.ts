@@ -26,10 +26,10 @@ export function supportPage(): string {
       versionIn(libraries.dependencies, name),
     ]),
     ['Prisma, with `@prisma/adapter-pg`', prisma.join(', ')],
-    ['PgBouncer', 'the release of Debian 12 (1.18), in transaction and session mode'],
+    ['PgBouncer', '1.18, as in Debian 12, in transaction and session mode'],
   ]
   const table = rows.map(([name, versions]) => `| ${name} | ${versions} |`).join('\n')
-  return `${HEAD}\n| | tested versions |\n| --- | --- |\n${table}\n\n${NOTES}`
+  return `${HEAD}\n| Software | Tested versions |\n| --- | --- |\n${table}\n\n${NOTES}`
 }
 
 const LIBRARIES = {
@@ -52,89 +52,92 @@ interface Manifest {
   readonly optionalDependencies?: Readonly<Record<string, string>>
 }
 
-const HEAD = `# Support
+const HEAD = `# Supported versions
 
-Millrace needs Node 20.19 or later, and PostgreSQL 15 or later or the embedded one.
+Millrace requires Node 20.19 or later, and either PostgreSQL 15 or later or the embedded database.
 `
 
-const NOTES = `All tests run on the newest PostgreSQL and on Node 20. On every other version, the tests use each feature once, and each
-statement and driver. \`npm run matrix\` runs them in a clone. \`open()\` does not refuse older versions, but nothing is
-tested there.
+const NOTES = `The full test suite runs on the newest PostgreSQL and on Node 20. On the other versions, a smaller suite exercises each
+feature, statement and driver; run it with \`npm run matrix\` in a clone. \`open()\` does not reject older versions, but they are
+not tested.
 
-The [transactions](../guide/transactions.md#with-your-library) of query builders and ORMs are tested with their real packages and
-types, on Node 24, by \`npm run test:long\`.
+\`npm run test:long\` tests the [transactions](../guide/transactions.md#with-your-library) of query builders and ORMs with their
+real packages and types, on Node 24.
 
 ## Operating systems
 
-| system | tested |
+| System | Status |
 | --- | --- |
-| Linux, x64 | all tests |
-| macOS, Linux on Arm | not tested |
-| Windows | not tested on Windows itself. Tests on Linux cover its paths (\`.\\data\`, \`C:\\data\`), CRLF, and starting npm without a shell |
+| Linux on x64 | Fully tested |
+| macOS, Linux on Arm | Not tested |
+| Windows | Not tested on Windows itself. Tests on Linux cover Windows paths (\`.\\data\`, \`C:\\data\`), CRLF, and starting npm without a shell |
 
-The test suite needs a POSIX system; on Windows, use WSL.
+The test suite requires a POSIX system. On Windows, use WSL.
 
 ## Poolers
 
-Connect workers to the server itself if you can. They need few connections, and get notifications.
+Connect workers directly to the server if you can. They need few connections, and a direct connection receives notifications.
 
 Behind a pooler in **transaction mode**, such as PgBouncer with \`pool_mode = transaction\`:
 
-- Notifications do not arrive. Workers notice, warn once, and poll, so that a job starts within a second. \`mill.listen\` fails with
-  an error that says so. With \`open(url, { wake: 'poll' })\` workers poll from the start.
-- If the pooler cannot keep prepared statements, Millrace sends them unprepared. \`prepare: false\` does so from the start. PgBouncer
-  can keep them from 1.21 on, with \`max_prepared_statements\`.
-- Poolers drop or refuse the settings of a connection (\`ignore_startup_parameters\`). Millrace then sets them in each transaction.
-  If the role has unusual defaults, such as another isolation level, another \`DateStyle\` or a short \`statement_timeout\`, every
-  statement becomes a transaction and takes three round trips. Enqueueing a job with a dedup key always does.
-- Plans are not [pinned](../adr/0005-plans-are-pinned-by-two-settings.md). If this leads to a deadlock, Millrace tries again.
+- Notifications do not arrive. Workers detect this, warn once and fall back to polling, so a job starts within a second.
+  \`mill.listen\` fails with an error that explains why. To poll from the start, use \`open(url, { wake: 'poll' })\`.
+- If the pooler does not support prepared statements, Millrace switches to unprepared ones. To use those from the start, set
+  \`prepare: false\`. PgBouncer 1.21 and later supports prepared statements, with \`max_prepared_statements\`.
+- Poolers drop or reject connection settings (\`ignore_startup_parameters\`), so Millrace applies them in each transaction. If
+  the role has unusual defaults, such as a different isolation level or \`DateStyle\`, or a short \`statement_timeout\`, every
+  statement is wrapped in a transaction and takes three round trips. An enqueue with a dedup key always is.
+- Query plans are not [pinned](../adr/0005-plans-are-pinned-by-two-settings.md). If that causes a deadlock, Millrace retries
+  the statement.
 
-In **session mode** everything works, and each connection occupies one of the server's. Set \`default_pool_size\` to the sum for all
-processes.
+In **session mode** everything works, and each client connection occupies a server connection. Set \`default_pool_size\` to the
+total for all processes.
 
-Hosted poolers (Supavisor, Neon, PgCat) refuse connections in various ways when they are full. Millrace then tries again, and no
-run fails for it. RDS Proxy accepts no settings for a connection; Millrace sets them in each transaction.
+Hosted poolers (Supavisor, Neon, PgCat) reject connections in different ways when they are full. Millrace retries, and no run
+fails because of it. RDS Proxy accepts no connection settings, so Millrace applies them in each transaction.
 
 ## Connections
 
-| | connections |
+| Process | Connections |
 | --- | --- |
-| a worker | up to 8, and one for each \`run.transaction\` in progress |
-| a client that uses every feature at once | about 40 |
+| A worker | Up to 8, plus one for each \`run.transaction\` in progress |
+| A client that uses every feature concurrently | About 40 |
 
-They are opened when they are needed, and closed when they are idle. \`open({ connections })\` sets [a
-budget](../guide/production.md#connections-and-poolers). If the server, the role or a pooler allows fewer, Millrace shares them and warns once. Two
-are enough for everything. With one there are no notifications, and \`run.transaction\`, \`consume\` and calls that read for a long
-time fail.
+Connections are opened on demand and closed when idle. \`open({ connections })\` sets
+[a maximum](../guide/production.md#connections-and-poolers).
+
+If the server, the role or a pooler allows fewer connections than Millrace would use, it shares them and warns once. Two
+connections are enough for every feature. With only one there are no notifications, and \`run.transaction\`, \`consume\` and
+long-running reads fail.
 
 ## Roles and settings
 
-- The role of the application needs only the rights that [\`migrate grants\`](cli.md#migrate) gives.
-- Names of schemas and prefixes may contain any characters, up to 63 bytes.
-- Defaults of the role do not matter: isolation level, date format, \`statement_timeout\`, \`transaction_timeout\`,
-  \`idle_session_timeout\`, \`search_path\`. Millrace sets its own on its connections.
-- With \`default_transaction_read_only = on\` you can read. Writing fails with an error that says what to do.
+- The application's role needs only [the privileges](security.md#privileges-of-the-application) that \`migrate grants\` grants.
+- Schema names and prefixes may contain any characters, up to 63 bytes.
+- The role's defaults for the isolation level, date format, \`statement_timeout\`, \`transaction_timeout\`,
+  \`idle_session_timeout\` and \`search_path\` do not matter. Millrace overrides them on its own connections.
+- With \`default_transaction_read_only = on\`, reads work. Writes fail with an error that explains the fix.
 
 ## The database
 
-- **Encoding**: UTF-8, or another one that has all characters. In a LATIN1 or EUC_JP database \`migrate up\` creates no tables and
-  says how to create a suitable database. If there are tables already, \`open()\` warns.
-- **\`REINDEX CONCURRENTLY\`** can run beside \`open()\` and \`migrate up\`.
-- **Citus**: tables are ordinary tables on one node.
-- **Migrations** can run while workers run. If a step has to wait for a table, it lets others work in between, so \`migrate up\` may
-  take longer than half a minute. Indexes on large tables are built without blocking writers.
-- **A session that listens and stays in a transaction** fills the server's queue of notifications. When it is a quarter full,
-  workers warn and poll each second. When it is half full, Millrace sends no more notifications about jobs. Only \`mill.notify\`
-  fails, with an error that says what to do.
+- **Encoding** must be UTF-8, or another encoding that can represent all characters. In a LATIN1 or EUC_JP database,
+  \`migrate up\` creates no tables and explains how to create a suitable database. If the tables already exist, \`open()\` warns.
+- **\`REINDEX CONCURRENTLY\`** can run at the same time as \`open()\` and \`migrate up\`.
+- **Citus** treats Millrace's tables as ordinary tables on one node.
+- **Migrations** can run while workers are running. A migration that has to wait for a table lets others work between its
+  attempts, so \`migrate up\` may take more than 30 seconds. Indexes on large tables are built without blocking writes.
+- **A listening session that stays in a transaction** fills the server's notification queue. When the queue is a quarter full,
+  workers warn and poll every second. When it is half full, Millrace stops sending notifications about jobs. Only
+  \`mill.notify\` fails, with an error that explains the fix.
 
 ## Failover
 
 List all servers in the URL: \`postgres://a,b/app\`.
 
-| standby | when the primary fails |
+| Standby | When the primary fails |
 | --- | --- |
-| synchronous | Nothing that was confirmed is lost. Work continues within a second of the promotion. If the old primary hangs and keeps its connections open, it takes about 20 seconds |
-| asynchronous | The last changes are lost, and jobs with them |
+| Synchronous | No acknowledged write is lost. Work resumes within a second of the promotion, or after about 20 seconds if the old primary hangs with its connections open |
+| Asynchronous | The most recent changes are lost, including jobs |
 `
 
 function manifest(path: string): Manifest {

@@ -10,14 +10,14 @@ export const LIMIT_TABLES: RelationDescriptions = {
       queue: QUEUE,
       declared: 'The limits from the code: `concurrency`, `rate`, `groupConcurrency`, `groupRate`.',
       declared_by: 'The kinds that declare them.',
-      override: 'The limits from `queues.limit`. Each member replaces the declared one.',
+      override: 'The limits from `queues.limit`. Each field replaces the declared one.',
       override_by: 'Who set the override.',
       override_why: 'Why it was set.',
       held_until: 'No job starts before this time, because a run threw `RateLimited`.',
       changed_at:
-        'In the row of a queue it grows with each change of its limits, or those of a group.',
+        'In the row of a queue, it increases with each change to the limits of the queue or its groups.',
       used_at:
-        'When the row was last written. An empty row is deleted ten minutes later at the earliest.',
+        'When the row was last written. An empty row is kept for at least ten minutes after that.',
     },
     indexes: { queue_limits_queues: 'Lists the limited queues without reading their groups.' },
   },
@@ -27,10 +27,10 @@ export const LIMIT_TABLES: RelationDescriptions = {
     columns: {
       queue: QUEUE,
       version: 'One more than in the row that it replaced.',
-      tokens: 'What the bucket held at `counted_at`. Infinity without a rate.',
+      tokens: 'The tokens in the bucket at `counted_at`. Infinity without a rate.',
       counted_at: 'The time of the last claim that took jobs.',
       first_lease_end: 'No counted lease of the queue ends earlier, so the count starts here.',
-      prune_at: 'Ten minutes after the bucket is full again.',
+      prune_at: 'When the row may be deleted: ten minutes after the bucket has refilled.',
     },
   },
 }

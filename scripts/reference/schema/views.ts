@@ -2,9 +2,9 @@ import type { RelationDescriptions } from './text.ts'
 
 export const VIEWS: RelationDescriptions = {
   all_jobs: {
-    about: 'One row for each job, with its state.',
+    about: 'One row per job, with its state.',
     columns: {
-      id: 'The id of the job, a ULID. Ids sort by the time of creation.',
+      id: 'The id of the job, a ULID. Ids sort by creation time.',
       kind: 'The name given to `defineJob`.',
       queue: 'The queue.',
       state: '`pending`, `running`, `completed`, `dead` or `cancelled`.',
@@ -15,7 +15,7 @@ export const VIEWS: RelationDescriptions = {
       failures: 'Failures that count towards the limit.',
       due_at:
         'The job does not start before this time. `infinity` while the time is not known. Null once it has ended.',
-      expires_at: 'The job is dead if it has not started by this time. Null: no limit.',
+      expires_at: 'The job is dead if it has not started by this time. Null if there is no limit.',
       worker: 'The worker that runs the job, or ran it last.',
       started_at: 'When the current or last run started.',
       lease_ends_at: 'If the worker has not renewed its lease by then, another one takes over.',
@@ -24,26 +24,26 @@ export const VIEWS: RelationDescriptions = {
       payload: 'The input.',
       result: 'What the handler returned, if the kind declares a result.',
       last_error: 'The newest error of any run: `name`, `message`, `stack` and more.',
-      group_name: 'The group of the job. Null: it has none.',
+      group_name: 'The group of the job. Null if it has none.',
     },
   },
   timeline: {
     about:
-      'The history of each job: one row for each run, and for each change made from outside, such as a cancel. Sort by `job_id, entry`.',
+      'The history of each job: one row for each run, and for each external change, such as a cancellation. Sort by `job_id, entry`.',
     columns: {
       job_id: 'The job.',
       at: 'When it happened.',
       outcome:
-        'Of a run: `completed`, `retried`, `paused`, `released` (handed back at a shutdown), `stale-recovered` (its worker was lost), `dead` or `cancelled`. Of a change: `merged`, `redriven` (retried by hand) or `rescheduled`.',
+        'For a run: `completed`, `retried`, `paused`, `released` (returned to the queue at shutdown), `stale-recovered` (its worker was lost), `dead` or `cancelled`. For a change: `merged`, `redriven` (retried manually) or `rescheduled`.',
       run: 'The number of the run. For a change, the last run before it.',
-      failures: 'Failures by then that count towards the limit.',
+      failures: 'Failures up to that point that count towards the limit.',
       worker: 'The worker that ran it.',
       started_at: 'When the run started. Null for a change.',
       due_at: 'When the job is due again. Null if it ended.',
       reason: 'Why the job is dead: `failed`, `gave-up`, `expired` or `undecodable`.',
-      recovered_by: 'The worker that took the job over, after the one that ran it was lost.',
-      decided_by: 'Who made the change: the option `by` of the call.',
-      why: 'The option `why` of the call.',
+      recovered_by: 'The worker that recovered the job after its worker was lost.',
+      decided_by: 'Who made the change: the `by` option of the call.',
+      why: 'The `why` option of the call.',
       decision: 'How a new job was merged into this one: `keep`, `replace` or `merge`.',
       asked_id: 'The id of the job that was merged into this one.',
       note: 'What the handler passed to `run.note`.',
@@ -55,7 +55,7 @@ export const VIEWS: RelationDescriptions = {
   },
   job_steps: {
     about:
-      'The steps of each workflow. A wait has a row from its start, a `run.step` once it has ended. Sort by `job_id, entry`.',
+      'The steps of each workflow. A wait has a row from its start, and a `run.step` once it has ended. Sort by `job_id, entry`.',
     columns: {
       job_id: 'The job.',
       entry: 'The order in which the handler began its steps.',
@@ -72,7 +72,7 @@ export const VIEWS: RelationDescriptions = {
     },
   },
   errors: {
-    about: 'One row for each failed run. The same as `timeline`, without rows that have no error.',
+    about: 'One row per failed run. The same as `timeline`, without rows that have no error.',
     columns: {
       job_id: 'The job.',
       at: 'When the run failed.',
@@ -86,15 +86,15 @@ export const VIEWS: RelationDescriptions = {
 
 export const FUNCTIONS: Readonly<Record<string, string>> = {
   enqueue:
-    'Enqueues a job in the current transaction and returns its id. For triggers and other languages. If a job has this id already, nothing changes. Options and the dedup key from `defineJob` do not apply.',
+    'Enqueues a job in the current transaction and returns its id. Use it from triggers and other languages. If a job with this id already exists, nothing changes. Options and the dedup key from `defineJob` do not apply.',
   enqueue_in_group: 'The same as `enqueue`, for a job with a group.',
-  queue_capacity: 'Internal: what the limits of a queue and its groups allow.',
+  queue_capacity: 'Internal: computes what the limits of a queue and its groups allow.',
   save_limit_usage: 'Internal: replaces a row of `limit_usage`.',
   payload_contains:
-    'Internal: the filter `input`. As `@>`, but a payload that `jsonb` rejects is no error.',
+    'Internal: implements the `input` filter. Like `@>`, but it does not fail on a payload that `jsonb` rejects.',
   readable:
-    'Returns a payload, result or attachment whose members can be read as text. JSON can hold characters that PostgreSQL text cannot; they become U+FFFD.',
+    'Returns a payload, result or attachment whose fields can safely be read as text. Characters that JSON allows and PostgreSQL text does not are replaced with U+FFFD.',
   enqueue_hook: 'Internal: enqueues the `whenDead` or `whenCancelled` job of a job that ends.',
-  line_up_message: 'Internal: gives a message of an outbox its position when its sender commits.',
-  sequence_events: 'Internal: gives published events their offsets. Do not call it.',
+  line_up_message: 'Internal: assigns an outbox message its position when the sender commits.',
+  sequence_events: 'Internal: assigns offsets to published events. Do not call it.',
 }

@@ -16,17 +16,18 @@ export const WORKFLOW_TABLES: RelationDescriptions = {
       end_order: 'The order in which every run gets the outcomes. Null while it waits.',
       run: 'As in `job_steps`.',
       retried_after:
-        'For a call: the job was retried by hand after this run, so its children are retried too.',
+        'For a call: the job was retried manually after this run, so its children are retried too.',
       children: 'As in `job_steps`.',
-      is_starting: 'The call has more children to start.',
+      is_starting: 'Whether the call has more children to start.',
       failures: 'The failed attempts of a step.',
-      is_last_attempt: 'The last attempt of the step has begun.',
+      is_last_attempt: 'Whether the last attempt of the step has started.',
       accepts: 'For `run.receive`: the names of its signals.',
       signal_id: 'The signal that the wait has read.',
-      is_handled: 'The handler went on after this failure, so a retry by hand keeps it.',
+      is_handled:
+        'Whether the handler continued after this failure, in which case a manual retry keeps it.',
       generation:
-        'Part of the idempotency key of a step that a retry with `from` repeats. In the row with an empty name: of all steps since the last `run.restart`.',
-      renamed_from: 'The option `renamedFrom` of the step.',
+        'Part of the idempotency key of a step that a retry with `from` repeats. In the row with an empty name, it applies to all steps since the last `run.restart`.',
+      renamed_from: 'The `renamedFrom` option of the step.',
       value: 'As in `job_steps`.',
     },
   },
@@ -34,27 +35,28 @@ export const WORKFLOW_TABLES: RelationDescriptions = {
     about: 'Signals that were sent to jobs. They are deleted with the record of the job.',
     columns: {
       id: 'The order of the signals.',
-      job_id: 'The job that gets it.',
+      job_id: 'The receiving job.',
       name: 'The name of the signal, or of a call.',
       sent_at: 'When it was sent.',
-      is_of_child: 'The children of a call have ended. Such a row only wakes the parent.',
-      is_new: 'A worker may still have to wake the job for it.',
+      is_of_child:
+        'Whether the row reports that the children of a call have ended. Such a row only wakes the parent.',
+      is_new: 'Whether a worker may still have to wake the job for this signal.',
       value: 'The data.',
-      key: 'A job stores one signal per key: `id:` with the name and the option `id`, or a ULID for the retries of one call.',
+      key: 'A job stores one signal per key: `id:` with the name and the `id` option, or a ULID for the retries of one call.',
       prune_at:
-        'The signal was read before a restart, and only its key is left. A restart after this time deletes it.',
+        'Set if the signal was read before a restart, and only its key remains. A restart after this time deletes it.',
     },
     indexes: {
       signals_new: 'Finds the signals whose jobs must be woken.',
-      signals_key: 'A signal that is sent again is stored once.',
+      signals_key: 'Ensures that a repeated signal is stored only once.',
       signals_prune: 'Finds old keys.',
     },
   },
   suspensions: {
     about:
-      'Runs that were suspended in the last minute. Their workers delete the rows. If a worker has stopped or died before, another one with a handler for the kind wakes the job.',
+      'Runs that were suspended in the last minute. Their workers delete the rows. If a worker stops or dies before that, another one with a handler for the kind wakes the job.',
     columns: {
-      check_at: 'When the worker deletes the row. `-infinity`: it has stopped.',
+      check_at: 'When the worker deletes the row. `-infinity` if it has stopped.',
       job_id: 'The job.',
       run: 'The run that was suspended.',
       worker: 'The worker of the run.',
@@ -63,7 +65,7 @@ export const WORKFLOW_TABLES: RelationDescriptions = {
   },
   children: {
     about:
-      'One row for each job that a workflow has called. It is deleted with the record of the parent.',
+      'One row per job that a workflow has called. It is deleted with the record of the parent.',
     columns: {
       child_id: 'The job that was called.',
       parent_id: 'The workflow.',
@@ -76,8 +78,8 @@ export const WORKFLOW_TABLES: RelationDescriptions = {
       value: 'For `run.call`: a copy of the result or the error.',
     },
     indexes: {
-      children_position: 'A call starts each child once.',
-      children_open: 'Finds children whose end is not reported.',
+      children_position: 'Ensures that a call starts each child only once.',
+      children_open: 'Finds children whose end has not been reported.',
       children_list: 'Lists the children of a parent in the order of their ids.',
     },
   },
