@@ -21,16 +21,23 @@ const welcome = defineJob('welcome', {
 
 await using mill = await open('memory:', { tracing: tracing({ parent: true }) })
 
+let isMailServerBusy = true
+
+/** Fails the first time, so that the trace has two runs. */
+async function sendMail(email: string): Promise<void> {
+  if (!isMailServerBusy) return
+  isMailServerBusy = false
+  throw new Error(`cannot send to ${email}: the mail server is busy`)
+}
+
 // #region handler
 const tracer = trace.getTracer('shop')
 
-const worker = mill.worker().handle(welcome, ({ email }, run) =>
-  tracer.startActiveSpan('send mail', (span) => {
-    span.end()
-    if (run.number === 1) throw new Error('the mail server is busy')
-    run.note(`sent to ${email}`)
-  }),
-)
+const worker = mill
+  .worker()
+  .handle(welcome, ({ email }) =>
+    tracer.startActiveSpan('send mail', (span) => sendMail(email).finally(() => span.end())),
+  )
 // #endregion
 await worker.start()
 
@@ -54,7 +61,7 @@ function printBelow(parent: string | undefined, indent: string): void {
   for (const span of spans.filter((each) => each.parentSpanContext?.spanId === parent)) {
     const { 'messaging.millrace.outcome': outcome } = span.attributes
     const end = outcome === undefined ? '' : `: ${String(outcome)}`
-    process.stdout.write(`${indent}${span.name}${end}\n`)
+    console.log(`${indent}${span.name}${end}`)
     printBelow(span.spanContext().spanId, `${indent}  `)
   }
 }

@@ -1,4 +1,4 @@
-# Alerts for Millrace. docs/guide/metrics-and-alerts.md says what to do about each.
+# Alerts for Millrace. docs/reference/metrics.md says what to do about each.
 # There is one for each rule of `millrace stats --attention`. They keep the labels of the target, so each database is judged by itself.
 groups:
   - name: millrace

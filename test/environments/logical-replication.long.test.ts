@@ -7,7 +7,7 @@ import { runSql } from '../support/sql.ts'
 import { orders } from '../support/streams.ts'
 import { until } from '../support/until.ts'
 
-const guide = readFileSync(new URL('../../docs/guide/production.md', import.meta.url), 'utf8')
+const guide = readFileSync(new URL('../../docs/reference/recovery.md', import.meta.url), 'utf8')
 const flaky = defineJob('flaky', { retry: { failures: 2, backoff: { type: 'fixed', base: 10 } } })
 const hooks = defineOutbox('hooks', { message: typed<string>(), key: () => 'order' })
 
@@ -33,7 +33,7 @@ function asApp(url: string): string {
   return url.replace('postgres@', 'app@')
 }
 
-test('a namespace moves to another server as docs/guide/production.md says', async () => {
+test('a namespace moves to another server as docs/reference/recovery.md says', async () => {
   await using source = await startServer({ settings: { wal_level: 'logical' } })
   await using target = await startServer()
   /** Runs the statement of the guide that contains this fragment, on the server that it names. */

@@ -44,7 +44,7 @@ async function offsets(mill: Mill, limit: number): Promise<readonly (readonly [s
 }
 
 test.skipIf(!existsSync(NATIVE))(
-  'after a restore to an earlier time everything continues as docs/guide/production.md says',
+  'after a restore to an earlier time everything continues as docs/reference/recovery.md says',
   async () => {
     await using server = await startServer({ native: NATIVE })
     const url = await server.createDatabase('shop')

@@ -11,6 +11,7 @@ const pathOf = (path: string): string => fileURLToPath(new URL(`../../${path}`, 
 const ALERTS = pathOf('docs/alerts/millrace.yaml')
 const GRAFANA = pathOf('docs/grafana/millrace.json')
 const GUIDE = pathOf('docs/guide/metrics-and-alerts.md')
+const REFERENCE = pathOf('docs/reference/metrics.md')
 
 test.skipIf(!hasPromtool)('the alert rules are valid, and fire when they should', () => {
   expect(promtool(['check', 'rules', ALERTS])).toMatch(/SUCCESS: [1-9]/)
@@ -32,13 +33,13 @@ test.skipIf(!hasPromtool)('the queries of the Grafana dashboard are valid', () =
   }
 })
 
-test('alerts, panels and the guide name metrics that exist, and the guide names all', async () => {
+test('alerts, panels and the guide name metrics that exist, and the reference names all', async () => {
   await using t = await manualSetup()
   const text = await metrics(t.mill).text()
   const known = [...text.matchAll(/^# TYPE (\w+)/gm)].map(([, name]) => name)
-  for (const path of [ALERTS, GRAFANA, GUIDE])
+  for (const path of [ALERTS, GRAFANA, GUIDE, REFERENCE])
     expect(known).toEqual(expect.arrayContaining([...namedIn(path)]))
-  expect(new Set(namedIn(GUIDE))).toEqual(new Set(known))
+  expect(new Set(namedIn(REFERENCE))).toEqual(new Set(known))
 })
 
 function namedIn(path: string): readonly string[] {
