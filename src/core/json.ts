@@ -30,7 +30,12 @@ export type JsonSafe<T> = unknown extends T
     ? T
     : T extends NotJson
       ? never
-      : { [Key in keyof T]: JsonSafe<T[Key]> }
+      : IsError<T> extends true
+        ? never
+        : { [Key in keyof T]: JsonSafe<T[Key]> }
+
+// `T extends Error` alone would also match the fields of a contact form: a name and a message.
+type IsError<T> = T extends Error ? (keyof Error extends keyof T ? true : false) : false
 
 /**
  * Add it to the type of a parameter with `&`. It changes nothing if T survives JSON, and otherwise
@@ -160,7 +165,6 @@ type NotJson =
   | Uint8Array
   | URL
   | RegExp
-  | Error
   | PromiseLike<unknown>
 
 /**

@@ -152,3 +152,22 @@ async function read<K extends JobKind>(kind: K): Promise<[InputOf<K>[], ResultOf
 test('generic code can still name what it reads InputOf and ResultOf', () => {
   expectTypeOf(read).toBeFunction()
 })
+
+test('an interface with a name and a message is JSON, and an error is not', () => {
+  interface ContactForm {
+    name: string
+    message: string
+  }
+  interface DatedForm extends ContactForm {
+    at: Date
+  }
+  defineJob('a', { input: typed<ContactForm>() })
+  defineJob('a', { input: typed<{ forms: ContactForm[] }>() })
+  expectTypeOf<JsonOf<DatedForm>>().toEqualTypeOf<{ name: string; message: string; at: string }>()
+  // @ts-expect-error its fields are still checked
+  defineJob('a', { input: typed<DatedForm>() })
+  // @ts-expect-error it would be empty
+  defineJob('a', { input: typed<{ error: Error }>() })
+  // @ts-expect-error so would a subclass
+  defineJob('a', { input: typed<TypeError | null>() })
+})
