@@ -113,6 +113,10 @@ const DATA_EXCEPTIONS: Readonly<Record<string, string>> = {
   '22P05': 'untranslatable character',
 }
 
+// The driver does not know the namespace, and without its flags the command would create a second installation.
+const MIGRATE =
+  'If you set a schema or a prefix, add --schema or --prefix to this command. Run: npx --no-install millrace migrate up'
+
 const CURES: readonly (readonly [prefix: string, cure: string])[] = [
   ['08P01', 'If you connect through a pooler, see its log: it rejects what it does not support.'],
   ['08', 'Check that the server is reachable; the next call connects again.'],
@@ -133,11 +137,11 @@ const CURES: readonly (readonly [prefix: string, cure: string])[] = [
   ['26000', 'Behind a pooler that cannot keep prepared statements, open with prepare: false.'],
   ['28', 'Check user, password and pg_hba.conf.'],
   ['3D000', 'Create the database, or correct its name in the URL.'],
-  ['3F000', 'Run: npx --no-install millrace migrate up'],
+  ['3F000', MIGRATE],
   ['42501', 'Grant the role the missing privileges, or connect as the owner.'],
   ['42P05', 'Behind a pooler that cannot keep prepared statements, open with prepare: false.'],
-  ['42P01', 'Run: npx --no-install millrace migrate up'],
-  ['42883', 'Run: npx --no-install millrace migrate up'],
+  ['42P01', MIGRATE],
+  ['42883', MIGRATE],
   ['53300', 'Raise max_connections, or run fewer processes.'],
   ['57P01', 'The server or an administrator ended the session; the next call connects again.'],
   [
