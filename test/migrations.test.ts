@@ -25,7 +25,7 @@ test(
   },
 )
 
-test('open rejects an edited migration by its name', async () => {
+test('open rejects an edited migration by its name', { tags: ['slow'] }, async () => {
   await using database = await freshDatabase()
   await using tables = migrations(database.url)
   await tables.up()

@@ -113,30 +113,34 @@ test.each(['', ' ', 'a\0b', '\ud800', 'millrace.own', 'x'.repeat(201)])(
   },
 )
 
-test('a message reaches only listeners of its own channel and namespace, and no worker', async () => {
-  await using t = await setup()
-  await using prefixed = await setup({ schema: t.schema, prefix: 'a_' })
-  const names = ['a', 'A', 'a ', 'b']
-  const received: string[] = []
-  const listeners = [t, prefixed].flatMap(({ mill }, index) =>
-    names.map((name) => {
-      const listener = mill.listen(name)
-      void (async () => {
-        for await (const each of listener) {
-          if (each.type === 'message') received.push(`${index} ${name}| ${each.payload}`)
-        }
-      })()
-      return listener
-    }),
-  )
-  await Promise.all(listeners.map((each) => each.ready()))
-  await t.mill.notify('a', 'one')
-  await t.mill.notify('a ', 'two')
-  await prefixed.mill.notify('a', 'three')
-  await prefixed.mill.notify('b', 'queues')
-  await until(() => received.length >= 4)
-  expect(received.toSorted()).toEqual(['0 a | two', '0 a| one', '1 a| three', '1 b| queues'])
-})
+test(
+  'a message reaches only listeners of its own channel and namespace, and no worker',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    await using prefixed = await setup({ schema: t.schema, prefix: 'a_' })
+    const names = ['a', 'A', 'a ', 'b']
+    const received: string[] = []
+    const listeners = [t, prefixed].flatMap(({ mill }, index) =>
+      names.map((name) => {
+        const listener = mill.listen(name)
+        void (async () => {
+          for await (const each of listener) {
+            if (each.type === 'message') received.push(`${index} ${name}| ${each.payload}`)
+          }
+        })()
+        return listener
+      }),
+    )
+    await Promise.all(listeners.map((each) => each.ready()))
+    await t.mill.notify('a', 'one')
+    await t.mill.notify('a ', 'two')
+    await prefixed.mill.notify('a', 'three')
+    await prefixed.mill.notify('b', 'queues')
+    await until(() => received.length >= 4)
+    expect(received.toSorted()).toEqual(['0 a | two', '0 a| one', '1 a| three', '1 b| queues'])
+  },
+)
 
 test('the PostgreSQL channel has a name of at most 63 bytes that is unique to the namespace', () => {
   const names = [
@@ -256,7 +260,7 @@ test("with wake: 'poll' a client cannot listen, but can still notify", async () 
   expect(await next(listener, 1)).toEqual([messageOf('received')])
 })
 
-test('channels work on an embedded database', { timeout: 60_000 }, async () => {
+test('channels work on an embedded database', { tags: ['slow'] }, async () => {
   const database = await startPglite()
   const mill = await open(database, { migrate: 'auto', logger: false })
   const [one, two] = [mill.listen('a'), mill.listen('b')]

@@ -18,6 +18,7 @@ const TINY = ['--jobs', '40', '--concurrency', '3']
 
 test(
   'the benchmark measures every phase in a temporary schema, and drops it at the end',
+  { tags: ['slow'] },
   SLOW,
   async () => {
     const { code, out, err } = await millrace(['bench', '-d', database.url, '--json', ...TINY])
@@ -57,18 +58,23 @@ interface Report {
   readonly latency: { readonly jobs: number; readonly p50: number; readonly p99: number }
 }
 
-test('without --json the benchmark prints a table and where it measured', SLOW, async () => {
-  const env = { DATABASE_URL: withPassword(database.url), MILLRACE_SCHEMA: 'millrace' }
+test(
+  'without --json the benchmark prints a table and where it measured',
+  { tags: ['slow'] },
+  SLOW,
+  async () => {
+    const env = { DATABASE_URL: withPassword(database.url), MILLRACE_SCHEMA: 'millrace' }
 
-  const { code, out, err } = await millrace(['bench', ...TINY], { env })
+    const { code, out, err } = await millrace(['bench', ...TINY], { env })
 
-  expect(code).toBe(0)
-  expect(err).toMatch(/in the new schema millrace_bench_[0-9a-f]+/)
-  for (const line of ['enqueue, one by one', 'run, 3 at once', 'p99', 'round trip']) {
-    expect(out).toContain(line)
-  }
-  expect(out + err).not.toContain('secret')
-})
+    expect(code).toBe(0)
+    expect(err).toMatch(/in the new schema millrace_bench_[0-9a-f]+/)
+    for (const line of ['enqueue, one by one', 'run, 3 at once', 'p99', 'round trip']) {
+      expect(out).toContain(line)
+    }
+    expect(out + err).not.toContain('secret')
+  },
+)
 
 test('a benchmark that fails drops its schema', SLOW, async () => {
   await using other = await freshDatabase()
@@ -91,6 +97,7 @@ execute function refuse()`
 
 test(
   'a schema that cannot be dropped is reported, with the command that drops it',
+  { tags: ['slow'] },
   SLOW,
   async () => {
     await using other = await freshDatabase()

@@ -25,23 +25,27 @@ async function setup(): Promise<Fixture> {
 const visit = defineJob('visit', { input: typed<string>() })
 const UNKNOWN = '01ARZ3NDEKTSV4RRFFQ69G5FAV'
 
-test('jobs cancel cancels jobs by id or by filter, and prints how many', async () => {
-  await using fixture = await setup()
-  const { mill, run } = fixture
-  const { id } = await mill.enqueue(visit, 'a')
-  await mill.enqueueMany(visit, ['b', 'c'], { queue: 'mail' })
+test(
+  'jobs cancel cancels jobs by id or by filter, and prints how many',
+  { tags: ['slow'] },
+  async () => {
+    await using fixture = await setup()
+    const { mill, run } = fixture
+    const { id } = await mill.enqueue(visit, 'a')
+    await mill.enqueueMany(visit, ['b', 'c'], { queue: 'mail' })
 
-  const one = await run('jobs', 'cancel', id, UNKNOWN, '--by', 'ada', '--why', 'no use')
-  const dry = await run('jobs', 'cancel', '--queue', 'mail', '--dry-run')
-  const many = await run('jobs', 'cancel', '--queue', 'mail', '--json')
-  const again = await run('jobs', 'cancel', id)
+    const one = await run('jobs', 'cancel', id, UNKNOWN, '--by', 'ada', '--why', 'no use')
+    const dry = await run('jobs', 'cancel', '--queue', 'mail', '--dry-run')
+    const many = await run('jobs', 'cancel', '--queue', 'mail', '--json')
+    const again = await run('jobs', 'cancel', id)
 
-  expect(one).toEqual({ code: 0, out: 'cancelled, or asked to stop: 1 of 1\n', err: '' })
-  expect(dry).toMatchObject({ code: 0, out: '2 matched, none changed\n' })
-  expect(JSON.parse(many.out)).toMatchObject({ matched: 2, applied: 2 })
-  expect(again).toMatchObject({ code: 1, out: 'cancelled, or asked to stop: 0 of 1\n' })
-  expect(await mill.jobs.get(id)).toMatchObject({ state: 'cancelled', by: 'ada', why: 'no use' })
-})
+    expect(one).toEqual({ code: 0, out: 'cancelled, or asked to stop: 1 of 1\n', err: '' })
+    expect(dry).toMatchObject({ code: 0, out: '2 matched, none changed\n' })
+    expect(JSON.parse(many.out)).toMatchObject({ matched: 2, applied: 2 })
+    expect(again).toMatchObject({ code: 1, out: 'cancelled, or asked to stop: 0 of 1\n' })
+    expect(await mill.jobs.get(id)).toMatchObject({ state: 'cancelled', by: 'ada', why: 'no use' })
+  },
+)
 
 test('jobs retry runs ended jobs again', async () => {
   await using fixture = await setup()
@@ -114,39 +118,43 @@ test.each([
   expect(err).toContain(why)
 })
 
-test('jobs remove needs a confirmation for a filter, and is audited', async () => {
-  await using fixture = await setup()
-  const { mill, run } = fixture
-  const { id } = await mill.enqueue(visit, 'a')
-  await mill.enqueueMany(visit, ['b', 'b', 'c'])
+test(
+  'jobs remove needs a confirmation for a filter, and is audited',
+  { tags: ['slow'] },
+  async () => {
+    await using fixture = await setup()
+    const { mill, run } = fixture
+    const { id } = await mill.enqueue(visit, 'a')
+    await mill.enqueueMany(visit, ['b', 'b', 'c'])
 
-  expect(await run('jobs', 'remove', '--input', '"b"')).toMatchObject({
-    code: 2,
-    err: expect.stringMatching(/2 jobs.*--yes/),
-  })
-  expect(await run('jobs', 'remove', '--input', '{a}')).toMatchObject({
-    code: 2,
-    err: expect.stringMatching(/--input.*not valid JSON/),
-  })
-  expect((await run('jobs', 'remove', '--input', '"b"', '--yes', '--by', 'ada')).out).toBe(
-    'removed 2 of 2\n',
-  )
-  expect((await run('jobs', 'count', '--up-to', '1')).out).toBe('1+\n')
-  expect((await run('jobs', 'remove', id)).code).toBe(0)
-  expect((await run('jobs', 'remove', id)).code).toBe(1)
-  expect((await run('decisions', '--jobs')).out).toMatch(/remove-jobs +\w+ +2 +ada/)
-  const [byId] = (await mill.decisions.list({ what: 'remove-jobs' }).page()).items
-  expect(byId?.by).toBe(userInfo().username)
+    expect(await run('jobs', 'remove', '--input', '"b"')).toMatchObject({
+      code: 2,
+      err: expect.stringMatching(/2 jobs.*--yes/),
+    })
+    expect(await run('jobs', 'remove', '--input', '{a}')).toMatchObject({
+      code: 2,
+      err: expect.stringMatching(/--input.*not valid JSON/),
+    })
+    expect((await run('jobs', 'remove', '--input', '"b"', '--yes', '--by', 'ada')).out).toBe(
+      'removed 2 of 2\n',
+    )
+    expect((await run('jobs', 'count', '--up-to', '1')).out).toBe('1+\n')
+    expect((await run('jobs', 'remove', id)).code).toBe(0)
+    expect((await run('jobs', 'remove', id)).code).toBe(1)
+    expect((await run('decisions', '--jobs')).out).toMatch(/remove-jobs +\w+ +2 +ada/)
+    const [byId] = (await mill.decisions.list({ what: 'remove-jobs' }).page()).items
+    expect(byId?.by).toBe(userInfo().username)
 
-  await mill.claim({ kinds: [visit] })
-  expect(await run('jobs', 'remove', '--input', '"c"', '--yes')).toMatchObject({
-    code: 1,
-    out: 'removed 0 of 1\n',
-    err: expect.stringContaining('running'),
-  })
-})
+    await mill.claim({ kinds: [visit] })
+    expect(await run('jobs', 'remove', '--input', '"c"', '--yes')).toMatchObject({
+      code: 1,
+      out: 'removed 0 of 1\n',
+      err: expect.stringContaining('running'),
+    })
+  },
+)
 
-test('jobs are moved to another queue, and a cancel is undone', async () => {
+test('jobs are moved to another queue, and a cancel is undone', { tags: ['slow'] }, async () => {
   await using fixture = await setup()
   const { mill, run } = fixture
   const at = new Date('2100-01-01Z')

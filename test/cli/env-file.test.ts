@@ -99,7 +99,7 @@ test('commands that write SQL take only the namespace, and the demo takes nothin
   expect((await run('demo --remove')).err).toMatch(/^INVALID_OPTION.*specify the server/)
 })
 
-test('a worker checks the environment that the file names', async () => {
+test('a worker checks the environment that the file names', { tags: ['slow'] }, async () => {
   await using database = await freshDatabase()
   writeFileSync('.env', `DATABASE_URL=${database.url}\nMILLRACE_ENVIRONMENT=staging`)
   await run('migrate up')

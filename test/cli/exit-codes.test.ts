@@ -79,7 +79,7 @@ test('--version prints the version of package.json', async () => {
   expect((await millrace(['--version'])).out).toBe(`${manifest.version}\n`)
 })
 
-test('output is coloured only if the environment enables it', async () => {
+test('output is coloured only if the environment enables it', { tags: ['slow'] }, async () => {
   const escape = '\u001b['
   const args = ['migrate', 'status', ...nowhere]
 

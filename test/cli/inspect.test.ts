@@ -57,34 +57,49 @@ test('stats prints a line for each queue and kind, or one JSON document', async 
   expect(JSON.parse(json.out)).toMatchObject({ workers: { alive: 0 }, queues: expect.any(Array) })
 })
 
-test('stats --watch runs until it is interrupted, and prints one JSON line per update', async () => {
-  const child = startMillrace(['stats', '--watch', '--every', '50ms', '--json', ...namespaceArgs()])
-  let out = ''
-  child.stdout.on('data', (chunk: Buffer) => {
-    out += chunk.toString()
-  })
-  await until(() => out.split('\n').length > 3)
-  const ended = new Promise<number | null>((resolve) => child.once('close', resolve))
-  child.kill('SIGINT')
-  expect(await ended).toBe(0)
-  for (const line of out.trim().split('\n')) expect(JSON.parse(line)).toHaveProperty('total')
-})
+test(
+  'stats --watch runs until it is interrupted, and prints one JSON line per update',
+  { tags: ['slow'] },
+  async () => {
+    const child = startMillrace([
+      'stats',
+      '--watch',
+      '--every',
+      '50ms',
+      '--json',
+      ...namespaceArgs(),
+    ])
+    let out = ''
+    child.stdout.on('data', (chunk: Buffer) => {
+      out += chunk.toString()
+    })
+    await until(() => out.split('\n').length > 3)
+    const ended = new Promise<number | null>((resolve) => child.once('close', resolve))
+    child.kill('SIGINT')
+    expect(await ended).toBe(0)
+    for (const line of out.trim().split('\n')) expect(JSON.parse(line)).toHaveProperty('total')
+  },
+)
 
-test('stats --attention lists what needs attention, and exits with 1 if there is anything', async () => {
-  const found = await freshNamespace()
-  const none = await millrace(['stats', '--attention', ...found.args])
-  expect(none).toMatchObject({ code: 0, out: 'nothing needs attention\n' })
+test(
+  'stats --attention lists what needs attention, and exits with 1 if there is anything',
+  { tags: ['slow'] },
+  async () => {
+    const found = await freshNamespace()
+    const none = await millrace(['stats', '--attention', ...found.args])
+    expect(none).toMatchObject({ code: 0, out: 'nothing needs attention\n' })
 
-  await millrace(['enqueue', 'visit', '--queue', 'front', ...found.args])
-  const { code, out } = await millrace(['stats', '--attention', ...found.args])
-  expect(code).toBe(1)
-  expect(out).toMatch(
-    /^error front: no worker is alive, and 1 job is due, .* for visit, .*\n {2}Start a worker/,
-  )
-  const json = await millrace(['stats', '--attention', '--json', ...found.args])
-  expect(json.code).toBe(1)
-  expect(JSON.parse(json.out)).toMatchObject([{ code: 'no-worker', subject: 'front' }])
-})
+    await millrace(['enqueue', 'visit', '--queue', 'front', ...found.args])
+    const { code, out } = await millrace(['stats', '--attention', ...found.args])
+    expect(code).toBe(1)
+    expect(out).toMatch(
+      /^error front: no worker is alive, and 1 job is due, .* for visit, .*\n {2}Start a worker/,
+    )
+    const json = await millrace(['stats', '--attention', '--json', ...found.args])
+    expect(json.code).toBe(1)
+    expect(JSON.parse(json.out)).toMatchObject([{ code: 'no-worker', subject: 'front' }])
+  },
+)
 
 test(
   'verify accepts a migrated database, and otherwise exits 1 and lists every difference',

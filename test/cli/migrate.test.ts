@@ -29,49 +29,57 @@ test('status on an empty database creates nothing and exits 1 with the command t
   expect(schemas).toEqual([])
 })
 
-test('after up status reports no problem, and up again has nothing to do', async () => {
-  await using database = await freshDatabase()
-  const env = { DATABASE_URL: database.url, MILLRACE_SCHEMA: 'app', MILLRACE_PREFIX: 'a_' }
+test(
+  'after up status reports no problem, and up again has nothing to do',
+  { tags: ['slow'] },
+  async () => {
+    await using database = await freshDatabase()
+    const env = { DATABASE_URL: database.url, MILLRACE_SCHEMA: 'app', MILLRACE_PREFIX: 'a_' }
 
-  expect(await millrace(['migrate', 'up'], { env })).toEqual({
-    code: 0,
-    out: APPLIED,
-    err: '',
-  })
-  expect(await millrace(['migrate', 'up'], { env })).toMatchObject({
-    code: 0,
-    out: 'nothing to do\n',
-  })
-  const status = await millrace(['migrate', 'status'], { env })
-  expect(status.code).toBe(0)
-  expect(status.out).toContain(`schema "app" with prefix "a_" is at version ${VERSION}`)
-  expect(await millrace(['migrate', 'status', '--check'], { env })).toEqual({
-    code: 0,
-    out: '',
-    err: '',
-  })
-})
+    expect(await millrace(['migrate', 'up'], { env })).toEqual({
+      code: 0,
+      out: APPLIED,
+      err: '',
+    })
+    expect(await millrace(['migrate', 'up'], { env })).toMatchObject({
+      code: 0,
+      out: 'nothing to do\n',
+    })
+    const status = await millrace(['migrate', 'status'], { env })
+    expect(status.code).toBe(0)
+    expect(status.out).toContain(`schema "app" with prefix "a_" is at version ${VERSION}`)
+    expect(await millrace(['migrate', 'status', '--check'], { env })).toEqual({
+      code: 0,
+      out: '',
+      err: '',
+    })
+  },
+)
 
-test('status --check prints only problems, each with the command that fixes it', async () => {
-  await using database = await freshDatabase()
-  const env = { DATABASE_URL: database.url }
-  await millrace(['migrate', 'up'], { env })
-  await runSql(
-    database.url,
-    "update millrace.migrations set checksum = 'x' where id = 1; drop index millrace.ready_claim",
-  )
+test(
+  'status --check prints only problems, each with the command that fixes it',
+  { tags: ['slow'] },
+  async () => {
+    await using database = await freshDatabase()
+    const env = { DATABASE_URL: database.url }
+    await millrace(['migrate', 'up'], { env })
+    await runSql(
+      database.url,
+      "update millrace.migrations set checksum = 'x' where id = 1; drop index millrace.ready_claim",
+    )
 
-  const { code, out } = await millrace(['migrate', 'status', '--check'], { env })
+    const { code, out } = await millrace(['migrate', 'status', '--check'], { env })
 
-  expect(code).toBe(1)
-  const [edited, drifted, ...rest] = out.trimEnd().split('\n')
-  expect(edited).toMatch(/^migration 0001-jobs\.sql was edited .* Run: npm ci$/)
-  expect(drifted).toMatch(/^index "ready_claim" .* Run: create index "ready_claim" on /)
-  expect(rest).toEqual([])
-  const up = await millrace(['migrate', 'up'], { env })
-  expect(up).toMatchObject({ code: 1, out: '' })
-  expect(up.err).toMatch(/^NOT_MIGRATED: .*0001-jobs\.sql was edited/)
-})
+    expect(code).toBe(1)
+    const [edited, drifted, ...rest] = out.trimEnd().split('\n')
+    expect(edited).toMatch(/^migration 0001-jobs\.sql was edited .* Run: npm ci$/)
+    expect(drifted).toMatch(/^index "ready_claim" .* Run: create index "ready_claim" on /)
+    expect(rest).toEqual([])
+    const up = await millrace(['migrate', 'up'], { env })
+    expect(up).toMatchObject({ code: 1, out: '' })
+    expect(up.err).toMatch(/^NOT_MIGRATED: .*0001-jobs\.sql was edited/)
+  },
+)
 
 test('with --json the command prints one document on standard output', async () => {
   await using database = await freshDatabase()
@@ -102,7 +110,7 @@ test('status does not create a missing embedded database', async () => {
   expect(existsSync(directory)).toBe(false)
 })
 
-test('up creates a missing embedded database', { timeout: 120_000 }, async () => {
+test('up creates a missing embedded database', { tags: ['slow'] }, async () => {
   const directory = join(tmpdir(), `millrace-made-${process.pid}`)
   try {
     expect(await millrace(['migrate', 'up', '--database', directory])).toMatchObject({
@@ -131,21 +139,25 @@ test('export writes the files and needs no database', async () => {
   }
 })
 
-test('grants prints the statements it ran, and with --dry-run it needs no database', async () => {
-  await using database = await freshDatabase()
-  const role = `app_${database.name}`
-  await millrace(['migrate', 'up', '-d', database.url])
-  await runSql(database.url, `create role ${role}`)
-  try {
-    const done = await millrace(['migrate', 'grants', '--role', role, '-d', database.url])
-    const dry = await millrace(['migrate', 'grants', '--role', role, '--dry-run'])
+test(
+  'grants prints the statements it ran, and with --dry-run it needs no database',
+  { tags: ['slow'] },
+  async () => {
+    await using database = await freshDatabase()
+    const role = `app_${database.name}`
+    await millrace(['migrate', 'up', '-d', database.url])
+    await runSql(database.url, `create role ${role}`)
+    try {
+      const done = await millrace(['migrate', 'grants', '--role', role, '-d', database.url])
+      const dry = await millrace(['migrate', 'grants', '--role', role, '--dry-run'])
 
-    expect(done.code).toBe(0)
-    expect(dry.out).toBe(done.out)
-    expect(done.out).toContain(`grant usage on schema "millrace" to "${role}";`)
-    const granted = `select has_table_privilege('${role}', 'millrace.ready', 'delete') as granted`
-    expect(await runSql(database.url, granted)).toEqual([{ granted: true }])
-  } finally {
-    await runSql(database.url, `drop owned by ${role}; drop role ${role}`)
-  }
-})
+      expect(done.code).toBe(0)
+      expect(dry.out).toBe(done.out)
+      expect(done.out).toContain(`grant usage on schema "millrace" to "${role}";`)
+      const granted = `select has_table_privilege('${role}', 'millrace.ready', 'delete') as granted`
+      expect(await runSql(database.url, granted)).toEqual([{ granted: true }])
+    } finally {
+      await runSql(database.url, `drop owned by ${role}; drop role ${role}`)
+    }
+  },
+)

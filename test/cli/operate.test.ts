@@ -6,7 +6,7 @@ import { freshNamespace } from './namespace.ts'
 
 const visit = defineJob('visit', { input: typed<string>() })
 
-test('queues next, jobs copy, workers and decisions', async () => {
+test('queues next, jobs copy, workers and decisions', { tags: ['slow'] }, async () => {
   const { url, schema, args: namespaceArgs } = await freshNamespace()
   const run = (...args: string[]) => millrace([...args, ...namespaceArgs])
   expect(await run('workers')).toMatchObject({ code: 0, out: 'no workers within a day\n' })

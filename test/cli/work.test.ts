@@ -96,7 +96,7 @@ test(
   },
 )
 
-test('a module may export a function that receives the client', async () => {
+test('a module may export a function that receives the client', { tags: ['slow'] }, async () => {
   await using folder = await moduleFolder({
     'handlers.mjs': `
       import { defineHandlers, defineJob, typed } from 'millrace'
@@ -172,9 +172,12 @@ test.skipIf(runsTypescript)(
   },
 )
 
-test('an unhandled rejection ends the command with its error, and its running jobs are named and released', async () => {
-  await using folder = await moduleFolder({
-    'handlers.mjs': `
+test(
+  'an unhandled rejection ends the command with its error, and its running jobs are named and released',
+  { tags: ['slow'] },
+  async () => {
+    await using folder = await moduleFolder({
+      'handlers.mjs': `
       import { defineHandlers, defineJob, typed } from 'millrace'
       const forgetful = defineJob('forgetful', { input: typed() })
       export const handlers = defineHandlers().handle(forgetful, () => {
@@ -182,20 +185,21 @@ test('an unhandled rejection ends the command with its error, and its running jo
         return new Promise(() => undefined)
       })
     `,
-  })
-  const [id = ''] = (await run(['enqueue', 'forgetful', '1'])).out.split(' ')
-  const { code, err } = await millraceProcess([
-    'work',
-    folder.path('handlers.mjs'),
-    '-d',
-    database.url,
-  ])
-  expect(code).toBe(1)
-  expect(err).toContain(`forgetful ${id} (run 1)`)
-  expect(err).toMatch(/Error: nobody waits for this\n +at .*handlers\.mjs/)
-  const shown = JSON.parse((await run(['jobs', 'show', id, '--json'])).out)
-  expect(shown).toMatchObject({ state: 'pending', run: 1, failures: 0 })
-})
+    })
+    const [id = ''] = (await run(['enqueue', 'forgetful', '1'])).out.split(' ')
+    const { code, err } = await millraceProcess([
+      'work',
+      folder.path('handlers.mjs'),
+      '-d',
+      database.url,
+    ])
+    expect(code).toBe(1)
+    expect(err).toContain(`forgetful ${id} (run 1)`)
+    expect(err).toMatch(/Error: nobody waits for this\n +at .*handlers\.mjs/)
+    const shown = JSON.parse((await run(['jobs', 'show', id, '--json'])).out)
+    expect(shown).toMatchObject({ state: 'pending', run: 1, failures: 0 })
+  },
+)
 
 test('work runs a handler of batches', { tags: ['slow'] }, async () => {
   await using folder = await moduleFolder({

@@ -49,59 +49,67 @@ test(
   },
 )
 
-test('jobs signal wakes a workflow with the exact data, and warns of a name that it does not wait for', async () => {
-  await using at = await suspended(async (run) => [
-    await run.waitFor('go:1'),
-    typeof (await run.waitFor('other')),
-  ])
-  const { id, run } = at
+test(
+  'jobs signal wakes a workflow with the exact data, and warns of a name that it does not wait for',
+  { tags: ['slow'] },
+  async () => {
+    await using at = await suspended(async (run) => [
+      await run.waitFor('go:1'),
+      typeof (await run.waitFor('other')),
+    ])
+    const { id, run } = at
 
-  expect((await run('jobs', 'signal', id, 'go:1', '{')).code).toBe(2)
-  expect((await run('jobs', 'signal', id, 'other')).err).toContain('It waits for "go:1".')
-  expect(await run('jobs', 'signal', id, 'go:1', '1.0')).toEqual({
-    code: 0,
-    out: 'sent\n',
-    err: '',
-  })
-  expect(await endOf(at, id)).toEqual([1, 'undefined'])
-  expect((await run('jobs', 'steps', id, '--json')).out).toContain('"value":1.0,')
-  expect(await run('jobs', 'signal', id, 'go')).toMatchObject({
-    code: 1,
-    out: `not sent: job ${id} has ended\n`,
-  })
-  expect((await run('jobs', 'signal', '0'.repeat(26), 'go')).code).toBe(1)
-})
+    expect((await run('jobs', 'signal', id, 'go:1', '{')).code).toBe(2)
+    expect((await run('jobs', 'signal', id, 'other')).err).toContain('It waits for "go:1".')
+    expect(await run('jobs', 'signal', id, 'go:1', '1.0')).toEqual({
+      code: 0,
+      out: 'sent\n',
+      err: '',
+    })
+    expect(await endOf(at, id)).toEqual([1, 'undefined'])
+    expect((await run('jobs', 'steps', id, '--json')).out).toContain('"value":1.0,')
+    expect(await run('jobs', 'signal', id, 'go')).toMatchObject({
+      code: 1,
+      out: `not sent: job ${id} has ended\n`,
+    })
+    expect((await run('jobs', 'signal', '0'.repeat(26), 'go')).code).toBe(1)
+  },
+)
 
-test('jobs retry names the steps that followed the failure, and repeats completed ones only when confirmed', async () => {
-  await using at = await setup()
-  const run = (...args: string[]) => millrace(['jobs', ...args, '-d', at.url, '-s', at.schema])
-  const id = await startFlow(at.mill, async (each) => {
-    await each.step('charge', () => 1)
-    await each
-      .step('ship', () => fail(new GiveUp('no')))
-      .catch((error) => each.step('notify', () => 1).then(() => fail(error)))
-  })
-  await endOf(at, id)
+test(
+  'jobs retry names the steps that followed the failure, and repeats completed ones only when confirmed',
+  { tags: ['slow'] },
+  async () => {
+    await using at = await setup()
+    const run = (...args: string[]) => millrace(['jobs', ...args, '-d', at.url, '-s', at.schema])
+    const id = await startFlow(at.mill, async (each) => {
+      await each.step('charge', () => 1)
+      await each
+        .step('ship', () => fail(new GiveUp('no')))
+        .catch((error) => each.step('notify', () => 1).then(() => fail(error)))
+    })
+    await endOf(at, id)
 
-  expect((await run('signal', id, 'go')).out).toContain('gets the signal if it is retried')
-  expect(await run('retry', id, '--from', 'chrage')).toMatchObject({
-    code: 2,
-    err: expect.stringContaining('"charge", "ship", "notify"'),
-  })
-  expect(await run('retry', id, '--from', 'charge')).toMatchObject({
-    code: 2,
-    err: expect.stringMatching(/flow: charge\n {2}flow: notify\n.*--yes/s),
-  })
-  expect(await run('retry', id)).toMatchObject({
-    code: 0,
-    err: expect.stringContaining('does not undo them:\n  flow: notify'),
-  })
-  await endOf(at, id)
-  expect(await run('retry', id, '--from', 'charge', '--yes')).toMatchObject({
-    code: 0,
-    out: 'enqueued again: 1 of 1\n',
-  })
-})
+    expect((await run('signal', id, 'go')).out).toContain('gets the signal if it is retried')
+    expect(await run('retry', id, '--from', 'chrage')).toMatchObject({
+      code: 2,
+      err: expect.stringContaining('"charge", "ship", "notify"'),
+    })
+    expect(await run('retry', id, '--from', 'charge')).toMatchObject({
+      code: 2,
+      err: expect.stringMatching(/flow: charge\n {2}flow: notify\n.*--yes/s),
+    })
+    expect(await run('retry', id)).toMatchObject({
+      code: 0,
+      err: expect.stringContaining('does not undo them:\n  flow: notify'),
+    })
+    await endOf(at, id)
+    expect(await run('retry', id, '--from', 'charge', '--yes')).toMatchObject({
+      code: 0,
+      out: 'enqueued again: 1 of 1\n',
+    })
+  },
+)
 
 test('jobs signal knows the names of a receive, and can be repeated with an id', async () => {
   await using at = await suspended(async (run) => [

@@ -153,7 +153,7 @@ test.each([
   expect(hideInText(text)).toBe(text)
 })
 
-test('long strings are processed quickly', () => {
+test('long strings are processed quickly', { tags: ['slow'] }, () => {
   const texts = ['token'.repeat(50_000), '//a:'.repeat(50_000), `Bearer${' '.repeat(200_000)}`]
   texts.push(
     ...['token:', 'cookie:a', 'eyJ', 'a', '?', 'token: ', '<a ', '%26a%3D', ' -u '].map((each) =>

@@ -91,14 +91,18 @@ test('a proxy may replace the path', async () => {
   await assertUsable(`${outer}/ops/jobs`)
 })
 
-test('two processes behind a proxy that alternates need no session', async () => {
-  const other = dashboard(mill, { access: () => 'operate' })
-  const servers = [board, other].map((each) =>
-    serve(createServer((request, response) => void each.node(request, response))),
-  )
-  const outer = await serve(createServer(proxy(await Promise.all(servers), ['', ''])))
-  for (let turn = 0; turn < 10; turn += 1) await assertUsable(`${outer}/jobs`)
-})
+test(
+  'two processes behind a proxy that alternates need no session',
+  { tags: ['slow'] },
+  async () => {
+    const other = dashboard(mill, { access: () => 'operate' })
+    const servers = [board, other].map((each) =>
+      serve(createServer((request, response) => void each.node(request, response))),
+    )
+    const outer = await serve(createServer(proxy(await Promise.all(servers), ['', ''])))
+    for (let turn = 0; turn < 10; turn += 1) await assertUsable(`${outer}/jobs`)
+  },
+)
 
 test('a body over 1 MB is rejected, and the connection stays open', async () => {
   const address = await serve(

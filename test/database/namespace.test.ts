@@ -83,21 +83,25 @@ test('each namespace has a channel of its own that fits 63 bytes', () => {
   expect([...channels].every((channel) => Buffer.byteLength(channel) <= 63)).toBe(true)
 })
 
-test('the names of all objects leave enough room for the longest prefix', async () => {
-  await using database = await freshDatabase()
-  await using session = await sessionOn(database.url)
-  await migrateUp(session, createNamespace())
+test(
+  'the names of all objects leave enough room for the longest prefix',
+  { tags: ['slow'] },
+  async () => {
+    await using database = await freshDatabase()
+    await using session = await sessionOn(database.url)
+    await migrateUp(session, createNamespace())
 
-  const [longest] = await runSql(
-    database.url,
-    `select name, octet_length(name) as bytes from (
+    const [longest] = await runSql(
+      database.url,
+      `select name, octet_length(name) as bytes from (
        select relname::text from pg_class where relnamespace = 'millrace'::regnamespace
        union all select proname::text from pg_proc where pronamespace = 'millrace'::regnamespace
        union all select conname::text from pg_constraint
          where connamespace = 'millrace'::regnamespace and contype <> 'n'
      ) objects(name)
      where name not like '%\\_not\\_null' order by 2 desc limit 1`,
-  )
+    )
 
-  expect(Number(longest?.['bytes'])).toBeLessThanOrEqual(MAX_OBJECT_NAME_LENGTH)
-})
+    expect(Number(longest?.['bytes'])).toBeLessThanOrEqual(MAX_OBJECT_NAME_LENGTH)
+  },
+)

@@ -35,7 +35,7 @@ test(
   },
 )
 
-test('a notification only reaches clients of its own namespace', async () => {
+test('a notification only reaches clients of its own namespace', { tags: ['slow'] }, async () => {
   await using database = await freshDatabase()
   const kind = defineJob('received')
   const options = { migrate: 'auto', logger: false } as const

@@ -137,7 +137,7 @@ test('commits that do not wait for the disk are a finding', async () => {
   expect(finding.cure).toBe('alter role "postgres" set synchronous_commit = on')
 })
 
-test('checkpoints forced by the WAL size are a finding', async () => {
+test('checkpoints forced by the WAL size are a finding', { tags: ['slow'] }, async () => {
   for (let count = 0; count < 3; count += 1) await sql('checkpoint')
   const finding = await until(() =>
     expectFinding('early-checkpoints', runDoctor({ earlyCheckpoints: 2 })),
@@ -234,29 +234,33 @@ test('an unused replication slot that retains WAL is a finding', async () => {
   expect(finding.cure).toContain(`select pg_drop_replication_slot('gone')`)
 })
 
-test('dead rows that stay, and tables without autovacuum, are findings', async () => {
-  await sql('alter table millrace.throttles set (autovacuum_enabled = false)')
-  await sql('alter table millrace.journal set (autovacuum_enabled = false)')
-  await sql(`insert into millrace.journal (job_id, at, run, failures, outcome)
+test(
+  'dead rows that stay, and tables without autovacuum, are findings',
+  { tags: ['slow'] },
+  async () => {
+    await sql('alter table millrace.throttles set (autovacuum_enabled = false)')
+    await sql('alter table millrace.journal set (autovacuum_enabled = false)')
+    await sql(`insert into millrace.journal (job_id, at, run, failures, outcome)
     select 'x', now(), 1, 0, 'retried' from generate_series(1, 500)`)
-  await sql('delete from millrace.journal')
-  const finding = await until(() => expectFinding('dead-rows', runDoctor({ deadRows: 500 })))
-  const off = await expectFinding('autovacuum-off', runDoctor())
-  await sql('alter table millrace.journal reset (autovacuum_enabled)')
-  await sql('vacuum millrace.journal')
-  expect(finding).toMatchObject({
-    subject: 'millrace.journal',
-    cure: expect.stringMatching(/vacuum millrace.journal$/),
-  })
-  expect(off.cure).toBe('alter table millrace.journal reset (autovacuum_enabled)')
+    await sql('delete from millrace.journal')
+    const finding = await until(() => expectFinding('dead-rows', runDoctor({ deadRows: 500 })))
+    const off = await expectFinding('autovacuum-off', runDoctor())
+    await sql('alter table millrace.journal reset (autovacuum_enabled)')
+    await sql('vacuum millrace.journal')
+    expect(finding).toMatchObject({
+      subject: 'millrace.journal',
+      cure: expect.stringMatching(/vacuum millrace.journal$/),
+    })
+    expect(off.cure).toBe('alter table millrace.journal reset (autovacuum_enabled)')
 
-  await sql('alter system set autovacuum = off')
-  await sql('select pg_reload_conf()')
-  const all = await until(() => expectFinding('autovacuum-off', runDoctor()))
-  await sql('alter system reset autovacuum')
-  await sql('select pg_reload_conf()')
-  expect(all.subject).toBe('the server')
-})
+    await sql('alter system set autovacuum = off')
+    await sql('select pg_reload_conf()')
+    const all = await until(() => expectFinding('autovacuum-off', runDoctor()))
+    await sql('alter system reset autovacuum')
+    await sql('select pg_reload_conf()')
+    expect(all.subject).toBe('the server')
+  },
+)
 
 test('a lease that no worker takes over is a finding', async () => {
   const { id } = await mill.enqueue(visit)
@@ -276,7 +280,7 @@ test('jobs that no worker would claim when they are due are a finding', async ()
   ])
 })
 
-test('it works on an embedded database', async () => {
+test('it works on an embedded database', { tags: ['slow'] }, async () => {
   await using embedded = await open()
   const { findings, passed, skipped } = await embedded.health.diagnose()
   expect(findings).toEqual([])

@@ -164,23 +164,27 @@ test('a role from which row security hides the jobs is rejected', async () => {
   await expect(run('-d', url.href, '--dry-run')).rejects.toThrow('Connect as its owner')
 })
 
-test('a named queue moves completely or not at all, and keeps its order', async () => {
-  await add(
-    '(task_id, job_queue_id, payload, priority) select 3, 1, to_json(n), -n from generate_series(1, 20) n',
-  )
-  await add('(id, task_id, job_queue_id) values (99, 5, 1)')
-  expect(await run(module)).toMatchObject({ moved: 0, left: 21 })
-  await sql('delete from graphile_worker.jobs where id = 99')
-  const report = await run(module)
-  expect(report.jobs[0]?.notes.at(-1)).toMatchObject({ text: 'priority … (others)', count: 8 })
-  const seen: number[] = []
-  await using worker = mill
-    .worker()
-    .deliver(defineOutbox('ledger', { message: typed<number>() }), (n) => seen.push(n))
-  await worker.start()
-  await until(() => seen.length === 20)
-  expect(seen).toEqual(Array.from({ length: 20 }, (_, index) => 20 - index))
-})
+test(
+  'a named queue moves completely or not at all, and keeps its order',
+  { tags: ['slow'] },
+  async () => {
+    await add(
+      '(task_id, job_queue_id, payload, priority) select 3, 1, to_json(n), -n from generate_series(1, 20) n',
+    )
+    await add('(id, task_id, job_queue_id) values (99, 5, 1)')
+    expect(await run(module)).toMatchObject({ moved: 0, left: 21 })
+    await sql('delete from graphile_worker.jobs where id = 99')
+    const report = await run(module)
+    expect(report.jobs[0]?.notes.at(-1)).toMatchObject({ text: 'priority … (others)', count: 8 })
+    const seen: number[] = []
+    await using worker = mill
+      .worker()
+      .deliver(defineOutbox('ledger', { message: typed<number>() }), (n) => seen.push(n))
+    await worker.start()
+    await until(() => seen.length === 20)
+    expect(seen).toEqual(Array.from({ length: 20 }, (_, index) => 20 - index))
+  },
+)
 
 const slow = { tags: ['slow'] }
 

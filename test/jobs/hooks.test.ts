@@ -128,7 +128,7 @@ test('the hook is written in the commit that ends the job, and manually written 
   expect(await at.mill.jobs.get(broken.id)).toMatchObject({ state: 'cancelled' })
 })
 
-test('the record stays until its hook has completed', async () => {
+test('the record stays until its hook has completed', { tags: ['slow'] }, async () => {
   await using mill = await newMill()
   const { id } = await mill.enqueue(order, 'x')
   const deleted = async () =>

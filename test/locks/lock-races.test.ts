@@ -26,17 +26,21 @@ test('tryLock() retries after a lost response, and gets the same token', async (
   expect(await lock?.release()).toBe(true)
 })
 
-test('lock() retries after a lost response, and gets the same token', async () => {
-  await using t = await setup()
-  await using proxy = await proxyTo(t.url)
-  await using cut = await setup({ schema: t.schema, database: proxy.url })
-  const lost = proxy.dropResponse('insert into "')
-  const lock = await cut.mill.lock('x', { ttl: '30s' })
-  await lost
-  const [record] = await t.mill.locks.list()
-  expect(record?.token).toBe(lock.token)
-  expect(await lock.release()).toBe(true)
-})
+test(
+  'lock() retries after a lost response, and gets the same token',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    await using proxy = await proxyTo(t.url)
+    await using cut = await setup({ schema: t.schema, database: proxy.url })
+    const lost = proxy.dropResponse('insert into "')
+    const lock = await cut.mill.lock('x', { ttl: '30s' })
+    await lost
+    const [record] = await t.mill.locks.list()
+    expect(record?.token).toBe(lock.token)
+    expect(await lock.release()).toBe(true)
+  },
+)
 
 test('a holder that takes its lock again keeps the token, but gets a new one after it expired', async () => {
   await using t = await setup()
@@ -92,27 +96,31 @@ test('if two clients take an expired lock at once, the second sees what the firs
   expect(rows).toEqual([{ holder: 'b' }])
 })
 
-test('if a renewal meets another client that takes the expired lock, exactly one of them succeeds', async () => {
-  await using t = await manualSetup()
-  await using other = await manualSetup({ schema: t.schema })
-  for (let round = 0; round < 20; round += 1) {
-    // The clocks are apart, so that the lock has expired for one and not for the other.
-    other.clock.advance(t.clock.now() + 100 - other.clock.now())
-    const name = `lock ${round}`
-    const lock = await t.mill.tryLock(name, { ttl: 1_000, renew: false })
-    t.clock.advance(900)
-    other.clock.advance(900)
-    // A renewal that met the row while it was being taken retries when its clock moves.
-    const pump = setInterval(() => t.clock.advance(20), 200)
-    const [renewed, taken] = await Promise.all([
-      lock?.renew(),
-      other.mill.tryLock(name, { ttl: 1_000, renew: false }),
-    ])
-    clearInterval(pump)
-    expect(renewed).toBe(taken === null)
-    expect(lock?.signal.aborted).toBe(taken !== null)
-  }
-})
+test(
+  'if a renewal meets another client that takes the expired lock, exactly one of them succeeds',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    await using other = await manualSetup({ schema: t.schema })
+    for (let round = 0; round < 20; round += 1) {
+      // The clocks are apart, so that the lock has expired for one and not for the other.
+      other.clock.advance(t.clock.now() + 100 - other.clock.now())
+      const name = `lock ${round}`
+      const lock = await t.mill.tryLock(name, { ttl: 1_000, renew: false })
+      t.clock.advance(900)
+      other.clock.advance(900)
+      // A renewal that met the row while it was being taken retries when its clock moves.
+      const pump = setInterval(() => t.clock.advance(20), 200)
+      const [renewed, taken] = await Promise.all([
+        lock?.renew(),
+        other.mill.tryLock(name, { ttl: 1_000, renew: false }),
+      ])
+      clearInterval(pump)
+      expect(renewed).toBe(taken === null)
+      expect(lock?.signal.aborted).toBe(taken !== null)
+    }
+  },
+)
 
 test('a lock whose row is deleted while a client takes it is taken, with a greater token', async () => {
   await using t = await manualSetup()

@@ -97,7 +97,7 @@ test('a worker removes old locks', async () => {
   await until(async () => (await t.sql.query('select 1 from locks')).rows.length === 0)
 })
 
-test('each namespace has its own locks', async () => {
+test('each namespace has its own locks', { tags: ['slow'] }, async () => {
   await using t = await setup()
   await using prefixed = await setup({ schema: t.schema, prefix: 'a_' })
   await using other = await setup()
@@ -106,7 +106,7 @@ test('each namespace has its own locks', async () => {
   }
 })
 
-test('locks work on an embedded database', { timeout: 60_000 }, async () => {
+test('locks work on an embedded database', { tags: ['slow'] }, async () => {
   const database = await startPglite()
   const mill = await open(database, { migrate: 'auto', logger: false })
   const first = await mill.tryLock('x', { ttl: 900 })

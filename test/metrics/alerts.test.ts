@@ -12,10 +12,14 @@ const ALERTS = pathOf('docs/alerts/millrace.yaml')
 const GRAFANA = pathOf('docs/grafana/millrace.json')
 const GUIDE = pathOf('docs/guide/metrics-and-alerts.md')
 
-test.skipIf(!hasPromtool)('the alert rules are valid, and fire when they should', () => {
-  expect(promtool(['check', 'rules', ALERTS])).toMatch(/SUCCESS: [1-9]/)
-  expect(promtool(['test', 'rules', pathOf('test/metrics/alerts.yaml')])).toMatch(/SUCCESS\s*$/)
-})
+test.skipIf(!hasPromtool)(
+  'the alert rules are valid, and fire when they should',
+  { tags: ['slow'] },
+  () => {
+    expect(promtool(['check', 'rules', ALERTS])).toMatch(/SUCCESS: [1-9]/)
+    expect(promtool(['test', 'rules', pathOf('test/metrics/alerts.yaml')])).toMatch(/SUCCESS\s*$/)
+  },
+)
 
 test.skipIf(!hasPromtool)('the queries of the Grafana dashboard are valid', () => {
   const queries = [...readFileSync(GRAFANA, 'utf8').matchAll(/"expr": (".*")/g)].map(

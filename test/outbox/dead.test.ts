@@ -133,7 +133,7 @@ test('a halted key continues within a second after its dead message was cleaned 
   await until(async () => (await t.sql.query('select from outbox_line')).rows.length === 0)
 })
 
-test('a cancelled message does not halt its key', async () => {
+test('a cancelled message does not halt its key', { tags: ['slow'] }, async () => {
   await using t = await bench()
   const { id } = await t.mill.send(halting, 'a', { delay: '1h' })
   await t.mill.send(halting, 'b')

@@ -39,29 +39,36 @@ test('if a worker dies after a delivery, another one delivers the next message o
   expect(performance.now() - startedAt).toBeLessThan(10_000)
 })
 
-test('if the first message of a key is cancelled by force its run does not count, and the next one is delivered', async () => {
-  await using t = await setup()
-  const runs = gate()
-  await using worker = t.mill.worker().deliver(mails, (name) => runs.enter(name))
-  await worker.start()
-  const { id } = await t.mill.send(mails, 'a')
-  await t.mill.send(mails, 'b')
-  await until(() => runs.now === 1)
-  await t.mill.jobs.cancel(id, { force: true })
-  await until(() => runs.names.length === 2)
-  expect(runs.names).toEqual(['a', 'b'])
-  runs.open()
-  await until(async () => (await countRows(t.sql, t.schema)).finished === 2)
-  expect(await t.mill.jobs.get(id)).toMatchObject({ state: 'cancelled' })
-})
+test(
+  'if the first message of a key is cancelled by force its run does not count, and the next one is delivered',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const runs = gate()
+    await using worker = t.mill.worker().deliver(mails, (name) => runs.enter(name))
+    await worker.start()
+    const { id } = await t.mill.send(mails, 'a')
+    await t.mill.send(mails, 'b')
+    await until(() => runs.now === 1)
+    await t.mill.jobs.cancel(id, { force: true })
+    await until(() => runs.names.length === 2)
+    expect(runs.names).toEqual(['a', 'b'])
+    runs.open()
+    await until(async () => (await countRows(t.sql, t.schema)).finished === 2)
+    expect(await t.mill.jobs.get(id)).toMatchObject({ state: 'cancelled' })
+  },
+)
 
-test('a message whose lease expired is recovered; if that makes it dead, the next one of its key is delivered', async () => {
-  await using t = await setup()
-  const names: string[] = []
-  const { id } = await t.mill.send(mails, 'lost')
-  await t.mill.send(mails, 'next')
-  // Delivered by a worker that was killed an hour ago.
-  await t.sql.query(`
+test(
+  'a message whose lease expired is recovered; if that makes it dead, the next one of its key is delivered',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const names: string[] = []
+    const { id } = await t.mill.send(mails, 'lost')
+    await t.mill.send(mails, 'next')
+    // Delivered by a worker that was killed an hour ago.
+    await t.sql.query(`
     with gone as (delete from ready where job_id = '${id}' returning *),
     expired as (
       insert into leases (job_id, worker, queue, kind, started_at, lease_ends_at, due_at, lease_ms, run, failures, priority, dedup_key)
@@ -69,14 +76,15 @@ test('a message whose lease expired is recovered; if that makes it dead, the nex
       from gone
     )
     insert into outbox_heads (kind, key, job_id) values ('mails', 'k', '${id}')`)
-  await using worker = t.mill.worker().deliver(mails, (name) => void names.push(name))
-  await worker.start()
-  await until(() => names.length === 1)
-  expect(names).toEqual(['next'])
-  expect(await t.mill.jobs.get(id)).toMatchObject({ state: 'dead', reason: 'failed' })
-  await until(async () => (await countRows(t.sql, t.schema)).finished === 2)
-  await assertEachJobInOneTable(t.sql, t.schema)
-})
+    await using worker = t.mill.worker().deliver(mails, (name) => void names.push(name))
+    await worker.start()
+    await until(() => names.length === 1)
+    expect(names).toEqual(['next'])
+    expect(await t.mill.jobs.get(id)).toMatchObject({ state: 'dead', reason: 'failed' })
+    await until(async () => (await countRows(t.sql, t.schema)).finished === 2)
+    await assertEachJobInOneTable(t.sql, t.schema)
+  },
+)
 
 test('a message released at shutdown is still the first one of its key', async () => {
   await using t = await setup()
@@ -122,24 +130,28 @@ test('a worker that listens finds what was sent without hints at its next poll',
   await until(() => names.length === 1)
 })
 
-test('rows in outbox_line of dead and cancelled messages are deleted with their records', async () => {
-  await using t = await setup()
-  const { id } = await t.mill.send(mails, 'a', { delay: '1h' })
-  await t.mill.send(mails, 'b', { delay: '1h' })
-  const first = t.mill.worker().deliver(mails, () => undefined)
-  await first.start()
-  await until(async () => (await t.sql.query('select from outbox_heads')).rows.length === 1)
-  await t.mill.jobs.cancel(id)
-  const isOver = async (): Promise<number> =>
-    (await t.sql.query('select from outbox_line where is_over')).rows.length
-  await until(async () => (await isOver()) === 1)
-  await first.stop()
-  await t.mill.jobs.cleanup({ finishedBefore: 0 })
-  expect(await isOver()).toBe(1)
-  await using second = t.mill.worker().deliver(mails, () => undefined)
-  await second.start()
-  await until(async () => (await isOver()) === 0)
-})
+test(
+  'rows in outbox_line of dead and cancelled messages are deleted with their records',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const { id } = await t.mill.send(mails, 'a', { delay: '1h' })
+    await t.mill.send(mails, 'b', { delay: '1h' })
+    const first = t.mill.worker().deliver(mails, () => undefined)
+    await first.start()
+    await until(async () => (await t.sql.query('select from outbox_heads')).rows.length === 1)
+    await t.mill.jobs.cancel(id)
+    const isOver = async (): Promise<number> =>
+      (await t.sql.query('select from outbox_line where is_over')).rows.length
+    await until(async () => (await isOver()) === 1)
+    await first.stop()
+    await t.mill.jobs.cleanup({ finishedBefore: 0 })
+    expect(await isOver()).toBe(1)
+    await using second = t.mill.worker().deliver(mails, () => undefined)
+    await second.start()
+    await until(async () => (await isOver()) === 0)
+  },
+)
 
 test('a worker without outbox handlers sends no statements about outboxes', async () => {
   await using t = await setup()
@@ -224,21 +236,25 @@ test(
   },
 )
 
-test('many cancelled messages in a row are skipped without pauses', async () => {
-  await using t = await setup()
-  const held = await t.session()
-  await held.query('begin')
-  for (let nth = 0; nth < 400; nth += 1) await t.mill.in(held).send(mails, String(nth))
-  await held.query('commit')
-  await t.mill.send(mails, 'last')
-  await t.mill.jobs.cancel({ kind: 'mails', createdBefore: await middleOf(t) })
-  const names: string[] = []
-  await using worker = t.mill.worker().deliver(mails, (name) => void names.push(name))
-  await worker.start()
-  await until(() => names.includes('last'))
-  // One that was created in the same millisecond may not have been cancelled.
-  expect(names.length).toBeLessThan(10)
-})
+test(
+  'many cancelled messages in a row are skipped without pauses',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const held = await t.session()
+    await held.query('begin')
+    for (let nth = 0; nth < 400; nth += 1) await t.mill.in(held).send(mails, String(nth))
+    await held.query('commit')
+    await t.mill.send(mails, 'last')
+    await t.mill.jobs.cancel({ kind: 'mails', createdBefore: await middleOf(t) })
+    const names: string[] = []
+    await using worker = t.mill.worker().deliver(mails, (name) => void names.push(name))
+    await worker.start()
+    await until(() => names.includes('last'))
+    // One that was created in the same millisecond may not have been cancelled.
+    expect(names.length).toBeLessThan(10)
+  },
+)
 
 /** Between the last message and those before it. */
 async function middleOf(t: Setup): Promise<Date> {

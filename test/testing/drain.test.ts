@@ -8,20 +8,24 @@ import { gate } from '../support/gate.ts'
 import { afterMinutes, handlers, linesOf, now, ENVIRONMENTS, remind, welcome } from './shop.ts'
 
 describe.each(ENVIRONMENTS)('%s', (_environment, open) => {
-  test('a drain runs what is due, reports it, and leaves the clock alone', async () => {
-    await using mill = await open()
-    const { id } = await mill.enqueue(welcome, 'ada')
-    await mill.enqueue(welcome, 'busy')
-    expect(await mill.drain(handlers)).toMatchObject([
-      { id, kind: 'welcome', run: 1, outcome: 'completed', note: 'sent to ada', error: null },
-      { outcome: 'retried', error: { message: 'no mail' }, dueAt: afterMinutes(10) },
-    ])
-    expect(mill.now).toEqual(now)
-    mill.advance(599_999)
-    expect(await mill.drain(handlers)).toEqual([])
-    mill.advance(afterMinutes(10))
-    expect(linesOf(await mill.drain(handlers))).toEqual(['10 busy completed'])
-  })
+  test(
+    'a drain runs what is due, reports it, and leaves the clock alone',
+    { tags: ['slow'] },
+    async () => {
+      await using mill = await open()
+      const { id } = await mill.enqueue(welcome, 'ada')
+      await mill.enqueue(welcome, 'busy')
+      expect(await mill.drain(handlers)).toMatchObject([
+        { id, kind: 'welcome', run: 1, outcome: 'completed', note: 'sent to ada', error: null },
+        { outcome: 'retried', error: { message: 'no mail' }, dueAt: afterMinutes(10) },
+      ])
+      expect(mill.now).toEqual(now)
+      mill.advance(599_999)
+      expect(await mill.drain(handlers)).toEqual([])
+      mill.advance(afterMinutes(10))
+      expect(linesOf(await mill.drain(handlers))).toEqual(['10 busy completed'])
+    },
+  )
 
   test('over a duration it follows retries and delays, each at its due time', async () => {
     await using mill = await open()

@@ -81,21 +81,25 @@ test('a transaction, a missing handler and a bad count fail the test, not the ru
   await expect(runHandler(handlers, welcome, 'ada', { failures: -1 })).rejects.toThrow('at least 0')
 })
 
-test('middleware runs as in a worker, with and without a database', async () => {
-  const calls: string[] = []
-  const named = (name: string): { middleware: Middleware[] } => ({
-    middleware: [
-      (_context, next) => {
-        calls.push(name)
-        return next()
-      },
-    ],
-  })
-  const wrapped = defineHandlers(named('list')).handle(remind, () => {}, named('handler'))
-  await runHandler(wrapped, remind, 'ada', named('worker'))
-  expect(calls.splice(0)).toEqual(['worker', 'list', 'handler'])
-  await using mill = await testMill()
-  await mill.enqueue(remind, 'ada')
-  await mill.drain(wrapped, named('worker'))
-  expect(calls).toEqual(['worker', 'list', 'handler'])
-})
+test(
+  'middleware runs as in a worker, with and without a database',
+  { tags: ['slow'] },
+  async () => {
+    const calls: string[] = []
+    const named = (name: string): { middleware: Middleware[] } => ({
+      middleware: [
+        (_context, next) => {
+          calls.push(name)
+          return next()
+        },
+      ],
+    })
+    const wrapped = defineHandlers(named('list')).handle(remind, () => {}, named('handler'))
+    await runHandler(wrapped, remind, 'ada', named('worker'))
+    expect(calls.splice(0)).toEqual(['worker', 'list', 'handler'])
+    await using mill = await testMill()
+    await mill.enqueue(remind, 'ada')
+    await mill.drain(wrapped, named('worker'))
+    expect(calls).toEqual(['worker', 'list', 'handler'])
+  },
+)

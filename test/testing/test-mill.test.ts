@@ -12,64 +12,79 @@ import { afterMinutes, handlers, now, ENVIRONMENTS, remind, welcome } from './sh
 const orders = defineStream('orders', { data: typed<number>() })
 
 describe.each(ENVIRONMENTS)('%s', (_environment, open) => {
-  test.each(['reset', 'close'] as const)('nothing of a test is left after %s', async (end) => {
-    await using first = await open()
-    await first.enqueue(remind, 'old')
-    await first.queues.pause('default')
-    await first.schedule('tick', { kind: remind, input: 'tick', every: '1m' })
-    await first.publishMany(
-      orders,
-      Array.from({ length: 101 }, (_, data) => ({ data })),
-    )
-    expect(await first.published(orders)).toHaveLength(101)
-    first.advance('1d')
-    await first[end]()
-    await using mill = end === 'reset' ? first : await open()
-    expect([mill.now, mill.schema]).toEqual([now, first.schema])
-    await mill.enqueue(remind, 'new')
-    await mill.publish(orders, 7)
-    expect(await mill.drain(handlers, { for: '1h' })).toMatchObject([{ input: 'new' }])
-    expect(await mill.streams.read(orders)).toMatchObject([{ offset: 1, data: 7 }])
-  })
+  test.each(['reset', 'close'] as const)(
+    'nothing of a test is left after %s',
+    { tags: ['slow'] },
+    async (end) => {
+      await using first = await open()
+      await first.enqueue(remind, 'old')
+      await first.queues.pause('default')
+      await first.schedule('tick', { kind: remind, input: 'tick', every: '1m' })
+      await first.publishMany(
+        orders,
+        Array.from({ length: 101 }, (_, data) => ({ data })),
+      )
+      expect(await first.published(orders)).toHaveLength(101)
+      first.advance('1d')
+      await first[end]()
+      await using mill = end === 'reset' ? first : await open()
+      expect([mill.now, mill.schema]).toEqual([now, first.schema])
+      await mill.enqueue(remind, 'new')
+      await mill.publish(orders, 7)
+      expect(await mill.drain(handlers, { for: '1h' })).toMatchObject([{ input: 'new' }])
+      expect(await mill.streams.read(orders)).toMatchObject([{ offset: 1, data: 7 }])
+    },
+  )
 
-  test('tests that run at once see only their own jobs, and a closed client writes no more', async () => {
-    const [one, other] = await Promise.all([open(), open()])
-    await Promise.all([one.enqueue(remind, 'one'), other.enqueue(remind, 'other')])
-    expect([await one.enqueued(remind), await other.enqueued(remind)]).toEqual([['one'], ['other']])
-    await Promise.all([one.close(), other.close()])
-    await expect(one.enqueue(remind, 'late')).rejects.toThrow(ClosedError)
-    await expect(one.reset()).rejects.toThrow(ClosedError)
-    await expect(one.drain(handlers)).rejects.toThrow(ClosedError)
-  })
+  test(
+    'tests that run at once see only their own jobs, and a closed client writes no more',
+    { tags: ['slow'] },
+    async () => {
+      const [one, other] = await Promise.all([open(), open()])
+      await Promise.all([one.enqueue(remind, 'one'), other.enqueue(remind, 'other')])
+      expect([await one.enqueued(remind), await other.enqueued(remind)]).toEqual([
+        ['one'],
+        ['other'],
+      ])
+      await Promise.all([one.close(), other.close()])
+      await expect(one.enqueue(remind, 'late')).rejects.toThrow(ClosedError)
+      await expect(one.reset()).rejects.toThrow(ClosedError)
+      await expect(one.drain(handlers)).rejects.toThrow(ClosedError)
+    },
+  )
 
-  test('each leak is named, and a reset ends them all, also a handler that hangs', async () => {
-    await using mill = await open()
-    using held = gate()
-    await mill.enqueue(welcome, 'broken')
-    await mill.drain(handlers, { for: '1h' })
-    await mill.enqueue(welcome, 'waits')
-    await mill.enqueue(remind, 'hangs')
-    await mill.worker().handle(remind, held.enter).start()
-    await mill.tryLock('held', { ttl: '1m' })
-    await mill.withLock('released', { ttl: '1m' }, async () => {})
-    await mill.publish(orders, 1)
-    await mill.subscribe(orders, { as: 'totals' })[Symbol.asyncIterator]().next()
-    await expect.poll(() => held.now).toBe(1)
-    expect((await mill.leaks()).map(({ type }) => type)).toEqual([
-      'consumer',
-      'dead',
-      'lock',
-      'pending',
-      'running',
-      'worker',
-    ])
-    expect(await mill.leaks({ ignore: ['pending', 'worker'] })).toHaveLength(4)
-    await expect(mill.assertNoLeaks()).rejects.toThrow(
-      '("welcome") is dead; its last error: no mail',
-    )
-    await mill.reset()
-    await mill.assertNoLeaks()
-  })
+  test(
+    'each leak is named, and a reset ends them all, also a handler that hangs',
+    { tags: ['slow'] },
+    async () => {
+      await using mill = await open()
+      using held = gate()
+      await mill.enqueue(welcome, 'broken')
+      await mill.drain(handlers, { for: '1h' })
+      await mill.enqueue(welcome, 'waits')
+      await mill.enqueue(remind, 'hangs')
+      await mill.worker().handle(remind, held.enter).start()
+      await mill.tryLock('held', { ttl: '1m' })
+      await mill.withLock('released', { ttl: '1m' }, async () => {})
+      await mill.publish(orders, 1)
+      await mill.subscribe(orders, { as: 'totals' })[Symbol.asyncIterator]().next()
+      await expect.poll(() => held.now).toBe(1)
+      expect((await mill.leaks()).map(({ type }) => type)).toEqual([
+        'consumer',
+        'dead',
+        'lock',
+        'pending',
+        'running',
+        'worker',
+      ])
+      expect(await mill.leaks({ ignore: ['pending', 'worker'] })).toHaveLength(4)
+      await expect(mill.assertNoLeaks()).rejects.toThrow(
+        '("welcome") is dead; its last error: no mail',
+      )
+      await mill.reset()
+      await mill.assertNoLeaks()
+    },
+  )
 })
 
 test('assertions match a part of the input, see only pending jobs, and say what they found', async () => {

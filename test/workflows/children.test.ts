@@ -193,32 +193,36 @@ test("a child's record is deleted before its parent's worker is back, but not be
   expect(await endOf(t, id)).toBe('a result')
 })
 
-test('a parent is cancelled while it starts children, and while one is being claimed: none survives', async () => {
-  await using t = await manualSetup()
-  using reading = gate()
-  const id = await startFlow(t.mill, (run) =>
-    run.callMany(
-      child,
-      (async function* () {
-        yield* numbers(2_001)
-        await reading.enter('')
-        yield* numbers(9_000)
-      })(),
-    ),
-  )
-  const [first] = await childrenOf(t.sql, id, 2_000)
-  const claim = await t.session()
-  await claim.query('begin')
-  await claim.query('select from ready where job_id = $1 for update', [first])
-  await t.mill.jobs.cancel(id)
-  reading.open()
-  expect(await endOf(t, id)).toBe('cancelled')
-  await until(async () => (await t.sql.query('select from ready')).rowCount === 1)
-  await claim.query('rollback')
+test(
+  'a parent is cancelled while it starts children, and while one is being claimed: none survives',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    using reading = gate()
+    const id = await startFlow(t.mill, (run) =>
+      run.callMany(
+        child,
+        (async function* () {
+          yield* numbers(2_001)
+          await reading.enter('')
+          yield* numbers(9_000)
+        })(),
+      ),
+    )
+    const [first] = await childrenOf(t.sql, id, 2_000)
+    const claim = await t.session()
+    await claim.query('begin')
+    await claim.query('select from ready where job_id = $1 for update', [first])
+    await t.mill.jobs.cancel(id)
+    reading.open()
+    expect(await endOf(t, id)).toBe('cancelled')
+    await until(async () => (await t.sql.query('select from ready')).rowCount === 1)
+    await claim.query('rollback')
 
-  expect(await endOf(t, first ?? '')).toBe('cancelled')
-  await assertEachJobInOneTable(t.sql, t.schema)
-})
+    expect(await endOf(t, first ?? '')).toBe('cancelled')
+    await assertEachJobInOneTable(t.sql, t.schema)
+  },
+)
 
 test.each(['completes', 'dies', 'is cancelled', 'expires'])(
   'when a job %s, its children and theirs are cancelled',
@@ -274,7 +278,7 @@ test(
   },
 )
 
-test('calls end at 20 levels', async () => {
+test('calls end at 20 levels', { tags: ['slow'] }, async () => {
   await using t = await setup()
   await workOnChildren(t.mill, (depth, run) =>
     run.call(child, depth + 1).catch((error) => `${depth}: ${error.message}`),

@@ -171,33 +171,37 @@ test.each([
   },
 )
 
-test('jobs.retry and retention at once: no deadlock, and the rows of a workflow stay or go with its record', async () => {
-  await using t = await setup()
-  await using other = await setup({ schema: t.schema })
-  const workers = [
-    await workOnChildren(t.mill, giveUp),
-    await workOn(t.mill, (run) => run.waitFor('go').then(() => run.call(child, 1))),
-  ]
-  const ids = (
-    await t.mill.enqueueMany(
-      flow,
-      Array.from({ length: 60 }, () => undefined),
-    )
-  ).map(({ id }) => id)
-  await t.mill.signal(flow, ids, 'go')
-  for (const id of ids) await endOf(t, id)
-  await Promise.all(workers.map((worker) => worker.stop()))
+test(
+  'jobs.retry and retention at once: no deadlock, and the rows of a workflow stay or go with its record',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    await using other = await setup({ schema: t.schema })
+    const workers = [
+      await workOnChildren(t.mill, giveUp),
+      await workOn(t.mill, (run) => run.waitFor('go').then(() => run.call(child, 1))),
+    ]
+    const ids = (
+      await t.mill.enqueueMany(
+        flow,
+        Array.from({ length: 60 }, () => undefined),
+      )
+    ).map(({ id }) => id)
+    await t.mill.signal(flow, ids, 'go')
+    for (const id of ids) await endOf(t, id)
+    await Promise.all(workers.map((worker) => worker.stop()))
 
-  await t.mill.jobs.retry(ids.slice(0, 5))
-  await Promise.all([
-    other.mill.jobs.cleanup({ finishedBefore: new Date() }),
-    ...ids.slice(5, 55).map((id) => t.mill.jobs.retry(id)),
-  ])
+    await t.mill.jobs.retry(ids.slice(0, 5))
+    await Promise.all([
+      other.mill.jobs.cleanup({ finishedBefore: new Date() }),
+      ...ids.slice(5, 55).map((id) => t.mill.jobs.retry(id)),
+    ])
 
-  const { rows } = await t.sql.query('select job_id from ready order by 1')
-  expect(await owners(t)).toEqual(rows.map(({ job_id }) => job_id))
-  await assertEachJobInOneTable(t.sql, t.schema)
-})
+    const { rows } = await t.sql.query('select job_id from ready order by 1')
+    expect(await owners(t)).toEqual(rows.map(({ job_id }) => job_id))
+    await assertEachJobInOneTable(t.sql, t.schema)
+  },
+)
 
 test('a worker deletes the rows that the retention of an earlier release has left, and cancels the children', async () => {
   await using t = await manualSetup()

@@ -16,31 +16,35 @@ const loop = defineJob('loop', {
 })
 const notice = defineJob('notice', { input: typed<number>() })
 
-test('a restart has the new input, new keys and the initial carry, and keeps id and unread signals', async () => {
-  await using mill = await testMill({ database: await databaseOfFile() })
-  const keys: string[] = []
-  const notices: number[] = []
-  const handlers = defineHandlers()
-    .handle(notice, (count) => void notices.push(count))
-    .handle(loop, async (items, run) => {
-      if (items.length === 3) return { items, carry: run.carry }
-      run.carry += 1
-      await run.checkpoint()
-      await run.step('work', (key) => void keys.push(key))
-      const { data } = await run.receive('next', ['item'])
-      await run.enqueue(notice, items.length)
-      return run.restart([...items, data])
-    })
-  const { id } = await mill.enqueue(loop, [])
-  for (const item of ['a', 'b', 'c']) await mill.signal(loop, id, 'item', item)
-  await mill.drain(handlers)
+test(
+  'a restart has the new input, new keys and the initial carry, and keeps id and unread signals',
+  { tags: ['slow'] },
+  async () => {
+    await using mill = await testMill({ database: await databaseOfFile() })
+    const keys: string[] = []
+    const notices: number[] = []
+    const handlers = defineHandlers()
+      .handle(notice, (count) => void notices.push(count))
+      .handle(loop, async (items, run) => {
+        if (items.length === 3) return { items, carry: run.carry }
+        run.carry += 1
+        await run.checkpoint()
+        await run.step('work', (key) => void keys.push(key))
+        const { data } = await run.receive('next', ['item'])
+        await run.enqueue(notice, items.length)
+        return run.restart([...items, data])
+      })
+    const { id } = await mill.enqueue(loop, [])
+    for (const item of ['a', 'b', 'c']) await mill.signal(loop, id, 'item', item)
+    await mill.drain(handlers)
 
-  expect(await mill.jobs.get(id)).toMatchObject({ result: { items: ['a', 'b', 'c'], carry: 0 } })
-  expect(keys).toEqual([`${id}/work`, `${id}.1/work`, `${id}.2/work`])
-  expect(notices).toEqual([0, 1, 2])
-  expect((await mill.jobs.steps(id).page()).items).toEqual([])
-  expect((await mill.jobs.signals(id).page()).items).toEqual([])
-})
+    expect(await mill.jobs.get(id)).toMatchObject({ result: { items: ['a', 'b', 'c'], carry: 0 } })
+    expect(keys).toEqual([`${id}/work`, `${id}.1/work`, `${id}.2/work`])
+    expect(notices).toEqual([0, 1, 2])
+    expect((await mill.jobs.steps(id).page()).items).toEqual([])
+    expect((await mill.jobs.signals(id).page()).items).toEqual([])
+  },
+)
 
 test('a signal that waitFor has read is gone after a restart, and the next one counts', async () => {
   await using mill = await testMill({ database: await databaseOfFile() })

@@ -75,15 +75,19 @@ describe.each([5 * MINUTE, -5 * MINUTE])('on a host whose clock is %d ms off', (
   })
 })
 
-test('the clock is sampled when a client opens, and not with every statement', async () => {
-  const schema = 't_measured'
-  using statements = watchStatements(schema)
-  await using t = await setup({ schema })
-  for (let n = 0; n < 30; n += 1) await t.mill.enqueue(plain, { n })
-  // A machine that stalls for a second is mistaken for one that slept, so the clock may be sampled
-  // again.
-  expect(statements.count('sample_clock')).toBeLessThan(10)
-})
+test(
+  'the clock is sampled when a client opens, and not with every statement',
+  { tags: ['slow'] },
+  async () => {
+    const schema = 't_measured'
+    using statements = watchStatements(schema)
+    await using t = await setup({ schema })
+    for (let n = 0; n < 30; n += 1) await t.mill.enqueue(plain, { n })
+    // A machine that stalls for a second is mistaken for one that slept, so the clock may be sampled
+    // again.
+    expect(statements.count('sample_clock')).toBeLessThan(10)
+  },
+)
 
 test('after a reconnect the clock is sampled before the next statement', async () => {
   await using proxy = await proxyTo(await databaseOfFile())

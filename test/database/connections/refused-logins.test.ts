@@ -93,7 +93,7 @@ test('the wait for an offset continues after refused logins', async () => {
   await refused
 })
 
-test('a listener listens again after a refused login', async () => {
+test('a listener listens again after a refused login', { tags: ['slow'] }, async () => {
   await using t = await refusingSetup()
   await using listener = t.mill.listen('news')
   await listener.ready()

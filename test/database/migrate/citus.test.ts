@@ -26,14 +26,18 @@ async function watched() {
   return { ...database, settings }
 }
 
-test('on a node of Citus the objects of the migrations stay on that node', async () => {
-  await using database = await watched()
-  await using session = await sessionOn(database.url)
+test(
+  'on a node of Citus the objects of the migrations stay on that node',
+  { tags: ['slow'] },
+  async () => {
+    await using database = await watched()
+    await using session = await sessionOn(database.url)
 
-  await migrateUp(session, createNamespace())
+    await migrateUp(session, createNamespace())
 
-  expect(await database.settings()).toEqual([{ propagation: 'off' }])
-})
+    expect(await database.settings()).toEqual([{ propagation: 'off' }])
+  },
+)
 
 test('exported migrations do the same, and do not affect later objects of their tool', async () => {
   await using database = await watched()

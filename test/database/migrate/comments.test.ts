@@ -5,14 +5,17 @@ import { freshDatabase } from '../../support/database.ts'
 import { sessionOn } from '../../support/migrated.ts'
 import { runSql } from '../../support/sql.ts'
 
-test('every table, view, function, column and index has a comment that says what it is for', async () => {
-  await using database = await freshDatabase()
-  await using session = await sessionOn(database.url)
-  await migrateUp(session, createNamespace())
+test(
+  'every table, view, function, column and index has a comment that says what it is for',
+  { tags: ['slow'] },
+  async () => {
+    await using database = await freshDatabase()
+    await using session = await sessionOn(database.url)
+    await migrateUp(session, createNamespace())
 
-  const uncommented = await runSql(
-    database.url,
-    `
+    const uncommented = await runSql(
+      database.url,
+      `
     select c.relname as name from pg_class c
     where c.relnamespace = 'millrace'::regnamespace and c.relkind in ('r', 'v', 'i')
       and obj_description(c.oid, 'pg_class') is null
@@ -25,7 +28,8 @@ test('every table, view, function, column and index has a comment that says what
     where c.relnamespace = 'millrace'::regnamespace and c.relkind = 'r'
       and col_description(c.oid, a.attnum) is null
     `,
-  )
+    )
 
-  expect(uncommented).toEqual([])
-})
+    expect(uncommented).toEqual([])
+  },
+)

@@ -37,6 +37,7 @@ async function setup(version = 11) {
 
 test.each([11, 21])(
   'after an upgrade from version %i the role has exactly the privileges of migrate grants',
+  { tags: ['slow'] },
   async (version) => {
     await using t = await setup(version)
     await using control = await createRole(t.database, 'control')
@@ -54,7 +55,7 @@ test.each([
   'revoke delete on millrace.finished',
   'revoke all on millrace.outbox_inbox, millrace.outbox_line, millrace.outbox_heads',
   'revoke usage on schema millrace',
-])('a role gains nothing after: %s', async (revoke) => {
+])('a role gains nothing after: %s', { tags: ['slow'] }, async (revoke) => {
   await using t = await setup()
   await t.owner.execute(`${revoke} from ${t.app.name}`)
   const before = await t.app.privileges()
@@ -68,7 +69,7 @@ test.each([
   'delete on millrace.steps',
   'all on millrace.environments',
   'all on function millrace.readable',
-])('a revoked right is not granted again: %s', async (right) => {
+])('a revoked right is not granted again: %s', { tags: ['slow'] }, async (right) => {
   await using t = await setup()
   await migrateUp(t.owner, namespace)
   await t.owner.execute(`revoke ${right} from ${t.app.name}`)
@@ -96,33 +97,45 @@ test(
   },
 )
 
-test('default privileges that give a part of the privileges do not hide the role', async () => {
-  await using t = await setup()
-  await t.owner.execute(`alter default privileges grant select on tables to ${t.app.name}`)
-  await migrateUp(t.owner, namespace)
-  expect(await t.app.privileges()).toContain('steps INSERT')
-})
+test(
+  'default privileges that give a part of the privileges do not hide the role',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    await t.owner.execute(`alter default privileges grant select on tables to ${t.app.name}`)
+    await migrateUp(t.owner, namespace)
+    expect(await t.app.privileges()).toContain('steps INSERT')
+  },
+)
 
-test('a read-only role follows upgrades by default privileges, and stays read-only', async () => {
-  await using t = await setup()
-  await using reader = await createRole(t.database, 'reader')
-  await t.owner.execute(`grant usage on schema millrace to ${reader.name};
+test(
+  'a read-only role follows upgrades by default privileges, and stays read-only',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    await using reader = await createRole(t.database, 'reader')
+    await t.owner.execute(`grant usage on schema millrace to ${reader.name};
     grant select on all tables in schema millrace to ${reader.name};
     alter default privileges in schema millrace grant select on tables to ${reader.name}`)
 
-  await migrateUp(t.owner, namespace)
+    await migrateUp(t.owner, namespace)
 
-  await using session = await sessionOn(reader.url)
-  expect(await checkDatabase(session, namespace)).toEqual([])
-  expect((await reader.privileges()).filter((each) => !each.endsWith(' SELECT'))).toEqual([])
-})
+    await using session = await sessionOn(reader.url)
+    expect(await checkDatabase(session, namespace)).toEqual([])
+    expect((await reader.privileges()).filter((each) => !each.endsWith(' SELECT'))).toEqual([])
+  },
+)
 
-test('grants are committed with their migration, even if a later one fails', async () => {
-  await using t = await setup()
-  const migrations = await withLater(laterMigration(released.length + 1, 'select 1 / 0'))
-  await expect(migrateUp(t.owner, namespace, { migrations })).rejects.toThrow('division by zero')
-  expect(await t.app.privileges()).toContain('steps INSERT')
-})
+test(
+  'grants are committed with their migration, even if a later one fails',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const migrations = await withLater(laterMigration(released.length + 1, 'select 1 / 0'))
+    await expect(migrateUp(t.owner, namespace, { migrations })).rejects.toThrow('division by zero')
+    expect(await t.app.privileges()).toContain('steps INSERT')
+  },
+)
 
 test('after exported migrations, migrate up adds the grants once, also in two processes', async () => {
   await using t = await setup()

@@ -47,7 +47,7 @@ test(
   },
 )
 
-test('a missing role is an error that says how to create it', async () => {
+test('a missing role is an error that says how to create it', { tags: ['slow'] }, async () => {
   await using database = await freshDatabase()
   await using owner = await sessionOn(database.url)
   await migrateUp(owner, createNamespace())

@@ -48,6 +48,7 @@ test(
 
 test.each([6, 7, 16])(
   'version %i without its last row is restored and upgraded',
+  { tags: ['slow'] },
   async (version) => {
     await using database = await freshDatabase()
     await using session = await sessionOn(database.url)
@@ -61,7 +62,7 @@ test.each([6, 7, 16])(
   },
 )
 
-test("open() names the lost row, and migrate: 'auto' restores it", async () => {
+test("open() names the lost row, and migrate: 'auto' restores it", { tags: ['slow'] }, async () => {
   await using database = await freshDatabase()
   await using session = await sessionOn(database.url)
   await migrateUp(session, namespace)
@@ -71,7 +72,7 @@ test("open() names the lost row, and migrate: 'auto' restores it", async () => {
   await (await open(database.url, { migrate: 'auto' })).close()
 })
 
-test('a migration that was skipped is applied, not only recorded', async () => {
+test('a migration that was skipped is applied, not only recorded', { tags: ['slow'] }, async () => {
   await using database = await freshDatabase()
   await using session = await sessionOn(database.url)
   await migrateUp(session, namespace, { migrations: released.filter(({ id }) => id !== 19) })

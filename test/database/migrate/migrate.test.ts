@@ -13,21 +13,25 @@ import { runSql } from '../../support/sql.ts'
 const namespace = createNamespace()
 const history = 'select name, checksum, release from millrace.migrations order by id'
 
-test('up creates everything in an empty database and records each file', async () => {
-  await using database = await freshDatabase()
-  await using session = await sessionOn(database.url)
-  const released = await releasedMigrations()
+test(
+  'up creates everything in an empty database and records each file',
+  { tags: ['slow'] },
+  async () => {
+    await using database = await freshDatabase()
+    await using session = await sessionOn(database.url)
+    const released = await releasedMigrations()
 
-  const { applied } = await migrateUp(session, namespace)
+    const { applied } = await migrateUp(session, namespace)
 
-  expect(applied).toEqual(released.map(({ name }) => name))
-  expect(await runSql(database.url, history)).toEqual(
-    released.map(({ name, checksum }) => ({ name, checksum, release: RELEASE })),
-  )
-  expect(await checkDatabase(session, namespace)).toEqual([])
-})
+    expect(applied).toEqual(released.map(({ name }) => name))
+    expect(await runSql(database.url, history)).toEqual(
+      released.map(({ name, checksum }) => ({ name, checksum, release: RELEASE })),
+    )
+    expect(await checkDatabase(session, namespace)).toEqual([])
+  },
+)
 
-test('up again does nothing', async () => {
+test('up again does nothing', { tags: ['slow'] }, async () => {
   await using database = await freshDatabase()
   await using session = await sessionOn(database.url)
   await migrateUp(session, namespace)
@@ -72,46 +76,54 @@ test('if the first step fails not even the schema is left', async () => {
   ).toEqual([])
 })
 
-test('up rejects an edited migration by its name and changes nothing', async () => {
-  await using database = await freshDatabase()
-  await using session = await sessionOn(database.url)
-  await migrateUp(session, namespace)
-  await runSql(database.url, "update millrace.migrations set checksum = 'edited' where id = 1")
-  const step = laterMigration((await newestReleased()) + 1, 'create table millrace.more (id int)')
+test(
+  'up rejects an edited migration by its name and changes nothing',
+  { tags: ['slow'] },
+  async () => {
+    await using database = await freshDatabase()
+    await using session = await sessionOn(database.url)
+    await migrateUp(session, namespace)
+    await runSql(database.url, "update millrace.migrations set checksum = 'edited' where id = 1")
+    const step = laterMigration((await newestReleased()) + 1, 'create table millrace.more (id int)')
 
-  await expect(
-    migrateUp(session, namespace, { migrations: await withLater(step) }),
-  ).rejects.toMatchObject({
-    code: 'NOT_MIGRATED',
-    message: expect.stringContaining('migration 0001-jobs.sql was edited after it was applied'),
-    problems: [expect.objectContaining({ code: 'edited', command: 'npm ci' })],
-  })
-  expect(await runSql(database.url, "select to_regclass('millrace.more') as more")).toEqual([
-    { more: null },
-  ])
-})
+    await expect(
+      migrateUp(session, namespace, { migrations: await withLater(step) }),
+    ).rejects.toMatchObject({
+      code: 'NOT_MIGRATED',
+      message: expect.stringContaining('migration 0001-jobs.sql was edited after it was applied'),
+      problems: [expect.objectContaining({ code: 'edited', command: 'npm ci' })],
+    })
+    expect(await runSql(database.url, "select to_regclass('millrace.more') as more")).toEqual([
+      { more: null },
+    ])
+  },
+)
 
-test('a migration that was skipped is rejected, and is applied with `late`', async () => {
-  await using database = await freshDatabase()
-  await using session = await sessionOn(database.url)
-  const newest = await newestReleased()
-  const skipped = laterMigration(newest + 1, 'create table millrace.late (id int)')
-  const last = laterMigration(newest + 2, 'create table millrace.last (id int)')
-  await migrateUp(session, namespace, { migrations: await withLater(last) })
-  const migrations = await withLater(skipped, last)
+test(
+  'a migration that was skipped is rejected, and is applied with `late`',
+  { tags: ['slow'] },
+  async () => {
+    await using database = await freshDatabase()
+    await using session = await sessionOn(database.url)
+    const newest = await newestReleased()
+    const skipped = laterMigration(newest + 1, 'create table millrace.late (id int)')
+    const last = laterMigration(newest + 2, 'create table millrace.last (id int)')
+    await migrateUp(session, namespace, { migrations: await withLater(last) })
+    const migrations = await withLater(skipped, last)
 
-  await expect(migrateUp(session, namespace, { migrations })).rejects.toMatchObject({
-    problems: [
-      expect.objectContaining({
-        code: 'late',
-        command: 'npx --no-install millrace migrate up --late',
-      }),
-    ],
-  })
-  const { applied } = await migrateUp(session, namespace, { migrations, late: true })
+    await expect(migrateUp(session, namespace, { migrations })).rejects.toMatchObject({
+      problems: [
+        expect.objectContaining({
+          code: 'late',
+          command: 'npx --no-install millrace migrate up --late',
+        }),
+      ],
+    })
+    const { applied } = await migrateUp(session, namespace, { migrations, late: true })
 
-  expect(applied).toEqual([skipped.name])
-})
+    expect(applied).toEqual([skipped.name])
+  },
+)
 
 test('an older release has nothing to do after a newer, compatible one has migrated', async () => {
   await using database = await freshDatabase()
@@ -123,7 +135,7 @@ test('an older release has nothing to do after a newer, compatible one has migra
   expect(await migrateUp(session, namespace)).toEqual({ applied: [] })
 })
 
-test('a role that may not create a schema uses an existing one', async () => {
+test('a role that may not create a schema uses an existing one', { tags: ['slow'] }, async () => {
   await using database = await freshDatabase()
   const role = `owner_${database.name}`
   await runSql(database.url, `create role ${role} login password 'secret'`)
@@ -143,7 +155,7 @@ test('a role that may not create a schema uses an existing one', async () => {
   }
 })
 
-test('a role with a short statement_timeout can migrate', async () => {
+test('a role with a short statement_timeout can migrate', { tags: ['slow'] }, async () => {
   await using database = await freshDatabase()
   await runSql(database.url, `alter database ${database.name} set statement_timeout = '50ms'`)
   await using session = await sessionOn(database.url)

@@ -22,6 +22,7 @@ test.each([
   [`it's "$body$"`, '{{schema}}\\'],
 ])(
   'after another tool ran the exported files the check finds no problem: %j %j',
+  { tags: ['slow'] },
   async (schema, prefix) => {
     await using database = await freshDatabase()
     await using directory = await temporaryDirectory()
@@ -108,7 +109,7 @@ test.each<readonly [string, (text: string) => string]>([
   expect(await readFile(path, 'utf8')).toBe(changed)
 })
 
-test('exported files that ran with CRLF pass the check', async () => {
+test('exported files that ran with CRLF pass the check', { tags: ['slow'] }, async () => {
   await using database = await freshDatabase()
   await using directory = await temporaryDirectory()
   await using session = await sessionOn(database.url)

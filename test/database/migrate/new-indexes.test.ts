@@ -30,33 +30,37 @@ comment on index millrace.slow is 'A test.';
   return [...released, parseMigration(name, sql)]
 }
 
-test('an index on a large table is built without blocking writers', async () => {
-  await using database = await freshDatabase()
-  await using session = await sessionOn(database.url)
-  await using writer = await sessionOn(database.url)
-  await migrateUp(session, namespace)
-  await runSql(database.url, FILL)
-  const migrations = await withIndex()
+test(
+  'an index on a large table is built without blocking writers',
+  { tags: ['slow'] },
+  async () => {
+    await using database = await freshDatabase()
+    await using session = await sessionOn(database.url)
+    await using writer = await sessionOn(database.url)
+    await migrateUp(session, namespace)
+    await runSql(database.url, FILL)
+    const migrations = await withIndex()
 
-  const { running } = await writer.transaction(async (transaction) => {
-    await transaction.execute(ONE_MORE('1'))
-    const started = migrateUp(session, namespace, { migrations })
-    await until(async () => {
-      const rows = await runSql(
-        database.url,
-        `select from pg_stat_activity where datname = current_database()
+    const { running } = await writer.transaction(async (transaction) => {
+      await transaction.execute(ONE_MORE('1'))
+      const started = migrateUp(session, namespace, { migrations })
+      await until(async () => {
+        const rows = await runSql(
+          database.url,
+          `select from pg_stat_activity where datname = current_database()
            and query like 'create index concurrently%' and wait_event_type = 'Lock'`,
-      )
-      return rows.length > 0
+        )
+        return rows.length > 0
+      })
+      // The build waits for the open transaction, and blocks no other session.
+      await runSql(database.url, `set lock_timeout = '100ms'; ${ONE_MORE('2')}`)
+      return { running: started }
     })
-    // The build waits for the open transaction, and blocks no other session.
-    await runSql(database.url, `set lock_timeout = '100ms'; ${ONE_MORE('2')}`)
-    return { running: started }
-  })
 
-  expect(await running).toEqual({ applied: [migrations.at(-1)?.name] })
-  expect(await runSql(database.url, FOUND)).toEqual([{ valid: true }])
-})
+    expect(await running).toEqual({ applied: [migrations.at(-1)?.name] })
+    expect(await runSql(database.url, FOUND)).toEqual([{ valid: true }])
+  },
+)
 
 test(
   'one of several clients builds it, and an unfinished index is built again',
@@ -94,18 +98,22 @@ test(
   },
 )
 
-test('an invalid index on a small table is built by the migration itself', async () => {
-  await using database = await freshDatabase()
-  await using session = await sessionOn(database.url)
-  await migrateUp(session, namespace)
-  await runSql(database.url, `${ONE_MORE('1')}; ${ONE_MORE('2')}`)
-  const abandoned = runSql(
-    database.url,
-    'create unique index concurrently slow on millrace.finished (kind)',
-  )
-  await expect(abandoned).rejects.toThrow('could not create unique index')
+test(
+  'an invalid index on a small table is built by the migration itself',
+  { tags: ['slow'] },
+  async () => {
+    await using database = await freshDatabase()
+    await using session = await sessionOn(database.url)
+    await migrateUp(session, namespace)
+    await runSql(database.url, `${ONE_MORE('1')}; ${ONE_MORE('2')}`)
+    const abandoned = runSql(
+      database.url,
+      'create unique index concurrently slow on millrace.finished (kind)',
+    )
+    await expect(abandoned).rejects.toThrow('could not create unique index')
 
-  await migrateUp(session, namespace, { migrations: await withIndex() })
+    await migrateUp(session, namespace, { migrations: await withIndex() })
 
-  expect(await runSql(database.url, FOUND)).toEqual([{ valid: true }])
-})
+    expect(await runSql(database.url, FOUND)).toEqual([{ valid: true }])
+  },
+)

@@ -30,7 +30,7 @@ async function setup() {
   }
 }
 
-test('every sequence of the migrations is checked and advanced', async () => {
+test('every sequence of the migrations is checked and advanced', { tags: ['slow'] }, async () => {
   await using t = await setup()
   await t.sql(`${JOURNAL};
     insert into millrace.rollups (at, queue, kind, enqueued, completed, failed) values (now(), 'q', 'k', 0, 0, 0);
@@ -50,7 +50,7 @@ test('every sequence of the migrations is checked and advanced', async () => {
   expect(await checkDatabase(t.session, namespace)).toEqual([])
 })
 
-test('events that have left the inbox count for its sequence', async () => {
+test('events that have left the inbox count for its sequence', { tags: ['slow'] }, async () => {
   await using t = await setup()
   await t.sql(`insert into millrace.streams values ('s', now());
     insert into millrace.events values ('s', 1, 9007199254740993, now(), 'a', null, '1')`)
@@ -87,23 +87,33 @@ test(
   },
 )
 
-test('a role that may not read the sequences skips the check, and doctor says so', async () => {
-  await using t = await setup()
-  await using app = await createRole(t.database, 'app')
-  await app.grantAsReleased(namespace)
-  await t.sql(JOURNAL_BEHIND)
+test(
+  'a role that may not read the sequences skips the check, and doctor says so',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    await using app = await createRole(t.database, 'app')
+    await app.grantAsReleased(namespace)
+    await t.sql(JOURNAL_BEHIND)
 
-  await (await open(app.url)).close()
-  expect((await diagnose(app.url)).skipped).toContainEqual(expect.stringMatching(/^the sequences/))
-})
+    await (await open(app.url)).close()
+    expect((await diagnose(app.url)).skipped).toContainEqual(
+      expect.stringMatching(/^the sequences/),
+    )
+  },
+)
 
-test('a sequence that was restarted ahead of its table is left alone', async () => {
-  await using t = await setup()
-  await t.sql(`${JOURNAL}; alter sequence millrace.journal_id_seq restart 5000`)
+test(
+  'a sequence that was restarted ahead of its table is left alone',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    await t.sql(`${JOURNAL}; alter sequence millrace.journal_id_seq restart 5000`)
 
-  expect(await migrateUp(t.session, namespace)).toEqual({ applied: [] })
-  expect(await t.sql(NEXT_ID)).toEqual([{ id: 5000 }])
-})
+    expect(await migrateUp(t.session, namespace)).toEqual({ applied: [] })
+    expect(await t.sql(NEXT_ID)).toEqual([{ id: 5000 }])
+  },
+)
 
 test('a sequence that a writer advances during the repair does not move backward', async () => {
   await using t = await setup()

@@ -49,68 +49,84 @@ test('the exported list has every statement of src, with the names of the namesp
 })
 
 describe('verify', () => {
-  test('finds no problem in a migrated database, and does not change it', async () => {
-    await using t = await setup()
-    const { described, disagreements } = await verify(t.url, { schema: t.schema })
-    expect(disagreements).toEqual([])
-    expect(described).toBe(Object.keys(EXPECTED_STATEMENTS).length)
-    expect(described).toBeGreaterThan(50)
-    expect((await t.sql.query('select 1 from jobs')).rows).toEqual([])
-  })
+  test(
+    'finds no problem in a migrated database, and does not change it',
+    { tags: ['slow'] },
+    async () => {
+      await using t = await setup()
+      const { described, disagreements } = await verify(t.url, { schema: t.schema })
+      expect(disagreements).toEqual([])
+      expect(described).toBe(Object.keys(EXPECTED_STATEMENTS).length)
+      expect(described).toBeGreaterThan(50)
+      expect((await t.sql.query('select 1 from jobs')).rows).toEqual([])
+    },
+  )
 
-  test('finds every statement that a renamed column breaks, with the position in its text', async () => {
-    await using t = await setup()
-    await t.sql.query('alter table ready rename column failures to faults')
+  test(
+    'finds every statement that a renamed column breaks, with the position in its text',
+    { tags: ['slow'] },
+    async () => {
+      await using t = await setup()
+      await t.sql.query('alter table ready rename column failures to faults')
 
-    const found = await disagreementsOf(t)
+      const found = await disagreementsOf(t)
 
-    const broken = found.filter(({ statement }) => statement !== null)
-    expect(broken.map(({ statement }) => statement)).toEqual(
-      expect.arrayContaining(['claim_jobs', 'enqueue_jobs', 'settle_runs', 'get_job']),
-    )
-    const claim = broken.find(({ statement }) => statement === 'claim_jobs')
-    expect(claim?.what).toBe('column r.failures does not exist (SQLSTATE 42703)')
-    expect(textAt(t, claim)).toMatch(/^r\.failures\b/)
-    expect(found).toContainEqual(
-      expect.objectContaining({
-        statement: null,
-        what: expect.stringContaining('column "ready.failures"'),
-        command: expect.stringContaining('add column "failures" integer not null'),
-      }),
-    )
-  })
+      const broken = found.filter(({ statement }) => statement !== null)
+      expect(broken.map(({ statement }) => statement)).toEqual(
+        expect.arrayContaining(['claim_jobs', 'enqueue_jobs', 'settle_runs', 'get_job']),
+      )
+      const claim = broken.find(({ statement }) => statement === 'claim_jobs')
+      expect(claim?.what).toBe('column r.failures does not exist (SQLSTATE 42703)')
+      expect(textAt(t, claim)).toMatch(/^r\.failures\b/)
+      expect(found).toContainEqual(
+        expect.objectContaining({
+          statement: null,
+          what: expect.stringContaining('column "ready.failures"'),
+          command: expect.stringContaining('add column "failures" integer not null'),
+        }),
+      )
+    },
+  )
 
-  test.runIf(reportsColumns)('finds a result column whose type was changed', async () => {
-    await using t = await setup()
-    await t.sql.query('drop view errors, all_jobs, timeline')
-    await t.sql.query('alter table leases alter column run type bigint')
+  test.runIf(reportsColumns)(
+    'finds a result column whose type was changed',
+    { tags: ['slow'] },
+    async () => {
+      await using t = await setup()
+      await t.sql.query('drop view errors, all_jobs, timeline')
+      await t.sql.query('alter table leases alter column run type bigint')
 
-    const found = await disagreementsOf(t)
+      const found = await disagreementsOf(t)
 
-    expect(found).toContainEqual({
-      statement: 'held_leases',
-      line: null,
-      column: null,
-      what: 'column 2 is bigint, the code expects integer',
-      command: null,
-    })
-  })
-
-  test('finds a dropped index, with the command that creates it again', async () => {
-    await using t = await setup()
-    await t.sql.query('drop index ready_claim')
-    expect(await disagreementsOf(t)).toEqual([
-      {
-        statement: null,
+      expect(found).toContainEqual({
+        statement: 'held_leases',
         line: null,
         column: null,
-        what: expect.stringContaining('index "ready_claim"'),
-        command: expect.stringContaining('create index "ready_claim"'),
-      },
-    ])
-  })
+        what: 'column 2 is bigint, the code expects integer',
+        command: null,
+      })
+    },
+  )
 
-  test('accepts every statement with a prefix, too', async () => {
+  test(
+    'finds a dropped index, with the command that creates it again',
+    { tags: ['slow'] },
+    async () => {
+      await using t = await setup()
+      await t.sql.query('drop index ready_claim')
+      expect(await disagreementsOf(t)).toEqual([
+        {
+          statement: null,
+          line: null,
+          column: null,
+          what: expect.stringContaining('index "ready_claim"'),
+          command: expect.stringContaining('create index "ready_claim"'),
+        },
+      ])
+    },
+  )
+
+  test('accepts every statement with a prefix, too', { tags: ['slow'] }, async () => {
     await using database = await freshDatabase()
     const names = { schema: 'Ugly "s"', prefix: "it's " }
     await using tables = migrations(database.url, names)
@@ -128,7 +144,7 @@ describe('verify', () => {
     expect(() => statements(wrong)).toThrow('Did you mean schema?')
   })
 
-  test('works on an embedded database', { timeout: 60_000 }, async () => {
+  test('works on an embedded database', { tags: ['slow'] }, async () => {
     const database = await startPglite()
     await expect(verify(database)).rejects.toThrow(NotMigratedError)
     await using tables = migrations(database)

@@ -5,34 +5,39 @@ import { assertEachJobInOneTable, manualSetup, countRows } from '../../support/m
 import { typed } from '../../../src/core/schema.ts'
 import { defineJob } from '../../../src/jobs/define/kind.ts'
 
-test('a filter redrives the dead and cancelled jobs among its matches, in chunks, with progress', async () => {
-  await using t = await manualSetup()
-  const waiting = defineJob('charge', { input: typed<number>() })
-  await t.mill.enqueue(waiting, 1)
-  for (let n = 0; n < 3; n += 1) await insertFinished(t.sql, { kind: 'charge', state: 'completed' })
-  await insertFinished(t.sql, { kind: 'other' })
-  for (let n = 0; n < 505; n += 1) {
-    const state = n % 2 === 0 ? 'dead' : 'cancelled'
-    await insertFinished(t.sql, { kind: 'charge', state })
-  }
-  const filter = { kind: 'charge' }
-  t.clock.advance(1_000)
+test(
+  'a filter redrives the dead and cancelled jobs among its matches, in chunks, with progress',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const waiting = defineJob('charge', { input: typed<number>() })
+    await t.mill.enqueue(waiting, 1)
+    for (let n = 0; n < 3; n += 1)
+      await insertFinished(t.sql, { kind: 'charge', state: 'completed' })
+    await insertFinished(t.sql, { kind: 'other' })
+    for (let n = 0; n < 505; n += 1) {
+      const state = n % 2 === 0 ? 'dead' : 'cancelled'
+      await insertFinished(t.sql, { kind: 'charge', state })
+    }
+    const filter = { kind: 'charge' }
+    t.clock.advance(1_000)
 
-  expect(await t.mill.jobs.retry(filter, { dryRun: true })).toMatchObject({
-    matched: 505,
-    applied: 0,
-  })
-  const progress: number[] = []
-  const onProgress = (done: number): void => void progress.push(done)
-  expect(await t.mill.jobs.retry(filter, { onProgress })).toMatchObject({
-    matched: 505,
-    applied: 505,
-  })
+    expect(await t.mill.jobs.retry(filter, { dryRun: true })).toMatchObject({
+      matched: 505,
+      applied: 0,
+    })
+    const progress: number[] = []
+    const onProgress = (done: number): void => void progress.push(done)
+    expect(await t.mill.jobs.retry(filter, { onProgress })).toMatchObject({
+      matched: 505,
+      applied: 505,
+    })
 
-  expect(progress).toEqual([500, 505])
-  expect(await countRows(t.sql, t.schema)).toMatchObject({ ready: 506, finished: 4 })
-  await assertEachJobInOneTable(t.sql, t.schema)
-})
+    expect(progress).toEqual([500, 505])
+    expect(await countRows(t.sql, t.schema)).toMatchObject({ ready: 506, finished: 4 })
+    await assertEachJobInOneTable(t.sql, t.schema)
+  },
+)
 
 test('a filter with a state redrives jobs in that state only, and none if it is another state', async () => {
   await using t = await manualSetup()

@@ -109,11 +109,15 @@ test("cancels and pauses are announced, also by a client with wake: 'poll'", asy
   ])
 })
 
-test('two schemas in one database do not receive the notifications of each other', async () => {
-  await using t = await setup()
-  await using other = await setup({ schema: t.schema, prefix: 'other_' })
-  const received = await listen(t)
-  await other.mill.enqueue(greet, { n: 1 })
-  expect(await received()).toEqual([])
-  expect(createNamespace(t.schema, 'other_').channel).not.toBe(createNamespace(t.schema).channel)
-})
+test(
+  'two schemas in one database do not receive the notifications of each other',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    await using other = await setup({ schema: t.schema, prefix: 'other_' })
+    const received = await listen(t)
+    await other.mill.enqueue(greet, { n: 1 })
+    expect(await received()).toEqual([])
+    expect(createNamespace(t.schema, 'other_').channel).not.toBe(createNamespace(t.schema).channel)
+  },
+)

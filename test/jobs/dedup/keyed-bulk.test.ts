@@ -145,32 +145,36 @@ test('two calls with the same keys in opposite orders do not deadlock', async ()
   await assertEachJobInOneTable(t.sql, t.schema)
 })
 
-test('a call that the server ends because of a deadlock is repeated, and takes effect once', async () => {
-  await using t = await setup()
-  const caller = await t.session()
-  await t.mill.enqueueMany(item, [
-    { key: 'a', n: 1 },
-    { key: 'b', n: 1 },
-  ])
-  // The application takes its locks in its own order: b first.
-  await caller.query('begin')
-  await caller.query(`set local deadlock_timeout = '30s'`)
-  await t.mill.in(caller).enqueue(item, { key: 'b', n: 2 })
-  const other = await t.session()
-  await other.query('begin')
-  const items = [{ n: 0 }, { key: 'a', n: 3 }, { key: 'b', n: 3 }]
-  const call = t.mill.in(other).enqueueMany(item, items)
-  await untilBlocked(t.sql)
-  // Closes the cycle. The server aborts the call, which has the shorter deadlock timeout.
-  await t.mill.in(caller).enqueue(item, { key: 'a', n: 2 })
-  await caller.query('commit')
-  expect((await call).map(({ outcome }) => outcome)).toEqual(['inserted', 'replaced', 'replaced'])
-  await other.query('commit')
-  expect((await waiting(t)).filter(({ key }) => key !== undefined)).toEqual([
-    { key: 'a', n: 3 },
-    { key: 'b', n: 3 },
-  ])
-})
+test(
+  'a call that the server ends because of a deadlock is repeated, and takes effect once',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const caller = await t.session()
+    await t.mill.enqueueMany(item, [
+      { key: 'a', n: 1 },
+      { key: 'b', n: 1 },
+    ])
+    // The application takes its locks in its own order: b first.
+    await caller.query('begin')
+    await caller.query(`set local deadlock_timeout = '30s'`)
+    await t.mill.in(caller).enqueue(item, { key: 'b', n: 2 })
+    const other = await t.session()
+    await other.query('begin')
+    const items = [{ n: 0 }, { key: 'a', n: 3 }, { key: 'b', n: 3 }]
+    const call = t.mill.in(other).enqueueMany(item, items)
+    await untilBlocked(t.sql)
+    // Closes the cycle. The server aborts the call, which has the shorter deadlock timeout.
+    await t.mill.in(caller).enqueue(item, { key: 'a', n: 2 })
+    await caller.query('commit')
+    expect((await call).map(({ outcome }) => outcome)).toEqual(['inserted', 'replaced', 'replaced'])
+    await other.query('commit')
+    expect((await waiting(t)).filter(({ key }) => key !== undefined)).toEqual([
+      { key: 'a', n: 3 },
+      { key: 'b', n: 3 },
+    ])
+  },
+)
 
 test('a call whose commit got no response is looked up, and takes effect once', async () => {
   await using t = await setup()

@@ -176,13 +176,17 @@ test.each(['enqueue', 'enqueueMany'])(
   },
 )
 
-test('in the testing kit a schedule creates no job while the record exists', async () => {
-  await using mill = await testMill({ database: await databaseOfFile() })
-  const handlers = defineHandlers().handle(ship, () => {})
-  await mill.schedule('ship', { kind: ship, input: A, every: '1m' })
-  const runs = await mill.drain(handlers, { for: '5m' })
-  expect(runs).toHaveLength(1)
-  const kept = { id: runs[0]?.id, outcome: 'kept' }
-  expect(await mill.schedules.runNow('ship')).toMatchObject(kept)
-  expect(await mill.enqueue(ship, A)).toMatchObject(kept)
-})
+test(
+  'in the testing kit a schedule creates no job while the record exists',
+  { tags: ['slow'] },
+  async () => {
+    await using mill = await testMill({ database: await databaseOfFile() })
+    const handlers = defineHandlers().handle(ship, () => {})
+    await mill.schedule('ship', { kind: ship, input: A, every: '1m' })
+    const runs = await mill.drain(handlers, { for: '5m' })
+    expect(runs).toHaveLength(1)
+    const kept = { id: runs[0]?.id, outcome: 'kept' }
+    expect(await mill.schedules.runNow('ship')).toMatchObject(kept)
+    expect(await mill.enqueue(ship, A)).toMatchObject(kept)
+  },
+)

@@ -67,28 +67,32 @@ test('an enqueue waits for an open transaction with the same id, and no other en
   expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 3, ready: 3 })
 })
 
-test('jobs with other ids do not wait for an open transaction, alone or in bulk, however many others wait', async () => {
-  await using t = await setup()
-  const { mill, sql } = t
-  const [id, ...others] = Array.from({ length: 8 }, () => createId(NOON))
-  if (id === undefined) throw new Error('no id')
-  await sql.query('begin')
-  await mill.in(sql).enqueue(greet, { n: 1 }, { id })
-  const bulk = (one: string) => mill.enqueueMany(greet, [{ n: 2 }], { id: one })
-  const waiting = [
-    mill.enqueue(greet, { n: 2 }, { id }),
-    ...Array.from({ length: 6 }, () => bulk(id)),
-  ]
-  await Promise.all(
-    others.map((one, index) =>
-      index % 2 === 0 ? bulk(one) : mill.enqueue(greet, { n: 3 }, { id: one }),
-    ),
-  )
-  expect(await countRows(sql, t.schema)).toMatchObject({ jobs: 8 })
-  await sql.query('commit')
-  const results = (await Promise.all(waiting)).flat()
-  expect(results.map(({ outcome }) => outcome)).toEqual(results.map(() => 'kept'))
-})
+test(
+  'jobs with other ids do not wait for an open transaction, alone or in bulk, however many others wait',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const { mill, sql } = t
+    const [id, ...others] = Array.from({ length: 8 }, () => createId(NOON))
+    if (id === undefined) throw new Error('no id')
+    await sql.query('begin')
+    await mill.in(sql).enqueue(greet, { n: 1 }, { id })
+    const bulk = (one: string) => mill.enqueueMany(greet, [{ n: 2 }], { id: one })
+    const waiting = [
+      mill.enqueue(greet, { n: 2 }, { id }),
+      ...Array.from({ length: 6 }, () => bulk(id)),
+    ]
+    await Promise.all(
+      others.map((one, index) =>
+        index % 2 === 0 ? bulk(one) : mill.enqueue(greet, { n: 3 }, { id: one }),
+      ),
+    )
+    expect(await countRows(sql, t.schema)).toMatchObject({ jobs: 8 })
+    await sql.query('commit')
+    const results = (await Promise.all(waiting)).flat()
+    expect(results.map(({ outcome }) => outcome)).toEqual(results.map(() => 'kept'))
+  },
+)
 
 test('an id whose transaction was rolled back can be used again', async () => {
   await using t = await setup()

@@ -32,7 +32,7 @@ test('a wait for a job that has ended resolves at once, with its result', async 
   expect(statements.count('ended_jobs')).toBe(0)
 })
 
-test('a notification ends the wait: no clock has to move', async () => {
+test('a notification ends the wait: no clock has to move', { tags: ['slow'] }, async () => {
   await using bench = await manualSetup()
   const { mill, schema } = bench
   const runs = gate()
@@ -77,30 +77,34 @@ test.each([{ wake: 'listen' }, { wake: 'poll' }] as const)(
   },
 )
 
-test('all waits of one client are checked in one statement, less and less often', async () => {
-  await using bench = await manualSetup({ wake: 'poll' })
-  const { mill, schema, clock } = bench
-  const jobs = await mill.enqueueMany(
-    add,
-    Array.from({ length: 100 }, () => [1]),
-  )
-  const others = clock.timers
-  using statements = watchStatements(schema)
-  const waits = jobs.map(({ id }) => mill.jobs.wait(id))
-  await until(() => statements.count('get_job') === 100)
-  await statements.quiet()
-  const before = statements.count('ended_jobs')
-  expect(before).toBeLessThan(100)
-  for (const pause of [1_000, 1_000, 1_000]) {
-    await until(() => clock.timers === others + 1)
-    clock.advance(pause)
-    await statements.quiet(50)
-  }
-  expect(statements.count('ended_jobs') - before).toBeLessThanOrEqual(6)
-  await mill.jobs.cancel(jobs.map(({ id }) => id))
-  clock.advance(1_000)
-  expect(await Promise.all(waits)).toHaveLength(100)
-})
+test(
+  'all waits of one client are checked in one statement, less and less often',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await manualSetup({ wake: 'poll' })
+    const { mill, schema, clock } = bench
+    const jobs = await mill.enqueueMany(
+      add,
+      Array.from({ length: 100 }, () => [1]),
+    )
+    const others = clock.timers
+    using statements = watchStatements(schema)
+    const waits = jobs.map(({ id }) => mill.jobs.wait(id))
+    await until(() => statements.count('get_job') === 100)
+    await statements.quiet()
+    const before = statements.count('ended_jobs')
+    expect(before).toBeLessThan(100)
+    for (const pause of [1_000, 1_000, 1_000]) {
+      await until(() => clock.timers === others + 1)
+      clock.advance(pause)
+      await statements.quiet(50)
+    }
+    expect(statements.count('ended_jobs') - before).toBeLessThanOrEqual(6)
+    await mill.jobs.cancel(jobs.map(({ id }) => id))
+    clock.advance(1_000)
+    expect(await Promise.all(waits)).toHaveLength(100)
+  },
+)
 
 test('a wait rejects after its timeout, and the job continues', async () => {
   await using bench = await manualSetup()

@@ -135,7 +135,7 @@ test("with overlap: 'skip' a schedule fires again only when its last job has end
   ])
 })
 
-test('more due schedules than one query returns are all fired', async () => {
+test('more due schedules than one query returns are all fired', { tags: ['slow'] }, async () => {
   await using t = await manualSetup()
   for (let each = 0; each < 130; each += 1) {
     await t.mill.schedule(`schedule ${each}`, { cron: '0 13 * * *', kind: report, input })

@@ -226,24 +226,28 @@ test(
   },
 )
 
-test('a hundred schedules with a locked key do not keep others from firing', async () => {
-  await using t = await manualSetup()
-  const sum = defineJob('sum', { input, dedup: { key: 'k', scope: 'live' } })
-  const plain = defineJob('plain')
-  const names = Array.from({ length: 110 }, (_, index) => `keyed ${index}`)
-  for (const name of names) {
-    await t.mill.schedule(name, { every: '1m', kind: sum, input: { n: 1 } })
-  }
-  await t.mill.schedule('s', { every: '1m', kind: plain })
-  const held = await t.session()
-  await held.query('begin')
-  await t.mill.in(held).enqueue(sum, { n: 0 })
-  const worker = await startUnrelatedWorker(t.mill)
-  t.clock.advance(MINUTE)
-  await until(async () => (await boundariesOf(t.mill, 's')).length === 1)
-  await held.query('rollback')
-  await worker.stop()
-})
+test(
+  'a hundred schedules with a locked key do not keep others from firing',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const sum = defineJob('sum', { input, dedup: { key: 'k', scope: 'live' } })
+    const plain = defineJob('plain')
+    const names = Array.from({ length: 110 }, (_, index) => `keyed ${index}`)
+    for (const name of names) {
+      await t.mill.schedule(name, { every: '1m', kind: sum, input: { n: 1 } })
+    }
+    await t.mill.schedule('s', { every: '1m', kind: plain })
+    const held = await t.session()
+    await held.query('begin')
+    await t.mill.in(held).enqueue(sum, { n: 0 })
+    const worker = await startUnrelatedWorker(t.mill)
+    t.clock.advance(MINUTE)
+    await until(async () => (await boundariesOf(t.mill, 's')).length === 1)
+    await held.query('rollback')
+    await worker.stop()
+  },
+)
 
 test.each([{}, { dedup: 'k' }])(
   'with a clock that may be two hours ahead no fire is early, and none is missed: %j',

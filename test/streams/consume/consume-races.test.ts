@@ -10,51 +10,55 @@ import { proxyTo } from '../../support/proxy.ts'
 import { numbered, orders, range, takeUntil } from '../../support/streams.ts'
 import { until } from '../../support/until.ts'
 
-test('if a consumer stalls in a batch and another takes over, its commit is rejected, and each event has its effect once', async () => {
-  await using bench = await manualSetup()
-  const { mill, clock } = bench
-  const seen = await projection(bench)
-  await mill.publishMany(orders, numbered(1, 5))
-  const stop = new AbortController()
-  using stalled = gate()
-  let isStalling = true
-  const first = mill.consume(
-    orders,
-    { as: 'a', lease: '1s', signal: stop.signal },
-    async (events, tx) => {
-      await seen.write(tx, events, 'first')
-      if (isStalling) await stalled.enter('written')
-    },
-  )
-  await until(() => stalled.now === 1)
-  // As another process would do it. The first consumer notices it at the end of its batch.
-  await bench.sql.query(
-    `update consumers set token = token + 1, holder = 'another', lease_ends_at = to_timestamp($1::float8 / 1000) + interval '1 hour'`,
-    [clock.now()],
-  )
-  await bench.sql.query(
-    `insert into seen (event, by) select n, 'another' from generate_series(1, 5) n`,
-  )
-  await bench.sql.query(`update consumers set saved_offset = 5`)
-  isStalling = false
-  stalled.open()
-  // It is a standby again, and continues after the events of the other.
-  await until(async () => {
-    const { rows } = await bench.sql.query(
-      `select from pg_stat_activity where state = 'idle in transaction' and datname = current_database()`,
+test(
+  'if a consumer stalls in a batch and another takes over, its commit is rejected, and each event has its effect once',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await manualSetup()
+    const { mill, clock } = bench
+    const seen = await projection(bench)
+    await mill.publishMany(orders, numbered(1, 5))
+    const stop = new AbortController()
+    using stalled = gate()
+    let isStalling = true
+    const first = mill.consume(
+      orders,
+      { as: 'a', lease: '1s', signal: stop.signal },
+      async (events, tx) => {
+        await seen.write(tx, events, 'first')
+        if (isStalling) await stalled.enter('written')
+      },
     )
-    return rows.length === 0
-  })
-  await bench.sql.query('update consumers set holder = null, lease_ends_at = null')
-  await mill.publishMany(orders, numbered(6, 7))
-  await until(async () => {
-    clock.advance(1_000)
-    return (await seen.events()).length === 7
-  })
-  stop.abort()
-  await first
-  expect(await seen.events()).toEqual(range(1, 7))
-})
+    await until(() => stalled.now === 1)
+    // As another process would do it. The first consumer notices it at the end of its batch.
+    await bench.sql.query(
+      `update consumers set token = token + 1, holder = 'another', lease_ends_at = to_timestamp($1::float8 / 1000) + interval '1 hour'`,
+      [clock.now()],
+    )
+    await bench.sql.query(
+      `insert into seen (event, by) select n, 'another' from generate_series(1, 5) n`,
+    )
+    await bench.sql.query(`update consumers set saved_offset = 5`)
+    isStalling = false
+    stalled.open()
+    // It is a standby again, and continues after the events of the other.
+    await until(async () => {
+      const { rows } = await bench.sql.query(
+        `select from pg_stat_activity where state = 'idle in transaction' and datname = current_database()`,
+      )
+      return rows.length === 0
+    })
+    await bench.sql.query('update consumers set holder = null, lease_ends_at = null')
+    await mill.publishMany(orders, numbered(6, 7))
+    await until(async () => {
+      clock.advance(1_000)
+      return (await seen.events()).length === 7
+    })
+    stop.abort()
+    await first
+    expect(await seen.events()).toEqual(range(1, 7))
+  },
+)
 
 test('if the offset cannot be saved, LeaseLostError is thrown inside the transaction of the caller’s library', async () => {
   await using bench = await setup()

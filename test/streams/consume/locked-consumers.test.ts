@@ -44,24 +44,28 @@ test(
   },
 )
 
-test('saving an offset that an open transaction has locked does not delay other names', async () => {
-  await using t = await setup()
-  const { mill } = t
-  await mill.publishMany(orders, numbered(1, 9))
-  await mill.streams.read(orders)
-  const held = await t.session()
-  await held.query('begin')
-  await mill.in(held).saveOffset(orders, 'a', 4)
-  const waiting = mill.saveOffset(orders, 'a', 7)
-  await untilBlocked(t.sql)
-  await mill.saveOffset(orders, 'b', 5)
-  await held.query('commit')
-  await waiting
-  expect(await mill.streams.consumers(orders)).toMatchObject([
-    { as: 'a', offset: 7 },
-    { as: 'b', offset: 5 },
-  ])
-})
+test(
+  'saving an offset that an open transaction has locked does not delay other names',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const { mill } = t
+    await mill.publishMany(orders, numbered(1, 9))
+    await mill.streams.read(orders)
+    const held = await t.session()
+    await held.query('begin')
+    await mill.in(held).saveOffset(orders, 'a', 4)
+    const waiting = mill.saveOffset(orders, 'a', 7)
+    await untilBlocked(t.sql)
+    await mill.saveOffset(orders, 'b', 5)
+    await held.query('commit')
+    await waiting
+    expect(await mill.streams.consumers(orders)).toMatchObject([
+      { as: 'a', offset: 7 },
+      { as: 'b', offset: 5 },
+    ])
+  },
+)
 
 test(
   'an offset that is being saved when the client closes is saved',

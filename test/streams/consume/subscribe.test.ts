@@ -178,7 +178,7 @@ test('consumers with different names each get every event', async () => {
   expect((await mill.streams.consumers(orders)).map(({ as }) => as)).toEqual([' a', 'A', 'a', 'a '])
 })
 
-test('without notifications a poll finds published events', async () => {
+test('without notifications a poll finds published events', { tags: ['slow'] }, async () => {
   await using bench = await setup({ wake: 'poll' })
   const { mill } = bench
   const taking = takeUntil(mill.subscribe(orders, { as: 'a' }), 1)

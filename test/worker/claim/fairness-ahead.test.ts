@@ -35,28 +35,32 @@ test(
   },
 )
 
-test('a queue gets its turn beside one whose priorities take turns', async () => {
-  await using bench = await setup()
-  const { mill } = bench
-  const [many, few] = [6_000, 300]
-  await mill.enqueueMany(visit, inputs(many, 0), { queue: 'long', priority: 0 })
-  await mill.enqueueMany(visit, inputs(many, 0), { queue: 'long', priority: 9 })
-  await mill.enqueueMany(visit, inputs(few, 1), { queue: 'short' })
-  let started = 0
-  let short = 0
-  let lastShortPosition = 0
-  const worker = mill.worker({ queues: ['long', 'short'] }).handle(visit, async (value) => {
-    started += 1
-    short += value
-    if (value === 1) lastShortPosition = started
-    await sleep(1)
-  })
-  await worker.start()
-  await until(() => short === few || started > many)
-  await worker.stop()
-  expect(short).toBe(few)
-  expect(lastShortPosition).toBeLessThan(many / 2)
-})
+test(
+  'a queue gets its turn beside one whose priorities take turns',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await setup()
+    const { mill } = bench
+    const [many, few] = [6_000, 300]
+    await mill.enqueueMany(visit, inputs(many, 0), { queue: 'long', priority: 0 })
+    await mill.enqueueMany(visit, inputs(many, 0), { queue: 'long', priority: 9 })
+    await mill.enqueueMany(visit, inputs(few, 1), { queue: 'short' })
+    let started = 0
+    let short = 0
+    let lastShortPosition = 0
+    const worker = mill.worker({ queues: ['long', 'short'] }).handle(visit, async (value) => {
+      started += 1
+      short += value
+      if (value === 1) lastShortPosition = started
+      await sleep(1)
+    })
+    await worker.start()
+    await until(() => short === few || started > many)
+    await worker.stop()
+    expect(short).toBe(few)
+    expect(lastShortPosition).toBeLessThan(many / 2)
+  },
+)
 
 function inputs(count: number, value: number): number[] {
   return Array.from({ length: count }, () => value)

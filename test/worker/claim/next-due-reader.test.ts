@@ -32,7 +32,7 @@ test(
   },
 )
 
-test('that statement finds a resumed queue and a new schedule', async () => {
+test('that statement finds a resumed queue and a new schedule', { tags: ['slow'] }, async () => {
   await using t = await manualSetup({ wake: 'poll' })
   await using other = await setup({ wake: 'poll', schema: t.schema })
   using sent = watchStatements(t.schema)

@@ -36,34 +36,38 @@ test('a sleeping worker wakes for a new job long before its next poll', async ()
   await until(() => bench.started.includes('second'), { ms: 10_000 })
 })
 
-test('a worker wakes at the earliest due time of its queues, not before', async () => {
-  await using bench = await manualSetup()
-  const { mill, clock } = bench
-  const started: string[] = []
-  const worker = mill.worker({ queues: ['a', 'b'] }).handle(visit, (name) => {
-    started.push(name)
-  })
-  await mill.enqueue(visit, 'later', { queue: 'a', delay: '20s' })
-  await mill.enqueue(visit, 'sooner', { queue: 'b', delay: '10s' })
-  using statements = watchStatements(bench.schema)
-  await worker.start()
-  await until(() => isListening(bench))
-  // Many claims in one millisecond do not run ahead of the clock.
-  for (const count of [1, 2, 3, 4, 5]) {
-    await mill.enqueue(visit, 'at once', { queue: 'a' })
-    await until(() => started.length === count)
-  }
-  await statements.quiet()
-  clock.advance(9_999)
-  await statements.quiet()
-  expect(started).toHaveLength(5)
-  clock.advance(1)
-  await until(() => started.length === 6)
-  await statements.quiet()
-  clock.advance(10_000)
-  await until(() => started.length === 7)
-  expect(started.slice(5)).toEqual(['sooner', 'later'])
-})
+test(
+  'a worker wakes at the earliest due time of its queues, not before',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await manualSetup()
+    const { mill, clock } = bench
+    const started: string[] = []
+    const worker = mill.worker({ queues: ['a', 'b'] }).handle(visit, (name) => {
+      started.push(name)
+    })
+    await mill.enqueue(visit, 'later', { queue: 'a', delay: '20s' })
+    await mill.enqueue(visit, 'sooner', { queue: 'b', delay: '10s' })
+    using statements = watchStatements(bench.schema)
+    await worker.start()
+    await until(() => isListening(bench))
+    // Many claims in one millisecond do not run ahead of the clock.
+    for (const count of [1, 2, 3, 4, 5]) {
+      await mill.enqueue(visit, 'at once', { queue: 'a' })
+      await until(() => started.length === count)
+    }
+    await statements.quiet()
+    clock.advance(9_999)
+    await statements.quiet()
+    expect(started).toHaveLength(5)
+    clock.advance(1)
+    await until(() => started.length === 6)
+    await statements.quiet()
+    clock.advance(10_000)
+    await until(() => started.length === 7)
+    expect(started.slice(5)).toEqual(['sooner', 'later'])
+  },
+)
 
 test(
   'a job that is due later than a timer can wait does not make the worker spin',

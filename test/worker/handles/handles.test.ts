@@ -191,19 +191,23 @@ test('with strict every method returns false after the end of the lease', async 
   expect(await countRows(sql, schema)).toEqual({ jobs: 6, ready: 0, leases: 5, finished: 1 })
 })
 
-test('a claimed job that is never settled is recovered as a failure, and a later settlement returns false', async () => {
-  await using t = await setup()
-  const { mill, sql, schema } = t
-  const { id } = await mill.enqueue(ping, undefined, { retry: { failures: 5, backoff: 'fixed' } })
-  const [handle] = await mill.claim({ kinds: [ping], lease: '100ms' })
-  const worker = mill.worker({ queues: ['elsewhere'] }).handle(ping, () => undefined)
-  await worker.start()
-  await until(async () => (await mill.jobs.get(id))?.state === 'pending')
-  expect(await handle?.complete()).toBe(false)
-  const [entry] = await collect(mill.jobs.journal(id))
-  expect(entry).toMatchObject({ outcome: 'stale-recovered', recoveredBy: worker.id, failures: 1 })
-  await assertEachJobInOneTable(sql, schema)
-})
+test(
+  'a claimed job that is never settled is recovered as a failure, and a later settlement returns false',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const { mill, sql, schema } = t
+    const { id } = await mill.enqueue(ping, undefined, { retry: { failures: 5, backoff: 'fixed' } })
+    const [handle] = await mill.claim({ kinds: [ping], lease: '100ms' })
+    const worker = mill.worker({ queues: ['elsewhere'] }).handle(ping, () => undefined)
+    await worker.start()
+    await until(async () => (await mill.jobs.get(id))?.state === 'pending')
+    expect(await handle?.complete()).toBe(false)
+    const [entry] = await collect(mill.jobs.journal(id))
+    expect(entry).toMatchObject({ outcome: 'stale-recovered', recoveredBy: worker.id, failures: 1 })
+    await assertEachJobInOneTable(sql, schema)
+  },
+)
 
 test('a pause with a carry that JSON cannot hold settles nothing, a result that it cannot hold completes the job without it', async () => {
   await using t = await setup()

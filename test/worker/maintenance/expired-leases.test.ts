@@ -24,6 +24,7 @@ test.each([
   { name: 'two such jobs', scene: { ...usual, poisons: 2 } },
 ])(
   'a job that kills its process ends dead, and none of those that ran beside it: $name',
+  { tags: ['slow'] },
   ({ scene }) => {
     for (let seed = 1; seed <= SEEDS; seed += 1) {
       const { crashes, poisonsDead, innocentsDead } = simulateCrashes({ ...scene, seed })

@@ -64,31 +64,35 @@ test('with jitter each delay is determined by its job and number of failures, in
   )
 })
 
-test('a job is not run before it is due again, not even by a millisecond', async () => {
-  await using bench = await manualSetup()
-  const { mill, clock } = bench
-  const kind = defineJob('fails', {
-    retry: { failures: 3, backoff: { type: 'fixed', base: '5s', jitter: 0 } },
-  })
-  let runs = 0
-  const worker = mill.worker().handle(kind, () => {
-    runs += 1
-    throw new Error('no')
-  })
-  using statements = watchStatements(bench.schema)
-  const { id } = await mill.enqueue(kind)
-  await worker.start()
-  for (const failures of [1, 2]) {
-    await until(async () => (await mill.jobs.get(id))?.failures === failures)
-    clock.advance(4_999)
-    await statements.quiet()
-    expect(runs).toBe(failures)
-    clock.advance(1)
-  }
-  await until(async () => (await mill.jobs.get(id))?.state === 'dead')
-  expect(runs).toBe(3)
-  expect(clock.now()).toBe(NOON + 10_000)
-})
+test(
+  'a job is not run before it is due again, not even by a millisecond',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await manualSetup()
+    const { mill, clock } = bench
+    const kind = defineJob('fails', {
+      retry: { failures: 3, backoff: { type: 'fixed', base: '5s', jitter: 0 } },
+    })
+    let runs = 0
+    const worker = mill.worker().handle(kind, () => {
+      runs += 1
+      throw new Error('no')
+    })
+    using statements = watchStatements(bench.schema)
+    const { id } = await mill.enqueue(kind)
+    await worker.start()
+    for (const failures of [1, 2]) {
+      await until(async () => (await mill.jobs.get(id))?.failures === failures)
+      clock.advance(4_999)
+      await statements.quiet()
+      expect(runs).toBe(failures)
+      clock.advance(1)
+    }
+    await until(async () => (await mill.jobs.get(id))?.state === 'dead')
+    expect(runs).toBe(3)
+    expect(clock.now()).toBe(NOON + 10_000)
+  },
+)
 
 test('a handler that keeps requesting retries ends at the limit of failures', async () => {
   await using bench = await manualSetup()

@@ -21,7 +21,7 @@ const factsOf = ({ failureLimit, isLastAttempt, createdAt, dueAt, priority, dedu
   dedupKey,
 })
 
-test('a run knows the facts of its job', async () => {
+test('a run knows the facts of its job', { tags: ['slow'] }, async () => {
   await using mill = await testMill({ database: await databaseOfFile() })
   const createdAt = mill.now
   const after = (ms: number) => new Date(createdAt.getTime() + ms)

@@ -118,27 +118,31 @@ const COMMITTING = `
   select from pg_stat_activity
   where datname = current_database() and application_name = 'millrace transaction' and query = 'commit' and state = 'active'`
 
-test('a worker stops although a transaction is on a dead connection', async () => {
-  await using proxy = await proxyTo(await databaseOfFile())
-  await using bench = await setup({ database: proxy.url })
-  const { mill } = bench
-  const longLease = defineJob('patient', { input: typed<string>(), lease: '10m' })
-  let isDead = false
-  const worker = mill.worker().handle(longLease, (_input, run) =>
-    run.transaction(async (tx) => {
-      const sent = await sendOnDeadConnection(proxy, () => tx.query('select 1'))
-      isDead = true
-      await Promise.all(sent)
-    }),
-  )
-  await mill.enqueue(longLease, 'x')
-  await worker.start()
-  await until(() => isDead)
-  const startedAt = performance.now()
-  await worker.stop({ grace: 0 })
-  await mill.close()
-  expect(performance.now() - startedAt).toBeLessThan(15_000)
-})
+test(
+  'a worker stops although a transaction is on a dead connection',
+  { tags: ['slow'] },
+  async () => {
+    await using proxy = await proxyTo(await databaseOfFile())
+    await using bench = await setup({ database: proxy.url })
+    const { mill } = bench
+    const longLease = defineJob('patient', { input: typed<string>(), lease: '10m' })
+    let isDead = false
+    const worker = mill.worker().handle(longLease, (_input, run) =>
+      run.transaction(async (tx) => {
+        const sent = await sendOnDeadConnection(proxy, () => tx.query('select 1'))
+        isDead = true
+        await Promise.all(sent)
+      }),
+    )
+    await mill.enqueue(longLease, 'x')
+    await worker.start()
+    await until(() => isDead)
+    const startedAt = performance.now()
+    await worker.stop({ grace: 0 })
+    await mill.close()
+    expect(performance.now() - startedAt).toBeLessThan(15_000)
+  },
+)
 
 test('a consumer with a batch on a dead connection continues', { tags: ['slow'] }, async () => {
   await using proxy = await proxyTo(await databaseOfFile())
