@@ -1,0 +1,62 @@
+// Builds the site into build/site, and fails on a dead link or a page that docs/index.md lacks.
+//   --serve  serves the result afterwards
+//   --check  only checks the Markdown, which is much faster than a build
+import { rmSync } from 'node:fs'
+import { relative } from 'node:path'
+import { parseArgs } from 'node:util'
+import { build, createMarkdownRenderer, serve } from 'vitepress'
+import { writeApi } from './api/index.mjs'
+import { base, list, outputFolder, pagesFolder, read, repository, siteFolder } from './files.mjs'
+import { findDeadLinks } from './links.mjs'
+import { markdown } from './markdown.mjs'
+import { unlistedPages } from './navigation.mjs'
+import { writePages } from './pages.mjs'
+
+const { values: flags } = parseArgs({
+  options: { serve: { type: 'boolean' }, check: { type: 'boolean' } },
+})
+
+rmSync(pagesFolder, { recursive: true, force: true })
+const sources = writePages()
+await writeApi()
+
+const problems = new Set([
+  ...unlistedPages().map((path) => `${path}: not listed in docs/index.md`),
+  ...findDeadLinks(flags.check ? await renderPages() : await buildPages()).map(
+    ({ page, target, problem }) =>
+      `${sources.get(page.replace(/\.html$/, '.md')) ?? page}: ${target} (${problem})`,
+  ),
+])
+if (problems.size > 0) {
+  console.error(`\n${[...problems].join('\n')}\n\nProblems in the documentation: ${problems.size}`)
+  process.exitCode = 1
+} else console.log('\nNo dead links.')
+
+if (!flags.check) {
+  console.log(`The site is in ${relative(repository, outputFolder)}.`)
+  if (flags.serve) await serve({ root: siteFolder })
+  else console.log('To view it, run: npm run docs:serve')
+}
+
+async function buildPages() {
+  await build(siteFolder)
+  return new Map(
+    list(outputFolder).map((path) => [
+      path,
+      path.endsWith('.html') ? read(path, outputFolder) : '',
+    ]),
+  )
+}
+
+async function renderPages() {
+  const md = await createMarkdownRenderer(pagesFolder, { ...markdown, highlight: () => '' }, base)
+  return new Map(
+    list(pagesFolder).map((path) => [
+      path.replace(/\.md$/, '.html'),
+      // Only a build adds the base to the paths of images.
+      path.endsWith('.md')
+        ? md.render(read(path, pagesFolder)).replaceAll('<img src="/', `<img src="${base}`)
+        : '',
+    ]),
+  )
+}
