@@ -11,11 +11,16 @@ const pathOf = (path: string): string => fileURLToPath(new URL(`../../${path}`, 
 const ALERTS = pathOf('docs/alerts/millrace.yaml')
 const GRAFANA = pathOf('docs/grafana/millrace.json')
 const GUIDE = pathOf('docs/guide/metrics-and-alerts.md')
+const REFERENCE = pathOf('docs/reference/metrics.md')
 
-test.skipIf(!hasPromtool)('the alert rules are valid, and fire when they should', () => {
-  expect(promtool(['check', 'rules', ALERTS])).toMatch(/SUCCESS: [1-9]/)
-  expect(promtool(['test', 'rules', pathOf('test/metrics/alerts.yaml')])).toMatch(/SUCCESS\s*$/)
-})
+test.skipIf(!hasPromtool)(
+  'the alert rules are valid, and fire when they should',
+  { tags: ['slow'] },
+  () => {
+    expect(promtool(['check', 'rules', ALERTS])).toMatch(/SUCCESS: [1-9]/)
+    expect(promtool(['test', 'rules', pathOf('test/metrics/alerts.yaml')])).toMatch(/SUCCESS\s*$/)
+  },
+)
 
 test.skipIf(!hasPromtool)('the queries of the Grafana dashboard are valid', () => {
   const queries = [...readFileSync(GRAFANA, 'utf8').matchAll(/"expr": (".*")/g)].map(
@@ -32,13 +37,13 @@ test.skipIf(!hasPromtool)('the queries of the Grafana dashboard are valid', () =
   }
 })
 
-test('alerts, panels and the guide name metrics that exist, and the guide names all', async () => {
+test('alerts, panels and the guide name metrics that exist, and the reference names all', async () => {
   await using t = await manualSetup()
   const text = await metrics(t.mill).text()
   const known = [...text.matchAll(/^# TYPE (\w+)/gm)].map(([, name]) => name)
-  for (const path of [ALERTS, GRAFANA, GUIDE])
+  for (const path of [ALERTS, GRAFANA, GUIDE, REFERENCE])
     expect(known).toEqual(expect.arrayContaining([...namedIn(path)]))
-  expect(new Set(namedIn(GUIDE))).toEqual(new Set(known))
+  expect(new Set(namedIn(REFERENCE))).toEqual(new Set(known))
 })
 
 function namedIn(path: string): readonly string[] {
