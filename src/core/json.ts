@@ -32,7 +32,12 @@ export type JsonSafe<T> = unknown extends T
     ? T
     : T extends NotJson
       ? never
-      : { [Key in keyof T]: JsonSafe<T[Key]> }
+      : IsError<T> extends true
+        ? never
+        : { [Key in keyof T]: JsonSafe<T[Key]> }
+
+// `T extends Error` alone would also match the fields of a contact form: a name and a message.
+type IsError<T> = T extends Error ? (keyof Error extends keyof T ? true : false) : false
 
 /**
  * A compile-time check that `T` can be stored as JSON. Intersect it with the type of a parameter:
@@ -162,7 +167,6 @@ type NotJson =
   | Uint8Array
   | URL
   | RegExp
-  | Error
   | PromiseLike<unknown>
 
 /**
