@@ -29,24 +29,17 @@ export function findUndocumented(folder) {
     const { name, path } = declaration
     const source = readFileSync(path, 'utf8')
     const { program, comments } = parseSync(path, source)
-    /** @type {Part[]} */
-    const parts = []
-    for (const statement of program.body) {
+    const statements = program.body.flatMap((statement) => {
       const node = statement.type === 'ExportNamedDeclaration' ? statement.declaration : statement
-      if (node === null || nameOf(node) !== name) continue
-      if (exported.has(declaration)) parts.push({ name, start: statement.start })
-      for (const member of membersOf(node)) {
-        const isMethod =
-          (member.type === 'TSMethodSignature' || member.type === 'MethodDefinition') &&
-          member.kind !== 'constructor'
-        if (!('key' in member) || !(isMethod || name.endsWith('Options'))) continue
-        const key = source.slice(member.key.start, member.key.end)
-        parts.push({ name: `${name}.${key}`, start: member.start })
-      }
-      for (const base of basesOf(node)) {
-        const found = findDeclaration(path, { name: base })
-        if (found?.path.endsWith('.d.ts') === true) pending.add(found)
-      }
+      return node !== null && nameOf(node) === name ? [{ node, start: statement.start }] : []
+    })
+    const parts = statements.flatMap(({ node, start }) => [
+      ...(exported.has(declaration) ? [{ name, start }] : []),
+      ...memberParts(node, name, source),
+    ])
+    for (const base of statements.flatMap(({ node }) => basesOf(node))) {
+      const found = findDeclaration(path, { name: base })
+      if (found?.path.endsWith('.d.ts') === true) pending.add(found)
     }
     for (const part of parts) {
       const above = comments.findLast(({ end }) => end <= part.start)
@@ -60,6 +53,23 @@ export function findUndocumented(folder) {
 
 /** A doc comment with text before its first tag. */
 const HAS_SUMMARY = /^\/\*\*[\s*]*[^\s*@/]/
+
+/**
+ * @param {ESTree.Node} node
+ * @param {string} name
+ * @param {string} source
+ * @returns {Part[]} The members that need a comment.
+ */
+function memberParts(node, name, source) {
+  return membersOf(node).flatMap((member) => {
+    const isMethod =
+      (member.type === 'TSMethodSignature' || member.type === 'MethodDefinition') &&
+      member.kind !== 'constructor'
+    if (!('key' in member) || !(isMethod || name.endsWith('Options'))) return []
+    const key = source.slice(member.key.start, member.key.end)
+    return [{ name: `${name}.${key}`, start: member.start }]
+  })
+}
 
 /**
  * @param {Part} part

@@ -102,7 +102,7 @@ export interface Mill extends Producer, LockVerbs, AsyncDisposable {
    *
    * @example
    * ```ts
-   * await mill.schedule('report', { cron: '0 6 * * MON-FRI', timezone: 'Europe/Berlin', kind: report })
+   * await mill.schedule('report', { cron: '0 6 * * MON', timezone: 'Europe/Berlin', kind: report })
    * await mill.schedule('sweep', { every: '10m', kind: sweep, input: { max: 500 }, overlap: 'skip' })
    * ```
    */
