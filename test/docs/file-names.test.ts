@@ -4,16 +4,17 @@ import { expect, test } from 'vitest'
 
 const root = fileURLToPath(new URL('../../', import.meta.url))
 
-test.each(['ARCHITECTURE.md', 'CONTRIBUTING.md', 'docs/contributing/writing-statements.md'])(
-  'every file that %s names by its path exists',
-  (page) => {
-    const text = readFileSync(`${root}${page}`, 'utf8')
-    const paths = [...text.matchAll(/`((?:[\w-]+\/)+[\w.-]+\.(?:ts|mjs))`/g)].map(
-      ([, path = '']) => path,
-    )
-    expect(paths).not.toEqual([])
-    const exists = (path: string) =>
-      ['', 'src/'].some((from) => existsSync(`${root}${from}${path}`))
-    expect(paths.filter((path) => !exists(path))).toEqual([])
-  },
-)
+test.each([
+  'ARCHITECTURE.md',
+  'CONTRIBUTING.md',
+  'docs/contributing/writing-statements.md',
+  'docs/contributing/long-tests.md',
+])('every file that %s names by its path exists', (page) => {
+  const text = readFileSync(`${root}${page}`, 'utf8')
+  const paths = [...text.matchAll(/`((?:[\w-]+\/)+[\w.-]+\.(?:ts|mjs))`/g)].map(
+    ([, path = '']) => path,
+  )
+  expect(paths).not.toEqual([])
+  const exists = (path: string) => ['', 'src/'].some((from) => existsSync(`${root}${from}${path}`))
+  expect(paths.filter((path) => !exists(path))).toEqual([])
+})
