@@ -45,8 +45,8 @@ test('the tests on the page about testing pass, with the saga of the recipes', (
 
   const { status, stdout, stderr } = node(join(root, 'node_modules/vitest/vitest.mjs'), 'run')
 
-  expect(status, stdout + stderr).toBe(0)
-  expect(stdout).toContain('5 passed (5)')
+  expect(stdout + stderr).toContain('5 passed (5)')
+  expect(status).toBe(0)
 })
 
 test('the workflow that kills its process continues as the page shows', () => {
