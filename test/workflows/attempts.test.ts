@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest'
 import { defineHandlers, defineJob, RetryIn, StepFailedError } from 'millrace'
-import type { Run } from 'millrace'
+import type { Run, StepAttempt } from 'millrace'
 import { testMill } from 'millrace/testing'
 import { databaseOfFile } from '../support/file-database.ts'
 import { gate } from '../support/gate.ts'
@@ -269,6 +269,19 @@ test('a function with a default for its second parameter still compiles, and get
     run.step('charge', (_key: string, cents: number = 500) => cents),
   )
   expect(await endOf(t, id)).toBe(500)
+})
+
+test.each([
+  ['destructures', (_key: string, { signal }: StepAttempt) => signal.aborted],
+  ['reads', (_key: string, context: StepAttempt) => context.attempt > 1],
+])('a step without options that %s its second argument fails with the fix', async (_how, fn) => {
+  await using mill = await testMill({ database: await databaseOfFile() })
+  const order = defineJob('order', { retry: { failures: 1 } })
+  const { id } = await mill.enqueue(order)
+  await mill.drain(defineHandlers().handle(order, (_input, run) => run.step('ship', fn)))
+  expect(await mill.jobs.get(id)).toMatchObject({
+    error: { message: expect.stringContaining('Set one of these options, or use run.signal') },
+  })
 })
 
 test('a handler can compensate although its results have reached the limit', async () => {

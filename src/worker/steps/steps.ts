@@ -4,6 +4,7 @@ import { InvalidOptionError, describeValue } from '../../errors.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'
 import { ATTEMPT_OPTIONS, readAttemptOptions } from '../../jobs/define/step-options.ts'
 import type { AttemptSettings } from '../../jobs/define/step-options.ts'
+import { isInstance } from '../is-instance.ts'
 import { startAttempts, withTimeout } from './attempts.ts'
 import type { Attempt, Attempts, StepErrorValue } from './attempts.ts'
 import type { Slot } from './outcome-queue.ts'
@@ -32,7 +33,7 @@ export function prepareStep(workflow: Workflow, [name, fn, options]: readonly un
         hasOptions ? [key, createAttemptContext(workflow, attempt)] : [key],
       )
     } catch (error) {
-      return { error }
+      return { error: hasOptions ? error : explainMissingAttempt(step, fn, error) }
     }
     // If the result cannot be stored, the job is dead. The handler must not compensate a step that succeeded.
     await recorder.record(step, attempt.row, completed(workflow, step, result))
@@ -184,6 +185,17 @@ function wrapStepFunction(
       )
     return host.services.traceStep?.({ name, attempt: attempt.number }, call) ?? call()
   }
+}
+
+/** The types cannot show whether the kind has options for steps, so this mistake compiles. */
+function explainMissingAttempt({ name }: Step, fn: unknown, error: unknown): unknown {
+  if (typeof fn !== 'function' || fn.length < 2 || !isInstance(error, TypeError)) return error
+  if (!/\b(?:signal|attempt)\b/.test(error.message) || !error.message.includes('undefined'))
+    return error
+  return new TypeError(
+    `The step ${describeValue(name)} has no retry or timeout, so its function gets no second argument. Set one of these options, or use run.signal.`,
+    { cause: error },
+  )
 }
 
 function createAttemptContext({ host }: Workflow, { number, timeout }: Attempt): StepAttempt {
