@@ -1,4 +1,4 @@
-// A function in the form of AWS Lambda. It only enqueues; a worker elsewhere runs the jobs.
+// An AWS Lambda handler. It only enqueues jobs; a separate worker runs them.
 import { defineJob, open } from 'millrace'
 import type { Mill } from 'millrace'
 import { z } from 'zod'
