@@ -13,13 +13,11 @@ beforeAll(async () => {
 
 afterAll(() => database.drop())
 
-const SLOW = { timeout: 90_000 }
 const TINY = ['--jobs', '40', '--concurrency', '3']
 
 test(
   'the benchmark measures every phase in a temporary schema, and drops it at the end',
   { tags: ['slow'] },
-  SLOW,
   async () => {
     const { code, out, err } = await millrace(['bench', '-d', database.url, '--json', ...TINY])
 
@@ -61,7 +59,6 @@ interface Report {
 test(
   'without --json the benchmark prints a table and where it measured',
   { tags: ['slow'] },
-  SLOW,
   async () => {
     const env = { DATABASE_URL: withPassword(database.url), MILLRACE_SCHEMA: 'millrace' }
 
@@ -76,7 +73,6 @@ test(
   },
 )
 
-test('a benchmark that fails drops its schema', SLOW, async () => {
   await using other = await freshDatabase()
   await runSql(other.url, REJECT_TABLES)
 
@@ -98,7 +94,6 @@ execute function refuse()`
 test(
   'a schema that cannot be dropped is reported, with the command that drops it',
   { tags: ['slow'] },
-  SLOW,
   async () => {
     await using other = await freshDatabase()
     await runSql(other.url, REJECT_DROPS)
@@ -124,7 +119,6 @@ execute function refuse()`
 
 test(
   'without the privilege to create a schema the benchmark reports which privilege is missing',
-  SLOW,
   async () => {
     await using other = await freshDatabase()
     await runSql(other.url, `create role ${other.name} login`)

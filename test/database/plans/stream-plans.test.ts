@@ -110,7 +110,6 @@ describe.each([1, 1_000, 50_000])(
         }
         expect(problems).toEqual([])
       },
-      60_000,
     )
   },
 )
