@@ -1,8 +1,8 @@
 // Builds the site into build/site, and fails on a dead link or a page that docs/index.md lacks.
-//   --serve  serves the result afterwards
+//   --serve  serves the last build, and builds only if there is none
 //   --check  only checks the Markdown, which is much faster than a build
-import { rmSync } from 'node:fs'
-import { relative } from 'node:path'
+import { existsSync, rmSync } from 'node:fs'
+import { join, relative } from 'node:path'
 import { parseArgs } from 'node:util'
 import { build, createMarkdownRenderer, serve } from 'vitepress'
 import { writeApi } from './api/index.mjs'
@@ -16,26 +16,31 @@ const { values: flags } = parseArgs({
   options: { serve: { type: 'boolean' }, check: { type: 'boolean' } },
 })
 
-rmSync(pagesFolder, { recursive: true, force: true })
-const sources = writePages()
-await writeApi()
+if (!flags.serve || !existsSync(join(outputFolder, 'index.html'))) await generate()
+if (flags.serve) await serve({ root: siteFolder })
 
-const problems = new Set([
-  ...unlistedPages().map((path) => `${path}: not listed in docs/index.md`),
-  ...findDeadLinks(flags.check ? await renderPages() : await buildPages()).map(
-    ({ page, target, problem }) =>
-      `${sources.get(page.replace(/\.html$/, '.md')) ?? page}: ${target} (${problem})`,
-  ),
-])
-if (problems.size > 0) {
-  console.error(`\n${[...problems].join('\n')}\n\nProblems in the documentation: ${problems.size}`)
-  process.exitCode = 1
-} else console.log('\nNo dead links.')
+async function generate() {
+  rmSync(pagesFolder, { recursive: true, force: true })
+  const sources = writePages()
+  await writeApi()
 
-if (!flags.check) {
-  console.log(`The site is in ${relative(repository, outputFolder)}.`)
-  if (flags.serve) await serve({ root: siteFolder })
-  else console.log('To view it, run: npm run docs:serve')
+  const deadLinks = findDeadLinks(flags.check ? await renderPages() : await buildPages())
+  const problems = [
+    ...unlistedPages().map((path) => `${path}: not listed in docs/index.md`),
+    ...deadLinks.map(
+      ({ page, target, problem }) =>
+        `${sources.get(page.replace(/\.html$/, '.md')) ?? page}: ${target} (${problem})`,
+    ),
+  ]
+  if (problems.length > 0) {
+    console.error(`\n${problems.join('\n')}\n\nProblems in the documentation: ${problems.length}`)
+    process.exitCode = 1
+  } else console.log('\nNo dead links.')
+
+  if (flags.check || flags.serve) return
+  console.log(
+    `The site is in ${relative(repository, outputFolder)}. To view it: npm run docs:serve`,
+  )
 }
 
 async function buildPages() {

@@ -24,6 +24,7 @@ export const search = {
           /\/(?:adr|contributing)\/|\/(?:architecture|contributing|changelog|contents)\./.test(id)
         )
           return 0.3
+        if (/\/guide\/(?:from|coming-from|move-from)/.test(id)) return 0.7
         if (id.includes('/guide/')) return isTop ? 3 : 1.5
         if (!id.includes('/api/')) return 1
         // The symbol that has exactly this name, and the methods that most applications call.

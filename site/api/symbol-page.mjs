@@ -8,6 +8,9 @@ import { ESSENTIALS } from './topics.mjs'
 /** @import { Comment, CommentDisplayPart, DeclarationReflection, Reflection } from 'typedoc' */
 /** @import { ApiSymbol, Model } from './model.mjs' */
 
+/** A short list of members keeps the order of the source. A long one is alphabetical. */
+const MAX_UNSORTED_MEMBERS = 20
+
 /**
  * @param {ApiSymbol} symbol
  * @param {Model} model
@@ -23,6 +26,8 @@ export async function symbolPage(symbol, model) {
 
   const hasMembers = reflection.kindOf([ReflectionKind.Interface, ReflectionKind.Class])
   const members = hasMembers ? (reflection.children ?? []).filter(isShown) : []
+  if (members.length > MAX_UNSORTED_MEMBERS)
+    members.sort((a, b) => a.name.localeCompare(b.name, 'en'))
   if (isType(reflection) || hasMembers) {
     blocks.push(prose(reflection.comment), await code(reflection))
     for (const call of reflection.signatures ?? [])
@@ -132,7 +137,9 @@ function find(name, model, from) {
  */
 async function declarationText(reflection, node) {
   if (node === undefined) {
-    const type = reflection.isDeclaration() ? reflection.type?.toString() : undefined
+    const type = reflection.isDeclaration()
+      ? reflection.type?.toString().replaceAll(/NonNullable<([^<>]+) \| undefined>/g, '$1')
+      : undefined
     return formatMember(`${reflection.name}${reflection.flags.isOptional ? '?' : ''}: ${type}`)
   }
   const text = node.getText().replace(/^(?:export )?(?:declare )?/, '')

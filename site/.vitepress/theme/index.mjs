@@ -1,3 +1,4 @@
-import './style.css'
-
 export { default } from 'vitepress/theme'
+
+// After the default theme, whose rules it overrides.
+import './style.css'
