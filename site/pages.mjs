@@ -2,7 +2,6 @@
 // the paths of the site, and a linked file or folder that is not Markdown gets a page of its own.
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { join, posix } from 'node:path'
-import { renderMermaidSVG } from 'beautiful-mermaid'
 import { list, read, repository, writePage } from './files.mjs'
 
 /** @type {Record<string, string>} */
@@ -38,10 +37,7 @@ export function writePages() {
       paths.add(linked)
       return `/${sitePath(linked)}${anchor === undefined ? '' : `#${anchor}`}`
     })
-    writePage(
-      sitePath(path),
-      path === 'README.md' ? homePage(markdown) : drawDiagrams(markdown, path),
-    )
+    writePage(sitePath(path), path === 'README.md' ? homePage(markdown) : markdown)
   }
   return new Map([...paths].map((path) => [sitePath(path), path]))
 }
@@ -82,22 +78,6 @@ function mapLinks(markdown, replace) {
     const { comment, target } = rest.at(-1)
     if (comment !== undefined) return ''
     return target === undefined ? match : replace(target)
-  })
-}
-
-/**
- * Replaces each Mermaid block with an image.
- *
- * @param {string} markdown
- * @param {string} path
- */
-function drawDiagrams(markdown, path) {
-  let count = 0
-  return markdown.replaceAll(/^```mermaid\n([^]*?)^```$/gm, (_block, diagram) => {
-    const image = sitePath(path).replace(/\.md$/, `-${++count}.svg`)
-    // The import would request a web font.
-    writePage(image, renderMermaidSVG(diagram).replaceAll(/^\s*@import .*$/gm, ''))
-    return `![Diagram](/${image})`
   })
 }
 

@@ -30,7 +30,7 @@ export const search = {
         // The symbol that has exactly this name, and the methods that most applications call.
         const isNamed = String(stored?.['title']).toLowerCase() === term
         if (isNamed && (isTop || /\/(?:Mill|Worker|Run|Jobs)\./.test(id))) return 1.5
-        return 0.4
+        return isTop ? 0.5 : 0.2
       },
     },
   },
