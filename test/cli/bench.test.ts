@@ -73,6 +73,7 @@ test(
   },
 )
 
+test('a benchmark that fails drops its schema', async () => {
   await using other = await freshDatabase()
   await runSql(other.url, REJECT_TABLES)
 
@@ -117,24 +118,21 @@ end $$;
 create event trigger refuse on ddl_command_start when tag in ('DROP SCHEMA')
 execute function refuse()`
 
-test(
-  'without the privilege to create a schema the benchmark reports which privilege is missing',
-  async () => {
-    await using other = await freshDatabase()
-    await runSql(other.url, `create role ${other.name} login`)
-    const url = new URL(databaseUrl(other.url, other.name))
-    url.username = other.name
+test('without the privilege to create a schema the benchmark reports which privilege is missing', async () => {
+  await using other = await freshDatabase()
+  await runSql(other.url, `create role ${other.name} login`)
+  const url = new URL(databaseUrl(other.url, other.name))
+  url.username = other.name
 
-    const { code, err } = await millrace(['bench', '-d', url.href, ...TINY])
+  const { code, err } = await millrace(['bench', '-d', url.href, ...TINY])
 
-    await runSql(other.url, `drop role ${other.name}`)
-    expect(code).toBe(4)
-    expect(err).toMatch(
-      /^DATABASE: the schema "millrace_bench_\w+" could not be created: permission/m,
-    )
-    expect(err).toContain('Grant the role CREATE')
-  },
-)
+  await runSql(other.url, `drop role ${other.name}`)
+  expect(code).toBe(4)
+  expect(err).toMatch(
+    /^DATABASE: the schema "millrace_bench_\w+" could not be created: permission/m,
+  )
+  expect(err).toContain('Grant the role CREATE')
+})
 
 test.each<readonly [what: string, args: readonly string[], why: string]>([
   ['no database', [], 'no database is specified'],
