@@ -13,13 +13,11 @@ beforeAll(async () => {
 
 afterAll(() => database.drop())
 
-const SLOW = { timeout: 90_000 }
 const TINY = ['--jobs', '40', '--concurrency', '3']
 
 test(
   'the benchmark measures every phase in a temporary schema, and drops it at the end',
   { tags: ['slow'] },
-  SLOW,
   async () => {
     const { code, out, err } = await millrace(['bench', '-d', database.url, '--json', ...TINY])
 
@@ -61,7 +59,6 @@ interface Report {
 test(
   'without --json the benchmark prints a table and where it measured',
   { tags: ['slow'] },
-  SLOW,
   async () => {
     const env = { DATABASE_URL: withPassword(database.url), MILLRACE_SCHEMA: 'millrace' }
 
@@ -76,7 +73,7 @@ test(
   },
 )
 
-test('a benchmark that fails drops its schema', SLOW, async () => {
+test('a benchmark that fails drops its schema', async () => {
   await using other = await freshDatabase()
   await runSql(other.url, REJECT_TABLES)
 
@@ -98,7 +95,6 @@ execute function refuse()`
 test(
   'a schema that cannot be dropped is reported, with the command that drops it',
   { tags: ['slow'] },
-  SLOW,
   async () => {
     await using other = await freshDatabase()
     await runSql(other.url, REJECT_DROPS)
@@ -122,25 +118,21 @@ end $$;
 create event trigger refuse on ddl_command_start when tag in ('DROP SCHEMA')
 execute function refuse()`
 
-test(
-  'without the privilege to create a schema the benchmark reports which privilege is missing',
-  SLOW,
-  async () => {
-    await using other = await freshDatabase()
-    await runSql(other.url, `create role ${other.name} login`)
-    const url = new URL(databaseUrl(other.url, other.name))
-    url.username = other.name
+test('without the privilege to create a schema the benchmark reports which privilege is missing', async () => {
+  await using other = await freshDatabase()
+  await runSql(other.url, `create role ${other.name} login`)
+  const url = new URL(databaseUrl(other.url, other.name))
+  url.username = other.name
 
-    const { code, err } = await millrace(['bench', '-d', url.href, ...TINY])
+  const { code, err } = await millrace(['bench', '-d', url.href, ...TINY])
 
-    await runSql(other.url, `drop role ${other.name}`)
-    expect(code).toBe(4)
-    expect(err).toMatch(
-      /^DATABASE: the schema "millrace_bench_\w+" could not be created: permission/m,
-    )
-    expect(err).toContain('Grant the role CREATE')
-  },
-)
+  await runSql(other.url, `drop role ${other.name}`)
+  expect(code).toBe(4)
+  expect(err).toMatch(
+    /^DATABASE: the schema "millrace_bench_\w+" could not be created: permission/m,
+  )
+  expect(err).toContain('Grant the role CREATE')
+})
 
 test.each<readonly [what: string, args: readonly string[], why: string]>([
   ['no database', [], 'no database is specified'],
