@@ -1,72 +1,40 @@
-import { defineHandlers, defineJob, open, typed } from 'millrace'
+import { defineJob, open, typed } from 'millrace'
 
-await using mill = await open()
-
-// #region kinds
 const welcome = defineJob('welcome', { input: typed<string>(), queue: 'mail', priority: 'high' })
 const digest = defineJob('digest', { input: typed<string>(), queue: 'mail', priority: 'low' })
 const resize = defineJob('resize', { input: typed<string>(), queue: 'images' })
-// #endregion
 
-const done: string[] = []
-const note = (kind: string) => (name: string) => {
-  done.push(`${kind} ${name}`)
-}
+await using mill = await open()
 
-// #region caps
-const handlers = defineHandlers()
-  .handle(welcome, note('welcome'))
-  .handle(digest, note('digest'), { concurrency: 2 })
-  .handle(resize, note('resize'))
-
+// #region concurrency
 const worker = mill
-  .worker({
-    queues: { mail: 8, images: 3 },
-    concurrency: 10,
-    fairness: 'rotate',
-    failures: 5,
-  })
-  .use(handlers)
+  .worker({ concurrency: 10, queues: { mail: 8, images: 3 } })
+  .handle(welcome, (to) => console.log(`Welcome, ${to}`))
+  .handle(digest, (to) => console.log(`Digest for ${to}`), { concurrency: 2 })
+  .handle(resize, (file) => console.log(`Resizing ${file}`))
 // #endregion
 
-// #region queues
-await mill.queues.pause('images')
+// #region defaults
 await mill.queues.set('images', { priority: 'low', retry: { failures: 3 } })
-const { id } = await mill.enqueue(resize, 'cat.png')
-for (const { queue, pausedSince } of await mill.queues.list()) {
-  print(`${queue} ${pausedSince === null ? 'is open' : 'is paused'}`)
-}
 // #endregion
 
-await mill.enqueueMany(welcome, ['ada', 'bob'])
-await mill.enqueueMany(digest, ['monday', 'tuesday'])
-await worker.start()
-while (done.length < 4) await pause()
-
-// #region resume
+// #region pause
+await mill.queues.pause('images')
+for (const { queue, pausedSince } of await mill.queues.list()) {
+  console.log(queue, pausedSince === null ? 'is active' : 'is paused')
+}
 await mill.queues.resume('images')
 // #endregion
-while (done.length < 5) await pause()
-await worker.stop()
 
-// #region handles
-await mill.enqueueMany(welcome, ['cleo', 'dan', 'eve'])
-for (const job of await mill.claim({ kinds: [welcome, digest], limit: 50, lease: '2m' })) {
-  await using handle = job // released at the end of the block unless it was settled
-  if (handle.kind === 'welcome') await handle.complete()
-  else await handle.retry({ delay: '1h', error: new Error('not today') })
-}
-// #endregion
+// The welcome mail is enqueued after the digest, but starts before it.
+const enqueued = [
+  await mill.enqueue(digest, 'ada'),
+  await mill.enqueue(welcome, 'grace'),
+  await mill.enqueue(resize, 'cat.png'),
+]
+await worker.start()
 
-const job = await mill.jobs.get(id)
-print(`${job?.kind} at priority ${job?.priority} of ${job?.failureLimit} failures: ${job?.state}`)
-
-function pause(): Promise<void> {
-  return new Promise((resolve) => {
-    setTimeout(resolve, 10)
-  })
-}
-
-function print(line: string): void {
-  process.stdout.write(`${line}\n`)
+for (const { id } of enqueued) {
+  const job = await mill.jobs.wait(id)
+  console.log(`${job.kind}, priority ${job.priority}: ${job.state}`)
 }
