@@ -35,6 +35,17 @@ test('all TypeScript in the manual compiles, and errors are reported with their 
   expect(errors).toEqual([expect.stringMatching(/^invalid\.ts\(11,\d+\): error TS2322/)])
 })
 
+test('hidden declarations import and define no value, so that a pasted snippet is complete', () => {
+  const hidden = manualPages().flatMap((path) => {
+    const comments = readFileSync(join(root, path), 'utf8').match(/^<!-- assumes$[^]*?^-->/gm) ?? []
+    return comments.flatMap((comment) => comment.split('\n')).map((line) => `${path}: ${line}`)
+  })
+  expect(hidden.length).toBeGreaterThan(0)
+  expect(
+    hidden.filter((line) => /\.md: (?:import (?!type )|const |let |function )/.test(line)),
+  ).toEqual([])
+})
+
 const INVALID_PAGE = `# A page
 <!-- assumes
 import { defineJob, open, typed } from 'millrace'

@@ -8,7 +8,7 @@ import type { Finding } from '../finding.ts'
 import type { CheckResult, CheckContext } from './check.ts'
 import { connectionCounts } from './server-statements.ts'
 
-// As in docs/reference/support.md.
+// As in docs/guide/production.md.
 const CONNECTIONS_PER_WORKER = 8
 const ONE_WORKER = {
   workers: 1,
