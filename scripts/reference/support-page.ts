@@ -84,6 +84,7 @@ Behind a pooler in **transaction mode**, such as PgBouncer with \`pool_mode = tr
   \`mill.listen\` fails with an error that explains why. To poll from the start, use \`open(url, { wake: 'poll' })\`.
 - If the pooler does not support prepared statements, Millrace switches to unprepared ones. To use those from the start, set
   \`prepare: false\`. PgBouncer 1.21 and later supports prepared statements, with \`max_prepared_statements\`.
+- Clients that only enqueue need neither of these options.
 - Poolers drop or reject connection settings (\`ignore_startup_parameters\`), so Millrace applies them in each transaction. If
   the role has unusual defaults, such as a different isolation level or \`DateStyle\`, or a short \`statement_timeout\`, every
   statement is wrapped in a transaction and takes three round trips. An enqueue with a dedup key always is.
@@ -98,16 +99,11 @@ fails because of it. RDS Proxy accepts no connection settings, so Millrace appli
 
 ## Connections
 
-| Process | Connections |
-| --- | --- |
-| A worker | Up to 8, plus one for each \`run.transaction\` in progress |
-| A client that uses every feature concurrently | About 40 |
+[Connections and poolers](../guide/production.md#connections-and-poolers) lists how many connections a process uses, and how to
+limit them. Without a limit, a client that uses every feature concurrently opens about 40.
 
-Connections are opened on demand and closed when idle. \`open({ connections })\` sets
-[a maximum](../guide/production.md#connections-and-poolers).
-
-If the server, the role or a pooler allows fewer connections than Millrace would use, it shares them and warns once. Two
-connections are enough for every feature. With only one there are no notifications, and \`run.transaction\`, \`consume\` and
+If the server, the role or a pooler allows fewer connections than Millrace would use, it shares them and warns once. Every feature
+still works with two. With only one there are no notifications, and \`run.transaction\`, \`consume\` and
 long-running reads fail.
 
 ## Roles and settings

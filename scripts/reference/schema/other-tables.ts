@@ -152,7 +152,8 @@ export const OTHER_TABLES: RelationDescriptions = {
       expires_after_ms:
         'A job that has not started within this time is dead. Null if there is no limit.',
       every_ms: 'The interval in milliseconds. Null for a cron pattern.',
-      catch_up: 'How many of the most recent missed fire times get a job after an outage.',
+      catch_up:
+        'How many of the most recent missed fire times get a job after an outage. 0 skips them all.',
       revision: 'Increases with every change, so that a worker does not use an outdated schedule.',
       priority: 'The priority of its jobs.',
       skips_overlap: 'Whether a fire time is skipped while the last job has not ended.',
