@@ -38,8 +38,10 @@ await mill.enqueueMany(report, [{ pages: 1 }, { pages: 2 }], { delay: '1h' })
 const filter = { kind: report, state: 'pending' } as const
 
 const { matched } = await mill.jobs.cancel(filter, { dryRun: true })
-const { applied } = await mill.jobs.cancel(filter, { limit: matched, by: 'ada' })
-console.log(`Cancelled ${applied} of ${matched} jobs`)
+if (matched > 0) {
+  const { applied } = await mill.jobs.cancel(filter, { limit: matched, by: 'ada' })
+  console.log(`Cancelled ${applied} of ${matched} jobs`)
+}
 // #endregion
 
 // #region reschedule
