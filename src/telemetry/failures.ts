@@ -63,7 +63,8 @@ export function createFailureNotices({
       origin,
       level,
       message: messageOf(event, job.update, clock.now()),
-      facts: logFieldsOf(job),
+      // The stack of a recovery shows only the worker's own code.
+      facts: event === 'recovered' ? withoutStack(logFieldsOf(job)) : logFieldsOf(job),
     })
   })
 
@@ -74,7 +75,7 @@ export function createFailureNotices({
     const { level, count, last } = group
     const message =
       level === 'error' ? 'more jobs are dead in the same way' : 'more runs failed in the same way'
-    const { stack: _stack, ...facts } = logFieldsOf(last)
+    const facts = withoutStack(logFieldsOf(last))
     notice({ origin, level, message, facts: { leftOut: count - MAX_INDIVIDUAL_REPORTS, ...facts } })
   }
 
@@ -117,6 +118,10 @@ function logFieldsOf({ id: job, kind, queue, run, worker, update }: EventJob): R
   if (update?.error === undefined) return facts
   const { name, message, stack }: RecordedError = JSON.parse(update.error)
   return { ...facts, error: `${name}: ${message}`, ...(stack !== null && { stack }) }
+}
+
+function withoutStack({ stack: _stack, ...fields }: LogFields): Readonly<LogFields> {
+  return fields
 }
 
 interface LogFields {

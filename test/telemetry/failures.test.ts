@@ -75,6 +75,7 @@ test('a run whose worker died and an expired job are logged, too', async () => {
     message: expect.stringMatching(/^a run lost its worker; the job runs again /),
     facts: expect.objectContaining({ job: lost.id, run: 1 }),
   })
+  expect(logger.lines.find(({ level }) => level === 'warn')?.facts).not.toHaveProperty('stack')
   expect(logger.lines).toContainEqual({
     level: 'error',
     message: 'a job is dead: it expired before it ran',
