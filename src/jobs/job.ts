@@ -54,6 +54,9 @@ export interface RunEntry extends Entry {
   readonly durationMs: number
 }
 
+// Nested, because programs recognize the entries of runs by `'worker' in entry`.
+type LastRun = Pick<RunEntry, 'worker' | 'startedAt' | 'durationMs'>
+
 /**
  * One entry in the history of a job: a run, or an external change such as a cancellation. Check
  * `outcome` to narrow the type.
@@ -89,6 +92,8 @@ export type JournalEntry =
       readonly run: number
       readonly reason: DeadReason
       readonly error: RecordedError | null
+      /** The run that ended with this entry. Absent if the job was pending, as at an expiry. */
+      readonly lastRun?: LastRun
     })
   | (Entry & {
       readonly outcome: 'cancelled'
@@ -98,6 +103,8 @@ export type JournalEntry =
        * cancellation.
        */
       readonly wasDueAt?: Date
+      /** The run that ended with this entry. Absent if the job was pending. */
+      readonly lastRun?: LastRun
       readonly by: string | null
       readonly why: string | null
     })

@@ -1,6 +1,6 @@
 import { userInfo } from 'node:os'
 import { expect, test } from 'vitest'
-import { defineHandlers, defineJob, open, typed } from 'millrace'
+import { GiveUp, defineHandlers, defineJob, open, typed } from 'millrace'
 import type { Mill } from 'millrace'
 import { millrace } from '../support/command-line.ts'
 import type { ProgramResult } from '../support/in-process.ts'
@@ -201,3 +201,25 @@ test(
     expect((await run('jobs', 'log', UNKNOWN)).code).toBe(1)
   },
 )
+
+test('journal and explain show the last run and the error of a dead job', async () => {
+  await using t = await setup()
+  const dead = await t.mill.enqueue(visit, 'a')
+  const cancelled = await t.mill.enqueue(visit, 'b')
+  await t.mill.jobs.cancel(cancelled.id)
+  const worker = t.mill.worker().handle(visit, () => Promise.reject(new GiveUp('no such page')))
+  await worker.run({ until: 'idle' })
+  await t.mill.jobs.retry(dead.id)
+  await t.mill
+    .worker()
+    .handle(visit, () => Promise.reject(new GiveUp('still missing')))
+    .run({ until: 'idle' })
+
+  const { out } = await t.run('jobs', 'journal', dead.id)
+
+  expect(out).toMatch(/1 +dead +\d+ ms +\S+:\d+\S* +no such page/)
+  expect(out).toMatch(/2 +dead +\d+ ms +\S+:\d+\S* +still missing/)
+  expect((await t.run('jobs', 'explain', dead.id)).out).toContain('error: still missing')
+  const { items } = await t.mill.jobs.journal(cancelled.id).page()
+  expect(items).toEqual([expect.not.objectContaining({ lastRun: expect.anything() })])
+})

@@ -59,14 +59,17 @@ export function journalTable(entries: readonly JournalEntry[]): string {
   const head = ['at', 'run', 'outcome', 'took', 'worker', 'details']
   return table(
     head,
-    entries.map((entry) => [
-      entry.at,
-      'run' in entry ? entry.run : null,
-      entry.outcome,
-      'durationMs' in entry ? `${Math.round(entry.durationMs)} ms` : null,
-      'worker' in entry ? entry.worker : null,
-      detailsText(entry),
-    ]),
+    entries.map((entry) => {
+      const run = 'worker' in entry ? entry : 'lastRun' in entry ? entry.lastRun : undefined
+      return [
+        entry.at,
+        'run' in entry ? entry.run : null,
+        entry.outcome,
+        run === undefined ? null : `${Math.round(run.durationMs)} ms`,
+        run?.worker ?? null,
+        detailsText(entry),
+      ]
+    }),
   )
 }
 

@@ -221,9 +221,9 @@ export function summaryOf(row: ExplainRow, reasons: readonly ExplainReason[]): s
     case 'completed':
       return `it completed at ${instant(row.finished_at)}`
     case 'dead':
-      return `it has been dead (${row.reason}) since ${instant(row.finished_at)}; retry makes it pending again`
+      return `it has been dead (${row.reason}) since ${instant(row.finished_at)}, and will not run unless it is retried`
     case 'cancelled':
-      return `it was cancelled at ${instant(row.finished_at)}; retry makes it pending again`
+      return `it was cancelled at ${instant(row.finished_at)}, and will not run unless it is retried`
   }
 }
 

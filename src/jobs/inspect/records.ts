@@ -218,9 +218,18 @@ function decisionOf(row: JournalRow): JournalEntry | null {
         run,
         reason: reasonOf(row.reason),
         error: errorOf(row.error),
+        ...lastRun(row),
       }
     case 'cancelled':
-      return { ...entry(row), outcome: 'cancelled', run, by, why, ...wasDue(row.due_at) }
+      return {
+        ...entry(row),
+        outcome: 'cancelled',
+        run,
+        by,
+        why,
+        ...wasDue(row.due_at),
+        ...lastRun(row),
+      }
     case 'merged':
       return {
         ...entry(row),
@@ -253,6 +262,12 @@ function runEntry(row: JournalRow): RunEntry {
     startedAt: dateOf(row.started_at ?? row.at),
     durationMs: Math.max(0, row.at - (row.started_at ?? row.at)),
   }
+}
+
+function lastRun(row: JournalRow): Pick<Extract<JournalEntry, { outcome: 'dead' }>, 'lastRun'> {
+  if (row.started_at === null) return {}
+  const { worker, startedAt, durationMs } = runEntry(row)
+  return { lastRun: { worker, startedAt, durationMs } }
 }
 
 function mergeOf(row: JournalRow): 'keep' | 'replace' | 'merge' {

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import type { ExplainReport, ExplainReason } from '../../../index.ts'
+import type { ExplainReport, ExplainReason, JobRecord } from '../../../index.ts'
 import { EXIT_OK } from '../../exit-code.ts'
 import { groupCell, printable } from '../../output/output.ts'
 import { runReadOnly } from '../../run-command.ts'
@@ -12,18 +12,22 @@ export function addExplainCommand(group: Command): void {
     .action((id: string, _options: object, command: Command) =>
       runReadOnly(command, async (mill, { output }) => {
         const report = await mill.jobs.explain(id)
-        const group = output.isJson ? undefined : (await mill.jobs.get(id))?.group
-        output.document(report, () => printable(explainText(report, group)))
+        const job = output.isJson ? null : await mill.jobs.get(id)
+        output.document(report, () => printable(explainText(report, job)))
         return EXIT_OK
       }),
     )
 }
 
 /** The main reason as a sentence, then the other reasons with their code and details. */
-function explainText({ summary, reasons }: ExplainReport, group: string | undefined): string {
+function explainText({ summary, reasons }: ExplainReport, job: JobRecord | null): string {
   const others = reasons.slice(1).map(otherReasonText)
-  const groupLine = group === undefined ? [] : [`  group: ${groupCell(group)}`]
-  return [summary, ...others.map((each) => `  also: ${each}`), ...groupLine].join('\n')
+  const groupLine = job?.group === undefined ? [] : [`  group: ${groupCell(job.group)}`]
+  const error = job?.state === 'dead' ? job.error?.message : undefined
+  const errorLine = error === undefined ? [] : [`  error: ${error}`]
+  return [summary, ...others.map((each) => `  also: ${each}`), ...groupLine, ...errorLine].join(
+    '\n',
+  )
 }
 
 function otherReasonText({ code, ...facts }: ExplainReason): string {

@@ -104,7 +104,7 @@ function Entry({ entry, isOpen, isWorkflow }: EntryProps): VNode {
         {worker === null ? null : <span class="faint">in {worker}</span>}
         {isAgain ? (
           <span class="faint">
-            , again {glyph === 'suspended' ? 'by' : 'at'} <Moment at={dueAt} />
+            , {glyph === 'suspended' ? 'resumes by' : 'runs again at'} <Moment at={dueAt} />
           </span>
         ) : null}
       </div>
