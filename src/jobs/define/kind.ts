@@ -281,7 +281,7 @@ export interface JobOptions<
 type MustAccept<Hook extends JobKind, Input, Reason> =
   HookInput<Input extends undefined ? null : Input, Reason> extends StoredInputOf<Hook>
     ? unknown
-    : 'the input of this hook must accept a HookInput with the input of the job'
+    : 'the input of this hook must accept a HookInput with the unparsed input of the job (with zod: z.input)'
 
 type Nothing = Schema<undefined, undefined>
 type Undeclared = Schema
