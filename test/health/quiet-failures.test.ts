@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { defineHandlers, defineJob, RateLimited, typed } from 'millrace'
+import type { HookInput } from 'millrace'
 import { boardOf } from '../dashboard/board.ts'
 import {
   completeTasks,
@@ -115,6 +116,25 @@ describe('dead jobs', SLOW, () => {
     expect(await t.mill.health.attention()).toMatchObject([
       { rule: 'jobs-died', subject: 'parent' },
     ])
+  })
+
+  test('with a hook are explained with it, by the finding and by jobs explain', async () => {
+    await using t = await openScene()
+    const undo = defineJob('undo', { input: typed<HookInput>() })
+    const saga = defineJob('saga', { whenDead: undo, retry: { failures: 1 } })
+    const { id } = await t.mill.enqueue(saga)
+    const handlers = defineHandlers()
+      .handle(saga, (_input, run) => run.step('ship', () => Promise.reject(new Error('no stock'))))
+      .handle(undo, () => undefined)
+    await t.mill.drain(handlers)
+
+    const [finding] = await t.mill.health.attention()
+    const { out } = await millrace(['jobs', 'explain', id, '--schema', t.mill.schema], {
+      env: { DATABASE_URL: t.url },
+    })
+
+    expect(finding?.cure).toContain('skips workflows whose hook has run')
+    expect(out).toMatch(/error: .*no stock\n {2}hook: \w{26} \(undo, completed\)\n$/)
   })
 })
 

@@ -17,7 +17,7 @@ export async function confirm(
   { question, flag, value, done }: Confirmation,
 ): Promise<boolean> {
   if (isJson || !process.stdin.isTTY) {
-    const rule = `it needs a confirmation, so nothing was ${done}. Check it with --dry-run, then add --yes.`
+    const rule = `confirmation is required, so nothing was ${done}. Preview the change with --dry-run, then add --yes.`
     throw new InvalidOptionError(flag, value, rule)
   }
   const terminal = createInterface({ input: process.stdin, output: process.stderr })

@@ -31,7 +31,7 @@ async function unreadSignalsOf(mill: Mill, { id }: JobRecord): Promise<string | 
   return next === null ? text : `${text} among the newest ${MAX_SIGNALS}`
 }
 
-async function hookOf(mill: Mill, job: JobRecord): Promise<string | undefined> {
+export async function hookOf(mill: Mill, job: JobRecord): Promise<string | undefined> {
   const id = 'hook' in job ? job.hook : undefined
   if (id === undefined) return undefined
   const hook = await mill.jobs.get(id)

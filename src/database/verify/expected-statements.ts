@@ -47,7 +47,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   current_role: '→ text',
   date_migrations: 'timestamp with time zone, text →',
   dead_kinds:
-    'text, integer → text, text, integer, boolean, double precision, double precision, text, boolean, text',
+    'text, integer → text, text, integer, boolean, double precision, double precision, text, boolean, boolean, text',
   dead_rows: 'text, text → text, double precision, double precision, double precision, boolean',
   declare_limits: 'text, text, text → text',
   default_plans: '→ text',

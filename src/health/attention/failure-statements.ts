@@ -87,6 +87,7 @@ export interface DeadJobsRow {
   /** The job that died last. The fields below are about it. */
   readonly job_id: string
   readonly is_lost: boolean
+  readonly has_hook: boolean
   /** The kind of its parent, if that is dead too and has another kind. */
   readonly dead_parent_kind: string | null
 }
@@ -119,6 +120,7 @@ select
   g.kind, g.schedule, g.jobs::int4 as jobs, (select count(*) from dead) = $max_rows::int as has_more,
   (extract(epoch from g.first_at) * 1000)::float8 as first_at, (extract(epoch from g.last_at) * 1000)::float8 as last_at, g.job_id,
   (select f.recovered_by is not null from millrace.finished f where f.job_id = g.job_id) as is_lost,
+  (select f.hook_id is not null from millrace.finished f where f.job_id = g.job_id) as has_hook,
   (
     select case when f.state = 'dead' then nullif(f.kind, g.kind) end
     from millrace.finished f

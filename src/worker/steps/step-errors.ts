@@ -4,7 +4,7 @@ import { MillraceError, describeValue } from '../../errors.ts'
 import { controlErrorOf, GiveUp } from '../settle/control-errors.ts'
 
 const STEP_ADVICE =
-  'A retry of the job calls the step again, so check first that nothing has compensated it. To compensate, catch StepFailedError and end with GiveUp.'
+  'A retry of the job calls the step again, so check first whether a hook or anything else has compensated it. To compensate without a hook, catch StepFailedError and end with GiveUp.'
 
 /** A workflow step has failed permanently. Every later run of the job gets the same error. */
 export class StepFailedError extends MillraceError {

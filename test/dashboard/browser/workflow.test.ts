@@ -131,6 +131,7 @@ describe('a workflow', () => {
     await page.getByRole('link', { name: 'refund' }).waitFor()
     await page.getByRole('button', { name: 'Retry', exact: true }).click()
     await page.getByText('a hook may have undone their steps').waitFor()
+    expect(await page.locator('.why').textContent()).toContain('Its hook is completed.')
     await page.getByRole('checkbox', { name: 'Retry anyway' }).check()
     await page.getByRole('button', { name: 'Retry 1 job' }).click()
     await until(async () => (await mill.jobs.get(id))?.state === 'pending')

@@ -41,6 +41,7 @@ export const attentionColumns: readonly Described[] = [
     last_at: 'float8',
     job_id: 'text',
     is_lost: 'bool',
+    has_hook: 'bool',
     dead_parent_kind: 'text',
   }),
   columnsOf(failures.failedSchedules, {

@@ -1,7 +1,8 @@
 import type { Command } from 'commander'
-import type { ExplainReport, ExplainReason, JobRecord } from '../../../index.ts'
+import type { ExplainReport, ExplainReason, JobRecord, Mill } from '../../../index.ts'
 import { EXIT_OK } from '../../exit-code.ts'
 import { groupCell, printable } from '../../output/output.ts'
+import { hookOf } from '../../output/related-details.ts'
 import { runReadOnly } from '../../run-command.ts'
 
 export function addExplainCommand(group: Command): void {
@@ -13,20 +14,29 @@ export function addExplainCommand(group: Command): void {
       runReadOnly(command, async (mill, { output }) => {
         const report = await mill.jobs.explain(id)
         const job = output.isJson ? null : await mill.jobs.get(id)
-        output.document(report, () => printable(explainText(report, job)))
+        const details = job === null ? [] : await detailsOf(mill, job)
+        output.document(report, () => explainText(report, details))
         return EXIT_OK
       }),
     )
 }
 
 /** The main reason as a sentence, then the other reasons with their code and details. */
-function explainText({ summary, reasons }: ExplainReport, job: JobRecord | null): string {
-  const others = reasons.slice(1).map(otherReasonText)
-  const groupLine = job?.group === undefined ? [] : [`  group: ${groupCell(job.group)}`]
-  const error = job?.state === 'dead' ? job.error?.message : undefined
-  const errorLine = error === undefined ? [] : [`  error: ${error}`]
-  return [summary, ...others.map((each) => `  also: ${each}`), ...groupLine, ...errorLine].join(
-    '\n',
+function explainText({ summary, reasons }: ExplainReport, details: readonly string[]): string {
+  const others = reasons.slice(1).map((reason) => `also: ${otherReasonText(reason)}`)
+  return printable([summary, ...others, ...details].join('\n  '))
+}
+
+async function detailsOf(mill: Mill, job: JobRecord): Promise<readonly string[]> {
+  const details = {
+    group: job.group === undefined ? undefined : groupCell(job.group),
+    'lease ends': job.state === 'running' ? job.leaseEndsAt.toISOString() : undefined,
+    // `jobs show` prints the whole message.
+    error: job.state === 'dead' ? job.error?.message.split('\n')[0] : undefined,
+    hook: await hookOf(mill, job),
+  }
+  return Object.entries(details).flatMap(([name, text]) =>
+    text === undefined ? [] : `${name}: ${text}`,
   )
 }
 

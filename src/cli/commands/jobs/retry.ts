@@ -66,7 +66,7 @@ const FORCE_WITHOUT_FROM =
 const BLOCKED: Readonly<Record<BlockedJob['reason'], string>> = {
   'hook-unfinished': 'Skipped until their hooks, or those of their children, have ended:',
   'hook-has-run':
-    'Skipped, because a hook may have undone their steps. Check what it did. To repeat the steps, add --force --from <step>. If the hook of a child has run, retry the child first:',
+    'Skipped, because a hook may have undone their steps. Check what it did. To repeat the steps, add --force --from <step>, and in a script --yes. If the hook of a child has run, retry the child first:',
   'hook-obsolete':
     'Skipped, because they are hooks of jobs that were retried. To run them anyway, add --force:',
 }

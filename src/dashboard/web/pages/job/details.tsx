@@ -52,7 +52,7 @@ export function JobDetails({
             <span class="faint">hidden</span>
           ) : null}
         </Detail>
-        <Detail name="Priority">{job.priority}; 0 is first</Detail>
+        <Detail name="Priority">{job.priority} (0 is highest)</Detail>
         <Detail name="Key">
           {job.dedupKey === null ? null : <bdi class="mono">{job.dedupKey}</bdi>}
         </Detail>

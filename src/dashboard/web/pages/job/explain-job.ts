@@ -5,7 +5,11 @@ import { sentence } from '../../format/states.ts'
 
 /** Explains the state of a job in sentences. Times are ISO strings, which the page formats later. */
 export function explainJob(
-  { job, explain }: Pick<JobPageResponse, 'job' | 'explain'>,
+  {
+    job,
+    explain,
+    hook,
+  }: Pick<JobPageResponse, 'job' | 'explain'> & { hook?: JobPageResponse['hook'] },
   now: number,
   steps: readonly StepResponse[] = [],
 ): string {
@@ -17,7 +21,7 @@ export function explainJob(
     case 'completed':
       return `It completed at ${job.finishedAt}${tookText(job)}.`
     case 'dead':
-      return deadText(job, steps)
+      return deadText(job, steps) + (hook === undefined ? '' : ` Its hook is ${hook.state}.`)
     case 'cancelled':
       return `${job.by ?? 'It was cancelled'}${job.by === null ? '' : ' cancelled it'} at ${job.finishedAt}${
         job.why === null ? '' : `: “${job.why}”`

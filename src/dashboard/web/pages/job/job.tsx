@@ -94,7 +94,7 @@ function JobContent({
   return (
     <>
       <p class="why">
-        <Sentence text={explainJob({ job, explain }, now, steps.items)} />{' '}
+        <Sentence text={explainJob({ job, explain, hook }, now, steps.items)} />{' '}
         {kind !== null && kind.sameError > 1 && isFailing ? (
           <>
             <Link page="failures" query={{ kind: job.kind }}>

@@ -25,7 +25,7 @@ export function NextRows({
         hasGroups ? { label: 'Group', className: 'w' } : null,
         { label: 'Due since', className: 'w' },
         { label: 'Waiting', className: 'n' },
-        { label: 'Priority', className: 'n w', title: '0 is first' },
+        { label: 'Priority', className: 'n w', title: '0 is highest' },
         { label: 'Runs', className: 'n w' },
       ]}
     >
