@@ -102,6 +102,15 @@ test('frames of packages and of Node are folded into one line', () => {
   ])
 })
 
+test('an inline function of the application is not folded, and a built-in is', () => {
+  const own = [
+    '    at <anonymous> (/app/jobs.ts:13:55)',
+    '    at Object.<anonymous> (/app/a.js:1:1)',
+  ]
+  const stack = [...own, '    at Array.map (<anonymous>)'].join('\n')
+  expect(foldFrames(stack).map(({ text }) => text)).toEqual([...own, '    at 1 frame of Node'])
+})
+
 test('JSON is indented, and its values stay as they are stored', () => {
   const text =
     '{"id":12345678901234567890123,"plan":{"seats":14,"x":[1,2]},"a":[],"t":"a,{\\"b\\""}'

@@ -6,7 +6,8 @@ export interface StackLine {
 }
 
 const FRAME = /^\s*at /
-const THIRD_PARTY = /node_modules|[( ]node:|<anonymous>|\(native/
+// `<anonymous>` is a built-in only in place of the file. Before the file, it names an inline function.
+const THIRD_PARTY = /node_modules|[( ]node:|\(<anonymous>\)|<anonymous>$|\(native/
 
 /** Folds consecutive frames from `node_modules` and Node into one line. */
 export function foldFrames(stack: string): readonly StackLine[] {
