@@ -105,7 +105,7 @@ function messageOf(event: JobEventName, update: EventOutcome | undefined, now: n
     case undefined:
       return 'a job is dead: it expired before it ran'
     case 'gave-up':
-      return 'a job is dead: it was given up'
+      return 'a job is dead: its handler gave up'
     case 'undecodable':
       return 'a job is dead: its input or carry cannot be read'
     default:

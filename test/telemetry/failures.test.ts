@@ -51,7 +51,7 @@ test('each failure is logged with its job, the next step and where it was thrown
     },
     {
       level: 'error',
-      message: 'a job is dead: it was given up',
+      message: 'a job is dead: its handler gave up',
       facts: expect.objectContaining({ job: other.id, error: 'GiveUp: there is no use' }),
     },
   ])

@@ -36,6 +36,7 @@ test.each([{ retry: SLOW }, {}])(
     await t.mill.jobs.retry(id)
 
     expect(await endOf(t, id)).toBe('dead: GiveUp: refunded')
+    expect(await t.mill.jobs.get(id)).toMatchObject({ reason: 'gave-up' })
     expect(effects).toEqual(['refund'])
   },
 )

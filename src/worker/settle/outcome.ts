@@ -135,9 +135,12 @@ export function afterGiveUp(job: JobRun, error: unknown): JobUpdate {
   return dead(job, 'gave-up', error)
 }
 
-/** The handler threw a failure from its log. Every later run would do so too, so the job is dead at once. */
+/**
+ * The handler threw a failure from its log, perhaps as the cause of a `GiveUp`. Every later run would do so too, so
+ * the job is dead at once.
+ */
 export function afterRecordedFailure(job: JobRun, error: unknown): JobUpdate {
-  return dead(job, 'failed', error)
+  return dead(job, controlErrorOf(error) instanceof GiveUp ? 'gave-up' : 'failed', error)
 }
 
 /**

@@ -4,7 +4,7 @@ import { MillraceError, describeValue } from '../../errors.ts'
 import { controlErrorOf, GiveUp } from '../settle/control-errors.ts'
 
 const STEP_ADVICE =
-  'A retry of the job calls the step again, so check first whether a hook or anything else has compensated it. To compensate without a hook, catch StepFailedError and end with GiveUp.'
+  'If the handler does not catch this error, a retry of the job calls the step again. Check first whether a hook or anything else has compensated it.'
 
 /** A workflow step has failed permanently. Every later run of the job gets the same error. */
 export class StepFailedError extends MillraceError {
@@ -65,7 +65,7 @@ export class CallFailedError extends MillraceError {
 
   constructor(kind: string, { id, state, error }: FailedChild) {
     super(
-      `the child job of kind "${kind}" is ${state}${error === null ? '' : `: ${error.message}`}\nSee job ${id}. A retry of the parent retries the child, so check first that nothing has compensated it. To compensate, catch CallFailedError and end with GiveUp.`,
+      `the child job of kind "${kind}" is ${state}${error === null ? '' : `: ${error.message}`}\nSee job ${id}. If the handler does not catch this error, a retry of the parent retries the child. Check first whether a hook or anything else has compensated it.`,
       error === null ? {} : { cause: asError(error) },
     )
     this.kind = kind
