@@ -81,20 +81,24 @@ test(
   },
 )
 
-test('with --json the command prints one document on standard output', async () => {
-  await using database = await freshDatabase()
-  const args = ['--json', '--database', database.url]
+test(
+  'with --json the command prints one document on standard output',
+  { tags: ['slow'] },
+  async () => {
+    await using database = await freshDatabase()
+    const args = ['--json', '--database', database.url]
 
-  const before = await millrace(['migrate', 'status', ...args])
-  const up = await millrace(['migrate', 'up', ...args])
-  const after = await millrace(['migrate', 'status', '--check', ...args])
+    const before = await millrace(['migrate', 'status', ...args])
+    const up = await millrace(['migrate', 'up', ...args])
+    const after = await millrace(['migrate', 'status', '--check', ...args])
 
-  expect(before.code).toBe(1)
-  expect(JSON.parse(before.out)).toMatchObject({ version: 0, problems: [{ code: 'missing' }] })
-  expect(JSON.parse(up.out)).toEqual({ applied: FILES })
-  expect(after.code).toBe(0)
-  expect(JSON.parse(after.out)).toMatchObject({ version: VERSION, problems: [] })
-})
+    expect(before.code).toBe(1)
+    expect(JSON.parse(before.out)).toMatchObject({ version: 0, problems: [{ code: 'missing' }] })
+    expect(JSON.parse(up.out)).toEqual({ applied: FILES })
+    expect(after.code).toBe(0)
+    expect(JSON.parse(after.out)).toMatchObject({ version: VERSION, problems: [] })
+  },
+)
 
 test('status does not create a missing embedded database', async () => {
   const directory = join(tmpdir(), `millrace-none-${process.pid}`)

@@ -65,6 +65,7 @@ test('the guide has programs that run', () => {
 
 test.each(runnable)(
   '%s runs unchanged, and prints what the page says',
+  { tags: ['slow'] },
   async (_location, { program, output }) => {
     const { code, out, err } = await runProgram(program)
     expect({ code, err }).toEqual({ code: 0, err: '' })

@@ -6,24 +6,28 @@ import type { Setup } from '../support/mill.ts'
 import { watchStatements } from '../support/statements.ts'
 import { until } from '../support/until.ts'
 
-test('a waiting client gets the lock as soon as it is released, by a notification and not by polling', async () => {
-  await using t = await manualSetup()
-  await using other = await manualSetup({ schema: t.schema })
-  const held = await t.mill.tryLock('x', { ttl: '10m' })
-  const waited = other.mill.lock('x', { ttl: '10m' })
-  await until(async () => (await waitersOf(t)) === 1)
-  using statements = watchStatements(t.schema)
-  // From here on the clocks stand still.
-  await until(() => other.clock.timers > 0)
-  await statements.quiet(500)
-  const before = statements.count('take_lock')
-  expect(before).toBeLessThanOrEqual(1)
-  await held?.release()
-  const got = await waited
-  expect(got.token).toBeGreaterThan(held?.token ?? Infinity)
-  expect(statements.count('take_lock') - before).toBeLessThanOrEqual(2)
-  expect(await waitersOf(t)).toBe(0)
-})
+test(
+  'a waiting client gets the lock as soon as it is released, by a notification and not by polling',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    await using other = await manualSetup({ schema: t.schema })
+    const held = await t.mill.tryLock('x', { ttl: '10m' })
+    const waited = other.mill.lock('x', { ttl: '10m' })
+    await until(async () => (await waitersOf(t)) === 1)
+    using statements = watchStatements(t.schema)
+    // From here on the clocks stand still.
+    await until(() => other.clock.timers > 0)
+    await statements.quiet(500)
+    const before = statements.count('take_lock')
+    expect(before).toBeLessThanOrEqual(1)
+    await held?.release()
+    const got = await waited
+    expect(got.token).toBeGreaterThan(held?.token ?? Infinity)
+    expect(statements.count('take_lock') - before).toBeLessThanOrEqual(2)
+    expect(await waitersOf(t)).toBe(0)
+  },
+)
 
 test('a waiting client gets the lock when it expires', async () => {
   await using t = await setup()

@@ -27,19 +27,23 @@ describe.each(ENVIRONMENTS)('%s', (_environment, open) => {
     },
   )
 
-  test('over a duration it follows retries and delays, each at its due time', async () => {
-    await using mill = await open()
-    await mill.enqueueMany(welcome, ['busy', 'broken'])
-    expect(linesOf(await mill.drain(handlers, { for: '2d' }))).toEqual([
-      '0 busy retried',
-      '0 broken retried',
-      '10 busy completed',
-      '10 broken retried',
-      '20 broken dead',
-      '1450 busy completed',
-    ])
-    expect(mill.now).toEqual(afterMinutes(2_880))
-  })
+  test(
+    'over a duration it follows retries and delays, each at its due time',
+    { tags: ['slow'] },
+    async () => {
+      await using mill = await open()
+      await mill.enqueueMany(welcome, ['busy', 'broken'])
+      expect(linesOf(await mill.drain(handlers, { for: '2d' }))).toEqual([
+        '0 busy retried',
+        '0 broken retried',
+        '10 busy completed',
+        '10 broken retried',
+        '20 broken dead',
+        '1450 busy completed',
+      ])
+      expect(mill.now).toEqual(afterMinutes(2_880))
+    },
+  )
 
   test('jobs of all queues run by priority and age; paused queues and other kinds wait', async () => {
     await using mill = await open()

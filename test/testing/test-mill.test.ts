@@ -142,24 +142,28 @@ test(
   },
 )
 
-test('any table of a test schema is emptied, but none in a schema that only has such a name', async () => {
-  const database = new Pool({ connectionString: await databaseOfFile() })
-  onTestFinished(() => database.end())
-  await using mill = await testMill({ database })
-  const [parents, offspring] = [`${mill.schema}.parents`, `${mill.schema}.offspring`]
-  await database.query(
-    `create table ${parents} (id int primary key); create table ${offspring} (id int references ${parents})`,
-  )
-  const fill = `insert into ${parents} values (1); insert into ${offspring} values (1)`
-  await database.query(fill)
-  await mill.reset()
-  expect((await database.query(`table ${parents}`)).rows).toEqual([])
-  await mill.close()
-  await database.query(`${fill}; comment on schema ${mill.schema} is null`)
-  await using next = await testMill({ database })
-  expect(next.schema).not.toBe(mill.schema)
-  expect((await database.query(`table ${parents}`)).rows).toEqual([{ id: 1 }])
-})
+test(
+  'any table of a test schema is emptied, but none in a schema that only has such a name',
+  { tags: ['slow'] },
+  async () => {
+    const database = new Pool({ connectionString: await databaseOfFile() })
+    onTestFinished(() => database.end())
+    await using mill = await testMill({ database })
+    const [parents, offspring] = [`${mill.schema}.parents`, `${mill.schema}.offspring`]
+    await database.query(
+      `create table ${parents} (id int primary key); create table ${offspring} (id int references ${parents})`,
+    )
+    const fill = `insert into ${parents} values (1); insert into ${offspring} values (1)`
+    await database.query(fill)
+    await mill.reset()
+    expect((await database.query(`table ${parents}`)).rows).toEqual([])
+    await mill.close()
+    await database.query(`${fill}; comment on schema ${mill.schema} is null`)
+    await using next = await testMill({ database })
+    expect(next.schema).not.toBe(mill.schema)
+    expect((await database.query(`table ${parents}`)).rows).toEqual([{ id: 1 }])
+  },
+)
 
 test('it works with postgres.js, and with jobs that SQL enqueued', async () => {
   const database = postgres(await databaseOfFile())

@@ -46,17 +46,21 @@ test(
   },
 )
 
-test('a signal that waitFor has read is gone after a restart, and the next one counts', async () => {
-  await using mill = await testMill({ database: await databaseOfFile() })
-  const { id } = await mill.enqueue(loop, [])
-  for (const item of ['a', 'a', 'b']) await mill.signal(loop, id, 'item', item)
-  await mill.drain(
-    defineHandlers().handle(loop, async (items, run) =>
-      items.length === 3 ? items : run.restart([...items, await run.waitFor('item')]),
-    ),
-  )
-  expect(await mill.jobs.get(id)).toMatchObject({ result: ['a', 'a', 'b'] })
-})
+test(
+  'a signal that waitFor has read is gone after a restart, and the next one counts',
+  { tags: ['slow'] },
+  async () => {
+    await using mill = await testMill({ database: await databaseOfFile() })
+    const { id } = await mill.enqueue(loop, [])
+    for (const item of ['a', 'a', 'b']) await mill.signal(loop, id, 'item', item)
+    await mill.drain(
+      defineHandlers().handle(loop, async (items, run) =>
+        items.length === 3 ? items : run.restart([...items, await run.waitFor('item')]),
+      ),
+    )
+    expect(await mill.jobs.get(id)).toMatchObject({ result: ['a', 'a', 'b'] })
+  },
+)
 
 test(
   'the id of a read signal counts for seven days after a restart, and then takes no space',

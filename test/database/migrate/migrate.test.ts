@@ -41,26 +41,30 @@ test('up again does nothing', { tags: ['slow'] }, async () => {
   expect(await runSql(database.url, 'select * from millrace.migrations')).toEqual(before)
 })
 
-test('the error of a failing step has its name and cause; its changes are rolled back, earlier steps stay', async () => {
-  await using database = await freshDatabase()
-  await using session = await sessionOn(database.url)
-  const newest = await newestReleased()
-  const later = await withLater(
-    laterMigration(newest + 1, 'create table millrace.fine (id int)'),
-    laterMigration(newest + 2, 'create table millrace.half (id int); select 1 from nowhere'),
-  )
+test(
+  'the error of a failing step has its name and cause; its changes are rolled back, earlier steps stay',
+  { tags: ['slow'] },
+  async () => {
+    await using database = await freshDatabase()
+    await using session = await sessionOn(database.url)
+    const newest = await newestReleased()
+    const later = await withLater(
+      laterMigration(newest + 1, 'create table millrace.fine (id int)'),
+      laterMigration(newest + 2, 'create table millrace.half (id int); select 1 from nowhere'),
+    )
 
-  await expect(migrateUp(session, namespace, { migrations: later })).rejects.toMatchObject({
-    code: 'MIGRATION',
-    migration: later.at(-1)?.name,
-    message: expect.stringContaining('relation "nowhere" does not exist'),
-    cause: expect.objectContaining({ sqlstate: '42P01' }),
-  })
-  const tables =
-    "select to_regclass('millrace.fine')::text as fine, to_regclass('millrace.half') as half"
-  expect(await runSql(database.url, tables)).toEqual([{ fine: 'millrace.fine', half: null }])
-  expect((await runSql(database.url, history)).at(-1)?.['name']).toBe(later.at(-2)?.name)
-})
+    await expect(migrateUp(session, namespace, { migrations: later })).rejects.toMatchObject({
+      code: 'MIGRATION',
+      migration: later.at(-1)?.name,
+      message: expect.stringContaining('relation "nowhere" does not exist'),
+      cause: expect.objectContaining({ sqlstate: '42P01' }),
+    })
+    const tables =
+      "select to_regclass('millrace.fine')::text as fine, to_regclass('millrace.half') as half"
+    expect(await runSql(database.url, tables)).toEqual([{ fine: 'millrace.fine', half: null }])
+    expect((await runSql(database.url, history)).at(-1)?.['name']).toBe(later.at(-2)?.name)
+  },
+)
 
 test('if the first step fails not even the schema is left', async () => {
   await using database = await freshDatabase()
@@ -125,15 +129,19 @@ test(
   },
 )
 
-test('an older release has nothing to do after a newer, compatible one has migrated', async () => {
-  await using database = await freshDatabase()
-  await using session = await sessionOn(database.url)
-  const newest = await newestReleased()
-  const compatible = laterMigration(newest + 1, 'create table millrace.newer (id int)', newest)
-  await migrateUp(session, namespace, { migrations: await withLater(compatible) })
+test(
+  'an older release has nothing to do after a newer, compatible one has migrated',
+  { tags: ['slow'] },
+  async () => {
+    await using database = await freshDatabase()
+    await using session = await sessionOn(database.url)
+    const newest = await newestReleased()
+    const compatible = laterMigration(newest + 1, 'create table millrace.newer (id int)', newest)
+    await migrateUp(session, namespace, { migrations: await withLater(compatible) })
 
-  expect(await migrateUp(session, namespace)).toEqual({ applied: [] })
-})
+    expect(await migrateUp(session, namespace)).toEqual({ applied: [] })
+  },
+)
 
 test('a role that may not create a schema uses an existing one', { tags: ['slow'] }, async () => {
   await using database = await freshDatabase()

@@ -55,18 +55,22 @@ beforeAll(async () => {
   growth = findGrowth(small, large)
 }, 300_000)
 
-test('the workload sends every statement that enqueues, claims, settles or maintains jobs', async () => {
-  const sent = new Set(samples.map(({ query }) => query.name))
-  const missing = (await allStatements(PATHS))
-    .filter(({ name, text }) => usesTables(text) && !sent.has(name) && !(name in SCANS))
-    .map(({ name }) => name)
-  expect(
-    missing,
-    'Make a scenario in growth/*-scenarios.ts send these statements, or list them in SCANS with a reason',
-  ).toEqual([])
-})
+test(
+  'the workload sends every statement that enqueues, claims, settles or maintains jobs',
+  { tags: ['slow'] },
+  async () => {
+    const sent = new Set(samples.map(({ query }) => query.name))
+    const missing = (await allStatements(PATHS))
+      .filter(({ name, text }) => usesTables(text) && !sent.has(name) && !(name in SCANS))
+      .map(({ name }) => name)
+    expect(
+      missing,
+      'Make a scenario in growth/*-scenarios.ts send these statements, or list them in SCANS with a reason',
+    ).toEqual([])
+  },
+)
 
-test('no statement reads more when the tables are larger', () => {
+test('no statement reads more when the tables are larger', { tags: ['slow'] }, () => {
   const unexpected = [...growth]
     .filter(([scan]) => !(scan in SCANS))
     .map(([scan, details]) => `${scan}: ${details}`)
@@ -76,7 +80,7 @@ test('no statement reads more when the tables are larger', () => {
   ).toEqual([])
 })
 
-test('the list of scans names no statement that is gone', async () => {
+test('the list of scans names no statement that is gone', { tags: ['slow'] }, async () => {
   const names = new Set((await allStatements()).map(({ name }) => name))
   const gone = Object.keys(SCANS).filter((scan) => !names.has(scan.replace(/ on .*/, '')))
   expect(gone, 'Remove these entries').toEqual([])

@@ -94,14 +94,18 @@ test(
   },
 )
 
-test('a handler that keeps requesting retries ends at the limit of failures', async () => {
-  await using bench = await manualSetup()
-  const kind = defineJob('fails', { input: typed<undefined>(), retry: { failures: 4 } })
-  const delays = await delaysOf(bench, kind, () => {
-    throw new RetryIn('10m')
-  })
-  expect(delays).toEqual([600_000, 600_000, 600_000])
-})
+test(
+  'a handler that keeps requesting retries ends at the limit of failures',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await manualSetup()
+    const kind = defineJob('fails', { input: typed<undefined>(), retry: { failures: 4 } })
+    const delays = await delaysOf(bench, kind, () => {
+      throw new RetryIn('10m')
+    })
+    expect(delays).toEqual([600_000, 600_000, 600_000])
+  },
+)
 
 test('the retry options stored with the job decide, not the current ones of the kind', async () => {
   await using bench = await manualSetup()
