@@ -48,6 +48,7 @@ export function createHeartbeat(options: HeartbeatOptions): Heartbeat {
   let requests: (() => void)[] = []
   let isOutdated = false
   const loop = createBackgroundLoop(clock, async () => {
+    const dueAt = clock.elapsed() + HEARTBEAT_INTERVAL_MS
     const served = requests
     requests = []
     isOutdated ||= served.length > 0
@@ -58,7 +59,8 @@ export function createHeartbeat(options: HeartbeatOptions): Heartbeat {
       options.onFailure(error)
     }
     for (const resolve of served) resolve()
-    return isOutdated ? RETRY_DELAY_MS : HEARTBEAT_INTERVAL_MS
+    // Counted from the start of this report, so that a slow one does not delay the next.
+    return isOutdated ? RETRY_DELAY_MS : Math.max(0, dueAt - clock.elapsed())
   })
   stallReports.onChange = loop.wake
   const startedAt = instantText(clock.now())

@@ -47,6 +47,31 @@ test('a worker sends a heartbeat at its start and every minute, and none after i
   expect(await readWorkers()).toEqual([])
 })
 
+test('a slow heartbeat does not delay the next one', async () => {
+  await using t = await manualSetup()
+  const { mill, sql, clock } = t
+  const isReported = async () => (await mill.workers.list())[0]?.seenAt.getTime() === clock.now()
+  await mill
+    .worker()
+    .handle(visit, () => undefined)
+    .start()
+  await until(isReported)
+  const blocker = await t.session()
+  await blocker.query('begin; select from workers for update')
+  clock.advance(60_000)
+  const { rows } = await blocker.query('select pg_backend_pid() as pid')
+  await until(async () => {
+    const blocked = 'select from pg_stat_activity where $1 = any (pg_blocking_pids(pid))'
+    return (await sql.query(blocked, [rows[0].pid])).rowCount
+  })
+  clock.advance(2_000)
+  await blocker.query('commit')
+  await until(async () => (await mill.workers.list())[0]?.seenAt.getTime() === clock.now() - 2_000)
+
+  clock.advance(58_000)
+  expect(await until(isReported)).toBe(true)
+})
+
 test('the row of a worker that died stays for a day', async () => {
   await using t = await manualSetup()
   const { mill, sql, clock } = t
