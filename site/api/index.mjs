@@ -8,38 +8,20 @@ import { groupByTopic } from './topics.mjs'
 
 /** @import { ApiSymbol, Model } from './model.mjs' */
 
-/** @type {Record<string, string>} */
-const PURPOSES = {
-  millrace: 'The client, job kinds, workers, workflows, streams, outboxes and locks.',
-  'millrace/define':
-    'The part of `millrace` that defines kinds, streams and outboxes. It imports nothing from Node.js, so it also works in a browser or at the edge.',
-  'millrace/dashboard': 'The dashboard, to mount in your web server.',
-  'millrace/testing': 'A client for tests, with its own database and a clock that you move.',
-  'millrace/otel': 'Traces and metrics with OpenTelemetry.',
-  'millrace/nestjs': 'A module, injection and handler decorators for NestJS.',
-  'millrace/metrics': 'Metrics in the Prometheus text format.',
-}
-
 export async function writeApi() {
   const model = await readModel()
   for (const symbol of model.symbols.values())
     writePage(symbol.page, await symbolPage(symbol, model))
 
   const index = ['# API reference\n\nThe package has these entry points.']
-  const sidebar = model.entryPoints.map(({ name, folder, symbols }) => {
-    const purpose = PURPOSES[name]
-    if (purpose === undefined) throw new Error(`Describe ${name} in site/api/index.mjs.`)
+  const sidebar = model.entryPoints.map(({ name, folder, summary, symbols }) => {
+    const purpose = inline(summary, model)
     const groups = groupByTopic(symbols)
     const sections = groups.map((group) => `## ${group.title}\n\n${table(group.symbols, model)}`)
     writePage(`${folder}/index.md`, overview([`# ${name}`, purpose, ...sections]))
 
-    const [first = [], ...others] = groups.map((group) => group.symbols)
-    const main = first.map((symbol) => linkTo(symbol)).join(', ')
-    index.push(
-      `## [${name}](/${folder}/index.md)`,
-      purpose,
-      others.length > 0 ? `Start with ${main}.` : main,
-    )
+    const main = (groups[0]?.symbols ?? []).map((symbol) => linkTo(symbol)).join(', ')
+    index.push(`## [${name}](/${folder}/index.md)`, purpose, main)
 
     // A symbol is in the sidebar once, under the entry point that has its page.
     const [top, ...topics] = groups

@@ -59,6 +59,8 @@ export async function readModel() {
   const entryPoints = ENTRY_POINTS.map(({ name, types }) => {
     const module = project.children?.find((each) => fileOf(each) === types.replace('./dist/', ''))
     if (module === undefined) throw new Error(`TypeDoc found no module for ${name}.`)
+    const summary = module.comment?.summary
+    if (summary === undefined) throw new Error(`Add a @packageDocumentation comment to ${name}.`)
     const folder = `api/${posix.basename(name)}`
     const children = (module.children ?? []).toSorted(
       (a, b) => Number(isType(a)) - Number(isType(b)),
@@ -70,7 +72,7 @@ export async function readModel() {
       if (exported.has(child)) symbol.exportedBy.push(name)
       return symbol
     })
-    return { name, folder, symbols: members }
+    return { name, folder, summary, symbols: members }
   })
   return { entryPoints, symbols, nodes }
 

@@ -98,7 +98,7 @@ export interface RunningJobResponse extends JobResponse {
   readonly cancelRequestedAt: Time | null
 }
 
-/** A name, and how many of its jobs may run at once in this worker; null: no limit. */
+/** A name, and how many of its jobs may run concurrently in this worker; null: no limit. */
 export interface LimitResponse {
   readonly name: string
   readonly limit: number | null

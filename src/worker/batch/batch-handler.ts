@@ -68,7 +68,7 @@ export interface BatchSettings {
   readonly size: number
   readonly withinMs: number
   readonly perGroup: boolean
-  /** How many batches may run at once in a worker. Null: as many as it has slots. */
+  /** How many batches may run concurrently in a worker. Null: as many as it has slots. */
   readonly concurrency: number | null
 }
 
