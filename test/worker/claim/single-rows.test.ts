@@ -49,8 +49,10 @@ test('stored options and counts that no release writes end their own job as usua
   await until(async () => (await sql.query('select from finished')).rowCount === ids.length)
   const { rows } = await sql.query(`select job_id, failures from finished where state = 'dead'`)
   expect(rows).toEqual([{ job_id: failures, failures: MAX_INT4 }])
-  const { rows: reported } = await sql.query('select concurrency from workers')
-  expect(reported).toEqual([{ concurrency: MAX_INT4 }])
+  const reported = await until(
+    async () => (await sql.query('select concurrency from workers')).rows[0],
+  )
+  expect(reported).toEqual({ concurrency: MAX_INT4 })
 })
 
 function options(text: string): string {
