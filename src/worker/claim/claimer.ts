@@ -16,7 +16,7 @@ import type { LimitedQueues } from './limits/limited-queues.ts'
 import { readNextDue } from './next-due-reader.ts'
 import type { NextDueReader } from './next-due-reader.ts'
 import { lookBeforeMarks, waitingLevels } from './peek-statements.ts'
-import { probeParams } from './probe-params.ts'
+import { peekParams, probeParams } from './probe-params.ts'
 import { hasSeveralPriorities, idleUnderCaps, planClaim } from './probes.ts'
 import type { ClaimPlan, ProbeSpace, Room } from './probes.ts'
 import { interleave, isCut, queuesServed, shareOfFound, shareOfQueue } from './queue-turns.ts'
@@ -307,7 +307,7 @@ export function createClaimer(options: ClaimerOptions): QueueClaimer {
   async function scanBeforePositions(): Promise<ScanResult> {
     const rows = await options.scanLane.run(
       lookBeforeMarks,
-      probeParams(allProbes(ROOM_FOR_ALL).rows),
+      peekParams(allProbes(ROOM_FOR_ALL).rows),
     )
     const hasGroups = served !== undefined && rows[0]?.has_groups === true
     if (hasGroups) startSearching()
@@ -328,7 +328,7 @@ export function createClaimer(options: ClaimerOptions): QueueClaimer {
     async nextDue() {
       if (queueFinder?.needsSearch === true && slots.idle > 0 && !rescans.areSlow) rescans.request()
       if (queueFinder !== null) return queueFinder.nextDue(room)
-      const params = probeParams(allProbes(slots).rows)
+      const params = peekParams(allProbes(slots).rows)
       const row = await (options.nextDueReader?.(params) ?? readNextDue(options.claimLane, params))
       if (served === undefined || row?.has_groups !== true) return row?.due_at ?? null
       startSearching()

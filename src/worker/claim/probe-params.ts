@@ -1,4 +1,5 @@
 import type { ProbeRow } from './due-rows.ts'
+import type { PeekParams } from './peek-statements.ts'
 
 /** Probes of one queue that differ only in priority and lane. */
 interface ProbeRange extends Pick<
@@ -10,13 +11,39 @@ interface ProbeRange extends Pick<
   readonly lanes: number[]
 }
 
+type SentRange = Omit<ProbeRange, 'lanes'> & { readonly lanes: number[] | undefined }
+
 /**
  * Probes as the statements take them. A worker has one for each queue, priority and lane, and most are alike. So
  * the kinds of a lane are sent once, and neighboring probes are joined into ranges. A range without
  * `lanes` stands for all.
  */
-export function probeParams(rows: readonly ProbeRow[]): {
-  readonly probes: string
+export function probeParams(rows: readonly ProbeRow[]): PeekParams {
+  const { ranges, lanes } = rangesOf(rows)
+  return { probes: JSON.stringify(ranges), lanes }
+}
+
+/**
+ * The same for statements that claim nothing. They probe every queue, and need neither an order nor a queue's limit,
+ * so ranges are also joined if they are not neighbors.
+ */
+export function peekParams(rows: readonly ProbeRow[]): PeekParams {
+  const { ranges, lanes } = rangesOf(rows)
+  const joined = new Map<
+    string,
+    Pick<SentRange, 'queue' | 'levels' | 'lanes' | 'mark_due' | 'mark_id'>
+  >()
+  for (const { turn, queue, levels, lanes: ofRange, mark_due, mark_id } of ranges) {
+    const key = `${turn} ${String(ofRange)} ${mark_due} ${mark_id}`
+    const alike = joined.get(key)
+    if (alike === undefined) joined.set(key, { queue, levels, lanes: ofRange, mark_due, mark_id })
+    else alike.levels.push(...levels)
+  }
+  return { probes: JSON.stringify([...joined.values()]), lanes }
+}
+
+function rangesOf(rows: readonly ProbeRow[]): {
+  readonly ranges: readonly SentRange[]
   readonly lanes: string
 } {
   const lanes = new Map<number, Pick<ProbeRow, 'lane' | 'kinds'> & { max: number }>()
@@ -46,10 +73,7 @@ export function probeParams(rows: readonly ProbeRow[]): {
   const ranges = joinLevels(ofLevels).map((range) =>
     lanes.size > 1 && range.lanes.length === lanes.size ? { ...range, lanes: undefined } : range,
   )
-  return {
-    probes: JSON.stringify(ranges),
-    lanes: JSON.stringify([...lanes.values()]),
-  }
+  return { ranges, lanes: JSON.stringify([...lanes.values()]) }
 }
 
 /** Joins only neighbors, so that the order stays. */

@@ -1,6 +1,6 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { probeParams } from '../../../src/worker/claim/probe-params.ts'
+import { peekParams, probeParams } from '../../../src/worker/claim/probe-params.ts'
 import { lanesOf, planClaim } from '../../../src/worker/claim/probes.ts'
 import { createScanPositions } from '../../../src/worker/claim/scan-positions.ts'
 import { defineJob } from '../../../src/index.ts'
@@ -41,17 +41,21 @@ test('the ranges stand for exactly the probes, and with one lane in their order'
   fc.assert(
     fc.property(fc.nat(3), moved, (caps, marks) => {
       const rows = rowsOf(caps, marks)
-      const ranges: { queue: string; levels: number[]; lanes?: number[]; mark_due: string }[] =
-        JSON.parse(probeParams(rows).probes)
-      const sent = ranges.flatMap(({ queue, levels, lanes = range(caps + 1), mark_due }) =>
-        levels.flatMap((level) =>
-          lanes.map((lane) => `${storedText(queue)} ${level} ${lane} ${mark_due}`),
-        ),
-      )
+      const expand = ({ probes }: { probes: string }) => {
+        const ranges: { queue: string; levels: number[]; lanes?: number[]; mark_due: string }[] =
+          JSON.parse(probes)
+        return ranges.flatMap(({ queue, levels, lanes = range(caps + 1), mark_due }) =>
+          levels.flatMap((level) =>
+            lanes.map((lane) => `${storedText(queue)} ${level} ${lane} ${mark_due}`),
+          ),
+        )
+      }
+      const sent = expand(probeParams(rows))
       const planned = rows.map(
         ({ queue, level, lane, mark_due }) => `${storedText(queue)} ${level} ${lane} ${mark_due}`,
       )
       expect(caps === 0 ? sent : sent.toSorted()).toEqual(caps === 0 ? planned : planned.toSorted())
+      expect(expand(peekParams(rows)).toSorted()).toEqual(planned.toSorted())
     }),
     { seed: 29 },
   )
@@ -60,6 +64,14 @@ test('the ranges stand for exactly the probes, and with one lane in their order'
 test('1 100 probes with the same position take a few kilobytes', () => {
   const { probes, lanes } = probeParams(rowsOf(10, []))
   expect(probes.length + lanes.length).toBeLessThan(3_000)
+})
+
+test('a statement that claims nothing gets a third fewer bytes when every queue has had jobs', () => {
+  const rows = rowsOf(
+    10,
+    range(10).map((queue) => [queue, 5, 0] as const),
+  )
+  expect(peekParams(rows).probes.length / probeParams(rows).probes.length).toBeLessThan(2 / 3)
 })
 
 test('a job costs an idle worker with limits one claim, and no query for the next job', async () => {

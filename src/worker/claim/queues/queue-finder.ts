@@ -3,7 +3,7 @@ import { instantText } from '../../../core/time/instant-text.ts'
 import type { Lane } from '../../../database/connections/executor.ts'
 import type { ClaimedRow } from '../claim-statements.ts'
 import type { ProbeRow } from '../due-rows.ts'
-import { probeParams } from '../probe-params.ts'
+import { peekParams } from '../probe-params.ts'
 import { planClaim, PRIORITIES } from '../probes.ts'
 import type { ClaimPlan, ProbeSpace, Room } from '../probes.ts'
 import type { ScanPositions } from '../scan-positions.ts'
@@ -122,7 +122,7 @@ export function createQueueFinder(options: QueueFinderOptions): QueueFinder {
       { ...space, queues },
       { slots: ROOM_FOR_ALL, positions, turn: 0, limit: 1 },
     )
-    const rows = await options.claimLane.run(nextDueByQueue, probeParams(plan.rows))
+    const rows = await options.claimLane.run(nextDueByQueue, peekParams(plan.rows))
     for (const row of rows) if (row.due_at !== null) due.add(row.queue, row.due_at)
   }
 
