@@ -206,9 +206,8 @@ test('on a real server hints of another session arrive, before and after the con
     `select pg_terminate_backend(pid) from pg_stat_activity
      where application_name = 'millrace listen' and datname = current_database()`,
   )
-  await until(() => !notifier.isListening)
-  clock.advance(1)
-  await until(() => notifier.isListening)
+  // It reconnects without a delay. One resync reports the loss, and one the new connection.
+  await until(() => hints.length === 4 && notifier.isListening)
   await notify('second')
   await until(() => hints.length === 5)
   expect(hints).toEqual([
