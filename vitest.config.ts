@@ -22,7 +22,7 @@ const config: ViteUserConfig = defineConfig({
     include: ['test/**/*.test.ts'],
     // `npm run test:long` and `npm run test:browser` run these.
     exclude: [...configDefaults.exclude, 'test/**/*.long.test.ts', BROWSER_TESTS],
-    tags: [{ name: 'slow', description: 'Takes over a second. Runs in `npm run test:slow`.' }],
+    tags: [{ name: 'slow', description: 'Takes over half a second. Runs in `npm run test:slow`.' }],
     // Node imports the built package, as it does for users.
     server: { deps: { external: [/\/dist\//] } },
     globalSetup: ['test/support/global-setup.ts'],

@@ -47,7 +47,7 @@ test(
   },
 )
 
-test('jobs retry runs ended jobs again', async () => {
+test('jobs retry runs ended jobs again', { tags: ['slow'] }, async () => {
   await using fixture = await setup()
   const { mill, run } = fixture
   const { id } = await mill.enqueue(visit, 'a')
@@ -69,24 +69,28 @@ test('jobs reschedule moves pending jobs', async () => {
   expect(await mill.jobs.get(id)).toMatchObject({ dueAt: new Date('2100-01-01'), priority: 2 })
 })
 
-test('jobs wait shows how a job ended, and exits 1 unless it completed in time', async () => {
-  await using fixture = await setup()
-  const { mill, run } = fixture
-  const { id } = await mill.enqueue(visit, 'a')
-  const late = await run('jobs', 'wait', id, '--timeout', '100ms')
-  await using worker = mill.worker().use(defineHandlers().handle(visit, () => undefined))
-  await worker.start()
-  const done = await run('jobs', 'wait', id, '--json')
-  await mill.jobs.cancel((await mill.enqueue(visit, 'b', { delay: '1h', id: UNKNOWN })).id)
+test(
+  'jobs wait shows how a job ended, and exits 1 unless it completed in time',
+  { tags: ['slow'] },
+  async () => {
+    await using fixture = await setup()
+    const { mill, run } = fixture
+    const { id } = await mill.enqueue(visit, 'a')
+    const late = await run('jobs', 'wait', id, '--timeout', '100ms')
+    await using worker = mill.worker().use(defineHandlers().handle(visit, () => undefined))
+    await worker.start()
+    const done = await run('jobs', 'wait', id, '--json')
+    await mill.jobs.cancel((await mill.enqueue(visit, 'b', { delay: '1h', id: UNKNOWN })).id)
 
-  expect(late).toMatchObject({ code: 1, out: '' })
-  expect(late.err).toContain('WAIT_TIMEOUT')
-  expect(done.code).toBe(0)
-  expect(JSON.parse(done.out)).toMatchObject({ id, state: 'completed' })
-  expect(await run('jobs', 'wait', UNKNOWN)).toMatchObject({ code: 1 })
-})
+    expect(late).toMatchObject({ code: 1, out: '' })
+    expect(late.err).toContain('WAIT_TIMEOUT')
+    expect(done.code).toBe(0)
+    expect(JSON.parse(done.out)).toMatchObject({ id, state: 'completed' })
+    expect(await run('jobs', 'wait', UNKNOWN)).toMatchObject({ code: 1 })
+  },
+)
 
-test('cleanup removes records of ended jobs', async () => {
+test('cleanup removes records of ended jobs', { tags: ['slow'] }, async () => {
   await using fixture = await setup()
   const { mill, run } = fixture
   const jobs = await mill.enqueueMany(visit, ['a', 'b'])
@@ -202,24 +206,28 @@ test(
   },
 )
 
-test('journal and explain show the last run and the error of a dead job', async () => {
-  await using t = await setup()
-  const dead = await t.mill.enqueue(visit, 'a')
-  const cancelled = await t.mill.enqueue(visit, 'b')
-  await t.mill.jobs.cancel(cancelled.id)
-  const worker = t.mill.worker().handle(visit, () => Promise.reject(new GiveUp('no such page')))
-  await worker.run({ until: 'idle' })
-  await t.mill.jobs.retry(dead.id)
-  await t.mill
-    .worker()
-    .handle(visit, () => Promise.reject(new GiveUp('still missing')))
-    .run({ until: 'idle' })
+test(
+  'journal and explain show the last run and the error of a dead job',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const dead = await t.mill.enqueue(visit, 'a')
+    const cancelled = await t.mill.enqueue(visit, 'b')
+    await t.mill.jobs.cancel(cancelled.id)
+    const worker = t.mill.worker().handle(visit, () => Promise.reject(new GiveUp('no such page')))
+    await worker.run({ until: 'idle' })
+    await t.mill.jobs.retry(dead.id)
+    await t.mill
+      .worker()
+      .handle(visit, () => Promise.reject(new GiveUp('still missing')))
+      .run({ until: 'idle' })
 
-  const { out } = await t.run('jobs', 'journal', dead.id)
+    const { out } = await t.run('jobs', 'journal', dead.id)
 
-  expect(out).toMatch(/1 +dead +\d+ ms +\S+:\d+\S* +no such page/)
-  expect(out).toMatch(/2 +dead +\d+ ms +\S+:\d+\S* +still missing/)
-  expect((await t.run('jobs', 'explain', dead.id)).out).toContain('error: still missing')
-  const { items } = await t.mill.jobs.journal(cancelled.id).page()
-  expect(items).toEqual([expect.not.objectContaining({ lastRun: expect.anything() })])
-})
+    expect(out).toMatch(/1 +dead +\d+ ms +\S+:\d+\S* +no such page/)
+    expect(out).toMatch(/2 +dead +\d+ ms +\S+:\d+\S* +still missing/)
+    expect((await t.run('jobs', 'explain', dead.id)).out).toContain('error: still missing')
+    const { items } = await t.mill.jobs.journal(cancelled.id).page()
+    expect(items).toEqual([expect.not.objectContaining({ lastRun: expect.anything() })])
+  },
+)

@@ -38,21 +38,25 @@ async function statusFor(address: URL, host: string): Promise<number | undefined
   return response.statusCode
 }
 
-test('without a password it listens on loopback only, and accepts only loopback host names', async () => {
-  const address = await start(['--port', '0', '--read-only', '--title', 'shop'])
-  const session = await fetch(new URL('api/session', address))
-  expect(await session.json()).toMatchObject({ level: 'view', title: 'shop', seesPayloads: true })
-  const { port } = address
-  const hosts = [
-    `localhost:${port}`,
-    `[::1]:${port}`,
-    'localhost:8080',
-    'evil.test',
-    `evil.test:${port}`,
-  ]
-  const statuses = await Promise.all(hosts.map((host) => statusFor(address, host)))
-  expect(statuses).toEqual([200, 200, 200, 403, 403])
-})
+test(
+  'without a password it listens on loopback only, and accepts only loopback host names',
+  { tags: ['slow'] },
+  async () => {
+    const address = await start(['--port', '0', '--read-only', '--title', 'shop'])
+    const session = await fetch(new URL('api/session', address))
+    expect(await session.json()).toMatchObject({ level: 'view', title: 'shop', seesPayloads: true })
+    const { port } = address
+    const hosts = [
+      `localhost:${port}`,
+      `[::1]:${port}`,
+      'localhost:8080',
+      'evil.test',
+      `evil.test:${port}`,
+    ]
+    const statuses = await Promise.all(hosts.map((host) => statusFor(address, host)))
+    expect(statuses).toEqual([200, 200, 200, 403, 403])
+  },
+)
 
 test(
   'with a password it requires Basic authentication, and records the user name',

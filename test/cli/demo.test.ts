@@ -3,21 +3,25 @@ import { millrace } from '../support/command-line.ts'
 import { freshDatabase } from '../support/database.ts'
 import { runSql } from '../support/sql.ts'
 
-test('a schema that was not created by the demo is rejected and left unchanged', async () => {
-  await using other = await freshDatabase()
-  await runSql(other.url, 'create schema orders; create table orders.precious as select 1 as one')
+test(
+  'a schema that was not created by the demo is rejected and left unchanged',
+  { tags: ['slow'] },
+  async () => {
+    await using other = await freshDatabase()
+    await runSql(other.url, 'create schema orders; create table orders.precious as select 1 as one')
 
-  const ran = await millrace(['demo', '-d', other.url, '-s', 'orders'])
-  const removed = await millrace(['demo', '--remove', '-d', other.url, '-s', 'orders'])
+    const ran = await millrace(['demo', '-d', other.url, '-s', 'orders'])
+    const removed = await millrace(['demo', '--remove', '-d', other.url, '-s', 'orders'])
 
-  for (const { code, err } of [ran, removed]) {
-    expect(code).toBe(2)
-    expect(err).toContain('"--schema" got "orders"')
-    expect(err).toContain('no demo created it')
-  }
-  expect(await runSql(other.url, 'select one from orders.precious')).toEqual([{ one: 1 }])
-  expect(await schemasOf(other.url)).toEqual(['orders', 'public'])
-})
+    for (const { code, err } of [ran, removed]) {
+      expect(code).toBe(2)
+      expect(err).toContain('"--schema" got "orders"')
+      expect(err).toContain('no demo created it')
+    }
+    expect(await runSql(other.url, 'select one from orders.precious')).toEqual([{ one: 1 }])
+    expect(await schemasOf(other.url)).toEqual(['orders', 'public'])
+  },
+)
 
 test('the demo exits with code 3 if it cannot reach the server', async () => {
   const { code, err } = await millrace(['demo', '-d', 'postgres://localhost:1/none'])

@@ -59,25 +59,32 @@ test.each<readonly [string, string | Buffer]>([
   expect(await run('statements')).toMatchObject({ code: 0, err: '' })
 })
 
-test('database, schema and prefix come from the file, and are named without the password', async () => {
-  await using database = await freshDatabase()
-  const url = database.url.replace('@', ':secret@')
-  writeFileSync('.env', `DATABASE_URL=${url}\nMILLRACE_SCHEMA=app\nMILLRACE_PREFIX=q_\n`)
-  const notice = `Using database ${url.replace('secret', '***')}, schema app, prefix q_ from .env`
-  const status = async (flags: string, env = {}): Promise<unknown> =>
-    JSON.parse((await run(`migrate status --json${flags}`, env)).out)
+test(
+  'database, schema and prefix come from the file, and are named without the password',
+  { tags: ['slow'] },
+  async () => {
+    await using database = await freshDatabase()
+    const url = database.url.replace('@', ':secret@')
+    writeFileSync('.env', `DATABASE_URL=${url}\nMILLRACE_SCHEMA=app\nMILLRACE_PREFIX=q_\n`)
+    const notice = `Using database ${url.replace('secret', '***')}, schema app, prefix q_ from .env`
+    const status = async (flags: string, env = {}): Promise<unknown> =>
+      JSON.parse((await run(`migrate status --json${flags}`, env)).out)
 
-  expect((await run('migrate status')).err).toBe(`${notice}\n`)
-  expect(JSON.parse((await run('migrate status --json')).err)).toEqual({ notice })
-  expect(await status('')).toMatchObject({ schema: 'app', prefix: 'q_' })
-  expect(await status(' -s own', { MILLRACE_PREFIX: '' })).toMatchObject({
-    schema: 'own',
-    prefix: '',
-  })
-  // The file says nothing about a database that is specified elsewhere.
-  expect(await status(` -d ${url}`)).toMatchObject({ schema: 'millrace', prefix: '' })
-  expect(await status('', { DATABASE_URL: url })).toMatchObject({ schema: 'millrace', prefix: '' })
-})
+    expect((await run('migrate status')).err).toBe(`${notice}\n`)
+    expect(JSON.parse((await run('migrate status --json')).err)).toEqual({ notice })
+    expect(await status('')).toMatchObject({ schema: 'app', prefix: 'q_' })
+    expect(await status(' -s own', { MILLRACE_PREFIX: '' })).toMatchObject({
+      schema: 'own',
+      prefix: '',
+    })
+    // The file says nothing about a database that is specified elsewhere.
+    expect(await status(` -d ${url}`)).toMatchObject({ schema: 'millrace', prefix: '' })
+    expect(await status('', { DATABASE_URL: url })).toMatchObject({
+      schema: 'millrace',
+      prefix: '',
+    })
+  },
+)
 
 test('an empty flag or variable does not fall back to the file', async () => {
   writeFileSync('.env', 'DATABASE_URL=./data')

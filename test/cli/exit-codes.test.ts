@@ -89,7 +89,7 @@ test('output is coloured only if the environment enables it', { tags: ['slow'] }
   expect((await millraceProcess(args, { env })).err).not.toContain(escape)
 })
 
-test('a closed output pipe is not an error', async () => {
+test('a closed output pipe is not an error', { tags: ['slow'] }, async () => {
   const child = startMillrace(['--help'])
   child.stdout.destroy()
 

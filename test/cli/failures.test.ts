@@ -37,26 +37,30 @@ test(
   },
 )
 
-test('groups that differ only in their status or code are told apart by flags', async () => {
-  await using t = await setup()
-  const run = (...args: string[]) => millrace(['jobs', ...args, '-d', t.url, '-s', t.schema])
-  const ids = []
-  for (const fields of [{ status: 401 }, { status: 503 }, { code: 'EPIPE' }]) {
-    ids.push(await insertFinished(t.sql))
-    const error = { name: 'Error', message: 'refused', ...fields }
-    await t.sql.query('update finished set error = $1, finished_at = now() where job_id = $2', [
-      error,
-      ids.at(-1),
-    ])
-  }
-  expect((await run('failures')).out).toMatch(/ status +code\n[^]* 503/)
-  const dead = async (...flags: string[]) =>
-    (await run('dead', '--error', 'Error: refused', ...flags)).out.match(/^\w{26}/gm)
-  expect(await dead()).toHaveLength(3)
-  expect(await dead('--error-status', '503')).toEqual([ids[1]])
-  expect(await dead('--error-status', 'none', '--error-code', 'EPIPE')).toEqual([ids[2]])
-  expect((await run('dead', '--error-code', 'EPIPE')).err).toContain('pass --error with it')
-  expect((await run('dead', '--error', 'Error', '--error-status', 'x')).err).toContain(
-    'such as 503',
-  )
-})
+test(
+  'groups that differ only in their status or code are told apart by flags',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const run = (...args: string[]) => millrace(['jobs', ...args, '-d', t.url, '-s', t.schema])
+    const ids = []
+    for (const fields of [{ status: 401 }, { status: 503 }, { code: 'EPIPE' }]) {
+      ids.push(await insertFinished(t.sql))
+      const error = { name: 'Error', message: 'refused', ...fields }
+      await t.sql.query('update finished set error = $1, finished_at = now() where job_id = $2', [
+        error,
+        ids.at(-1),
+      ])
+    }
+    expect((await run('failures')).out).toMatch(/ status +code\n[^]* 503/)
+    const dead = async (...flags: string[]) =>
+      (await run('dead', '--error', 'Error: refused', ...flags)).out.match(/^\w{26}/gm)
+    expect(await dead()).toHaveLength(3)
+    expect(await dead('--error-status', '503')).toEqual([ids[1]])
+    expect(await dead('--error-status', 'none', '--error-code', 'EPIPE')).toEqual([ids[2]])
+    expect((await run('dead', '--error-code', 'EPIPE')).err).toContain('pass --error with it')
+    expect((await run('dead', '--error', 'Error', '--error-status', 'x')).err).toContain(
+      'such as 503',
+    )
+  },
+)

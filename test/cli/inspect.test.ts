@@ -27,22 +27,31 @@ afterAll(async () => {
 
 const namespaceArgs = () => ['-d', database.url, '-s', schema]
 
-test('jobs explain says in one sentence why a job waits, with the details below', async () => {
-  const { id } = await mill.enqueue(visit, undefined, { queue: 'quiet' })
-  await mill.queues.pause('quiet')
-  const { code, out } = await millrace(['jobs', 'explain', id, ...namespaceArgs()])
-  expect(code).toBe(0)
-  const [first, second] = out.split('\n')
-  expect(first).toMatch(
-    /^it is not running because queue "quiet" has been paused since \S+Z \(and 1 more\)$/,
-  )
-  expect(second).toBe('  also: no-worker {"queue":"quiet","kind":"visit","lastSeenAt":null}')
+test(
+  'jobs explain says in one sentence why a job waits, with the details below',
+  { tags: ['slow'] },
+  async () => {
+    const { id } = await mill.enqueue(visit, undefined, { queue: 'quiet' })
+    await mill.queues.pause('quiet')
+    const { code, out } = await millrace(['jobs', 'explain', id, ...namespaceArgs()])
+    expect(code).toBe(0)
+    const [first, second] = out.split('\n')
+    expect(first).toMatch(
+      /^it is not running because queue "quiet" has been paused since \S+Z \(and 1 more\)$/,
+    )
+    expect(second).toBe('  also: no-worker {"queue":"quiet","kind":"visit","lastSeenAt":null}')
 
-  const json = await millrace(['jobs', 'explain', id, '--json', ...namespaceArgs()])
-  expect(JSON.parse(json.out)).toMatchObject({ id, state: 'pending', reasons: [{}, {}] })
-  const none = await millrace(['jobs', 'explain', '01ARZ3NDEKTSV4RRFFQ69G5FAV', ...namespaceArgs()])
-  expect(none).toMatchObject({ code: 1, err: expect.stringContaining('UNKNOWN_JOB') })
-})
+    const json = await millrace(['jobs', 'explain', id, '--json', ...namespaceArgs()])
+    expect(JSON.parse(json.out)).toMatchObject({ id, state: 'pending', reasons: [{}, {}] })
+    const none = await millrace([
+      'jobs',
+      'explain',
+      '01ARZ3NDEKTSV4RRFFQ69G5FAV',
+      ...namespaceArgs(),
+    ])
+    expect(none).toMatchObject({ code: 1, err: expect.stringContaining('UNKNOWN_JOB') })
+  },
+)
 
 test('stats prints a line for each queue and kind, or one JSON document', async () => {
   await mill.enqueue(visit, undefined, { queue: 'counted', delay: '1h' })

@@ -66,74 +66,86 @@ test.each([
   expect(err).toContain(why)
 })
 
-test('list shows a table of matching jobs and the command for the next page', async () => {
-  const { run } = await setup()
-  for (const kind of ['one', 'two', 'three']) await run(['enqueue', kind, '1'])
+test(
+  'list shows a table of matching jobs and the command for the next page',
+  { tags: ['slow'] },
+  async () => {
+    const { run } = await setup()
+    for (const kind of ['one', 'two', 'three']) await run(['enqueue', kind, '1'])
 
-  const first = await run(['jobs', 'list', '--limit', '2'])
-  const cursor = /--cursor (\S+)/.exec(first.err)?.[1] ?? ''
-  const second = await run(['jobs', 'list', '--limit', '2', '--cursor', cursor])
-  const some = await run([
-    'jobs',
-    'list',
-    '--kind',
-    'two',
-    '--kind',
-    'three',
-    '--oldest',
-    '--state',
-    'pending',
-  ])
-  const none = await run(['jobs', 'list', '--kind', 'four'])
+    const first = await run(['jobs', 'list', '--limit', '2'])
+    const cursor = /--cursor (\S+)/.exec(first.err)?.[1] ?? ''
+    const second = await run(['jobs', 'list', '--limit', '2', '--cursor', cursor])
+    const some = await run([
+      'jobs',
+      'list',
+      '--kind',
+      'two',
+      '--kind',
+      'three',
+      '--oldest',
+      '--state',
+      'pending',
+    ])
+    const none = await run(['jobs', 'list', '--kind', 'four'])
 
-  expect(kindsOf(first.out)).toEqual(['kind', 'three', 'two'])
-  expect(kindsOf(second.out)).toEqual(['kind', 'one'])
-  expect(second.err).toBe('')
-  expect(kindsOf(some.out)).toEqual(['kind', 'two', 'three'])
-  expect(none).toMatchObject({ code: 0, out: 'no jobs\n' })
-})
+    expect(kindsOf(first.out)).toEqual(['kind', 'three', 'two'])
+    expect(kindsOf(second.out)).toEqual(['kind', 'one'])
+    expect(second.err).toBe('')
+    expect(kindsOf(some.out)).toEqual(['kind', 'two', 'three'])
+    expect(none).toMatchObject({ code: 0, out: 'no jobs\n' })
+  },
+)
 
-test('list --no-bodies leaves out inputs, and list says when a search ran out of time', async () => {
-  const { run, url, schema } = await setup()
-  await run(['enqueue', 'one', '{"secret":1}'])
-  await runSql(
-    url,
-    `insert into ${schema}.finished (job_id, state, kind, queue, finished_at, run, failures)
+test(
+  'list --no-bodies leaves out inputs, and list says when a search ran out of time',
+  { tags: ['slow'] },
+  async () => {
+    const { run, url, schema } = await setup()
+    await run(['enqueue', 'one', '{"secret":1}'])
+    await runSql(
+      url,
+      `insert into ${schema}.finished (job_id, state, kind, queue, finished_at, run, failures)
      select '01F' || lpad(i::text, 23, '0'), 'completed', 'greet', 'default', now(), 1, 0
      from generate_series(1, 50000) i`,
-  )
+    )
 
-  const whole = await run(['jobs', 'list', '--json', '--state', 'pending'])
-  const brief = await run(['jobs', 'list', '--json', '--state', 'pending', '--no-bodies'])
-  const search = await run(['jobs', 'list', '--kind', 'missing', '--within', '1ms'])
+    const whole = await run(['jobs', 'list', '--json', '--state', 'pending'])
+    const brief = await run(['jobs', 'list', '--json', '--state', 'pending', '--no-bodies'])
+    const search = await run(['jobs', 'list', '--kind', 'missing', '--within', '1ms'])
 
-  expect(JSON.parse(whole.out)).toMatchObject({ kind: 'one', input: { secret: 1 } })
-  expect(JSON.parse(brief.out)).toMatchObject({ kind: 'one' })
-  expect(brief.out).not.toContain('secret')
-  expect(search).toMatchObject({ code: 0, out: 'no jobs so far\n' })
-  expect(search.err).toMatch(/The search reached its time limit.*\nmore: --cursor \S+\n/)
-})
+    expect(JSON.parse(whole.out)).toMatchObject({ kind: 'one', input: { secret: 1 } })
+    expect(JSON.parse(brief.out)).toMatchObject({ kind: 'one' })
+    expect(brief.out).not.toContain('secret')
+    expect(search).toMatchObject({ code: 0, out: 'no jobs so far\n' })
+    expect(search.err).toMatch(/The search reached its time limit.*\nmore: --cursor \S+\n/)
+  },
+)
 
-test('list --json prints one line per job, and --all prints all of them', async () => {
-  const { run, url, schema } = await setup()
-  await using mill = await open(url, { schema })
-  const { defineJob, typed } = await import('millrace')
-  const numbers = Array.from({ length: 230 }, (_each, index) => index)
-  await mill.enqueueMany(defineJob('count', { input: typed<number>() }), numbers)
+test(
+  'list --json prints one line per job, and --all prints all of them',
+  { tags: ['slow'] },
+  async () => {
+    const { run, url, schema } = await setup()
+    await using mill = await open(url, { schema })
+    const { defineJob, typed } = await import('millrace')
+    const numbers = Array.from({ length: 230 }, (_each, index) => index)
+    await mill.enqueueMany(defineJob('count', { input: typed<number>() }), numbers)
 
-  const page = await run(['jobs', 'list', '--json', '--limit', '7'])
-  const all = await run(['jobs', 'list', '--json', '--all', '--oldest'])
+    const page = await run(['jobs', 'list', '--json', '--limit', '7'])
+    const all = await run(['jobs', 'list', '--json', '--all', '--oldest'])
 
-  expect(page.out.trimEnd().split('\n')).toHaveLength(7)
-  expect(
-    all.out
-      .trimEnd()
-      .split('\n')
-      .map((line) => JSON.parse(line).input),
-  ).toEqual(numbers)
-})
+    expect(page.out.trimEnd().split('\n')).toHaveLength(7)
+    expect(
+      all.out
+        .trimEnd()
+        .split('\n')
+        .map((line) => JSON.parse(line).input),
+    ).toEqual(numbers)
+  },
+)
 
-test('show and journal exit 1 for a job that does not exist', async () => {
+test('show and journal exit 1 for a job that does not exist', { tags: ['slow'] }, async () => {
   const { run } = await setup()
 
   const text = await run(['jobs', 'show', id])

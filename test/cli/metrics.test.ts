@@ -3,7 +3,7 @@ import { defineJob, open } from 'millrace'
 import { millrace } from '../support/command-line.ts'
 import { freshNamespace } from './namespace.ts'
 
-test('metrics prints the text for Prometheus once', async () => {
+test('metrics prints the text for Prometheus once', { tags: ['slow'] }, async () => {
   const { url, schema, args } = await freshNamespace()
   await using mill = await open(url, { schema })
   await mill.enqueue(defineJob('visit'))

@@ -13,21 +13,25 @@ const FILES = migrations.map(({ name }) => name)
 const VERSION = FILES.length
 const APPLIED = FILES.map((name) => `applied ${name}\n`).join('')
 
-test('status on an empty database creates nothing and exits 1 with the command to run', async () => {
-  await using database = await freshDatabase()
+test(
+  'status on an empty database creates nothing and exits 1 with the command to run',
+  { tags: ['slow'] },
+  async () => {
+    await using database = await freshDatabase()
 
-  const { code, out } = await millrace(['migrate', 'status', '--database', database.url])
+    const { code, out } = await millrace(['migrate', 'status', '--database', database.url])
 
-  expect(code).toBe(1)
-  expect(out).toContain(`schema "millrace" is at version 0, this release needs ${VERSION}`)
-  expect(out).toMatch(/0001-jobs\.sql +pending/)
-  expect(out).toContain('Run: npx --no-install millrace migrate up')
-  const schemas = await runSql(
-    database.url,
-    "select 1 from pg_namespace where nspname = 'millrace'",
-  )
-  expect(schemas).toEqual([])
-})
+    expect(code).toBe(1)
+    expect(out).toContain(`schema "millrace" is at version 0, this release needs ${VERSION}`)
+    expect(out).toMatch(/0001-jobs\.sql +pending/)
+    expect(out).toContain('Run: npx --no-install millrace migrate up')
+    const schemas = await runSql(
+      database.url,
+      "select 1 from pg_namespace where nspname = 'millrace'",
+    )
+    expect(schemas).toEqual([])
+  },
+)
 
 test(
   'after up status reports no problem, and up again has nothing to do',

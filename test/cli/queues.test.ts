@@ -11,34 +11,38 @@ async function setup() {
   return { run, url, schema }
 }
 
-test('queues pause and resume report the new state, and list shows it', async () => {
-  const { run, url, schema } = await setup()
-  expect(await run(['queues', 'list'])).toEqual({ code: 0, out: 'no queues\n', err: '' })
-  await using mill = await open(url, { schema })
-  await mill.enqueue(visit)
+test(
+  'queues pause and resume report the new state, and list shows it',
+  { tags: ['slow'] },
+  async () => {
+    const { run, url, schema } = await setup()
+    expect(await run(['queues', 'list'])).toEqual({ code: 0, out: 'no queues\n', err: '' })
+    await using mill = await open(url, { schema })
+    await mill.enqueue(visit)
 
-  expect(await run(['queues', 'pause', 'mail', '--by', 'ada', '--why', 'no bounces'])).toEqual({
-    code: 0,
-    out: 'mail paused\n',
-    err: '',
-  })
-  const { out } = await run(['queues', 'list'])
-  expect(out).toMatch(
-    /^queue +state +paused since +by +why +defaults\nmail +paused +\d{4}-.* +ada +no bounces +-\n/,
-  )
-  const json = await run(['queues', 'list', '--json'])
-  expect(JSON.parse(json.out)).toEqual({
-    queue: 'mail',
-    paused: true,
-    pausedSince: expect.any(String),
-    pausedBy: 'ada',
-    pausedWhy: 'no bounces',
-    defaults: null,
-  })
-  expect((await run(['queues', 'resume', 'mail'])).out).toBe('mail open\n')
-  const resumed = await run(['queues', 'resume', 'mail', '--json'])
-  expect(JSON.parse(resumed.out)).toMatchObject({ queue: 'mail', paused: false })
-})
+    expect(await run(['queues', 'pause', 'mail', '--by', 'ada', '--why', 'no bounces'])).toEqual({
+      code: 0,
+      out: 'mail paused\n',
+      err: '',
+    })
+    const { out } = await run(['queues', 'list'])
+    expect(out).toMatch(
+      /^queue +state +paused since +by +why +defaults\nmail +paused +\d{4}-.* +ada +no bounces +-\n/,
+    )
+    const json = await run(['queues', 'list', '--json'])
+    expect(JSON.parse(json.out)).toEqual({
+      queue: 'mail',
+      paused: true,
+      pausedSince: expect.any(String),
+      pausedBy: 'ada',
+      pausedWhy: 'no bounces',
+      defaults: null,
+    })
+    expect((await run(['queues', 'resume', 'mail'])).out).toBe('mail open\n')
+    const resumed = await run(['queues', 'resume', 'mail', '--json'])
+    expect(JSON.parse(resumed.out)).toMatchObject({ queue: 'mail', paused: false })
+  },
+)
 
 test('queues set sets and removes the default options for jobs of a queue', async () => {
   const { run, url, schema } = await setup()

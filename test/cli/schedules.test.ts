@@ -96,15 +96,19 @@ test(
   },
 )
 
-test('a missing schedule exits with code 1, an invalid value with code 2', async () => {
-  const { run, mill } = await setup()
-  await mill.close()
-  for (const verb of ['next', 'pause', 'resume', 'run']) {
-    expect(await run([verb, 'nobody'])).toMatchObject({
-      code: 1,
-      err: expect.stringContaining('UNKNOWN_SCHEDULE'),
-    })
-  }
-  expect((await run(['next', 'nobody', '--count', 'x'])).code).toBe(2)
-  expect((await run(['pause', ' '])).code).toBe(2)
-})
+test(
+  'a missing schedule exits with code 1, an invalid value with code 2',
+  { tags: ['slow'] },
+  async () => {
+    const { run, mill } = await setup()
+    await mill.close()
+    for (const verb of ['next', 'pause', 'resume', 'run']) {
+      expect(await run([verb, 'nobody'])).toMatchObject({
+        code: 1,
+        err: expect.stringContaining('UNKNOWN_SCHEDULE'),
+      })
+    }
+    expect((await run(['next', 'nobody', '--count', 'x'])).code).toBe(2)
+    expect((await run(['pause', ' '])).code).toBe(2)
+  },
+)

@@ -15,21 +15,25 @@ const DATABASES = [
 
 const COMMANDS = ['jobs list', 'migrate status', 'migrate up', 'verify', 'bench']
 
-test.each(COMMANDS)('%s %s prints no password if it cannot open the database', async (...args) => {
-  const command = args.filter((arg) => typeof arg === 'string')
-  const runs = DATABASES.flatMap((database) => [
-    millrace([...command, '--database', database]),
-    millrace([...command, '--json'], { env: { DATABASE_URL: database } }),
-  ])
-  for (const { code, out, err } of await Promise.all(runs)) {
-    expect(code).toBeGreaterThan(0)
-    expect(out + err).not.toMatch(/ge\/?heim/)
-    expect(err).not.toBe('')
-  }
-})
+test.each(COMMANDS)(
+  '%s %s prints no password if it cannot open the database',
+  { tags: ['slow'] },
+  async (...args) => {
+    const command = args.filter((arg) => typeof arg === 'string')
+    const runs = DATABASES.flatMap((database) => [
+      millrace([...command, '--database', database]),
+      millrace([...command, '--json'], { env: { DATABASE_URL: database } }),
+    ])
+    for (const { code, out, err } of await Promise.all(runs)) {
+      expect(code).toBeGreaterThan(0)
+      expect(out + err).not.toMatch(/ge\/?heim/)
+      expect(err).not.toBe('')
+    }
+  },
+)
 
 // It uses a server only if one is passed explicitly.
-test('demo prints no password if it cannot open the database', async () => {
+test('demo prints no password if it cannot open the database', { tags: ['slow'] }, async () => {
   const runs = DATABASES.map((database) => millrace(['demo', '--database', database]))
   for (const { code, out, err } of await Promise.all(runs)) {
     expect(code).toBeGreaterThan(0)

@@ -84,20 +84,24 @@ test(
   },
 )
 
-test('streams remove-consumer deletes a consumer only while no process runs it', async () => {
-  const { run, url, schema } = await setup()
-  await using mill = await open(url, { schema })
-  await mill.publishMany(orders, numbered(1, 3))
-  await mill.streams.save(orders, 'search', 0)
-  const remove = () => run(['streams', 'remove-consumer', 'orders', 'billing'])
-  for await (const _ of mill.subscribe(orders, { as: 'billing' })) {
-    expect(await remove()).toMatchObject({ code: 1, out: expect.stringContaining('not removed') })
-    break
-  }
-  expect(await remove()).toMatchObject({ code: 0, out: 'removed\n' })
-  expect((await remove()).code).toBe(1)
-  expect(await mill.streams.consumers(orders)).toMatchObject([{ as: 'search' }])
-})
+test(
+  'streams remove-consumer deletes a consumer only while no process runs it',
+  { tags: ['slow'] },
+  async () => {
+    const { run, url, schema } = await setup()
+    await using mill = await open(url, { schema })
+    await mill.publishMany(orders, numbered(1, 3))
+    await mill.streams.save(orders, 'search', 0)
+    const remove = () => run(['streams', 'remove-consumer', 'orders', 'billing'])
+    for await (const _ of mill.subscribe(orders, { as: 'billing' })) {
+      expect(await remove()).toMatchObject({ code: 1, out: expect.stringContaining('not removed') })
+      break
+    }
+    expect(await remove()).toMatchObject({ code: 0, out: 'removed\n' })
+    expect((await remove()).code).toBe(1)
+    expect(await mill.streams.consumers(orders)).toMatchObject([{ as: 'search' }])
+  },
+)
 
 test('streams follow prints events from an offset on, as they are assigned offsets', async () => {
   const { run, url, schema } = await setup()

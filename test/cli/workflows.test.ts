@@ -111,52 +111,66 @@ test(
   },
 )
 
-test('jobs signal knows the names of a receive, and can be repeated with an id', async () => {
-  await using at = await suspended(async (run) => [
-    await run.receive('first', ['go', 'other']),
-    await run.receive('second', ['go', 'other']),
-  ])
-  const { id, run } = at
+test(
+  'jobs signal knows the names of a receive, and can be repeated with an id',
+  { tags: ['slow'] },
+  async () => {
+    await using at = await suspended(async (run) => [
+      await run.receive('first', ['go', 'other']),
+      await run.receive('second', ['go', 'other']),
+    ])
+    const { id, run } = at
 
-  expect((await run('jobs', 'signal', id, 'typo')).err).toContain('It waits for "go", "other".')
-  await untilSuspended(at.sql, id, 2)
-  expect((await run('jobs', 'show', id)).out).toMatch(
-    /waits for +signal "go" or "other"\nunread signals +1 × "typo"/,
-  )
-  expect(await run('jobs', 'signal', id, 'go', '1', '--signal-id', 'a')).toMatchObject({ err: '' })
-  await run('jobs', 'signal', id, 'go', '1', '--signal-id', 'a')
-  await run('jobs', 'signal', id, 'other')
-  expect(await endOf(at, id)).toEqual([{ signal: 'go', data: 1 }, { signal: 'other' }])
-})
+    expect((await run('jobs', 'signal', id, 'typo')).err).toContain('It waits for "go", "other".')
+    await untilSuspended(at.sql, id, 2)
+    expect((await run('jobs', 'show', id)).out).toMatch(
+      /waits for +signal "go" or "other"\nunread signals +1 × "typo"/,
+    )
+    expect(await run('jobs', 'signal', id, 'go', '1', '--signal-id', 'a')).toMatchObject({
+      err: '',
+    })
+    await run('jobs', 'signal', id, 'go', '1', '--signal-id', 'a')
+    await run('jobs', 'signal', id, 'other')
+    expect(await endOf(at, id)).toEqual([{ signal: 'go', data: 1 }, { signal: 'other' }])
+  },
+)
 
-test('jobs retry says why a hook blocks a workflow, and --force retries it', async () => {
-  await using at = await setup()
-  const run = (...args: string[]) => millrace([...args, '-d', at.url, '-s', at.schema])
-  const id = await hookedWorkflow(at.mill)
+test(
+  'jobs retry says why a hook blocks a workflow, and --force retries it',
+  { tags: ['slow'] },
+  async () => {
+    await using at = await setup()
+    const run = (...args: string[]) => millrace([...args, '-d', at.url, '-s', at.schema])
+    const id = await hookedWorkflow(at.mill)
 
-  expect((await run('jobs', 'show', id)).out).toMatch(/hook +\w{26} \(refund, completed\)/)
-  expect(await run('jobs', 'retry', id)).toMatchObject({
-    code: 1,
-    err: expect.stringContaining('Check what it did. To repeat the steps, add --force --from'),
-  })
-  expect(await run('jobs', 'retry', id, '--force')).toMatchObject({
-    code: 2,
-    err: expect.stringContaining('a refunded order would be shipped'),
-  })
-  expect(await run('jobs', 'retry', id, '--force', '--yes')).toMatchObject({ code: 0 })
-})
+    expect((await run('jobs', 'show', id)).out).toMatch(/hook +\w{26} \(refund, completed\)/)
+    expect(await run('jobs', 'retry', id)).toMatchObject({
+      code: 1,
+      err: expect.stringContaining('Check what it did. To repeat the steps, add --force --from'),
+    })
+    expect(await run('jobs', 'retry', id, '--force')).toMatchObject({
+      code: 2,
+      err: expect.stringContaining('a refunded order would be shipped'),
+    })
+    expect(await run('jobs', 'retry', id, '--force', '--yes')).toMatchObject({ code: 0 })
+  },
+)
 
-test('jobs signal stores a signal for a dead workflow, and warns of a misspelled name', async () => {
-  await using at = await setup()
-  const id = await startFlow(at.mill, (each) => each.waitFor('go', { timeout: 1 }))
-  await endOf(at, id)
-  const send = (name: string) =>
-    millrace(['jobs', 'signal', id, name, '-d', at.url, '-s', at.schema])
+test(
+  'jobs signal stores a signal for a dead workflow, and warns of a misspelled name',
+  { tags: ['slow'] },
+  async () => {
+    await using at = await setup()
+    const id = await startFlow(at.mill, (each) => each.waitFor('go', { timeout: 1 }))
+    await endOf(at, id)
+    const send = (name: string) =>
+      millrace(['jobs', 'signal', id, name, '-d', at.url, '-s', at.schema])
 
-  expect(await send('go')).toMatchObject({
-    code: 1,
-    out: expect.stringMatching(/^stored/),
-    err: '',
-  })
-  expect((await send('og')).err).toContain('It waits for "go".')
-})
+    expect(await send('go')).toMatchObject({
+      code: 1,
+      out: expect.stringMatching(/^stored/),
+      err: '',
+    })
+    expect((await send('og')).err).toContain('It waits for "go".')
+  },
+)

@@ -136,7 +136,7 @@ describe('large errors are truncated', () => {
     expect(bytesOf(recorded)).toBeLessThanOrEqual(LIMIT)
   })
 
-  test('five causes of 5 MB beside a stack of 5 MB are all kept', () => {
+  test('five causes of 5 MB beside a stack of 5 MB are all kept', { tags: ['slow'] }, () => {
     let error = new Error('z'.repeat(5_000_000))
     for (const letter of 'yxwvu') error = new Error(letter.repeat(5_000_000), { cause: error })
     error.stack = 'huge '.repeat(1_000_000)
@@ -168,7 +168,7 @@ describe('large errors are truncated', () => {
     )
   })
 
-  test('an object with a million properties is not slow', () => {
+  test('an object with a million properties is not slow', { tags: ['slow'] }, () => {
     const wide = Object.fromEntries(Array.from({ length: 1_000_000 }, (_, index) => [index, index]))
     const startedAt = performance.now()
     expect(bytesOf(recordError(wide))).toBeLessThanOrEqual(LIMIT)

@@ -27,34 +27,38 @@ function groupsIn({ text }: TestResponse): readonly string[] {
   return groups.map(({ group }) => group)
 }
 
-test('a queue has its declared limits beside the override, with author and reason', async () => {
-  await using t = await manualSetup()
-  const board = boardOf(t.mill, ADA)
-  await t.mill.enqueueMany(sync, ['acme', 'acme'])
-  await t.mill.claim({ kinds: [sync], limit: 2 })
-  const limits = { concurrency: null, rate: { limit: 100, per: '1m', burst: 5 } }
-  await board.post('api/queues/limit', { queue: 'sync', limits, why: 'slow partner' })
-  const rate = { limit: 100, per: 60_000, burst: 5 }
-  const status = {
-    declared: { concurrency: 50, perGroup: { concurrency: 1 } },
-    override: { concurrency: null, rate },
-    overrideBy: 'ada',
-    overrideWhy: 'slow partner',
-    effective: { rate, perGroup: { concurrency: 1 } },
-    heldUntil: null,
-    running: 1,
-    isWaiting: true,
-    uncountedWorkers: [],
-  }
-  const queues = [{ queue: 'sync', limits: status }]
-  expect((await board.get('api/queues')).json).toMatchObject({ queues })
-  expect((await board.get('api/overview')).json).toMatchObject({ limitedQueues: queues })
+test(
+  'a queue has its declared limits beside the override, with author and reason',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const board = boardOf(t.mill, ADA)
+    await t.mill.enqueueMany(sync, ['acme', 'acme'])
+    await t.mill.claim({ kinds: [sync], limit: 2 })
+    const limits = { concurrency: null, rate: { limit: 100, per: '1m', burst: 5 } }
+    await board.post('api/queues/limit', { queue: 'sync', limits, why: 'slow partner' })
+    const rate = { limit: 100, per: 60_000, burst: 5 }
+    const status = {
+      declared: { concurrency: 50, perGroup: { concurrency: 1 } },
+      override: { concurrency: null, rate },
+      overrideBy: 'ada',
+      overrideWhy: 'slow partner',
+      effective: { rate, perGroup: { concurrency: 1 } },
+      heldUntil: null,
+      running: 1,
+      isWaiting: true,
+      uncountedWorkers: [],
+    }
+    const queues = [{ queue: 'sync', limits: status }]
+    expect((await board.get('api/queues')).json).toMatchObject({ queues })
+    expect((await board.get('api/overview')).json).toMatchObject({ limitedQueues: queues })
 
-  await board.post('api/queues/limit', { queue: 'sync', limits: {} })
-  expect((await board.get('api/queues')).json).toMatchObject({
-    queues: [{ limits: { effective: status.declared, overrideBy: null } }],
-  })
-})
+    await board.post('api/queues/limit', { queue: 'sync', limits: {} })
+    expect((await board.get('api/queues')).json).toMatchObject({
+      queues: [{ limits: { effective: status.declared, overrideBy: null } }],
+    })
+  },
+)
 
 test('a group is paused, limited and resumed alone, and each change is recorded', async () => {
   await using t = await manualSetup()

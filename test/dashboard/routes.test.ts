@@ -234,35 +234,39 @@ test('failures are grouped, and a group is retried by the error that the viewer 
   expect(counted.json).toMatchObject({ matched: 1 })
 })
 
-test('of groups that look the same after redaction, the one that was chosen is retried', async () => {
-  const { mill } = board
-  const send = defineJob('send', { input: typed<string>(), retry: { failures: 1 } })
-  const failing = defineHandlers().handle(send, (password) => {
-    throw new Error(`refused password=${password}`)
-  })
-  const ids = await Promise.all(['one', 'one', 'two'].map((each) => mill.enqueue(send, each)))
-  const worker = mill.worker().use(failing)
-  await worker.start()
-  await Promise.all(ids.map(({ id }) => mill.jobs.wait(id)))
-  await worker.stop()
-  const { json } = await boardOf(mill).get('api/failures?kind=send')
-  const shown = { name: 'Error', message: 'refused password=hidden' }
-  expect(json).toMatchObject({
-    groups: [
-      { dead: 2, error: shown },
-      { dead: 1, error: shown },
-    ],
-  })
-  const retry = (error: unknown) =>
-    board.post('api/jobs/retry', { filter: { state: ['dead'], kind: ['send'], error } })
-  const [first, second] = Object(json).groups
-  expect((await retry(shown)).json).toMatchObject({ error: { code: 'INVALID_OPTION' } })
-  expect((await retry(second.error)).json).toMatchObject({ applied: 1 })
-  expect(await mill.jobs.get(ids[2]?.id ?? '')).toMatchObject({ state: 'pending' })
-  // Its example is pending by now, and the group still has its name.
-  expect((await retry(second.error)).json).toMatchObject({ applied: 0 })
-  expect((await retry(first.error)).json).toMatchObject({ applied: 2 })
-})
+test(
+  'of groups that look the same after redaction, the one that was chosen is retried',
+  { tags: ['slow'] },
+  async () => {
+    const { mill } = board
+    const send = defineJob('send', { input: typed<string>(), retry: { failures: 1 } })
+    const failing = defineHandlers().handle(send, (password) => {
+      throw new Error(`refused password=${password}`)
+    })
+    const ids = await Promise.all(['one', 'one', 'two'].map((each) => mill.enqueue(send, each)))
+    const worker = mill.worker().use(failing)
+    await worker.start()
+    await Promise.all(ids.map(({ id }) => mill.jobs.wait(id)))
+    await worker.stop()
+    const { json } = await boardOf(mill).get('api/failures?kind=send')
+    const shown = { name: 'Error', message: 'refused password=hidden' }
+    expect(json).toMatchObject({
+      groups: [
+        { dead: 2, error: shown },
+        { dead: 1, error: shown },
+      ],
+    })
+    const retry = (error: unknown) =>
+      board.post('api/jobs/retry', { filter: { state: ['dead'], kind: ['send'], error } })
+    const [first, second] = Object(json).groups
+    expect((await retry(shown)).json).toMatchObject({ error: { code: 'INVALID_OPTION' } })
+    expect((await retry(second.error)).json).toMatchObject({ applied: 1 })
+    expect(await mill.jobs.get(ids[2]?.id ?? '')).toMatchObject({ state: 'pending' })
+    // Its example is pending by now, and the group still has its name.
+    expect((await retry(second.error)).json).toMatchObject({ applied: 0 })
+    expect((await retry(first.error)).json).toMatchObject({ applied: 2 })
+  },
+)
 
 test('a schedule runs now', async () => {
   const { json } = await board.post('api/schedules/run', { name: 'nightly "1"' })
@@ -270,7 +274,7 @@ test('a schedule runs now', async () => {
   expect(await board.mill.jobs.get(id)).toMatchObject({ kind: 'report' })
 })
 
-test('a halted key is skipped by the id of its message', async () => {
+test('a halted key is skipped by the id of its message', { tags: ['slow'] }, async () => {
   const { mill } = board
   const handlers = defineHandlers().deliver(hooks, () => {
     throw new Error('410')

@@ -13,7 +13,7 @@ import {
 } from '../workflows/flows.ts'
 import { boardOf } from './board.ts'
 
-test('values, errors and names of steps obey payloads and redact', async () => {
+test('values, errors and names of steps obey payloads and redact', { tags: ['slow'] }, async () => {
   await using at = await setup()
   const { mill } = at
   await workOnChildren(mill, () => 'diagnosis')

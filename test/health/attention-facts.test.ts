@@ -19,7 +19,7 @@ test('an empty database needs no attention', async () => {
   expect(await t.mill.health.attention()).toEqual([])
 })
 
-test('each rule reads what it needs from the tables', async () => {
+test('each rule reads what it needs from the tables', { tags: ['slow'] }, async () => {
   await using t = await manualSetup()
   const { mill, clock, sql } = t
   const hooks = defineOutbox('hooks', {

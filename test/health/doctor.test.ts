@@ -103,25 +103,29 @@ test('a table that was changed manually is a finding', async () => {
   expect(finding.cure).toContain('add column "busy"')
 })
 
-test('a role with few privileges gets the checks it may run, and a list of what it lacks', async () => {
-  await sql(`create role app login connection limit 5`)
-  const app = url.replace('postgres@', 'app@')
-  const noPrivileges = await expectFinding('rights-missing', diagnose(app))
-  expect(noPrivileges.cure).toMatch(/grants --role app$/)
+test(
+  'a role with few privileges gets the checks it may run, and a list of what it lacks',
+  { tags: ['slow'] },
+  async () => {
+    await sql(`create role app login connection limit 5`)
+    const app = url.replace('postgres@', 'app@')
+    const noPrivileges = await expectFinding('rights-missing', diagnose(app))
+    expect(noPrivileges.cure).toMatch(/grants --role app$/)
 
-  await using tables = migrations(url)
-  await tables.grants('app')
-  await sql('revoke update on millrace.leases from app')
-  const somePrivileges = await expectFinding('rights-missing', diagnose(app))
-  expect(somePrivileges.message).toBe('the role may not write leases.')
+    await using tables = migrations(url)
+    await tables.grants('app')
+    await sql('revoke update on millrace.leases from app')
+    const somePrivileges = await expectFinding('rights-missing', diagnose(app))
+    expect(somePrivileges.message).toBe('the role may not write leases.')
 
-  await tables.grants('app')
-  const { findings, skipped } = await diagnose(app)
-  expect(findings.map(({ code, cure }) => [code, cure])).toEqual([
-    ['few-connections', 'alter role "app" connection limit 20'],
-  ])
-  expect(skipped).toEqual([expect.stringContaining('grant pg_read_all_stats to "app"')])
-})
+    await tables.grants('app')
+    const { findings, skipped } = await diagnose(app)
+    expect(findings.map(({ code, cure }) => [code, cure])).toEqual([
+      ['few-connections', 'alter role "app" connection limit 20'],
+    ])
+    expect(skipped).toEqual([expect.stringContaining('grant pg_read_all_stats to "app"')])
+  },
+)
 
 test('a database that rejects writes is a finding', async () => {
   await sql('alter database app set default_transaction_read_only = on')
@@ -164,6 +168,7 @@ test('a server clock that was set back is a finding', async () => {
 
 test.skipIf(pgBouncerVersion() === undefined)(
   'behind a pooler in transaction mode it says what is lost, and the other checks work',
+  { tags: ['slow'] },
   async () => {
     await using pooler = await startPgBouncer(url, { mode: 'transaction' })
     const diagnosis = await diagnose(pooler.url)
@@ -204,27 +209,31 @@ test('a notification queue that fills up is a finding', async () => {
   expect(finding.message).toContain('a listening session')
 })
 
-test('the holder of an old snapshot is a finding: a session, or a prepared transaction', async () => {
-  const report = new Client({ connectionString: url, application_name: 'report' })
-  await report.connect()
-  await report.query('begin isolation level repeatable read')
-  await report.query('select 1')
-  const { rows } = await report.query<{ pid: number }>('select pg_backend_pid() as pid')
-  const session = await expectFinding('old-snapshot', runDoctor({ snapshotMs: 0 }))
-  await report.end()
-  expect(session).toMatchObject({
-    subject: `session ${rows[0]?.pid}`,
-    message: expect.stringContaining(
-      'report (role postgres, idle in transaction) holds a snapshot',
-    ),
-    cure: `select pg_terminate_backend(${rows[0]?.pid})`,
-  })
+test(
+  'the holder of an old snapshot is a finding: a session, or a prepared transaction',
+  { tags: ['slow'] },
+  async () => {
+    const report = new Client({ connectionString: url, application_name: 'report' })
+    await report.connect()
+    await report.query('begin isolation level repeatable read')
+    await report.query('select 1')
+    const { rows } = await report.query<{ pid: number }>('select pg_backend_pid() as pid')
+    const session = await expectFinding('old-snapshot', runDoctor({ snapshotMs: 0 }))
+    await report.end()
+    expect(session).toMatchObject({
+      subject: `session ${rows[0]?.pid}`,
+      message: expect.stringContaining(
+        'report (role postgres, idle in transaction) holds a snapshot',
+      ),
+      cure: `select pg_terminate_backend(${rows[0]?.pid})`,
+    })
 
-  await sql(`begin; create table forgotten (); prepare transaction 'half''done'`)
-  const prepared = await expectFinding('old-snapshot', runDoctor({ snapshotMs: 0 }))
-  await sql(`rollback prepared 'half''done'`)
-  expect(prepared.cure).toContain(`rollback prepared 'half''done'`)
-})
+    await sql(`begin; create table forgotten (); prepare transaction 'half''done'`)
+    const prepared = await expectFinding('old-snapshot', runDoctor({ snapshotMs: 0 }))
+    await sql(`rollback prepared 'half''done'`)
+    expect(prepared.cure).toContain(`rollback prepared 'half''done'`)
+  },
+)
 
 test('an unused replication slot that retains WAL is a finding', async () => {
   await sql(`select pg_create_physical_replication_slot('gone', true)`)

@@ -76,7 +76,7 @@ test('options choose the jobs, their kind and their priority', async () => {
   ])
 })
 
-test('a job that an old worker is just taking stays', async () => {
+test('a job that an old worker is just taking stays', { tags: ['slow'] }, async () => {
   await add('(id) values (1), (2)')
   const worker = new Client(fixture.url)
   await worker.connect()
@@ -97,7 +97,7 @@ test('if the old job cannot be deleted, the new one is not written', async () =>
   expect(await payloads()).toEqual([])
 })
 
-test('jobs that a backup brings back are not enqueued again', async () => {
+test('jobs that a backup brings back are not enqueued again', { tags: ['slow'] }, async () => {
   const backup = `(id, key, created_at) values (1, null, '2020-01-01'), (2, 'k', '2020-01-01')`
   await add(backup)
   await run()
@@ -120,19 +120,25 @@ test('an old job does not replace a newer one with its key, and is not debounced
   ).toHaveLength(2)
 })
 
-test('a schedule that already exists is unchanged, and one of another kind is not replaced', async () => {
-  await sql(`insert into graphile_worker.known_crontabs values ('a'), ('b'), ('c'), ('forgotten')`)
-  const file = `${module}.crontab`
-  await writeFile(file, ['a', 'b', 'c', 'd'].map((id) => `0 6 1 1 * sweep ?id=${id}\n`).join(''))
-  await mill.schedule('a', { every: '1h', kind: defineJob('sweep') })
-  await mill.schedule('b', { every: '1h', kind: defineJob('other') })
-  expect((await run('--crontab', file, '--no-schedules')).schedules).toEqual([])
-  await run('--crontab', file, '--dry-run')
-  const { schedules, warnings } = await run('--crontab', file)
-  expect(schedules.map(({ outcome }) => outcome)).toEqual(['moves', 'stays', 'moves', 'stays'])
-  expect(warnings[0]).toContain('forgotten')
-  expect((await mill.schedules.list()).map(({ cron }) => cron)).toEqual([null, null, '0 6 1 1 *'])
-})
+test(
+  'a schedule that already exists is unchanged, and one of another kind is not replaced',
+  { tags: ['slow'] },
+  async () => {
+    await sql(
+      `insert into graphile_worker.known_crontabs values ('a'), ('b'), ('c'), ('forgotten')`,
+    )
+    const file = `${module}.crontab`
+    await writeFile(file, ['a', 'b', 'c', 'd'].map((id) => `0 6 1 1 * sweep ?id=${id}\n`).join(''))
+    await mill.schedule('a', { every: '1h', kind: defineJob('sweep') })
+    await mill.schedule('b', { every: '1h', kind: defineJob('other') })
+    expect((await run('--crontab', file, '--no-schedules')).schedules).toEqual([])
+    await run('--crontab', file, '--dry-run')
+    const { schedules, warnings } = await run('--crontab', file)
+    expect(schedules.map(({ outcome }) => outcome)).toEqual(['moves', 'stays', 'moves', 'stays'])
+    expect(warnings[0]).toContain('forgotten')
+    expect((await mill.schedules.list()).map(({ cron }) => cron)).toEqual([null, null, '0 6 1 1 *'])
+  },
+)
 
 test('the name of the old schema may be any string', async () => {
   await add('(id) values (1)')

@@ -147,41 +147,53 @@ test('the record stays until its hook has completed', { tags: ['slow'] }, async 
   expect(await deleted()).toBe(1)
 })
 
-test('a retry skips a workflow while its hook is unfinished, and afterwards needs force', async () => {
-  await using mill = await newMill()
-  const { id } = await mill.enqueue(order, 'x')
-  await mill.drain(failingWorkflow)
-  const skipped = (reason: string) => ({
-    matched: 1,
-    applied: 0,
-    next: null,
-    skipped: 1,
-    blocked: [{ id, reason }],
-  })
-  expect(await mill.jobs.retry(id, { force: true })).toEqual(skipped('hook-unfinished'))
-  await mill.drain(refunding)
-  expect(await mill.jobs.retry({ state: 'dead' })).toEqual(skipped('hook-has-run'))
-  await mill.jobs.cleanup({ kind: 'refund', finishedBefore: new Date(8e12) })
-  expect(await mill.jobs.retry(id, { dryRun: true })).toEqual(skipped('hook-has-run'))
-  expect(await mill.jobs.retry(id, { force: true })).toEqual({ matched: 1, applied: 1, next: null })
-})
+test(
+  'a retry skips a workflow while its hook is unfinished, and afterwards needs force',
+  { tags: ['slow'] },
+  async () => {
+    await using mill = await newMill()
+    const { id } = await mill.enqueue(order, 'x')
+    await mill.drain(failingWorkflow)
+    const skipped = (reason: string) => ({
+      matched: 1,
+      applied: 0,
+      next: null,
+      skipped: 1,
+      blocked: [{ id, reason }],
+    })
+    expect(await mill.jobs.retry(id, { force: true })).toEqual(skipped('hook-unfinished'))
+    await mill.drain(refunding)
+    expect(await mill.jobs.retry({ state: 'dead' })).toEqual(skipped('hook-has-run'))
+    await mill.jobs.cleanup({ kind: 'refund', finishedBefore: new Date(8e12) })
+    expect(await mill.jobs.retry(id, { dryRun: true })).toEqual(skipped('hook-has-run'))
+    expect(await mill.jobs.retry(id, { force: true })).toEqual({
+      matched: 1,
+      applied: 1,
+      next: null,
+    })
+  },
+)
 
-test('a plain job is retried after its hook, and its dead hook is not retried with it or later', async () => {
-  await using mill = await newMill()
-  const { id } = await mill.enqueue(order, 'x')
-  await mill.drain(
-    defineHandlers()
-      .handle(order, () => fail())
-      .handle(refund, () => fail()),
-    AN_HOUR,
-  )
-  const blocked = [{ id: (await hooksOf(mill))[0]?.id, reason: 'hook-obsolete' }]
+test(
+  'a plain job is retried after its hook, and its dead hook is not retried with it or later',
+  { tags: ['slow'] },
+  async () => {
+    await using mill = await newMill()
+    const { id } = await mill.enqueue(order, 'x')
+    await mill.drain(
+      defineHandlers()
+        .handle(order, () => fail())
+        .handle(refund, () => fail()),
+      AN_HOUR,
+    )
+    const blocked = [{ id: (await hooksOf(mill))[0]?.id, reason: 'hook-obsolete' }]
 
-  expect(await mill.jobs.retry({ state: 'dead' })).toMatchObject({ applied: 1, blocked })
-  expect(await mill.jobs.get(id)).toMatchObject({ state: 'pending' })
-  expect(await mill.jobs.retry({ state: 'dead' })).toMatchObject({ applied: 0, blocked })
-  expect(await mill.jobs.retry({ state: 'dead' }, { force: true })).toMatchObject({ applied: 1 })
-})
+    expect(await mill.jobs.retry({ state: 'dead' })).toMatchObject({ applied: 1, blocked })
+    expect(await mill.jobs.get(id)).toMatchObject({ state: 'pending' })
+    expect(await mill.jobs.retry({ state: 'dead' })).toMatchObject({ applied: 0, blocked })
+    expect(await mill.jobs.retry({ state: 'dead' }, { force: true })).toMatchObject({ applied: 1 })
+  },
+)
 
 test.each(['job', 'hook'])(
   'of a job and its hook that are retried at once, only the first is: the %s',
@@ -214,18 +226,22 @@ test.each(['job', 'hook'])(
   },
 )
 
-test('a parent is not retried while that would repeat a child whose hook has run', async () => {
-  await using mill = await newMill()
-  const { id } = await mill.enqueue(parent)
-  const calling = defineHandlers().handle(parent, (_input, run) => run.call(order, 'x'))
-  await mill.drain([calling, failingWorkflow, refunding])
-  expect(await mill.jobs.retry(id)).toMatchObject({ blocked: [{ id, reason: 'hook-has-run' }] })
+test(
+  'a parent is not retried while that would repeat a child whose hook has run',
+  { tags: ['slow'] },
+  async () => {
+    await using mill = await newMill()
+    const { id } = await mill.enqueue(parent)
+    const calling = defineHandlers().handle(parent, (_input, run) => run.call(order, 'x'))
+    await mill.drain([calling, failingWorkflow, refunding])
+    expect(await mill.jobs.retry(id)).toMatchObject({ blocked: [{ id, reason: 'hook-has-run' }] })
 
-  await mill.jobs.retry(id, { force: true })
-  const runs = await mill.drain([calling, failingWorkflow, refunding])
-  expect(new Set(runs.map(({ kind }) => kind))).toEqual(new Set(['parent']))
-  expect(runs.at(-1)).toMatchObject({ outcome: 'dead', error: { name: 'CallFailedError' } })
-})
+    await mill.jobs.retry(id, { force: true })
+    const runs = await mill.drain([calling, failingWorkflow, refunding])
+    expect(new Set(runs.map(({ kind }) => kind))).toEqual(new Set(['parent']))
+    expect(runs.at(-1)).toMatchObject({ outcome: 'dead', error: { name: 'CallFailedError' } })
+  },
+)
 
 test('a step that a cancel interrupts is in the log for the hook', async () => {
   await using at = await setup()

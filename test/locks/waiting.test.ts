@@ -29,7 +29,7 @@ test(
   },
 )
 
-test('a waiting client gets the lock when it expires', async () => {
+test('a waiting client gets the lock when it expires', { tags: ['slow'] }, async () => {
   await using t = await setup()
   await using other = await setup({ schema: t.schema })
   const held = await t.mill.tryLock('x', { ttl: 800, renew: false })
@@ -86,29 +86,33 @@ test('a new client does not overtake waiting ones, even if the lock is free', as
   expect(got?.token).toBeGreaterThan(held?.token ?? Infinity)
 })
 
-test('a dead client in the queue delays the next one by half a second, and not at all after five seconds', async () => {
-  await using t = await manualSetup()
-  const held = await t.mill.tryLock('x', { ttl: '10m' })
-  for (let dead = 1; dead <= 3; dead += 1)
-    await insertDeadWaiter(t, 'x', `0000000000000000000000000${dead}`)
-  const waited = t.mill.lock('x', { ttl: '10m' })
-  await until(async () => (await waitersOf(t)) === 4)
-  let isAcquired = false
-  void waited.then(() => (isAcquired = true))
-  await held?.release()
-  using statements = watchStatements(t.schema)
-  await statements.quiet(300)
-  t.clock.advance(1_499)
-  await statements.quiet(300)
-  expect(isAcquired).toBe(false)
-  t.clock.advance(1)
-  await (await waited).release()
-  t.clock.advance(5_000)
-  expect(await t.mill.tryLock('x', { ttl: '10m' })).not.toBeNull()
-  expect(await waitersOf(t)).toBe(0)
-})
+test(
+  'a dead client in the queue delays the next one by half a second, and not at all after five seconds',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const held = await t.mill.tryLock('x', { ttl: '10m' })
+    for (let dead = 1; dead <= 3; dead += 1)
+      await insertDeadWaiter(t, 'x', `0000000000000000000000000${dead}`)
+    const waited = t.mill.lock('x', { ttl: '10m' })
+    await until(async () => (await waitersOf(t)) === 4)
+    let isAcquired = false
+    void waited.then(() => (isAcquired = true))
+    await held?.release()
+    using statements = watchStatements(t.schema)
+    await statements.quiet(300)
+    t.clock.advance(1_499)
+    await statements.quiet(300)
+    expect(isAcquired).toBe(false)
+    t.clock.advance(1)
+    await (await waited).release()
+    t.clock.advance(5_000)
+    expect(await t.mill.tryLock('x', { ttl: '10m' })).not.toBeNull()
+    expect(await waitersOf(t)).toBe(0)
+  },
+)
 
-test('waits of one client for the same lock share their queries', async () => {
+test('waits of one client for the same lock share their queries', { tags: ['slow'] }, async () => {
   await using t = await manualSetup()
   await t.mill.tryLock('x', { ttl: '10m' })
   using statements = watchStatements(t.schema)

@@ -102,33 +102,45 @@ test('a message released at shutdown is still the first one of its key', async (
   expect(names).toEqual(['a', 'b'])
 })
 
-test('without hints messages are delivered one after another, without waiting for a poll', async () => {
-  await using t = await setup({ wake: 'poll' })
-  const names: string[] = []
-  await using worker = t.mill.worker({ poll: '1s' }).deliver(mails, (name) => void names.push(name))
-  await worker.start()
-  const all = Array.from({ length: 30 }, (_, nth) => String(nth))
-  await Promise.all(all.map((name) => t.mill.send(mails, name)))
-  const startedAt = performance.now()
-  await until(() => names.length === all.length)
-  expect(names).toEqual(all)
-  expect(performance.now() - startedAt).toBeLessThan(15_000)
-})
+test(
+  'without hints messages are delivered one after another, without waiting for a poll',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup({ wake: 'poll' })
+    const names: string[] = []
+    await using worker = t.mill
+      .worker({ poll: '1s' })
+      .deliver(mails, (name) => void names.push(name))
+    await worker.start()
+    const all = Array.from({ length: 30 }, (_, nth) => String(nth))
+    await Promise.all(all.map((name) => t.mill.send(mails, name)))
+    const startedAt = performance.now()
+    await until(() => names.length === all.length)
+    expect(names).toEqual(all)
+    expect(performance.now() - startedAt).toBeLessThan(15_000)
+  },
+)
 
-test('a worker that listens finds what was sent without hints at its next poll', async () => {
-  await using t = await manualSetup()
-  await using other = await manualSetup({ schema: t.schema, wake: 'poll' })
-  using watched = watchStatements(t.schema)
-  const names: string[] = []
-  await using worker = t.mill.worker({ poll: '5s' }).deliver(mails, (name) => void names.push(name))
-  await worker.start()
-  // Once at its start, and once when it begins to listen.
-  await until(() => watched.count('take_turns') >= 2)
-  await watched.quiet()
-  await other.mill.send(mails, 'unannounced')
-  t.clock.advance(5_000)
-  await until(() => names.length === 1)
-})
+test(
+  'a worker that listens finds what was sent without hints at its next poll',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    await using other = await manualSetup({ schema: t.schema, wake: 'poll' })
+    using watched = watchStatements(t.schema)
+    const names: string[] = []
+    await using worker = t.mill
+      .worker({ poll: '5s' })
+      .deliver(mails, (name) => void names.push(name))
+    await worker.start()
+    // Once at its start, and once when it begins to listen.
+    await until(() => watched.count('take_turns') >= 2)
+    await watched.quiet()
+    await other.mill.send(mails, 'unannounced')
+    t.clock.advance(5_000)
+    await until(() => names.length === 1)
+  },
+)
 
 test(
   'rows in outbox_line of dead and cancelled messages are deleted with their records',
@@ -153,22 +165,26 @@ test(
   },
 )
 
-test('a worker without outbox handlers sends no statements about outboxes', async () => {
-  await using t = await setup()
-  using watched = watchStatements(t.schema)
-  const plain = defineJob('plain', { input: typed<string>() })
-  await using worker = t.mill.worker().handle(plain, () => undefined)
-  await worker.start()
-  await t.mill.send(mails, 'nobody delivers it')
-  await t.mill.enqueue(plain, 'a job')
-  await until(async () => (await countRows(t.sql, t.schema)).finished === 1)
-  await watched.quiet()
-  expect(watched.names).toContain('complete_alike_runs')
-  expect(watched.count('take_turns')).toBe(0)
-  expect(watched.count('ended_heads')).toBe(0)
-})
+test(
+  'a worker without outbox handlers sends no statements about outboxes',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    using watched = watchStatements(t.schema)
+    const plain = defineJob('plain', { input: typed<string>() })
+    await using worker = t.mill.worker().handle(plain, () => undefined)
+    await worker.start()
+    await t.mill.send(mails, 'nobody delivers it')
+    await t.mill.enqueue(plain, 'a job')
+    await until(async () => (await countRows(t.sql, t.schema)).finished === 1)
+    await watched.quiet()
+    expect(watched.names).toContain('complete_alike_runs')
+    expect(watched.count('take_turns')).toBe(0)
+    expect(watched.count('ended_heads')).toBe(0)
+  },
+)
 
-test('messages without a key need no statement for their order', async () => {
+test('messages without a key need no statement for their order', { tags: ['slow'] }, async () => {
   await using t = await setup()
   using watched = watchStatements(t.schema)
   await using worker = t.mill.worker().deliver(loose, () => undefined)

@@ -10,7 +10,7 @@ beforeAll(() => {
 })
 afterAll(() => app[Symbol.dispose]())
 
-test('require and import of one program get the same module', () => {
+test('require and import of one program get the same module', { tags: ['slow'] }, () => {
   const program = `
     const required = require('millrace')
     import('millrace').then(({ open }) => console.log(open === required.open))`

@@ -89,25 +89,29 @@ async function elapsed({ sql }: Awaited<ReturnType<typeof setup>>, queue: string
   return rows[0]?.ms ?? 0
 }
 
-test('a new worker knows of pauses made while its client had no worker', async () => {
-  await using t = await setup()
-  await using other = await setup({ schema: t.schema })
-  const first = t.mill.worker().handle(visit, () => undefined)
-  await first.start()
-  await first.stop()
-  await other.mill.queues.pause('default')
-  await other.mill.enqueue(visit, 'held')
-  const started: string[] = []
-  const second = t.mill.worker().handle(visit, (name) => {
-    started.push(name)
-  })
-  using statements = watchStatements(t.schema)
-  await second.start()
-  await statements.quiet(300)
-  expect(started).toEqual([])
-  await other.mill.queues.resume('default')
-  await until(() => started.length === 1)
-})
+test(
+  'a new worker knows of pauses made while its client had no worker',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    await using other = await setup({ schema: t.schema })
+    const first = t.mill.worker().handle(visit, () => undefined)
+    await first.start()
+    await first.stop()
+    await other.mill.queues.pause('default')
+    await other.mill.enqueue(visit, 'held')
+    const started: string[] = []
+    const second = t.mill.worker().handle(visit, (name) => {
+      started.push(name)
+    })
+    using statements = watchStatements(t.schema)
+    await second.start()
+    await statements.quiet(300)
+    expect(started).toEqual([])
+    await other.mill.queues.resume('default')
+    await until(() => started.length === 1)
+  },
+)
 
 test('if reading a pause fails after its notification, the client reads it again a second later', async () => {
   await using t = await manualSetup()

@@ -87,29 +87,37 @@ test('each part of the API without a doc comment is named', { tags: ['slow'] }, 
   expect(status).toBe(1)
 })
 
-test('the snapshot has the exports of each entry and what they refer to, and nothing else', () => {
-  api(folder)
-  expect(readFileSync(join(folder, 'api.txt'), 'utf8').split('\n\n').slice(1)).toEqual([
-    '// shop as put, shop/cart\ndeclare function add(item: Item): void\ndeclare function add(unused: typeof MAX): void',
-    'declare class Base {}',
-    'declare const brand: unique symbol',
-    '// shop (type only), shop/cart\ndeclare class Cart extends Base {}',
-    'interface Item {\n  [brand]: true\n  next?: Item\n}',
-    'declare const MAX = 3\n',
-  ])
-})
+test(
+  'the snapshot has the exports of each entry and what they refer to, and nothing else',
+  { tags: ['slow'] },
+  () => {
+    api(folder)
+    expect(readFileSync(join(folder, 'api.txt'), 'utf8').split('\n\n').slice(1)).toEqual([
+      '// shop as put, shop/cart\ndeclare function add(item: Item): void\ndeclare function add(unused: typeof MAX): void',
+      'declare class Base {}',
+      'declare const brand: unique symbol',
+      '// shop (type only), shop/cart\ndeclare class Cart extends Base {}',
+      'interface Item {\n  [brand]: true\n  next?: Item\n}',
+      'declare const MAX = 3\n',
+    ])
+  },
+)
 
-test('the check ignores comments and line endings, and fails if a referenced type changes', () => {
-  api(folder)
-  edit('cart.d.ts', 'Adds an item.', 'Adds\n\none.')
-  edit('api.txt', '\n', '\r\n')
-  expect(api('--check', folder).status).toBe(0)
+test(
+  'the check ignores comments and line endings, and fails if a referenced type changes',
+  { tags: ['slow'] },
+  () => {
+    api(folder)
+    edit('cart.d.ts', 'Adds an item.', 'Adds\n\none.')
+    edit('api.txt', '\n', '\r\n')
+    expect(api('--check', folder).status).toBe(0)
 
-  edit('item.d.ts', 'next?', 'next')
-  const { status, stderr } = api('--check', folder)
-  expect(status).toBe(1)
-  expect(stderr).toContain('npm run api')
-})
+    edit('item.d.ts', 'next?', 'next')
+    const { status, stderr } = api('--check', folder)
+    expect(status).toBe(1)
+    expect(stderr).toContain('npm run api')
+  },
+)
 
 test.each([`export * from './item.js';`, `export type A = import('./item.js').Item;`])(
   'a statement that would hide types is an error: %s',

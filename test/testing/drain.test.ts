@@ -45,33 +45,41 @@ describe.each(ENVIRONMENTS)('%s', (_environment, open) => {
     },
   )
 
-  test('jobs of all queues run by priority and age; paused queues and other kinds wait', async () => {
-    await using mill = await open()
-    await mill.queues.pause('held')
-    await mill.enqueue(defineJob('other'))
-    for (const queue of ['z', 'held', 'a*']) await mill.enqueue(remind, queue, { queue })
-    await mill.enqueue(remind, 'urgent', { priority: 0 })
-    expect((await mill.drain(handlers)).map(({ input }) => input)).toEqual(['urgent', 'z', 'a*'])
-    await mill.queues.resume('held')
-    expect(linesOf(await mill.drain(handlers))).toEqual(['0 held completed'])
-  })
+  test(
+    'jobs of all queues run by priority and age; paused queues and other kinds wait',
+    { tags: ['slow'] },
+    async () => {
+      await using mill = await open()
+      await mill.queues.pause('held')
+      await mill.enqueue(defineJob('other'))
+      for (const queue of ['z', 'held', 'a*']) await mill.enqueue(remind, queue, { queue })
+      await mill.enqueue(remind, 'urgent', { priority: 0 })
+      expect((await mill.drain(handlers)).map(({ input }) => input)).toEqual(['urgent', 'z', 'a*'])
+      await mill.queues.resume('held')
+      expect(linesOf(await mill.drain(handlers))).toEqual(['0 held completed'])
+    },
+  )
 
-  test('schedules fire at each of their times, the last instant included', async () => {
-    await using mill = await open()
-    const keyed = defineJob('keyed', { input: typed<string>(), dedup: (name) => name })
-    await mill.schedule('hourly', { kind: remind, input: 'plain', cron: '0 * * * *' })
-    await mill.schedule('daily', { kind: keyed, input: 'keyed', cron: '30 13 * * *' })
-    const runs = await mill.drain([handlers, defineHandlers().handle(keyed, () => {})], {
-      for: '2h',
-    })
-    expect(linesOf(runs)).toEqual([
-      '60 plain completed',
-      '90 keyed completed',
-      '120 plain completed',
-    ])
-  })
+  test(
+    'schedules fire at each of their times, the last instant included',
+    { tags: ['slow'] },
+    async () => {
+      await using mill = await open()
+      const keyed = defineJob('keyed', { input: typed<string>(), dedup: (name) => name })
+      await mill.schedule('hourly', { kind: remind, input: 'plain', cron: '0 * * * *' })
+      await mill.schedule('daily', { kind: keyed, input: 'keyed', cron: '30 13 * * *' })
+      const runs = await mill.drain([handlers, defineHandlers().handle(keyed, () => {})], {
+        for: '2h',
+      })
+      expect(linesOf(runs)).toEqual([
+        '60 plain completed',
+        '90 keyed completed',
+        '120 plain completed',
+      ])
+    },
+  )
 
-  test('messages of a key wait for the retry of the one before', async () => {
+  test('messages of a key wait for the retry of the one before', { tags: ['slow'] }, async () => {
     await using mill = await open()
     const retry = { backoff: { type: 'fixed', base: '1m', jitter: 0 } } as const
     const hooks = defineOutbox('hooks', { message: typed<string>(), retry })

@@ -104,14 +104,18 @@ test('assertions match a part of the input, see only pending jobs, and say what 
   await expect(mill.assertEnqueued(ship)).rejects.toThrow('none of this kind')
 })
 
-test('enqueued returns more than a page, in order, and a spy sees the call', async () => {
-  await using mill = await testMill()
-  const spy = vi.spyOn(mill, 'enqueueMany')
-  const names = Array.from({ length: 1_100 }, (_, index) => String(index))
-  await mill.enqueueMany(remind, names)
-  expect(await mill.enqueued(remind)).toEqual(names)
-  expect(spy).toHaveBeenCalledOnce()
-})
+test(
+  'enqueued returns more than a page, in order, and a spy sees the call',
+  { tags: ['slow'] },
+  async () => {
+    await using mill = await testMill()
+    const spy = vi.spyOn(mill, 'enqueueMany')
+    const names = Array.from({ length: 1_100 }, (_, index) => String(index))
+    await mill.enqueueMany(remind, names)
+    expect(await mill.enqueued(remind)).toEqual(names)
+    expect(spy).toHaveBeenCalledOnce()
+  },
+)
 
 test.each([1, 2])('a table that a handler created is gone for the next test: %i', async () => {
   await using mill = await testMill()
@@ -165,7 +169,7 @@ test(
   },
 )
 
-test('it works with postgres.js, and with jobs that SQL enqueued', async () => {
+test('it works with postgres.js, and with jobs that SQL enqueued', { tags: ['slow'] }, async () => {
   const database = postgres(await databaseOfFile())
   onTestFinished(() => database.end())
   await using mill = await testMill({ database })

@@ -19,23 +19,30 @@ import type { FlowHandler } from './flows.ts'
 
 const numbers = (length: number) => Array.from({ length }, (_none, index) => index)
 
-test('a parent gets the result of its child, and holds no slot meanwhile', async () => {
-  await using t = await setup()
-  const silent = defineJob('silent', { dedup: 'one' })
-  await t.mill
-    .worker({ concurrency: 1 })
-    .handle(child, (number) => number * 2)
-    .handle(silent, () => 'not stored')
-    .handle(flow, async (_input, run) => {
-      const both = await Promise.all([run.call(silent), run.call(silent, undefined, { name: 'b' })])
-      return [await run.call(child, 21), ...both.map((each) => typeof each)]
-    })
-    .start()
-  const { id } = await t.mill.enqueue(flow)
+test(
+  'a parent gets the result of its child, and holds no slot meanwhile',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const silent = defineJob('silent', { dedup: 'one' })
+    await t.mill
+      .worker({ concurrency: 1 })
+      .handle(child, (number) => number * 2)
+      .handle(silent, () => 'not stored')
+      .handle(flow, async (_input, run) => {
+        const both = await Promise.all([
+          run.call(silent),
+          run.call(silent, undefined, { name: 'b' }),
+        ])
+        return [await run.call(child, 21), ...both.map((each) => typeof each)]
+      })
+      .start()
+    const { id } = await t.mill.enqueue(flow)
 
-  expect(await endOf(t, id)).toEqual([42, 'undefined', 'undefined'])
-  expect((await t.sql.query('select from jobs')).rowCount).toBe(4)
-})
+    expect(await endOf(t, id)).toEqual([42, 'undefined', 'undefined'])
+    expect((await t.sql.query('select from jobs')).rowCount).toBe(4)
+  },
+)
 
 test(
   'callMany counts how its children ended, over several chunks, and reads its inputs once',
@@ -61,22 +68,26 @@ test(
   },
 )
 
-test('callMany continues where it stopped when the source of its inputs failed', async () => {
-  await using t = await setup()
-  const ran: number[] = []
-  await workOnChildren(t.mill, (number) => ran.push(number))
-  const id = await startFlow(t.mill, (run) =>
-    run.callMany(
-      child,
-      (function* () {
-        for (const number of numbers(2_500))
-          yield number === 2_200 && run.number === 1 ? fail() : number
-      })(),
-    ),
-  )
-  expect(await endOf(t, id)).toMatchObject({ completed: 2_500 })
-  expect(ran.toSorted((a, b) => a - b)).toEqual(numbers(2_500))
-})
+test(
+  'callMany continues where it stopped when the source of its inputs failed',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const ran: number[] = []
+    await workOnChildren(t.mill, (number) => ran.push(number))
+    const id = await startFlow(t.mill, (run) =>
+      run.callMany(
+        child,
+        (function* () {
+          for (const number of numbers(2_500))
+            yield number === 2_200 && run.number === 1 ? fail() : number
+        })(),
+      ),
+    )
+    expect(await endOf(t, id)).toMatchObject({ completed: 2_500 })
+    expect(ran.toSorted((a, b) => a - b)).toEqual(numbers(2_500))
+  },
+)
 
 test(
   'the last two children end at once, settled by two workers: the parent continues, once',
@@ -158,7 +169,7 @@ test.each<[string, (t: ManualSetup, id: string) => unknown, unknown]>([
       sql.query(`delete from ready where kind = 'child'; delete from jobs where kind = 'child'`),
     'cancelled undefined',
   ],
-])('the parent learns of a child that %s', async (_how, end, expected) => {
+])('the parent learns of a child that %s', { tags: ['slow'] }, async (_how, end, expected) => {
   await using t = await manualSetup()
   const id = await startFlow(t.mill, (run) =>
     run
@@ -173,25 +184,29 @@ test.each<[string, (t: ManualSetup, id: string) => unknown, unknown]>([
 
 const callBriefly: FlowHandler = (run) => run.call(child, 1, { keep: { completed: 0 } })
 
-test("a child's record is deleted before its parent's worker is back, but not before its end is reported", async () => {
-  await using t = await manualSetup()
-  const worker = await workOn(t.mill, callBriefly)
-  const { id } = await t.mill.enqueue(flow)
-  await untilSuspended(t.sql, id)
-  await worker.stop()
-  const [handle] = await t.mill.claim({ kinds: [child] })
-  await handle?.complete('a result')
-  t.clock.leap(120_000)
-  expect(await t.mill.jobs.cleanup({ finishedBefore: '1s' })).toMatchObject({ applied: 0 })
+test(
+  "a child's record is deleted before its parent's worker is back, but not before its end is reported",
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const worker = await workOn(t.mill, callBriefly)
+    const { id } = await t.mill.enqueue(flow)
+    await untilSuspended(t.sql, id)
+    await worker.stop()
+    const [handle] = await t.mill.claim({ kinds: [child] })
+    await handle?.complete('a result')
+    t.clock.leap(120_000)
+    expect(await t.mill.jobs.cleanup({ finishedBefore: '1s' })).toMatchObject({ applied: 0 })
 
-  await workOnChildren(t.mill, () => null)
-  await until(async () => {
-    t.clock.leap(60_000)
-    return (await t.sql.query('select from jobs')).rowCount === 1
-  })
-  await workOn(t.mill, callBriefly)
-  expect(await endOf(t, id)).toBe('a result')
-})
+    await workOnChildren(t.mill, () => null)
+    await until(async () => {
+      t.clock.leap(60_000)
+      return (await t.sql.query('select from jobs')).rowCount === 1
+    })
+    await workOn(t.mill, callBriefly)
+    expect(await endOf(t, id)).toBe('a result')
+  },
+)
 
 test(
   'a parent is cancelled while it starts children, and while one is being claimed: none survives',

@@ -29,21 +29,25 @@ test.each<[string, (run: Run) => unknown]>([
   expect(await t.mill.tryLock('other', { ttl: '1h' })).toBeNull()
 })
 
-test('a kind that had no steps so far waits in its slot while it may hold a lock', async () => {
-  await using t = await manualSetup()
-  const mixed = defineJob('mixed')
-  const worker = t.mill.worker().handle(mixed, async (_input, run) => {
-    if (run.number === 1) return run.pause({ for: 1 })
-    await using _lock = await t.mill.lock('own', { ttl: '1h' })
-    return [await run.sleep('a moment', '2s')]
-  })
-  await worker.start()
-  const { id } = await t.mill.enqueue(mixed)
-  await endOf(t, id)
+test(
+  'a kind that had no steps so far waits in its slot while it may hold a lock',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const mixed = defineJob('mixed')
+    const worker = t.mill.worker().handle(mixed, async (_input, run) => {
+      if (run.number === 1) return run.pause({ for: 1 })
+      await using _lock = await t.mill.lock('own', { ttl: '1h' })
+      return [await run.sleep('a moment', '2s')]
+    })
+    await worker.start()
+    const { id } = await t.mill.enqueue(mixed)
+    await endOf(t, id)
 
-  expect(await outcomesOf(t.sql, id)).toEqual(['paused 0', 'completed 0'])
-  expect(await t.mill.tryLock('own', { ttl: '1h' })).not.toBeNull()
-})
+    expect(await outcomesOf(t.sql, id)).toEqual(['paused 0', 'completed 0'])
+    expect(await t.mill.tryLock('own', { ttl: '1h' })).not.toBeNull()
+  },
+)
 
 test('work that a step has left behind keeps the locks that it takes later', async () => {
   await using t = await setup()

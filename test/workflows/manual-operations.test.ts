@@ -140,6 +140,7 @@ test.each([
   [{ scope: 'live', rerun: true }, ['inserted', 'replaced'], ['old', 'old ends', 'newest']],
 ] as const)(
   'the dedup key of a workflow that waits in its third step is enqueued again: %o',
+  { tags: ['slow'] },
   async (mode, outcomes, order) => {
     await using t = await manualSetup()
     const keyed = defineJob('keyed', { input: typed<string>(), dedup: { key: 'one', ...mode } })
@@ -203,18 +204,22 @@ test(
   },
 )
 
-test('a worker deletes the rows that the retention of an earlier release has left, and cancels the children', async () => {
-  await using t = await manualSetup()
-  const gone = await startFlow(t.mill, (run) => run.call(child, 1))
-  const { id: kept } = await t.mill.enqueue(flow)
-  for (const id of [gone, kept]) await untilSuspended(t.sql, id)
-  const [orphan = ''] = await childrenOf(t.sql, gone)
-  await t.sql.query(
-    'with a as (delete from ready where job_id = $1) delete from jobs where id = $1',
-    [gone],
-  )
+test(
+  'a worker deletes the rows that the retention of an earlier release has left, and cancels the children',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const gone = await startFlow(t.mill, (run) => run.call(child, 1))
+    const { id: kept } = await t.mill.enqueue(flow)
+    for (const id of [gone, kept]) await untilSuspended(t.sql, id)
+    const [orphan = ''] = await childrenOf(t.sql, gone)
+    await t.sql.query(
+      'with a as (delete from ready where job_id = $1) delete from jobs where id = $1',
+      [gone],
+    )
 
-  expect(await endOf(t, orphan)).toBe('cancelled')
-  await workOn(t.mill, () => null)
-  await expect.poll(() => owners(t)).toEqual([kept])
-})
+    expect(await endOf(t, orphan)).toBe('cancelled')
+    await workOn(t.mill, () => null)
+    await expect.poll(() => owners(t)).toEqual([kept])
+  },
+)

@@ -154,7 +154,7 @@ test(
   },
 )
 
-test('runs that end at a wait count in the share of failed runs', async () => {
+test('runs that end at a wait count in the share of failed runs', { tags: ['slow'] }, async () => {
   await using t = await setup()
   await using other = await setup({ schema: t.schema })
   await workOn(other.mill, async (run) => {

@@ -88,33 +88,41 @@ test('receives that wait at the same time get different signals', async () => {
   expect(await endOf(t, id)).toEqual([1, 2, 3])
 })
 
-test('a receive that has lost a race leaves the signal for the next one', async () => {
-  await using t = await manualSetup()
-  const id = await startFlow(t.mill, async (run) => {
-    const loser = run.receive('loser', ['go'], { timeout: '1s' }).then((event) => event?.data)
-    await Promise.race([loser, run.step('winner', () => 1)])
-    await run.step('send', async () => void (await t.mill.signal(flow, id, 'go', 'kept')))
-    await run.sleep('past the timeout', '2s')
-    return run.receive('next', ['go'], { timeout: 0 })
-  })
+test(
+  'a receive that has lost a race leaves the signal for the next one',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const id = await startFlow(t.mill, async (run) => {
+      const loser = run.receive('loser', ['go'], { timeout: '1s' }).then((event) => event?.data)
+      await Promise.race([loser, run.step('winner', () => 1)])
+      await run.step('send', async () => void (await t.mill.signal(flow, id, 'go', 'kept')))
+      await run.sleep('past the timeout', '2s')
+      return run.receive('next', ['go'], { timeout: 0 })
+    })
 
-  expect(await endOf(t, id)).toEqual({ signal: 'go', data: 'kept' })
-})
+    expect(await endOf(t, id)).toEqual({ signal: 'go', data: 'kept' })
+  },
+)
 
-test('a receive returns null at its timeout, and a retry keeps that', async () => {
-  await using t = await manualSetup()
-  let isDown = true
-  const id = await startFlow(t.mill, async (run) => {
-    const event = await run.receive('event', ['go'], { timeout: '1s' })
-    await run.step('go on', () => undefined)
-    return isDown ? fail() : { event }
-  })
-  expect(await endOf(t, id)).toBe('dead: Error: busy')
-  isDown = false
-  await t.mill.signal(flow, id, 'go', 1)
-  await t.mill.jobs.retry(id)
-  expect(await endOf(t, id)).toEqual({ event: null })
-})
+test(
+  'a receive returns null at its timeout, and a retry keeps that',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    let isDown = true
+    const id = await startFlow(t.mill, async (run) => {
+      const event = await run.receive('event', ['go'], { timeout: '1s' })
+      await run.step('go on', () => undefined)
+      return isDown ? fail() : { event }
+    })
+    expect(await endOf(t, id)).toBe('dead: Error: busy')
+    isDown = false
+    await t.mill.signal(flow, id, 'go', 1)
+    await t.mill.jobs.retry(id)
+    expect(await endOf(t, id)).toEqual({ event: null })
+  },
+)
 
 test('a signal wakes a receive, also if a step or a waitFor of its name has ended', async () => {
   await using t = await setup()

@@ -157,7 +157,7 @@ test('runHandler reports a restart, and an invalid input makes the job dead', as
   })
 })
 
-test('a restart resets the count of crashes', async () => {
+test('a restart resets the count of crashes', { tags: ['slow'] }, async () => {
   await using mill = await testMill({ database: await databaseOfFile() })
   const handlers = defineHandlers().handle(loop, (items, run) =>
     items.length === 0 ? run.restart(['second']) : run.pause({ for: '1h' }),

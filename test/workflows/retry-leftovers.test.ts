@@ -61,23 +61,31 @@ test('a retry does not attempt a step that has lost a race', async () => {
   expect(effects).toEqual(['debit'])
 })
 
-test('a repeated call keeps its position among the steps for the next retry', async () => {
-  await using t = await setup()
-  await workOnChildren(t.mill, () => 1)
-  const id = await startFlow(t.mill, async (run) => {
-    await run.step('charge', () => 1)
-    await run.call(child, 1, { name: 'invoice' })
-    await run.step('ship', () => fail(new GiveUp('no')))
-  })
-  await endOf(t, id)
-  await t.mill.jobs.retry(id, { from: 'charge' })
-  await endOf(t, id)
+test(
+  'a repeated call keeps its position among the steps for the next retry',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    await workOnChildren(t.mill, () => 1)
+    const id = await startFlow(t.mill, async (run) => {
+      await run.step('charge', () => 1)
+      await run.call(child, 1, { name: 'invoice' })
+      await run.step('ship', () => fail(new GiveUp('no')))
+    })
+    await endOf(t, id)
+    await t.mill.jobs.retry(id, { from: 'charge' })
+    await endOf(t, id)
 
-  expect(await stepsOf(t.sql, id)).toEqual(['charge completed', 'invoice completed', 'ship failed'])
-  expect((await t.mill.jobs.retry(id, { from: 'invoice', dryRun: true })).repeated).toEqual([
-    { kind: 'flow', step: 'invoice' },
-  ])
-})
+    expect(await stepsOf(t.sql, id)).toEqual([
+      'charge completed',
+      'invoice completed',
+      'ship failed',
+    ])
+    expect((await t.mill.jobs.retry(id, { from: 'invoice', dryRun: true })).repeated).toEqual([
+      { kind: 'flow', step: 'invoice' },
+    ])
+  },
+)
 
 test.each(['waitFor', 'receive'])(
   'discardSignals makes a repeated %s get the next signal',

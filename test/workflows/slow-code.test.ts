@@ -29,7 +29,7 @@ test('a job that was suspended during slow code continues after its worker has s
   expect(await t.mill.jobs.wait(id)).toMatchObject({ result: 'shipped' })
 })
 
-test('it also continues after its worker has died', async () => {
+test('it also continues after its worker has died', { tags: ['slow'] }, async () => {
   await using t = await manualSetup()
   const first = await workOn(t.mill, racing(never))
   const { id } = await t.mill.enqueue(flow)

@@ -105,6 +105,7 @@ test.each<[string, FlowHandler]>([
 
 test.each([[[]], [[(_job, next) => next()]]] satisfies [Middleware[]][])(
   'a handler that resumes after its suspension is woken, and gets more time (%#)',
+  { tags: ['slow'] },
   async (middleware) => {
     await using t = await setup()
     await t.mill

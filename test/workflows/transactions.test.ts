@@ -41,26 +41,30 @@ test('the writes of a named transaction happen once, on a connection of the work
   await sql.end()
 })
 
-test('the response to the commit is lost: the step counts, also at its last attempt', async () => {
-  await using proxy = await proxyTo(await databaseOfFile())
-  await using t = await setup({ database: proxy.url })
-  const { insert, all } = await bookings(t)
-  let lost: Promise<void> | undefined
-  const id = await startFlow(
-    t.mill,
-    (run) =>
-      run.transaction('book', async (tx) => {
-        await tx.query(insert, ['once'])
-        lost = proxy.dropResponse('commit')
-        return 'booked'
-      }),
-    { retry: { failures: 1 } },
-  )
+test(
+  'the response to the commit is lost: the step counts, also at its last attempt',
+  { tags: ['slow'] },
+  async () => {
+    await using proxy = await proxyTo(await databaseOfFile())
+    await using t = await setup({ database: proxy.url })
+    const { insert, all } = await bookings(t)
+    let lost: Promise<void> | undefined
+    const id = await startFlow(
+      t.mill,
+      (run) =>
+        run.transaction('book', async (tx) => {
+          await tx.query(insert, ['once'])
+          lost = proxy.dropResponse('commit')
+          return 'booked'
+        }),
+      { retry: { failures: 1 } },
+    )
 
-  expect(await endOf(t, id)).toBe('booked')
-  await lost
-  expect(await all()).toEqual(['once'])
-})
+    expect(await endOf(t, id)).toBe('booked')
+    await lost
+    expect(await all()).toEqual(['once'])
+  },
+)
 
 test('a commit that the server rejects is a failure of the step', async () => {
   await using t = await setup()

@@ -51,26 +51,32 @@ test('a step is found by its new name and by its old one', async () => {
   expect(await jobs.waitForStep(id, 'after', { renamedFrom: 'before' })).toBe(2)
 })
 
-test('a failed attempt does not end the wait, but a failed step, call or wait for a signal does', async () => {
-  await using t = await setup()
-  await workOnChildren(t.mill, () => fail(new GiveUp('zero')))
-  const id = await startFlow(t.mill, async (run) => {
-    await run.step('flaky', () => run.number > 1 || fail())
-    await run.step('ship', () => fail(new GiveUp('no van'))).catch(caught)
-    await run.call(child, 0, { name: 'pack' }).catch(caught)
-    await run.waitFor('go', { timeout: 0 }).catch(caught)
-    await run.waitFor('other')
-  })
-  const [flaky, ship, pack, go] = await Promise.all(
-    ['flaky', 'ship', 'pack', 'go'].map((name) => t.mill.jobs.waitForStep(id, name).catch(caught)),
-  )
-  expect(flaky).toBe(true)
-  expect(ship).toBeInstanceOf(StepFailedError)
-  expect(ship).toMatchObject({ step: 'ship', cause: { message: 'no van' }, inDoubt: false })
-  expect(pack).toBeInstanceOf(CallFailedError)
-  expect(pack).toMatchObject({ kind: 'child', state: 'dead', cause: { message: 'zero' } })
-  expect(go).toMatchObject({ code: 'STEP_FAILED', message: expect.stringContaining('no signal') })
-})
+test(
+  'a failed attempt does not end the wait, but a failed step, call or wait for a signal does',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    await workOnChildren(t.mill, () => fail(new GiveUp('zero')))
+    const id = await startFlow(t.mill, async (run) => {
+      await run.step('flaky', () => run.number > 1 || fail())
+      await run.step('ship', () => fail(new GiveUp('no van'))).catch(caught)
+      await run.call(child, 0, { name: 'pack' }).catch(caught)
+      await run.waitFor('go', { timeout: 0 }).catch(caught)
+      await run.waitFor('other')
+    })
+    const [flaky, ship, pack, go] = await Promise.all(
+      ['flaky', 'ship', 'pack', 'go'].map((name) =>
+        t.mill.jobs.waitForStep(id, name).catch(caught),
+      ),
+    )
+    expect(flaky).toBe(true)
+    expect(ship).toBeInstanceOf(StepFailedError)
+    expect(ship).toMatchObject({ step: 'ship', cause: { message: 'no van' }, inDoubt: false })
+    expect(pack).toBeInstanceOf(CallFailedError)
+    expect(pack).toMatchObject({ kind: 'child', state: 'dead', cause: { message: 'zero' } })
+    expect(go).toMatchObject({ code: 'STEP_FAILED', message: expect.stringContaining('no signal') })
+  },
+)
 
 test('if the job ends without the step, the error lists its steps', async () => {
   await using t = await setup()
@@ -130,28 +136,32 @@ test('invalid arguments are rejected before any statement', async () => {
   expect(statements.count('awaited_steps')).toBe(0)
 })
 
-test('concurrent waits share statements, and poll at least every 250 ms', async () => {
-  await using t = await manualSetup({ wake: 'poll' })
-  const { mill, clock, sql } = t
-  const jobs = await mill.enqueueMany(flow, Array.from<undefined>({ length: 100 }))
-  const timers = clock.timers
-  using statements = watchStatements(t.schema)
-  const waits = jobs.map(({ id }) => mill.jobs.waitForStep(id, 'a'))
-  for (let poll = 0; poll < 35; poll += 1) {
+test(
+  'concurrent waits share statements, and poll at least every 250 ms',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup({ wake: 'poll' })
+    const { mill, clock, sql } = t
+    const jobs = await mill.enqueueMany(flow, Array.from<undefined>({ length: 100 }))
+    const timers = clock.timers
+    using statements = watchStatements(t.schema)
+    const waits = jobs.map(({ id }) => mill.jobs.waitForStep(id, 'a'))
+    for (let poll = 0; poll < 35; poll += 1) {
+      await until(() => clock.timers === timers + 1)
+      const before = statements.count('awaited_steps')
+      clock.advance(poll < 5 ? 40 : 250)
+      await until(() => statements.count('awaited_steps') > before)
+    }
     await until(() => clock.timers === timers + 1)
-    const before = statements.count('awaited_steps')
-    clock.advance(poll < 5 ? 40 : 250)
-    await until(() => statements.count('awaited_steps') > before)
-  }
-  await until(() => clock.timers === timers + 1)
-  await sql.query(
-    `insert into steps (job_id, name, type, outcome, started_at, start_order, run, is_starting, value)
+    await sql.query(
+      `insert into steps (job_id, name, type, outcome, started_at, start_order, run, is_starting, value)
      select id, 'a', 'step', 'completed', now(), 1, 1, false, to_json(id) from jobs`,
-  )
-  clock.advance(250)
-  expect(await Promise.all(waits)).toEqual(jobs.map(({ id }) => id))
-  expect(statements.count('awaited_steps')).toBeLessThan(45)
-})
+    )
+    clock.advance(250)
+    expect(await Promise.all(waits)).toEqual(jobs.map(({ id }) => id))
+    expect(statements.count('awaited_steps')).toBeLessThan(45)
+  },
+)
 
 test(
   'in the testing kit a drain ends a wait that started before it',

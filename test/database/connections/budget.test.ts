@@ -95,22 +95,28 @@ test('leases are renewed while their runs wait for the only transaction connecti
   expect(log.messages.filter((message) => message.includes(WAITED))).toHaveLength(1)
 })
 
-test('a large enqueueMany waits for a locked key while a handler has the last connection', async () => {
-  await using t = await setup({ connections: 4 })
-  using sent = watchStatements(t.schema)
-  using runs = gate()
-  const worker = t.mill.worker().handle(pay, (_n, run) => run.transaction(() => runs.enter('pay')))
-  await worker.start()
-  await t.mill.enqueue(pay, 0)
-  await until(() => runs.now === 1)
-  await t.sql.query('begin')
-  await t.mill.in(t.sql).enqueue(keyed, 0)
-  const before = sent.count('place_keyed')
-  const results = t.mill.enqueueMany(keyed, range(5_001))
-  await Promise.race([results, until(() => sent.count('place_keyed') > before + 1)])
-  await t.sql.query('commit')
-  expect(await results).toHaveLength(5_001)
-})
+test(
+  'a large enqueueMany waits for a locked key while a handler has the last connection',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup({ connections: 4 })
+    using sent = watchStatements(t.schema)
+    using runs = gate()
+    const worker = t.mill
+      .worker()
+      .handle(pay, (_n, run) => run.transaction(() => runs.enter('pay')))
+    await worker.start()
+    await t.mill.enqueue(pay, 0)
+    await until(() => runs.now === 1)
+    await t.sql.query('begin')
+    await t.mill.in(t.sql).enqueue(keyed, 0)
+    const before = sent.count('place_keyed')
+    const results = t.mill.enqueueMany(keyed, range(5_001))
+    await Promise.race([results, until(() => sent.count('place_keyed') > before + 1)])
+    await t.sql.query('commit')
+    expect(await results).toHaveLength(5_001)
+  },
+)
 
 test('a waiter evicts one holder, gets its permit in turn, and can give up', async () => {
   const budget = createConnectionBudget(5)

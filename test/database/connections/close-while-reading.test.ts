@@ -38,6 +38,7 @@ const CALLS: readonly (readonly [string, Read])[] = [
 
 test.each(CALLS)(
   'a client that closes while %s reads from a stalled source rolls back and closes',
+  { tags: ['slow'] },
   async (_name, read) => {
     await using fixture = await manualSetup()
     const { mill, clock, sql } = fixture

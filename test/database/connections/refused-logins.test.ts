@@ -47,23 +47,27 @@ test.each([
   ['sequence', '28000'],
   ['sequence', '08P01'],
   ['transaction', '28P01'],
-])('a consumer continues after logins for "%s" were refused with %s', async (purpose, code) => {
-  await using t = await refusingSetup(code)
-  const seen: number[] = []
-  const consuming = t.mill.consume(orders, { as: 'a' }, async (events) => {
-    seen.push(...events.map(({ data }) => data.n))
-  })
-  const untilSaved = (offset: number): Promise<unknown> =>
-    Promise.race([consuming, until(async () => (await savedOffset(t.direct, 'a')) === offset)])
-  await t.direct.publish(orders, { n: 1 })
-  await untilSaved(1)
-  await Promise.all([
-    t.refuse(`millrace ${purpose}`),
-    t.direct.publish(orders, { n: 2 }),
-    untilSaved(2),
-  ])
-  expect(seen).toEqual([1, 2])
-})
+])(
+  'a consumer continues after logins for "%s" were refused with %s',
+  { tags: ['slow'] },
+  async (purpose, code) => {
+    await using t = await refusingSetup(code)
+    const seen: number[] = []
+    const consuming = t.mill.consume(orders, { as: 'a' }, async (events) => {
+      seen.push(...events.map(({ data }) => data.n))
+    })
+    const untilSaved = (offset: number): Promise<unknown> =>
+      Promise.race([consuming, until(async () => (await savedOffset(t.direct, 'a')) === offset)])
+    await t.direct.publish(orders, { n: 1 })
+    await untilSaved(1)
+    await Promise.all([
+      t.refuse(`millrace ${purpose}`),
+      t.direct.publish(orders, { n: 2 }),
+      untilSaved(2),
+    ])
+    expect(seen).toEqual([1, 2])
+  },
+)
 
 test("a consumer continues after logins of the application's pool were refused", async () => {
   await using t = await refusingSetup()
@@ -101,7 +105,7 @@ test('a listener listens again after a refused login', { tags: ['slow'] }, async
   expect((await listener[Symbol.asyncIterator]().next()).value).toEqual({ type: 'resync' })
 })
 
-test('the wait for a lock continues after a refused login', async () => {
+test('the wait for a lock continues after a refused login', { tags: ['slow'] }, async () => {
   await using t = await refusingSetup()
   const held = await t.direct.lock('report', { ttl: '1h' })
   const waiting = t.mill.lock('report', { ttl: '1h' })

@@ -68,53 +68,61 @@ async function setServerOffset(t: Setup, server: Server, offsetMs: number): Prom
   )
 }
 
-test('after the server clock was two hours ahead for a while no job, lease or lock is stuck', async () => {
-  await using t = await setup()
-  const server = { offsetMs: 0 }
-  await using mill = await openOn(t, server)
-  const worker = mill.worker().handle(plain, () => undefined)
-  await worker.start()
-  for (const offsetMs of [HOURS, 0]) {
-    await setServerOffset(t, server, offsetMs)
-    const { id } = await mill.enqueue(plain)
-    await until(async () => (await mill.jobs.get(id))?.state === 'completed')
-    const lock = await mill.lock(`at ${offsetMs}`, { ttl: '30s' })
-    await lock.release()
-  }
-  const { rows } = await t.sql.query(
-    `select 1 from jobs where created_at > clock_timestamp() + interval '1 minute'
+test(
+  'after the server clock was two hours ahead for a while no job, lease or lock is stuck',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const server = { offsetMs: 0 }
+    await using mill = await openOn(t, server)
+    const worker = mill.worker().handle(plain, () => undefined)
+    await worker.start()
+    for (const offsetMs of [HOURS, 0]) {
+      await setServerOffset(t, server, offsetMs)
+      const { id } = await mill.enqueue(plain)
+      await until(async () => (await mill.jobs.get(id))?.state === 'completed')
+      const lock = await mill.lock(`at ${offsetMs}`, { ttl: '30s' })
+      await lock.release()
+    }
+    const { rows } = await t.sql.query(
+      `select 1 from jobs where created_at > clock_timestamp() + interval '1 minute'
      union all select 1 from locks where expires_at > clock_timestamp() + interval '1 minute'`,
-  )
-  expect(rows).toEqual([])
-})
+    )
+    expect(rows).toEqual([])
+  },
+)
 
-test('a client opened while the server clock is ahead starts no job early, takes no live lease, and follows when the clock is corrected', async () => {
-  await using t = await setup()
-  const later = await t.mill.enqueue(plain, undefined, { delay: '1h' })
-  using held = gate()
-  const holder = t.mill.worker().handle(long, () => held.enter('holder'))
-  await holder.start()
-  const running = await t.mill.enqueue(long)
-  await until(async () => (await t.mill.jobs.get(running.id))?.state === 'running')
-  const server = { offsetMs: HOURS }
-  await using mill = await openOn(t, server)
-  const started: string[] = []
-  await mill
-    .worker()
-    .handle(plain, (_input, run) => void started.push(run.id))
-    .handle(long, (_input, run) => void started.push(run.id))
-    .start()
-  const now = await t.mill.enqueue(plain)
-  await until(() => started.includes(now.id))
-  await setServerOffset(t, server, 0)
-  const after = await mill.enqueue(plain)
-  await until(() => started.includes(after.id))
-  const job = await mill.jobs.get(after.id)
-  expect(Math.abs((job?.createdAt.getTime() ?? 0) - Date.now())).toBeLessThan(MINUTE)
-  expect(started).not.toContain(later.id)
-  expect(started).not.toContain(running.id)
-  expect(await t.mill.jobs.get(running.id)).toMatchObject({ state: 'running', run: 1 })
-})
+test(
+  'a client opened while the server clock is ahead starts no job early, takes no live lease, and follows when the clock is corrected',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const later = await t.mill.enqueue(plain, undefined, { delay: '1h' })
+    using held = gate()
+    const holder = t.mill.worker().handle(long, () => held.enter('holder'))
+    await holder.start()
+    const running = await t.mill.enqueue(long)
+    await until(async () => (await t.mill.jobs.get(running.id))?.state === 'running')
+    const server = { offsetMs: HOURS }
+    await using mill = await openOn(t, server)
+    const started: string[] = []
+    await mill
+      .worker()
+      .handle(plain, (_input, run) => void started.push(run.id))
+      .handle(long, (_input, run) => void started.push(run.id))
+      .start()
+    const now = await t.mill.enqueue(plain)
+    await until(() => started.includes(now.id))
+    await setServerOffset(t, server, 0)
+    const after = await mill.enqueue(plain)
+    await until(() => started.includes(after.id))
+    const job = await mill.jobs.get(after.id)
+    expect(Math.abs((job?.createdAt.getTime() ?? 0) - Date.now())).toBeLessThan(MINUTE)
+    expect(started).not.toContain(later.id)
+    expect(started).not.toContain(running.id)
+    expect(await t.mill.jobs.get(running.id)).toMatchObject({ state: 'running', run: 1 })
+  },
+)
 
 test('a job is due at once if its connection is lost just when a clock that was hours ahead is corrected', async () => {
   await using t = await setup()
@@ -130,13 +138,17 @@ test('a job is due at once if its connection is lost just when a clock that was 
   expect(handle?.id).toBe(id)
 })
 
-test('a claim finds the job that its client has just enqueued, even if clock samples take 300 ms', async () => {
-  await using t = await setup()
-  await using mill = await openOn(t, { offsetMs: 0, responseDelayMs: 300 })
-  for (let count = 0; count < 3; count += 1) {
-    const { id } = await mill.enqueue(plain)
-    const [handle] = await mill.claim({ kinds: [plain] })
-    expect(handle?.id).toBe(id)
-    await handle?.complete()
-  }
-})
+test(
+  'a claim finds the job that its client has just enqueued, even if clock samples take 300 ms',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    await using mill = await openOn(t, { offsetMs: 0, responseDelayMs: 300 })
+    for (let count = 0; count < 3; count += 1) {
+      const { id } = await mill.enqueue(plain)
+      const [handle] = await mill.claim({ kinds: [plain] })
+      expect(handle?.id).toBe(id)
+      await handle?.complete()
+    }
+  },
+)

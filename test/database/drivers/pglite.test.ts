@@ -85,22 +85,26 @@ describe("on the caller's instance", () => {
     expect(await failure(other.connect(OPTIONS))).toMatchObject({ retryable: false })
   })
 
-  test('if the caller closes the instance the session is lost, and a ping notices it on the listening connection', async () => {
-    const callers = await startPglite()
-    const other = createPgliteEngine({ instance: callers })
-    const lost = await other.connect(OPTIONS)
-    const losses: unknown[] = []
-    const listening = await other.listen('millrace_closed', {
-      onNotification: () => {},
-      onLost: (error) => losses.push(error),
-    })
-    await callers.close()
-    expect(lost.isLost).toBe(true)
-    await failure(lost.query(query('select 1')))
-    await expect(listening.ping(1_000)).rejects.toThrow('closed')
-    expect(losses).toHaveLength(1)
-    await listening.close()
-  })
+  test(
+    'if the caller closes the instance the session is lost, and a ping notices it on the listening connection',
+    { tags: ['slow'] },
+    async () => {
+      const callers = await startPglite()
+      const other = createPgliteEngine({ instance: callers })
+      const lost = await other.connect(OPTIONS)
+      const losses: unknown[] = []
+      const listening = await other.listen('millrace_closed', {
+        onNotification: () => {},
+        onLost: (error) => losses.push(error),
+      })
+      await callers.close()
+      expect(lost.isLost).toBe(true)
+      await failure(lost.query(query('select 1')))
+      await expect(listening.ping(1_000)).rejects.toThrow('closed')
+      expect(losses).toHaveLength(1)
+      await listening.close()
+    },
+  )
 })
 
 describe('in memory', () => {
@@ -125,7 +129,7 @@ describe('in memory', () => {
     },
   )
 
-  test('vacuum works on an instance of our own', async () => {
+  test('vacuum works on an instance of our own', { tags: ['slow'] }, async () => {
     const session = await engine.connect(OPTIONS)
     await expect(session.execute('vacuum')).resolves.toBeUndefined()
   })
@@ -139,23 +143,29 @@ describe('in a directory', () => {
   })
   afterEach(() => rmSync(directory, { recursive: true, force: true }))
 
-  test('only one engine may have a directory open, and the next one finds the data', async () => {
-    const first = createPgliteEngine({ directory })
-    const session = await first.connect(OPTIONS)
-    await session.execute('create table taken (id int4 primary key)')
-    await session.query(insert(1))
+  test(
+    'only one engine may have a directory open, and the next one finds the data',
+    { tags: ['slow'] },
+    async () => {
+      const first = createPgliteEngine({ directory })
+      const session = await first.connect(OPTIONS)
+      await session.execute('create table taken (id int4 primary key)')
+      await session.query(insert(1))
 
-    await using second = createPgliteEngine({ directory })
-    const rejected = second.connect(OPTIONS)
-    await expect(rejected).rejects.toThrow(InvalidOptionError)
-    await expect(rejected).rejects.toThrow(`process ${process.pid} has this embedded database open`)
+      await using second = createPgliteEngine({ directory })
+      const rejected = second.connect(OPTIONS)
+      await expect(rejected).rejects.toThrow(InvalidOptionError)
+      await expect(rejected).rejects.toThrow(
+        `process ${process.pid} has this embedded database open`,
+      )
 
-    await first.close()
-    const next = await second.connect(OPTIONS)
-    expect(await next.query(query('select id from taken'))).toEqual([{ id: 1 }])
-  })
+      await first.close()
+      const next = await second.connect(OPTIONS)
+      expect(await next.query(query('select id from taken'))).toEqual([{ id: 1 }])
+    },
+  )
 
-  test('no timeout of the role ends its only session', async () => {
+  test('no timeout of the role ends its only session', { tags: ['slow'] }, async () => {
     const first = createPgliteEngine({ directory })
     const names = ['transaction_timeout', 'idle_session_timeout', 'statement_timeout']
     const shortTimeouts = names.map((name) => `alter role postgres set ${name} = '1min'`)
@@ -195,15 +205,19 @@ describe('in a directory', () => {
   })
 })
 
-test('a loop of awaited queries on the embedded database does not block the event loop', async () => {
-  await using instance = await startPglite()
-  await using engine = createPgliteEngine({ instance })
-  await using session = await engine.connect({ purpose: 'test', timeoutMs: 60_000 })
-  let ticks = 0
-  const timer = setInterval(() => (ticks += 1), 5)
-  for (let index = 0; index < 300; index += 1) {
-    await session.query({ name: 'one', text: 'select 1 as one', values: [] })
-  }
-  clearInterval(timer)
-  expect(ticks).toBeGreaterThan(1)
-})
+test(
+  'a loop of awaited queries on the embedded database does not block the event loop',
+  { tags: ['slow'] },
+  async () => {
+    await using instance = await startPglite()
+    await using engine = createPgliteEngine({ instance })
+    await using session = await engine.connect({ purpose: 'test', timeoutMs: 60_000 })
+    let ticks = 0
+    const timer = setInterval(() => (ticks += 1), 5)
+    for (let index = 0; index < 300; index += 1) {
+      await session.query({ name: 'one', text: 'select 1 as one', values: [] })
+    }
+    clearInterval(timer)
+    expect(ticks).toBeGreaterThan(1)
+  },
+)

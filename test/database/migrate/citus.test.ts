@@ -39,19 +39,23 @@ test(
   },
 )
 
-test('exported migrations do the same, and do not affect later objects of their tool', async () => {
-  await using database = await watched()
-  const directory = await mkdtemp(join(tmpdir(), 'millrace-'))
-  const files = await exportMigrations(directory, createNamespace())
-  const texts = await Promise.all(files.map((path) => readFile(path, 'utf8')))
-  await rm(directory, { recursive: true })
+test(
+  'exported migrations do the same, and do not affect later objects of their tool',
+  { tags: ['slow'] },
+  async () => {
+    await using database = await watched()
+    const directory = await mkdtemp(join(tmpdir(), 'millrace-'))
+    const files = await exportMigrations(directory, createNamespace())
+    const texts = await Promise.all(files.map((path) => readFile(path, 'utf8')))
+    await rm(directory, { recursive: true })
 
-  await runSql(
-    database.url,
-    `begin; ${texts.join('')}; create temporary table before_mine as select * from public.settings;
+    await runSql(
+      database.url,
+      `begin; ${texts.join('')}; create temporary table before_mine as select * from public.settings;
      truncate public.settings; create table public.mine (id int); commit`,
-  )
+    )
 
-  const before = 'select distinct propagation from public.settings'
-  expect(await runSql(database.url, before)).toEqual([{ propagation: '' }])
-})
+    const before = 'select distinct propagation from public.settings'
+    expect(await runSql(database.url, before)).toEqual([{ propagation: '' }])
+  },
+)

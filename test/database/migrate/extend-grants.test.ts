@@ -137,19 +137,23 @@ test(
   },
 )
 
-test('after exported migrations, migrate up adds the grants once, also in two processes', async () => {
-  await using t = await setup()
-  const directory = await mkdtemp(join(tmpdir(), 'millrace-export-'))
-  const files = await exportMigrations(directory, namespace)
-  for (const file of files.slice(11)) await t.owner.execute(await readFile(file, 'utf8'))
-  await rm(directory, { recursive: true })
-  await using session = await sessionOn(t.app.url)
-  await using second = await sessionOn(t.database.url)
-  expect(await migrateUp(session, namespace)).toEqual({ applied: [] })
-  expect(await checkDatabase(session, namespace)).toMatchObject([{ code: 'unreadable' }])
+test(
+  'after exported migrations, migrate up adds the grants once, also in two processes',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const directory = await mkdtemp(join(tmpdir(), 'millrace-export-'))
+    const files = await exportMigrations(directory, namespace)
+    for (const file of files.slice(11)) await t.owner.execute(await readFile(file, 'utf8'))
+    await rm(directory, { recursive: true })
+    await using session = await sessionOn(t.app.url)
+    await using second = await sessionOn(t.database.url)
+    expect(await migrateUp(session, namespace)).toEqual({ applied: [] })
+    expect(await checkDatabase(session, namespace)).toMatchObject([{ code: 'unreadable' }])
 
-  const results = await Promise.all([t.owner, second].map((each) => migrateUp(each, namespace)))
+    const results = await Promise.all([t.owner, second].map((each) => migrateUp(each, namespace)))
 
-  expect(results.flatMap(({ granted }) => granted ?? [])).toEqual([t.app.name])
-  expect(await checkDatabase(session, namespace)).toEqual([])
-})
+    expect(results.flatMap(({ granted }) => granted ?? [])).toEqual([t.app.name])
+    expect(await checkDatabase(session, namespace)).toEqual([])
+  },
+)

@@ -82,13 +82,20 @@ test('a migration that was skipped is applied, not only recorded', { tags: ['slo
   })
 })
 
-test('a migration does not run again if a later one has replaced its function', async () => {
-  await using database = await freshDatabase()
-  await using session = await sessionOn(database.url)
-  const sql = `create or replace function millrace.readable(document json) returns json return '1'::json`
-  const migrations = await withLater(laterMigration(released.length + 1, sql))
-  await migrateUp(session, namespace, { migrations })
-  await session.execute('delete from millrace.migrations where id = 14')
+test(
+  'a migration does not run again if a later one has replaced its function',
+  { tags: ['slow'] },
+  async () => {
+    await using database = await freshDatabase()
+    await using session = await sessionOn(database.url)
+    const sql = `create or replace function millrace.readable(document json) returns json return '1'::json`
+    const migrations = await withLater(laterMigration(released.length + 1, sql))
+    await migrateUp(session, namespace, { migrations })
+    await session.execute('delete from millrace.migrations where id = 14')
 
-  expect(await migrateUp(session, namespace, { migrations })).toEqual({ applied: [], restored: 1 })
-})
+    expect(await migrateUp(session, namespace, { migrations })).toEqual({
+      applied: [],
+      restored: 1,
+    })
+  },
+)

@@ -16,21 +16,25 @@ const released = (await releasedMigrations()).filter(({ id }) => id > 2)
  * that takes both from them meets one of them half way, and PostgreSQL ends one of the two. A step that
  * needs a second table that is in use is a migration of its own.
  */
-test.each(released)('$name locks at most one table that is in use', async ({ id, sql }) => {
-  await using database = await freshDatabase()
-  await using session = await sessionOn(database.url)
-  const before = (await releasedMigrations()).filter((each) => each.id < id)
-  await migrateUp(session, namespace, { migrations: before })
-  const tables = await runSql(database.url, IN_USE)
-  expect(tables.length).toBeGreaterThan(0)
+test.each(released)(
+  '$name locks at most one table that is in use',
+  { tags: ['slow'] },
+  async ({ id, sql }) => {
+    await using database = await freshDatabase()
+    await using session = await sessionOn(database.url)
+    const before = (await releasedMigrations()).filter((each) => each.id < id)
+    await migrateUp(session, namespace, { migrations: before })
+    const tables = await runSql(database.url, IN_USE)
+    expect(tables.length).toBeGreaterThan(0)
 
-  const taken = await session.transaction(async (transaction) => {
-    await transaction.execute(namespace.apply(sql))
-    const values = [JSON.stringify(tables)]
-    return transaction.query({ name: 'taken', text: TAKEN, values })
-  })
-  expect(taken.slice(1)).toEqual([])
-})
+    const taken = await session.transaction(async (transaction) => {
+      await transaction.execute(namespace.apply(sql))
+      const values = [JSON.stringify(tables)]
+      return transaction.query({ name: 'taken', text: TAKEN, values })
+    })
+    expect(taken.slice(1)).toEqual([])
+  },
+)
 
 const IN_USE = `select relname as name from pg_class
   where relnamespace = 'millrace'::regnamespace and relkind = 'r'`

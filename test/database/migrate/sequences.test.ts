@@ -115,24 +115,28 @@ test(
   },
 )
 
-test('a sequence that a writer advances during the repair does not move backward', async () => {
-  await using t = await setup()
-  await using writer = await sessionOn(t.database.url)
-  await t.sql(JOURNAL_BEHIND)
+test(
+  'a sequence that a writer advances during the repair does not move backward',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    await using writer = await sessionOn(t.database.url)
+    await t.sql(JOURNAL_BEHIND)
 
-  const { repair } = await writer.transaction(async (transaction) => {
-    await transaction.execute(NEXT_ID)
-    const repair = migrateUp(t.session, namespace)
-    const waiting =
-      "select from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'"
-    await until(async () => (await t.sql(waiting)).length > 0)
-    await transaction.execute(`${NEXT_ID} from generate_series(2, 500)`)
-    return { repair }
-  })
-  await repair
+    const { repair } = await writer.transaction(async (transaction) => {
+      await transaction.execute(NEXT_ID)
+      const repair = migrateUp(t.session, namespace)
+      const waiting =
+        "select from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'"
+      await until(async () => (await t.sql(waiting)).length > 0)
+      await transaction.execute(`${NEXT_ID} from generate_series(2, 500)`)
+      return { repair }
+    })
+    await repair
 
-  expect(await t.sql(NEXT_ID)).toEqual([{ id: 501 }])
-})
+    expect(await t.sql(NEXT_ID)).toEqual([{ id: 501 }])
+  },
+)
 
 test('concurrent inserts cause no false alarm', { tags: ['slow'] }, async () => {
   await using t = await setup()

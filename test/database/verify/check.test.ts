@@ -287,7 +287,7 @@ test.each([
   ['a USING b', ' USING '],
   ['MixedCase', 'Upper_'],
   [`${'é'.repeat(31)}x`, `${'ü'.repeat(17)}y`],
-])('unusual names work everywhere: %j %j', async (schema, prefix) => {
+])('unusual names work everywhere: %j %j', { tags: ['slow'] }, async (schema, prefix) => {
   const hostile = createNamespace(schema, prefix)
   await using database = await setup(hostile)
 

@@ -5,35 +5,39 @@ import { assertEachJobInOneTable, countRows, setup } from '../../support/mill.ts
 
 const visit = defineJob('visit', { input: typed<string>() })
 
-test('a bulk change can count its matches in a dry run, runs in chunks with progress, and can stop between two', async () => {
-  await using bench = await setup()
-  const { mill, sql, schema } = bench
-  const names = Array.from({ length: 1_200 }, (_each, index) => `n${index}`)
-  await mill.enqueueMany(visit, names, { queue: 'bulk' })
-  await mill.enqueue(visit, 'other')
-  const filter = { queue: 'bulk' }
+test(
+  'a bulk change can count its matches in a dry run, runs in chunks with progress, and can stop between two',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await setup()
+    const { mill, sql, schema } = bench
+    const names = Array.from({ length: 1_200 }, (_each, index) => `n${index}`)
+    await mill.enqueueMany(visit, names, { queue: 'bulk' })
+    await mill.enqueue(visit, 'other')
+    const filter = { queue: 'bulk' }
 
-  expect(await mill.jobs.cancel(filter, { dryRun: true })).toMatchObject({
-    matched: 1_200,
-    applied: 0,
-  })
-  expect(await countRows(sql, schema)).toMatchObject({ ready: 1_201 })
+    expect(await mill.jobs.cancel(filter, { dryRun: true })).toMatchObject({
+      matched: 1_200,
+      applied: 0,
+    })
+    expect(await countRows(sql, schema)).toMatchObject({ ready: 1_201 })
 
-  const stop = new AbortController()
-  const onProgress = (): void => stop.abort(new Error('enough'))
-  const stopped = mill.jobs.cancel(filter, { signal: stop.signal, onProgress })
-  await expect(stopped).rejects.toThrow('enough')
-  expect(await countRows(sql, schema)).toMatchObject({ ready: 701, finished: 500 })
+    const stop = new AbortController()
+    const onProgress = (): void => stop.abort(new Error('enough'))
+    const stopped = mill.jobs.cancel(filter, { signal: stop.signal, onProgress })
+    await expect(stopped).rejects.toThrow('enough')
+    expect(await countRows(sql, schema)).toMatchObject({ ready: 701, finished: 500 })
 
-  const progress: number[] = []
-  const rest = await mill.jobs.cancel(filter, { onProgress: (done) => progress.push(done) })
-  expect(rest).toMatchObject({ matched: 700, applied: 700 })
-  expect(progress).toEqual([500, 700])
-  expect(await mill.jobs.list({ state: 'pending' }).page()).toMatchObject({
-    items: [{ input: 'other' }],
-  })
-  await assertEachJobInOneTable(sql, schema)
-})
+    const progress: number[] = []
+    const rest = await mill.jobs.cancel(filter, { onProgress: (done) => progress.push(done) })
+    expect(rest).toMatchObject({ matched: 700, applied: 700 })
+    expect(progress).toEqual([500, 700])
+    expect(await mill.jobs.list({ state: 'pending' }).page()).toMatchObject({
+      items: [{ input: 'other' }],
+    })
+    await assertEachJobInOneTable(sql, schema)
+  },
+)
 
 test('jobs that are enqueued after a bulk change began are not matched, so that it ends', async () => {
   await using bench = await setup()

@@ -53,70 +53,82 @@ async function retryInSteps({ mill }: Setup, by: string): Promise<number> {
   return applied
 }
 
-test('a retry in steps retries each job once, although the jobs fail again and steps are repeated', async () => {
-  await using t = await setup()
-  await insertDead(t, 2_200)
-  const { jobs } = t.mill
-  expect(await jobs.retry(BROKEN, { dryRun: true })).toEqual({
-    matched: 1_100,
-    applied: 0,
-    next: null,
-  })
+test(
+  'a retry in steps retries each job once, although the jobs fail again and steps are repeated',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    await insertDead(t, 2_200)
+    const { jobs } = t.mill
+    expect(await jobs.retry(BROKEN, { dryRun: true })).toEqual({
+      matched: 1_100,
+      applied: 0,
+      next: null,
+    })
 
-  let cursor: string | null = null
-  do {
-    const step: ChangedStep = await jobs.retry(BROKEN, { ...BRIEFLY, cursor })
-    await failAgain(t)
-    // As if the response was lost. The first step has no cursor, so it cannot know what was retried.
-    if (cursor !== null) await jobs.retry(BROKEN, { ...BRIEFLY, cursor })
-    await failAgain(t)
-    cursor = step.next
-  } while (cursor !== null)
+    let cursor: string | null = null
+    do {
+      const step: ChangedStep = await jobs.retry(BROKEN, { ...BRIEFLY, cursor })
+      await failAgain(t)
+      // As if the response was lost. The first step has no cursor, so it cannot know what was retried.
+      if (cursor !== null) await jobs.retry(BROKEN, { ...BRIEFLY, cursor })
+      await failAgain(t)
+      cursor = step.next
+    } while (cursor !== null)
 
-  const { rows } = await t.sql.query(
-    `select count(*)::int as jobs, max(retries)::int as most from (
+    const { rows } = await t.sql.query(
+      `select count(*)::int as jobs, max(retries)::int as most from (
        select count(*) as retries from journal where outcome = 'redriven' group by job_id
      ) j`,
-  )
-  expect(rows).toEqual([{ jobs: 1_100, most: 1 }])
-  await assertEachJobInOneTable(t.sql, t.schema)
-})
+    )
+    expect(rows).toEqual([{ jobs: 1_100, most: 1 }])
+    await assertEachJobInOneTable(t.sql, t.schema)
+  },
+)
 
-test('two people who retry the same jobs at once retry each of them once', async () => {
-  await using t = await setup()
-  await using other = await setup({ schema: t.schema })
-  await insertDead(t, 3_000)
-  const [ada, bob] = await Promise.all([retryInSteps(t, 'ada'), retryInSteps(other, 'bob')])
-  expect(ada + bob).toBe(1_500)
-  const { rows } = await t.sql.query(
-    `select count(*)::int as entries, count(distinct job_id)::int as jobs, count(*) filter (where decided_by = 'ada')::int as ada
+test(
+  'two people who retry the same jobs at once retry each of them once',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    await using other = await setup({ schema: t.schema })
+    await insertDead(t, 3_000)
+    const [ada, bob] = await Promise.all([retryInSteps(t, 'ada'), retryInSteps(other, 'bob')])
+    expect(ada + bob).toBe(1_500)
+    const { rows } = await t.sql.query(
+      `select count(*)::int as entries, count(distinct job_id)::int as jobs, count(*) filter (where decided_by = 'ada')::int as ada
      from journal where outcome = 'redriven'`,
-  )
-  expect(rows).toEqual([{ entries: 1_500, jobs: 1_500, ada }])
-  await assertEachJobInOneTable(t.sql, t.schema)
-})
+    )
+    expect(rows).toEqual([{ entries: 1_500, jobs: 1_500, ada }])
+    await assertEachJobInOneTable(t.sql, t.schema)
+  },
+)
 
-test('an array of ids can be changed in steps, and jobs enqueued meanwhile are left out of a filter', async () => {
-  await using t = await setup()
-  const { mill } = t
-  const enqueued = await mill.enqueueMany(
-    visit,
-    Array.from({ length: 1_200 }, () => undefined),
-  )
-  const ids = enqueued.map(({ id }) => id).toReversed()
-  const first = await mill.jobs.reschedule(ids, { delay: '1h' }, BRIEFLY)
-  expect(first).toMatchObject({ matched: 500, applied: 500, next: expect.any(String) })
-  const rest = await mill.jobs.reschedule(ids, { delay: '1h' }, { cursor: first.next })
-  expect(rest).toEqual({ matched: 700, applied: 700, next: null })
+test(
+  'an array of ids can be changed in steps, and jobs enqueued meanwhile are left out of a filter',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const { mill } = t
+    const enqueued = await mill.enqueueMany(
+      visit,
+      Array.from({ length: 1_200 }, () => undefined),
+    )
+    const ids = enqueued.map(({ id }) => id).toReversed()
+    const first = await mill.jobs.reschedule(ids, { delay: '1h' }, BRIEFLY)
+    expect(first).toMatchObject({ matched: 500, applied: 500, next: expect.any(String) })
+    const rest = await mill.jobs.reschedule(ids, { delay: '1h' }, { cursor: first.next })
+    expect(rest).toEqual({ matched: 700, applied: 700, next: null })
 
-  const firstStep = await mill.jobs.cancel({ kind: 'visit' }, BRIEFLY)
-  await t.sql.query(`select pg_sleep(0.005)`)
-  const { id } = await mill.enqueue(visit)
-  expect(await mill.jobs.cancel({ kind: 'visit' }, { cursor: firstStep.next })).toMatchObject({
-    applied: 700,
-  })
-  expect(await mill.jobs.get(id)).toMatchObject({ state: 'pending' })
-})
+    const firstStep = await mill.jobs.cancel({ kind: 'visit' }, BRIEFLY)
+    await t.sql.query(`select pg_sleep(0.005)`)
+    const { id } = await mill.enqueue(visit)
+    expect(await mill.jobs.cancel({ kind: 'visit' }, { cursor: firstStep.next })).toMatchObject({
+      applied: 700,
+    })
+    expect(await mill.jobs.get(id)).toMatchObject({ state: 'pending' })
+  },
+)
 
 test('the journal says who retried and rescheduled a job, and why', async () => {
   await using t = await setup()

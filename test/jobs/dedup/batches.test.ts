@@ -145,6 +145,7 @@ test('a key that an open transaction holds delays only its own calls, which keep
 
 test.each(['place_keyed', 'merge_into_keys'])(
   'if the response to %s is lost, each call of the batch counts once',
+  { tags: ['slow'] },
   async (name) => {
     await using proxy = await proxyTo(await databaseOfFile())
     await using t = await setup({ database: proxy.url })

@@ -126,24 +126,28 @@ test('a call that fails in the caller’s transaction is undone as a whole, and 
   ])
 })
 
-test('two calls with the same keys in opposite orders do not deadlock', async () => {
-  await using t = await setup()
-  await using other = await setup({ schema: t.schema })
-  // Orders in which bytes and the language of the database differ.
-  const keys = ['B', 'a', 'ä', 'Z', 'z', '1', 'É', 'e', '~', '😀', '\uffff']
-  const inserted: number[] = []
-  for (let round = 0; round < 20; round += 1) {
-    const named = keys.map((key) => ({ key: `${round % 4} ${key}`, n: round }))
-    const results = await Promise.all([
-      t.mill.enqueueMany(item, named),
-      other.mill.enqueueMany(item, named.toReversed()),
-    ])
-    const outcomes = results.flat().map(({ outcome }) => outcome)
-    inserted.push(outcomes.filter((outcome) => outcome === 'inserted').length)
-  }
-  expect(inserted).toEqual([...Array(4).fill(keys.length), ...Array(16).fill(0)])
-  await assertEachJobInOneTable(t.sql, t.schema)
-})
+test(
+  'two calls with the same keys in opposite orders do not deadlock',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    await using other = await setup({ schema: t.schema })
+    // Orders in which bytes and the language of the database differ.
+    const keys = ['B', 'a', 'ä', 'Z', 'z', '1', 'É', 'e', '~', '😀', '\uffff']
+    const inserted: number[] = []
+    for (let round = 0; round < 20; round += 1) {
+      const named = keys.map((key) => ({ key: `${round % 4} ${key}`, n: round }))
+      const results = await Promise.all([
+        t.mill.enqueueMany(item, named),
+        other.mill.enqueueMany(item, named.toReversed()),
+      ])
+      const outcomes = results.flat().map(({ outcome }) => outcome)
+      inserted.push(outcomes.filter((outcome) => outcome === 'inserted').length)
+    }
+    expect(inserted).toEqual([...Array(4).fill(keys.length), ...Array(16).fill(0)])
+    await assertEachJobInOneTable(t.sql, t.schema)
+  },
+)
 
 test(
   'a call that the server ends because of a deadlock is repeated, and takes effect once',
@@ -195,7 +199,7 @@ test('a call whose commit got no response is looked up, and takes effect once', 
   expect(rowCount).toBe(2)
 })
 
-test('the first jobs of many keys are inserted together', async () => {
+test('the first jobs of many keys are inserted together', { tags: ['slow'] }, async () => {
   await using t = await setup()
   using statements = watchStatements(t.schema)
   const inputs = Array.from({ length: 6_000 }, (_, n) => ({ key: `key ${n}`, n }))

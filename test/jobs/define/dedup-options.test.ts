@@ -131,22 +131,26 @@ test.each<readonly [what: string, text: string, outcome: string]>([
   expect(rows).toEqual(what === 'merged' ? [{ asked_id: result.asked }] : [])
 })
 
-test('of many first enqueues of a key one inserts the job, though another is rolled back', async () => {
-  await using t = await setup()
-  const held = await t.session()
-  await held.query('begin')
-  await t.mill.in(held).enqueue(page, { n: 0, key: 'a' })
-  const clients = await Promise.all(Array.from({ length: 5 }, () => setup({ schema: t.schema })))
-  const calls = clients.map((client, n) => client.mill.enqueue(page, { n, key: 'a' }))
-  await untilBlocked(t.sql, clients.length)
-  await held.query('rollback')
-  const results = await Promise.all(calls)
-  const [first] = results
-  expect(results.map(({ id }) => id)).toEqual(Array(5).fill(first?.id))
-  expect(results.filter(({ outcome }) => outcome === 'inserted')).toHaveLength(1)
-  expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 1, ready: 1 })
-  await Promise.all(clients.map((client) => client.close()))
-})
+test(
+  'of many first enqueues of a key one inserts the job, though another is rolled back',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const held = await t.session()
+    await held.query('begin')
+    await t.mill.in(held).enqueue(page, { n: 0, key: 'a' })
+    const clients = await Promise.all(Array.from({ length: 5 }, () => setup({ schema: t.schema })))
+    const calls = clients.map((client, n) => client.mill.enqueue(page, { n, key: 'a' }))
+    await untilBlocked(t.sql, clients.length)
+    await held.query('rollback')
+    const results = await Promise.all(calls)
+    const [first] = results
+    expect(results.map(({ id }) => id)).toEqual(Array(5).fill(first?.id))
+    expect(results.filter(({ outcome }) => outcome === 'inserted')).toHaveLength(1)
+    expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 1, ready: 1 })
+    await Promise.all(clients.map((client) => client.close()))
+  },
+)
 
 test('an enqueue that waits for another of its key delays no other key of its client', async () => {
   await using t = await setup()

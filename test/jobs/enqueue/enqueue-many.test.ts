@@ -51,17 +51,21 @@ test(
   },
 )
 
-test('large payloads go in several statements, with at most 8 MB in one', async () => {
-  await using t = await setup()
-  using statements = watchStatements(t.schema)
-  const text = 'x'.repeat(200_000)
-  await t.mill.enqueueMany(
-    long,
-    numbers(100).map(({ n }) => ({ n, text })),
-  )
-  expect(statements.count('enqueue_alike_jobs')).toBe(3)
-  expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 100 })
-})
+test(
+  'large payloads go in several statements, with at most 8 MB in one',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    using statements = watchStatements(t.schema)
+    const text = 'x'.repeat(200_000)
+    await t.mill.enqueueMany(
+      long,
+      numbers(100).map(({ n }) => ({ n, text })),
+    )
+    expect(statements.count('enqueue_alike_jobs')).toBe(3)
+    expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 100 })
+  },
+)
 
 test('an invalid input far into a bulk enqueue undoes everything before it', async () => {
   await using t = await setup()

@@ -128,21 +128,25 @@ describe.each(CALLERS)('in %s', (_name, open) => {
     expect(await waiting(...kept)).toBe(4)
   })
 
-  test('an input generator may enqueue in the same transaction, as part of the call that reads it', async () => {
-    let ids: readonly string[] = []
-    await caller.transaction(async ({ producer }) => {
-      const extra: string[] = []
-      async function* inputs(): AsyncGenerator<{ n: number }, void> {
-        for (const input of numbers(5_002)) {
-          if (input.n === 5_001) extra.push((await producer.enqueue(greet, { n: -1 })).id)
-          yield input
+  test(
+    'an input generator may enqueue in the same transaction, as part of the call that reads it',
+    { tags: ['slow'] },
+    async () => {
+      let ids: readonly string[] = []
+      await caller.transaction(async ({ producer }) => {
+        const extra: string[] = []
+        async function* inputs(): AsyncGenerator<{ n: number }, void> {
+          for (const input of numbers(5_002)) {
+            if (input.n === 5_001) extra.push((await producer.enqueue(greet, { n: -1 })).id)
+            yield input
+          }
         }
-      }
-      const results = await producer.enqueueMany(greet, inputs())
-      ids = [...extra, ...results.slice(-1).map(({ id }) => id)]
-    })
-    expect(await waiting(...ids)).toBe(2)
-  })
+        const results = await producer.enqueueMany(greet, inputs())
+        ids = [...extra, ...results.slice(-1).map(({ id }) => id)]
+      })
+      expect(await waiting(...ids)).toBe(2)
+    },
+  )
 })
 
 test.each(['repeatable read', 'serializable'])(

@@ -207,16 +207,20 @@ test('a first attempt that reaches the server after its retry fails, and writes 
   expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 2, ready: 2 })
 })
 
-test('enqueueMany of several statements whose commit got no response reports what was written', async () => {
-  await using proxy = await proxyTo(await databaseOfFile())
-  await using t = await setup({ database: proxy.url })
-  const lost = proxy.dropResponse('commit\u0000')
-  const enqueued = t.mill.enqueueMany(
-    greet,
-    Array.from({ length: 5_001 }, (_, n) => ({ n })),
-  )
-  await lost
-  const results = await enqueued
-  expect(new Set(results.map(({ outcome }) => outcome))).toEqual(new Set(['inserted']))
-  expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 5_001, ready: 5_001 })
-})
+test(
+  'enqueueMany of several statements whose commit got no response reports what was written',
+  { tags: ['slow'] },
+  async () => {
+    await using proxy = await proxyTo(await databaseOfFile())
+    await using t = await setup({ database: proxy.url })
+    const lost = proxy.dropResponse('commit\u0000')
+    const enqueued = t.mill.enqueueMany(
+      greet,
+      Array.from({ length: 5_001 }, (_, n) => ({ n })),
+    )
+    await lost
+    const results = await enqueued
+    expect(new Set(results.map(({ outcome }) => outcome))).toEqual(new Set(['inserted']))
+    expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 5_001, ready: 5_001 })
+  },
+)

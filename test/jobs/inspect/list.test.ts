@@ -59,6 +59,7 @@ describe('500 jobs of one millisecond', () => {
 
   test.each([7, 100, 250, 499, 500, 501])(
     'pages of %d have no gap and no repeat, in either order',
+    { tags: ['slow'] },
     async (limit) => {
       expect(await paged(t, {}, { limit, order: 'oldest' })).toEqual(all)
       expect(await paged(t, {}, { limit, order: 'newest' })).toEqual(all.toReversed())

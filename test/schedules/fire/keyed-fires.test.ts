@@ -184,29 +184,33 @@ test(
   },
 )
 
-test('while an open transaction locks the key of many schedules, those without a key fire in time', async () => {
-  await using t = await manualSetup()
-  const sum = defineJob('sum', { input, dedup: 'k' })
-  const names = ['one', 'two', 'three', 'four', 'five', 'six']
-  for (const name of names) {
-    await t.mill.schedule(name, { every: '1m', kind: sum, input: { n: 1 } })
-  }
-  await t.mill.schedule('plain', { every: '1m', kind: defineJob('plain') })
-  const other = await t.session()
-  await other.query('begin')
-  await t.mill.in(other).enqueue(sum, { n: 0 })
-  await startUnrelatedWorker(t.mill)
-  t.clock.advance(MINUTE)
-  await untilBlocked(t.sql)
-  t.clock.advance(MINUTE)
-  await until(async () => (await boundariesOf(t.mill, 'plain')).length === 2, { ms: 2_500 })
-  await other.query('commit')
-  await until(async () => {
-    t.clock.advance(1_000)
-    const next = await Promise.all(names.map((name) => nextOf(t.mill, name)))
-    return next.every((at) => at === NOON + 3 * MINUTE)
-  })
-})
+test(
+  'while an open transaction locks the key of many schedules, those without a key fire in time',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const sum = defineJob('sum', { input, dedup: 'k' })
+    const names = ['one', 'two', 'three', 'four', 'five', 'six']
+    for (const name of names) {
+      await t.mill.schedule(name, { every: '1m', kind: sum, input: { n: 1 } })
+    }
+    await t.mill.schedule('plain', { every: '1m', kind: defineJob('plain') })
+    const other = await t.session()
+    await other.query('begin')
+    await t.mill.in(other).enqueue(sum, { n: 0 })
+    await startUnrelatedWorker(t.mill)
+    t.clock.advance(MINUTE)
+    await untilBlocked(t.sql)
+    t.clock.advance(MINUTE)
+    await until(async () => (await boundariesOf(t.mill, 'plain')).length === 2, { ms: 2_500 })
+    await other.query('commit')
+    await until(async () => {
+      t.clock.advance(1_000)
+      const next = await Promise.all(names.map((name) => nextOf(t.mill, name)))
+      return next.every((at) => at === NOON + 3 * MINUTE)
+    })
+  },
+)
 
 test(
   'a keyed schedule with a cron pattern that this release cannot read delays no later one',

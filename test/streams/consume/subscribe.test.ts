@@ -53,38 +53,46 @@ test('the newest acknowledged offset is saved within 100 ms', async () => {
   expect((await sql.query('select saved::int from saves')).rows).toEqual([{ saved: 400 }])
 })
 
-test('events come in the order of their offsets while others are published, and none is missed', async () => {
-  await using bench = await setup()
-  const { mill } = bench
-  const taking = takeUntil(mill.subscribe(orders, { as: 'a' }), 3_000)
-  for (let n = 1; n <= 3_000; n += 100) await mill.publishMany(orders, numbered(n, n + 99))
-  const taken = await taking
-  expect(taken.map(({ offset }) => offset)).toEqual(range(1, 3_000))
-  expect(taken.map(({ data }) => data.n)).toEqual(range(1, 3_000))
-})
+test(
+  'events come in the order of their offsets while others are published, and none is missed',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await setup()
+    const { mill } = bench
+    const taking = takeUntil(mill.subscribe(orders, { as: 'a' }), 3_000)
+    for (let n = 1; n <= 3_000; n += 100) await mill.publishMany(orders, numbered(n, n + 99))
+    const taken = await taking
+    expect(taken.map(({ offset }) => offset)).toEqual(range(1, 3_000))
+    expect(taken.map(({ data }) => data.n)).toEqual(range(1, 3_000))
+  },
+)
 
-test('at most two batches are read ahead, however slow the loop is', async () => {
-  await using bench = await setup()
-  const { mill, sql } = bench
-  await mill.publishMany(orders, numbered(1, 9_000))
-  await mill.streams.read(orders, { limit: 1 })
-  await using events = mill.subscribe(orders, { as: 'a' })
-  const next = events[Symbol.asyncIterator]()
-  for (let count = 0; count < 150; count += 1) await next.next()
-  // One batch of 100, then two of 1 000 were read. Later events were deleted before they were read.
-  await until(async () => {
-    const { rows } = await sql.query(
-      `select from pg_stat_activity
+test(
+  'at most two batches are read ahead, however slow the loop is',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await setup()
+    const { mill, sql } = bench
+    await mill.publishMany(orders, numbered(1, 9_000))
+    await mill.streams.read(orders, { limit: 1 })
+    await using events = mill.subscribe(orders, { as: 'a' })
+    const next = events[Symbol.asyncIterator]()
+    for (let count = 0; count < 150; count += 1) await next.next()
+    // One batch of 100, then two of 1 000 were read. Later events were deleted before they were read.
+    await until(async () => {
+      const { rows } = await sql.query(
+        `select from pg_stat_activity
        where datname = current_database() and state = 'active' and query like '%events e%'`,
-    )
-    return rows.length === 1
-  })
-  await sql.query('delete from events where event_offset > 2100 and event_offset < 9000')
-  const rest = async (): Promise<void> => {
-    for (;;) await next.next()
-  }
-  await expect(rest()).rejects.toMatchObject({ code: 'EVENTS_TRIMMED', from: 2_101, to: 8_999 })
-})
+      )
+      return rows.length === 1
+    })
+    await sql.query('delete from events where event_offset > 2100 and event_offset < 9000')
+    const rest = async (): Promise<void> => {
+      for (;;) await next.next()
+    }
+    await expect(rest()).rejects.toMatchObject({ code: 'EVENTS_TRIMMED', from: 2_101, to: 8_999 })
+  },
+)
 
 test('an aborted signal ends the loop after the current event, which is acknowledged', async () => {
   await using bench = await setup()

@@ -38,22 +38,26 @@ test('an event that was committed long after the scan position had passed it is 
   expect((await mill.streams.read(orders)).map(({ data }) => data.n)).toEqual([1, 2, 3, 4, 0])
 })
 
-test('a read right after the commit of a long transaction finds its event, however busy the stream is', async () => {
-  await using bench = await setup()
-  const { mill, sql } = bench
-  const startedAt = performance.now()
-  await sql.query('begin')
-  await publishOn(mill, sql, 0)
-  await until(async () => {
-    await mill.publish(orders, { n: 1 })
-    await mill.streams.read(orders)
-    return performance.now() - startedAt > 800
-  })
-  for (let times = 0; times < 5; times += 1) await mill.streams.read(orders, { limit: 10_000 })
-  await sql.query('commit')
-  const read = await mill.streams.read(orders, { limit: 10_000 })
-  expect(read.at(-1)?.data).toEqual({ n: 0 })
-})
+test(
+  'a read right after the commit of a long transaction finds its event, however busy the stream is',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await setup()
+    const { mill, sql } = bench
+    const startedAt = performance.now()
+    await sql.query('begin')
+    await publishOn(mill, sql, 0)
+    await until(async () => {
+      await mill.publish(orders, { n: 1 })
+      await mill.streams.read(orders)
+      return performance.now() - startedAt > 800
+    })
+    for (let times = 0; times < 5; times += 1) await mill.streams.read(orders, { limit: 10_000 })
+    await sql.query('commit')
+    const read = await mill.streams.read(orders, { limit: 10_000 })
+    expect(read.at(-1)?.data).toEqual({ n: 0 })
+  },
+)
 
 test('an event published after a commit comes after the committed ones, however long their transaction took', async () => {
   await using bench = await manualSetup()
@@ -231,7 +235,7 @@ test('an idle transaction that holds a transaction id delays nothing', async () 
   await sql.query('commit')
 })
 
-test('a worker assigns offsets in a stream without readers', async () => {
+test('a worker assigns offsets in a stream without readers', { tags: ['slow'] }, async () => {
   await using bench = await manualSetup()
   const { mill, sql, clock } = bench
   const { defineJob } = await import('../../../src/index.ts')

@@ -60,7 +60,7 @@ test(
   },
 )
 
-test('two workers on all queues run each job of 300 queues once', async () => {
+test('two workers on all queues run each job of 300 queues once', { tags: ['slow'] }, async () => {
   await using t = await setup()
   await using other = await setup({ schema: t.schema })
   const started: string[] = []
@@ -78,26 +78,30 @@ test('two workers on all queues run each job of 300 queues once', async () => {
   await assertRunsRecordedOnce(t.sql, t.schema)
 })
 
-test('a tenant with a long queue does not keep the others waiting', async () => {
-  await using t = await setup()
-  const started: string[] = []
-  await t.mill.enqueueMany(
-    visit,
-    Array.from({ length: 100 }, () => 'busy'),
-    { queue: 'busy' },
-  )
-  for (const queue of ['a', 'b', 'c', 'x', 'y', 'z', 'a', 'b']) {
-    await t.mill.enqueue(visit, queue, { queue })
-  }
-  await t.mill
-    .worker({ queues: 'all', concurrency: 1, ahead: 0 })
-    .handle(visit, (name) => void started.push(name))
-    .start()
-  await until(() => started.length === 108)
-  expect(started.slice(0, 10).join(' ')).toBe('a b busy c x y z a b busy')
-})
+test(
+  'a tenant with a long queue does not keep the others waiting',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const started: string[] = []
+    await t.mill.enqueueMany(
+      visit,
+      Array.from({ length: 100 }, () => 'busy'),
+      { queue: 'busy' },
+    )
+    for (const queue of ['a', 'b', 'c', 'x', 'y', 'z', 'a', 'b']) {
+      await t.mill.enqueue(visit, queue, { queue })
+    }
+    await t.mill
+      .worker({ queues: 'all', concurrency: 1, ahead: 0 })
+      .handle(visit, (name) => void started.push(name))
+      .start()
+    await until(() => started.length === 108)
+    expect(started.slice(0, 10).join(' ')).toBe('a b busy c x y z a b busy')
+  },
+)
 
-test('priorities take turns in a queue that a pattern found', async () => {
+test('priorities take turns in a queue that a pattern found', { tags: ['slow'] }, async () => {
   await using t = await setup()
   const started: string[] = []
   for (const priority of ['high', 'low'] as const) {
@@ -115,7 +119,7 @@ test('priorities take turns in a queue that a pattern found', async () => {
   expect(started.slice(0, 100).filter((name) => name === 'low').length).toBeGreaterThan(10)
 })
 
-test('a cap for a pattern holds for each queue separately', async () => {
+test('a cap for a pattern holds for each queue separately', { tags: ['slow'] }, async () => {
   await using t = await setup()
   using runs = gate()
   const inputs = ['a', 'b', 'c', 'a', 'b', 'c', 'a', 'a', 'a']
@@ -154,24 +158,28 @@ test('jobs of a kind at its cap stay in their queues, and are claimed when a slo
   expect(runs.peak).toBe(2)
 })
 
-test('a worker claims nothing from a paused queue until it is resumed', async () => {
-  await using t = await setup()
-  await using other = await setup({ schema: t.schema })
-  const started: string[] = []
-  await t.mill.queues.pause('b')
-  await t.mill
-    .worker({ queues: 'all' })
-    .handle(visit, (name) => void started.push(name))
-    .start()
-  await until(() => isListening(t))
-  await other.mill.enqueueMany(visit, ['a', 'b', 'c'], (queue) => ({ queue }))
-  await until(() => started.length === 2)
-  using statements = watchStatements(t.schema)
-  await statements.quiet()
-  expect(started.toSorted()).toEqual(['a', 'c'])
-  await other.mill.queues.resume('b')
-  await until(() => started.includes('b'), { ms: 10_000 })
-})
+test(
+  'a worker claims nothing from a paused queue until it is resumed',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    await using other = await setup({ schema: t.schema })
+    const started: string[] = []
+    await t.mill.queues.pause('b')
+    await t.mill
+      .worker({ queues: 'all' })
+      .handle(visit, (name) => void started.push(name))
+      .start()
+    await until(() => isListening(t))
+    await other.mill.enqueueMany(visit, ['a', 'b', 'c'], (queue) => ({ queue }))
+    await until(() => started.length === 2)
+    using statements = watchStatements(t.schema)
+    await statements.quiet()
+    expect(started.toSorted()).toEqual(['a', 'c'])
+    await other.mill.queues.resume('b')
+    await until(() => started.includes('b'), { ms: 10_000 })
+  },
+)
 
 test(
   'a job that is due later starts on time, also behind jobs that were just claimed',

@@ -16,6 +16,7 @@ test.each([
   ['a queue', { queues: { default: 2 } }, {}],
 ])(
   'short jobs of %s with a limit are prefetched, keep their order and never exceed it',
+  { tags: ['slow'] },
   async (_what, workerOptions, kindOptions) => {
     await using t = await manualSetup()
     await t.mill.enqueueMany(render, range(600))
@@ -67,17 +68,21 @@ test('jobs that wait for the limit of their kind leave the other slots free, and
   await assertRunsRecordedOnce(t.sql, t.schema)
 })
 
-test('an at-most-once job is not claimed to wait for the limit of its kind', async () => {
-  const { t, runs } = await withHungRuns((n) =>
-    n === 12 ? { retry: { failures: 1, crashes: 1 } } : {},
-  )
-  await using _t = t
-  using _runs = runs
-  using sent = watchStatements(t.schema)
-  await sent.quiet()
-  // A job that was returned would have the reason `release`.
-  const { rows } = await t.sql.query(
-    'select count(*)::int as jobs, count(reason)::int as returned from ready',
-  )
-  expect(rows).toEqual([{ jobs: 88, returned: 0 }])
-})
+test(
+  'an at-most-once job is not claimed to wait for the limit of its kind',
+  { tags: ['slow'] },
+  async () => {
+    const { t, runs } = await withHungRuns((n) =>
+      n === 12 ? { retry: { failures: 1, crashes: 1 } } : {},
+    )
+    await using _t = t
+    using _runs = runs
+    using sent = watchStatements(t.schema)
+    await sent.quiet()
+    // A job that was returned would have the reason `release`.
+    const { rows } = await t.sql.query(
+      'select count(*)::int as jobs, count(reason)::int as returned from ready',
+    )
+    expect(rows).toEqual([{ jobs: 88, returned: 0 }])
+  },
+)

@@ -102,27 +102,31 @@ test(
   },
 )
 
-test('without notifications, too, jobs that found no free slot run before those enqueued later', async () => {
-  await using t = await setup({ wake: 'poll' })
-  const { mill } = t
-  using runs = gate()
-  const names: string[] = []
-  await using worker = mill.worker({ concurrency: 1 }).handle(visit, async (name) => {
-    names.push(name)
-    if (name === 'a') await runs.enter(name)
-    return name
-  })
-  await worker.start()
-  await untilIdle(t, 'poll')
-  await mill.enqueue(visit, 'a')
-  await until(() => runs.now === 1)
-  await mill.enqueue(visit, 'b')
-  runs.open()
-  await until(() => runs.now === 0)
-  await mill.enqueue(visit, 'c')
-  await until(() => names.length === 3)
-  expect(names).toEqual(['a', 'b', 'c'])
-})
+test(
+  'without notifications, too, jobs that found no free slot run before those enqueued later',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup({ wake: 'poll' })
+    const { mill } = t
+    using runs = gate()
+    const names: string[] = []
+    await using worker = mill.worker({ concurrency: 1 }).handle(visit, async (name) => {
+      names.push(name)
+      if (name === 'a') await runs.enter(name)
+      return name
+    })
+    await worker.start()
+    await untilIdle(t, 'poll')
+    await mill.enqueue(visit, 'a')
+    await until(() => runs.now === 1)
+    await mill.enqueue(visit, 'b')
+    runs.open()
+    await until(() => runs.now === 0)
+    await mill.enqueue(visit, 'c')
+    await until(() => names.length === 3)
+    expect(names).toEqual(['a', 'b', 'c'])
+  },
+)
 
 test(
   'a job whose direct start got no response goes back to its position, and runs like any other',

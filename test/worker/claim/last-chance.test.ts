@@ -60,6 +60,7 @@ test.each([
   ['all queues', 'all'],
 ] as const)(
   'on %s, rare at-most-once jobs keep their order and the others are still prefetched',
+  { tags: ['slow'] },
   async (_title, queues) => {
     await using bench = await manualSetup()
     const { mill, sql, schema } = bench

@@ -56,21 +56,25 @@ test('that statement finds a resumed queue and a new schedule', { tags: ['slow']
   await until(() => sent.count('fire_schedules') === 1)
 })
 
-test('a worker without free slots still polls for pauses and schedules', async () => {
-  await using t = await manualSetup({ wake: 'poll' })
-  using sent = watchStatements(t.schema)
-  using runs = gate()
-  await t.mill.enqueue(mail)
-  await t.mill
-    .worker({ concurrency: 1, ahead: 0 })
-    .handle(mail, () => runs.enter('mail'))
-    .start()
-  await until(() => runs.now === 1)
-  await sent.quiet()
-  const before = sent.names.length
-  t.clock.advance(1_100)
-  await until(() => sent.names.slice(before).filter((name) => POLLS.has(name)).length === 2)
-  expect(sent.names.slice(before)).toEqual(
-    expect.arrayContaining(['read_queues', 'soonest_schedules']),
-  )
-})
+test(
+  'a worker without free slots still polls for pauses and schedules',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup({ wake: 'poll' })
+    using sent = watchStatements(t.schema)
+    using runs = gate()
+    await t.mill.enqueue(mail)
+    await t.mill
+      .worker({ concurrency: 1, ahead: 0 })
+      .handle(mail, () => runs.enter('mail'))
+      .start()
+    await until(() => runs.now === 1)
+    await sent.quiet()
+    const before = sent.names.length
+    t.clock.advance(1_100)
+    await until(() => sent.names.slice(before).filter((name) => POLLS.has(name)).length === 2)
+    expect(sent.names.slice(before)).toEqual(
+      expect.arrayContaining(['read_queues', 'soonest_schedules']),
+    )
+  },
+)

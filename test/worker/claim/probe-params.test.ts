@@ -74,34 +74,38 @@ test('a statement that claims nothing gets a third fewer bytes when every queue 
   expect(peekParams(rows).probes.length / probeParams(rows).probes.length).toBeLessThan(2 / 3)
 })
 
-test('a job costs an idle worker with limits one claim, and no query for the next job', async () => {
-  await using t = await manualSetup()
-  const kinds = range(4).map((n) => defineJob(`kind ${n}`, { queue: `q${n}` }))
-  let ran = 0
-  const worker = t.mill.worker()
-  for (const kind of kinds) worker.handle(kind, () => void (ran += 1), { concurrency: 5 })
-  await worker.start()
-  async function run(kind: (typeof kinds)[number]): Promise<void> {
-    const before = ran
-    await t.sql.query('begin')
-    await t.mill.in(t.sql).enqueue(kind)
-    await t.sql.query('commit')
-    await until(() => ran > before)
-  }
-  using sent = watchStatements(t.schema)
-  await until(
-    async () =>
-      (
-        await t.sql.query(
-          `select from pg_stat_activity where datname = current_database() and query ilike 'listen%'`,
-        )
-      ).rowCount,
-  )
-  for (const kind of kinds) await run(kind)
-  await sent.quiet()
+test(
+  'a job costs an idle worker with limits one claim, and no query for the next job',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const kinds = range(4).map((n) => defineJob(`kind ${n}`, { queue: `q${n}` }))
+    let ran = 0
+    const worker = t.mill.worker()
+    for (const kind of kinds) worker.handle(kind, () => void (ran += 1), { concurrency: 5 })
+    await worker.start()
+    async function run(kind: (typeof kinds)[number]): Promise<void> {
+      const before = ran
+      await t.sql.query('begin')
+      await t.mill.in(t.sql).enqueue(kind)
+      await t.sql.query('commit')
+      await until(() => ran > before)
+    }
+    using sent = watchStatements(t.schema)
+    await until(
+      async () =>
+        (
+          await t.sql.query(
+            `select from pg_stat_activity where datname = current_database() and query ilike 'listen%'`,
+          )
+        ).rowCount,
+    )
+    for (const kind of kinds) await run(kind)
+    await sent.quiet()
 
-  using later = watchStatements(t.schema)
-  for (const kind of kinds) await run(kind)
-  await later.quiet()
-  expect([later.count('claim_jobs_within_caps'), later.count('next_due')]).toEqual([4, 0])
-})
+    using later = watchStatements(t.schema)
+    for (const kind of kinds) await run(kind)
+    await later.quiet()
+    expect([later.count('claim_jobs_within_caps'), later.count('next_due')]).toEqual([4, 0])
+  },
+)

@@ -70,14 +70,18 @@ test('one worker of a fleet claims a new job', { tags: ['slow'] }, async () => {
   expect(sent.count('claim_jobs')).toBe(3)
 })
 
-test('a worker that cannot take all jobs wakes the others at once', async () => {
-  await using t = await manualSetup()
-  using runs = gate()
-  await fleet(t, (n) => runs.enter(String(n)))
-  await enqueueInTransaction(t, WORKERS)
-  await until(() => runs.now === WORKERS)
-  expect(runs.names).toHaveLength(WORKERS)
-})
+test(
+  'a worker that cannot take all jobs wakes the others at once',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    using runs = gate()
+    await fleet(t, (n) => runs.enter(String(n)))
+    await enqueueInTransaction(t, WORKERS)
+    await until(() => runs.now === WORKERS)
+    expect(runs.names).toHaveLength(WORKERS)
+  },
+)
 
 test(
   'no job is left to a worker that is paused or has other queues, and none by it',
@@ -285,14 +289,18 @@ test('a worker that has claimed a job wakes for the next one, also after an empt
   expect(replicas.checkTimeForNext(NOON + 2_000)).toBe(NOON + 2_500)
 })
 
-test('a worker that becomes full notifies the others, even if it was not responsible', async () => {
-  await using t = await manualSetup()
-  await using executor = await executorOn(t, t.clock)
-  const replicas = await lastOfMany(t, executor.lane('maintenance'))
-  using sent = watchStatements(t.schema)
-  replicas.handled({ isFull: true, jobs: 1 })
-  t.clock.advance(6_000)
-  replicas.handled({ isFull: true, jobs: 1 })
-  await sent.quiet()
-  expect(sent.count('announce_worker')).toBe(1)
-})
+test(
+  'a worker that becomes full notifies the others, even if it was not responsible',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    await using executor = await executorOn(t, t.clock)
+    const replicas = await lastOfMany(t, executor.lane('maintenance'))
+    using sent = watchStatements(t.schema)
+    replicas.handled({ isFull: true, jobs: 1 })
+    t.clock.advance(6_000)
+    replicas.handled({ isFull: true, jobs: 1 })
+    await sent.quiet()
+    expect(sent.count('announce_worker')).toBe(1)
+  },
+)

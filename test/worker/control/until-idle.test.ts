@@ -64,21 +64,25 @@ test('it fires the schedules that are due at its start, and no later times', asy
   expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 2, finished: 2 })
 })
 
-test('it ends lost and expired jobs, runs their hooks, and deletes old records', async () => {
-  await using t = await manualSetup()
-  const onDead = defineJob('on-dead', { input: typed<unknown>() })
-  const expiring = defineJob('expiring', { whenDead: onDead })
-  const lost = defineJob('lost', { whenDead: onDead })
-  const brief = defineJob('brief', { keep: { completed: '1s' } })
-  await t.mill.enqueue(brief)
-  await t.mill.worker().handle(brief, nothing).run(IDLE)
-  await t.mill.enqueue(lost, undefined, { retry: { failures: 1 } })
-  await t.mill.enqueue(expiring, undefined, { expires: '1s' })
-  await t.mill.claim({ kinds: [lost] })
-  t.clock.leap(3_600_000)
-  await t.mill.worker().handle(onDead, nothing).run(IDLE)
-  expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 4, finished: 4 })
-})
+test(
+  'it ends lost and expired jobs, runs their hooks, and deletes old records',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const onDead = defineJob('on-dead', { input: typed<unknown>() })
+    const expiring = defineJob('expiring', { whenDead: onDead })
+    const lost = defineJob('lost', { whenDead: onDead })
+    const brief = defineJob('brief', { keep: { completed: '1s' } })
+    await t.mill.enqueue(brief)
+    await t.mill.worker().handle(brief, nothing).run(IDLE)
+    await t.mill.enqueue(lost, undefined, { retry: { failures: 1 } })
+    await t.mill.enqueue(expiring, undefined, { expires: '1s' })
+    await t.mill.claim({ kinds: [lost] })
+    t.clock.leap(3_600_000)
+    await t.mill.worker().handle(onDead, nothing).run(IDLE)
+    expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 4, finished: 4 })
+  },
+)
 
 test('it continues a workflow until that sleeps', { tags: ['slow'] }, async () => {
   await using t = await setup({ wake: 'poll' })

@@ -57,20 +57,24 @@ test('jobs of a manual claim whose response was lost go back without a failure',
   await assertRunsRecordedOnce(sql, schema)
 })
 
-test('a settlement whose response was lost takes effect once, with strict or without', async () => {
-  for (const strict of [false, true]) {
-    await using proxy = await proxyTo(await databaseOfFile())
-    await using t = await setup({ database: proxy.url })
-    await t.mill.enqueue(ping)
-    const [handle] = await t.mill.claim({ kinds: [ping], strict })
-    // A strict settlement is a transaction: the response to its commit is lost.
-    const lost = proxy.dropResponse(strict ? 'commit\0' : 'complete_alike_runs')
-    const completed = handle?.complete()
-    await lost
-    expect(await completed).toBe(true)
-    await assertRunsRecordedOnce(t.sql, t.schema)
-  }
-})
+test(
+  'a settlement whose response was lost takes effect once, with strict or without',
+  { tags: ['slow'] },
+  async () => {
+    for (const strict of [false, true]) {
+      await using proxy = await proxyTo(await databaseOfFile())
+      await using t = await setup({ database: proxy.url })
+      await t.mill.enqueue(ping)
+      const [handle] = await t.mill.claim({ kinds: [ping], strict })
+      // A strict settlement is a transaction: the response to its commit is lost.
+      const lost = proxy.dropResponse(strict ? 'commit\0' : 'complete_alike_runs')
+      const completed = handle?.complete()
+      await lost
+      expect(await completed).toBe(true)
+      await assertRunsRecordedOnce(t.sql, t.schema)
+    }
+  },
+)
 
 test('a manual claim takes jobs by priority and due time, and the queues take turns', async () => {
   await using t = await setup()

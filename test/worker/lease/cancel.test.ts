@@ -47,6 +47,7 @@ async function isListening({ sql }: Setup): Promise<boolean> {
 
 test.each(LISTENER_OR_NOT)(
   'a run is aborted within a second or two after another client cancelled it, with $wake',
+  { tags: ['slow'] },
   async (options) => {
     await using bench = await setup(options)
     await using other = await setup({ schema: bench.schema })
@@ -66,6 +67,7 @@ test.each(LISTENER_OR_NOT)(
 
 test.each(LISTENER_OR_NOT)(
   'a run whose job was cancelled by force is aborted as soon, with $wake',
+  { tags: ['slow'] },
   async (options) => {
     await using bench = await setup(options)
     await using other = await setup({ schema: bench.schema })
@@ -93,23 +95,27 @@ test('when a job is cancelled by force, the log of the worker says who did it', 
   expect(logged.facts).toMatchObject([{ job: id, run: 1, by: 'ada', why: 'it hangs' }])
 })
 
-test('a cancel whose notification was missed or never sent is found while the job runs', async () => {
-  await using bench = await manualSetup()
-  using statements = watchStatements(bench.schema)
-  const { id, aborted } = await startRun(bench)
-  await until(() => isListening(bench))
-  await statements.quiet()
-  await bench.sql.query(
-    `update leases set cancel_requested_at = now(), cancel_by = 'sql' where job_id = $1`,
-    [id],
-  )
-  // It checks every ten seconds while the listener works.
-  await until(() => {
-    bench.clock.advance(1_000)
-    return statements.count('cancelled_runs') > 0
-  })
-  expect((await aborted).reason).toMatchObject({ code: 'CANCELLED', by: 'sql' })
-})
+test(
+  'a cancel whose notification was missed or never sent is found while the job runs',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await manualSetup()
+    using statements = watchStatements(bench.schema)
+    const { id, aborted } = await startRun(bench)
+    await until(() => isListening(bench))
+    await statements.quiet()
+    await bench.sql.query(
+      `update leases set cancel_requested_at = now(), cancel_by = 'sql' where job_id = $1`,
+      [id],
+    )
+    // It checks every ten seconds while the listener works.
+    await until(() => {
+      bench.clock.advance(1_000)
+      return statements.count('cancelled_runs') > 0
+    })
+    expect((await aborted).reason).toMatchObject({ code: 'CANCELLED', by: 'sql' })
+  },
+)
 
 test('runs that are not cancelled cost no queries while the worker listens for notifications', async () => {
   await using bench = await setup()

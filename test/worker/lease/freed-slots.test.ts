@@ -29,20 +29,24 @@ test.each([false, true])(
   },
 )
 
-test('a hung handler whose job another worker took keeps its slot for one more lease', async () => {
-  await using bench = await manualSetup()
-  const { mill, sql, clock } = bench
-  using runs = gate()
-  await mill.enqueueMany(feed, ['hung', 'next'])
-  await mill.worker({ concurrency: 1 }).handle(feed, runs.enter).start()
-  await until(() => runs.now)
-  await sql.query(
-    "update leases set worker = 'other', lease_ends_at = lease_ends_at + interval '1 day'",
-  )
-  const lostAt = clock.now()
-  await until(() => {
-    clock.advance(2_000)
-    return runs.now === 2
-  })
-  expect(clock.now() - lostAt).toBeGreaterThanOrEqual(60_000)
-})
+test(
+  'a hung handler whose job another worker took keeps its slot for one more lease',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await manualSetup()
+    const { mill, sql, clock } = bench
+    using runs = gate()
+    await mill.enqueueMany(feed, ['hung', 'next'])
+    await mill.worker({ concurrency: 1 }).handle(feed, runs.enter).start()
+    await until(() => runs.now)
+    await sql.query(
+      "update leases set worker = 'other', lease_ends_at = lease_ends_at + interval '1 day'",
+    )
+    const lostAt = clock.now()
+    await until(() => {
+      clock.advance(2_000)
+      return runs.now === 2
+    })
+    expect(clock.now() - lostAt).toBeGreaterThanOrEqual(60_000)
+  },
+)

@@ -28,24 +28,28 @@ test('a lease is renewed when a third of it has passed, as long as the run lives
   await until(async () => (await countRows(sql, bench.schema)).finished === 1)
 })
 
-test('a job far longer than its lease never gets a second run while its worker lives', async () => {
-  await using bench = await manualSetup()
-  const { mill, sql, clock, schema } = bench
-  using runs = gate()
-  const here = mill.worker().handle(visit, runs.enter)
-  const other = mill.worker().handle(visit, runs.enter)
-  const { id } = await mill.enqueue(visit, 'long')
-  await Promise.all([here.start(), other.start()])
-  await until(() => runs.now === 1)
-  for (let passed = 0; passed < 300_000; passed += 8_000) {
-    clock.advance(8_000)
-    await until(async () => (await leaseEnd(sql)) >= clock.now() + 20_000)
-  }
-  expect(runs.names).toEqual(['long'])
-  runs.open()
-  await until(async () => (await countRows(sql, schema)).finished === 1)
-  expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed', run: 1, failures: 0 })
-})
+test(
+  'a job far longer than its lease never gets a second run while its worker lives',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await manualSetup()
+    const { mill, sql, clock, schema } = bench
+    using runs = gate()
+    const here = mill.worker().handle(visit, runs.enter)
+    const other = mill.worker().handle(visit, runs.enter)
+    const { id } = await mill.enqueue(visit, 'long')
+    await Promise.all([here.start(), other.start()])
+    await until(() => runs.now === 1)
+    for (let passed = 0; passed < 300_000; passed += 8_000) {
+      clock.advance(8_000)
+      await until(async () => (await leaseEnd(sql)) >= clock.now() + 20_000)
+    }
+    expect(runs.names).toEqual(['long'])
+    runs.open()
+    await until(async () => (await countRows(sql, schema)).finished === 1)
+    expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed', run: 1, failures: 0 })
+  },
+)
 
 test('a lease that another session has locked delays no renewal of the others', async () => {
   await using bench = await manualSetup()

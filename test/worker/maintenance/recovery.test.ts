@@ -165,7 +165,7 @@ test('recovery leaves leases that expired less than a second ago, or have not ex
   expect(await countRows(sql, schema)).toMatchObject({ leases: 2, ready: 0 })
 })
 
-test('one pass of recovery moves any number of jobs, in batches', async () => {
+test('one pass of recovery moves any number of jobs, in batches', { tags: ['slow'] }, async () => {
   await using bench = await setup()
   await using recovering = await recovery(bench)
   const { sql, schema } = bench

@@ -14,34 +14,38 @@ const copy = defineJob('copy', {
   retry: { backoff: { type: 'fixed', base: '1s', jitter: 0 } },
 })
 
-test('a checkpoint is saved at once, and after a crash the next run resumes from it', async () => {
-  await using bench = await manualSetup()
-  const { mill, clock, sql } = bench
-  using runs = gate()
-  const seen: number[] = []
-  const worker = mill.worker().handle(copy, async (_input, run) => {
-    seen.push(run.carry.line)
-    if (run.number > 1) return
-    run.carry.line = 100
-    await run.checkpoint()
-    run.carry.line = 150
-    await runs.enter('first')
-  })
-  const { id } = await mill.enqueue(copy)
-  await worker.start()
-  await until(() => runs.now === 1)
-  expect(await mill.jobs.get(id)).toMatchObject({ state: 'running', carry: { line: 100 } })
-  // As if the worker had been another process, killed here.
-  await sql.query(`update leases set worker = 'gone:1:x', lease_ends_at = $1`, [
-    instantText(NOON - 5_000),
-  ])
-  await until(() => {
-    clock.advance(1_000)
-    return seen.length === 2
-  })
-  expect(seen).toEqual([0, 100])
-  runs.open()
-})
+test(
+  'a checkpoint is saved at once, and after a crash the next run resumes from it',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await manualSetup()
+    const { mill, clock, sql } = bench
+    using runs = gate()
+    const seen: number[] = []
+    const worker = mill.worker().handle(copy, async (_input, run) => {
+      seen.push(run.carry.line)
+      if (run.number > 1) return
+      run.carry.line = 100
+      await run.checkpoint()
+      run.carry.line = 150
+      await runs.enter('first')
+    })
+    const { id } = await mill.enqueue(copy)
+    await worker.start()
+    await until(() => runs.now === 1)
+    expect(await mill.jobs.get(id)).toMatchObject({ state: 'running', carry: { line: 100 } })
+    // As if the worker had been another process, killed here.
+    await sql.query(`update leases set worker = 'gone:1:x', lease_ends_at = $1`, [
+      instantText(NOON - 5_000),
+    ])
+    await until(() => {
+      clock.advance(1_000)
+      return seen.length === 2
+    })
+    expect(seen).toEqual([0, 100])
+    runs.open()
+  },
+)
 
 test('a checkpoint of a run that lost its lease writes nothing and throws', async () => {
   await using bench = await manualSetup()
@@ -92,23 +96,27 @@ test('a checkpoint writes only what changed since the last one', async () => {
   expect(versions.slice(2)).toEqual([versions[1], versions[1]])
 })
 
-test('a checkpoint whose response was lost is repeated, and the run continues', async () => {
-  await using proxy = await proxyTo(await databaseOfFile())
-  await using bench = await setup({ database: proxy.url })
-  const { mill, sql } = bench
-  let lost: Promise<void> | undefined
-  const worker = mill.worker().handle(copy, async (_input, run) => {
-    run.carry.line = 9
-    lost = proxy.dropResponse('for key share')
-    await run.checkpoint()
-  })
-  const { id } = await mill.enqueue(copy)
-  await worker.start()
-  await until(async () => (await mill.jobs.get(id))?.state === 'completed')
-  await lost
-  expect(await mill.jobs.get(id)).toMatchObject({ run: 1, failures: 0, carry: { line: 9 } })
-  expect((await sql.query('select from carries')).rows).toHaveLength(1)
-})
+test(
+  'a checkpoint whose response was lost is repeated, and the run continues',
+  { tags: ['slow'] },
+  async () => {
+    await using proxy = await proxyTo(await databaseOfFile())
+    await using bench = await setup({ database: proxy.url })
+    const { mill, sql } = bench
+    let lost: Promise<void> | undefined
+    const worker = mill.worker().handle(copy, async (_input, run) => {
+      run.carry.line = 9
+      lost = proxy.dropResponse('for key share')
+      await run.checkpoint()
+    })
+    const { id } = await mill.enqueue(copy)
+    await worker.start()
+    await until(async () => (await mill.jobs.get(id))?.state === 'completed')
+    await lost
+    expect(await mill.jobs.get(id)).toMatchObject({ run: 1, failures: 0, carry: { line: 9 } })
+    expect((await sql.query('select from carries')).rows).toHaveLength(1)
+  },
+)
 
 test('a checkpoint that the handler does not await is written before the run is settled, and its failure does not end the process', async () => {
   await using bench = await manualSetup()
@@ -150,7 +158,7 @@ test('a slow checkpoint does not overwrite a later one', async () => {
   expect(stored).toEqual(['{"line":1}', '{"line":0}'])
 })
 
-test('a run keeps no memory of the checkpoints that it made', async () => {
+test('a run keeps no memory of the checkpoints that it made', { tags: ['slow'] }, async () => {
   const count = 20_000
   let retainedBytes = Number.POSITIVE_INFINITY
   await endOfRun(

@@ -25,7 +25,7 @@ test('a worker keeps working when a test has replaced timers and dates', async (
   await worker.stop()
 })
 
-test('the manual clock works with replaced timers, too', async () => {
+test('the manual clock works with replaced timers, too', { tags: ['slow'] }, async () => {
   await using bench = await manualSetup()
   const { mill, clock } = bench
   using statements = watchStatements(bench.schema)

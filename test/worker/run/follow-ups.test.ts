@@ -217,15 +217,19 @@ test('hundreds of follow-ups of one run are all written', async () => {
   expect(enqueued).toHaveLength(700)
 })
 
-test('a settlement whose response was lost writes its follow-ups once', async () => {
-  await using proxy = await proxyTo(await databaseOfFile())
-  await using bench = await setup({ database: proxy.url })
-  const lost = proxy.dropResponse('settle_runs')
-  const { id, enqueued } = await runOnce(bench, (run) => run.enqueue(next, 'a'))
-  await lost
-  expect(enqueued).toEqual([['next', 'a']])
-  expect(await bench.mill.jobs.get(id)).toMatchObject({ state: 'completed', run: 1 })
-})
+test(
+  'a settlement whose response was lost writes its follow-ups once',
+  { tags: ['slow'] },
+  async () => {
+    await using proxy = await proxyTo(await databaseOfFile())
+    await using bench = await setup({ database: proxy.url })
+    const lost = proxy.dropResponse('settle_runs')
+    const { id, enqueued } = await runOnce(bench, (run) => run.enqueue(next, 'a'))
+    await lost
+    expect(enqueued).toEqual([['next', 'a']])
+    expect(await bench.mill.jobs.get(id)).toMatchObject({ state: 'completed', run: 1 })
+  },
+)
 
 test('enqueuing on a run that has ended is an error', async () => {
   await using bench = await manualSetup()

@@ -172,7 +172,7 @@ describe('the writer', () => {
     expect(sent).toEqual([[1, 2]])
   })
 
-  test('bounds its memory and the size of a statement', async () => {
+  test('bounds its memory and the size of a statement', { tags: ['slow'] }, async () => {
     const { sent, writer, append, onFailure } = writerWith()
     for (let job = 0; job < 40; job += 1) append(1, `J${job}`, 'x'.repeat(999_000))
     await writer.flush()

@@ -88,34 +88,38 @@ test('a run that throws below the limit of failures waits for its backoff, recor
   expect(rows).toMatchObject([{ id, state: 'pending', last_error: { message: 'too far' } }])
 })
 
-test('a run that throws at the limit of failures leaves its job dead', async () => {
-  await using bench = await manualSetup()
-  const { mill, clock, sql, schema } = bench
-  let runs = 0
-  const worker = mill.worker().handle(visit, () => {
-    runs += 1
-    throw new Error(`failure ${runs}`)
-  })
-  const { id } = await mill.enqueue(visit, 'x')
-  await worker.start()
-  await until(async () => {
-    clock.advance(1_000)
-    return (await mill.jobs.get(id))?.state === 'dead'
-  })
-  expect(runs).toBe(3)
-  expect(await mill.jobs.get(id)).toMatchObject({
-    reason: 'failed',
-    run: 3,
-    failures: 3,
-    error: { message: 'failure 3' },
-  })
-  expect(await collect(mill.jobs.journal(id))).toMatchObject([
-    { outcome: 'retried', run: 1 },
-    { outcome: 'retried', run: 2 },
-    { outcome: 'dead', run: 3 },
-  ])
-  await assertRunsRecordedOnce(sql, schema)
-})
+test(
+  'a run that throws at the limit of failures leaves its job dead',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await manualSetup()
+    const { mill, clock, sql, schema } = bench
+    let runs = 0
+    const worker = mill.worker().handle(visit, () => {
+      runs += 1
+      throw new Error(`failure ${runs}`)
+    })
+    const { id } = await mill.enqueue(visit, 'x')
+    await worker.start()
+    await until(async () => {
+      clock.advance(1_000)
+      return (await mill.jobs.get(id))?.state === 'dead'
+    })
+    expect(runs).toBe(3)
+    expect(await mill.jobs.get(id)).toMatchObject({
+      reason: 'failed',
+      run: 3,
+      failures: 3,
+      error: { message: 'failure 3' },
+    })
+    expect(await collect(mill.jobs.journal(id))).toMatchObject([
+      { outcome: 'retried', run: 1 },
+      { outcome: 'retried', run: 2 },
+      { outcome: 'dead', run: 3 },
+    ])
+    await assertRunsRecordedOnce(sql, schema)
+  },
+)
 
 test.each([
   ['thrown', () => Promise.reject(new GiveUp('no such user'))],
@@ -204,28 +208,32 @@ test.each([
   },
 )
 
-test('a run knows its job and its number, which grows with every claim', async () => {
-  await using bench = await manualSetup()
-  const { mill, clock } = bench
-  const seen: object[] = []
-  const worker = mill.worker().handle(visit, (_input, run) => {
-    const { id, kind, queue, number, failures, deadline } = run
-    seen.push({ id, kind, queue, number, failures, deadline })
-    if (number < 3) throw new Error('again')
-  })
-  const { id } = await mill.enqueue(visit, 'x')
-  await worker.start()
-  await until(() => {
-    clock.advance(1_000)
-    return seen.length === 3
-  })
-  const facts = { id, kind: 'visit', queue: 'default', deadline: null }
-  expect(seen).toEqual([
-    { ...facts, number: 1, failures: 0 },
-    { ...facts, number: 2, failures: 1 },
-    { ...facts, number: 3, failures: 2 },
-  ])
-})
+test(
+  'a run knows its job and its number, which grows with every claim',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await manualSetup()
+    const { mill, clock } = bench
+    const seen: object[] = []
+    const worker = mill.worker().handle(visit, (_input, run) => {
+      const { id, kind, queue, number, failures, deadline } = run
+      seen.push({ id, kind, queue, number, failures, deadline })
+      if (number < 3) throw new Error('again')
+    })
+    const { id } = await mill.enqueue(visit, 'x')
+    await worker.start()
+    await until(() => {
+      clock.advance(1_000)
+      return seen.length === 3
+    })
+    const facts = { id, kind: 'visit', queue: 'default', deadline: null }
+    expect(seen).toEqual([
+      { ...facts, number: 1, failures: 0 },
+      { ...facts, number: 2, failures: 1 },
+      { ...facts, number: 3, failures: 2 },
+    ])
+  },
+)
 
 test('the id of a worker has host, process and a random part; the lease names the worker and its end', async () => {
   await using bench = await manualSetup()

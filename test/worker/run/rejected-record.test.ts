@@ -16,37 +16,41 @@ const visit = defineJob('visit', {
   retry: { failures: 2, backoff: { type: 'fixed', base: '10m' } },
 })
 
-test('when one of 500 results cannot be stored, 499 jobs settle, and the one is completed without its result and says why', async () => {
-  await using bench = await setup()
-  const { mill, sql, schema } = bench
-  await sql.query(`alter table finished add constraint refused check (result::text <> '313')`)
-  using runs = gate()
-  using statements = watchStatements(schema)
-  const worker = mill.worker({ concurrency: 500 }).handle(visit, async (number) => {
-    await runs.enter(String(number))
-    return number
-  })
-  const enqueued = await mill.enqueueMany(
-    visit,
-    Array.from({ length: 500 }, (_, index) => index),
-  )
-  await worker.start()
-  await until(() => runs.now === 500)
-  runs.open()
-  await until(async () => (await countRows(sql, schema)).leases === 0)
+test(
+  'when one of 500 results cannot be stored, 499 jobs settle, and the one is completed without its result and says why',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await setup()
+    const { mill, sql, schema } = bench
+    await sql.query(`alter table finished add constraint refused check (result::text <> '313')`)
+    using runs = gate()
+    using statements = watchStatements(schema)
+    const worker = mill.worker({ concurrency: 500 }).handle(visit, async (number) => {
+      await runs.enter(String(number))
+      return number
+    })
+    const enqueued = await mill.enqueueMany(
+      visit,
+      Array.from({ length: 500 }, (_, index) => index),
+    )
+    await worker.start()
+    await until(() => runs.now === 500)
+    runs.open()
+    await until(async () => (await countRows(sql, schema)).leases === 0)
 
-  expect(await countRows(sql, schema)).toMatchObject({ finished: 500, ready: 0 })
-  expect(await mill.jobs.get(enqueued[313]?.id ?? '')).toMatchObject({
-    state: 'completed',
-    run: 1,
-    result: undefined,
-    note: expect.stringMatching(/^the data of this run could not be stored: .*refused/),
-  })
-  // The batch is bisected, not written row by row.
-  expect(statements.count('settle_runs')).toBeLessThan(60)
-  await assertEachJobInOneTable(sql, schema)
-  await assertRunsRecordedOnce(sql, schema)
-})
+    expect(await countRows(sql, schema)).toMatchObject({ finished: 500, ready: 0 })
+    expect(await mill.jobs.get(enqueued[313]?.id ?? '')).toMatchObject({
+      state: 'completed',
+      run: 1,
+      result: undefined,
+      note: expect.stringMatching(/^the data of this run could not be stored: .*refused/),
+    })
+    // The batch is bisected, not written row by row.
+    expect(statements.count('settle_runs')).toBeLessThan(60)
+    await assertEachJobInOneTable(sql, schema)
+    await assertRunsRecordedOnce(sql, schema)
+  },
+)
 
 test('a job whose record causes a data exception also without a result ends at once, and its work is done once', async () => {
   await using bench = await setup()

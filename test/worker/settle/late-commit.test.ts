@@ -46,6 +46,7 @@ const CASES: readonly (readonly [string, (mill: Mill) => Promise<unknown>])[] = 
 
 test.each(CASES)(
   'when %s, and the connection is lost during the commit, the worker reports no lost lease',
+  { tags: ['slow'] },
   async (_what, end) => {
     await using proxy = await proxyTo(await databaseOfFile())
     await using bench = await setup({ database: proxy.url })

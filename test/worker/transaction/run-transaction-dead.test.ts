@@ -170,6 +170,7 @@ test('a consumer with a batch on a dead connection continues', { tags: ['slow'] 
 
 test.each(['P0001', '22012'])(
   'an error %s in a deferred trigger is an ordinary failure',
+  { tags: ['slow'] },
   async (code) => {
     // Only the client's own connections send the commit together with the completion.
     await using bench = await setup({ database: await databaseOfFile() })

@@ -112,18 +112,22 @@ test(
   },
 )
 
-test('on PGlite a timeout ends a transaction that waits for nothing, and the connection is free', async () => {
-  const slow = defineJob('slow', { timeout: '200ms', retry: { failures: 1 } })
-  const worker = mill.worker().handle(slow, async (_input, run) => {
-    await run.transaction(async (tx) => {
-      await tx.query(INSERT, [run.id, run.number])
-      await new Promise(() => undefined)
+test(
+  'on PGlite a timeout ends a transaction that waits for nothing, and the connection is free',
+  { tags: ['slow'] },
+  async () => {
+    const slow = defineJob('slow', { timeout: '200ms', retry: { failures: 1 } })
+    const worker = mill.worker().handle(slow, async (_input, run) => {
+      await run.transaction(async (tx) => {
+        await tx.query(INSERT, [run.id, run.number])
+        await new Promise(() => undefined)
+      })
     })
-  })
-  const { id } = await mill.enqueue(slow)
-  await worker.start()
-  await until(async () => (await mill.jobs.get(id))?.state === 'dead')
-  expect(await mill.jobs.get(id)).toMatchObject({ error: { code: 'RUN_TIMEOUT' } })
-  expect(await effectsOf(id)).toEqual([])
-  await worker.stop()
-})
+    const { id } = await mill.enqueue(slow)
+    await worker.start()
+    await until(async () => (await mill.jobs.get(id))?.state === 'dead')
+    expect(await mill.jobs.get(id)).toMatchObject({ error: { code: 'RUN_TIMEOUT' } })
+    expect(await effectsOf(id)).toEqual([])
+    await worker.stop()
+  },
+)

@@ -160,23 +160,27 @@ test('while a transaction is open its lease and all others are renewed in time',
   await worker.stop()
 })
 
-test('when the response to a commit is lost, the client checks it and reports the transaction as committed', async () => {
-  await using proxy = await proxyTo(await databaseOfFile())
-  await using bench = await setup({ database: proxy.url })
-  let lost: Promise<void> | undefined
-  let result: unknown
-  const { job, runs } = await bookOnce(bench, async (run, done) => {
-    result = await run.transaction(async (tx) => {
-      await tx.query(done.insert, [run.id, run.number])
-      lost = proxy.dropResponse('commit')
-      return 'there'
+test(
+  'when the response to a commit is lost, the client checks it and reports the transaction as committed',
+  { tags: ['slow'] },
+  async () => {
+    await using proxy = await proxyTo(await databaseOfFile())
+    await using bench = await setup({ database: proxy.url })
+    let lost: Promise<void> | undefined
+    let result: unknown
+    const { job, runs } = await bookOnce(bench, async (run, done) => {
+      result = await run.transaction(async (tx) => {
+        await tx.query(done.insert, [run.id, run.number])
+        lost = proxy.dropResponse('commit')
+        return 'there'
+      })
     })
-  })
-  await lost
-  expect(result).toBe('there')
-  expect(runs).toEqual([1])
-  expect(job).toMatchObject({ state: 'completed', run: 1, failures: 0 })
-})
+    await lost
+    expect(result).toBe('there')
+    expect(runs).toEqual([1])
+    expect(job).toMatchObject({ state: 'completed', run: 1, failures: 0 })
+  },
+)
 
 test('a connection that is lost before the commit leaves no effect, and the job runs again', async () => {
   await using bench = await manualSetup()

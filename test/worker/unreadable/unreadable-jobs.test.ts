@@ -102,50 +102,54 @@ test(
   },
 )
 
-test('a worker of a fixed release runs at its start the jobs that were unreadable for hours, and no others early', async () => {
-  await using bench = await manualSetup()
-  const { mill, clock, sql } = bench
-  // A failure of a run waits as it should, and so does a job that is due later.
-  const failed = await mill.enqueue(loose, { to: 'eve' }, { retry: { failures: 2 } })
-  const failing = mill.worker().handle(loose, () => {
-    throw new Error('no')
-  })
-  await failing.start()
-  await until(async () => (await mill.jobs.get(failed.id))?.failures === 1)
-  await failing.stop()
-  await mill.enqueue(loose, { to: 'ian' }, { delay: '1h' })
-  const rejected = await mill.enqueueMany(loose, [
-    { to: 'ada', cc: 'bob' },
-    { to: 'bob', cc: 'ada' },
-  ])
-  await rejectAll(bench, strict)
-  const late = new Date(clock.now() + 3_600_000)
-  await sql.query('update ready set due_at = $1', [late])
+test(
+  'a worker of a fixed release runs at its start the jobs that were unreadable for hours, and no others early',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await manualSetup()
+    const { mill, clock, sql } = bench
+    // A failure of a run waits as it should, and so does a job that is due later.
+    const failed = await mill.enqueue(loose, { to: 'eve' }, { retry: { failures: 2 } })
+    const failing = mill.worker().handle(loose, () => {
+      throw new Error('no')
+    })
+    await failing.start()
+    await until(async () => (await mill.jobs.get(failed.id))?.failures === 1)
+    await failing.stop()
+    await mill.enqueue(loose, { to: 'ian' }, { delay: '1h' })
+    const rejected = await mill.enqueueMany(loose, [
+      { to: 'ada', cc: 'bob' },
+      { to: 'bob', cc: 'ada' },
+    ])
+    await rejectAll(bench, strict)
+    const late = new Date(clock.now() + 3_600_000)
+    await sql.query('update ready set due_at = $1', [late])
 
-  // One that cannot read them either leaves them.
-  using statements = watchStatements(bench.schema)
-  const another = mill.worker().handle(strict, () => undefined)
-  await another.start()
-  await until(() => {
-    clock.advance(100)
-    return statements.count('refused_inputs') === 1
-  })
-  await another.stop()
-  const { rows } = await sql.query('select distinct due_at from ready')
-  expect(rows).toEqual([{ due_at: late }])
+    // One that cannot read them either leaves them.
+    using statements = watchStatements(bench.schema)
+    const another = mill.worker().handle(strict, () => undefined)
+    await another.start()
+    await until(() => {
+      clock.advance(100)
+      return statements.count('refused_inputs') === 1
+    })
+    await another.stop()
+    const { rows } = await sql.query('select distinct due_at from ready')
+    expect(rows).toEqual([{ due_at: late }])
 
-  const seen: string[] = []
-  await mill
-    .worker()
-    .handle(loose, ({ to }) => void seen.push(to))
-    .start()
-  await until(() => {
-    clock.advance(100)
-    return seen.length === rejected.length
-  })
-  expect(seen.toSorted()).toEqual(['ada', 'bob'])
-  expect(clock.now()).toBeLessThan(late.getTime() - 1_800_000)
-})
+    const seen: string[] = []
+    await mill
+      .worker()
+      .handle(loose, ({ to }) => void seen.push(to))
+      .start()
+    await until(() => {
+      clock.advance(100)
+      return seen.length === rejected.length
+    })
+    expect(seen.toSorted()).toEqual(['ada', 'bob'])
+    expect(clock.now()).toBeLessThan(late.getTime() - 1_800_000)
+  },
+)
 
 test('so does a worker on a pattern, in queues that none of its own names lead to', async () => {
   await using bench = await manualSetup()
