@@ -39,9 +39,7 @@ export function enqueue(model: Model, newJob: NewJob): EnqueueResult {
       return throttled(model, newJob)
     case 'folds':
     case 'debounced':
-      return (
-        insertIfFirst(model, newJob) ?? repeated(model, newJob) ?? resolveDuplicate(model, newJob)
-      )
+      return repeated(model, newJob) ?? insertOrResolve(model, newJob)
     case 'live':
     case 'rerun':
       return repeated(model, newJob) ?? live(model, newJob)
@@ -53,9 +51,7 @@ function live(model: Model, newJob: NewJob): EnqueueResult {
     .filter(isRunning)
     .find((job) => keyText(job) === keyText(newJob) && !job.status.isCancelled)
   if (running !== undefined && newJob.kind === 'live') return { id: running.id, outcome: 'kept' }
-  // Decided by a read: an expired job is moved only if its slot is needed.
-  if (candidate(model, newJob) !== undefined) return resolveDuplicate(model, newJob)
-  return insertIfFirst(model, newJob, running !== undefined) ?? resolveDuplicate(model, newJob)
+  return insertOrResolve(model, newJob, running !== undefined)
 }
 
 /** One job per window. The window outlives the job. */
@@ -82,14 +78,14 @@ function repeated(model: Model, { id }: NewJob): EnqueueResult | null {
   return own === undefined ? null : { id: own.id, outcome: 'kept' }
 }
 
-/** The first job of its key; an expired job that held its slot moves to its end. */
-function insertIfFirst(model: Model, newJob: NewJob, isRerun = false): EnqueueResult | null {
+/** Decided by a read: an expired job moves to its end only if its slot is needed. */
+function insertOrResolve(model: Model, newJob: NewJob, isRerun = false): EnqueueResult {
+  if (candidate(model, newJob) !== undefined) return resolveDuplicate(model, newJob)
   sweep(model, newJob)
-  if (candidate(model, newJob) !== undefined || repeated(model, newJob) !== null) return null
   return insert(model, newJob, { isRerun })
 }
 
-/** The first step of an enqueue. Statements of others may come between it and the decision. */
+/** The first step of an insert. Statements of others may come between it and the decision. */
 export function sweep(model: Model, newJob: NewJob): void {
   const holder = ofKey(model, newJob).find((job) => !job.status.isSibling)
   if (holder !== undefined && isExpired(holder, model.now)) expire(model, holder)
@@ -138,8 +134,10 @@ function dueTogether(
   newJob: NewJob,
 ): number {
   if (status.reason === 'rerun') return status.due
-  if (kind === 'debounced') return Math.min(createdAt + MAX_DEBOUNCE_MS, model.now + WINDOW_MS)
-  return Math.min(status.due, model.now + (newJob.delay ?? 0))
+  if (kind !== 'debounced') return Math.min(status.due, model.now + (newJob.delay ?? 0))
+  const debounced = Math.min(createdAt + MAX_DEBOUNCE_MS, model.now + WINDOW_MS)
+  // The delay of the last call applies even after `atMost`.
+  return newJob.delay === null ? debounced : Math.max(debounced, model.now + newJob.delay)
 }
 
 function candidate(model: Model, newJob: NewJob): PendingJob | undefined {

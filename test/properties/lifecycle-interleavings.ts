@@ -5,7 +5,7 @@ import type { KindName } from './lifecycle-kinds.ts'
 /**
  * What a mill does in one statement: an action, or a separate statement that belongs to one.
  *
- * - `sweep`: a keyed enqueue ends an expired job that holds its slot, whatever its outcome;
+ * - `sweep`: a keyed enqueue may end an expired job that holds its slot, whatever its outcome;
  * - `poll`: jobs that waited for a run of their key become due when none is running.
  */
 export type Step =
@@ -25,20 +25,30 @@ const POLL: Step = { step: 'poll' }
 export function interleavingsOf(actions: readonly CompletedAction[]): readonly Interleaving[] {
   const [one, other] = actions
   if (one === undefined) return []
-  if (other === undefined) return [[stepOf(one), POLL]]
+  if (other === undefined) return stepsOf(one).map((steps) => [...steps, POLL])
   return [
     { first: one, second: other },
     { first: other, second: one },
   ].flatMap(({ first, second }) =>
     sweepsBefore(actions).flatMap((sweeps) =>
-      pollsAfter(first).map((polls) => [...sweeps, stepOf(first), ...polls, stepOf(second), POLL]),
+      pollsAfter(first).flatMap((polls) =>
+        stepsOf(first).flatMap((before) =>
+          stepsOf(second).map((after) => [...sweeps, ...before, ...polls, ...after, POLL]),
+        ),
+      ),
     ),
   )
 }
 
-function stepOf(done: CompletedAction): Step {
-  return { step: 'action', done }
+/** An enqueue tries to insert first, unless the client has recently found the key taken. Only the insert sweeps. */
+function stepsOf(done: CompletedAction): readonly Interleaving[] {
+  const { action } = done
+  const step: Step = { step: 'action', done }
+  if (action.do !== 'enqueue' || !INSERTING_FIRST.has(action.newJob.kind)) return [[step]]
+  return [[{ step: 'sweep', newJob: action.newJob }, step], [step]]
 }
+
+const INSERTING_FIRST: ReadonlySet<KindName> = new Set(['folds', 'debounced'])
 
 /**
  * An enqueue that finds its slot taken again starts over (its write is guarded by the row that it
