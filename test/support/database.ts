@@ -41,6 +41,20 @@ export async function freshDatabase(template = 'template1'): Promise<FreshDataba
   return { url: databaseUrl(server, name), name, drop, [Symbol.asyncDispose]: drop }
 }
 
+/**
+ * A database for the library of another queue. Such a library may remove its error listeners before its
+ * connections are closed, and a forced drop then causes an uncaught error. A plain drop waits up to five
+ * seconds for them.
+ */
+export async function freshPeerDatabase(): Promise<FreshDatabase> {
+  const database = await freshDatabase()
+  const drop = async () => {
+    const sql = `drop database if exists ${database.name}`
+    await runSql(await postgresUrl(), sql).catch(database.drop)
+  }
+  return { ...database, drop, [Symbol.asyncDispose]: drop }
+}
+
 /** The same server and user, another database. */
 export function databaseUrl(server: string, name: string): string {
   const url = new URL(server)

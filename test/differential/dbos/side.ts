@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto'
-import { freshDatabase } from '../../support/database.ts'
+import { freshPeerDatabase } from '../../support/database.ts'
 import type { Untyped } from '../values.ts'
 
 export interface DbosSide {
@@ -15,7 +15,7 @@ type Body = (argument: Untyped) => Promise<unknown>
 /** DBOS is one instance for each process, so all scenarios share it. */
 export async function launchDbos(load: NodeJS.Require): Promise<DbosSide & AsyncDisposable> {
   const { DBOS } = load('@dbos-inc/dbos-sdk')
-  const { url, drop } = await freshDatabase()
+  const { url, drop } = await freshPeerDatabase()
 
   // Workflows must be registered before the launch, so one of them stands for all.
   const bodies: Body[] = []

@@ -1,4 +1,4 @@
-import { freshDatabase } from '../../support/database.ts'
+import { freshPeerDatabase } from '../../support/database.ts'
 import { runSql } from '../../support/sql.ts'
 import { until } from '../../support/until.ts'
 import type { Observer } from '../observer.ts'
@@ -21,7 +21,7 @@ export interface GraphileSide {
 type Task = (payload: Untyped, helpers: Untyped) => unknown
 
 export async function openGraphile(graphile: Untyped, { defer }: Observer): Promise<GraphileSide> {
-  const { url, drop } = await freshDatabase()
+  const { url, drop } = await freshPeerDatabase()
   defer(drop)
   const logger = new graphile.Logger(() => ignore)
   const shared = {

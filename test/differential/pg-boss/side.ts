@@ -1,4 +1,4 @@
-import { freshDatabase } from '../../support/database.ts'
+import { freshPeerDatabase } from '../../support/database.ts'
 import type { Observer } from '../observer.ts'
 import { MONDAY } from '../values.ts'
 import type { Untyped } from '../values.ts'
@@ -24,7 +24,7 @@ export async function openPgBoss(
   { PgBoss, TestClock }: Untyped,
   { defer }: Observer,
 ): Promise<PgBossSide> {
-  const { url, drop } = await freshDatabase()
+  const { url, drop } = await freshPeerDatabase()
   defer(drop)
 
   async function start(queue: object = {}, options: object = {}): Promise<Untyped> {
