@@ -2,7 +2,7 @@ import { migrations, open } from 'millrace'
 import type { Mill } from 'millrace'
 import type { ImportReport } from '../../src/importer/report.ts'
 import { millrace, moduleFolder } from '../support/command-line.ts'
-import { freshDatabase } from '../support/database.ts'
+import { freshPeerDatabase } from '../support/database.ts'
 import { runSql } from '../support/sql.ts'
 
 /** A database with Millrace's tables, and a module of kinds. */
@@ -35,7 +35,7 @@ export const sync = defineJob('sync', { input: typed(), queue: 'sync', limits: {
 export const call = defineJob('call', { input: typed(), queue: 'api', limits: { rate: { limit: 9, per: '1s' } } })`
 
 export async function createFixture(source: string): Promise<Fixture> {
-  const { url, drop } = await freshDatabase()
+  const { url, drop } = await freshPeerDatabase()
   await using tables = migrations(url)
   await tables.up()
   const mill = await open(url, { logger: false })
