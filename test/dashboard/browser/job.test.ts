@@ -17,7 +17,7 @@ test('a due job of a paused queue names the pause; one click resumes it', async 
   await page.getByText('Running').first().waitFor()
 })
 
-test('a dead job is retried, and cancelled again from the notice', async () => {
+test('a dead job is retried, and then cancelled from the notice', async () => {
   const { mill, page, go } = await show({ access: () => ({ level: 'operate', by: 'ada' }) })
   const { id } = await mill.enqueue(charge, order)
   await fail(mill, 1, 'card declined')
@@ -26,7 +26,7 @@ test('a dead job is retried, and cancelled again from the notice', async () => {
   await page.getByRole('button', { name: 'Retry' }).click()
   await page.getByText('charge-card runs again.').waitFor()
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'pending' })
-  await page.getByRole('button', { name: 'Cancel it again' }).click()
+  await page.getByRole('button', { name: 'Cancel job' }).click()
   await page.getByText('charge-card was cancelled.').waitFor()
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'cancelled' })
   await page.getByText(/^ada cancelled it at/).waitFor()

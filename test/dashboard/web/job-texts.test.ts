@@ -131,3 +131,14 @@ test('marks that would overlap are omitted, and a job that was just created has 
   expect(strip.marks).toHaveLength(1)
   expect(strip.runs).toEqual([])
 })
+
+test.each([
+  [0.044, '44 ms'],
+  [1.4, '1.4 s'],
+  [750, '12 min 30 s'],
+])('a completed run of %d seconds is shown as %s, as in its journal entry', (seconds, text) => {
+  const job = { ...JOB, state: 'completed', startedAt: at(-seconds), finishedAt: at(0) } as const
+  expect(explainJob({ job, explain: { summary: '', reasons: [] } }, NOW)).toContain(
+    `Run 4 took ${text}.`,
+  )
+})

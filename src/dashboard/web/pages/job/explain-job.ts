@@ -1,5 +1,5 @@
 import type { JobPageResponse, StepResponse } from '../../../api-types/jobs.ts'
-import { distanceText } from '../../format/duration.ts'
+import { distanceText, durationText } from '../../format/duration.ts'
 import { pluralize } from '../../format/numbers.ts'
 import { sentence } from '../../format/states.ts'
 
@@ -66,7 +66,7 @@ function runningText({ startedAt, worker, cancelRequestedAt }: Job, now: number)
 function tookText({ startedAt, finishedAt, run }: Job): string {
   if (startedAt === null || finishedAt === null) return ''
   const took = Date.parse(finishedAt) - Date.parse(startedAt)
-  return `. Run ${run} took ${distanceText(took)}`
+  return `. Run ${run} took ${durationText(took)}`
 }
 
 const STEP_ERRORS: ReadonlySet<string | undefined> = new Set([

@@ -18,7 +18,7 @@ type JobWithState = Job & Pick<JobResponse, 'state' | 'waiting'>
 export async function retry(job: Job & Partial<Pick<JobResponse, 'state'>>): Promise<void> {
   if (job.messageOrder === 'skipped') return showBulkDialog({ ...oneJob(job), verb: 'Retry' })
   const undo = {
-    label: 'Cancel it again',
+    label: 'Cancel job',
     run: () => void cancel({ ...job, state: 'pending', waiting: null }),
   }
   const text =
