@@ -275,7 +275,9 @@ export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
       const delay = isLater ? null : replicas.delayFor(hint)
       if (delay !== null) wakeup.checkAfter(delay)
       else if (untilDue <= 0) wakeup.wakeFor(hint.queue)
-      else wakeup.wakeAt(hint.dueAt)
+      else if (isLater) wakeup.wakeAt(hint.dueAt)
+      // The producer's clock is a little ahead. `wakeAt` would claim from all queues, and read the next due time.
+      else wakeup.wakeForAt(hint.queue, hint.dueAt)
     },
     stop() {
       stopped = true

@@ -15,6 +15,8 @@ export interface Wakeup {
   wake(): void
   /** A job is due in this queue. */
   wakeFor(queue: StoredQueue): void
+  /** The same at a time in the next few milliseconds. Unlike `wakeAt`, it remembers every call. */
+  wakeForAt(queue: StoredQueue, time: number): void
   wakeAt(time: number): void
   /** Wakes the loop without a reason, so that it only checks. */
   checkAfter(delay: CheckDelay): void
@@ -45,6 +47,8 @@ export function createWakeup({ clock, slots }: WakeupOptions): Wakeup {
   let reasons: Set<StoredQueue> | 'all' = 'all'
   const wakeTimer = createEarliestTimer(clock, () => wakeup.wake())
   const checkTimer = createEarliestTimer(clock, wakeLoop)
+  const queueTimer = createEarliestTimer(clock, wakeForDueQueues)
+  const queuesByTime = new Map<number, Set<StoredQueue>>()
   let checkAt = 0
   let checkBy = Number.POSITIVE_INFINITY
   let cancelCheck: (() => void) | undefined
@@ -52,6 +56,17 @@ export function createWakeup({ clock, slots }: WakeupOptions): Wakeup {
   function wakeLoop(): void {
     wakeup.isIdle = false
     sleeper.wake()
+  }
+
+  function wakeForDueQueues(): void {
+    const now = clock.now()
+    for (const [time, queues] of queuesByTime) {
+      if (time > now) queueTimer.set(time)
+      else {
+        queuesByTime.delete(time)
+        for (const queue of queues) wakeup.wakeFor(queue)
+      }
+    }
   }
 
   function check(): void {
@@ -72,6 +87,10 @@ export function createWakeup({ clock, slots }: WakeupOptions): Wakeup {
     wakeFor(queue) {
       if (reasons !== 'all') reasons.add(queue)
       wakeLoop()
+    },
+    wakeForAt(queue, time) {
+      queuesByTime.set(time, (queuesByTime.get(time) ?? new Set<StoredQueue>()).add(queue))
+      queueTimer.set(time)
     },
     wakeAt: wakeTimer.set,
     checkAt: checkTimer.set,
@@ -94,6 +113,7 @@ export function createWakeup({ clock, slots }: WakeupOptions): Wakeup {
     close() {
       wakeTimer.cancel()
       checkTimer.cancel()
+      queueTimer.cancel()
       cancelCheck?.()
     },
   }

@@ -232,3 +232,35 @@ async function isOld({ sql }: Setup): Promise<boolean> {
   )
   return rows[0]?.old === true
 }
+
+test(
+  'a job from a producer whose clock is a little ahead costs one claim, and does not start early',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await manualSetup()
+    const { mill, clock } = bench
+    const started: string[] = []
+    const worker = mill.worker({ queues: ['a', 'b'] }).handle(visit, (name) => {
+      started.push(name)
+    })
+    await worker.start()
+    await until(() => isListening(bench))
+    using statements = watchStatements(bench.schema)
+    await statements.quiet()
+
+    using later = watchStatements(bench.schema)
+    await mill.enqueue(visit, 'third', { queue: 'b', delay: 9 })
+    await mill.enqueue(visit, 'first', { queue: 'a', delay: 3 })
+    await mill.enqueue(visit, 'second', { queue: 'a', delay: 6 })
+    for (const count of [1, 2, 3]) {
+      clock.advance(2)
+      await later.quiet()
+      expect(started).toHaveLength(count - 1)
+      clock.advance(1)
+      await until(() => started.length === count)
+    }
+    await later.quiet()
+    expect(started).toEqual(['first', 'second', 'third'])
+    expect([later.count('claim_jobs'), later.count('next_due')]).toEqual([3, 0])
+  },
+)
