@@ -55,6 +55,12 @@ export interface ClaimLoopOptions {
   readonly onFailure: (error: unknown) => void
 }
 
+interface NextDue {
+  readonly dueAt: number
+  readonly readAt: number
+  readonly isCapped: boolean
+}
+
 // If a job is due but another session has locked it, the worker tries again soon, and then less and
 // less often.
 const MIN_RETRY_DELAY_MS = 5
@@ -62,7 +68,7 @@ const MAX_RETRY_DELAY_MS = 1_000
 const INITIAL_FAILURE_DELAY_MS = 100
 // The loop sleeps longer than this only if a rescan started after the last claim.
 const MAX_SLEEP_WITHOUT_RESCAN_MS = 1_000
-// How long the next due time stays cached after a claim that took the announced jobs.
+// How long the next due time stays cached, if claims take the announced jobs meanwhile.
 const NEXT_DUE_TTL_MS = 1_000
 // Only a claim moves the scan positions of a queue past the jobs that other workers have taken.
 const CLAIM_ALL_INTERVAL_MS = 10_000
@@ -73,6 +79,8 @@ export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
   const { clock, slots, wakeup, positions, replicas } = options
   let stopped = false
   let isQuiet = false
+  // Nothing woke the loop from its last sleep.
+  let isTimeUp = false
   let isClaiming = false
   let failure: { readonly error: unknown } | undefined
   let retryDelayMs = MIN_RETRY_DELAY_MS
@@ -80,9 +88,7 @@ export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
   let rescan: Promise<void> | undefined
   let notStarted: Claim | undefined
   /** When the next job is due in any queue, as last read. Undefined: one may be due now. */
-  let next:
-    | { readonly dueAt: number; readonly readAt: number; readonly isCapped: boolean }
-    | undefined
+  let next: NextDue | undefined
   let claimedAllAt = Number.NEGATIVE_INFINITY
   // A rescan started after the last claim. Only a claim moves the scan positions past a job.
   let isRescanned = false
@@ -94,7 +100,8 @@ export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
       const mustWait = wakeup.isFull || options.isBehind()
       const pause = await (mustWait ? whileFull() : claimOnce().catch(delayAfterFailure))
       isQuiet = false
-      if (pause === 0 || stopped || (await wakeup.sleep(pause))) continue
+      isTimeUp = pause > 0 && !stopped && !(await wakeup.sleep(pause))
+      if (!isTimeUp) continue
       isQuiet =
         pause > MAX_SLEEP_WITHOUT_RESCAN_MS || (pause >= options.pollMs() && mayCheckFirst())
     }
@@ -126,7 +133,9 @@ export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
     const only = reasons !== 'all' && mayCheckFirst() ? reasons : undefined
     if (isQuiet) options.claimer.scanFromStart()
     if (!isAnnounced && (isQuiet || only !== undefined)) {
-      const untilDue = await untilNextDue()
+      // A sleep that ended early, to start a rescan, is no reason to read the next due time again.
+      const cached = isTimeUp && !isQuiet ? cachedUntilDue(next) : null
+      const untilDue = cached ?? (await untilNextDue())
       if (untilDue > 0) return sleepTime(untilDue)
     }
     isRescanned = false
@@ -155,15 +164,18 @@ export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
       return 0
     }
     if (stopped) return 0
-    const ttl =
-      known === undefined || known.isCapped || isCapped
-        ? 0
-        : known.readAt + NEXT_DUE_TTL_MS - clock.elapsed()
-    if (known === undefined || ttl <= 0 || claim.jobs.length === 0)
-      return sleepTime(await untilNextDue())
+    const cached = isCapped || claim.jobs.length === 0 ? null : cachedUntilDue(known)
+    if (cached === null) return sleepTime(await untilNextDue())
     next = known
     wakeup.isFull = slots.free() === 0
-    return sleepTime(Math.min(ttl, options.pollMs(), known.dueAt - clock.now()))
+    return sleepTime(cached)
+  }
+
+  /** How long the loop may sleep without reading the next due time again. Null: it has to read. */
+  function cachedUntilDue(known: NextDue | undefined): number | null {
+    if (known === undefined || known.isCapped) return null
+    const ttl = known.readAt + Math.min(NEXT_DUE_TTL_MS, options.pollMs()) - clock.elapsed()
+    return ttl > 0 ? Math.min(ttl, known.dueAt - clock.now()) : null
   }
 
   function delayAfterFailure(error: unknown): number {

@@ -71,11 +71,41 @@ test('when notifications may have been missed, the worker searches for their job
   expect(rescans).toBe(1)
 })
 
+test('a worker that wakes only to start a rescan does not read the next due time again', async () => {
+  const clock = createManualClock(NOON)
+  const options = createOptions(() => Promise.resolve(NOTHING), createSlots(ONE_SLOT), clock)
+  const reads: number[] = []
+  let rescans = 0
+  const untilRescan = (): number => (rescans === 0 ? NOON + 30 - clock.now() : 5_000)
+  const claimer: Claimer = {
+    ...options.claimer,
+    nextDue: () => Promise.resolve(null).finally(() => reads.push(clock.now() - NOON)),
+    rescan: () => Promise.resolve(false).finally(() => (rescans += 1)),
+    mayRescan: () => untilRescan() <= 0,
+    untilRescan,
+  }
+  const loop = createClaimLoop({ ...options, claimer, pollMs: () => 30_000 })
+  const running = loop.run()
+  await until(() => options.wakeup.isIdle)
+  clock.advance(30)
+  await until(() => rescans === 1)
+  expect(reads).toEqual([0])
+  clock.advance(970)
+  await until(() => reads.length === 2)
+  expect(reads).toEqual([0, 1_000])
+  loop.stop()
+  await running
+})
+
 const ONE_SLOT = { concurrency: 1, kinds: new Map(), queueCaps: new Map() }
 const NOTHING: Claim = { jobs: [], hasMore: false }
 
 /** A loop on a frozen clock. */
-function createOptions(claim: Claimer['claim'], slots: Slots): ClaimLoopOptions {
+function createOptions(
+  claim: Claimer['claim'],
+  slots: Slots,
+  clock = createManualClock(NOON),
+): ClaimLoopOptions {
   const claimer: Claimer = {
     claim,
     catchUp: () => Promise.resolve(),
@@ -86,7 +116,6 @@ function createOptions(claim: Claimer['claim'], slots: Slots): ClaimLoopOptions 
     requestRescan: () => undefined,
     untilRescan: () => 1_000,
   }
-  const clock = createManualClock(NOON)
   return {
     claimer,
     clock,
