@@ -124,13 +124,17 @@ export const deleteChildren = ({ mill }: Setup): Promise<number> =>
   )
 
 /** Returns the id of a dead workflow whose hook has completed. */
-export async function hookedWorkflow(mill: Mill): Promise<string> {
+export async function hookedWorkflow(mill: Mill, { hasChild = false } = {}): Promise<string> {
   const refund = defineJob('refund', { input: typed<HookInput>() })
   const order = defineJob('order', { whenDead: refund, retry: { failures: 1 } })
+  const ship = defineJob('ship', { retry: { failures: 1 } })
   const worker = mill
     .worker()
     .handle(refund, () => undefined)
-    .handle(order, (_input, run) => run.step('ship', () => fail()))
+    .handle(ship, () => fail())
+    .handle(order, (_input, run) =>
+      hasChild ? run.call(ship, undefined) : run.step('ship', () => fail()),
+    )
   await worker.start()
   const { id } = await mill.enqueue(order)
   await mill.jobs.wait((await mill.jobs.wait(id)).hook ?? '')

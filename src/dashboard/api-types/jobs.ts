@@ -113,7 +113,7 @@ export interface JobPageResponse extends PolledResponse {
   /** The job that `whenDead` or `whenCancelled` has enqueued. */
   readonly hook?: { readonly id: string; readonly kind: string; readonly state: string }
   /** The workflow that called it. */
-  readonly parent: { readonly id: string; readonly kind: string } | null
+  readonly parent: { readonly id: string; readonly kind: string; readonly state: string } | null
   /** Statistics of its kind in the last hour; null if it did not run. */
   readonly kind: {
     readonly completed: number
@@ -269,6 +269,8 @@ export interface ChangeResponse {
   readonly blocked?: readonly {
     readonly id: string
     readonly reason: 'hook-unfinished' | 'hook-has-run' | 'hook-obsolete'
+    /** For a child job: the workflow to which the reason applies. */
+    readonly workflow?: string
   }[]
   /** For a signal: dead jobs that receive it when they are retried. */
   readonly stored?: number

@@ -96,7 +96,7 @@ async function readJob(call: Call, context: RouteContext, isFull: boolean): Prom
       isRead,
     })),
     ...(hook !== null && { hook: { id: hook.id, kind: hook.kind, state: hook.state } }),
-    parent: parent === null ? null : { id: parent.id, kind: parent.kind },
+    parent: parent === null ? null : { id: parent.id, kind: parent.kind, state: parent.state },
     kind: await kindInLastHour(job, journal.items, context),
   }
 }

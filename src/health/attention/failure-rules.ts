@@ -74,9 +74,8 @@ export function deadJobs(facts: Facts, { countsLost }: LostOption): readonly Fin
     const ofKind = flag('--kind', kind)
     const after = new Date(hasMore ? now - 86_400_000 : since - 1).toISOString()
     const filter = `--state dead ${ofKind} --finished-after ${after}`
-    const hookNote = newest.has_hook
-      ? ' This skips workflows whose hook has run, since it may have undone their steps.'
-      : ''
+    // Before the command, because the command line prints the text after it with the next one.
+    const hookNote = newest.has_hook ? ' (this skips workflows whose hook has run)' : ''
     return {
       ...ofRule('jobs-died'),
       level: 'warning',
@@ -86,7 +85,7 @@ export function deadJobs(facts: Facts, { countsLost }: LostOption): readonly Fin
         jobs === 1 && !hasMore
           ? `1 job died ${formatAge(now - last)} ago.`
           : `${hasMore ? 'at least ' : ''}${formatCount(jobs, 'job')} died within a day, the last ${formatAge(now - last)} ago.`,
-      cure: `To see the errors: ${command(`jobs failures ${ofKind} --last 1d`)}. Once the cause is fixed: ${command(`jobs retry ${filter}`)}.${hookNote} If they are not needed: ${command(`jobs remove ${filter}`)}`,
+      cure: `To see the errors: ${command(`jobs failures ${ofKind} --last 1d`)}. Once the cause is fixed${hookNote}: ${command(`jobs retry ${filter}`)}. If they are not needed: ${command(`jobs remove ${filter}`)}`,
       since: new Date(since),
     } as const
   })

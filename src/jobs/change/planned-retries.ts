@@ -4,7 +4,7 @@ import { planRetry } from '../workflow/retry-plan.ts'
 import type { HookState, RetryPlan, StepFacts } from '../workflow/retry-plan.ts'
 import { idsText } from './bulk-chunks.ts'
 import { redriveJobs, retriableJobs } from './redrive-statements.ts'
-import type { EndedRow, RedriveParams } from './redrive-statements.ts'
+import type { EndedAncestor, EndedRow, RedriveParams } from './redrive-statements.ts'
 
 /** A job that `retry` has skipped because of `whenDead` or `whenCancelled`. */
 export interface BlockedJob {
@@ -18,6 +18,11 @@ export interface BlockedJob {
    * - `hook-obsolete`: it is itself a hook, and its job was retried. Requires `force`.
    */
   readonly reason: NonNullable<HookState> | 'hook-obsolete'
+  /**
+   * Set if it is a child job, and the reason applies to a workflow that called it, directly or
+   * through other children. This is the id of that workflow.
+   */
+  readonly workflow?: string
 }
 
 export interface PlannedJob {
@@ -25,7 +30,7 @@ export interface PlannedJob {
   readonly steps: readonly StepFacts[]
   /** Null: it has no step named `from`. */
   readonly plan: RetryPlan | null
-  readonly blockedBy: BlockedJob['reason'] | null
+  readonly blockedBy: Omit<BlockedJob, 'id'> | null
 }
 
 export function isRetriable({ plan, blockedBy }: PlannedJob): boolean {
@@ -48,19 +53,44 @@ export async function planJobs(
     const forgotten = new Set(plan?.forget)
     const calls = steps.filter(({ name }) => forgotten.has(name))
     const states = new Set([row.hook_state, ...calls.map(({ child_hook }) => child_hook)])
-    return { row, steps, plan, blockedBy: blockReasonOf(states, row.is_obsolete, force) }
+    const reason = blockReasonOf(states, row.is_obsolete, force)
+    return { row, steps, plan, blockedBy: reason === null ? null : { reason } }
   })
-  const obsolete = new Set(jobs.filter(isRetriable).map(({ row }) => row.hook_id))
-  return jobs.map((job) =>
-    obsolete.has(job.row.job_id) ? { ...job, blockedBy: 'hook-obsolete' } : job,
-  )
+  const retried = jobs.filter((job) => isRetriable(job) && !blockOfAncestors(job.row, force))
+  const obsolete = new Set(retried.map(({ row }) => row.hook_id))
+  return jobs.map((job) => ({
+    ...job,
+    blockedBy: obsolete.has(job.row.job_id)
+      ? { reason: 'hook-obsolete' }
+      : (job.blockedBy ?? blockOfAncestors(job.row, force, obsolete)),
+  }))
+}
+
+/**
+ * A child does part of its workflow's work, such as shipping a refunded order, so the same hooks block it.
+ * `obsolete`: the hooks of jobs that are retried together with it.
+ */
+function blockOfAncestors(
+  { ancestors }: EndedRow,
+  isForced: boolean,
+  obsolete?: ReadonlySet<string | null>,
+): PlannedJob['blockedBy'] {
+  if (ancestors === null) return null
+  for (const { id, hook_state, is_obsolete } of documentOf<readonly EndedAncestor[]>(ancestors)) {
+    const reason =
+      obsolete?.has(id) === true
+        ? 'hook-obsolete'
+        : blockReasonOf(new Set([hook_state]), is_obsolete, isForced)
+    if (reason !== null) return { reason, workflow: id }
+  }
+  return null
 }
 
 function blockReasonOf(
   states: ReadonlySet<HookState>,
   isObsolete: boolean,
   isForced: boolean,
-): PlannedJob['blockedBy'] {
+): BlockedJob['reason'] | null {
   if (states.has('hook-unfinished')) return 'hook-unfinished'
   if (isForced) return null
   if (states.has('hook-has-run')) return 'hook-has-run'

@@ -19,6 +19,12 @@ export interface EndedRow {
   readonly is_obsolete: boolean
   /** Its hook has completed, or has no record any more. */
   readonly is_cleaned_up: boolean
+  /** JSON: an array of `EndedAncestor`, the parent first. Null if there is none. */
+  readonly ancestors: string | null
+}
+
+export interface EndedAncestor extends Pick<EndedRow, 'hook_state' | 'is_obsolete'> {
+  readonly id: string
 }
 
 const epoch = (column: string): string => `floor(extract(epoch from ${column}) * 1000)`
@@ -36,6 +42,18 @@ const hookState = (row: string): string => `case
       ) then 'hook-has-run'
     end`
 
+// The chain stops at a workflow that is pending or running: it still needs its children.
+const ENDED_ANCESTORS = `
+    with recursive chain as (
+      select f.job_id as id, null::text as hook_state, false as is_obsolete, 0 as depth
+      union all
+      select a.job_id, ${hookState('a')}, a.is_obsolete is true, chain.depth + 1
+      from chain
+      cross join lateral (select c.parent_id from millrace.children c where c.child_id = chain.id limit 1) c
+      cross join lateral (select * from millrace.finished a where a.job_id = c.parent_id limit 1) a
+    )
+    select json_agg(chain order by depth)::text from chain where depth > 0`
+
 // The jobs that a retry can change, with what it needs to know about workflows. Of two hook states `max` is the
 // stricter one. A call that an earlier retry has forgotten comes last, as it will when it begins again.
 export const retriableJobs: Statement<{ ids: string; states: string }, EndedRow> = statement(
@@ -46,7 +64,9 @@ select
   f.hook_id, ${hookRun('f')} as hook_run, ${hookState('f')} as hook_state, f.is_obsolete is true as is_obsolete,
   f.hook_id is not null and (
     select h.state = 'completed' from millrace.finished h where h.job_id = f.hook_id limit 1
-  ) is not false as is_cleaned_up
+  ) is not false as is_cleaned_up,
+  case when (select true from millrace.children c where c.child_id = f.job_id limit 1) then (${ENDED_ANCESTORS}
+  ) end as ancestors
 from millrace.finished f
 cross join lateral (
   select json_agg(s order by s.is_forgotten, s.entry)::text as steps

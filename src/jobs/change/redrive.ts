@@ -25,9 +25,9 @@ export interface RetryOptions extends StepOptions {
    */
   discardSignals?: boolean | undefined
   /**
-   * Also retries a workflow whose `whenDead` or `whenCancelled` job has run. Steps that the hook
-   * has undone stay recorded, so repeat them with `from`. After a completed hook, failed steps then
-   * get new idempotency keys too. Default: `false`.
+   * Also retries a workflow whose `whenDead` or `whenCancelled` job has run, or a child of such a
+   * workflow. Steps that the hook has undone stay recorded, so repeat them with `from`. After a
+   * completed hook, failed steps then get new idempotency keys too. Default: `false`.
    */
   force?: boolean | undefined
 }
@@ -128,16 +128,16 @@ function createSummary(from: string | undefined): Summary {
   const blocked: BlockedJob[] = []
   let [planned, skipped] = [0, 0]
   return {
-    add({ row: { job_id: id, kind }, steps, plan, blockedBy: reason }) {
+    add({ row: { job_id: id, kind }, steps, plan, blockedBy }) {
       if (plan === null) {
         skipped += 1
         for (const { name } of steps) if (otherNames.size <= MAX_NAMED) otherNames.add(name)
         return
       }
       planned += 1
-      if (reason !== null) {
+      if (blockedBy !== null) {
         skipped += 1
-        if (blocked.length < MAX_LISTED) blocked.push({ id, reason })
+        if (blocked.length < MAX_LISTED) blocked.push({ id, ...blockedBy })
         return
       }
       addSteps(repeated, kind, plan.repeat)

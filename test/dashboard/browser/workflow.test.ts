@@ -138,6 +138,18 @@ describe('a workflow', () => {
     expect(await mill.jobs.get(id)).toMatchObject({ run: 1, failures: 0 })
   })
 
+  test('whose hook has run blocks the retry of its child, and the dialog names it', async () => {
+    const { mill, page, go } = await show()
+    const id = await hookedWorkflow(mill, { hasChild: true })
+    const [shipping] = (await mill.jobs.list({ parent: id }).page()).items
+    await go(`/jobs/${shipping?.id}`)
+    await page.getByText('order, dead').waitFor()
+    await page.getByRole('button', { name: 'Retry', exact: true }).click()
+    await page.getByText(`${shipping?.id}, called by ${id}`).waitFor()
+    await page.getByRole('checkbox', { name: 'Retry anyway' }).waitFor()
+    expect(await mill.jobs.get(shipping?.id ?? '')).toMatchObject({ state: 'dead' })
+  })
+
   test('with hostile names stays text, accessible and within the screen', async () => {
     const { mill, page, go } = await show()
     const id = await startFlow(mill, async (run) => {

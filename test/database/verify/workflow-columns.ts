@@ -42,6 +42,7 @@ export const workflowColumns: readonly Described[] = [
     hook_state: 'text',
     is_obsolete: 'bool',
     is_cleaned_up: 'bool',
+    ancestors: 'text',
   }),
   columnsOf(hooksAmong, { id: 'text' }),
   columnsOf(restartJob, { child_id: 'text' }),

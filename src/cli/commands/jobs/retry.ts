@@ -1,6 +1,7 @@
 import { Option } from 'commander'
 import type { Command } from 'commander'
 import type { BlockedJob, KindStep, RetryResult } from '../../../index.ts'
+import { blockedJobText } from '../../../core/blocked-job-text.ts'
 import { addChangeOptions, runChange } from './change-jobs.ts'
 import type { ChangeFlags, JobChange } from './change-jobs.ts'
 import { printable } from '../../output/output.ts'
@@ -64,9 +65,10 @@ const FORCE_WITHOUT_FROM =
   'Completed steps do not run again, even if a hook has undone them: a refunded order would be shipped. Repeat them with --from <step>.'
 
 const BLOCKED: Readonly<Record<BlockedJob['reason'], string>> = {
-  'hook-unfinished': 'Skipped until their hooks, or those of their children, have ended:',
+  'hook-unfinished':
+    'Skipped until their hooks, or those of their parents or children, have ended:',
   'hook-has-run':
-    'Skipped, because a hook may have undone their steps. Check what it did. To repeat the steps, add --force --from <step>, and in a script --yes. If the hook of a child has run, retry the child first:',
+    'Skipped, because a hook may have undone their steps. Check what it did. To repeat the steps, add --force --from <step>, and in a script --yes. If the hook of a child has run, retry the child first. If a parent is named, retry that instead:',
   'hook-obsolete':
     'Skipped, because they are hooks of jobs that were retried. To run them anyway, add --force:',
 }
@@ -81,7 +83,7 @@ function previewLines({
   skipped,
 }: RetryResult): readonly string[] {
   const idsOf = (reason: string): readonly string[] => {
-    const ids = blocked.flatMap((job) => (job.reason === reason ? job.id : []))
+    const ids = blocked.flatMap((job) => (job.reason === reason ? blockedJobText(job) : []))
     return ids.length > MAX_IDS ? [...ids.slice(0, MAX_IDS), 'and more'] : ids
   }
   return [

@@ -1,4 +1,5 @@
 import type { VNode } from 'preact'
+import { blockedJobText } from '../../../core/blocked-job-text.ts'
 import type { BulkProgress } from '../store/run-batches.ts'
 import { Checkbox } from './fields.tsx'
 
@@ -24,7 +25,7 @@ export function RetryPreview({ count, isForced, setForced }: RetryPreviewProps):
         <NameList
           key={reason}
           title={title}
-          names={blocked.flatMap((job) => (job.reason === reason ? job.id : []))}
+          names={blocked.flatMap((job) => (job.reason === reason ? blockedJobText(job) : []))}
         />
       ))}
       {needsForce ? (
@@ -37,8 +38,10 @@ export function RetryPreview({ count, isForced, setForced }: RetryPreviewProps):
 }
 
 const BLOCKED = {
-  'hook-unfinished': 'These jobs are skipped until their hooks have ended',
-  'hook-has-run': 'These workflows are skipped, because a hook may have undone their steps',
+  'hook-unfinished':
+    'These jobs are skipped until their hooks, or those of their parents or children, have ended',
+  'hook-has-run':
+    'These jobs are skipped, because a hook may have undone their steps, or those of their parents',
   'hook-obsolete': 'These hooks are skipped, because their jobs have been retried',
 } as const
 

@@ -20,13 +20,15 @@ export function Actions({
   job,
   explain,
   steps,
+  parent,
   hasHook,
-}: ExplainedJob & Pick<JobPageResponse, 'steps'> & { hasHook: boolean }): VNode {
+}: ExplainedJob & Pick<JobPageResponse, 'steps' | 'parent'> & { hasHook: boolean }): VNode {
   const { now } = useTimeContext()
   const [open, setOpen] = useState<'reschedule' | 'copy' | null>(null)
   const mayOperate = useMayOperate()
   const other = explain.reasons.find((reason) => reason.job !== null)?.job ?? null
-  const hasRetryDialog = job.finishedAt !== null && (steps.items.length > 0 || hasHook)
+  const hasRetryDialog =
+    job.finishedAt !== null && (steps.items.length > 0 || hasHook || parent !== null)
   const buttons =
     mayOperate && !hasRetryDialog ? buttonsOf({ job, explain }, new Date(now).toISOString()) : []
   const limited = explain.reasons.find(({ limit }) => limit !== undefined)

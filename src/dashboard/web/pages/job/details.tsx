@@ -23,9 +23,12 @@ export function JobDetails({
       <dl class="facts">
         <Detail name="Parent">
           {parent === null ? null : (
-            <Link page="jobs" of={parent.id}>
-              <bdi>{parent.kind}</bdi>
-            </Link>
+            <>
+              <Link page="jobs" of={parent.id}>
+                <bdi>{parent.kind}</bdi>
+              </Link>
+              , {parent.state}
+            </>
           )}
         </Detail>
         <Detail name="Hook">

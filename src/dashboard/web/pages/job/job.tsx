@@ -109,7 +109,13 @@ function JobContent({
         <p class="run-warning">{text}</p>
       ))}
       {job.progress === null ? null : <Progress of={job.progress} />}
-      <Actions job={job} explain={explain} steps={steps} hasHook={hook !== undefined} />
+      <Actions
+        job={job}
+        explain={explain}
+        steps={steps}
+        parent={parent}
+        hasHook={hook !== undefined}
+      />
       <div class="cols">
         <div>
           {isWorkflow ? <Steps job={job} steps={steps} /> : null}
