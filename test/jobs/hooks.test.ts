@@ -285,8 +285,9 @@ describe('a child job', { tags: ['slow'] }, () => {
     await mill.drain([calling, shipping, refunding])
 
     await mill.jobs.retry(id, { force: true })
-    await mill.drain(calling.handle(ship, () => 'shipped'))
-    expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed', result: 'shipped' })
+    const runs = await mill.drain(calling.handle(ship, () => undefined))
+    expect(runs).toContainEqual(expect.objectContaining({ kind: 'ship', outcome: 'completed' }))
+    expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed' })
   })
 
   test('is retried if its dead parent has no hook', async () => {
