@@ -2,6 +2,7 @@ import { userInfo } from 'node:os'
 import { expect, test } from 'vitest'
 import { defineJob, open, typed } from 'millrace'
 import { millrace } from '../support/command-line.ts'
+import { setup } from '../support/mill.ts'
 import { freshNamespace } from './namespace.ts'
 
 const visit = defineJob('visit', { input: typed<string>() })
@@ -38,3 +39,20 @@ test('queues next, jobs copy, workers and decisions', { tags: ['slow'] }, async 
   })
   expect((await run('decisions')).out).toMatch(/pause-queue +default .*a test\n$/)
 })
+
+test(
+  'workers shows a worker whose lease has expired as unresponsive',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    await t.mill.enqueue(visit, 'ada')
+    await t.mill.claim({ kinds: [visit] })
+    await t.sql.query(`
+    update leases set lease_ends_at = now() - interval '1 second';
+    insert into workers select worker, now(), now() - interval '5 seconds', 10, 1, '{"*":null}', '{}' from leases`)
+    const { out } = await millrace(['workers', '--schema', t.schema], {
+      env: { DATABASE_URL: t.url },
+    })
+    expect(out).toMatch(/ unresponsive .* 1 of 10 /)
+  },
+)

@@ -34,8 +34,9 @@ function workerTable(workers: readonly WorkerRecord[]): string {
   )
 }
 
-function stateText({ isAlive, isPaused, isStopped }: WorkerRecord): string {
+function stateText({ isAlive, isPaused, isStopped, isUnresponsive }: WorkerRecord): string {
   if (!isAlive) return isStopped === true ? 'stopped' : 'gone'
+  if (isUnresponsive === true) return 'unresponsive'
   return isPaused === true ? 'paused' : 'alive'
 }
 

@@ -76,6 +76,8 @@ export interface WorkerResponse {
   readonly startedAt: Time
   readonly seenAt: Time
   readonly isAlive: boolean
+  /** Only if it counts as alive, but one of its leases has expired and it has not reported since. */
+  readonly isUnresponsive?: true
   /** Only if it has stopped cleanly, at `seenAt`. */
   readonly isStopped?: true
   readonly concurrency: number

@@ -37,6 +37,7 @@ function toWorkerResponse(worker: WorkerRecord, visibility: Visibility): WorkerR
     startedAt: startedAt.toISOString(),
     seenAt: seenAt.toISOString(),
     isAlive,
+    ...(worker.isUnresponsive && { isUnresponsive: true }),
     ...(worker.isStopped && { isStopped: true }),
     concurrency,
     busy,

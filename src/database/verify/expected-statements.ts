@@ -165,7 +165,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
     'text, integer, integer, integer → integer, text, text, text, integer, integer, double precision, double precision, double precision, text, text, text, integer, integer, boolean',
   list_streams: '→ text, double precision, double precision, integer',
   list_workers:
-    'text, text, text → text, double precision, double precision, boolean, boolean, integer, integer, text, text, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text',
+    'text, text, text → text, double precision, double precision, boolean, boolean, boolean, integer, integer, text, text, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text',
   live_catalogue: 'text, json, text → text, text, text, boolean',
   lock_environments: 'text → text',
   lock_indexes: 'bigint → boolean',

@@ -103,7 +103,7 @@ export function lostRuns({ command, lostRuns: row }: Facts): readonly Finding[] 
       }
     : {
         message: `${formatCount(lost, 'run')} lost their worker within 10 minutes: its process was killed, hung or lost its connection, and their leases expired. The last was ${worker}.`,
-        cure: `Look for processes that ran out of memory, or were killed before their grace period was over. A killed worker can appear alive for up to two minutes. To list the workers: ${command('workers')}. To see one of the jobs: ${command('jobs show', [job])}`,
+        cure: `Look for processes that ran out of memory, or were killed before their grace period was over. To list the workers: ${command('workers')}. To see one of the jobs: ${command('jobs show', [job])}`,
       }
   return [
     {

@@ -12,6 +12,8 @@ export interface WorkerRow extends Omit<JobRow, 'id'> {
   readonly seen_at: number
   readonly is_alive: boolean
   readonly is_stopped: boolean
+  /** A lease has expired since it last reported, claimed or renewed. */
+  readonly has_lapsed: boolean
   readonly concurrency: number
   readonly busy: number
   /** JSON objects of limits by name. */
@@ -26,6 +28,9 @@ export type WorkersParams = {
   readonly alive_after: string
   readonly now: string
 }
+
+// Lost runs are searched among the newest failures, so that a flood of failures does not slow down the list.
+const MAX_FAILURES = 2_000
 
 // One snapshot of reports and leases. It reads 1 000 workers and 100 000 leases at most, and the
 // records of 1 000 jobs: first the oldest of each worker. A lease without a report belongs to a
@@ -46,8 +51,33 @@ held as materialized (
   limit 100000
 ),
 busy as (
-  select worker, count(*) as jobs, min(started_at) as first_at, max(started_at) as last_at, max(lease_ends_at) as ends_at
+  select
+    worker, count(*) as jobs, min(started_at) as first_at, max(started_at) as last_at, max(lease_ends_at) as ends_at,
+    max(greatest(started_at, lease_ends_at - lease_ms * interval '1 millisecond')) as renewed_at
   from held
+  group by worker
+),
+lapsed as (
+  select worker, max(at) as at
+  from (
+    (
+      select worker, recovered_by, at
+      from millrace.journal
+      where outcome in ('retried', 'stale-recovered', 'dead') and at > $alive_after::text::timestamptz
+      order by at desc
+      limit ${MAX_FAILURES}
+    )
+    union all (
+      select worker, recovered_by, finished_at
+      from millrace.finished
+      where state = 'dead' and finished_at > $alive_after::text::timestamptz
+      order by finished_at desc
+      limit ${MAX_FAILURES}
+    )
+    union all
+    select worker, '', lease_ends_at from held where lease_ends_at < $now::text::timestamptz
+  ) failures
+  where recovered_by <> worker
   group by worker
 ),
 listed as materialized (
@@ -70,6 +100,7 @@ known as (
       else s.seen_at > $alive_after::text::timestamptz and not s.is_stopped
     end as is_alive,
     s.is_stopped is true as is_stopped,
+    (l.at > greatest(s.seen_at, b.renewed_at)) is true as has_lapsed,
     coalesce(s.concurrency, 0) as concurrency,
     coalesce(b.jobs, 0)::int4 as busy,
     coalesce(s.queues::text, '{}') as queues,
@@ -77,8 +108,11 @@ known as (
     s.stall::text as stall
   from seen s
   full join busy b on b.worker = s.worker
+  left join lapsed l on l.worker = s.worker
 )
-select k.holder, k.began_at, k.seen_at, k.is_alive, k.is_stopped, k.concurrency, k.busy, k.queues, k.kinds, k.stall, m.*
+select
+  k.holder, k.began_at, k.seen_at, k.is_alive, k.is_stopped, k.has_lapsed, k.concurrency, k.busy, k.queues, k.kinds, k.stall,
+  m.*
 from known k
 left join (
   select ${LIVE_COLUMNS}

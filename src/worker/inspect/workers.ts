@@ -43,6 +43,11 @@ export interface WorkerRecord {
    * when their leases expire.
    */
   readonly isAlive: boolean
+  /**
+   * Set if it still counts as alive, but one of its leases has expired and it has not reported since.
+   * Its process was probably killed, or its event loop is blocked.
+   */
+  readonly isUnresponsive?: true
   /** Set if it stopped cleanly. `seenAt` is then the time at which it stopped. */
   readonly isStopped?: true
   /** Set while it is paused by `worker.pause()`. `queues` is then empty. */
@@ -121,6 +126,7 @@ function recordOf(rows: readonly WorkerRow[]): readonly WorkerRecord[] {
       startedAt: dateFrom(first.began_at),
       seenAt: dateFrom(first.seen_at),
       isAlive: first.is_alive,
+      ...(first.is_alive && first.has_lapsed && { isUnresponsive: true }),
       ...(first.is_stopped && { isStopped: true }),
       ...(first.queues === '{}' && first.kinds !== '{}' && !first.is_stopped && { isPaused: true }),
       concurrency: first.concurrency,

@@ -84,3 +84,17 @@ test('a worker that has stopped is listed apart, and is not called lost', async 
   await page.getByText('No live worker').waitFor()
   expect(await page.getByRole('table').getByText('lost').count()).toBe(0)
 })
+
+test('a worker whose lease has expired is marked as unresponsive', async () => {
+  const { mill, sql, page, go } = await show()
+  const mail = defineJob('mail')
+  await mill.enqueue(mail)
+  await mill.claim({ kinds: [mail] })
+  await sql.query(`
+    update leases set lease_ends_at = now() - interval '1 second';
+    insert into workers select worker, now(), now() - interval '5 seconds', 10, 1, '{"*":null}', '{}' from leases`)
+  await go('/workers')
+  await page.getByRole('table', { name: 'Workers' }).getByText('unresponsive').waitFor()
+  await page.evaluate(axe.source)
+  expect(await findProblems(page)).toEqual([])
+})

@@ -29,6 +29,7 @@ const WORKER = {
   seen_at: 'float8',
   is_alive: 'bool',
   is_stopped: 'bool',
+  has_lapsed: 'bool',
   concurrency: 'int4',
   busy: 'int4',
   queues: 'text',

@@ -59,6 +59,50 @@ test('a worker that stopped reporting is not alive, and leaves the list after a 
   ])
 })
 
+test.each([
+  { outcome: 'retried', failures: 10 },
+  { outcome: 'dead', failures: 1 },
+])(
+  'a killed worker is unresponsive from the expiry of its lease until it reports, if its job is $outcome',
+  { tags: ['slow'] },
+  async ({ failures }) => {
+    await using t = await manualSetup()
+    const { id } = await t.mill.enqueue(digest, 'x', { retry: { failures } })
+    await t.mill.claim({ kinds: [digest], lease: '10s' })
+    await t.sql.query(`update leases set worker = 'killed'`)
+    await t.sql.query(`insert into workers values ('killed', $1, $1, 10, 1, '{"*":null}', '{}')`, [
+      new Date(t.clock.now()),
+    ])
+    const killed = async () => (await t.mill.workers.list()).find((each) => each.id === 'killed')
+    expect(await killed()).not.toHaveProperty('isUnresponsive')
+
+    t.clock.advance(15_000)
+    expect(await killed()).toMatchObject({ isAlive: true, isUnresponsive: true, busy: 1 })
+    const other = t.mill.worker().handle(visit, () => undefined)
+    await other.start()
+    await until(async () => (await t.mill.jobs.get(id))?.state !== 'running')
+    await other.stop()
+    expect(await killed()).toMatchObject({ isAlive: true, isUnresponsive: true, busy: 0 })
+
+    t.clock.advance(1_000)
+    await t.sql.query('update workers set seen_at = $1', [new Date(t.clock.now())])
+    expect(await killed()).not.toHaveProperty('isUnresponsive')
+  },
+)
+
+test('a worker that has claimed a job since its lease expired is responsive', async () => {
+  await using t = await manualSetup()
+  await t.mill.enqueueMany(digest, ['old', 'new'])
+  await t.mill.claim({ kinds: [digest], lease: '10s' })
+  await t.sql.query(
+    `insert into workers select worker, started_at, started_at, 10, 1, '{}', '{}' from leases`,
+  )
+  t.clock.advance(10_500)
+  expect(await t.mill.workers.list()).toMatchObject([{ isUnresponsive: true }])
+  await t.mill.claim({ kinds: [digest], lease: '10s' })
+  expect((await t.mill.workers.list())[0]).not.toHaveProperty('isUnresponsive')
+})
+
 test('a client that claims manually is listed while it has jobs', async () => {
   await using t = await setup()
   await t.mill.enqueueMany(digest, ['one', 'two'])

@@ -36,6 +36,11 @@ export function WorkerRow({ worker, isOpen, toggle }: WorkerRowProps): VNode {
               <Glyph name="warn" tone="dead" /> lost
             </span>
           )}
+          {worker.isUnresponsive ? (
+            <span class="tag retrying" title="A lease has expired, and it has not reported since">
+              <Glyph name="warn" tone="retrying" /> unresponsive
+            </span>
+          ) : null}
         </td>
         <td class="w">
           <Since at={worker.seenAt} /> ago
