@@ -109,8 +109,16 @@ function messageOf(event: JobEventName, update: EventOutcome | undefined, now: n
     case 'undecodable':
       return 'a job is dead: its input or carry cannot be read'
     default:
-      return 'a job is dead: it has reached its limit of failures or crashes'
+      return isEndedByStep(update)
+        ? 'a job is dead: a step, wait or child job has failed'
+        : 'a job is dead: it has reached its limit of failures or crashes'
   }
+}
+
+/** A workflow that does not catch such a failure is dead before it reaches its own limit. */
+function isEndedByStep(update: EventOutcome | undefined): boolean {
+  const recorded: RecordedError | null = JSON.parse(update?.error ?? 'null')
+  return (recorded?.failedSteps?.length ?? 0) > 0
 }
 
 function logFieldsOf({ id: job, kind, queue, run, worker, update }: EventJob): Readonly<LogFields> {

@@ -57,6 +57,24 @@ test('each failure is logged with its job, the next step and where it was thrown
   ])
 })
 
+test('a workflow that dies of a failed child does not blame its own limit', async () => {
+  const logger = createRecordingLogger()
+  await using t = await setup({ logger })
+  const trip = defineJob('trip')
+  const worker = t.mill
+    .worker()
+    .handle(visit, () => Promise.reject(new GiveUp('closed')))
+    .handle(trip, (_input, run) => run.call(visit, 'x'))
+  await worker.start()
+  await t.mill.enqueue(trip)
+  await until(() => logger.lines.length === 2)
+  expect(logger.lines).toContainEqual({
+    level: 'error',
+    message: 'a job is dead: a step, wait or child job has failed',
+    facts: expect.objectContaining({ kind: 'trip' }),
+  })
+})
+
 test('a run whose worker died and an expired job are logged, too', async () => {
   const logger = createRecordingLogger()
   await using t = await manualSetup({ logger })
