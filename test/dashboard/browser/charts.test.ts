@@ -79,10 +79,10 @@ test('the row of a kind links to its charts, with the backlog that a worker coun
     .toBe(true)
   await go('/queues')
   await page.getByRole('row', { name: 'letter' }).getByRole('link', { name: 'Charts' }).click()
-  await shows(chart(page, 'Backlog'), 'Due jobs peak 2')
+  await shows(chart(page, 'Backlog'), 'Due jobs highest sample 2')
   await shows(chart(page, 'Backlog'), 'A gap has no sample.')
   await select(page, 'Kind').selectOption('All kinds')
-  await shows(chart(page, 'Backlog'), 'Due jobs peak 3')
+  await shows(chart(page, 'Backlog'), 'Due jobs highest sample 3')
 })
 
 test('the keys and the pointer move a tooltip, whose values a screen reader gets too', async () => {

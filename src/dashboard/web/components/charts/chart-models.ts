@@ -81,7 +81,7 @@ export const CHARTS: readonly ChartModel[] = [
   {
     title: 'Backlog',
     measure: 'level',
-    unit: 'peak per',
+    unit: 'highest sample per',
     series: [
       {
         label: 'Due jobs',
@@ -115,7 +115,9 @@ export function summaryText(
   const values = steps.map((step) => value(step) ?? -1)
   if (measure === 'count') return formatNumber(sum(values))
   const peak = steps[values.indexOf(Math.max(...values))]
-  return peak === undefined ? '' : `peak ${text(peak)}`
+  if (peak === undefined) return ''
+  // A backlog may have been higher between two samples.
+  return `${measure === 'level' ? 'highest sample' : 'peak'} ${text(peak)}`
 }
 
 const UNITS: Readonly<Record<number, string>> = {
@@ -123,7 +125,7 @@ const UNITS: Readonly<Record<number, string>> = {
   86_400_000: 'day',
 }
 
-/** `jobs per minute`, `peak per 6 h` */
+/** `jobs per minute`, `highest sample per 6 h` */
 export function unitText({ unit }: ChartModel, { everyMs }: ChartsResponse): string {
   return `${unit} ${UNITS[everyMs] ?? distanceText(everyMs)}`
 }
