@@ -23,6 +23,8 @@ const order = defineJob('order', {
 const parent = defineJob('parent', { retry: { failures: 1 } })
 
 const hooksOf = async (mill: Mill) => (await mill.jobs.list({ kind: 'refund' }).page()).items
+const idOf = async (mill: Mill, kind: string) =>
+  (await mill.jobs.list({ kind }).page()).items[0]?.id
 const AN_HOUR = { for: '1h' } as const
 const newMill = async () => testMill({ database: await databaseOfFile() })
 const failingWorkflow = defineHandlers().handle(order, async (_input, run) => {
@@ -246,8 +248,6 @@ test(
 describe('a child job', { tags: ['slow'] }, () => {
   const ship = defineJob('ship', { retry: { failures: 1 } })
   const shipping = defineHandlers().handle(ship, () => fail())
-  const idOf = async (mill: Mill, kind: string) =>
-    (await mill.jobs.list({ kind }).page()).items[0]?.id
 
   test.each([
     { level: 'parent', called: ship },

@@ -124,7 +124,10 @@ export const deleteChildren = ({ mill }: Setup): Promise<number> =>
   )
 
 /** Returns the id of a dead workflow whose hook has completed. */
-export async function hookedWorkflow(mill: Mill, { hasChild = false } = {}): Promise<string> {
+export async function hookedWorkflow(
+  mill: Mill,
+  { hasChild = false }: { hasChild?: boolean } = {},
+): Promise<string> {
   const refund = defineJob('refund', { input: typed<HookInput>() })
   const order = defineJob('order', { whenDead: refund, retry: { failures: 1 } })
   const ship = defineJob('ship', { retry: { failures: 1 } })
