@@ -38,11 +38,18 @@ export function failingRuns(facts: Facts, { countsLost }: LostOption): readonly 
       ...ofRule('runs-fail'),
       level: 'error',
       subject: kind,
-      message: `${text}, the last ${minutesText(now - row.last_failed_at)} ago.${waiting > 0 ? ' None has succeeded since, and jobs wait for their retry.' : ''}`,
+      message: `${text}, the last ${minutesText(now - row.last_failed_at)} ago.${sinceText(waiting, row.has_recovered)}`,
       cure: `To see the errors: ${command(`jobs failures ${ofKind}`)}. Once the cause is fixed: ${command(cure)}`,
       since: null,
     } as const
   })
+}
+
+function sinceText(waiting: number, hasRecovered: boolean): string {
+  if (waiting > 0) return ' None has succeeded since, and jobs wait for their retry.'
+  return hasRecovered
+    ? ' Runs have succeeded since. If no more fail, this clears within 5 minutes.'
+    : ''
 }
 
 function rateText(failed: number, runs: number, period: string): string {

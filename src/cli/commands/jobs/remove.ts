@@ -32,7 +32,7 @@ export function addRemoveCommand(group: Command): void {
               confirm(output, {
                 question: `Remove ${jobs}?`,
                 flag: '--yes',
-                value: undefined,
+                value: false,
                 done: `removed (${jobs} matched)`,
               })
             )
