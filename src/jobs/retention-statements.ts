@@ -78,9 +78,15 @@ export const isUnneeded = (row: string): string => `(
       )
     )`
 
+/** Whether a hook may block the retry of the children of this row of `finished` (`planned-retries.ts`). */
+export const BLOCKS_CHILDREN = 'hook_id is not null or is_obsolete is true as blocks_children'
+
 /**
- * Deletes journal, carry, log, steps and payload of the jobs whose records a CTE deleted. Their ids are in `ids.a`. A child may
- * have completed after it was reported as dead or cancelled. Its link keeps that, or a retry of the parent would start it again.
+ * Deletes journal, carry, log, steps and payload of the jobs whose records a CTE deleted. That CTE returns `job_id` and
+ * `BLOCKS_CHILDREN`. The ids are in `ids.a`.
+ *
+ * A child may have completed after it was reported as dead or cancelled. Its link keeps that, or a retry of the parent
+ * would start it again. Children that a hook blocks are marked, because nothing leads to that hook afterwards.
  */
 export const removedWith = (gone: string): string => `
 ids as materialized (
@@ -101,6 +107,24 @@ completed_late as (
   where c.child_id = any ((select a from ids)::text[])
     and c.outcome <> 'completed' and c.parent_id <> all ((select a from ids)::text[])
     and (select f.state = 'completed' from millrace.finished f where f.job_id = c.child_id)
+),
+orphans as materialized (
+  select f.tid
+  from ${gone} g
+  cross join lateral (
+    select c.child_id
+    from millrace.children c
+    where c.parent_id between g.job_id and g.job_id and c.outcome is distinct from 'completed'
+    offset 0
+  ) c
+  cross join lateral (
+    select ctid as tid from millrace.finished f where f.job_id = c.child_id and (f.state <> 'completed') is true
+    for update skip locked
+  ) f
+  where g.blocks_children and c.child_id not in (select job_id from ${gone})
+),
+blocked as (
+  update millrace.finished set is_obsolete = true where ctid = any (array(select tid from orphans))
 ),
 bodies as (
   delete from millrace.jobs
@@ -123,7 +147,7 @@ with due as materialized (
 gone as (
   delete from millrace.finished
   where ctid = any (array(select tid from due))
-  returning job_id
+  returning job_id, ${BLOCKS_CHILDREN}
 ),
 ${removedWith('gone')}
 select cardinality(a)::int4 as pruned

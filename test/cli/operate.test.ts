@@ -48,7 +48,7 @@ test(
     await t.mill.enqueue(visit, 'ada')
     await t.mill.claim({ kinds: [visit] })
     await t.sql.query(`
-    update leases set lease_ends_at = now() - interval '1 second';
+    update leases set started_at = now() - interval '1 minute', lease_ends_at = now() - interval '1 second';
     insert into workers select worker, now(), now() - interval '5 seconds', 10, 1, '{"*":null}', '{}' from leases`)
     const { out } = await millrace(['workers', '--schema', t.schema], {
       env: { DATABASE_URL: t.url },

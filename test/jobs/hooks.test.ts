@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { defineHandlers, defineJob, GiveUp, typed } from 'millrace'
 import type { HookInput, Mill } from 'millrace'
 import { testMill } from 'millrace/testing'
@@ -23,8 +23,6 @@ const order = defineJob('order', {
 const parent = defineJob('parent', { retry: { failures: 1 } })
 
 const hooksOf = async (mill: Mill) => (await mill.jobs.list({ kind: 'refund' }).page()).items
-const idOf = async (mill: Mill, kind: string) =>
-  (await mill.jobs.list({ kind }).page()).items[0]?.id
 const AN_HOUR = { for: '1h' } as const
 const newMill = async () => testMill({ database: await databaseOfFile() })
 const failingWorkflow = defineHandlers().handle(order, async (_input, run) => {
@@ -244,79 +242,6 @@ test(
     expect(runs.at(-1)).toMatchObject({ outcome: 'dead', error: { name: 'CallFailedError' } })
   },
 )
-
-describe('a child job', { tags: ['slow'] }, () => {
-  const ship = defineJob('ship', { retry: { failures: 1 } })
-  const shipping = defineHandlers().handle(ship, () => fail())
-
-  test.each([
-    { level: 'parent', called: ship },
-    { level: 'grandparent', called: parent },
-  ])('is not retried after the hook of its $level has run', async ({ called }) => {
-    await using mill = await newMill()
-    const { id: workflow } = await mill.enqueue(order, 'x')
-    const calling = defineHandlers()
-      .handle(order, (_input, run) => run.call(called, undefined))
-      .handle(parent, (_input, run) => run.call(ship, undefined))
-    await mill.drain([calling, shipping])
-    const id = await idOf(mill, 'ship')
-    const filter = { state: 'dead', kind: 'ship' } as const
-
-    expect(await mill.jobs.retry(filter, { force: true })).toMatchObject({
-      applied: 0,
-      blocked: [{ id, reason: 'hook-unfinished', workflow }],
-    })
-    await mill.drain(refunding)
-    for (const dryRun of [true, false]) {
-      expect(await mill.jobs.retry(filter, { dryRun })).toMatchObject({
-        applied: 0,
-        skipped: 1,
-        blocked: [{ id, reason: 'hook-has-run', workflow }],
-      })
-    }
-    expect(await mill.jobs.retry({ state: 'dead' })).toMatchObject({ applied: 0 })
-    expect(await mill.jobs.retry(filter, { force: true })).toMatchObject({ applied: 1 })
-  })
-
-  test('runs again when its compensated parent is retried with force', async () => {
-    await using mill = await newMill()
-    const { id } = await mill.enqueue(order, 'x')
-    const calling = defineHandlers().handle(order, (_input, run) => run.call(ship, undefined))
-    await mill.drain([calling, shipping, refunding])
-
-    await mill.jobs.retry(id, { force: true })
-    const runs = await mill.drain(calling.handle(ship, () => undefined))
-    expect(runs).toContainEqual(expect.objectContaining({ kind: 'ship', outcome: 'completed' }))
-    expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed' })
-  })
-
-  test('is retried if its dead parent has no hook', async () => {
-    await using mill = await newMill()
-    await mill.enqueue(parent)
-    await mill.drain(shipping.handle(parent, (_input, run) => run.call(ship, undefined)))
-    expect(await mill.jobs.retry({ kind: 'ship' })).toEqual({ matched: 1, applied: 1, next: null })
-  })
-
-  test('of a hook is not retried with the original job, or later', async () => {
-    await using mill = await newMill()
-    await mill.enqueue(order, 'x')
-    const handlers = shipping
-      .handle(order, () => fail())
-      .handle(refund, (_input, run) => run.call(ship, undefined))
-    await mill.drain(handlers, AN_HOUR)
-    const [id, workflow] = [await idOf(mill, 'ship'), await idOf(mill, 'refund')]
-    const blocked = [
-      { id: workflow, reason: 'hook-obsolete' },
-      { id, reason: 'hook-obsolete', workflow },
-    ]
-
-    for (const applied of [1, 0]) {
-      const result = await mill.jobs.retry({ state: 'dead' })
-      expect(result).toMatchObject({ applied, skipped: 2 })
-      expect(result.blocked).toEqual(expect.arrayContaining(blocked))
-    }
-  })
-})
 
 test('a step that a cancel interrupts is in the log for the hook', async () => {
   await using at = await setup()

@@ -107,7 +107,8 @@ export const JOB_TABLES: RelationDescriptions = {
       result: 'What the handler returned, if the kind declares a result.',
       error: 'The last error of a dead job, at most 32 kB.',
       hook_id: 'The job that `whenDead` or `whenCancelled` has enqueued.',
-      is_obsolete: 'Whether this is a hook whose job has since been retried.',
+      is_obsolete:
+        'Whether this is a hook whose job has since been retried, or a child of a deleted workflow that had a hook.',
       was_due_at: 'For a job that was cancelled before it was due: its original due time.',
     },
     indexes: {

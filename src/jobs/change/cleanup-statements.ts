@@ -1,6 +1,6 @@
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
-import { isUnneeded, removedWith } from '../retention-statements.ts'
+import { BLOCKS_CHILDREN, isUnneeded, removedWith } from '../retention-statements.ts'
 
 export type CleanupParams = {
   readonly states: string
@@ -57,7 +57,7 @@ due as materialized (
 gone as (
   delete from millrace.finished
   where ctid = any (array(select tid from due))
-  returning job_id
+  returning job_id, ${BLOCKS_CHILDREN}
 ),
 ${removedWith('gone')}
 select cardinality(ids.a)::int4 as matched, looked.looked_at, looked.looked_until

@@ -15,7 +15,8 @@ export interface BlockedJob {
    * - `hook-unfinished`: its hook, or the hook of a child, has not ended. Retry after it has.
    * - `hook-has-run`: it is a workflow or has one as a child, and the hook may have undone its
    *   steps. Requires `force`.
-   * - `hook-obsolete`: it is itself a hook, and its job was retried. Requires `force`.
+   * - `hook-obsolete`: it is itself a hook and its job was retried, or it is a child of a deleted
+   *   workflow that had a hook. Requires `force`.
    */
   readonly reason: NonNullable<HookState> | 'hook-obsolete'
   /**

@@ -1,6 +1,6 @@
 import { NOW, statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
-import { DEPENDENT_ROWS, removedWith } from '../retention-statements.ts'
+import { BLOCKS_CHILDREN, DEPENDENT_ROWS, removedWith } from '../retention-statements.ts'
 import { hasOpenChild } from '../workflow/open-children.ts'
 import { isLive } from '../workflow/signal-statements.ts'
 
@@ -44,7 +44,8 @@ where f.job_id = any ($ids::text::text[]) and ${needsSteps('f')} is true`,
 // Deletes pending and ended jobs. No row goes into `finished`, so no hook is fired. Locked rows are skipped, and the
 // caller tries them again; so is a child whose end is not reported, or its parent would take it for cancelled. A locked
 // throttle belongs to a new job. The audit record is written in the same commit. So is the deletion of a completed
-// hook: it has a copy of the input, and after a crash nothing would lead to it.
+// hook: it has a copy of the input, and after a crash nothing would lead to it. The audit record counts only the
+// selected jobs, as the result does.
 export const removeJobs: Statement<RemoveParams, RemovedRow> = statement(
   'remove_jobs',
   `
@@ -79,12 +80,12 @@ gone_pending as (
 gone_ended as (
   delete from millrace.finished
   where job_id = any (array(select job_id from ended union all select job_id from hooks))
-  returning job_id, kind, hook_id
+  returning job_id, kind, hook_id, ${BLOCKS_CHILDREN}
 ),
 gone as materialized (
-  select job_id, kind, dedup_key, null::text as hook_id from gone_pending
+  select job_id, kind, dedup_key, null::text as hook_id, false as blocks_children from gone_pending
   union all
-  select job_id, kind, null, hook_id from gone_ended
+  select job_id, kind, null, hook_id, blocks_children from gone_ended
 ),
 ${removedWith('gone').trim()},
 unlined as (
@@ -106,16 +107,19 @@ windows as materialized (
 unthrottled as (
   delete from millrace.throttles where ctid = any (array(select tid from windows))
 ),
+selected as materialized (
+  select count(*) as jobs from gone where job_id in (select unnest($ids::text::text[]))
+),
 decided as (
   insert into millrace.decisions (at, what, name, decided_by, why, job_count)
-  select ${NOW}, 'remove-jobs', $name::text, $by::text, $why::text, cardinality(a)
-  from ids
-  where $decision::text is null and cardinality(a) > 0
+  select ${NOW}, 'remove-jobs', $name::text, $by::text, $why::text, jobs
+  from selected
+  where $decision::text is null and jobs > 0
   returning id
 ),
 counted as (
   update millrace.decisions
-  set job_count = job_count + (select cardinality(a) from ids)
+  set job_count = job_count + (select jobs from selected)
   where id = $decision::text::bigint
 )
 select

@@ -91,7 +91,7 @@ test('a worker whose lease has expired is marked as unresponsive', async () => {
   await mill.enqueue(mail)
   await mill.claim({ kinds: [mail] })
   await sql.query(`
-    update leases set lease_ends_at = now() - interval '1 second';
+    update leases set started_at = now() - interval '1 minute', lease_ends_at = now() - interval '1 second';
     insert into workers select worker, now(), now() - interval '5 seconds', 10, 1, '{"*":null}', '{}' from leases`)
   await go('/workers')
   await page.getByRole('table', { name: 'Workers' }).getByText('unresponsive').waitFor()

@@ -68,10 +68,13 @@ const BLOCKED: Readonly<Record<BlockedJob['reason'], string>> = {
   'hook-unfinished':
     'Skipped until their hooks, or those of their parents or children, have ended:',
   'hook-has-run':
-    'Skipped, because a hook may have undone their steps. Check what it did. To repeat the steps, add --force --from <step>, and in a script --yes. If the hook of a child has run, retry the child first. If a parent is named, retry that instead:',
+    'Skipped, because a hook may have undone their steps. Check what it did. To repeat the steps, add --force --from <step>, and in a script --yes. If the hook of a child has run, retry the child first:',
   'hook-obsolete':
-    'Skipped, because they are hooks of jobs that were retried. To run them anyway, add --force:',
+    'Skipped, because they are hooks of jobs that were retried, or children of deleted workflows that a hook has compensated. To run them anyway, add --force:',
 }
+
+const BLOCKED_BY_PARENT =
+  'Skipped, because a hook may have undone the steps of their workflows. Retry those workflows instead:'
 
 const MAX_IDS = 5
 
@@ -82,8 +85,8 @@ function previewLines({
   blocked = [],
   skipped,
 }: RetryResult): readonly string[] {
-  const idsOf = (reason: string): readonly string[] => {
-    const ids = blocked.flatMap((job) => (job.reason === reason ? blockedJobText(job) : []))
+  const idsOf = (heading: string): readonly string[] => {
+    const ids = blocked.flatMap((job) => (headingOf(job) === heading ? blockedJobText(job) : []))
     return ids.length > MAX_IDS ? [...ids.slice(0, MAX_IDS), 'and more'] : ids
   }
   return [
@@ -92,13 +95,17 @@ function previewLines({
       'These steps completed after the failure. The retry does not undo them:',
       namesOf(afterFailure),
     ),
-    ...Object.entries(BLOCKED).flatMap(([reason, heading]) => listOf(heading, idsOf(reason))),
+    ...[...new Set(blocked.map(headingOf))].flatMap((heading) => listOf(heading, idsOf(heading))),
     ...(skipped === undefined
       ? []
       : [
           `Skipped ${skipped} of ${matched}${blocked.length === 0 ? ': they have no such step' : ''}.`,
         ]),
   ]
+}
+
+function headingOf({ reason, workflow }: BlockedJob): string {
+  return reason === 'hook-has-run' && workflow !== undefined ? BLOCKED_BY_PARENT : BLOCKED[reason]
 }
 
 function namesOf(steps: readonly KindStep[] = []): readonly string[] {

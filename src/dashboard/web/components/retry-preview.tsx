@@ -42,7 +42,8 @@ const BLOCKED = {
     'These jobs are skipped until their hooks, or those of their parents or children, have ended',
   'hook-has-run':
     'These jobs are skipped, because a hook may have undone their steps, or those of their parents',
-  'hook-obsolete': 'These hooks are skipped, because their jobs have been retried',
+  'hook-obsolete':
+    'These jobs are skipped. They are hooks of jobs that were retried, or children of deleted workflows that a hook has compensated',
 } as const
 
 function NameList({
