@@ -118,6 +118,21 @@ describe('dead jobs', SLOW, () => {
     ])
   })
 
+  test('of children that fail often are retried through their workflows', async () => {
+    await using t = await openScene()
+    const parent = defineJob('parent')
+    await t.mill.enqueueMany(
+      parent,
+      Array.from({ length: 12 }, () => undefined),
+    )
+    await t.mill.drain(
+      dies.handle(parent, (_input, run) => run.call(task, undefined).then(() => undefined)),
+      { for: '1m' },
+    )
+    const finding = (await t.mill.health.attention()).find(({ subject }) => subject === task.name)
+    expect(finding?.cure).toContain('jobs retry --state dead --kind parent')
+  })
+
   test('with a hook are explained with it, by the finding and by jobs explain', async () => {
     await using t = await openScene()
     const undo = defineJob('undo', { input: typed<HookInput>() })

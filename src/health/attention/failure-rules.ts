@@ -30,10 +30,12 @@ export function failingRuns(facts: Facts, { countsLost }: LostOption): readonly 
       : failsOften(recent, recentRuns) && rateText(recent, recentRuns, '4 minutes')
     if (!stillFails || text === false) return []
     const ofKind = flag('--kind', kind)
+    // The retry of a child alone does not resume its workflow, which may have compensated for the failure.
+    const parent = facts.dead.find((each) => each.kind === kind)?.dead_parent_kind
     const cure =
       waiting > 0
         ? `jobs reschedule --waiting retrying ${ofKind} --delay 0s`
-        : `jobs retry --state dead ${ofKind}`
+        : `jobs retry --state dead ${flag('--kind', parent ?? kind)}`
     return {
       ...ofRule('runs-fail'),
       level: 'error',

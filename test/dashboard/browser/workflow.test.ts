@@ -146,6 +146,7 @@ describe('a workflow', () => {
     await page.getByText('order, dead').waitFor()
     await page.getByRole('button', { name: 'Retry', exact: true }).click()
     await page.getByText(`${shipping?.id}, called by ${id}`).waitFor()
+    await page.getByText('Its parent has ended, and does not continue.').waitFor()
     await page.getByRole('checkbox', { name: 'Retry anyway' }).waitFor()
     expect(await mill.jobs.get(shipping?.id ?? '')).toMatchObject({ state: 'dead' })
   })

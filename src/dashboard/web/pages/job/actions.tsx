@@ -13,6 +13,7 @@ import { SignalButton } from './signal-dialog.tsx'
 
 type ExplainedJob = Pick<JobPageResponse, 'job' | 'explain'>
 
+const LIVE_STATES = new Set(['pending', 'running'])
 const CAPACITY_REASONS = new Set(['no-worker', 'kind-at-cap', 'queue-at-cap', 'worker-full'])
 
 /** The actions for a job. Those that remove the reason why it waits come first. */
@@ -38,7 +39,9 @@ export function Actions({
       {mayOperate && job.finishedAt === null && steps.items.length > 0 ? (
         <SignalButton job={job} steps={steps.items} />
       ) : null}
-      {hasRetryDialog ? <RetryButton job={job} /> : null}
+      {hasRetryDialog ? (
+        <RetryButton job={job} hasParentEnded={parent !== null && !LIVE_STATES.has(parent.state)} />
+      ) : null}
       {buttons.map(({ label, run }, at) => (
         <button
           key={label}

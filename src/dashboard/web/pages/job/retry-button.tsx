@@ -8,10 +8,16 @@ interface RetryProps {
   readonly job: JobResponse
   /** The first step to repeat. Without it only the failure is repeated. */
   readonly from?: StepResponse
+  readonly hasParentEnded?: boolean
 }
 
-/** Retries a workflow, after a dialog has shown what that means for its steps. */
-export function RetryButton({ job, from }: RetryProps): VNode | null {
+const STEPS_STAY =
+  'A workflow repeats the failure that ended it; completed steps and handled failures stay recorded.'
+const PARENT_ENDED =
+  'Its parent has ended, and does not continue. Check that the parent has not compensated for this job, or retry the parent instead.'
+
+/** Retries a workflow or a child, after a dialog has shown what that means for its steps. */
+export function RetryButton({ job, from, hasParentEnded = false }: RetryProps): VNode | null {
   const [isOpen, setOpen] = useState(false)
   const mayOperate = useMayOperate()
   if (!mayOperate || (job.state !== 'dead' && job.state !== 'cancelled')) return null
@@ -33,7 +39,7 @@ export function RetryButton({ job, from }: RetryProps): VNode | null {
           selection={{ ids: [job.id], ...(from !== undefined && { from: from.entry }) }}
           description={
             from === undefined
-              ? 'The job runs again. A workflow repeats the failure that ended it; completed steps and handled failures stay recorded.'
+              ? `The job runs again. ${hasParentEnded ? PARENT_ENDED : STEPS_STAY}`
               : `The workflow discards the step “${from.name}” and all later ones.`
           }
           close={close}
