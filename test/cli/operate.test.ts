@@ -37,7 +37,11 @@ test('queues next, jobs copy, workers and decisions', { tags: ['slow'] }, async 
     by: userInfo().username,
     why: 'a test',
   })
-  expect((await run('decisions')).out).toMatch(/pause-queue +default .*a test\n$/)
+  expect(await run('decisions')).toMatchObject({
+    out: expect.stringMatching(/pause-queue +default .*a test\n$/),
+    err: expect.stringContaining('add --jobs'),
+  })
+  expect((await run('decisions', '--jobs')).err).toBe('')
 })
 
 test(

@@ -5,6 +5,8 @@ import { groupCell, table } from '../output/output.ts'
 import { runReadOnly } from '../run-command.ts'
 import { countOption } from '../input/values.ts'
 
+const JOBS_HINT = 'To also list job removals, and job changes made in the dashboard, add --jobs.'
+
 export function addDecisionsCommand(program: Command): void {
   program
     .command('decisions')
@@ -22,6 +24,7 @@ export function addDecisionsCommand(program: Command): void {
         ).page()
         if (output.isJson) for (const each of items) output.record(each)
         else output.text(items.length === 0 ? 'no decisions' : decisionTable(items))
+        if (flags.jobs !== true && !output.isJson) output.info(JOBS_HINT)
         return EXIT_OK
       })
     })
