@@ -32,6 +32,10 @@ export function CopyDialog({ job, close }: { job: JobDetailsResponse; close: () 
         It has the options of this job, but no key, and is due now. Unless you change the input, it
         is copied as it is stored.
       </p>
+      <p>
+        A copy is a new job with new idempotency keys. It repeats all the work, including completed
+        and compensated steps.
+      </p>
       {stored === null ? (
         <p>It has the stored input, which this page does not show.</p>
       ) : (

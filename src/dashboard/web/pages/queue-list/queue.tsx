@@ -192,13 +192,14 @@ function Workers({ queue }: { queue: string }): VNode {
         </p>
       ) : (
         <ul class="names">
-          {workers.map(({ worker, busy, concurrency }) => (
+          {workers.map(({ worker, busy, concurrency, isUnresponsive }) => (
             <li key={worker}>
               <Link page="workers" of={worker}>
                 <Name>{worker}</Name>
               </Link>{' '}
               <span class="faint">
                 {busySlotsOf({ busy, concurrency })} of {concurrency} busy
+                {isUnresponsive ? ', unresponsive' : ''}
               </span>
             </li>
           ))}
