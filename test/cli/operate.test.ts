@@ -60,3 +60,29 @@ test(
     expect(out).toMatch(/ unresponsive .* 1 of 10 /)
   },
 )
+
+test(
+  'commands that change jobs are in the audit log, unless they change nothing',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const run = (...args: string[]) =>
+      millrace([...args, '--schema', t.schema], { env: { DATABASE_URL: t.url } })
+    const { id } = await t.mill.enqueue(visit, 'ada')
+    await t.mill.enqueue(visit, 'bob')
+
+    await run('jobs', 'reschedule', id, '--delay', '1h')
+    await run('jobs', 'cancel', '--kind', 'visit', '--dry-run')
+    await run('jobs', 'cancel', '--kind', 'visit', '--force', '--by', 'ada', '--why', 'a test')
+    await run('jobs', 'retry', id)
+    await run('jobs', 'retry', id)
+    await run('jobs', 'cancel', 'no-such-id')
+
+    expect((await t.mill.decisions.list({ what: 'all' }).page()).items).toMatchObject([
+      { what: 'retry-jobs', jobId: id, count: 1, by: userInfo().username },
+      { what: 'force-cancel-jobs', name: 'visit', jobId: null, count: 2, by: 'ada', why: 'a test' },
+      { what: 'reschedule-jobs', jobId: id, count: 1 },
+    ])
+    expect((await run('decisions')).out).toBe('no decisions\n')
+  },
+)

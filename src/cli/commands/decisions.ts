@@ -5,7 +5,7 @@ import { groupCell, table } from '../output/output.ts'
 import { runReadOnly } from '../run-command.ts'
 import { countOption } from '../input/values.ts'
 
-const JOBS_HINT = 'To also list job removals, and job changes made in the dashboard, add --jobs.'
+const JOBS_HINT = 'To also list changes to jobs, add --jobs.'
 
 export function addDecisionsCommand(program: Command): void {
   program
@@ -13,7 +13,7 @@ export function addDecisionsCommand(program: Command): void {
     .description('list who paused, resumed, limited, released or skipped something, newest first')
     .argument('[name]', 'only changes to this queue, schedule, lock or outbox')
     .option('-n, --limit <number>', 'the maximum number of entries', '20')
-    .option('--jobs', 'also list job removals, and job changes made in the dashboard')
+    .option('--jobs', 'also list changes to jobs, such as retries and removals')
     .action((name: string | undefined, flags: DecisionFlags, command: Command) => {
       const limit = countOption('--limit', flags.limit, 1)
       return runReadOnly(command, async (mill, { output }) => {

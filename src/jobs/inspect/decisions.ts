@@ -115,8 +115,7 @@ export type JobDecisionWhat =
 export interface JobDecisionRecord extends Omit<DecisionRecord, 'what'> {
   readonly what: JobDecisionWhat
   /**
-   * How many jobs were changed; a removal includes completed hooks. Null if the change is in
-   * progress, or was interrupted.
+   * How many jobs were changed. Null if the change is in progress, or was interrupted.
    */
   readonly count: number | null
 }

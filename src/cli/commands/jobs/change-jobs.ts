@@ -1,9 +1,19 @@
 import type { Command } from 'commander'
 import { durationOption, instantOption, priorityOption } from '../../input/values.ts'
-import type { Changed, Ids, JobFilter, Mill, StepOptions, Reschedule } from '../../../index.ts'
+import type {
+  Changed,
+  Ids,
+  JobDecision,
+  JobFilter,
+  Mill,
+  StepOptions,
+  Reschedule,
+} from '../../../index.ts'
+import { isId } from '../../../core/id.ts'
 import { InvalidOptionError } from '../../../errors.ts'
 import { EXIT_OK, EXIT_NEGATIVE } from '../../exit-code.ts'
 import type { ExitCode } from '../../exit-code.ts'
+import { decisionFromFlags } from '../../input/decision-options.ts'
 import { addFilterOptions, filterFromFlags } from '../../input/job-filter.ts'
 import type { FilterFlags } from '../../input/job-filter.ts'
 import type { Output } from '../../output/output.ts'
@@ -31,6 +41,8 @@ export function addChangeOptions(command: Command): Command {
 export interface JobChange {
   /** The start of the output, before the numbers: `rescheduled`. */
   readonly label: string
+  /** Its type in the audit log. Omitted if `apply` records the change itself. */
+  readonly what?: JobDecision['what']
   readonly apply: (mill: Mill, selection: Ids | JobFilter, options: StepOptions) => Promise<Changed>
   /** Printed if a job matched and was not changed. The command then exits with 1. */
   readonly whenIncomplete?: string
@@ -50,7 +62,14 @@ export function runChange(
     const { by, why } = flags
     const options = { by, why, dryRun: isDryRun, onProgress: createProgressReporter(output) }
     if ((await change.confirm?.(mill, selection, output)) === false) return EXIT_NEGATIVE
-    const changed = await change.apply(mill, selection, options)
+    const { what } = change
+    const apply = (): Promise<Changed> => change.apply(mill, selection, options)
+    const changed = await (what === undefined || isDryRun
+      ? apply()
+      : mill.decisions.record(
+          { what, ...subjectOf(ids, flags), ...decisionFromFlags(flags) },
+          apply,
+        ))
     printChanged(output, changed, isDryRun ? null : change.label)
     if (change.whenIncomplete !== undefined && !isDryRun && changed.applied < changed.matched) {
       output.info(change.whenIncomplete)
@@ -58,6 +77,17 @@ export function runChange(
     }
     return exitCodeFor(changed, { isDryRun, hasIds: ids.length > 0 })
   })
+}
+
+/** Other parts of the selection may contain personal data, so they are not recorded. */
+function subjectOf(
+  ids: readonly string[],
+  { kind = [] }: FilterFlags,
+): Pick<JobDecision, 'kind' | 'jobId'> {
+  return {
+    kind: kind.length === 1 ? kind[0] : undefined,
+    jobId: ids.length === 1 ? ids.find((id) => isId(id)) : undefined,
+  }
 }
 
 /** Prints how many jobs matched and how many were changed. `label` is null for a dry run. */
@@ -113,6 +143,7 @@ export function addCancelCommand(group: Command): void {
         { ids, flags },
         {
           label: 'cancelled, or asked to stop:',
+          what: flags.force === true ? 'force-cancel-jobs' : 'cancel-jobs',
           apply: (mill, selection, options) =>
             mill.jobs.cancel(selection, { ...options, force: flags.force }),
         },
@@ -138,6 +169,7 @@ export function addRescheduleCommand(group: Command): void {
         { ids, flags },
         {
           label: 'rescheduled',
+          what: 'reschedule-jobs',
           apply: (mill, selection, options) => mill.jobs.reschedule(selection, to, options),
         },
       )

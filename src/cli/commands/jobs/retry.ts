@@ -46,6 +46,7 @@ function retryAfterPreview({
 }: RetryJobsFlags): JobChange {
   return {
     label: 'enqueued again:',
+    what: 'retry-jobs',
     apply: (mill, which, options) =>
       mill.jobs.retry(which, { ...options, from, force, discardSignals, due }),
     async confirm(mill, which, output) {
