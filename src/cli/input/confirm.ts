@@ -18,7 +18,8 @@ export async function confirm(
 ): Promise<boolean> {
   if (isJson || !process.stdin.isTTY) {
     const rule = `confirmation is required, so nothing was ${done}. Preview the change with --dry-run, then add --yes.`
-    throw new InvalidOptionError(flag, value, rule)
+    // The usual message starts with the value of the option, which is not wrong here.
+    throw Object.assign(new InvalidOptionError(flag, value, rule), { message: rule })
   }
   const terminal = createInterface({ input: process.stdin, output: process.stderr })
   // Ctrl+C and Ctrl+D mean no.
