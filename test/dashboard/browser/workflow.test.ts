@@ -98,7 +98,7 @@ describe('a workflow', () => {
     await at.go(`/jobs/${id}`)
     await page.getByRole('button', { name: 'Child jobs of child' }).click()
     await expect.poll(() => page.locator('.tree ul ul .child').count()).toBe(10)
-    await page.getByRole('link', { name: 'pack' }).click()
+    await page.getByRole('link', { name: 'pack', exact: true }).click()
     await page.getByRole('link', { name: '11 completed' }).click()
     await expect.poll(() => page.getByRole('checkbox', { name: 'Select child' }).count()).toBe(11)
     await page.goBack()
