@@ -34,6 +34,10 @@ const KEPT_MS = {
   dead: DEFAULT_POLICY.keep.dead ?? 0,
 }
 
+/** The columns of a CTE `ids` for `DEPENDENT_ROWS`: the ids as the array `a`, and their range. */
+export const idColumns = (id: string): string =>
+  `coalesce(array_agg(${id}), '{}') as a, min(${id} collate "C") as min_id, max(${id} collate "C") as max_id`
+
 /**
  * Deletes the logs, steps, signals and links to children of the jobs in `ids.a`. The range excludes no row. It makes the
  * planner expect few children, even if one workflow has nearly all of them. A link that is still open stays, so that the
@@ -55,7 +59,7 @@ signalled as (
 called as (
   delete from millrace.children
   where parent_id = any ((select a from ids)::text[])
-    and parent_id between (select min(id collate "C") from ids, unnest(a) id) and (select max(id collate "C") from ids, unnest(a) id)
+    and parent_id between (select min_id from ids) and (select max_id from ids)
     and (outcome is not null) is true
 )`
 
@@ -90,7 +94,7 @@ export const BLOCKS_CHILDREN = 'hook_id is not null or is_obsolete is true as bl
  */
 export const removedWith = (gone: string): string => `
 ids as materialized (
-  select coalesce(array_agg(job_id), '{}') as a from ${gone}
+  select ${idColumns('job_id')} from ${gone}
 ),
 entries as (
   delete from millrace.journal

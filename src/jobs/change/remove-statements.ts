@@ -1,6 +1,6 @@
 import { NOW, statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
-import { BLOCKS_CHILDREN, DEPENDENT_ROWS, removedWith } from '../retention-statements.ts'
+import { BLOCKS_CHILDREN, DEPENDENT_ROWS, idColumns, removedWith } from '../retention-statements.ts'
 import { hasOpenChild } from '../workflow/open-children.ts'
 import { isLive } from '../workflow/signal-statements.ts'
 
@@ -137,7 +137,7 @@ export const removeLinks: Statement<{ ids: string }, { jobs: number }> = stateme
   'remove_links',
   `
 with ids as materialized (
-  select coalesce(array_agg(x.id), '{}') as a
+  select ${idColumns('x.id')}
   from unnest($ids::text::text[]) x (id)
   where (select true from millrace.jobs j where j.id = x.id limit 1) is null
 ),${DEPENDENT_ROWS}

@@ -4,7 +4,7 @@ import { CANCELLED, cancelling } from '../change/cancel-statements.ts'
 import type { CancelledRow } from '../change/cancel-statements.ts'
 import { hasOpenChild } from './open-children.ts'
 import { announced, isLive } from './signal-statements.ts'
-import { DEPENDENT_ROWS } from '../retention-statements.ts'
+import { DEPENDENT_ROWS, idColumns } from '../retention-statements.ts'
 
 /** Jobs that have ended, as comma-separated ids. Null: none. */
 export interface RelativesRow {
@@ -177,7 +177,7 @@ owners as materialized (
   ${eachOwner((table) => `select job_id from of_${table}`, ' union ')}
 ),
 ids as materialized (
-  select coalesce(array_agg(owners.job_id), '{}') as a
+  select ${idColumns('owners.job_id')}
   from owners
   where (select true from millrace.jobs j where j.id = owners.job_id limit 1) is null
     and not ${hasOpenChild('owners.job_id')}
