@@ -99,7 +99,7 @@ export type {
   BatchOutcome,
 } from './worker/batch/batch-handler.ts'
 export type { Middleware, MiddlewareContext } from './worker/middleware.ts'
-export type { Paused, PauseUntil, Run } from './worker/run/run.ts'
+export type { FollowUpOptions, Paused, PauseUntil, Run } from './worker/run/run.ts'
 export type { Transaction } from './worker/transaction/run-transaction.ts'
 export type { TransactionOf, TransactionSource } from './worker/transaction/transaction-source.ts'
 export { GiveUp, RateLimited, RetryIn } from './worker/settle/control-errors.ts'

@@ -39,13 +39,17 @@ export const idColumns = (id: string): string =>
   `coalesce(array_agg(${id}), '{}') as a, min(${id} collate "C") as min_id, max(${id} collate "C") as max_id`
 
 /**
- * Deletes the logs, steps, signals and links to children of the jobs in `ids.a`. The range excludes no row. It makes the
+ * Deletes the logs, follow-ups, steps, signals and links to children of the jobs in `ids.a`. The range excludes no row. It makes the
  * planner expect few children, even if one workflow has nearly all of them. A link that is still open stays, so that the
  * child gets cancelled.
  */
 export const DEPENDENT_ROWS = `
 unlogged as (
   delete from millrace.logs
+  where job_id = any ((select a from ids)::text[])
+),
+unfollowed as (
+  delete from millrace.follow_ups
   where job_id = any ((select a from ids)::text[])
 ),
 stepped as (

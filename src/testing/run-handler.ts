@@ -156,6 +156,8 @@ function execute(
       maxPayload: environment.maxPayload,
       signalListeners: new Map(),
       onMisuse: noop,
+      findKind: () => undefined,
+      onAmbiguousFollowUp: noop,
       onDeferFailure: noop,
       isTestKit: true,
       lateHandlers: { suspendDelayFor: () => SUSPEND_DELAY_MS, onLateResume: noop },

@@ -166,6 +166,7 @@ export function startWorker(
       progress,
       logs,
       steps: createStepStore(shared),
+      findKind: (name) => setup.kinds.get(name)?.kind,
       hold(hold) {
         const stored = limits.holds.add(hold)
         runs.putBack(({ queue }) => limits.isPaused(queue))

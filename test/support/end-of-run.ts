@@ -37,6 +37,8 @@ export function endOfRun(
         },
         clock,
         onMisuse: none,
+        findKind: none,
+        onAmbiguousFollowUp: none,
         onDeferFailure: none,
         lateHandlers: { suspendDelayFor: none, onLateResume: none },
         maxPayload: 1_000,

@@ -155,6 +155,18 @@ export const JOB_TABLES: RelationDescriptions = {
     columns: {
       job_id: 'The job.',
       carry: 'The carry, exactly as the last run left it.',
+      follow_ups_from:
+        'The first run whose rows in `follow_ups` belong to this carry. Null if there are none.',
+    },
+  },
+  follow_ups: {
+    about:
+      'Calls of `run.enqueue` that were saved with a carry. Their jobs are written when the job pauses or completes.',
+    columns: {
+      job_id: 'The job whose handler made the calls.',
+      run: 'The run that made them. With 0, the row identifies the follow-ups that a workflow has already written.',
+      first_call: 'The index of the first of these calls within the run, from 0.',
+      calls: 'The calls, with their inputs and options.',
     },
   },
 }

@@ -300,4 +300,10 @@ export const EXPECTED_CATALOGUE: Readonly<Record<number, Readonly<Record<string,
     'table time_series':
       'every_ms integer not null; at timestamp with time zone not null; queue text collate "C" not null; kind text collate "C" not null; enqueued bigint; completed bigint; failed bigint; dead bigint; waits text; fine_waits text; due integer; has_more_due boolean default false not null; omits_due boolean default false not null',
   },
+  46: {
+    'column carries.follow_ups_from': 'integer',
+    'index follow_ups_pkey': 'primary key on follow_ups using btree (job_id, run, first_call)',
+    'table follow_ups':
+      'job_id text collate "C" not null; run integer not null; first_call integer not null; calls json not null',
+  },
 }

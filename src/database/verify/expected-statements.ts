@@ -30,7 +30,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
     'text, text, text, integer, integer, text, text, integer, text, text, integer, double precision, text → text, text, text, text, text, text, text, boolean',
   claim_limited_jobs:
     'text, text, text, text, text, text, integer, text, double precision, integer, text, text, integer, double precision, text → text, text, text, text, text, text, text, boolean, text',
-  claimed_texts: 'text → text, text',
+  claimed_texts: 'text → text, text, boolean',
   clean_up_finished: 'text, integer, text, text, text → integer, integer, text',
   close_job_decision: 'integer, text, text →',
   complete_alike_runs: 'text[], integer, text, text, double precision → integer, text, text',
@@ -111,6 +111,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   jobs_in_cleanup: 'text → text',
   keep_consumer:
     'text, text, double precision, double precision, text, double precision → double precision',
+  keep_follow_ups: 'text, integer, integer, text, text → text',
   label_first: 'text, timestamp with time zone →',
   lagging_consumers:
     'text, integer, integer → text, text, boolean, double precision, double precision',
@@ -186,6 +187,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   lost_together: 'text → text, text, boolean, double precision, integer, integer',
   make_consumer: 'text, text → text',
   mark_fires: 'text, text, text, text, boolean → text',
+  mark_follow_ups: 'text, text → text',
   mark_handled: 'text, integer, text, text → text',
   matching_children:
     'text, text, text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, integer → text, text',
@@ -256,7 +258,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   read_log_oldest: 'text, integer, integer, integer → double precision, integer, integer, text',
   read_queues: '→ text, double precision, text, text',
   read_steps:
-    'text[], text[] → text, text, integer, text, text, text, double precision, double precision, integer, integer, integer, integer, boolean, text, boolean, integer, integer, boolean, text, double precision, text, text, double precision, text, double precision',
+    'text[], text[] → text, text, integer, text, text, text, double precision, double precision, integer, integer, integer, integer, boolean, text, boolean, integer, integer, boolean, text, double precision, text, text, double precision, text, double precision, boolean',
   recent_runs:
     'text, text → text, double precision, double precision, double precision, double precision, double precision, double precision, boolean, double precision',
   record_migration: 'integer, text, text, integer, timestamp with time zone, text →',
@@ -295,6 +297,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   sample_backlog: 'text → integer',
   sample_clock: '→ double precision',
   save_carry: 'text, integer, text, text → text',
+  save_follow_ups: 'text, integer, text, integer, text, text → text',
   save_offset: 'text, text, double precision → double precision, boolean',
   save_progress: 'text, text → text',
   save_step:
@@ -337,6 +340,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   sum_rollups: 'text, integer → integer',
   sum_time_steps: 'text, integer → integer',
   take_consumer: 'text, text, text, text, double precision → double precision',
+  take_follow_ups: 'text → integer, text',
   take_lock:
     'text, text, text, text, double precision, text, text, text → double precision, double precision, double precision, integer',
   take_turns: 'integer, text, text, text → integer, integer, boolean, boolean',

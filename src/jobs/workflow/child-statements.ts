@@ -151,14 +151,20 @@ closed as (
 ${CANCELLED}`,
 )
 
-const OWNERS = { steps: 'job_id', signals: 'job_id', logs: 'job_id', children: 'parent_id' }
+const OWNERS = {
+  steps: 'job_id',
+  signals: 'job_id',
+  logs: 'job_id',
+  follow_ups: 'job_id',
+  children: 'parent_id',
+}
 
 const eachOwner = (part: (table: string, owner: string) => string, separator: string): string =>
   Object.entries(OWNERS)
     .map(([table, owner]) => part(table, owner))
     .join(separator)
 
-// Deletes logs, steps, signals and children of jobs without a record. Retention of an earlier release leaves them, and so
+// Deletes logs, follow-ups, steps, signals and children of jobs without a record. Retention of an earlier release leaves them, and so
 // do a signal that is committed late and an interrupted `remove`. It checks the jobs of the next rows; `last` is null at
 // the end of all tables.
 export const pruneLeftovers: Statement<

@@ -23,7 +23,7 @@ export async function firedJob(
   kinds: KnownKinds,
 ): Promise<NewJob> {
   const policy = decodePolicy(row.options)
-  const { definition, parsed } = await mergingOf(row, kinds)
+  const { definition, parsed } = await mergingOf(row, kinds.get(row.kind))
   return {
     id: row.id,
     hasCustomId: false,
@@ -49,10 +49,13 @@ interface Merging {
   readonly parsed: unknown
 }
 
-async function mergingOf(row: BeginFireRow, kinds: KnownKinds): Promise<Merging> {
+/** How a job merges that was stored without its kind. `kind`: the one of that name, if this process has it. */
+export async function mergingOf(
+  row: Pick<BeginFireRow, 'kind' | 'merge' | 'payload'>,
+  kind: JobKind | undefined,
+): Promise<Merging> {
   const { merge } = row
   if (merge === 'keep' || merge === 'replace') return withMergeMode(row.kind, merge)
-  const kind = kinds.get(row.kind)
   if (merge !== 'function' || kind === undefined) return withMergeMode(row.kind, 'independent')
   try {
     const definition = definitionOf(kind)

@@ -31,6 +31,8 @@ export interface ClaimedRow {
   readonly options: string | null
   /** Left by an earlier run; null: the kind's default. */
   carry: string | null
+  /** Follow-ups are kept with the carry. */
+  has_follow_ups?: boolean
 }
 
 /**
@@ -60,7 +62,7 @@ export interface ClaimResponse {
   readonly is_truncated: boolean
 }
 
-/** A long carry is `OMITTED`. */
+/** A long carry is `OMITTED`, and so is one with follow-ups. */
 export type UnusualJob = readonly [
   id: string,
   kind: string,
@@ -161,6 +163,8 @@ const unlessLong = (json: string): string => `
         else ${json}::text
       end`
 
+const PLAIN_CARRY = `case when c.follow_ups_from is not null then '${OMITTED}' else ${unlessLong('c.carry')} end`
+
 export const bodiesOf = (jobs: string): string => `
 bodies as materialized (
   select j.id, j.payload, j.options::text as options, j.created_at
@@ -183,7 +187,7 @@ from (
     string_agg(l.job_id, ',') as ids,
     string_agg((date_part('epoch', greatest(l.due_at, 'epoch')) * 1000000)::int8::text, ',') as due,
     json_agg(json_build_array(
-      l.job_id, l.kind, l.queue, l.priority, l.lease_ms, l.run, l.failures,${carryOf(unlessLong('c.carry'))},
+      l.job_id, l.kind, l.queue, l.priority, l.lease_ms, l.run, l.failures,${carryOf(PLAIN_CARRY)},
       l.dedup_key
     )) filter (where (
       l.kind = $usual_kind::text
@@ -233,22 +237,23 @@ export const claimJobsWithinCaps: Statement<ClaimParams, ClaimResponse> = statem
 )
 
 /** The payload and carry that were too long for the claim. */
-export const claimedTexts: Statement<{ id: string }, { payload: string; carry: string | null }> =
-  statement(
-    'claimed_texts',
-    `
-select
-  j.payload::text as payload,
-  (select c.carry::text from millrace.carries c where c.job_id = j.id) as carry
+export const claimedTexts: Statement<
+  { id: string },
+  { payload: string; carry: string | null; has_follow_ups: boolean }
+> = statement(
+  'claimed_texts',
+  `
+select j.payload::text as payload, c.carry::text as carry, c.follow_ups_from is not null as has_follow_ups
 from millrace.jobs j
+left join lateral (select carry, follow_ups_from from millrace.carries c where c.job_id = j.id limit 1) c on true
 where j.id = $id::text`,
-  )
+)
 
 // For `mill.claim`. The caller may choose the length of the lease. If the job is claimed again
 // later, its own lease applies. A claim without jobs returns one row without an id.
 export const claimHandles: Statement<
   ProbeParams & { lease_ms: number | null },
-  (Omit<ClaimedRow, 'decoded' | 'meanLength'> | { readonly job_id: null }) & {
+  (Omit<ClaimedRow, 'decoded' | 'meanLength' | 'has_follow_ups'> | { readonly job_id: null }) & {
     readonly has_groups: boolean
   }
 > = statement(

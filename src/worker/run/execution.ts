@@ -210,7 +210,11 @@ class Execution extends RunData implements RunInternals {
   /** The handler has left nothing running: no transaction, checkpoint, step or job to enqueue. */
   #isIdle({ lastSave, followUps, workflow, restart }: RunState): boolean {
     const isUnsettled = this.#settlement === undefined || this.#settlement.phase === 'none'
-    return isUnsettled && (lastSave ?? workflow ?? restart) === undefined && followUps.length === 0
+    return (
+      isUnsettled &&
+      (lastSave ?? workflow ?? restart ?? followUps) === undefined &&
+      this.row.has_follow_ups !== true
+    )
   }
 
   /** Undefined: the run is decided, or is being decided, and the handler must not be called. */

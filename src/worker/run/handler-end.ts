@@ -20,7 +20,8 @@ import type { JobUpdate } from '../settle/settle-statements.ts'
 import { afterTableError, isTableError } from '../settle/table-errors.ts'
 import { isFinal } from '../final-errors.ts'
 import type { EndWithUpdate, HandlerEnd, RunInternals } from './run-internals.ts'
-import { awaitCheckpoints, awaitFollowUps, UnstorableCarryError } from './run-state.ts'
+import { awaitFollowUps, awaitSaves, withCarry, withFollowUps } from './run-follow-ups.ts'
+import { UnstorableCarryError } from './run-state.ts'
 import type { RunState } from './run-state.ts'
 import { neverSettled } from './run-values.ts'
 import { failedStepsOf, isRecorded } from '../steps/step-errors.ts'
@@ -76,8 +77,8 @@ export async function endOfReturnAfterWork(
   if (workflow !== undefined) await workflow.close(runEndedError)
   if (settlement.phase === 'open') await settlement.leftOpen()
   if (settlement.phase === 'settled') return SETTLED
-  await awaitCheckpoints(state)
-  const followUps = await awaitFollowUps(state)
+  await awaitSaves(state)
+  const calls = await awaitFollowUps(state)
   const update =
     state.restart === undefined
       ? updateOfReturn(run, value, state)
@@ -85,7 +86,7 @@ export async function endOfReturnAfterWork(
           input: await state.restart,
           unused: [...(workflow?.recorder.unusedWaits ?? [])],
         })
-  return { type: 'update', update, followUps }
+  return withFollowUps(run, state, { update, calls })
 }
 
 /**
@@ -141,15 +142,15 @@ async function afterRunningWork(
   if (isInstance(error, RateLimited) && !(stop.reason instanceof LeaseLostError)) {
     const hold = holdOf(error, run.row.queue, run.services.clock.now())
     await run.services.hold(hold)
-    if (state !== undefined) await awaitCheckpoints(state)
-    return ended(afterRateLimit(run, hold, state?.changedCarry()))
+    if (state !== undefined) await awaitSaves(state)
+    return ended(withCarry(run, state, afterRateLimit(run, hold, undefined)))
   }
   if (isShutdown(error, stop)) {
     return ended(afterShutdown(run, isInstance(error, ShutdownError) ? undefined : error))
   }
   // The lease has ended or is about to end. Recovery counts the failure.
   if (stop.reason instanceof LeaseLostError || isInstance(error, LeaseLostError)) return LOST
-  if (state !== undefined) await awaitCheckpoints(state)
+  if (state !== undefined) await awaitSaves(state)
   return ended(afterFailure(run, error, state))
 }
 
@@ -182,11 +183,11 @@ function updateOfFailure(
   }
   try {
     if (isTableError(error) && !diesIfInterrupted(run.policy))
-      return afterTableError(run, error, state?.changedCarry())
+      return withCarry(run, state, afterTableError(run, error))
     const retry = state?.workflow?.retryAfter(error)
-    if (retry === undefined) return afterThrow(run, error, state?.changedCarry())
+    if (retry === undefined) return withCarry(run, state, afterThrow(run, error))
     const delayMs = Math.max(0, retry.at - run.services.clock.now())
-    return afterRetry(run, { error, failures: retry.failures, delayMs }, state?.changedCarry())
+    return withCarry(run, state, afterRetry(run, { error, failures: retry.failures, delayMs }))
   } catch (unstorableCarry) {
     if (!(unstorableCarry instanceof UnstorableCarryError)) throw unstorableCarry
     return afterThrowWithoutCarry(run, error, unstorableCarry)

@@ -1,12 +1,12 @@
 import { checkOptions } from '../../core/names.ts'
-import { InvalidOptionError, LeaseLostError } from '../../errors.ts'
-import type { NewJob } from '../../jobs/enqueue/new-job.ts'
+import { InvalidOptionError } from '../../errors.ts'
 import type { JobKind } from '../../jobs/define/kind.ts'
 import { callDeferred } from './deferred.ts'
-import { asFinal, enqueueError } from '../final-errors.ts'
+import { asFinal } from '../final-errors.ts'
 import { noteText, dueTimeOf, pausedValue } from './run.ts'
 import type { Run } from './run.ts'
 import { PAUSE_OR_TRANSACTION, requestRestart, transact } from './run-endings.ts'
+import { addFollowUp, checkpoint } from './run-follow-ups.ts'
 import type { RunState } from './run-state.ts'
 import { stamped } from './stamped.ts'
 import type { Stamped } from './stamped.ts'
@@ -111,11 +111,15 @@ class HandlerRun implements Run, Stamped, Abandonable, BatchMember {
   }
 
   get carry(): unknown {
-    return this.#state.carry
+    return this.#carryHolder().carry
   }
 
   set carry(value: unknown) {
-    this.#state.carry = value
+    this.#carryHolder().carry = value
+  }
+
+  #carryHolder(): { carry: unknown } {
+    return this.#state.transactions?.access() ?? this.#state
   }
 
   get history(): Run['history'] {
@@ -204,19 +208,13 @@ class HandlerRun implements Run, Stamped, Abandonable, BatchMember {
   }
 
   get enqueue(): Run['enqueue'] {
-    return (kind: JobKind, input?: unknown, options: { readonly id?: unknown } = {}) => {
-      const { settlement, services } = this.#internals
+    return (kind: JobKind, input?: unknown, options: { readonly name?: unknown } = {}) => {
       if (isAbandoned(this.#state)) return neverSettled()
-      assertUnsettled(settlement, 'enqueue')
+      assertUnsettled(this.#internals.settlement, 'enqueue')
       assertEnqueueOutsideSteps(this.#state)
-      const prepared = async (): Promise<NewJob> => services.prepareJob(kind, input, options)
-      const job = markAsHandled(
-        prepared().catch((error: unknown) => {
-          throw enqueueError(error)
-        }),
+      return this.#delaySuspension(
+        addFollowUp(this.#internals, this.#state, [kind, input, options]),
       )
-      this.#state.addFollowUp(job)
-      return this.#delaySuspension(markAsHandled(job.then(() => undefined)))
     }
   }
 
@@ -294,18 +292,6 @@ class HandlerRun implements Run, Stamped, Abandonable, BatchMember {
     this.#state.workflow?.recorder.hold(work)
     return work
   }
-}
-
-/**
- * Writes the current carry, after all earlier checkpoints. Otherwise an earlier one could overwrite
- * it, because large carries use another connection and failed writes are repeated.
- */
-async function checkpoint({ id, run, services }: RunInternals, state: RunState): Promise<void> {
-  const carry = state.carryText()
-  await state.lastSave?.catch(() => undefined)
-  if (carry === undefined || state.isSaved(carry)) return
-  if (!(await services.saveCarry({ id, run }, carry))) throw new LeaseLostError(id, run)
-  state.markSaved(carry)
 }
 
 function notInBatch(method: string): Promise<never> {

@@ -8,7 +8,8 @@ import { assertUnsettled } from '../transaction/self-settlement.ts'
 import type { SelfSettling } from '../transaction/settle-in-transaction.ts'
 import { asFinal, enqueueError } from '../final-errors.ts'
 import type { RunInternals } from './run-internals.ts'
-import { awaitFollowUps } from './run-state.ts'
+import { CarryTransactions } from './carry-transactions.ts'
+import { awaitFollowUps, withFollowUps } from './run-follow-ups.ts'
 import type { RunState } from './run-state.ts'
 import { markAsHandled } from './run-values.ts'
 
@@ -53,7 +54,9 @@ export function transact(
     return Promise.reject(asFinal(new InvalidOptionError('transaction', 'no name', NEEDS_NAME)))
   }
   return internals.settlement.begin(async (rollbackSignal) =>
-    internals.services.transact(createSelfSettling(internals, state, rollbackSignal), args),
+    (state.transactions ??= new CarryTransactions(state)).run(args, (wrapped) =>
+      internals.services.transact(createSelfSettling(internals, state, rollbackSignal), wrapped),
+    ),
   )
 }
 
@@ -82,7 +85,8 @@ function createSelfSettling(
         internals,
         services.storedValues.result(definition, value, internals),
       )
-      return { update, followUps: await awaitFollowUps(state) }
+      const calls = await awaitFollowUps(state)
+      return withFollowUps(internals, state, { update, calls })
     },
   }
 }

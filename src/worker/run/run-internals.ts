@@ -13,6 +13,8 @@ import type { WorkflowSummary, WorkflowServices } from '../steps/workflow-host.t
 import type { RunTransaction } from '../transaction/settle-in-transaction.ts'
 import type { Hold } from '../settle/control-errors.ts'
 import type { BatchCall } from '../batch/batch-call.ts'
+import type { KeepParams } from '../follow-ups/follow-up-statements.ts'
+import type { KindFinder } from '../follow-ups/kept-calls.ts'
 import type { LogWriter } from './log-writer.ts'
 
 /** What a run needs from its worker. */
@@ -26,7 +28,11 @@ export interface RunServices extends WorkflowServices {
   readonly saveCarry: (
     run: { readonly id: string; readonly run: number },
     carry: string,
+    followUps?: KeepParams,
   ) => Promise<boolean>
+  /** Finds a kind that this worker handles. */
+  readonly findKind: KindFinder
+  readonly onAmbiguousFollowUp: (kind: string, problem: string) => void
   readonly progress: (
     run: { readonly id: string; readonly run: number },
     progress: Progress,

@@ -6,6 +6,7 @@ import { readJournal } from '../../jobs/inspect/inspect.ts'
 import { traceJobs } from '../../jobs/enqueue/traced-writes.ts'
 import { createStoredValues } from './stored-values.ts'
 import { saveCarry } from '../lease/lease-statements.ts'
+import { saveFollowUps } from '../follow-ups/follow-up-statements.ts'
 import { createLargeValueReader } from './large-values.ts'
 import type { ProgressWriter } from './progress.ts'
 import { createUnreadableJobs } from '../unreadable/unreadable-jobs.ts'
@@ -25,6 +26,7 @@ export interface ServicesOptions {
   readonly progress: ProgressWriter
   readonly logs: RunServices['logs']
   readonly steps: RunServices['steps']
+  readonly findKind: RunServices['findKind']
   readonly hold: RunServices['hold']
   readonly signalListeners: RunServices['signalListeners']
   readonly warn: Warnings['of']
@@ -32,6 +34,7 @@ export interface ServicesOptions {
 
 // How long to retry a checkpoint while the database cannot be reached.
 const CHECKPOINT_RETRY_TIMEOUT_MS = 10_000
+const ADVICE_INTERVAL_MS = 3_600_000
 
 /** What the runs of a worker need from it. */
 export function createRunServices(options: ServicesOptions): RunServices {
@@ -62,6 +65,13 @@ export function createRunServices(options: ServicesOptions): RunServices {
     onMisuse: forEachKind((kind) =>
       warn(`the workflow of kind "${kind}" misuses a workflow method`),
     ),
+    findKind: options.findKind,
+    onAmbiguousFollowUp: forEachKind((kind) =>
+      warn(
+        `cannot tell whether a run.enqueue() of kind "${kind}" repeats an earlier call`,
+        ADVICE_INTERVAL_MS,
+      ),
+    ),
     onDeferFailure: forEachKind((kind) =>
       warn(`a function of run.defer() failed in kind "${kind}"`),
     ),
@@ -74,16 +84,15 @@ export function createRunServices(options: ServicesOptions): RunServices {
     },
     readLargeValues: createLargeValueReader(executor, warn),
     history: (id, limit) => readJournal(read(), id, limit),
-    async saveCarry({ id, run }, carry) {
+    async saveCarry({ id, run }, carry, followUps) {
+      const isLarge = carry.length + (followUps?.calls.length ?? 0) > LARGE_RECORD_LENGTH
+      const lane = isLarge ? largeCarries : carries
       const end = clock.now() + CHECKPOINT_RETRY_TIMEOUT_MS
       // Writing the same carry twice does no harm, so there is no check before a retry.
       const saved = await withRetries({ clock, until: () => end, isTransient: isOutage }, () =>
-        (carry.length > LARGE_RECORD_LENGTH ? largeCarries : carries).run(saveCarry, {
-          id,
-          run,
-          worker,
-          carry,
-        }),
+        followUps === undefined
+          ? lane.run(saveCarry, { id, run, worker, carry })
+          : lane.run(saveFollowUps, { ...followUps, worker }),
       )
       return saved.length > 0
     },

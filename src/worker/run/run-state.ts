@@ -1,14 +1,13 @@
 import { decodeJson, encodeJson } from '../../core/json.ts'
 import { initialCarry } from '../../jobs/define/definition.ts'
-import type { NewJob } from '../../jobs/enqueue/new-job.ts'
 import type { Definition } from '../../jobs/define/definition.ts'
 import { asFinal } from '../final-errors.ts'
 import type { DueTime } from '../settle/outcome.ts'
 import type { RunScope } from '../../core/run-scope.ts'
 import type { Abandonment } from '../steps/workflow-host.ts'
 import type { Workflow } from '../steps/workflow.ts'
-
-const NONE: readonly never[] = []
+import type { FollowUp, FollowUps } from '../follow-ups/follow-ups.ts'
+import type { CarryTransactions } from './carry-transactions.ts'
 
 /**
  * What the handler has done with its run so far: the carry, a pause, a checkpoint, and
@@ -33,8 +32,11 @@ export class RunState {
   scope: RunScope | undefined
   /** Notifies middleware that the handler will not end. */
   onAbandoned: ((reason: Abandonment) => void) | undefined
-  // Most runs enqueue no jobs, so the array is allocated lazily.
-  #followUps: Promise<NewJob>[] | undefined
+  /** Created by the first `run.enqueue`. */
+  followUps: FollowUps | undefined
+  /** Created by the first `run.transaction`. */
+  declare transactions: CarryTransactions | undefined
+  #hasCheckpoint = false
   /** The stored carry, as JSON. Null: the kind has no carry. */
   #saved: string | null
 
@@ -43,37 +45,39 @@ export class RunState {
     this.#saved = saved
   }
 
-  /** Jobs to enqueue when the run is settled. Some may still be undergoing validation. */
-  get followUps(): readonly Promise<NewJob>[] {
-    return this.#followUps ?? NONE
-  }
-
-  addFollowUp(job: Promise<NewJob>): void {
-    this.#followUps ??= []
-    this.#followUps.push(job)
-  }
-
   /**
    * The carry as JSON. Undefined: it has not changed, or the kind has none. Throws if it
    * cannot be stored.
    */
   changedCarry(): string | undefined {
     const text = this.carryText()
-    return text === undefined || this.isSaved(text) ? undefined : text
+    return text === undefined || text === this.#saved ? undefined : text
   }
 
-  /** The carry as JSON. Undefined: the kind has none. Throws if it cannot be stored. */
+  /** The carry as JSON, without uncommitted changes. Undefined: the kind has none. Throws if it cannot be stored. */
   carryText(): string | undefined {
-    return this.#saved === null ? undefined : carryText(this.carry)
+    if (this.#saved === null) return undefined
+    return this.transactions?.committedCarry ?? carryText(this.carry)
   }
 
-  isSaved(text: string): boolean {
-    return text === this.#saved
+  /** The carry as the handler sees it. Undefined: the kind has none, or it is not JSON at the moment. */
+  snapshot(): string | undefined {
+    try {
+      return this.#saved === null ? undefined : encodeJson(this.carry)
+    } catch {
+      return undefined
+    }
+  }
+
+  /** If the run has never changed its carry, the next one repeats all of its calls, so they are not saved. */
+  needsSave(text: string, unsaved: readonly FollowUp[]): boolean {
+    return text !== this.#saved || (this.#hasCheckpoint && unsaved.length > 0)
   }
 
   /** To be called when this carry has been stored. */
   markSaved(text: string): void {
     this.#saved = text
+    this.#hasCheckpoint = true
   }
 }
 
@@ -87,26 +91,6 @@ export function createRunState(
 ): RunState {
   const carry = stored === null ? initialCarry(definition, input) : decodeJson(stored)
   return new RunState(carry, definition.carry === null ? null : (stored ?? encodeJson(carry)))
-}
-
-/**
- * All jobs to enqueue, once they are validated, even those that are added meanwhile. Rejects if one
- * is invalid, also if the handler did not await that `run.enqueue`.
- */
-export async function awaitFollowUps(state: RunState): Promise<readonly NewJob[]> {
-  if (state.followUps.length === 0) return []
-  for (;;) {
-    const jobs = await Promise.all(state.followUps)
-    if (jobs.length === state.followUps.length) return jobs
-  }
-}
-
-/**
- * Waits for checkpoints that the handler did not await, since they must be written before the
- * settlement. It does not matter here whether they fail.
- */
-export async function awaitCheckpoints({ lastSave }: RunState): Promise<void> {
-  await lastSave?.catch(() => undefined)
 }
 
 /** The carry cannot be stored as JSON. `cause` says where the problem is. */

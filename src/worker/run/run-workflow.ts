@@ -9,7 +9,8 @@ import { assertUnsettled, runEndedError } from '../transaction/self-settlement.t
 import { asFinal, enqueueError } from '../final-errors.ts'
 import { ended, endOfFailure } from './handler-end.ts'
 import type { HandlerEnd, RunInternals } from './run-internals.ts'
-import { awaitCheckpoints } from './run-state.ts'
+import { CarryTransactions } from './carry-transactions.ts'
+import { awaitSaves, withCarry } from './run-follow-ups.ts'
 import type { RunState } from './run-state.ts'
 import { neverSettled } from './run-values.ts'
 import { queueFields } from '../../core/stored-queue.ts'
@@ -89,6 +90,10 @@ function createHost(run: RunInternals, state: RunState): WorkflowHost {
     get leaseEndsAt() {
       return run.leaseEndsAt
     },
+    transact: (step, args) =>
+      (state.transactions ??= new CarryTransactions(state)).run(args, (wrapped) =>
+        services.transact(step, wrapped),
+      ),
     onStepFailure: () =>
       services.countStepFailure?.({ id, kind: row.kind, ...queueFields(row.queue) }),
     abandon(abandonment) {
@@ -100,7 +105,7 @@ function createHost(run: RunInternals, state: RunState): WorkflowHost {
   }
 }
 
-/** Never rejects. A suspended run enqueues no jobs, since the next run calls `run.enqueue` again. */
+/** Never rejects. A suspended run enqueues no jobs, since the next run repeats its calls or finds them with the carry. */
 async function endOfAbandoned(
   run: RunInternals,
   abandonment: Abandonment,
@@ -108,10 +113,10 @@ async function endOfAbandoned(
 ): Promise<HandlerEnd> {
   run.remarks = { note: abandonment.note, ...run.remarks }
   if (abandonment.type === 'failed') return endOfFailure(run, abandonment.error, state)
-  await awaitCheckpoints(state)
+  await awaitSaves(state)
   try {
     const until = abandonment.until === null ? null : { due_ms: abandonment.until }
-    const paused = afterPause(run, { until, carry: state.changedCarry() })
+    const paused = withCarry(run, state, afterPause(run, { until, carry: undefined }))
     return ended({
       ...paused,
       reason: abandonment.failures === undefined ? 'suspend' : 'retry',

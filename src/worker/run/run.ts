@@ -18,6 +18,16 @@ import type { RunStepOptions, StepFunction, WorkflowRun } from '../steps/workflo
 /** The length of a pause: `{ for: duration }` or `{ until: date }`. */
 export type PauseUntil = OneOf<{ for: Duration } | { until: Date }>
 
+/** The options of `run.enqueue`. */
+export type FollowUpOptions = EnqueueOptions & {
+  /**
+   * Identifies the follow-up among the runs of its job, and must be unique within a run. A call
+   * replaces a saved call of the same name, and a workflow writes each name once. Default: calls
+   * are compared by their kind and input.
+   */
+  name?: string | undefined
+}
+
 declare const paused: unique symbol
 
 /** The value of `run.pause` and `run.restart`, which a handler can return instead of a result. */
@@ -156,7 +166,8 @@ export interface Run<K extends JobKind = JobKind> extends WorkflowRun<K> {
   ): Paused
   /**
    * Enqueues a job in the same commit as this run's outcome, so the job exists only if the handler
-   * returns or pauses.
+   * returns or pauses. If the carry is saved before that, the call is saved with it, and a later run
+   * writes the job. With a carry or steps, pass a `name`, which identifies a repeated call.
    *
    * Resolves when the input has been validated; you need not await it. It rejects if the input is
    * invalid. If the handler does not catch that error, its job is dead immediately, because a retry
@@ -167,7 +178,7 @@ export interface Run<K extends JobKind = JobKind> extends WorkflowRun<K> {
    * await run.enqueue(ship, { orderId })
    * ```
    */
-  enqueue<J extends JobKind>(kind: J, ...args: InputArgs<J, EnqueueOptions>): Promise<void>
+  enqueue<J extends JobKind>(kind: J, ...args: InputArgs<J, FollowUpOptions>): Promise<void>
   /**
    * Runs `fn` in a transaction that also completes the job, so its writes happen exactly once. The
    * transaction uses one of Millrace's connections, at `READ COMMITTED`.

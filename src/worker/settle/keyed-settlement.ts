@@ -55,8 +55,9 @@ export function settleKeyed(
       // If the job was cancelled meanwhile, its pause does not apply, nor do the jobs
       // that it enqueued.
       if (row?.outcome !== update.outcome) return row
+      const jobs = (await update.resolveFollowUps?.(runner)) ?? followUps
       if (update.restart !== undefined) children = await restart(runner, settlement, update.restart)
-      if (followUps.length > 0) await writeJobs(runner, followUps)
+      if (jobs.length > 0) await writeJobs(runner, jobs)
       return row
     })
     if (settled === undefined) return false

@@ -118,6 +118,9 @@ pruned as (
 uncarried as (
   delete from millrace.carries where job_id = $id::text
 ),
+unmarked as (
+  delete from millrace.follow_ups where job_id = $id::text
+),
 replaced as (
   update millrace.jobs set payload = $input::text::json where id = $id::text
 ),

@@ -1,3 +1,5 @@
+import type { Runner } from '../../database/connections/executor.ts'
+import type { NewJob } from '../../jobs/enqueue/new-job.ts'
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { NEW_JOB_COLUMNS, hintsOf, insertNewJobs } from '../../jobs/enqueue/enqueue-statements.ts'
@@ -39,6 +41,11 @@ export interface JobUpdate {
   readonly check_ms?: number | undefined
   /** Only with `paused`: the job starts over. */
   readonly restart?: Restart | undefined
+  /**
+   * Only if follow-ups are stored between runs. Called in the transaction that has applied the update. Returns the
+   * jobs to enqueue, instead of those of this run.
+   */
+  readonly resolveFollowUps?: (runner: Runner) => Promise<readonly NewJob[]>
   /** Only if the handler was not called: the number of the claim to undo. */
   readonly unstarted_claim?: number
 }

@@ -153,10 +153,10 @@ export function createSettler(options: SettlerOptions): Settler {
 /**
  * Settlements that may take long are written outside of the batch: those with very many jobs to
  * enqueue, and those with a job that has a dedup key or an id that the handler chose, which may have to
- * wait for a lock. A restart needs a transaction.
+ * wait for a lock. A restart and stored follow-ups need a transaction.
  */
 function needsOwnTransaction({ followUps, update }: Settlement): boolean {
-  if (update.restart !== undefined) return true
+  if ((update.restart ?? update.resolveFollowUps) !== undefined) return true
   if (followUps === undefined || followUps.length === 0) return false
   return (
     followUps.length > MAX_BATCHED_FOLLOW_UPS ||

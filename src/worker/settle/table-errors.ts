@@ -32,6 +32,9 @@ const RECORDING_STATEMENTS = new Set([
   'save_step',
   'save_steps',
   'save_carry',
+  'save_follow_ups',
+  'keep_follow_ups',
+  'mark_follow_ups',
 ])
 const MAX_CAUSES = 10
 const RETRY_CURVE = { ...DEFAULT_CURVE, capMs: 300_000, jitter: 0.2 }
@@ -62,13 +65,12 @@ export function isTableError(error: unknown, depth = 0): boolean {
 }
 
 /** A table error ended the run. The job runs again later, without a failure. `carry`: only if it changed. */
-export function afterTableError(job: JobRun, error: unknown, carry: string | undefined): JobUpdate {
+export function afterTableError(job: JobRun, error: unknown): JobUpdate {
   return {
     ...afterRelease(job),
     outcome: 'retried',
     reason: 'retry',
     delay_ms: Math.floor(retryDelay(RETRY_CURVE, job.id, job.run)),
-    ...(carry === undefined ? {} : { carry }),
     error: encodedError(error),
   }
 }

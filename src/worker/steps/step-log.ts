@@ -23,6 +23,10 @@ export const SPLIT_WORK_ADVICE =
 /** What earlier runs of a job have recorded, and the names that this run has used. Steps are found by name. */
 export class StepLog {
   hasChildren = false
+  /** An earlier run has paused and written follow-ups. */
+  hasFollowUps = false
+  /** The step that the handler requested last. */
+  lastUsed: string | undefined
   /** The last run that has written a row. */
   lastRun = 0
   readonly #rows = new Map<string, ReadStepRow>()
@@ -39,7 +43,8 @@ export class StepLog {
   #ends = 0
   #failedAt = Number.NEGATIVE_INFINITY
 
-  load({ rows: all, lostRuns }: StoredLog): void {
+  load({ rows: all, lostRuns, hasFollowUps }: StoredLog): void {
+    this.hasFollowUps = hasFollowUps === true
     this.#lostRuns = lostRuns
     for (const row of all) {
       const { name, renamed_from, generation } = row
@@ -79,6 +84,11 @@ export class StepLog {
     }
     if (this.#duplicate !== undefined) throw this.#duplicate
     this.#used.add(name).add(renamedFrom)
+    this.lastUsed = name
+  }
+
+  hasUsed(name: string): boolean {
+    return this.#used.has(name)
   }
 
   find({ name, renamedFrom = name }: StepRef): ReadStepRow | undefined {

@@ -58,6 +58,7 @@ export interface LostRun {
 /** Each row has the lost runs of its job as a JSON array, if there are any. A job without steps has one row without a name. */
 export type LogRow = (ReadStepRow | { readonly job_id: string; readonly name: null }) & {
   readonly lost_runs: string | null
+  readonly has_follow_ups: boolean | null
 }
 
 const epoch = (column: string): string => `(extract(epoch from ${column}) * 1000)::float8`
@@ -79,10 +80,12 @@ select
   s.start_order, s.end_order, s.retried_after, s.children, s.is_starting, s.renamed_from, s.is_handled, s.generation,
   s.failures, s.is_last_attempt, s.accepts::text as accepts, s.signal_id::float8 as signal_id, s.value::text as value,
   a.outcome as arrived_as, ${epoch('a.at')} as arrived_at, a.value::text as arrived_value,
-  a.id::float8 as arrived_order
+  a.id::float8 as arrived_order, lost.has_follow_ups
 from (select distinct id collate "C" as job_id, id = any ($whole::text[]) as is_whole from unnest((select $ids::text[])) id) j
 cross join lateral (
-  select json_agg(json_build_object('run', run, 'at', ${epoch('at')}, 'is_counted', is_counted))::text as runs
+  select
+    (select true from millrace.follow_ups f where f.job_id = j.job_id order by f.run limit 1) as has_follow_ups,
+    json_agg(json_build_object('run', run, 'at', ${epoch('at')}, 'is_counted', is_counted))::text as runs
   from (
     select
       run, at, outcome = 'stale-recovered' or recovered_by is not null as is_lost,

@@ -54,6 +54,7 @@ export interface StoredLog {
   readonly rows: readonly ReadStepRow[]
   /** Only for a whole log. */
   readonly lostRuns: readonly LostRun[]
+  readonly hasFollowUps?: boolean
 }
 
 export interface StepOwner {
@@ -124,6 +125,7 @@ export function createStepStore(options: StepStoreOptions): StepStore {
       return {
         rows: rows.filter((row) => row.name !== null),
         lostRuns: decodeValue<readonly LostRun[]>(rows[0]?.lost_runs ?? '[]'),
+        hasFollowUps: rows[0]?.has_follow_ups === true,
       }
     })
   }

@@ -105,7 +105,7 @@ async function transact(
   let slot: Slot = noop
   let isInDoubt = false
   try {
-    await services.transact(
+    await host.transact(
       {
         id,
         run,

@@ -23,8 +23,6 @@ export interface WorkflowServices {
   /** The runs that have open waits, by job. The worker calls them with the name and id of each new signal. */
   readonly signalListeners: Map<string, (name: string, id: string) => void>
   readonly prepareJob: (kind: JobKind, input: unknown, options: object) => NewJob | Promise<NewJob>
-  /** Gets the arguments of `run.transaction` after the name: `fn`, or a database and `fn`. */
-  readonly transact: (step: StepTransaction, args: readonly unknown[]) => Promise<unknown>
 }
 
 /** What a workflow needs from its run. */
@@ -41,6 +39,8 @@ export interface WorkflowHost extends StepOwner {
   readonly options: string | null
   readonly stop: LazyAbortController
   readonly services: WorkflowServices
+  /** Gets the arguments of `run.transaction` after the name: `fn`, or a database and `fn`. */
+  readonly transact: (step: StepTransaction, args: readonly unknown[]) => Promise<unknown>
   onStepFailure(): void
   /** Ends the run without its handler. No step is running any more. */
   abandon(abandonment: Abandonment): void

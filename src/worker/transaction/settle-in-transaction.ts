@@ -135,7 +135,8 @@ async function lockAndSettle<T>(
   const { update, followUps } = await run.settlement(value)
   run.rollbackSignal.throwIfAborted()
   run.onSettling()
-  const lastRunner = followUps.length === 0 ? transaction.lastRunner : undefined
+  const isLast = followUps.length === 0 && update.resolveFollowUps === undefined
+  const lastRunner = isLast ? transaction.lastRunner : undefined
   // The commit may succeed although the response to this statement is lost.
   if (lastRunner !== undefined) attempt.settled = { value }
   const fates = JSON.stringify([{ id: run.id, run: run.run, ...update }])
@@ -152,7 +153,8 @@ async function lockAndSettle<T>(
   if (lastRunner !== undefined) return value
   // After the settlement, because a new job may have the dedup key of this one, which must be
   // finished by then.
-  if (followUps.length > 0) await services.writeJobs(runner, followUps)
+  const jobs = (await update.resolveFollowUps?.(runner)) ?? followUps
+  if (jobs.length > 0) await services.writeJobs(runner, jobs)
   run.rollbackSignal.throwIfAborted()
   return value
 }

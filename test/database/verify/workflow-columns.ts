@@ -2,6 +2,7 @@ import { hooksAmong } from '../../../src/jobs/change/cancel-statements.ts'
 import { retriableJobs } from '../../../src/jobs/change/redrive-statements.ts'
 import { awaitedSteps } from '../../../src/jobs/inspect/wait-statements.ts'
 import { markHandled } from '../../../src/worker/steps/handled-failures.ts'
+import * as followUps from '../../../src/worker/follow-ups/follow-up-statements.ts'
 import * as children from '../../../src/jobs/workflow/child-statements.ts'
 import { sendSignals, wakeAgain, wakeJobs } from '../../../src/jobs/workflow/signal-statements.ts'
 import * as steps from '../../../src/worker/steps/step-statements.ts'
@@ -100,7 +101,12 @@ export const workflowColumns: readonly Described[] = [
     arrived_at: 'float8',
     arrived_value: 'text',
     arrived_order: 'float8',
+    has_follow_ups: 'bool',
   }),
+  columnsOf(followUps.saveFollowUps, { job_id: 'text' }),
+  columnsOf(followUps.keepFollowUps, { job_id: 'text' }),
+  columnsOf(followUps.markFollowUps, { job_id: 'text' }),
+  columnsOf(followUps.takeFollowUps, { run: 'int4', calls: 'text' }),
   columnsOf(steps.latestSignal, { signal_id: 'float8', value: 'text' }),
   columnsOf(steps.saveStep, SAVED),
   columnsOf(steps.saveSteps, SAVED),

@@ -1,0 +1,47 @@
+import { createHash } from 'node:crypto'
+import type { NewJob } from '../../jobs/enqueue/new-job.ts'
+
+/** What identifies a call of `run.enqueue` across the runs of a job. */
+export interface CallIdentity {
+  readonly kind: string
+  /** The option `name`. If it is set, nothing else is compared. */
+  readonly name?: string | undefined
+  /** A hash of the kind, the input, and the options that select the job. */
+  readonly exact: string
+  /** The same, without the timestamps that the run has created. */
+  readonly timeless: string
+  /** The last step that the handler requested before the call. */
+  readonly step?: string | undefined
+}
+
+/** When a call was made. */
+export interface CallTime {
+  /** The time on each clock that the handler may have read. */
+  readonly now: readonly number[]
+  /** Since the start of the run. */
+  readonly elapsedMs: number
+}
+
+// ISO 8601, or milliseconds or seconds since the epoch.
+const TIMESTAMP = /\d{4}-\d\d-\d\dT[\d:.]{8,18}(?:Z|[+-]\d\d:\d\d)|\b\d{10}(?:\d{3})?(?:\.\d+)?\b/g
+const MAX_EPOCH_SECONDS = 1e10
+
+export function hashesOf(job: NewJob, time: CallTime): Pick<CallIdentity, 'exact' | 'timeless'> {
+  const { kind, stamp, keyed, hasCustomId, id, payload } = job
+  const text = JSON.stringify([kind, stamp.queue, keyed?.key, hasCustomId && id]) + payload
+  const timeless = text.replace(TIMESTAMP, (match) => (isDuringRun(match, time) ? '\u0000' : match))
+  const exact = hash(text)
+  return { exact, timeless: timeless === text ? exact : hash(timeless) }
+}
+
+export function hash(text: string): string {
+  return createHash('sha256').update(text).digest('base64url').slice(0, 22)
+}
+
+function isDuringRun(timestamp: string, { now, elapsedMs }: CallTime): boolean {
+  const value = timestamp.includes('T') ? Date.parse(timestamp) : Number(timestamp)
+  const at = value < MAX_EPOCH_SECONDS ? value * 1_000 : value
+  // A timestamp may be rounded to seconds.
+  const toleranceMs = at % 1_000 === 0 ? 1_100 : 100
+  return now.some((end) => at >= end - elapsedMs - toleranceMs && at <= end + toleranceMs)
+}

@@ -1,0 +1,80 @@
+import type { Runner } from '../../database/connections/executor.ts'
+import type { DedupMode } from '../../jobs/define/dedup-options.ts'
+import type { JobKind } from '../../jobs/define/kind.ts'
+import type { Stamp } from '../../jobs/define/options.ts'
+import { decodePolicy } from '../../jobs/define/policy.ts'
+import type { NewJob } from '../../jobs/enqueue/new-job.ts'
+import { mergingOf } from '../../schedules/fire/fired-job.ts'
+import type { CallIdentity } from './call-identity.ts'
+import { takeFollowUps, WRITTEN_RUN } from './follow-up-statements.ts'
+import type { Call } from './repeated-calls.ts'
+
+// The format of `follow_ups.calls`. Later releases must be able to read it.
+
+export interface JobCall extends Call {
+  readonly job: NewJob
+}
+
+/** The calls of one save. */
+export interface Chunk<Job = NewJob> {
+  /** A hash of the saved carry. */
+  readonly position: string
+  readonly isCheckpoint: boolean
+  readonly calls: readonly (Omit<Call, 'isLast' | 'isCheckpointed'> & { readonly job: Job })[]
+}
+
+interface StoredJob extends Omit<NewJob, 'keyed' | 'stamp'> {
+  readonly keyed: { readonly key: string; readonly mode: DedupMode; readonly merge: string } | null
+  readonly stamp: Omit<Stamp, 'policy'>
+}
+
+export type KindFinder = (name: string) => JobKind | undefined
+
+export interface KeptCalls {
+  /** By run, oldest first. */
+  readonly runs: ReadonlyMap<number, readonly JobCall[]>
+  readonly written: readonly CallIdentity[]
+}
+
+export function encodeChunk(chunk: Chunk): string {
+  const calls = chunk.calls.map((call) => ({ ...call, job: storedJob(call.job) }))
+  return JSON.stringify({ ...chunk, calls })
+}
+
+/** Reads and deletes what is stored about the follow-ups of a job. */
+export async function takeKeptCalls(
+  runner: Runner,
+  id: string,
+  findKind: KindFinder,
+): Promise<KeptCalls> {
+  const rows = await runner.run(takeFollowUps, { id })
+  const chunks = rows
+    .filter(({ run }) => run !== WRITTEN_RUN)
+    .map(({ run, calls }): [number, Chunk<StoredJob>] => [run, JSON.parse(calls)])
+  const lastChunks = new Map(chunks)
+  const runs = new Map<number, JobCall[]>()
+  for (const [run, { calls, isCheckpoint: isCheckpointed }] of chunks) {
+    const ofRun = runs.get(run) ?? []
+    runs.set(run, ofRun)
+    for (const call of calls) {
+      const isLast = call.position === lastChunks.get(run)?.position
+      ofRun.push({ ...call, isLast, isCheckpointed, job: await restoreJob(call.job, findKind) })
+    }
+  }
+  return { runs, written: JSON.parse(rows.find(({ run }) => run === WRITTEN_RUN)?.calls ?? '[]') }
+}
+
+function storedJob({ keyed, stamp: { policy: _policy, ...stamp }, ...job }: NewJob): StoredJob {
+  if (keyed === null) return { ...job, stamp, keyed }
+  const { key, mode, definition } = keyed
+  const merge = typeof definition.merge === 'string' ? definition.merge : 'function'
+  return { ...job, stamp, keyed: { key, mode, merge } }
+}
+
+async function restoreJob({ keyed, ...job }: StoredJob, findKind: KindFinder): Promise<NewJob> {
+  const stamp = { ...job.stamp, policy: decodePolicy(job.stamp.policyText) }
+  if (keyed === null) return { ...job, stamp, keyed }
+  const { key, mode, merge } = keyed
+  const merging = await mergingOf({ ...job, merge }, findKind(job.kind))
+  return { ...job, stamp, keyed: { key, mode, ...merging } }
+}

@@ -1,0 +1,188 @@
+import type { CallIdentity } from './call-identity.ts'
+
+// Decides which calls of `run.enqueue` repeat those of an earlier run. ADR 43 has the reasons for each rule.
+
+export interface Call extends CallIdentity {
+  /** A hash of the carry at the time of the call. Undefined: unknown. */
+  readonly position?: string | undefined
+  /** The carry did not change between the call and the last save of its run. */
+  readonly isLast: boolean
+  /** `run.checkpoint` saved it. */
+  readonly isCheckpointed: boolean
+}
+
+export interface Selection<C> {
+  readonly calls: readonly C[]
+  /** The kind of a call for which the rules had to guess. */
+  readonly ambiguousKind: string | undefined
+}
+
+/** Calls with the same key are the same follow-up. Undefined: the rule does not apply to this call. */
+type Rule<C> = (call: C) => string | undefined
+
+const byName: Rule<CallIdentity> = ({ name }) => name
+
+/** The calls of successive runs, in order, without those that a later run has repeated. */
+export function withoutRepeated<C extends Call>(runs: readonly (readonly C[])[]): Selection<C> {
+  const loopKinds = keysInLoops(runs, ({ kind }) => kind)
+  const loopInputs = keysInLoops(runs, ({ timeless }) => timeless)
+  const loopExacts = keysInLoops(runs, ({ exact }) => exact)
+  const pool = createPool<C>([
+    byName,
+    unnamed(({ exact, position }) =>
+      loopExacts.has(exact) ? position && exact + position : exact,
+    ),
+    unnamed(({ timeless, position }) =>
+      loopInputs.has(timeless) ? position && timeless + position : timeless,
+    ),
+  ])
+  const previousByKind = new Map<string, readonly C[]>()
+  let ambiguousKind: string | undefined
+  for (const calls of runs) {
+    const added = new Set(pool.removeRepeatedBy(calls))
+    for (const [kind, ofKind] of groupByKind(calls)) {
+      const earlier = (previousByKind.get(kind) ?? []).filter((call) => pool.calls.has(call))
+      const later = ofKind.filter((call) => added.has(call))
+      previousByKind.set(kind, ofKind)
+      if (earlier.length === 0 || later.length === 0) continue
+      const isLoop = loopKinds.has(kind)
+      const replaced = isLoop ? repeatedIteration(earlier, later) : repeatedAttempt(earlier, later)
+      for (const call of replaced) pool.calls.delete(call)
+      if (!isLoop || replaced.length > 0 || later.some(({ timeless }) => loopInputs.has(timeless)))
+        ambiguousKind = kind
+    }
+    pool.add(calls)
+  }
+  return { calls: [...pool.calls], ambiguousKind }
+}
+
+/** A loop that enqueues before it advances repeats its last iteration, perhaps with other inputs. */
+function repeatedIteration<C extends Call>(earlier: readonly C[], later: readonly C[]): C[] {
+  const last = earlier.filter(({ isLast }) => isLast)
+  const repeats = later.filter(({ position, isLast }) => !isLast && position === last[0]?.position)
+  return last.slice(0, repeats.length)
+}
+
+/** A handler counts its attempts in the carry, and then enqueues one job whose input differs each time. */
+function repeatedAttempt<C extends Call>(earlier: readonly C[], later: readonly C[]): C[] {
+  if (earlier.length > 1 || later.length > 1) return []
+  return earlier.filter(({ isLast, isCheckpointed }) => isLast && !isCheckpointed)
+}
+
+/** How far the current run of a workflow has come. */
+export interface StepProgress {
+  readonly lastUsed: string | undefined
+  hasUsed(name: string): boolean
+}
+
+/** Removes the calls whose jobs an earlier pause of the workflow has written. `written` is for its next run. */
+export function withoutWritten<C extends CallIdentity>(
+  calls: readonly C[],
+  earlier: readonly CallIdentity[],
+  steps: StepProgress | undefined,
+): Selection<C> & { readonly written: readonly CallIdentity[] } {
+  const stepsOfCalls = new Set(calls.map(({ step }) => step))
+  // After a step that this run has skipped, an identical call belongs to another iteration.
+  const isReplayed = ({ step }: CallIdentity): boolean =>
+    step === undefined || stepsOfCalls.has(step) || steps?.hasUsed(step) === true
+  const pool = createPool<CallIdentity>([
+    byName,
+    unnamed(({ exact }) => exact),
+    unnamed(({ timeless }) => timeless),
+  ])
+  const isComparable = (call: CallIdentity): boolean => call.name !== undefined || isReplayed(call)
+  pool.add(earlier.filter(isComparable))
+  const added = new Set(pool.removeRepeatedBy(calls))
+  const unrepeated = [...pool.calls]
+  const unrepeatedKinds = groupByKind(unrepeated)
+  // A repeat after the last step may be meant for each pause. A new input before it may be a random value.
+  const ambiguous = calls.find(
+    (call) =>
+      call.name === undefined &&
+      (call.step === steps?.lastUsed
+        ? !added.has(call)
+        : added.has(call) && unrepeatedKinds.has(call.kind)),
+  )
+  const written = [
+    ...earlier.filter((call) => !isComparable(call)),
+    ...unrepeated.filter(({ name }) => name !== undefined),
+    ...calls.map(({ kind, name, exact, timeless, step }) => ({
+      kind,
+      name,
+      exact,
+      timeless,
+      step,
+    })),
+  ]
+  return { calls: [...added], ambiguousKind: ambiguous?.kind, written }
+}
+
+interface Pool<C> {
+  readonly calls: Set<C>
+  add(calls: readonly C[]): void
+  /** Removes at most one call for each of `later`. Returns those that repeat none. */
+  removeRepeatedBy<L extends C>(later: readonly L[]): readonly L[]
+}
+
+/** Earlier calls, with an index for each rule. The first rule takes precedence. */
+function createPool<C>(rules: readonly Rule<C>[]): Pool<C> {
+  const calls = new Set<C>()
+  const indexes = rules.map((rule) => ({ rule, byKey: new Map<string | undefined, C[]>() }))
+
+  function removeOne(candidates: C[] = []): boolean {
+    for (let call = candidates.pop(); call !== undefined; call = candidates.pop())
+      if (calls.delete(call)) return true
+    return false
+  }
+
+  return {
+    calls,
+    add(added) {
+      for (const call of added) calls.add(call)
+      for (const { rule, byKey } of indexes) for (const call of added) push(byKey, rule(call), call)
+    },
+    removeRepeatedBy(later) {
+      let rest = later
+      for (const { rule, byKey } of indexes)
+        rest = rest.filter((call) => !removeOne(byKey.get(rule(call))))
+      return rest
+    },
+  }
+}
+
+/** The keys of the calls that one run has made at more than one position. */
+function keysInLoops(
+  runs: readonly (readonly Call[])[],
+  keyOf: (call: Call) => string,
+): Set<string> {
+  const keys = new Set<string>()
+  for (const calls of runs) {
+    const positions = new Map<string, string>()
+    for (const call of calls) {
+      const { position, name } = call
+      if (position === undefined || name !== undefined) continue
+      const key = keyOf(call)
+      if ((positions.get(key) ?? position) !== position) keys.add(key)
+      positions.set(key, position)
+    }
+  }
+  return keys
+}
+
+function unnamed<C extends CallIdentity>(rule: Rule<C>): Rule<C> {
+  return (call) => (call.name === undefined ? rule(call) : undefined)
+}
+
+/** Omits named calls, which need no guess. */
+function groupByKind<C extends CallIdentity>(calls: readonly C[]): Map<string, C[]> {
+  const groups = new Map<string, C[]>()
+  for (const call of calls) if (call.name === undefined) push(groups, call.kind, call)
+  return groups
+}
+
+function push<K, V>(map: Map<K, V[]>, key: K | undefined, value: V): void {
+  if (key === undefined) return
+  const values = map.get(key)
+  if (values === undefined) map.set(key, [value])
+  else values.push(value)
+}

@@ -1,0 +1,163 @@
+import { AsyncLocalStorage } from 'node:async_hooks'
+import { decodeJson } from '../../core/json.ts'
+import type { FollowUp, FollowUps } from '../follow-ups/follow-ups.ts'
+
+/** The state of a run that a rollback undoes. */
+export interface TransactionalState {
+  carry: unknown
+  readonly followUps: FollowUps | undefined
+  /** Undefined: the kind has no carry, or it is not JSON at the moment. */
+  snapshot(): string | undefined
+}
+
+/** One call of the function of a `run.transaction`. */
+interface Frame {
+  readonly owner: CarryTransactions
+  readonly calls: FollowUp[]
+  before: Savepoint | undefined
+  isUsedInside: boolean
+  isUsedOutside: boolean
+  /** After a timeout the function may still run. It then gets a carry of its own. */
+  detached?: { carry: unknown }
+  hasReturned: boolean
+}
+
+interface Savepoint {
+  /** The carry as JSON. */
+  readonly text: string
+  restore(): void
+}
+
+const frames = new AsyncLocalStorage<Frame>()
+
+/** Makes changes to the carry, and calls of `run.enqueue`, part of the `run.transaction` that they are in. */
+export class CarryTransactions {
+  readonly #state: TransactionalState
+  // A workflow can have several, in the order of their snapshots.
+  readonly #open: Frame[] = []
+
+  constructor(state: TransactionalState) {
+    this.#state = state
+  }
+
+  /** The carry without uncommitted changes. Undefined: there are none. */
+  get committedCarry(): string | undefined {
+    return this.#open.find(ownsChanges)?.before?.text
+  }
+
+  get uncommittedCalls(): readonly FollowUp[] {
+    return this.#open.flatMap(({ calls }) => calls)
+  }
+
+  /** Where the calling code adds follow-ups. Undefined: it is not in a transaction. */
+  get currentCalls(): FollowUp[] | undefined {
+    return this.#current()?.calls
+  }
+
+  /** To be called for each use of `run.carry`. Returns the object that holds the carry for the calling code. */
+  access(): { carry: unknown } {
+    const current = this.#current()
+    if (current?.detached !== undefined) return current.detached
+    if (current !== undefined && !ownsChanges(current)) {
+      current.before = createSavepoint(this.#state)
+      this.#open.push(...this.#open.splice(this.#open.indexOf(current), 1))
+    }
+    for (const frame of this.#open) {
+      if (frame === current) frame.isUsedInside = true
+      else frame.isUsedOutside = true
+    }
+    return this.#state
+  }
+
+  /** Calls `transact` with the arguments of `run.transaction`: `fn`, or a database and `fn`. */
+  async run(
+    args: readonly unknown[],
+    transact: (args: readonly unknown[]) => Promise<unknown>,
+  ): Promise<unknown> {
+    const index = args.length > 1 ? 1 : 0
+    const fn = args[index]
+    if (typeof fn !== 'function') return transact(args)
+    let last: Frame | undefined
+    const call = async (tx: unknown): Promise<unknown> => {
+      // Some libraries repeat a transaction.
+      if (last !== undefined) this.#rollBack(last)
+      const frame = (last = this.#begin())
+      const value: unknown = await frames.run(frame, () => fn(tx))
+      frame.hasReturned = true
+      return value
+    }
+    try {
+      const value = await transact(args.with(index, call))
+      if (last !== undefined) this.#commit(last)
+      return value
+    } catch (error) {
+      if (last !== undefined) this.#rollBack(last)
+      throw error
+    }
+  }
+
+  #current(): Frame | undefined {
+    const frame = frames.getStore()
+    return frame?.owner === this && !frame.hasReturned ? frame : undefined
+  }
+
+  #begin(): Frame {
+    const frame: Frame = {
+      owner: this,
+      calls: [],
+      before: createSavepoint(this.#state),
+      isUsedInside: false,
+      isUsedOutside: false,
+      hasReturned: false,
+    }
+    this.#open.push(frame)
+    return frame
+  }
+
+  #commit(frame: Frame): void {
+    this.#open.splice(this.#open.indexOf(frame), 1)
+  }
+
+  #rollBack(frame: Frame): void {
+    const state = this.#state
+    const { before } = frame
+    const index = this.#open.indexOf(frame)
+    this.#open.splice(index, 1)
+    state.followUps?.releaseNames(frame.calls)
+    const after = state.snapshot()
+    frame.detached = { carry: after === undefined ? undefined : decodeJson(after) }
+    if (before === undefined || before.text === after || !ownsChanges(frame)) return
+    before.restore()
+    for (const later of this.#open.slice(index)) later.before = before
+  }
+}
+
+/** The function may change the carry through a variable. So changes are its own, unless only other code used `run.carry`. */
+function ownsChanges({ isUsedInside, isUsedOutside }: Frame): boolean {
+  return isUsedInside || !isUsedOutside
+}
+
+/** It restores each object in place, because the handler may have the carry or a part of it in a variable. */
+function createSavepoint(state: TransactionalState): Savepoint | undefined {
+  const { carry } = state
+  const text = state.snapshot()
+  if (text === undefined) return undefined
+  const copies = new Map<object, object>()
+  function copy(value: unknown): void {
+    if (typeof value !== 'object' || value === null || copies.has(value)) return
+    copies.set(value, Array.isArray(value) ? [...value] : { ...value })
+    Object.values(value).forEach(copy)
+  }
+  copy(carry)
+  return {
+    text,
+    restore() {
+      state.carry = carry
+      for (const [target, fields] of copies) {
+        for (const key of Object.keys(target)) Reflect.deleteProperty(target, key)
+        for (const [key, field] of Object.entries(Object.getOwnPropertyDescriptors(fields)))
+          Reflect.defineProperty(target, key, field)
+      }
+    },
+  }
+}
