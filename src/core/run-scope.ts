@@ -1,14 +1,14 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 
 /**
- * Which run the current code belongs to. No `finally` runs when a workflow is suspended, so the worker
- * has to track the handler's locks and release them itself.
- *
- * Before Node 24 an `AsyncLocalStorage` slows down every promise of the process while it is enabled.
- * So a scope is created only for kinds that are, or may turn out to be, workflows.
+ * Which run the current code belongs to (docs/adr/0038). Timers and sockets keep the scope that they were created in,
+ * so it does not refer to the run or its input.
  */
 export interface RunScope {
-  readonly locks: Set<ScopedLock>
+  /** Only for the call of a batch handler and for deferred functions: the runs that they work for. */
+  readonly members: readonly RunScope[] | undefined
+  /** No `finally` runs when a workflow is suspended, so the worker releases these itself. */
+  locks: Set<ScopedLock> | undefined
   /** The handler will not continue, and none of its steps is running. */
   isAbandoned: boolean
   /**
@@ -32,36 +32,15 @@ interface ScopeFrame {
 }
 
 const frames = new AsyncLocalStorage<ScopeFrame>()
-const isWorkflowByKind = new WeakMap<object, boolean>()
-/** Locks that were taken outside of any scope, and when. */
-const unscopedLocks = new Map<ScopedLock, number>()
-let openScopes = 0
-let hasWorkflows = false
 
-export function createRunScope(): RunScope {
-  openScopes += 1
-  return { locks: new Set(), isAbandoned: false }
+export function createRunScope(members?: readonly RunScope[]): RunScope {
+  return { members, locks: undefined, isAbandoned: false }
 }
 
-/** A scope for a run of this kind. Undefined if the kind is not a workflow so far. */
-export function scopeFor(kind: object): RunScope | undefined {
-  return isWorkflowByKind.get(kind) === false ? undefined : createRunScope()
-}
-
-/** From now on every run of the kind gets a scope. */
-export function markAsWorkflow(kind: object): void {
-  isWorkflowByKind.set(kind, true)
-  hasWorkflows = true
-}
-
-/**
- * To be called when a run with a scope has ended. Only a handler that returned shows that its kind
- * is not a workflow: a failed run may not have reached its first step.
- */
-export function closeScope(kind: object, hasReturned: boolean): void {
-  if (hasReturned && !isWorkflowByKind.has(kind)) isWorkflowByKind.set(kind, false)
-  openScopes -= 1
-  if (openScopes === 0 && !hasWorkflows) frames.disable()
+/** The runs that have started the current code. They may have ended. */
+export function currentRuns(): readonly RunScope[] {
+  const scope = frames.getStore()?.scope
+  return scope === undefined ? [] : (scope.members ?? [scope])
 }
 
 export function inScope<T>(scope: RunScope, work: () => T): T {
@@ -98,28 +77,20 @@ export function sectionOf(scope: RunScope): string | null {
 }
 
 /** Registers a lock with the current run, until the returned function is called. */
-export function registerLock(lock: ScopedLock, now: number): () => void {
+export function registerLock(lock: ScopedLock): () => void {
   const scope = currentScope()
-  if (scope === undefined) {
-    unscopedLocks.set(lock, now)
-    return () => void unscopedLocks.delete(lock)
-  }
-  scope.locks.add(lock)
+  if (scope === undefined) return () => undefined
+  const locks = (scope.locks ??= new Set()).add(lock)
   if (scope.isAbandoned) {
     // The caller has to finish creating the lock first.
     void Promise.resolve().then(scope.onLateLock)
     scope.onLateLock = undefined
   }
-  return () => void scope.locks.delete(lock)
+  return () => void locks.delete(lock)
 }
 
 /** Releases the locks of a handler that will not continue. */
 export function abandonScope(scope: RunScope): void {
   scope.isAbandoned = true
-  for (const lock of scope.locks) lock.revoke()
-}
-
-/** Whether a lock taken outside any scope, at or after `since`, is still held. */
-export function hasUnscopedLock(since: number): boolean {
-  return [...unscopedLocks.values()].some((takenAt) => takenAt >= since)
+  for (const lock of scope.locks ?? []) lock.revoke()
 }

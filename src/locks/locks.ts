@@ -205,7 +205,7 @@ export function createLocking(options: LockingOptions): Locking {
       lock.abandon(new Error('the run that took the lock has ended'))
       releaseInBackground(lock)
     }
-    held.set(lock, registerLock({ revoke }, clock.now()))
+    held.set(lock, registerLock({ revoke }))
   }
 
   function releaseInBackground(request: { readonly name: string; readonly holder: string }): void {

@@ -25,7 +25,6 @@ import type { RunningWorker } from './worker.ts'
 import type { WorkerContext } from './worker-context.ts'
 import { ineffectiveOptions } from './option-warnings.ts'
 import type { BatchHandler } from './batch/batch-handler.ts'
-import { createCallers } from './control/callers.ts'
 
 /**
  * Claims and runs jobs of the kinds that it has handlers for. Create one with `mill.worker()`.
@@ -161,7 +160,6 @@ export function createWorker(parts: WorkerParts): Worker {
 class JobWorker implements Worker<string> {
   readonly id: string
   readonly #parts: WorkerParts
-  readonly #callers = createCallers()
   readonly #warned = new Set<string>()
   readonly #stopCalled = new AbortController()
   #options: CheckedWorkerOptions
@@ -242,10 +240,10 @@ class JobWorker implements Worker<string> {
       runDetached(control.setConcurrency, after.concurrency)
   }
 
-  async pause(): Promise<void> {
+  pause(): Promise<void> {
     this.#setPaused(true)
-    // The caller is found only along promises that have a single listener, so no other may be added.
-    await this.#runningWorker?.control.untilDrained(this.#callers.current)
+    // Not awaited here: the promise has to see who awaits it.
+    return this.#runningWorker?.control.untilDrained() ?? Promise.resolve()
   }
 
   resume(): void {
@@ -341,7 +339,7 @@ class JobWorker implements Worker<string> {
       )
     }
     const composed = withMiddleware(handled, this.#options.middleware)
-    this.#kinds = withHandler(this.#kinds, this.#callers.mark(composed))
+    this.#kinds = withHandler(this.#kinds, composed)
   }
 }
 

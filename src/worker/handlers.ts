@@ -127,7 +127,6 @@ export interface HandledKind {
   readonly abort?: AbortMode | undefined
   /** Only for `handleMany`. */
   readonly batch?: BatchSettings
-  readonly batchHandler?: AnyBatchHandler
 }
 
 /**
@@ -223,7 +222,6 @@ export function batchedKind(kind: JobKind, handler: unknown, options: BatchOptio
     ...handled,
     concurrency: null,
     batch: { ...checkBatching(options), concurrency: handled.concurrency },
-    batchHandler: handler,
   }
 }
 

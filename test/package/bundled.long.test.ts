@@ -61,6 +61,20 @@ test.each<readonly [what: string, ...options: string[]]>([
   },
 )
 
+test('a transaction in a minified bundle can await the pause of its worker', async () => {
+  await using database = await freshDatabase()
+  const main = `
+    const mill = await open(process.argv[2], { migrate: 'auto', logger: false })
+    const worker = mill.worker({ grace: 0 }).handle(double, (n, run) =>
+      run.transaction(async () => (await worker.pause(), n * 2)))
+    await worker.start()
+    const { id } = await mill.enqueue(double, 21)
+    console.log((await mill.jobs.wait(id, { timeout: '20s' })).state)
+    await mill.close()`
+  const bundle = bundled(main, elsewhere, ['--minify'])
+  expect(run('node', [bundle, database.url], { cwd: elsewhere })).toBe('completed\n')
+})
+
 test('postgres.js is in the bundle of an application that uses it', async () => {
   await using database = await freshDatabase()
   const main = `

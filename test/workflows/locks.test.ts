@@ -4,7 +4,7 @@ import type { Lock, Run } from 'millrace'
 import { gate } from '../support/gate.ts'
 import { manualSetup, setup } from '../support/mill.ts'
 import { until } from '../support/until.ts'
-import { startFlow, endOf, fail, flow, outcomesOf, untilSuspended } from './flows.ts'
+import { startFlow, endOf, fail, flow, untilSuspended } from './flows.ts'
 
 test.each<[string, (run: Run) => unknown]>([
   ['a wait', (run) => run.sleep('a day', '1d')],
@@ -29,25 +29,20 @@ test.each<[string, (run: Run) => unknown]>([
   expect(await t.mill.tryLock('other', { ttl: '1h' })).toBeNull()
 })
 
-test(
-  'a kind that had no steps so far waits in its slot while it may hold a lock',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await manualSetup()
-    const mixed = defineJob('mixed')
-    const worker = t.mill.worker().handle(mixed, async (_input, run) => {
-      if (run.number === 1) return run.pause({ for: 1 })
-      await using _lock = await t.mill.lock('own', { ttl: '1h' })
-      return [await run.sleep('a moment', '2s')]
-    })
-    await worker.start()
-    const { id } = await t.mill.enqueue(mixed)
-    await endOf(t, id)
+test('a kind that had no steps so far is suspended, and its lock is released', async () => {
+  await using t = await setup()
+  const mixed = defineJob('mixed')
+  const worker = t.mill.worker({ grace: 0 }).handle(mixed, async (_input, run) => {
+    if (run.number === 1) return run.pause({ for: 1 })
+    await using _lock = await t.mill.lock('own', { ttl: '1h' })
+    return [await run.sleep('a day', '1d')]
+  })
+  await worker.start()
+  const { id } = await t.mill.enqueue(mixed)
+  await untilSuspended(t.sql, id, 2)
 
-    expect(await outcomesOf(t.sql, id)).toEqual(['paused 0', 'completed 0'])
-    expect(await t.mill.tryLock('own', { ttl: '1h' })).not.toBeNull()
-  },
-)
+  expect(await until(() => t.mill.tryLock('own', { ttl: '1h' }))).toMatchObject({ name: 'own' })
+})
 
 test('work that a step has left behind keeps the locks that it takes later', async () => {
   await using t = await setup()

@@ -1,4 +1,6 @@
 import { runDetached } from '../../core/async/run-detached.ts'
+import { createRunScope, inScope } from '../../core/run-scope.ts'
+import type { RunScope } from '../../core/run-scope.ts'
 import { afterRealTime } from '../../core/time/clock.ts'
 import { InvalidOptionError, ShutdownError } from '../../errors.ts'
 import { pausedValue } from '../run/run.ts'
@@ -16,6 +18,7 @@ export interface BatchCall {
 }
 
 interface StartedRun {
+  readonly scope: RunScope
   readonly abortReason: Error | undefined
 }
 
@@ -25,6 +28,7 @@ interface Entry {
 }
 
 interface Arrival extends Entry {
+  readonly scope: RunScope
   readonly resolve: (outcome: unknown) => void
   readonly reject: (error: unknown) => void
 }
@@ -55,8 +59,9 @@ export function createBatchCall(runs: readonly StartedRun[]): BatchCall {
     })
     arrived.clear()
     isCalling = true
+    const scope = createRunScope(arrivals.map((each) => each.scope))
     // The call must not inherit the async context of the job that arrived last.
-    void runDetached(callHandler, arrivals).then(callForStragglers)
+    void runDetached(() => inScope(scope, () => callHandler(arrivals))).then(callForStragglers)
   }
 
   function callForStragglers(): void {
@@ -70,7 +75,7 @@ export function createBatchCall(runs: readonly StartedRun[]): BatchCall {
     join: (run, entry) =>
       new Promise((resolve, reject) => {
         expected.delete(run)
-        arrived.set(run, { ...entry, resolve, reject })
+        arrived.set(run, { ...entry, scope: run.scope, resolve, reject })
         callWhenComplete()
       }),
     leave(run) {

@@ -1,11 +1,12 @@
+import { currentRuns } from '../../core/run-scope.ts'
+import type { RunScope } from '../../core/run-scope.ts'
 import type { ActiveRun } from '../run/active-run.ts'
-import type { Caller } from './callers.ts'
 import { pollDelay } from './real-time.ts'
 
 /** The calls of `pause()` that wait for runs to end. */
 export interface PauseWaiters {
-  /** Resolves when no run is left. If a run awaits it: when all that are left do so. */
-  wait(currentCaller: () => Caller | undefined): Promise<void>
+  /** Resolves when no run is left. For a run that awaits it: when all that are left do so. */
+  wait(): Promise<void>
   /** Ends all waits. */
   release(): void
 }
@@ -17,48 +18,71 @@ export interface PauseWaitersOptions {
 }
 
 interface Waiter {
-  caller?: Caller | undefined
-  isReleased: boolean
+  /** They may have ended, or belong to another worker. */
+  readonly runs: readonly RunScope[]
+  readonly resolve: () => void
 }
 
 export function createPauseWaiters({ active, isWritten }: PauseWaitersOptions): PauseWaiters {
   const waiters = new Set<Waiter>()
+  let isPolling = false
 
-  function check(waiter: Waiter): void {
-    const runs = active()
-    if (runs.length === 0) waiter.isReleased ||= isWritten()
-    else if (waiter.caller !== undefined && areAllCallers(runs, waiters) && isWritten()) {
-      // Together, or each would wait for the end of those that were released before it.
-      for (const each of waiters) each.isReleased ||= each.caller !== undefined
+  function release(released: Iterable<Waiter> = waiters): void {
+    for (const waiter of released) {
+      waiters.delete(waiter)
+      waiter.resolve()
     }
   }
 
+  function check(): void {
+    // One caller stands for all runs of its batch.
+    const calls = new Map(active().map((run) => [run.scope, run.batchCall ?? run]))
+    if (calls.size === 0) return release()
+    const callsOf = ({ runs }: Waiter): object[] => runs.flatMap((run) => calls.get(run) ?? [])
+    const inRuns = [...waiters].filter((waiter) => callsOf(waiter).length > 0)
+    // Together, or each would wait for the end of those that were released before it.
+    if (new Set(inRuns.flatMap(callsOf)).size === new Set(calls.values()).size) release(inRuns)
+  }
+
+  async function poll(): Promise<void> {
+    isPolling = true
+    for (let checks = 0; waiters.size > 0; checks += 1) {
+      await pollDelay(checks)
+      if (isWritten()) check()
+    }
+    isPolling = false
+  }
+
   return {
-    async wait(currentCaller) {
-      const waiter: Waiter = { isReleased: false }
-      waiters.add(waiter)
-      for (let checks = 0; !waiter.isReleased; checks += 1) {
-        await pollDelay(checks)
-        // Each time, because a handler may await the promise only later.
-        waiter.caller ??= currentCaller()
-        if (!waiter.isReleased) check(waiter)
+    wait() {
+      let call!: Waiter
+      const paused = new PausePromise((resolve) => waiters.add((call = { runs: [], resolve })))
+      paused.onAwaited = (resolve) => {
+        if (waiters.has(call)) waiters.add({ runs: currentRuns(), resolve })
+        else resolve()
       }
-      waiters.delete(waiter)
+      if (!isPolling) void poll()
+      return paused
     },
-    release() {
-      for (const waiter of waiters) waiter.isReleased = true
-    },
+    release: () => release(),
   }
 }
 
-/** Whether there is a waiting caller for each run. One caller stands for all runs of its batch. */
-function areAllCallers(runs: readonly ActiveRun[], waiters: Iterable<Waiter>): boolean {
-  const left = [...new Map(runs.map((run) => [run.batchCall ?? run, run.kind])).values()]
-  let ofAnyKind = 0
-  for (const { caller, isReleased } of waiters) {
-    if (caller === undefined || isReleased) continue
-    if (caller.kind === undefined) ofAnyKind += 1
-    else if (left.includes(caller.kind)) left.splice(left.indexOf(caller.kind), 1)
+/** Resolves separately for each `await`, because the code that awaits a pause may not be the code that requested it. */
+class PausePromise extends Promise<void> {
+  static override readonly [Symbol.species] = Promise
+  onAwaited!: (resolve: () => void) => void
+
+  // oxlint-disable-next-line unicorn/no-thenable -- it is a promise
+  override then<A = void, B = never>(
+    onFulfilled?: ((value: void) => A | PromiseLike<A>) | null,
+    onRejected?: ((reason: unknown) => B | PromiseLike<B>) | null,
+  ): Promise<A | B> {
+    return new Promise<void>(this.onAwaited).then(onFulfilled, onRejected)
   }
-  return left.length <= ofAnyKind
+
+  /** It never rejects, and `void worker.pause().catch(log)` does not wait. */
+  override catch(): Promise<void> {
+    return this
+  }
 }

@@ -8,7 +8,6 @@ import type { Workflows } from '../maintenance/workflows.ts'
 import type { WorkerSetup } from '../options.ts'
 import type { Runs } from '../run/runs-types.ts'
 import type { WorkerContext } from '../worker-context.ts'
-import type { Caller } from './callers.ts'
 import { createPauseWaiters } from './pause-waiters.ts'
 import { untilIdle } from './until-idle.ts'
 import { createWorkFinder } from './work-finder.ts'
@@ -19,7 +18,7 @@ export interface WorkerControl {
   setQueues(queues: Pick<WorkerSetup, 'queues' | 'served' | 'queueCaps'>): void
   setPaused(isPaused: boolean): void
   /** For a paused worker: see `PauseWaiters`. */
-  untilDrained(currentCaller: () => Caller | undefined): Promise<void>
+  untilDrained(): Promise<void>
   untilIdle(signal: AbortSignal): Promise<void>
 }
 

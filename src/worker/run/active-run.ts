@@ -1,3 +1,5 @@
+import { createRunScope } from '../../core/run-scope.ts'
+import type { RunScope } from '../../core/run-scope.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import type { NewJob } from '../../jobs/enqueue/new-job.ts'
 import { decodePolicy, stricter } from '../../jobs/define/policy.ts'
@@ -32,6 +34,7 @@ export interface JobAtWork {
 export interface ActiveRun extends WaitingRun, EndedRun {
   readonly row: ClaimedRow
   readonly policy: Policy
+  readonly scope: RunScope
   leaseEndsAt: number
   /** When its handler was called. */
   startedAt: number
@@ -77,6 +80,7 @@ export interface ExecuteContext {
 export abstract class RunData implements ActiveRun {
   readonly row: ClaimedRow
   readonly policy: Policy
+  readonly scope: RunScope = createRunScope()
   remarks: Remarks = NO_REMARKS
   leaseEndsAt: number
   renewAt: number

@@ -1,3 +1,4 @@
+import { createRunScope, inScope } from '../../core/run-scope.ts'
 import { afterRealTime } from '../../core/time/clock.ts'
 import type { RunInternals } from './run-internals.ts'
 
@@ -23,6 +24,9 @@ export function callDeferred(run: RunInternals, deferred: (() => unknown)[]): Pr
       warn(`it has not returned after ${timeoutMs} ms, so the run ends without it`)
       resolve()
     })
-    void callAll().then(cancel).then(resolve)
+    // A scope of its own, because cleanup may take locks however the handler has ended.
+    void inScope(createRunScope([run.scope]), callAll)
+      .then(cancel)
+      .then(resolve)
   })
 }

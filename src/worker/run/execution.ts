@@ -30,7 +30,6 @@ import { callDeferred } from './deferred.ts'
 import { createRunState } from './run-state.ts'
 import type { RunState } from './run-state.ts'
 import { inputOf, isThenable } from './run-values.ts'
-import { closeRun } from './run-workflow.ts'
 
 export function createRun(
   row: ClaimedRow,
@@ -279,8 +278,7 @@ class Execution extends RunData implements RunInternals {
     // No transaction is open any more, or it was left behind.
     void this.#settlement?.end(runEndedError)
     const state = this.#state
-    if (state !== undefined && (state.scope ?? state.workflow) !== undefined)
-      closeRun(this, state, end)
+    void state?.workflow?.close(runEndedError)
     // Free the memory: the run now waits to be recorded, with thousands of others.
     this.#state = undefined
     if (end.type === 'update') {

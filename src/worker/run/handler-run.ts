@@ -22,7 +22,7 @@ import type { RunInternals } from './run-internals.ts'
 import { neverSettled, markAsHandled } from './run-values.ts'
 import { callWorkflow, isAbandoned, assertEnqueueOutsideSteps } from './run-workflow.ts'
 import type { MethodCall } from './run-workflow.ts'
-import { inScope, scopeFor, createRunScope } from '../../core/run-scope.ts'
+import { inScope } from '../../core/run-scope.ts'
 import { queueOf, groupOf } from '../../core/stored-queue.ts'
 import { createBatchCall } from '../batch/batch-call.ts'
 import { JOIN_BATCH } from '../batch/batch-handler.ts'
@@ -39,11 +39,7 @@ const MAX_PROGRESS_BYTES = 1_024
 export function callHandler(internals: RunInternals, state: RunState, input: unknown): unknown {
   const { handled } = internals
   const run = new HandlerRun(internals, state)
-  // Without a scope a workflow may wait in its slot, which under a limit could keep its children from starting.
-  if (handled.batch === undefined)
-    state.scope = internals.isLimited ? createRunScope() : scopeFor(handled.kind)
-  if (state.scope === undefined) return handled.handler(input, run)
-  return inScope(state.scope, handled.handler.bind(handled, input, run))
+  return inScope(internals.scope, handled.handler.bind(handled, input, run))
 }
 
 /**

@@ -1,3 +1,4 @@
+import type { RunScope } from '../../core/run-scope.ts'
 import type { NewJob } from '../../jobs/enqueue/new-job.ts'
 import type { JournalEntry, Progress } from '../../jobs/job.ts'
 import type { ClaimedRow } from '../claim/claim-statements.ts'
@@ -49,7 +50,7 @@ export interface RunServices extends WorkflowServices {
 export interface RunInternals extends JobRun {
   readonly isDecided: boolean
   readonly row: ClaimedRow
-  readonly isLimited: boolean
+  readonly scope: RunScope
   readonly abortReason: Error | undefined
   readonly batchCall: BatchCall | undefined
   remarks: Remarks

@@ -3,7 +3,6 @@ import { initialCarry } from '../../jobs/define/definition.ts'
 import type { Definition } from '../../jobs/define/definition.ts'
 import { asFinal } from '../final-errors.ts'
 import type { DueTime } from '../settle/outcome.ts'
-import type { RunScope } from '../../core/run-scope.ts'
 import type { Abandonment } from '../steps/workflow-host.ts'
 import type { Workflow } from '../steps/workflow.ts'
 import type { FollowUp, FollowUps } from '../follow-ups/follow-ups.ts'
@@ -28,8 +27,6 @@ export class RunState {
   deferred: (() => unknown)[] | undefined
   /** How many lines `run.log` has got. */
   declare logLines: number | undefined
-  /** The scope that the handler runs in, if it needs one. */
-  scope: RunScope | undefined
   /** Notifies middleware that the handler will not end. */
   onAbandoned: ((reason: Abandonment) => void) | undefined
   /** Created by the first `run.enqueue`. */

@@ -1,11 +1,11 @@
-import { closeScope, LOCK_SECTION, sectionOf } from '../../core/run-scope.ts'
+import { LOCK_SECTION, sectionOf } from '../../core/run-scope.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { afterPause } from '../settle/outcome.ts'
 import { CONFIRM_DELAY_MS } from '../steps/late-handlers.ts'
 import type { Abandonment, WorkflowHost } from '../steps/workflow-host.ts'
 import { Workflow } from '../steps/workflow.ts'
 import type { StepCall } from '../steps/workflow.ts'
-import { assertUnsettled, runEndedError } from '../transaction/self-settlement.ts'
+import { assertUnsettled } from '../transaction/self-settlement.ts'
 import { asFinal, enqueueError } from '../final-errors.ts'
 import { ended, endOfFailure } from './handler-end.ts'
 import type { HandlerEnd, RunInternals } from './run-internals.ts'
@@ -48,7 +48,7 @@ export function callWorkflow(
     assertUnsettled(run.settlement, method)
     if (run.settlement.phase === 'open')
       throw new InvalidOptionError(method, 'a call', IN_TRANSACTION)
-    state.workflow ??= new Workflow(createHost(run, state), state.scope)
+    state.workflow ??= new Workflow(createHost(run, state), run.scope)
     run.asWorkflow = state.workflow.recorder
     return state.workflow.replayOrRun(prepare(state.workflow))
   } catch (error) {
@@ -62,23 +62,13 @@ export function callWorkflow(
 const IN_TRANSACTION =
   'a workflow method cannot be used inside run.transaction(). Give the transaction a name, and move the call after it.'
 
-/** To be called when a run is decided that has a scope, or is a workflow. */
-export function closeRun(run: RunInternals, state: RunState, end: HandlerEnd): void {
-  void state.workflow?.close(runEndedError)
-  const outcome = end.type === 'update' ? end.update.outcome : end.type
-  closeScope(run.handled.kind, RETURN_OUTCOMES.has(outcome))
-}
-
-const RETURN_OUTCOMES: ReadonlySet<string> = new Set(['completed', 'paused', 'settled'])
-
 function createHost(run: RunInternals, state: RunState): WorkflowHost {
-  const { id, handled, policy, startedAt, stop, services, row } = run
+  const { id, handled, policy, stop, services, row } = run
   return {
     id,
     run: run.run,
     handled,
     policy,
-    startedAt,
     stop,
     services,
     leaseMs: row.lease_ms,

@@ -34,7 +34,6 @@ export interface WorkflowHost extends StepOwner {
   /** When the run times out. */
   readonly deadline: number | null
   readonly leaseMs: number
-  readonly startedAt: number
   /** The stored options of the job. */
   readonly options: string | null
   readonly stop: LazyAbortController

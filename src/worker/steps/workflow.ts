@@ -1,11 +1,5 @@
 import { afterRealTime, machineTime } from '../../core/time/clock.ts'
-import {
-  abandonScope,
-  createRunScope,
-  hasUnscopedLock,
-  markAsWorkflow,
-  sectionOf,
-} from '../../core/run-scope.ts'
+import { abandonScope, sectionOf } from '../../core/run-scope.ts'
 import type { RunScope } from '../../core/run-scope.ts'
 import { InvalidOptionError, RunTimeoutError, ShutdownError } from '../../errors.ts'
 import { asFinal } from '../final-errors.ts'
@@ -26,8 +20,6 @@ export interface StepCall extends StepRequest {
   readonly work: (step: Step, row: StepRow, isNew: boolean) => Promise<void>
 }
 
-const LOCK_CHECK_INTERVAL_MS = 1_000
-
 // Otherwise workers that live for less than a minute would run each suspended job again at every start.
 const MAX_EMPTY_RUNS = 3
 
@@ -47,7 +39,6 @@ export class Workflow {
   /** Steps that are in a transaction. Each has locked the lease. */
   readonly transactions: Set<Promise<unknown>> = new Set()
   readonly misuse: MisuseDetector
-  readonly #isScoped: boolean
   readonly #suspendDelayMs: number
   #suspendedAt: number | undefined
   #handler: 'running' | 'ended' | 'abandoned' = 'running'
@@ -55,12 +46,9 @@ export class Workflow {
   #loading: Promise<void> | undefined
   #cancelSuspension: (() => void) | undefined
 
-  /** `scope`: the one that the handler runs in, if any. */
-  constructor(host: WorkflowHost, scope: RunScope | undefined) {
-    markAsWorkflow(host.handled.kind)
+  constructor(host: WorkflowHost, scope: RunScope) {
     this.host = host
-    this.scope = scope ?? createRunScope()
-    this.#isScoped = scope !== undefined
+    this.scope = scope
     this.#suspendDelayMs = host.services.lateHandlers.suspendDelayFor(host.id)
     this.recorder = new Recorder(host, {
       onCaughtUp: () => this.#caughtUp(),
@@ -238,11 +226,7 @@ export class Workflow {
     const forWaits = waits.suspension()
     if (forWaits === undefined && !backoffs.isAwaited) return
     const suspension = backoffs.abandonment(waits.nextEnd()) ?? forWaits
-    if (suspension === undefined) return
-    // The lock may be this handler's, and only the handler could release it. So the run waits in its slot.
-    if (suspension.type === 'suspended' && !this.#isScoped && hasUnscopedLock(this.host.startedAt))
-      this.#suspendAfter(LOCK_CHECK_INTERVAL_MS)
-    else this.#abandon(suspension)
+    if (suspension !== undefined) this.#abandon(suspension)
   }
 
   #abandon(abandonment: Abandonment): void {

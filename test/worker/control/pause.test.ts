@@ -113,6 +113,15 @@ const places: Readonly<Record<string, Place>> = {
     await paused
   }),
   'a handler, in a race': inHandler((call) => Promise.race([call(), new Promise(() => undefined)])),
+  'a timing wrapper': inHandler((call) => {
+    const result = call()
+    void result.finally(() => undefined)
+    return result
+  }),
+  'a callback': inHandler(
+    (call) => new Promise((resolve) => setImmediate(() => void call().then(() => resolve(null)))),
+  ),
+  'a deferred function': inHandler(async (call, run) => run.defer(call)),
   'a handler with middleware': (worker, call) =>
     worker.handle(task, call, { middleware: [passOn, passOn] }),
   middleware: (worker, call) =>
@@ -165,6 +174,51 @@ test('two runs that both await pause continue together', async () => {
   await until(() => before.now === 2)
   before.open()
   await until(() => after.now === 2)
+})
+
+test('a run that calls pause without awaiting it is waited for, by runs and outside code that share its promise', async () => {
+  await using t = await manualSetup()
+  using before = gate()
+  using caller = gate()
+  let paused = Promise.resolve()
+  let hasContinued = false
+  const worker = t.mill.worker()
+  worker.handle(task, async () => {
+    await before.enter('')
+    await paused
+    hasContinued = true
+  })
+  worker.handle(slow, async () => {
+    await until(() => before.now === 1)
+    paused = worker.pause().catch(() => undefined)
+    before.open()
+    await caller.enter('')
+  })
+  await Promise.all([t.mill.enqueue(task, 1), t.mill.enqueue(slow)])
+  await worker.start()
+  await until(async () => (await t.mill.workers.list())[0]?.isPaused)
+  expect([await isPending(paused), hasContinued]).toEqual([true, false])
+  caller.open()
+  await paused
+  expect(await countRows(t.sql, t.schema)).toMatchObject({ leases: 0, finished: 2 })
+})
+
+test('a timer that outlives its run waits for all runs', async () => {
+  await using t = await manualSetup()
+  using timer = gate()
+  using runs = gate()
+  let paused = Promise.resolve()
+  const worker: Worker<string> = t.mill.worker().handle(task, async (n) => {
+    if (n === 1) paused = timer.enter('').then(() => worker.pause())
+    else await worker.pause().then(() => runs.enter(''))
+  })
+  await t.mill.enqueueMany(task, [1, 2])
+  await worker.start()
+  timer.open()
+  await until(() => runs.now === 1)
+  expect(await isPending(paused)).toBe(true)
+  runs.open()
+  await paused
 })
 
 test('a handler of another worker waits for all runs', async () => {
