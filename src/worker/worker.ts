@@ -98,7 +98,6 @@ export function startWorker(
   const settler = createSettler({
     ...shared,
     settler: batchSettler,
-    wakeup,
     writeJobs: context.writeJobs,
     onSettled: successors.settled,
     warn: warn.of,
@@ -217,7 +216,7 @@ export function startWorker(
     limits: limits.queues,
     isPaused: limits.isPaused,
     lostClaims,
-    isBehind: settler.isBehind,
+    isBehind: runs.isBehind,
     dispatch: runs.dispatch,
     onPolled: maintenance.onPolled,
     warn: warn.of,

@@ -37,6 +37,8 @@ export interface Slots {
   readonly busy: number
   /** How many more jobs could start at once. */
   readonly idle: number
+  /** The concurrency plus the jobs that may be prefetched, as of the last call of `free`. */
+  readonly capacity: number
   readonly caps: Caps
   resize(concurrency: number): void
 }
@@ -105,6 +107,9 @@ export function createSlots(options: SlotOptions): Slots {
     },
     resize(to) {
       concurrency = to
+    },
+    get capacity() {
+      return concurrency + maxWaiting
     },
     get busy() {
       return Math.min(taken, concurrency)

@@ -42,6 +42,8 @@ export interface Runs {
   changeQueues(undispatched: readonly StoredQueue[]): void
   /** Starts the batches that wait for more jobs. */
   startBatches(): void
+  /** Whether so many outcomes wait to be written that the worker must claim no more. */
+  isBehind(): boolean
   readonly startedCount: number
   /** Whether all runs that have ended are recorded, and no job is being put back. */
   readonly isWritten: boolean

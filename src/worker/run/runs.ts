@@ -8,6 +8,7 @@ import type { ActiveRun, ExecuteContext } from './active-run.ts'
 import type { HandlerEnd } from './run-internals.ts'
 import { createCappedRuns } from './capped-runs.ts'
 import { hasTimeLeft } from './waiting-runs.ts'
+import { createBackpressure } from '../settle/backpressure.ts'
 import { createUnrecordedRuns } from '../settle/unrecorded-runs.ts'
 import { createRunSet } from './run-set.ts'
 import { createRunStarter } from './run-starter.ts'
@@ -36,6 +37,7 @@ export function createRuns(options: RunsOptions): Runs {
     onWriteError,
   }
   const unrecordedRuns = createUnrecordedRuns(worker, executor)
+  const backpressure = createBackpressure({ kinds, slots, wakeup })
   const active = createRunSet()
   const starter = createRunStarter(executor.origin, options.tracing)
   const stalls = createStallMonitor({ clock, active, onStall: options.stallReports.report })
@@ -229,6 +231,7 @@ export function createRuns(options: RunsOptions): Runs {
     stalls.ended(run, endedAt)
     starter.ended(run, end)
     slots.release(run.kind, run.queue)
+    backpressure.add(run.kind)
     if (run.batchCall !== undefined) batchesByKind.get(run.kind)?.ended(run)
     startWaiting()
     wakeup.slotFreed()
@@ -245,9 +248,7 @@ export function createRuns(options: RunsOptions): Runs {
     tracked.remove(run)
     if (isApplied) options.onRecorded(run)
     else reportLost(run)
-    limits.sharing.onLeaseEnded(run.queue)
-    settler.written()
-    written()
+    onLeaseEnded(run.row)
   }
 
   function reportLost(run: ActiveRun): void {
@@ -260,10 +261,14 @@ export function createRuns(options: RunsOptions): Runs {
 
   function handBack(row: ClaimedRow): void {
     unwritten += 1
-    void settler.handBack(row).then(() => {
-      limits.sharing.onLeaseEnded(row.queue)
-      written()
-    })
+    backpressure.add(row.kind)
+    void settler.handBack(row).then(() => onLeaseEnded(row))
+  }
+
+  function onLeaseEnded(row: ClaimedRow): void {
+    limits.sharing.onLeaseEnded(row.queue)
+    backpressure.remove(row.kind)
+    written()
   }
 
   function written(): void {
@@ -293,6 +298,7 @@ export function createRuns(options: RunsOptions): Runs {
       waiting = createWaiting()
     },
     startBatches: () => batches.forEach((each) => each.startForming()),
+    isBehind: backpressure.isBehind,
     get startedCount() {
       return startedCount
     },

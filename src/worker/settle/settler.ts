@@ -4,7 +4,6 @@ import type { BatchEntry } from '../../database/connections/batcher.ts'
 import { createLanePool } from '../../database/connections/lane-pool.ts'
 import { isKeyed } from '../../jobs/dedup/keyed-job.ts'
 import type { ClaimedRow } from '../claim/claim-statements.ts'
-import type { Wakeup } from '../claim/wakeup.ts'
 import { afterUnstarted } from './outcome.ts'
 import { settleKeyed } from './keyed-settlement.ts'
 import type { KeyedSettlementOptions } from './keyed-settlement.ts'
@@ -31,10 +30,6 @@ export interface Settler {
   onWriteError(run: EndedRun, error: unknown): void
   /** Puts back a claimed job that will not run here. That is not a failure. */
   handBack(row: ClaimedRow): Promise<void>
-  /** Whether so many ended runs wait to be recorded that the worker should claim no more. */
-  isBehind(): boolean
-  /** To be called when a run is recorded: wakes the claim loop if the worker is no longer behind. */
-  written(): void
 }
 
 /** A run whose handler has ended. It is its own settlement, and receives the result itself. */
@@ -48,14 +43,11 @@ export interface EndedRun extends Settlement, BatchEntry<Settlement, boolean> {
 export interface SettlerOptions extends Omit<KeyedSettlementOptions, 'lanes'> {
   readonly executor: Executor
   readonly settler: BatchSettler
-  readonly wakeup: Pick<Wakeup, 'wake'>
   readonly warn: (message: string) => (error: unknown) => void
 }
 
 // A run that enqueues more jobs than this would delay the others in its batch.
 const MAX_BATCHED_FOLLOW_UPS = 500
-// With this many ended runs waiting to be recorded, more would only take memory.
-const MAX_UNSETTLED_RUNS = 2_000
 const FIRST_RETRY_MS = 250
 const MAX_RETRY_MS = 10_000
 
@@ -65,7 +57,7 @@ interface RejectedOutcome extends Pick<EndedRun, 'update' | 'followUps'> {
 }
 
 export function createSettler(options: SettlerOptions): Settler {
-  const { worker, settler, wakeup, warn, signal } = options
+  const { worker, settler, warn, signal } = options
   const { clock } = options.executor
   const keyed = { ...options, lanes: createLanePool(options.executor, 'settle keyed') }
   const warnNotSettled = warn('a run could not be settled; its job comes back when the lease ends')
@@ -75,26 +67,13 @@ export function createSettler(options: SettlerOptions): Settler {
   const warnNotHandedBack = warn('a claimed job could not be handed back')
 
   const rejectedOutcomes = new WeakMap<EndedRun, RejectedOutcome>()
-  // How many settlements are being written outside of the batches, or wait for a retry.
-  let unbatched = 0
-  let wasBehind = false
-
-  function isBehind(): boolean {
-    wasBehind = settler.size + unbatched >= MAX_UNSETTLED_RUNS
-    return wasBehind
-  }
 
   function write(run: EndedRun): void {
     if (!needsOwnTransaction(run)) {
       settler.put(run)
       return
     }
-    unbatched += 1
-    // `resolve` reads `unbatched`, so it must be right by then.
-    const written = settleKeyed(run, keyed).finally(() => {
-      unbatched -= 1
-    })
-    written.then(
+    settleKeyed(run, keyed).then(
       (isApplied) => run.resolve(isApplied),
       (error: unknown) => run.reject(error),
     )
@@ -120,9 +99,7 @@ export function createSettler(options: SettlerOptions): Settler {
   async function retryLater(run: EndedRun, original: RejectedOutcome): Promise<void> {
     run.update = original.update
     run.followUps = original.followUps
-    unbatched += 1
     await wait(clock, original.retryMs, signal)
-    unbatched -= 1
     original.retryMs = Math.min(MAX_RETRY_MS, original.retryMs * 2)
     write(run)
   }
@@ -139,15 +116,7 @@ export function createSettler(options: SettlerOptions): Settler {
     return settled.then(() => undefined, warnNotHandedBack)
   }
 
-  return {
-    write,
-    onWriteError,
-    handBack,
-    isBehind,
-    written() {
-      if (wasBehind && !isBehind()) wakeup.wake()
-    },
-  }
+  return { write, onWriteError, handBack }
 }
 
 /**
