@@ -236,6 +236,7 @@ export class Client implements Mill {
       executor,
       queueSettings: this.#parts.queueSettings,
       hintUntil: this.#hintUntil,
+      clockJumps: this.#parts.clockJumps,
       tracing: this.#producers.forRuns.tracing,
     })
     const handles = await this.#manualClaims.claim(options)

@@ -25,7 +25,7 @@ export interface ClaimOptions<Kinds extends readonly JobKind[]> {
   lease?: Duration | undefined
   /**
    * If `true`, all methods of the handle return `false` once the lease has expired. Default:
-   * `false`, so you can still complete or retry the job until another worker takes it.
+   * `false`, so you can still complete or retry the job until a worker or a later claim recovers it.
    */
   strict?: boolean | undefined
 }

@@ -2,7 +2,6 @@ import { runDetached } from '../../core/async/run-detached.ts'
 import { rejectClosed } from '../../core/async/closed.ts'
 import { wait } from '../../core/async/wait.ts'
 import { secureRandom } from '../../core/id.ts'
-import type { Executor } from '../../database/connections/executor.ts'
 import { withRetries } from '../../database/connections/with-retries.ts'
 import type { QueueSettings } from '../../queues/queue-settings.ts'
 import { latestDueTime } from '../claim/latest-due-time.ts'
@@ -14,8 +13,9 @@ import { createOnDemandClaimer, spaceOf } from '../claim/on-demand-claimer.ts'
 import type { OnDemandClaimer } from '../claim/on-demand-claimer.ts'
 import { createLostClaims } from '../maintenance/lost-claims.ts'
 import { emitStarted } from '../settle/run-events.ts'
-import type { Warnings } from '../warnings.ts'
 import type { CheckedClaim } from './claim-options.ts'
+import { createHandleMaintenance } from './handle-maintenance.ts'
+import type { HandleMaintenanceOptions } from './handle-maintenance.ts'
 import { createHandleSender } from './handle-sender.ts'
 
 /**
@@ -32,14 +32,10 @@ export interface HandleClaimer {
   close(): Promise<void>
 }
 
-export interface HandleClaimerOptions {
-  readonly worker: string
-  readonly executor: Executor
+export interface HandleClaimerOptions extends Omit<HandleMaintenanceOptions, 'lostClaims'> {
   readonly queueSettings: QueueSettings
-  readonly hintUntil: () => string
   /** Aborts when the client is closed. */
   readonly signal: AbortSignal
-  readonly warn: Warnings['of']
 }
 
 /** How long to retry a statement while the database is unreachable. */
@@ -71,6 +67,7 @@ export function createHandleClaimer(options: HandleClaimerOptions): HandleClaime
     hintUntil,
     events: executor.events,
   })
+  const maintenance = createHandleMaintenance({ ...options, lostClaims })
   /** For each combination of kinds, queues and lease, so that its queues and groups take turns from call to call. */
   const claimers = new Map<string, OnDemandClaimer>()
   let lastClaim: Promise<unknown> = Promise.resolve()
@@ -106,6 +103,7 @@ export function createHandleClaimer(options: HandleClaimerOptions): HandleClaime
     const claimer = claimerFor(checked)
     // Connecting may set the clock, so read the time after it.
     await executor.lane('claim').ready()
+    await maintenance.catchUp()
     const now = clock.now()
     const dueBefore = latestDueTime(now, executor.aheadMs())
     try {

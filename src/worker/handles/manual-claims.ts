@@ -48,6 +48,7 @@ export interface ManualClaimsOptions {
   readonly executor: Executor
   readonly queueSettings: QueueSettings
   readonly hintUntil: () => string
+  readonly clockJumps: () => number
   readonly tracing?: JobTracing | undefined
 }
 
@@ -58,6 +59,7 @@ export function createManualClaims(options: ManualClaimsOptions): ManualClaims {
   const { clock } = executor
   const closing = new AbortController()
   const unsettled = new Set<Handle<JobKind>>()
+  const settling = new Set<string>()
   const claims = createPendingWork()
   const warn = createWarnings({ worker, origin: executor.origin, clock })
   const unreadableJobs = createUnreadableJobs({ lane: executor.lane('read'), warn: warn.of })
@@ -88,7 +90,12 @@ export function createManualClaims(options: ManualClaimsOptions): ManualClaims {
     onFailure: warn.of('handles could not be settled yet'),
   })
   const { signal } = closing
-  const claimer = createHandleClaimer({ ...options, signal, warn: warn.of })
+  const claimer = createHandleClaimer({
+    ...options,
+    signal,
+    isSettling: (id) => settling.has(id),
+    warn: warn.of,
+  })
 
   async function claim(checked: CheckedClaim): Promise<readonly Handle<JobKind>[]> {
     if (checked.limit <= 0) return []
@@ -143,8 +150,14 @@ export function createManualClaims(options: ManualClaimsOptions): ManualClaims {
         { row, job, definition, input, state, leaseMs },
         {
           storedValues,
-          settle: (request) =>
-            settleWithFallback(job, request, (each) => settle(row, each, checked)),
+          async settle(request) {
+            settling.add(id)
+            try {
+              return await settleWithFallback(job, request, (each) => settle(row, each, checked))
+            } finally {
+              settling.delete(id)
+            }
+          },
           extend,
           async hold(error) {
             const hold = holdOf(error, row.queue, clock.now())

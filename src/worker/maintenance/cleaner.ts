@@ -32,6 +32,8 @@ export interface Cleaner {
   idle(): Promise<void>
   /** Only expires jobs. Returns how many there were. */
   expire(): Promise<number>
+  /** The same for one batch. */
+  expireBatch(): Promise<number>
   stop(): void
 }
 
@@ -206,6 +208,7 @@ export function createCleaner(options: CleanerOptions): Cleaner {
     sweep,
     idle: () => passing,
     expire: () => runInBatches(expire),
+    expireBatch: () => expire(MAX_BATCH_SIZE),
     stop: loop.stop,
   }
 }

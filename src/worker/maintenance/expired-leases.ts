@@ -53,8 +53,10 @@ export function lossesOf(rows: readonly LostRow[]): Losses {
 
 function lossOf(rows: readonly LostRow[]): Loss {
   const seenAt = rows.reduce((last, row) => (row.is_held ? Math.max(last, row.at) : last), 0)
-  // A job that was recovered while the worker was alive was lost at another time.
-  const together = rows.filter((row) => row.is_held || row.at > seenAt)
+  const held = new Set(rows.filter((row) => row.is_held).map((row) => row.job_id))
+  // A job that was recovered while the worker was alive was lost at another time. So was one that it holds again:
+  // `seenAt` is too early if `mill.claim` chose a shorter lease than the job's.
+  const together = rows.filter((row) => row.is_held || (row.at > seenAt && !held.has(row.job_id)))
   const maxLapses = together.reduce((found, { lapses }) => Math.max(found, lapses), 0)
   const jobsWithMax = together.filter(({ lapses }) => lapses === maxLapses).length
   return { jobs: new Map(together.map((row) => [row.job_id, row])), seenAt, maxLapses, jobsWithMax }

@@ -46,7 +46,7 @@ export interface RecoveryOptions {
   /** How far the clock may be ahead, in milliseconds. */
   readonly aheadMs: () => number
   readonly lane: Lane
-  readonly tracked: TrackedRuns
+  readonly tracked: Pick<TrackedRuns, 'has' | 'wasLeft'>
   readonly lostClaims: LostClaims
   /**
    * The maximum interval, in milliseconds: shorter than the leases, so that none starts and expires

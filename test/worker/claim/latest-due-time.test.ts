@@ -52,7 +52,8 @@ test('with a clock that may be 60 ms ahead a claim waits until jobs are certainl
       enqueueLane: () => executor.lane('read'),
       isAlone: true,
     }),
-    hintUntil: String,
+    hintUntil: () => '-infinity',
+    clockJumps: () => 0,
   })
   const claimed = manualClaims.claim({ kinds: [visit], limit: 2 })
   await until(() => clock.timers > 0)
