@@ -1,5 +1,6 @@
 import { wait } from '../core/async/wait.ts'
 import { createLargeLane } from '../database/connections/large-lane.ts'
+import { readCrashes } from './batch/batch-claim.ts'
 import { createPrefetch } from './claim/prefetch.ts'
 import type { ClaimedRow } from './claim/claim-statements.ts'
 import { createJobSources } from './claim/job-sources.ts'
@@ -212,7 +213,7 @@ export function startWorker(
     prefetch,
     slots,
     wakeup,
-    batchSlots: runs.batchSlots,
+    batchesByKind: runs.batchesByKind,
     limits: limits.queues,
     isPaused: limits.isPaused,
     lostClaims,
@@ -301,7 +302,9 @@ export function startWorker(
       await Promise.all([logs.close(), pool.close()])
     },
     stopNow: () => force.abort(),
-    runClaimed(rows) {
+    async runClaimed(rows) {
+      if (runs.batchesByKind.has(rows[0]?.kind ?? ''))
+        await readCrashes(executor.lane('claim'), rows)
       for (const { kind, queue } of rows) slots.take(kind, queue)
       runs.dispatch(
         rows,

@@ -2,10 +2,17 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished, test } from 'vitest'
-import { assertEachJobInOneTable, assertRunsRecordedOnce, setup } from '../support/mill.ts'
+import {
+  assertEachJobInOneTable,
+  assertRunsRecordedOnce,
+  countRows,
+  setup,
+} from '../support/mill.ts'
+import { until } from '../support/until.ts'
 import { index, inputsOf, numbers, untilRows } from './support.ts'
 
 const PROGRAM = fileURLToPath(new URL('batch-worker.mjs', import.meta.url))
+const CRASHING_PROGRAM = fileURLToPath(new URL('crashing-worker.mjs', import.meta.url))
 
 test('the jobs of a running and of a forming batch survive a kill, and each completes once', async () => {
   await using t = await setup()
@@ -28,3 +35,29 @@ test('the jobs of a running and of a forming batch survive a kill, and each comp
   await assertEachJobInOneTable(t.sql, t.schema)
   await assertRunsRecordedOnce(t.sql, t.schema)
 })
+
+test.each([
+  [3, [7]],
+  [2, [7]],
+  [1, numbers(50)],
+])(
+  'with crashes: %i a job that kills its process ends only itself and at-most-once jobs',
+  async (crashes, dead) => {
+    await using t = await setup()
+    const retry = { crashes, backoff: { type: 'fixed', base: '10ms', jitter: 0 } } as const
+    await t.mill.enqueueMany(index, numbers(50), { lease: '2s', retry })
+    const args = [CRASHING_PROGRAM, JSON.stringify({ url: t.url, schema: t.schema })]
+    for (let crash = 0; crash <= crashes; crash += 1) {
+      const child = spawn(process.execPath, args, {
+        stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
+      })
+      onTestFinished(() => void child.kill('SIGKILL'))
+      if (crash < crashes) await once(child, 'exit')
+    }
+    await until(async () => (await countRows(t.sql, t.schema)).finished === 50, { ms: 60_000 })
+    const { rows } = await t.sql.query(
+      `select payload, run from all_jobs where state = 'dead' order by payload::text::int`,
+    )
+    expect(rows).toEqual(dead.map((payload) => ({ payload, run: crashes })))
+  },
+)

@@ -39,6 +39,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   completed_kinds: 'text → text, text',
   connection_counts: '→ integer, integer, integer, integer, integer, integer, integer',
   copy_job: 'text, text, text, text, text, text, text → text, text, boolean',
+  count_crashes: 'text → text, integer',
   count_deaths: 'text, text, text, text, text, double precision → double precision',
   count_finished: 'text, integer, text, text, text → integer, integer, text',
   count_queue_jobs:

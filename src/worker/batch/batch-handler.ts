@@ -50,9 +50,9 @@ export type BatchHandler<K extends JobKind> = (
 /** Options that control how batches are formed. */
 export interface Batching {
   /**
-   * The maximum number of jobs per call: 1 to 1 000. After each failure, a job runs in a batch of
-   * at most half the size, and its last attempt runs alone, so one bad job cannot make the others
-   * dead.
+   * The maximum number of jobs per call: 1 to 1 000. After each failure, and each crash that
+   * `retry.crashes` counts, a job runs in a batch of at most half the size. Its last attempt runs
+   * alone, so one bad job cannot make the others dead.
    */
   size: number
   /**
@@ -101,8 +101,8 @@ export function checkBatching({
 }
 
 /**
- * The maximum size of a batch with a job that has failed this often. It shrinks by half, or faster if that is needed to
- * reach 1 at the job's last attempt. Otherwise healthy jobs would die together with a bad one.
+ * The maximum size of a batch with a job that has failed, or crashed, this often. It shrinks by half, or faster if that is
+ * needed to reach 1 at the job's last attempt. Otherwise healthy jobs would die together with a bad one.
  */
 export function sizeAfter(failures: number, size: number, failureLimit: number): number {
   if (failures === 0) return size

@@ -1,7 +1,8 @@
-import { storedText } from '../../core/stored-queue.ts'
+import { queueOf, storedText } from '../../core/stored-queue.ts'
 import type { StoredQueue } from '../../core/stored-queue.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import { MAX_CLAIM_SIZE } from '../claim/claimer.ts'
+import type { ClaimedRow } from '../claim/claim-statements.ts'
 import { isLastChance } from '../claim/last-chance.ts'
 import type { ClaimSlots, Slots } from '../claim/slots.ts'
 import type { ActiveRun } from '../run/active-run.ts'
@@ -9,13 +10,19 @@ import { hasTimeLeft } from '../run/waiting-runs.ts'
 import { createBatchCall } from './batch-call.ts'
 import { sizeAfter } from './batch-handler.ts'
 import type { BatchSettings } from './batch-handler.ts'
+import { createFormingJobs } from './forming-jobs.ts'
+import type { FormingJobs } from './forming-jobs.ts'
 import { MAX_LIMITED_CLAIM_SIZE } from '../claim/limits/group-shares.ts'
 
 /**
  * The batches of one kind. A batch takes one slot from its first job on, and its jobs take none. It is `forming` until it
- * is full or its time is over, then `ready`, and its runs start together.
+ * is full, cannot grow or its time is over, then `ready`, and its runs start together.
+ *
+ * A crash counts for every job that the worker holds, so smaller batches alone do not protect healthy jobs. A job that has
+ * crashed, and would be dead after one more crash, is a `suspect`. It starts when the worker holds no other suspect of its
+ * kind, and the kind is not claimed until its outcome is written.
  */
-export interface Batches {
+export interface Batches extends Pick<FormingJobs, 'noteLimits' | 'fillsLimit'> {
   /** Takes the jobs of a claim. */
   add(runs: readonly ActiveRun[]): void
   readonly hasReady: boolean
@@ -23,11 +30,15 @@ export interface Batches {
   next(now: number): readonly ActiveRun[]
   /** A run that has started has ended. */
   ended(run: ActiveRun): void
+  /** The outcome of a job is written, or the job is back in its queue. */
+  leaseEnded(row: ClaimedRow): void
   /** Removes a run that has not started. */
   drop(run: ActiveRun, isLost: boolean): void
   putBack(matches: (run: ActiveRun) => boolean): void
   /** No batch waits for more jobs. */
   startForming(): void
+  /** Whether a batch waits for the jobs of any group. */
+  readonly waitsForGroups: boolean
   /** How many more runs than batches are running. */
   readonly extraRuns: number
   /** The slots of the worker, counted in jobs of this kind. */
@@ -42,7 +53,7 @@ export interface BatchesOptions {
   readonly isStepped: boolean
   readonly isLimited: (queue: StoredQueue) => boolean
   readonly onReady: () => void
-  /** The slot of a batch is free. */
+  /** There is room for another batch. */
   readonly onClosed: () => void
   /** As for `WaitingRuns`. */
   readonly onDropped: (run: ActiveRun, isLost: boolean) => void
@@ -67,12 +78,15 @@ export function createBatches(options: BatchesOptions): Batches {
   const ready = new Set<OpenBatch>()
   const running = new Set<OpenBatch>()
   const batchOf = new Map<ActiveRun, OpenBatch>()
+  const formingJobs = createFormingJobs(slots.caps)
+  const suspects = new Set<ClaimedRow>()
   let runningRuns = 0
   let lastFree = 0
   // The last claim needed more batches than there were slots.
   let lacksSlot = false
   // That of the job claimed last. During an outage all waiting jobs have failed equally often.
   let expectedSize = size
+  let expectsSuspect = false
 
   const keyOf = (queue: StoredQueue, maxSize: number): string =>
     perGroup ? `${maxSize} ${storedText(queue)}` : String(maxSize)
@@ -90,10 +104,31 @@ export function createBatches(options: BatchesOptions): Batches {
     slots.noteClaim(false)
     // A forming batch has no room for jobs with another number of failures. If it stayed open, claims would never end.
     if (withinMs === 0 || lacksSlot) for (const batch of forming.values()) close(batch)
+    else closeBlocked(new Set(runs.map(({ queue }) => queue)))
+  }
+
+  /** Closes the batches that fill a limit of these queues or groups. */
+  function closeBlocked(names: Iterable<StoredQueue>): void {
+    const limiting = [...names].flatMap((name) =>
+      perGroup ? [name, queueOf(name)] : [queueOf(name)],
+    )
+    const filled = new Set(limiting.filter(formingJobs.fillsLimit))
+    if (filled.size === 0) return
+    const isBlocked = ({ queue }: ActiveRun): boolean =>
+      filled.has(queue) || filled.has(queueOf(queue))
+    for (const batch of forming.values()) if ([...batch.runs].some(isBlocked)) close(batch)
   }
 
   function addRun(run: ActiveRun): void {
-    expectedSize = sizeAfter(run.row.failures, size, run.policy.failures)
+    const { failures, crashes = 0 } = run.row
+    const crashLimit = run.policy.crashes ?? 1
+    expectedSize = Math.min(
+      sizeAfter(failures, size, run.policy.failures),
+      sizeAfter(crashes, size, crashLimit),
+    )
+    expectsSuspect = !isStepped && crashes > 0 && crashes + 1 >= crashLimit
+    if (expectsSuspect) suspects.add(run.row)
+    if (expectsSuspect && suspects.size > 1) return release(run, false)
     const key = keyOf(run.queue, expectedSize)
     const known = forming.get(key)
     if (known === undefined && !isStepped && freeSlots() === 0) {
@@ -105,6 +140,7 @@ export function createBatches(options: BatchesOptions): Batches {
     run.isWaiting = true
     batch.runs.add(run)
     batchOf.set(run, batch)
+    formingJobs.count(run.queue, 1)
     if (roomIn(batch) === 0) close(batch)
   }
 
@@ -119,6 +155,7 @@ export function createBatches(options: BatchesOptions): Batches {
   /** It takes no more jobs. */
   function close(batch: OpenBatch): void {
     forming.delete(batch.key)
+    for (const { queue } of batch.runs) formingJobs.count(queue, -1)
     ready.add(batch)
     batch.cancelTimer?.()
     if (isStepped) return
@@ -138,9 +175,11 @@ export function createBatches(options: BatchesOptions): Batches {
 
   function remove(run: ActiveRun): void {
     const batch = batchOf.get(run)
+    if (batch === undefined) return
     batchOf.delete(run)
-    batch?.runs.delete(run)
-    if (batch === undefined || batch.runs.size > 0) return
+    batch.runs.delete(run)
+    if (forming.get(batch.key) === batch) formingJobs.count(run.queue, -1)
+    if (batch.runs.size > 0) return
     batch.cancelTimer?.()
     if (!ready.delete(batch) && !running.delete(batch)) forming.delete(batch.key)
     slots.park(1)
@@ -158,6 +197,13 @@ export function createBatches(options: BatchesOptions): Batches {
     // The worker releases one slot for every job.
     slots.park(-1)
     options.onDropped(run, isLost)
+    if (isLost) leaseEnded(run.row)
+  }
+
+  function leaseEnded(row: ClaimedRow): void {
+    if (!suspects.delete(row)) return
+    if (suspects.size === 1) options.onReady()
+    if (suspects.size === 0) options.onClosed()
   }
 
   function next(now: number): readonly ActiveRun[] {
@@ -179,15 +225,19 @@ export function createBatches(options: BatchesOptions): Batches {
   }
 
   function free(): number {
+    lastFree = suspects.size > 0 ? 0 : Math.min(room(), expectsSuspect ? 1 : MAX_CLAIM_SIZE)
+    return lastFree
+  }
+
+  function room(): number {
     // While the other kinds have no room the claim loop must sleep, so that the end of their runs wakes it.
     const isFull = slots.free() === 0
     // A claim of the maximum size would end amid a batch.
     const maxBatches = isFull ? 0 : Math.floor(MAX_CLAIM_SIZE / expectedSize)
-    lastFree = [...forming.values()].reduce(
-      (room, batch) => room + roomIn(batch),
+    return [...forming.values()].reduce(
+      (sum, batch) => sum + roomIn(batch),
       Math.min(freeSlots(), maxBatches) * expectedSize,
     )
-    return lastFree
   }
 
   function sharesOf(names: readonly StoredQueue[]): ReadonlyMap<StoredQueue, number> {
@@ -211,10 +261,14 @@ export function createBatches(options: BatchesOptions): Batches {
   return {
     add,
     get hasReady() {
-      return ready.size > 0 && running.size < concurrency
+      return ready.size > 0 && running.size < concurrency && suspects.size <= 1
     },
     next,
     startForming,
+    waitsForGroups: !perGroup && withinMs > 0,
+    noteLimits: formingJobs.noteLimits,
+    fillsLimit: formingJobs.fillsLimit,
+    leaseEnded,
     ended(run) {
       runningRuns -= 1
       slots.park(-1)

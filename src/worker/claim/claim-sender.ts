@@ -144,12 +144,13 @@ export function createClaimSender(options: ClaimSenderOptions): ClaimSender {
         return { ...row, ...rest }
       })
       const states: readonly LimitState[] = JSON.parse(response?.states ?? '[]')
-      const reports = states.map(([index, isFull, waitMs, slackMs, left]) => ({
+      const reports = states.map(([index, isFull, waitMs, slackMs, left, concurrency]) => ({
         queue: names[index] ?? queue,
         isFull,
         waitMs,
         slackMs,
         left,
+        concurrency,
       }))
       return { jobs, reports }
     },

@@ -17,6 +17,8 @@ export interface ClaimedRow {
   readonly queue: StoredQueue
   readonly priority: number
   readonly failures: number
+  /** How many crashes count towards `retry.crashes`. Read after the claim, and only for batches. */
+  crashes?: number
   readonly due_at: number
   readonly created_at: number
   readonly dedup_key: string | null
@@ -253,7 +255,10 @@ where j.id = $id::text`,
 // later, its own lease applies. A claim without jobs returns one row without an id.
 export const claimHandles: Statement<
   ProbeParams & { lease_ms: number | null },
-  (Omit<ClaimedRow, 'decoded' | 'meanLength' | 'has_follow_ups'> | { readonly job_id: null }) & {
+  (
+    | Omit<ClaimedRow, 'crashes' | 'decoded' | 'meanLength' | 'has_follow_ups'>
+    | { readonly job_id: null }
+  ) & {
     readonly has_groups: boolean
   }
 > = statement(

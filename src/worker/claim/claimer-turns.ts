@@ -5,6 +5,8 @@ import type { ClaimSlots } from './slots.ts'
 /** A claimer for some kinds of a worker, and the slots as they count for those kinds. */
 export interface KindClaimer {
   readonly claimer: QueueClaimer
+  /** Replaces the claim of `claimer`. */
+  readonly claim?: QueueClaimer['claim']
   readonly slots: Pick<ClaimSlots, 'free' | 'isForBatches'>
 }
 
@@ -34,7 +36,7 @@ export function takeTurns(members: readonly KindClaimer[], clock: Clock): QueueC
       if (isRecent || member.slots.free() === 0) continue
       // Before the claim, so that a notification during it counts.
       emptyAt.set(member, clock.elapsed())
-      result = await member.claimer.claim(only)
+      result = await (member.claim ?? member.claimer.claim)(only)
       isCapped ||= result.isCapped === true
       if (result.hasMore) emptyAt.delete(member)
       if (result.jobs.length === 0) continue

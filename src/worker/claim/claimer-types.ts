@@ -1,5 +1,6 @@
 import type { StoredQueue } from '../../core/stored-queue.ts'
 import type { ClaimedRow } from './claim-statements.ts'
+import type { LimitReport } from './limits/limit-waits.ts'
 
 /**
  * Claims due jobs, as many as there are free slots, with one statement. Between claims it remembers
@@ -41,6 +42,8 @@ export interface Claim {
   readonly truncatedAfter?: number
   /** The jobs were claimed within the limits of their queue. */
   readonly isLimited?: boolean
+  /** The state of those limits after the claim. */
+  readonly reports?: readonly LimitReport[]
   /** They have to be dispatched before the next claim is planned. */
   readonly isImmediate?: boolean
 }
@@ -52,4 +55,10 @@ export interface QueueClaimer extends Claimer {
   /** It probes only the queues that it has found to have due jobs. */
   readonly isSearching: boolean
   startSearching(): void
+}
+
+/** A claimer that sends the statements itself. */
+export interface ProbingClaimer extends QueueClaimer {
+  /** Whether one of these queues or groups has a due job, whatever its limits allow. */
+  hasDueJobs(names: readonly StoredQueue[]): Promise<boolean>
 }

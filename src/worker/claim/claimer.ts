@@ -8,7 +8,7 @@ import type { LostClaims } from '../maintenance/lost-claims.ts'
 import { createClaimSender } from './claim-sender.ts'
 import type { ClaimBounds, ClaimSender } from './claim-sender.ts'
 import type { ClaimedRow } from './claim-statements.ts'
-import type { Claim, QueueClaimer } from './claimer-types.ts'
+import type { Claim, ProbingClaimer } from './claimer-types.ts'
 import type { ProbeRow } from './due-rows.ts'
 import { createPriorities, forgetEmpty, withRotation } from './fairness.ts'
 import { latestDueTime } from './latest-due-time.ts'
@@ -72,7 +72,7 @@ const PEEK_INTERVAL_MS = 1_000
 // A rescan also finds jobs for which there is no free slot at the moment.
 const ROOM_FOR_ALL: Room = { freeOfKind: () => MAX_CLAIM_SIZE, freeOfQueue: () => MAX_CLAIM_SIZE }
 
-export function createClaimer(options: ClaimerOptions): QueueClaimer {
+export function createClaimer(options: ClaimerOptions): ProbingClaimer {
   const { clock, space, served, limits, slots, positions, lostClaims, ratio } = options
   const priorities = createPriorities()
   const groupShares = createGroupShares()
@@ -198,7 +198,7 @@ export function createClaimer(options: ClaimerOptions): QueueClaimer {
       forgetEmpty(plan, jobs, priorities)
     hadMore = left.length > 0 || plan.rotated !== null
     const hasMore = queueFinder?.hasNext(room) ?? false
-    return { jobs: interleave(jobs), hasMore, isCapped, isLimited: true }
+    return { jobs: interleave(jobs), hasMore, isCapped, isLimited: true, reports }
   }
 
   function limitedSize(queue: string, free: number): number {
@@ -333,6 +333,11 @@ export function createClaimer(options: ClaimerOptions): QueueClaimer {
       if (served === undefined || row?.has_groups !== true) return row?.due_at ?? null
       startSearching()
       return clock.now()
+    },
+    async hasDueJobs(names) {
+      const plan = planClaim(space, { slots: ROOM_FOR_ALL, positions, turn: 0, limit: 1 }, names)
+      const row = await readNextDue(options.claimLane, peekParams(plan.rows))
+      return (row?.due_at ?? Number.POSITIVE_INFINITY) <= clock.now()
     },
     markQueueDue(queue, due) {
       if (hasGroup(queue)) startSearching()

@@ -1,4 +1,6 @@
 import { secureRandom } from '../../core/id.ts'
+import { createBatchClaim } from '../batch/batch-claim.ts'
+import type { Batches } from '../batch/batches.ts'
 import type { LostClaims } from '../maintenance/lost-claims.ts'
 import type { WorkerSetup } from '../options.ts'
 import type { WorkerContext } from '../worker-context.ts'
@@ -22,7 +24,7 @@ import { takeTurns } from './claimer-turns.ts'
 import type { KindClaimer } from './claimer-turns.ts'
 import { hasGroupOption } from './limits/declarations.ts'
 import type { LimitedQueues } from './limits/limited-queues.ts'
-import type { ClaimSlots, Slots } from './slots.ts'
+import type { Slots } from './slots.ts'
 
 /** The components that supply a worker with jobs. */
 export interface JobSources {
@@ -48,7 +50,7 @@ export interface JobSourcesOptions extends Pick<
   readonly context: WorkerContext
   readonly prefetch: Prefetch
   readonly slots: Slots
-  readonly batchSlots: (handled: HandledKind) => ClaimSlots
+  readonly batchesByKind: ReadonlyMap<string, Batches>
   readonly limits: LimitedQueues
   /** Whether no job of a queue or group may start. */
   readonly isPaused: (queue: StoredQueue) => boolean
@@ -82,7 +84,8 @@ export function createJobSources(options: JobSourcesOptions): JobSources {
     onPolled: options.onPolled,
   })
 
-  function claimerFor(kinds: readonly HandledKind[], kindSlots: ClaimSlots): KindClaimer {
+  function claimerFor(kinds: readonly HandledKind[], batches?: Batches): KindClaimer {
+    const kindSlots = batches?.slots ?? slots
     const kindClaimer = createClaimer({
       worker,
       clock,
@@ -99,20 +102,31 @@ export function createJobSources(options: JobSourcesOptions): JobSources {
       nextDueReader,
       ...lanes,
     })
-    return { claimer: kindClaimer, slots: kindSlots }
+    const member = { claimer: kindClaimer, slots: kindSlots }
+    if (batches === undefined) return member
+    const onFailure = warn('the crashes of jobs could not be read, so their batches are smaller')
+    return {
+      ...member,
+      claim: createBatchClaim({ ...member, batches, lane: claimLane, onFailure }),
+    }
   }
 
   const single = [...setup.kinds.values()].filter(({ batch }) => batch === undefined)
   const batched = [...setup.kinds.values()].filter(({ batch }) => batch !== undefined)
-  const memberSlots = [...(single.length === 0 ? [] : [slots]), ...batched.map(options.batchSlots)]
+  const memberSlots = [
+    ...(single.length === 0 ? [] : [slots]),
+    ...[...options.batchesByKind.values()].map((batches) => batches.slots),
+  ]
   const free =
     batched.length === 0 ? slots.free : () => Math.max(...memberSlots.map((each) => each.free()))
   const serves = (queue: StoredQueue): boolean => !setup.isPaused && setup.served.has(queue)
 
   function createClaimers(): QueueClaimer {
     const members = [
-      ...(single.length === 0 ? [] : [claimerFor(single, slots)]),
-      ...batched.map((handled) => claimerFor([handled], options.batchSlots(handled))),
+      ...(single.length === 0 ? [] : [claimerFor(single)]),
+      ...batched.map((handled) =>
+        claimerFor([handled], options.batchesByKind.get(handled.kind.name)),
+      ),
     ]
     return takeTurns(members, clock)
   }

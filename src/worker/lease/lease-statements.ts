@@ -115,6 +115,22 @@ export interface LostRow {
   readonly spared: number
 }
 
+/** Joins the counts of a `LostRow` to the jobs `l`, from the journal entries that match. */
+const lapsesOf = (entries: string): string => `cross join lateral (
+  select
+    count(*)::int4 as lapses,
+    (count(*) filter (where e.is_spared))::int4 as spared
+  from (
+    select
+      outcome, id, run, error is null as is_spared,
+      max(id) filter (where outcome = 'redriven' or decision = 'replace') over () as forgiven
+    from millrace.journal
+    where ${entries}
+  ) e
+  where e.outcome = 'stale-recovered' and e.id > coalesce(e.forgiven, 0)
+    and e.run > coalesce((select s.generation from millrace.steps s where s.job_id = l.job_id and s.name = ''), 0)
+) p`
+
 // All jobs that were lost with a worker. Its leases end at different times, and other workers may
 // have recovered some of them. The journal has no index by worker, so those are searched among its
 // newest entries. Which entry of a job came first is determined by the ids of the entries, because
@@ -144,21 +160,17 @@ select
   (extract(epoch from l.at) * 1000)::float8 as at,
   p.lapses, p.spared
 from (select * from held union all select * from recovered) l
-cross join lateral (
-  select
-    count(*)::int4 as lapses,
-    (count(*) filter (where e.is_spared))::int4 as spared
-  from (
-    select
-      outcome, id, run, error is null as is_spared,
-      max(id) filter (where outcome = 'redriven' or decision = 'replace') over () as forgiven
-    from millrace.journal
-    where l.run > 1 and job_id = l.job_id and id < l.entry
-  ) e
-  where e.outcome = 'stale-recovered' and e.id > coalesce(e.forgiven, 0)
-    and e.run > coalesce((select s.generation from millrace.steps s where s.job_id = l.job_id and s.name = ''), 0)
-) p`,
+${lapsesOf('l.run > 1 and job_id = l.job_id and id < l.entry')}`,
 )
+
+export const countCrashes: Statement<{ ids: string }, { job_id: string; crashes: number }> =
+  statement(
+    'count_crashes',
+    `
+select l.job_id, p.lapses as crashes
+from unnest($ids::text::text[]) as l(job_id)
+${lapsesOf('job_id = l.job_id')}`,
+  )
 
 // Leases made by claims whose responses were lost, found by the times of those claims.
 export const strayLeases: Statement<{ worker: string; instants: string }, ExpiredLeaseRow> =

@@ -12,10 +12,10 @@ import type { Successors } from '../maintenance/successors.ts'
 import type { Wakeup } from '../claim/wakeup.ts'
 import type { WorkerSetup } from '../options.ts'
 import type { TrackedRuns } from '../lease/tracked-runs.ts'
-import type { Slots, ClaimSlots } from '../claim/slots.ts'
+import type { Slots } from '../claim/slots.ts'
 import type { StallReports } from '../maintenance/stall-reports.ts'
 import type { WorkerLimits } from '../claim/limits/worker-limits.ts'
-import type { HandledKind } from '../handlers.ts'
+import type { Batches } from '../batch/batches.ts'
 
 /**
  * Runs the handlers. A claimed job starts as soon as there is a slot; until then it waits in
@@ -29,8 +29,8 @@ export interface Runs {
    * Jobs that cannot run here are put back. `isLimited`: they were claimed within the limits of their queue.
    */
   dispatch(rows: readonly ClaimedRow[], isLimited: boolean): void
-  /** The slots as they count for a kind with a batch handler. */
-  batchSlots(handled: HandledKind): ClaimSlots
+  /** For each kind with a batch handler. */
+  readonly batchesByKind: ReadonlyMap<string, Batches>
   /**
    * Puts back those waiting jobs for which this is true, for example because their
    * queue was paused.

@@ -268,6 +268,7 @@ export function createRuns(options: RunsOptions): Runs {
   function onLeaseEnded(row: ClaimedRow): void {
     limits.sharing.onLeaseEnded(row.queue)
     backpressure.remove(row.kind)
+    if (row.crashes !== undefined) batchesByKind.get(row.kind)?.leaseEnded(row)
     written()
   }
 
@@ -282,7 +283,7 @@ export function createRuns(options: RunsOptions): Runs {
 
   return {
     dispatch,
-    batchSlots: ({ kind }) => batchesByKind.get(kind.name)?.slots ?? slots,
+    batchesByKind,
     putBack,
     resize() {
       tickBudget = createBudget()

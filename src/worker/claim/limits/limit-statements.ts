@@ -22,6 +22,7 @@ export type LimitState = readonly [
   /** How late the next claim may be without losing tokens. */
   slackMs: number,
   left: JobsLeft,
+  concurrency: number | null,
 ]
 
 /** Where limits, or the size of the claim, may have left due jobs: in no probe, in those that returned jobs, or in any. */
@@ -139,7 +140,7 @@ select
   (
     select json_agg(json_build_array(
       c.place, c.taken >= ${freeSlots('c')}, ${untilStart('c', 'c.tokens_left', NOW)}::int8,
-      coalesce((c.bucket_size - 1) / c.tokens_per_ms, 0)::int8, c.jobs_left
+      coalesce((c.bucket_size - 1) / c.tokens_per_ms, 0)::int8, c.jobs_left, c.concurrency
     ))::text
     from remaining c
   ) as states

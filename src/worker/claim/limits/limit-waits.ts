@@ -42,6 +42,7 @@ export interface LimitReport {
   readonly waitMs: number
   readonly slackMs: number
   readonly left: JobsLeft
+  readonly concurrency: number | null
 }
 
 export interface LimitWaitsOptions {

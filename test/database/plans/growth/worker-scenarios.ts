@@ -158,6 +158,16 @@ export const WORKER_SCENARIOS: Scenarios = {
     await drained()
   },
 
+  async 'a batch after a crash'({ mill, advance, drained }) {
+    await mill.enqueueMany(plain, [1, 2], {
+      retry: { crashes: 2, backoff: { type: 'fixed', base: '1s' } },
+    })
+    await mill.claim({ kinds: [plain], limit: 2, lease: '2s' })
+    await advance(5_000)
+    await mill.worker().handleMany(plain, noop, { size: 2 }).start()
+    await drained()
+  },
+
   async 'jobs that a release cannot read'({ mill, until, advance, drained }) {
     const incompatible = defineJob('plain', { input: z.string() })
     const { id } = await mill.enqueue(plain, 1)
