@@ -185,7 +185,7 @@ export interface Jobs extends SignalSender<Ids | Omit<JobFilter, 'kind'>> {
    *
    * A workflow repeats the step whose failure ended it. It keeps completed steps, and failures that
    * its handler caught and recovered from. With `from` it also repeats that step and all later
-   * ones.
+   * ones. A filter skips a child job whose failure its parent has caught, and lists it in `blocked`.
    *
    * @example
    * ```ts

@@ -1,6 +1,7 @@
 import { firstRows, statement } from '../database/statement.ts'
 import type { Statement } from '../database/statement.ts'
 import { DEFAULT_POLICY } from './define/policy.ts'
+import { hasChild, isCaught, keepFormerChildren } from './workflow/former-children.ts'
 import { ANY_OPEN_CHILD, hasOpenChild } from './workflow/open-children.ts'
 import type { StoredQueue } from '../core/stored-queue.ts'
 
@@ -41,9 +42,9 @@ export const idColumns = (id: string): string =>
 /**
  * Deletes the logs, follow-ups, steps, signals and links to children of the jobs in `ids.a`. The range excludes no row. It makes the
  * planner expect few children, even if one workflow has nearly all of them. A link that is still open stays, so that the
- * child gets cancelled.
+ * child gets cancelled. So does the link from a former parent, while it leads to further jobs.
  */
-export const DEPENDENT_ROWS = `
+export const DEPENDENT_ROWS: string = `
 unlogged as (
   delete from millrace.logs
   where job_id = any ((select a from ids)::text[])
@@ -65,6 +66,15 @@ called as (
   where parent_id = any ((select a from ids)::text[])
     and parent_id between (select min_id from ids) and (select max_id from ids)
     and (outcome is not null) is true
+  returning child_id, parent_id, name, position, outcome
+),
+${keepFormerChildren('called', {
+  isCaught: isCaught('called'),
+  isBeingDeleted: 'child_id in (select unnest(a) from ids)',
+})},
+detached as (
+  delete from millrace.former_children c
+  where c.child_id = any ((select a from ids)::text[]) and not ${hasChild('c.child_id')}
 )`
 
 /**

@@ -83,4 +83,14 @@ export const WORKFLOW_TABLES: RelationDescriptions = {
       children_list: 'Lists the children of a parent in the order of their ids.',
     },
   },
+  former_children: {
+    about:
+      'One row per child whose parent was deleted, has restarted, or has repeated the call. It stays while the child or one of its descendants has a record.',
+    columns: {
+      child_id: 'The job that was called.',
+      parent_id: 'The workflow.',
+      is_caught: 'Whether the child did not complete, and the workflow continued without it.',
+    },
+    indexes: { former_children_parent: 'Finds the descendants of a job for `jobs.remove`.' },
+  },
 }

@@ -265,12 +265,14 @@ export interface ChangeResponse {
   readonly repeated?: readonly string[]
   /** For a retry: steps that completed after the failure, and are not undone. */
   readonly afterFailure?: readonly string[]
-  /** For a retry: jobs that a hook blocks, up to 100. */
+  /** For a retry: jobs that are skipped, up to 100. */
   readonly blocked?: readonly {
     readonly id: string
     readonly reason: 'hook-unfinished' | 'hook-has-run' | 'hook-obsolete'
     /** For a child job: the workflow to which the reason applies. */
     readonly workflow?: string
+    /** No hook is involved: that workflow has caught the failure. */
+    readonly isCaught?: true
   }[]
   /** For a signal: dead jobs that receive it when they are retried. */
   readonly stored?: number

@@ -71,7 +71,7 @@ export interface RetryRequest extends ChangeRequest {
   readonly due?: 'now' | 'as-before'
   /** Deletes the signals that repeated waits had read. */
   readonly discardSignals?: boolean
-  /** Also retries workflows whose hook has run. */
+  /** Also retries workflows whose hook has run, and children whose failure was caught. */
   readonly force?: boolean
 }
 

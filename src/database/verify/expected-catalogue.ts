@@ -306,4 +306,10 @@ export const EXPECTED_CATALOGUE: Readonly<Record<number, Readonly<Record<string,
     'table follow_ups':
       'job_id text collate "C" not null; run integer not null; first_call integer not null; calls json not null',
   },
+  47: {
+    'index former_children_parent': 'index on former_children using btree (parent_id, child_id)',
+    'index former_children_pkey': 'primary key on former_children using btree (child_id)',
+    'table former_children':
+      'child_id text collate "C" not null; parent_id text collate "C" not null; is_caught boolean not null',
+  },
 }

@@ -291,7 +291,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   resume_queue: 'text, text, boolean, text, text → text',
   resume_schedule: 'text, text, integer, text, text, text → text',
   retriable_jobs:
-    'text, text → text, text, integer, text, text, text, integer, text, boolean, boolean, text',
+    'text, text → text, text, integer, text, text, text, integer, text, boolean, boolean, text, text',
   retrying_kinds: 'text, integer → text, integer',
   run_times: 'text, text, integer → text, double precision, text, text',
   running_by_worker: 'text → text, text, text, integer, text, double precision',

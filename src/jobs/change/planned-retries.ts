@@ -4,9 +4,9 @@ import { planRetry } from '../workflow/retry-plan.ts'
 import type { HookState, RetryPlan, StepFacts } from '../workflow/retry-plan.ts'
 import { idsText } from './bulk-chunks.ts'
 import { redriveJobs, retriableJobs } from './redrive-statements.ts'
-import type { EndedAncestor, EndedRow, RedriveParams } from './redrive-statements.ts'
+import type { Caller, EndedAncestor, EndedRow, RedriveParams } from './redrive-statements.ts'
 
-/** A job that `retry` has skipped because of `whenDead` or `whenCancelled`. */
+/** A job that `retry` has skipped because a hook or a workflow may have compensated for its failure. */
 export interface BlockedJob {
   readonly id: string
   /**
@@ -14,7 +14,7 @@ export interface BlockedJob {
    *
    * - `hook-unfinished`: its hook, or the hook of a child, has not ended. Retry after it has.
    * - `hook-has-run`: it is a workflow or has one as a child, and the hook may have undone its
-   *   steps. Requires `force`.
+   *   steps. Also the reason of a job with `isCaught`. Requires `force`.
    * - `hook-obsolete`: it is itself a hook and its job was retried, or it is a child of a deleted
    *   workflow that had a hook. Requires `force`.
    */
@@ -24,6 +24,11 @@ export interface BlockedJob {
    * through other children. This is the id of that workflow.
    */
   readonly workflow?: string
+  /**
+   * Set if no hook is involved: `workflow` has caught the failure of its call or is about to
+   * receive it, or has continued without the result. Only a retry by filter skips such a job.
+   */
+  readonly isCaught?: true
 }
 
 export interface PlannedJob {
@@ -32,6 +37,15 @@ export interface PlannedJob {
   /** Null: it has no step named `from`. */
   readonly plan: RetryPlan | null
   readonly blockedBy: Omit<BlockedJob, 'id'> | null
+  /** The plan holds only until this parent runs again. */
+  readonly waitingParent?: Caller | undefined
+}
+
+interface PlanOptions {
+  readonly from?: string | undefined
+  readonly force?: boolean
+  /** A filter has selected the jobs. */
+  readonly isFiltered?: boolean
 }
 
 export function isRetriable({ plan, blockedBy }: PlannedJob): boolean {
@@ -42,7 +56,7 @@ export function isRetriable({ plan, blockedBy }: PlannedJob): boolean {
 export async function planJobs(
   runner: Runner,
   which: { readonly ids: string; readonly states: string },
-  { from, force = false }: { readonly from?: string | undefined; readonly force?: boolean } = {},
+  { from, force = false, isFiltered = false }: PlanOptions = {},
 ): Promise<readonly PlannedJob[]> {
   const rows = await runner.run(retriableJobs, which)
   const jobs = rows.map((row): PlannedJob => {
@@ -57,14 +71,38 @@ export async function planJobs(
     const reason = blockReasonOf(states, row.is_obsolete, force)
     return { row, steps, plan, blockedBy: reason === null ? null : { reason } }
   })
-  const retried = jobs.filter((job) => isRetriable(job) && !blockOfAncestors(job.row, force))
-  const obsolete = new Set(retried.map(({ row }) => row.hook_id))
-  return jobs.map((job) => ({
-    ...job,
-    blockedBy: obsolete.has(job.row.job_id)
-      ? { reason: 'hook-obsolete' }
-      : (job.blockedBy ?? blockOfAncestors(job.row, force, obsolete)),
-  }))
+  const allowed = jobs.filter((job) => isRetriable(job) && !blockOfAncestors(job.row, force))
+  const checked = isFiltered && !force ? withCallersChecked(allowed) : allowed
+  const checkedById = new Map(checked.map((job) => [job.row.job_id, job]))
+  const obsolete = new Set(checked.filter(isRetriable).map(({ row }) => row.hook_id))
+  return jobs
+    .map((job) => checkedById.get(job.row.job_id) ?? job)
+    .map((job) => ({
+      ...job,
+      blockedBy: obsolete.has(job.row.job_id)
+        ? { reason: 'hook-obsolete' }
+        : (job.blockedBy ?? blockOfAncestors(job.row, force, obsolete)),
+    }))
+}
+
+/** Blocks the jobs for whose failure a workflow may compensate in a `catch`, such as with a refund. */
+function withCallersChecked(jobs: readonly PlannedJob[]): readonly PlannedJob[] {
+  const repeatedCalls = new Map(
+    jobs.map(({ row, plan }) => [row.job_id, new Set<string | null>(plan?.forget)]),
+  )
+  function blocks({ id, child_id, name, is_caught, is_waiting, run }: Caller): boolean {
+    // A pending workflow never sees the failure if its own child is retried now. A running one may have read it.
+    if (is_waiting) return run === null || !repeatedCalls.has(child_id)
+    // A workflow that rethrew the failure, and is retried too, needs its child again.
+    return is_caught && repeatedCalls.get(id)?.has(name) !== true
+  }
+  return jobs.map((job) => {
+    const callers = documentOf<readonly Caller[]>(job.row.callers ?? '[]')
+    const workflow = callers.find(blocks)?.id
+    return workflow === undefined
+      ? { ...job, waitingParent: callers.find(({ is_waiting }) => is_waiting) }
+      : { ...job, blockedBy: { reason: 'hook-has-run', workflow, isCaught: true } }
+  })
 }
 
 /**
@@ -106,18 +144,21 @@ export async function retryPlanned(
 ): Promise<readonly string[]> {
   const chosen = jobs.filter(isRetriable)
   if (chosen.length === 0) return []
-  const plans = chosen.flatMap(({ row: { job_id: id, run, hook_id, hook_run }, steps, plan }) =>
-    steps.length === 0 && hook_id === null
-      ? []
-      : {
-          id,
-          run,
-          hook_id,
-          hook_run,
-          forget: plan?.forget,
-          repeat: plan?.repeat,
-          renews_keys: plan?.renewsKeys,
-        },
+  const plans = chosen.flatMap(
+    ({ row: { job_id: id, run, hook_id, hook_run }, steps, plan, waitingParent }) =>
+      steps.length === 0 && hook_id === null && waitingParent === undefined
+        ? []
+        : {
+            id,
+            run,
+            hook_id,
+            hook_run,
+            parent_id: waitingParent?.id,
+            parent_run: waitingParent?.run,
+            forget: plan?.forget,
+            repeat: plan?.repeat,
+            renews_keys: plan?.renewsKeys,
+          },
   )
   const rows = await runner.run(redriveJobs, {
     ...params,

@@ -2,6 +2,7 @@ import { HINTS_FIT } from '../../database/notifier/notification-queue.ts'
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { isListed } from '../inspect/steps-statements.ts'
+import { isCaught, keepFormerChildren } from '../workflow/former-children.ts'
 import type { HookState } from '../workflow/retry-plan.ts'
 import { isLive } from '../workflow/signal-statements.ts'
 
@@ -21,6 +22,21 @@ export interface EndedRow {
   readonly is_cleaned_up: boolean
   /** JSON: an array of `EndedAncestor`, the parent first. Null if there is none. */
   readonly ancestors: string | null
+  /** JSON: an array of `Caller`, the parent first. Null if there is none. */
+  readonly callers: string | null
+}
+
+/** A workflow that called the job, or one of its ancestors, and whose child has not completed. */
+export interface Caller {
+  readonly id: string
+  readonly child_id: string
+  /** The name of the call. Null: the workflow no longer has it. */
+  readonly name: string | null
+  readonly is_caught: boolean
+  /** It is live, and its `run.call` has not received the failure yet. */
+  readonly is_waiting: boolean
+  /** Its last run. Null unless it is pending. */
+  readonly run: number | null
 }
 
 export interface EndedAncestor extends Pick<EndedRow, 'hook_state' | 'is_obsolete'> {
@@ -54,6 +70,34 @@ const ENDED_ANCESTORS = `
     )
     select json_agg(chain order by depth)::text from chain where depth > 0`
 
+// This chain includes the first live workflow, and continues through deleted ones.
+const CALLERS = `
+    with recursive chain as (
+      select
+        f.job_id as id, f.job_id as child_id, null::text collate "C" as name, false as is_caught, false as is_waiting,
+        0 as depth
+      union all
+      select c.parent_id, chain.id, c.name, c.is_caught, c.is_waiting, chain.depth + 1
+      from chain
+      cross join lateral (
+        select
+          c.parent_id, c.name, ${isCaught('c')} as is_caught,
+          (c.position = 0 and ${isLive('c.parent_id')} and (
+            select s.outcome = 'waiting' and not s.is_starting
+            from millrace.steps s where s.job_id = c.parent_id and s.name = c.name
+          )) is true as is_waiting
+        from millrace.children c
+        where c.child_id = chain.id
+        union all
+        select c.parent_id, null, c.is_caught, false from millrace.former_children c where c.child_id = chain.id
+        limit 1
+      ) c
+      where chain.depth = 0 or not ${isLive('chain.id')}
+    )
+    select json_agg(c order by depth)::text
+    from (select *, (select r.run from millrace.ready r where r.job_id = chain.id) as run from chain where depth > 0) c
+    where (select e.state = 'completed' from millrace.finished e where e.job_id = c.child_id) is not true`
+
 // The jobs that a retry can change, with what it needs to know about workflows. Of two hook states `max` is the
 // stricter one. A call that an earlier retry has forgotten comes last, as it will when it begins again.
 export const retriableJobs: Statement<{ ids: string; states: string }, EndedRow> = statement(
@@ -66,7 +110,9 @@ select
     select h.state = 'completed' from millrace.finished h where h.job_id = f.hook_id limit 1
   ) is not false as is_cleaned_up,
   case when (select true from millrace.children c where c.child_id = f.job_id limit 1) then (${ENDED_ANCESTORS}
-  ) end as ancestors
+  ) end as ancestors,
+  (${CALLERS}
+  ) as callers
 from millrace.finished f
 cross join lateral (
   select json_agg(s order by s.is_forgotten, s.entry)::text as steps
@@ -156,7 +202,9 @@ unlinked as (
     ) c
     where s.is_repeated
   ))
+  returning child_id, parent_id
 ),
+${keepFormerChildren('unlinked', { isCaught: 'false' })},
 reopened as (
   update millrace.children c
   set outcome = null, finished_at = null, value = null
@@ -168,7 +216,10 @@ reopened as (
 export type RedriveParams = {
   readonly ids: string
   readonly states: string
-  /** JSON: for each job with steps or a hook its `id`, `run`, `hook_id` and `hook_run`, and `forget`, `repeat` and `renews_keys` of its plan. */
+  /**
+   * JSON: for each job with steps, a hook or a waiting parent its `id`, `run`, `hook_id`, `hook_run`, `parent_id` and
+   * `parent_run`, and `forget`, `repeat` and `renews_keys` of its plan.
+   */
   readonly plans: string
   readonly is_forced: boolean
   readonly discards_signals: boolean
@@ -183,13 +234,15 @@ export type RedriveParams = {
 // the primary key locks the rows in the order of ids, to avoid deadlocks. A job that retention deleted first is left
 // out. A message of an outbox returns to its position among those of its key, and take_turns will check the key. A
 // workflow that has run again since its plan was made is left out too, and so is a job whose hook has. The record of
-// the hook is locked and marked, so that a job and its hook are never both retried.
+// the hook is locked and marked, so that a job and its hook are never both retried. A waiting parent must not have
+// run since either. Its lock keeps it from reading the failure of a child that is being retried.
 export const redriveJobs: Statement<RedriveParams, { job_id: string }> = statement(
   'redrive_jobs',
   `
 with plans as materialized (
   select * from json_to_recordset($plans::text::json) as p(
-    id text, run int, forget text[], repeat text[], renews_keys boolean, hook_id text, hook_run int
+    id text, run int, forget text[], repeat text[], renews_keys boolean, hook_id text, hook_run int,
+    parent_id text, parent_run int
   )
 ),
 locked as materialized (
@@ -202,8 +255,13 @@ locked as materialized (
 unchanged as materialized (
   select p.id, p.run, p.hook_id
   from plans p
-  where p.hook_id is null or (p.hook_id, p.hook_run) in (select job_id, run from locked)
-    or (select true from millrace.jobs j where j.id = p.hook_id limit 1) is null
+  where (
+      p.hook_id is null or (p.hook_id, p.hook_run) in (select job_id, run from locked)
+      or (select true from millrace.jobs j where j.id = p.hook_id limit 1) is null
+    ) and (
+      p.parent_id is null
+      or p.parent_run = (select r.run from millrace.ready r where r.job_id = p.parent_id for key share skip locked)
+    )
 ),
 gone as (
   delete from millrace.finished

@@ -1,6 +1,6 @@
 import { checkName, checkOptions } from '../../core/names.ts'
 import { InvalidOptionError, describeValue } from '../../errors.ts'
-import { changeJobs, decisionFromOptions, STEP_OPTIONS } from './bulk.ts'
+import { changeJobs, decisionFromOptions, isIds, STEP_OPTIONS } from './bulk.ts'
 import type { BulkContext, Change, ChangedStep, Ids, StepOptions } from './bulk.ts'
 import type { JobFilter } from '../inspect/list-options.ts'
 import { isRetriable, planJobs, retryPlanned } from './planned-retries.ts'
@@ -27,7 +27,8 @@ export interface RetryOptions extends StepOptions {
   /**
    * Also retries a workflow whose `whenDead` or `whenCancelled` job has run, or a child of such a
    * workflow. Steps that the hook has undone stay recorded, so repeat them with `from`. After a
-   * completed hook, failed steps then get new idempotency keys too. Default: `false`.
+   * completed hook, failed steps then get new idempotency keys too. With a filter, it also retries
+   * children whose failure a workflow has caught. Default: `false`.
    */
   force?: boolean | undefined
 }
@@ -50,7 +51,7 @@ export interface RetryResult extends ChangedStep {
    * undone. Check that none of them is a compensation, such as a refund.
    */
   readonly afterFailure?: readonly KindStep[]
-  /** Jobs whose retry is blocked by a hook. */
+  /** Jobs whose retry is blocked by a hook, or by a workflow that has caught their failure. */
   readonly blocked?: readonly BlockedJob[]
   /** How many of the matched jobs are blocked, or have no step named `from`. */
   readonly skipped?: number
@@ -78,15 +79,16 @@ export function redrive(
   const discardSignals = checkFlag('discardSignals', options.discardSignals)
   const decision = decisionFromOptions(options)
   const from = options.from === undefined ? undefined : checkName('step name', options.from)
+  const planOptions = { from, force, isFiltered: !isIds(which) }
   const summary = createSummary(from)
   const change: Change = {
     states: ['dead', 'cancelled'],
     async preview(ids, states) {
-      for (const job of await planJobs(context.runner(), { ids, states }, { from, force }))
+      for (const job of await planJobs(context.runner(), { ids, states }, planOptions))
         summary.add(job)
     },
     async apply(ids, states, skip) {
-      const jobs = await planJobs(context.runner(), { ids, states }, { from, force })
+      const jobs = await planJobs(context.runner(), { ids, states }, planOptions)
       const params = {
         states,
         ...decision,

@@ -157,6 +157,7 @@ const OWNERS = {
   logs: 'job_id',
   follow_ups: 'job_id',
   children: 'parent_id',
+  former_children: 'child_id',
 }
 
 const eachOwner = (part: (table: string, owner: string) => string, separator: string): string =>

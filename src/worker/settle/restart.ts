@@ -7,6 +7,7 @@ import { CHUNK_SIZE, idsText } from '../../jobs/change/bulk-chunks.ts'
 import { statesOfJobs } from '../../jobs/change/bulk-statements.ts'
 import { cancelJobs } from '../../jobs/change/cancel-statements.ts'
 import type { CancelledRow } from '../../jobs/change/cancel-statements.ts'
+import { isUnfulfilled, keepFormerChildren } from '../../jobs/workflow/former-children.ts'
 import type { Restart } from './settle-statements.ts'
 
 export type RestartParams = {
@@ -127,7 +128,8 @@ replaced as (
 unlinked as (
   delete from millrace.children
   where parent_id between $id::text and $id::text
-  returning child_id, outcome
-)
+  returning child_id, parent_id, position, outcome
+),
+${keepFormerChildren('unlinked', { isCaught: isUnfulfilled('unlinked') })}
 select child_id from unlinked where outcome is null order by child_id`,
 )

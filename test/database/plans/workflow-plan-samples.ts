@@ -57,6 +57,8 @@ const REMOVED = [
   'children_position',
   'finished_pkey',
   'logs_pkey',
+  'former_children_pkey',
+  'former_children_parent',
 ]
 
 /** What other statements read because of workflows. */
@@ -68,7 +70,14 @@ export const READ_FOR_WORKFLOWS: Readonly<Record<string, readonly string[]>> = {
   lapsed_leases: ['steps_pkey'],
   release_reruns: ['steps_pkey', 'ready_key'],
   release_reruns_of: ['steps_pkey', 'ready_key'],
-  redrive_jobs: ['steps_pkey', 'signals_pkey', 'children_pkey', 'children_position'],
+  redrive_jobs: [
+    'steps_pkey',
+    'signals_pkey',
+    'children_pkey',
+    'children_position',
+    'former_children_parent',
+    'ready_pkey',
+  ],
   get_job: ['children_pkey', 'journal_job'],
   list_jobs_oldest: ['children_pkey', 'journal_job'],
   list_jobs_newest: ['children_pkey', 'journal_job'],

@@ -44,6 +44,7 @@ export const workflowColumns: readonly Described[] = [
     is_obsolete: 'bool',
     is_cleaned_up: 'bool',
     ancestors: 'text',
+    callers: 'text',
   }),
   columnsOf(hooksAmong, { id: 'text' }),
   columnsOf(restartJob, { child_id: 'text' }),

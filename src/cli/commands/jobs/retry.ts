@@ -29,7 +29,10 @@ export function addRetryCommand(group: Command): void {
       'workflows: also repeat this step and all later ones, even completed ones',
     )
     .option('--discard-signals', 'delete the signals that repeated waits had read')
-    .option('--force', 'also retry workflows whose whenDead or whenCancelled job has run')
+    .option(
+      '--force',
+      'also retry workflows whose hook has run, and children whose failure was caught',
+    )
     .option('--yes', 'with --from or --force: do not ask for confirmation')
     .action((ids: readonly string[], flags: RetryJobsFlags, command: Command) =>
       runChange(command, { ids, flags }, retryAfterPreview(flags)),
@@ -77,6 +80,9 @@ const BLOCKED: Readonly<Record<BlockedJob['reason'], string>> = {
 const BLOCKED_BY_PARENT =
   'Skipped, because a hook may have undone the steps of their workflows. Retry those workflows instead:'
 
+const CAUGHT =
+  'Skipped, because their workflows continue without them, and may have compensated for the failure. To run them anyway, pass their ids, or add --force:'
+
 const MAX_IDS = 5
 
 function previewLines({
@@ -105,7 +111,8 @@ function previewLines({
   ]
 }
 
-function headingOf({ reason, workflow }: BlockedJob): string {
+function headingOf({ reason, workflow, isCaught }: BlockedJob): string {
+  if (isCaught) return CAUGHT
   return reason === 'hook-has-run' && workflow !== undefined ? BLOCKED_BY_PARENT : BLOCKED[reason]
 }
 

@@ -25,7 +25,9 @@ export function RetryPreview({ count, isForced, setForced }: RetryPreviewProps):
         <NameList
           key={reason}
           title={title}
-          names={blocked.flatMap((job) => (job.reason === reason ? blockedJobText(job) : []))}
+          names={blocked.flatMap((job) =>
+            (job.isCaught ? 'caught' : job.reason) === reason ? blockedJobText(job) : [],
+          )}
         />
       ))}
       {needsForce ? (
@@ -44,6 +46,8 @@ const BLOCKED = {
     'These jobs are skipped, because a hook may have undone their steps, or those of their parents',
   'hook-obsolete':
     'These jobs are skipped. They are hooks of jobs that were retried, or children of deleted workflows that a hook has compensated',
+  caught:
+    'These jobs are skipped, because their workflows continue without them, and may have compensated for the failure',
 } as const
 
 function NameList({

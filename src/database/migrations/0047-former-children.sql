@@ -1,0 +1,20 @@
+-- compatible-from: 1
+--
+-- A child can outlive its row in children: the parent is deleted, restarts, or repeats the call. A retry and an erasure
+-- still need to know who called it.
+
+create table millrace.former_children (
+  child_id text collate "C" not null,
+  parent_id text collate "C" not null,
+  is_caught boolean not null,
+  constraint {{former_children_pkey}} primary key (child_id)
+);
+
+create index {{former_children_parent}} on millrace.former_children (parent_id, child_id);
+
+comment on table millrace.former_children is 'A row for each child whose row in children was deleted. It stays while the child or one of its descendants has a record.';
+comment on column millrace.former_children.child_id is 'The job that was called.';
+comment on column millrace.former_children.parent_id is 'The workflow. It may have no record.';
+comment on column millrace.former_children.is_caught is 'The child did not complete, and the workflow continued without it.';
+comment on index millrace.former_children_pkey is 'retriable_jobs finds the former parent of a job.';
+comment on index millrace.former_children_parent is 'related_jobs finds the former children of a job.';

@@ -1,0 +1,52 @@
+// A child can outlive its link in `children`: by default a completed parent is kept for 7 days, and its dead child for
+// 30. So a statement that deletes links copies to `former_children` what a retry and an erasure need to know.
+
+/** Whether this row of `children` belongs to a `run.call` that got no result. `callMany` throws no failures. */
+export const isUnfulfilled = (link: string): string =>
+  `(${link}.position = 0 and ${link}.outcome is distinct from 'completed')`
+
+/**
+ * Whether the parent has continued without the child of this row of `children`. A live parent gets a recorded failure
+ * in every run, so its `catch` is certain. Workers before migration 0026 did not set `is_handled`.
+ */
+export const isCaught = (link: string): string => `(${isUnfulfilled(link)} and (
+      select p.state = 'completed' or (s.outcome = 'failed' and (
+        p.state is null
+        or (p.reason = 'gave-up' and millrace.readable(p.error) ->> 'failedSteps' = '[]')
+        or coalesce(s.is_handled, (
+          select bool_or(n.start_order > s.start_order and n.started_at >= s.finished_at)
+          from millrace.steps n where n.job_id = s.job_id
+        ))
+      ))
+      from (select * from millrace.steps s where s.job_id = ${link}.parent_id and s.name = ${link}.name limit 1) s
+      left join lateral (select * from millrace.finished p where p.job_id = s.job_id limit 1) p on true
+    )) is true`
+
+/** Whether a job has children or former children. For the order, see `open-children.ts`. */
+export const hasChild = (parent: string): string => `coalesce(
+      (select true from millrace.children k where k.parent_id = ${parent} order by k.name, k.position limit 1),
+      (
+        select true from millrace.former_children k where k.parent_id between ${parent} and ${parent}
+        order by k.parent_id, k.child_id limit 1
+      ),
+      false
+    )`
+
+/**
+ * A CTE that keeps the rows that the CTE `links` has deleted from `children`. The link to a deleted child is kept only
+ * if it leads to further jobs. Both conditions refer to a row of `links`.
+ */
+export const keepFormerChildren = (
+  links: string,
+  when: { readonly isCaught: string; readonly isBeingDeleted?: string },
+): string => `former as (
+  insert into millrace.former_children (child_id, parent_id, is_caught)
+  select child_id, parent_id, ${when.isCaught}
+  from ${links}
+  where (
+      not (${when.isBeingDeleted ?? 'false'})
+      and (select true from millrace.jobs j where j.id = ${links}.child_id limit 1)
+    ) is true
+    or ${hasChild(`${links}.child_id`)}
+  on conflict (child_id) do nothing
+)`

@@ -1,0 +1,191 @@
+import { describe, expect, test } from 'vitest'
+import { defineHandlers, defineJob, GiveUp, open } from 'millrace'
+import type { Mill, Run } from 'millrace'
+import { testMill } from 'millrace/testing'
+import { databaseOfFile } from '../support/file-database.ts'
+import { setup } from '../support/mill.ts'
+import { until } from '../support/until.ts'
+import { child, childrenOf, fail, flow, untilSuspended, workOn } from '../workflows/flows.ts'
+
+const ONCE = { retry: { failures: 1 } }
+const order = defineJob('order', ONCE)
+const pack = defineJob('pack', ONCE)
+const ship = defineJob('ship', ONCE)
+
+type OrderRun = Run<typeof order>
+
+const SHIPMENTS = { kind: 'ship' } as const
+const newMill = async () => testMill({ database: await databaseOfFile() })
+const children = defineHandlers()
+  .handle(pack, (_input, run) => run.call(ship, undefined))
+  .handle(ship, () => fail())
+const refund = (run: OrderRun) => run.step('refund', () => undefined)
+const idOf = async (mill: Mill, kind: string) =>
+  (await mill.jobs.list({ kind }).page()).items[0]?.id ?? ''
+
+function ordering(
+  called: typeof ship | typeof pack,
+  onFailure: (run: OrderRun, error: unknown) => unknown,
+) {
+  let hasFailed = false
+  return defineHandlers().handle(order, async (_input, run) => {
+    // After a restart.
+    if (hasFailed) return run.sleep('idle', '1d')
+    try {
+      await run.call(called, undefined)
+    } catch (error) {
+      hasFailed = true
+      await onFailure(run, error)
+    }
+  })
+}
+
+async function expectSkipped(mill: Mill, workflow: string) {
+  const id = await idOf(mill, 'ship')
+  for (const dryRun of [true, false]) {
+    expect(await mill.jobs.retry(SHIPMENTS, { dryRun })).toEqual({
+      matched: 1,
+      applied: 0,
+      skipped: 1,
+      blocked: [{ id, reason: 'hook-has-run', workflow, isCaught: true }],
+      next: null,
+    })
+  }
+}
+
+const REACTIONS: Record<string, (run: OrderRun, error: unknown) => unknown> = {
+  'refunds and completes': refund,
+  'completes without a step': () => undefined,
+  'is still live': (run) => run.sleep('cool off', '1d'),
+  restarts: (run) => run.restart(undefined),
+  'refunds and gives up': (run) => refund(run).then(() => Promise.reject(new GiveUp('refunded'))),
+  'gives up without a step': (_run, cause) => Promise.reject(new GiveUp('refunded', { cause })),
+}
+
+describe.each([
+  { level: 'child', called: ship },
+  { level: 'grandchild', called: pack },
+])('a retry by filter of a $level', { tags: ['slow'] }, ({ called }) => {
+  test.each(Object.entries(REACTIONS))(
+    'skips it if the workflow catches the failure and %s, also after its deletion',
+    async (_name, reaction) => {
+      await using mill = await newMill()
+      const { id } = await mill.enqueue(order)
+      await mill.drain([ordering(called, reaction), children])
+
+      await expectSkipped(mill, id)
+      await mill.jobs.remove(id)
+      await expectSkipped(mill, id)
+      await mill.jobs.remove({ kind: 'pack' })
+      await expectSkipped(mill, id)
+      expect(await mill.jobs.retry(SHIPMENTS, { force: true })).toMatchObject({ applied: 1 })
+    },
+  )
+
+  test('skips it after a cleanup of the workflow, and a retry by id does not', async () => {
+    await using mill = await newMill()
+    const { id } = await mill.enqueue(order)
+    await mill.drain([ordering(called, refund), children])
+    await mill.jobs.cleanup({ state: 'completed', finishedBefore: new Date(8e12) })
+
+    expect(await mill.jobs.get(id)).toBeNull()
+    expect(await mill.jobs.retry({ state: 'dead' })).toMatchObject({ applied: 0 })
+    expect(await mill.jobs.retry(await idOf(mill, 'ship'))).toMatchObject({ applied: 1 })
+    await mill.drain(children)
+    await expectSkipped(mill, id)
+  })
+
+  test('retries it only together with a workflow that ran a step and rethrew', async () => {
+    await using mill = await newMill()
+    const { id } = await mill.enqueue(order)
+    const rethrowing = ordering(called, async (run, error) => {
+      await run.step('notify', () => undefined)
+      throw error
+    })
+    await mill.drain([rethrowing, children])
+
+    await expectSkipped(mill, id)
+    const { matched, applied } = await mill.jobs.retry({ state: 'dead' })
+    expect(applied).toBe(matched)
+  })
+
+  test('retries it before the workflow has received the failure, and nothing is refunded', async () => {
+    await using mill = await newMill()
+    const { id } = await mill.enqueue(order)
+    const calling = ordering(called, () => fail())
+    await mill.drain(calling)
+    await mill.drain(children)
+
+    // The workflow would still receive the failure of its own child.
+    if (called === pack) await expectSkipped(mill, id)
+    expect(await mill.jobs.retry({ state: 'dead' })).not.toHaveProperty('blocked')
+    await mill.drain(
+      calling
+        .handle(ship, () => undefined)
+        .handle(pack, (_input, run) => run.call(ship, undefined)),
+    )
+    expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed' })
+  })
+
+  test('retries it if callMany only counted the failure', async () => {
+    await using mill = await newMill()
+    const { id } = await mill.enqueue(order)
+    const counting = children.handle(order, async (_input, run) => {
+      await run.callMany(called, [undefined])
+      await run.step('report', () => undefined)
+    })
+    await mill.drain(counting)
+
+    expect(await mill.jobs.retry(SHIPMENTS)).toMatchObject({ applied: 1 })
+    await mill.drain(counting)
+    await mill.jobs.remove(id)
+    expect(await mill.jobs.retry(SHIPMENTS)).toMatchObject({ applied: 1 })
+  })
+})
+
+test(
+  'a filter skips a cancelled child that lost a race with a timeout',
+  { tags: ['slow'] },
+  async () => {
+    await using mill = await newMill()
+    const { id } = await mill.enqueue(order)
+    const racing = defineHandlers().handle(order, async (_input, run) => {
+      await Promise.race([run.call(ship, undefined), run.sleep('deadline', '1m')])
+      await refund(run)
+    })
+    await mill.drain(racing, { for: '1h' })
+    expect(await mill.jobs.get(await idOf(mill, 'ship'))).toMatchObject({ state: 'cancelled' })
+    await expectSkipped(mill, id)
+  },
+)
+
+test(
+  'a filter skips a child whose failure is caught during the retry',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const { mill, sql } = t
+    await using operator = await open(t.url, { schema: t.schema })
+    const work = () => workOn(mill, (run) => run.call(child, 1).catch(() => 'refunded'))
+    const worker = await work()
+    const { id } = await mill.enqueue(flow)
+    await untilSuspended(sql, id)
+    await worker.stop()
+    await mill.jobs.cancel(await childrenOf(sql, id))
+
+    await sql.query('begin; select from finished for update')
+    const retrying = operator.jobs.retry({ kind: child })
+    const waiters = 'select from pg_locks where pg_backend_pid() = any (pg_blocking_pids(pid))'
+    await until(async () => (await sql.query(waiters)).rowCount)
+    await work()
+    await until(
+      async () => (await sql.query('select from finished where job_id = $1', [id])).rowCount,
+    )
+    await sql.query('commit')
+
+    expect(await retrying).toMatchObject({
+      applied: 0,
+      blocked: [{ workflow: id, isCaught: true }],
+    })
+  },
+)
