@@ -142,6 +142,7 @@ function execute(
     }
     const services: RunServices = {
       hold: async () => undefined,
+      reportStart: () => undefined,
       readLargeValues: async () => true,
       history: async (_id, limit) => history.slice(Math.max(0, history.length - limit)),
       async saveCarry(_run, text) {

@@ -218,6 +218,7 @@ export function startWorker(
     isPaused: limits.isPaused,
     lostClaims,
     isBehind: runs.isBehind,
+    admit: successors.admit,
     dispatch: runs.dispatch,
     onPolled: maintenance.onPolled,
     warn: warn.of,

@@ -173,3 +173,14 @@ export const actionSpecs: fc.Arbitrary<ActionSpec> = fc.oneof(
     }),
   },
 )
+
+/** Actions on the jobs of one key, which otherwise rarely meet. */
+export function actionSpecsOfKey(kind: KindName): fc.Arbitrary<ActionSpec> {
+  const ofKey = (spec: SingleSpec): SingleSpec =>
+    spec.do === 'enqueue' ? { ...spec, newJob: { ...spec.newJob, kind, key: 'a' } } : spec
+  return fc
+    .oneof({ weight: 8, arbitrary: actionSpecs }, claim, change)
+    .map((spec) =>
+      spec.do === 'together' ? { ...spec, actionSpecs: spec.actionSpecs.map(ofKey) } : ofKey(spec),
+    )
+}

@@ -9,7 +9,9 @@ import {
   cleanUp,
   held,
   housekeep,
+  isPending,
   jobsOf,
+  keyText,
   redrive,
   reschedule,
   settle,
@@ -17,6 +19,7 @@ import {
 import type { KindName } from './lifecycle-kinds.ts'
 import { recover } from './lifecycle-losses.ts'
 import type { Job, Model, PendingJob, Run } from './lifecycle-model.ts'
+import { brokenPromise, isContested, isHeld } from './lifecycle-keys.ts'
 
 /** What the mill returned for an action; null if it returns nothing. */
 export type ActionResult = null | boolean | number | EnqueueResult | Changed | readonly Claimed[]
@@ -95,7 +98,7 @@ export function applyAction(
 ): string | null {
   switch (action.do) {
     case 'enqueue':
-      return compareResult(enqueue(model, action.newJob), result)
+      return compareResult(enqueue(model, { ...action.newJob, returnedId: idOf(result) }), result)
     case 'claim':
       return checkClaim(model, runs, {
         worker: action.worker,
@@ -121,7 +124,7 @@ export function applyAction(
         isAlone,
       })
     case 'redrive':
-      return checkChange(model, (job) => redrive(model, job), {
+      return checkChange(model, (job) => redrive(model, job, 'id' in action.target), {
         target: action.target,
         result,
         isAlone,
@@ -147,6 +150,10 @@ export function applyAction(
       model.now += action.ms
       return compareResult(null, result)
   }
+}
+
+function idOf(result: ActionResult): string | undefined {
+  return typeof result === 'object' && result !== null && 'id' in result ? result.id : undefined
 }
 
 function compareResult(expected: ActionResult, result: ActionResult): string | null {
@@ -232,7 +239,7 @@ function checkClaim(
   if (!isAlone) return null
   const left = claimable(model, model.now).filter(({ queue }) => plan.queues.includes(queue))
   const room = hasFreeSlot(runs, worker)
-  const missed = left.find((job) => room(job))
+  const missed = left.find((job) => room(job) && !isContested(model, job))
   return missed === undefined ? null : `${missed.id} had a free slot and was left`
 }
 
@@ -241,14 +248,22 @@ function checkClaimedRow(
   row: Claimed,
   { worker, isAlone }: { readonly worker: WorkerName; readonly isAlone: boolean },
 ): string | null {
-  const job = claimable(model, row.at).find(({ id }) => id === row.id)
+  const job = [...claimable(model, row.at), ...jobsOf(model).filter(isPending).filter(isHeld)].find(
+    ({ id }) => id === row.id,
+  )
   if (job === undefined) return 'could not be claimed'
   if (row.at < model.now || row.at > model.now + 10)
     return `claimed at ${row.at}, it is ${model.now}`
   if (isAlone && WORKERS[worker].ratio === null) {
-    const better = claimable(model, model.now).find((other) => isBetter(other, job))
+    const better = claimable(model, model.now).find(
+      (other) => isBetter(other, job) && !isContested(model, other),
+    )
     if (better !== undefined) return `${better.id} comes first`
   }
+  const broken = brokenPromise(model, job)
+  if (broken !== null) return broken
+  const key = keyText(job)
+  model.startedInputs.set(key, Math.max(job.input, model.startedInputs.get(key) ?? 0))
   claim(job, worker, row.at)
   const { id, kind, run, failures, v, carry } = job
   const expected = {

@@ -23,6 +23,8 @@ export interface NewJob {
   readonly leaseMs: number
   readonly delay: number | null
   readonly expires: number | null
+  /** The job that the mill returned. It counts only where the mill has a choice. */
+  readonly returnedId?: string | undefined
 }
 
 export interface EnqueueResult {
@@ -91,7 +93,7 @@ export function sweep(model: Model, newJob: NewJob): void {
   if (holder !== undefined && isExpired(holder, model.now)) expire(model, holder)
 }
 
-/** The oldest pending job of the key, and what becomes of the two. */
+/** The newest pending job of the key, and what becomes of the two. */
 function resolveDuplicate(model: Model, newJob: NewJob): EnqueueResult {
   const job = candidate(model, newJob)
   if (job === undefined) throw new Error(`the model has no job that ${newJob.id} could meet`)
@@ -117,6 +119,8 @@ const OUTCOMES = { keep: 'kept', replace: 'replaced', merge: 'merged' } as const
 function fold(model: Model, job: PendingJob, newJob: NewJob): void {
   const { status } = job
   const incoming = newJob.expires === null ? null : model.now + newJob.expires
+  job.input = model.inputs += 1
+  job.isRetriedById = false
   job.queue = newJob.queue
   job.leaseMs = newJob.leaseMs
   job.priority = Math.min(job.priority, newJob.priority)
@@ -140,8 +144,14 @@ function dueTogether(
   return newJob.delay === null ? debounced : Math.max(debounced, model.now + newJob.delay)
 }
 
+/** Calls merge into the newest job. If that is not pending, or the key has independent jobs, any pending one will do. */
 function candidate(model: Model, newJob: NewJob): PendingJob | undefined {
-  return ofKey(model, newJob).find((job) => !isExpired(job, model.now))
+  const all = jobsOf(model).filter((job) => keyText(job) === keyText(newJob))
+  const pending = ofKey(model, newJob).filter((job) => !isExpired(job, model.now))
+  const newest = pending.find((job) =>
+    all.every((other) => other.input <= job.input && !other.isIndependent),
+  )
+  return newest ?? pending.find(({ id }) => id === newJob.returnedId) ?? pending[0]
 }
 
 function ofKey(model: Model, newJob: NewJob): readonly PendingJob[] {
@@ -166,6 +176,9 @@ function insert(
     priority,
     leaseMs,
     v,
+    input: (model.inputs += 1),
+    isIndependent: isSibling,
+    isRetriedById: false,
     carry: null,
     run: 0,
     failures: 0,

@@ -4,37 +4,29 @@ import type { KindName } from './lifecycle-kinds.ts'
 
 /**
  * What a mill does in one statement: an action, or a separate statement that belongs to one.
- *
- * - `sweep`: a keyed enqueue may end an expired job that holds its slot, whatever its outcome;
- * - `poll`: jobs that waited for a run of their key become due when none is running.
+ * `sweep`: a keyed enqueue may end an expired job that holds its slot, whatever its outcome.
  */
 export type Step =
   | { readonly step: 'action'; readonly done: CompletedAction }
   | { readonly step: 'sweep'; readonly newJob: NewJob }
-  | { readonly step: 'poll' }
 
 export type Interleaving = readonly Step[]
 
-const POLL: Step = { step: 'poll' }
-
 /**
  * The possible interleavings of concurrent actions: either order, and the other action may come
- * between an action and its separate statement. Each ends with a poll, because workers poll every
- * second.
+ * between an action and its separate statement.
  */
 export function interleavingsOf(actions: readonly CompletedAction[]): readonly Interleaving[] {
   const [one, other] = actions
   if (one === undefined) return []
-  if (other === undefined) return stepsOf(one).map((steps) => [...steps, POLL])
+  if (other === undefined) return stepsOf(one)
   return [
     { first: one, second: other },
     { first: other, second: one },
   ].flatMap(({ first, second }) =>
     sweepsBefore(actions).flatMap((sweeps) =>
-      pollsAfter(first).flatMap((polls) =>
-        stepsOf(first).flatMap((before) =>
-          stepsOf(second).map((after) => [...sweeps, ...before, ...polls, ...after, POLL]),
-        ),
+      stepsOf(first).flatMap((before) =>
+        stepsOf(second).map((after) => [...sweeps, ...before, ...after]),
       ),
     ),
   )
@@ -64,13 +56,3 @@ function sweepsBefore(actions: readonly CompletedAction[]): readonly Interleavin
 }
 
 const SWEEPING: ReadonlySet<KindName> = new Set(['folds', 'debounced', 'live', 'rerun'])
-
-/**
- * After a run has ended, a second statement checks for jobs that waited for it. An action in
- * between may claim the job that just returned, or another one of its key. Then they keep waiting,
- * for the new run.
- */
-function pollsAfter({ action }: CompletedAction): readonly Interleaving[] {
-  const endsRun = action.do === 'settle' || (action.do === 'cancel' && action.force)
-  return endsRun ? [[], [POLL]] : [[]]
-}

@@ -13,6 +13,10 @@ export interface Model {
   /** Of throttled keys. */
   readonly windows: Map<string, { readonly until: number; readonly id: string }>
   readonly paused: Set<string>
+  /** How many inputs were stored. */
+  inputs: number
+  /** The number of the newest input that has started, by key. */
+  readonly startedInputs: Map<string, number>
 }
 
 export interface Job {
@@ -24,6 +28,10 @@ export interface Job {
   priority: number
   leaseMs: number
   v: number
+  /** The number of its input, in the order of the calls. */
+  input: number
+  isIndependent: boolean
+  isRetriedById: boolean
   carry: number | null
   run: number
   failures: number
@@ -83,7 +91,14 @@ export type PendingJob = Job & { status: Pending }
 export type RunningJob = Job & { status: Running }
 
 export function emptyModel(now: number): Model {
-  return { now, jobs: new Map(), windows: new Map(), paused: new Set() }
+  return {
+    now,
+    jobs: new Map(),
+    windows: new Map(),
+    paused: new Set(),
+    inputs: 0,
+    startedInputs: new Map(),
+  }
 }
 
 export function isPending(job: Job): job is PendingJob {
@@ -237,10 +252,11 @@ export function cancel(model: Model, job: Job, isForced: boolean): boolean {
 }
 
 /** Retries a dead or cancelled job. Returns whether it applied. */
-export function redrive(model: Model, job: Job): boolean {
+export function redrive(model: Model, job: Job, isById: boolean): boolean {
   const { status } = job
   if (status.state !== 'dead' && status.state !== 'cancelled') return false
   job.journal.push(entry(status.state, job))
+  job.isRetriedById = isById
   job.failures = 0
   job.forgivenRun = job.run
   job.journal.push(entry('redriven', job))
@@ -287,15 +303,6 @@ export function cleanUp(model: Model, olderThan: number): number {
   )
   for (const { id } of old) model.jobs.delete(id)
   return old.length
-}
-
-/** Jobs that waited for a run of their key are due once none is running. */
-export function releaseReruns(model: Model): void {
-  const running = new Set(jobsOf(model).filter(isRunning).map(keyText))
-  for (const job of jobsOf(model).filter(isPending)) {
-    if (job.status.reason !== 'rerun' || running.has(keyText(job))) continue
-    job.status = { ...job.status, due: model.now, reason: null }
-  }
 }
 
 export function keyText({ kind, key }: Pick<Job, 'kind' | 'key'>): string {

@@ -10,6 +10,7 @@ export interface LifecycleOptions {
   /** The length of the longest sequence. */
   readonly maxActions: number
   readonly seed?: number
+  readonly actions?: fc.Arbitrary<ActionSpec>
 }
 
 // A minute of shrinking is usually enough.
@@ -25,7 +26,7 @@ export async function checkAgainstModel(
 ): Promise<Counts> {
   const { sequences, maxActions, seed } = options
   const counts: Counts = { sequences: 0, actions: 0, runs: 0, by: new Map() }
-  const generated = fc.array(actionSpecs, {
+  const generated = fc.array(options.actions ?? actionSpecs, {
     minLength: Math.ceil(maxActions / 4),
     maxLength: maxActions,
     size: 'max',

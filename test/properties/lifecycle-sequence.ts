@@ -5,11 +5,11 @@ import { interleavingsOf } from './lifecycle-interleavings.ts'
 import type { Interleaving, Step } from './lifecycle-interleavings.ts'
 import { applyAction } from './lifecycle-apply.ts'
 import type { LifecycleMill } from './lifecycle-mill.ts'
-import { releaseReruns } from './lifecycle-model.ts'
+import { followChoices } from './lifecycle-keys.ts'
 import { toActions, createState } from './lifecycle-state.ts'
 import type { SequenceState } from './lifecycle-state.ts'
-import { readSnapshot, modelSnapshot } from './lifecycle-tables.ts'
-import type { Snapshot } from './lifecycle-tables.ts'
+import { readRows, modelSnapshot, snapshotOf } from './lifecycle-tables.ts'
+import type { Row } from './lifecycle-tables.ts'
 
 /** Where a sequence begins: 2025-06-15T12:00:00Z. */
 const START = Date.UTC(2025, 5, 15, 12)
@@ -73,7 +73,7 @@ async function runActions(
   actions: readonly Action[],
 ): Promise<StepResult> {
   const results = await mill.perform(actions)
-  const found = await readSnapshot(mill.sql, START)
+  const found = await readRows(mill.sql)
   const violations = await mill.violations()
   const isAlone = actions.length === 1
   const pairs = actions.map((action, index) => ({
@@ -92,12 +92,19 @@ async function runActions(
 }
 
 /** Replays an interleaving on the model, and compares it with the tables. */
-function replay(state: SequenceState, interleaving: Interleaving, found: Snapshot): StepResult {
+function replay(
+  state: SequenceState,
+  interleaving: Interleaving,
+  rows: readonly Row[],
+): StepResult {
   const next = structuredClone(state)
   const mismatches = interleaving.flatMap((step) => applyStep(next, step) ?? [])
+  const forbidden = followChoices(next.model, rows)
+  const found = snapshotOf(rows, START)
   const expected = modelSnapshot(next.model, START)
   const problems = [
     ...mismatches,
+    ...forbidden,
     ...expected.filter((line) => !found.includes(line)).map((line) => `by the model:  ${line}`),
     ...found.filter((line) => !expected.includes(line)).map((line) => `in the tables: ${line}`),
   ]
@@ -110,9 +117,6 @@ function applyStep({ model, runs }: SequenceState, step: Step): string | null {
       return applyAction(model, runs, step.done)
     case 'sweep':
       sweep(model, step.newJob)
-      return null
-    case 'poll':
-      releaseReruns(model)
       return null
   }
 }

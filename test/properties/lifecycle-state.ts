@@ -1,8 +1,9 @@
 import type { Action, ActionSpec, Target } from './lifecycle-actions.ts'
 import type { NewJob } from './lifecycle-enqueue.ts'
 import type { Runs } from './lifecycle-apply.ts'
-import { emptyModel, jobsOf } from './lifecycle-model.ts'
-import type { Model } from './lifecycle-model.ts'
+import { emptyModel, jobsOf, keyText } from './lifecycle-model.ts'
+import type { Job, Model } from './lifecycle-model.ts'
+import { isContested } from './lifecycle-keys.ts'
 
 /** The state of a sequence: the model, the workers' runs, and the jobs enqueued so far. */
 export interface SequenceState {
@@ -20,9 +21,25 @@ export function toActions(state: SequenceState, spec: ActionSpec): readonly Acti
   if (spec.do !== 'together') return [toAction(state, spec) ?? []].flat()
   const [first, second] = spec.actionSpecs.map((each, index) => toAction(state, each, index))
   if (first === undefined || first === null) return [second ?? []].flat()
-  return second === undefined || second === null || conflict(first, second)
+  return second === undefined ||
+    second === null ||
+    conflict(first, second) ||
+    hidesChoice(state.model, [first, second])
     ? [first]
     : [first, second]
+}
+
+/** The model sees the mill's choices only after both actions, so neither may change a job that the other decides about. */
+function hidesChoice(model: Model, actions: readonly Action[]): boolean {
+  const decides = actions.some((action) => ['claim', 'settle', 'cancel'].includes(action.do))
+  const contested = jobsOf(model).filter((job) => isContested(model, job))
+  return decides && contested.some((job) => actions.some((action) => mayChange(action, job)))
+}
+
+function mayChange(action: Action, job: Job): boolean {
+  if (action.do === 'enqueue') return keyText(action.newJob) === keyText(job)
+  if (!('target' in action)) return action.do === 'housekeep'
+  return 'id' in action.target ? action.target.id === job.id : action.target.kind === job.kind
 }
 
 /** A worker claims once at a time, and settles a run once. */

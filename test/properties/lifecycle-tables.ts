@@ -12,8 +12,11 @@ export function modelSnapshot(model: Model, start: number): Snapshot {
   return jobsOf(model).map((job) => lineOf(rowOf(job), start))
 }
 
-export async function readSnapshot(sql: Client, start: number): Promise<Snapshot> {
-  const { rows } = await sql.query<Row>({ name: 'picture', text: SNAPSHOT })
+export async function readRows(sql: Client): Promise<readonly Row[]> {
+  return (await sql.query<Row>({ name: 'picture', text: SNAPSHOT })).rows
+}
+
+export function snapshotOf(rows: readonly Row[], start: number): Snapshot {
   return rows.map((row) => lineOf(row, start))
 }
 
@@ -23,7 +26,7 @@ export async function violationsIn(sql: Client): Promise<readonly string[]> {
   return rows.map(({ violation }) => violation)
 }
 
-interface Row {
+export interface Row {
   readonly id: string
   readonly kind: string
   readonly key: string | null
@@ -44,6 +47,7 @@ interface Row {
   readonly v: number | null
   readonly carry: number | null
   readonly journal: string
+  readonly successor: string | null
 }
 
 function rowOf(job: Job): Row {
@@ -68,6 +72,7 @@ function rowOf(job: Job): Row {
     prune: 'prune' in status ? status.prune : null,
     v: job.v,
     carry: job.carry,
+    successor: null,
     journal: job.journal.join(', '),
   }
 }
@@ -103,7 +108,8 @@ select
     )
     from journal e
     where e.job_id = j.id
-  ), '') as journal
+  ), '') as journal,
+  (select f.superseded_by from finished f where f.job_id = j.id) as successor
 from jobs j
 full join (
   select

@@ -32,6 +32,7 @@ import type { Claimed } from './lifecycle-apply.ts'
 import { KINDS } from './lifecycle-kinds.ts'
 import type { RunEnd, Run } from './lifecycle-model.ts'
 import { queueOf } from '../../src/core/stored-queue.ts'
+import { createAdmission } from '../../src/worker/claim/admission.ts'
 
 /** The components of three workers, called on demand instead of by their loops. */
 export interface WorkerParts {
@@ -75,7 +76,13 @@ export async function workerParts(executor: Executor): Promise<WorkerParts> {
       searchTimeoutMs: 60_000,
       hintUntil,
     })
-    const freed = createFreedKeys({ lane, mayHaveWaiters: () => true, hintUntil, onFailure })
+    const freed = createFreedKeys({
+      lane,
+      events: executor.events,
+      mayHaveWaiters: () => true,
+      hintUntil,
+      onFailure,
+    })
     const plan = WORKERS[worker]
     const own = (): readonly Known[] =>
       [...known.values()].filter((each) => each.worker === worker && each.isHeld)
@@ -119,6 +126,7 @@ export async function workerParts(executor: Executor): Promise<WorkerParts> {
         },
         positions: createScanPositions(),
         lostClaims,
+        admit: createAdmission({ worker, executor, hintUntil, startsAtOnce: true }),
         ratio: plan.ratio,
         queues: queueSettings,
         isListening: () => false,

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { databaseOfFile } from '../support/file-database.ts'
+import { actionSpecsOfKey } from './lifecycle-actions.ts'
 import { createLifecycleMill } from './lifecycle-mill.ts'
 import { checkAgainstModel } from './lifecycle-property.ts'
 
@@ -12,5 +13,21 @@ test(
     await using mill = await createLifecycleMill(await databaseOfFile())
     const counts = await checkAgainstModel(mill, { sequences: 20, maxActions: 40, seed: 1 })
     expect(counts.sequences).toBe(20)
+  },
+)
+
+test.each(['rerun', 'live', 'debounced', 'folds'] as const)(
+  'the jobs of one key of the kind %s keep its promises',
+  { tags: ['slow'] },
+  async (kind) => {
+    await using mill = await createLifecycleMill(await databaseOfFile())
+    const actions = actionSpecsOfKey(kind)
+    const counts = await checkAgainstModel(mill, {
+      sequences: 10,
+      maxActions: 80,
+      seed: 1,
+      actions,
+    })
+    expect(counts.runs).toBeGreaterThan(10)
   },
 )

@@ -16,6 +16,7 @@ export function claimerOn(
   const { clock } = executor
   const lookLane = executor.lane('maintenance')
   return createClaimer({
+    admit: () => Promise.resolve(),
     worker: 'ada',
     clock,
     aheadMs: () => 0,

@@ -36,6 +36,7 @@ export function endOfRun(
           return true
         },
         clock,
+        reportStart: () => undefined,
         onMisuse: none,
         findKind: none,
         onAmbiguousFollowUp: none,

@@ -16,9 +16,15 @@ export const JOB_TABLES: RelationDescriptions = {
         'The retry, timeout and retention options that differ from the defaults; `cost`; the key of a message; `traceparent` and `tracestate` of the enqueue. Null if there are none.',
       schedule: 'The schedule that created the job. Null if there is none.',
       boundary: 'The fire time of the schedule that the job was created for.',
+      input_at: 'Orders the inputs of a dedup key.',
+      overtaken_by: 'A job with a newer input of the key that was allowed to start.',
+      started_run:
+        'The last run whose handler is known to have started. Only for jobs whose calls replace.',
+      is_retried_by_id: 'Whether its last manual retry named its id. It is then not superseded.',
     },
     indexes: {
       jobs_key: 'Finds the jobs with a dedup key, including finished ones.',
+      jobs_inputs: 'Finds the newer and older inputs of a dedup key.',
       jobs_fires: 'Ensures that a schedule creates only one job per fire time.',
     },
   },
@@ -109,6 +115,8 @@ export const JOB_TABLES: RelationDescriptions = {
       hook_id: 'The job that `whenDead` or `whenCancelled` has enqueued.',
       is_obsolete:
         'Whether this is a hook whose job has since been retried, or a child of a deleted workflow that had a hook.',
+      superseded_by:
+        'For a job that a newer input of its dedup key made obsolete: the job with that input.',
       was_due_at: 'For a job that was cancelled before it was due: its original due time.',
     },
     indexes: {

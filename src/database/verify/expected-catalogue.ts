@@ -312,4 +312,17 @@ export const EXPECTED_CATALOGUE: Readonly<Record<number, Readonly<Record<string,
     'table former_children':
       'child_id text collate "C" not null; parent_id text collate "C" not null; is_caught boolean not null',
   },
+  48: {
+    'column jobs.input_at': 'timestamp with time zone',
+    'column jobs.is_retried_by_id': 'boolean',
+    'column jobs.overtaken_by': 'text collate "C"',
+    'column jobs.started_run': 'integer',
+  },
+  49: {
+    'index jobs_inputs':
+      'index on jobs using btree (kind, dedup_key, input_at, id) WHERE (input_at IS NOT NULL)',
+  },
+  50: {
+    'column finished.superseded_by': 'text collate "C"',
+  },
 }

@@ -21,6 +21,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   cancel_children: 'text, integer, text, text, text, text → text, text, text, integer, text',
   cancel_jobs: 'text, text, text, text, text → text, text, text, integer, text',
   cancelled_runs: 'text → text, integer, text, boolean',
+  check_keys: 'text, text → text, text',
   check_suspensions: 'text, text, text, boolean, integer → integer, boolean',
   claim_handles:
     'text, text, text, integer, text, text, double precision, integer → text, integer, integer, text, text, integer, integer, double precision, double precision, text, double precision, double precision, text, text, text, boolean',
@@ -37,6 +38,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   complete_run: 'text, text, text, boolean → integer, text',
   complete_runs: 'text, text, text → integer, text, text',
   completed_kinds: 'text → text, text',
+  confirm_starts: 'text, text → text, text',
   connection_counts: '→ integer, integer, integer, integer, integer, integer, integer',
   copy_job: 'text, text, text, text, text, text, text → text, text, boolean',
   count_crashes: 'text → text, integer',
@@ -86,7 +88,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   forget_worker: 'text, text, text → text',
   free_refused: 'text, text, text, text, text → integer',
   get_job:
-    'text, text → text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text',
+    'text, text → text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text, text',
   get_schedule:
     'text → text, text, text, text, text, text, text, text, double precision, integer, boolean, integer, double precision, double precision, text, double precision',
   granted_privileges: 'text, text, text → text, text, boolean, text, text',
@@ -120,7 +122,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   lapsed_leases:
     'text, text, integer → text, integer, text, integer, text, integer, boolean, double precision, double precision, text',
   last_fired_jobs:
-    'text, text → text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text',
+    'text, text → text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text, text',
   late_schedules: 'text, integer → text, text, boolean, double precision',
   later_jobs: 'text, integer → text, text, double precision',
   latest_signal: 'text, text → double precision, text',
@@ -128,33 +130,33 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   limit_lock_wait: '→ text',
   limit_migration: 'text → text',
   list_children_newest:
-    'text, text, text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, integer, integer, boolean → text, integer, text, integer, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text',
+    'text, text, text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, integer, integer, boolean → text, integer, text, integer, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text, text',
   list_children_oldest:
-    'text, text, text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, integer, integer, boolean → text, integer, text, integer, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text',
+    'text, text, text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, integer, integer, boolean → text, integer, text, integer, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text, text',
   list_consumers: 'text, text → text, double precision, double precision, text',
   list_dead:
-    'text, text, integer, text, text, text, text, text, text, text, text, text, integer, text → text, text, integer, text, integer, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text',
+    'text, text, integer, text, text, text, text, text, text, text, text, text, integer, text → text, text, integer, text, integer, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text, text',
   list_decisions:
     'text, text, text, integer → text, double precision, text, text, text, text, text, integer',
   list_fired_newest:
-    'text, text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, integer, integer, boolean → text, integer, text, integer, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text',
+    'text, text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, integer, integer, boolean → text, integer, text, integer, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text, text',
   list_fired_oldest:
-    'text, text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, integer, integer, boolean → text, integer, text, integer, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text',
+    'text, text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, integer, integer, boolean → text, integer, text, integer, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text, text',
   list_groups:
     'text, text, integer, text → text, double precision, double precision, double precision, boolean, double precision, text',
   list_ids_newest:
-    'text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, integer, text, integer, boolean → text, integer, text, integer, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text',
+    'text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, integer, text, integer, boolean → text, integer, text, integer, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text, text',
   list_ids_oldest:
-    'text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, integer, text, integer, boolean → text, integer, text, integer, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text',
+    'text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, integer, text, integer, boolean → text, integer, text, integer, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text, text',
   list_installations: 'integer → text, text',
   list_jobs_newest:
-    'text, text, text, integer, text, text, text, text, text, text, boolean, text, text, text, text, text, integer, text, text, text, text, text, text, text, text, integer, boolean → text, integer, text, integer, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text',
+    'text, text, text, integer, text, text, text, text, text, text, boolean, text, text, text, text, text, integer, text, text, text, text, text, text, text, text, integer, boolean → text, integer, text, integer, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text, text',
   list_jobs_oldest:
-    'text, text, text, integer, text, text, text, text, text, text, boolean, text, text, text, text, text, integer, text, text, text, text, text, text, text, text, integer, boolean → text, integer, text, integer, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text',
+    'text, text, text, integer, text, text, text, text, text, text, boolean, text, text, text, text, text, integer, text, text, text, text, text, text, text, text, integer, boolean → text, integer, text, integer, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text, text',
   list_keyed_newest:
-    'text, text, text, integer, text, text, text, text, text, text, boolean, text, text, text, text, text, integer, text, text, text, text, text, text, text, text, integer, boolean → text, integer, text, integer, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text',
+    'text, text, text, integer, text, text, text, text, text, text, boolean, text, text, text, text, text, integer, text, text, text, text, text, text, text, text, integer, boolean → text, integer, text, integer, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text, text',
   list_keyed_oldest:
-    'text, text, text, integer, text, text, text, text, text, text, boolean, text, text, text, text, text, integer, text, text, text, text, text, text, text, text, integer, boolean → text, integer, text, integer, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text',
+    'text, text, text, integer, text, text, text, text, text, text, boolean, text, text, text, text, text, integer, text, text, text, text, text, text, text, text, integer, boolean → text, integer, text, integer, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text, text',
   list_locks:
     'text, text, integer → text, text, double precision, double precision, double precision, integer',
   list_outboxes:
@@ -167,7 +169,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
     'text, integer, integer, integer → integer, text, text, text, integer, integer, double precision, double precision, double precision, text, text, text, integer, integer, boolean',
   list_streams: '→ text, double precision, double precision, integer',
   list_workers:
-    'text, text, text → text, double precision, double precision, boolean, boolean, boolean, integer, integer, text, text, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text',
+    'text, text, text → text, double precision, double precision, boolean, boolean, boolean, integer, integer, text, text, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text, text',
   live_catalogue: 'text, json, text → text, text, text, boolean',
   lock_environments: 'text → text',
   lock_indexes: 'bigint → boolean',
@@ -190,6 +192,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   mark_fires: 'text, text, text, text, boolean → text',
   mark_follow_ups: 'text, text → text',
   mark_handled: 'text, integer, text, text → text',
+  mark_overtaken: 'text → text',
   matching_children:
     'text, text, text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, integer → text, text',
   matching_ids:
@@ -212,7 +215,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   next_due: 'text, text, text → double precision, boolean',
   next_due_by_queue: 'text, text, text → text, double precision',
   next_jobs:
-    'text, text, integer → text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text',
+    'text, text, integer → text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text, text',
   note_stall: 'text, text, integer, text →',
   notify_channel: 'text, text → integer',
   notify_events: 'text → integer',
@@ -291,7 +294,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   resume_queue: 'text, text, boolean, text, text → text',
   resume_schedule: 'text, text, integer, text, text, text → text',
   retriable_jobs:
-    'text, text → text, text, integer, text, text, text, integer, text, boolean, boolean, text, text',
+    'text, text → text, text, integer, text, text, boolean, text, integer, text, boolean, boolean, text, text',
   retrying_kinds: 'text, integer → text, integer',
   run_times: 'text, text, integer → text, double precision, text, text',
   running_by_worker: 'text → text, text, text, integer, text, double precision',
@@ -340,6 +343,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
     'integer, text → text, integer, boolean, text, double precision, double precision, text',
   sum_rollups: 'text, integer → integer',
   sum_time_steps: 'text, integer → integer',
+  supersede_jobs: 'text, text → text, text, text, integer, text',
   take_consumer: 'text, text, text, text, double precision → double precision',
   take_follow_ups: 'text → integer, text',
   take_lock:

@@ -140,13 +140,13 @@ function blockReasonOf(
 export async function retryPlanned(
   runner: Runner,
   jobs: readonly PlannedJob[],
-  params: Omit<RedriveParams, 'ids' | 'plans'>,
+  { is_by_id, ...params }: Omit<RedriveParams, 'ids' | 'plans'> & { readonly is_by_id?: boolean },
 ): Promise<readonly string[]> {
   const chosen = jobs.filter(isRetriable)
   if (chosen.length === 0) return []
   const plans = chosen.flatMap(
-    ({ row: { job_id: id, run, hook_id, hook_run }, steps, plan, waitingParent }) =>
-      steps.length === 0 && hook_id === null && waitingParent === undefined
+    ({ row: { job_id: id, run, hook_id, hook_run, has_key }, steps, plan, waitingParent }) =>
+      steps.length === 0 && hook_id === null && !has_key && waitingParent === undefined
         ? []
         : {
             id,
@@ -155,6 +155,7 @@ export async function retryPlanned(
             hook_run,
             parent_id: waitingParent?.id,
             parent_run: waitingParent?.run,
+            is_by_id,
             forget: plan?.forget,
             repeat: plan?.repeat,
             renews_keys: plan?.renewsKeys,

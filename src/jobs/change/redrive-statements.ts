@@ -9,6 +9,7 @@ import { isLive } from '../workflow/signal-statements.ts'
 export interface EndedRow {
   readonly job_id: string
   readonly kind: string
+  readonly has_key: boolean
   readonly run: number
   /** Both are JSON, and null unless the job has steps. `steps` is an array of `StepFacts`. */
   readonly error: string | null
@@ -105,6 +106,7 @@ export const retriableJobs: Statement<{ ids: string; states: string }, EndedRow>
   `
 select
   f.job_id, f.kind, f.run, case when log.steps is not null then f.error::text end as error, log.steps,
+  (select j.input_at from millrace.jobs j where j.id = f.job_id) is not null as has_key,
   f.hook_id, ${hookRun('f')} as hook_run, ${hookState('f')} as hook_state, f.is_obsolete is true as is_obsolete,
   f.hook_id is not null and (
     select h.state = 'completed' from millrace.finished h where h.job_id = f.hook_id limit 1
@@ -217,8 +219,8 @@ export type RedriveParams = {
   readonly ids: string
   readonly states: string
   /**
-   * JSON: for each job with steps, a hook or a waiting parent its `id`, `run`, `hook_id`, `hook_run`, `parent_id` and
-   * `parent_run`, and `forget`, `repeat` and `renews_keys` of its plan.
+   * JSON: for each job with steps, a hook, a dedup key or a waiting parent its `id`, `run`, `hook_id`, `hook_run`, `parent_id` and
+   * `parent_run`, `is_by_id`, and `forget`, `repeat` and `renews_keys` of its plan.
    */
   readonly plans: string
   readonly is_forced: boolean
@@ -242,7 +244,8 @@ export const redriveJobs: Statement<RedriveParams, { job_id: string }> = stateme
 with plans as materialized (
   select * from json_to_recordset($plans::text::json) as p(
     id text, run int, forget text[], repeat text[], renews_keys boolean, hook_id text, hook_run int,
-    parent_id text, parent_run int
+    parent_id text, parent_run int,
+    is_by_id boolean
   )
 ),
 locked as materialized (
@@ -282,6 +285,12 @@ obsolete as (
   update millrace.finished
   set is_obsolete = true
   where job_id = any (array(select hook_id from gone where hook_id is not null))
+),
+exempted as (
+  update millrace.jobs
+  set is_retried_by_id = id in (select id from plans where is_by_id)
+  where id = any (array(select job_id from gone where job_id in (select id from plans)))
+    and (input_at is not null) is true
 ),
 lined as (
   update millrace.outbox_line l

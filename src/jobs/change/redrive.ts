@@ -93,6 +93,7 @@ export function redrive(
         states,
         ...decision,
         is_forced: force,
+        is_by_id: isIds(which) || which.id !== undefined,
         discards_signals: discardSignals,
         keeps_time: due === 'as-before',
         hint_until: context.hintUntil(),

@@ -3,6 +3,7 @@ import type { Statement } from '../../database/statement.ts'
 import { hintsOf } from '../enqueue/enqueue-statements.ts'
 import { startedWorkflow, hasSteps } from './started-workflows.ts'
 import type { StoredQueue } from '../../core/stored-queue.ts'
+import { isExclusive, nextInputTime, ofNewestInput } from './key-rules.ts'
 
 /** What the database has for a new job whose key is taken. */
 export interface KeyLookup {
@@ -36,8 +37,18 @@ export interface KeyLookup {
 const milliseconds = (column: string): string =>
   `case when isfinite(${column}) then (extract(epoch from ${column}) * 1000)::float8 end`
 
-// Reads all that the decision needs in one snapshot. The oldest job of a key is the one with an empty
-// `sibling`, or the one with the lowest `sibling`: so two index probes find it, however many there are.
+const candidate = (condition: string): string => `(
+      select r.job_id, r.ctid, r.xmin, r.run, r.failures, r.priority, r.reason, r.due_at, r.expires_at
+      from millrace.ready r
+      where r.kind = x.kind and r.dedup_key = x.dedup_key and ${condition}
+        and (r.expires_at is null or r.expires_at > $now::text::timestamptz)
+      order by r.sibling desc
+      limit 1
+    )`
+
+// Reads all that the decision needs in one snapshot. A call merges into the newest pending job of its key. That is the one with an
+// empty `sibling`, which was inserted while no other was pending. Otherwise it has the newest input, or else the highest id.
+// A job that is held only until an older one has started is no rerun, and counts as due.
 // For a job without `dedup_key` only the id is looked up. `offset 0` keeps `min` from walking the primary key.
 const lookupSql = (workflow: string, takesMerges: string): string => `
 with x as materialized (
@@ -59,8 +70,8 @@ select
     ) of_key
   ), ${workflow}) as running,
   c.job_id, c.ctid::text as row_place, c.xmin::text as row_version, c.run, c.failures,
-  c.priority::int4 as priority, c.reason = 'rerun' as is_rerun,
-  ${milliseconds('c.due_at')} as due_at,
+  c.priority::int4 as priority, c.reason = 'rerun' and ${isExclusive('b')} as is_rerun,
+  ${milliseconds(`case when c.reason = 'rerun' and not ${isExclusive('b')} then $now::text::timestamptz else c.due_at end`)} as due_at,
   ${milliseconds('c.expires_at')} as expires_at,
   ${milliseconds('b.created_at')} as created_at,
   b.payload::text as payload,
@@ -69,29 +80,14 @@ from x
 left join lateral (select id, created_at from millrace.jobs where id = x.id limit 1) j on true
 left join lateral (select job_id, decision, at from millrace.journal where asked_id = x.id limit 1) m on true
 left join lateral (
-  select k.*
-  from (
-    (
-      select r.job_id, r.ctid, r.xmin, r.run, r.failures, r.priority, r.reason, r.due_at, r.expires_at
-      from millrace.ready r
-      where r.kind = x.kind and r.dedup_key = x.dedup_key and r.sibling = ''
-        and (r.expires_at is null or r.expires_at > $now::text::timestamptz)
-      limit 1
-    )
+    ${candidate("r.sibling = ''")}
     union all
-    (
-      select r.job_id, r.ctid, r.xmin, r.run, r.failures, r.priority, r.reason, r.due_at, r.expires_at
-      from millrace.ready r
-      where r.kind = x.kind and r.dedup_key = x.dedup_key and r.sibling > '' and ${takesMerges}
-        and (r.expires_at is null or r.expires_at > $now::text::timestamptz)
-      order by r.sibling
-      limit 1
-    )
-  ) k
-  order by k.job_id
-  limit 1
+    ${candidate(`r.sibling = ${ofNewestInput('id', 'x')} and ${takesMerges}`)}
+    union all
+    ${candidate(`r.sibling > '' and ${takesMerges}`)}
+    limit 1
 ) c on true
-left join lateral (select payload, created_at from millrace.jobs where id = c.job_id limit 1) b on true`
+left join lateral (select payload, options, created_at from millrace.jobs where id = c.job_id limit 1) b on true`
 
 export const lookUpKeys: Statement<{ asks: string }, KeyLookup> = statement(
   'look_at_keys',
@@ -181,7 +177,7 @@ changed as (
     due_at = coalesce(a.due_at, r.due_at),
     expires_at = case when a.payload is null then r.expires_at else a.expires_at end,
     failures = case when a.is_replaced then 0 else r.failures end,
-    reason = case when a.is_replaced and r.reason <> 'rerun' then null else r.reason end
+    reason = case when (case r.reason when 'rerun' then a.due_at is not null else a.is_replaced end) then null else r.reason end
   from held a
   where r.ctid = any (array(select tid from held))
     and (r.job_id = a.job_id) is true
@@ -192,7 +188,7 @@ body as (
   update millrace.jobs j
   set (payload, queue, priority, options) = (
     select c.payload::json, c.queue, c.priority, c.options::json from changed c where c.job_id = j.id
-  )
+  ), input_at = ${nextInputTime('j')}, overtaken_by = null, is_retried_by_id = null
   where j.id = any (array(select job_id from changed where payload is not null))
 ),
 attempts as (

@@ -4,6 +4,7 @@ import { NEW_JOB_COLUMNS, hintsOf } from '../enqueue/enqueue-statements.ts'
 import type { NewJobRow } from '../enqueue/enqueue-statements.ts'
 import { pruneAt } from '../retention-statements.ts'
 import { hasSteps } from './started-workflows.ts'
+import { nextInputTime } from './key-rules.ts'
 
 /**
  * A new job with a dedup key. `is_rerun`: it waits until no job with its key is running. `is_live`:
@@ -115,8 +116,10 @@ place as (
   returning job_id, queue, due_at
 ),
 body as (
-  insert into millrace.jobs (id, kind, queue, payload, priority, created_at, options, dedup_key)
-  select x.id, x.kind, x.queue, x.payload::json, x.priority, $asked_at::text::timestamptz, x.options::json, x.dedup_key
+  insert into millrace.jobs (id, kind, queue, payload, priority, created_at, options, dedup_key, input_at)
+  select
+    x.id, x.kind, x.queue, x.payload::json, x.priority, $asked_at::text::timestamptz, x.options::json, x.dedup_key,
+    ${nextInputTime('x')}
   from place
   join x on x.id = place.job_id
   returning id

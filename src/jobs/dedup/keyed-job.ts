@@ -2,6 +2,7 @@ import type { NewJob, DedupSettings } from '../enqueue/new-job.ts'
 import { newJobRow } from '../enqueue/new-job.ts'
 import type { EnqueueResult } from '../job.ts'
 import type { KeyedRow } from './insert-statements.ts'
+import { withKeyRules } from './key-rules.ts'
 
 /** A new job with a dedup key. */
 export type KeyedJob = NewJob & { readonly keyed: DedupSettings }
@@ -33,7 +34,7 @@ export function keyOf({ kind, keyed }: KeyedJob): string {
 export function keyedRows(jobs: readonly KeyedJob[], isBesideRunning = false): string {
   return JSON.stringify(
     jobs.map((job): KeyedRow => ({
-      ...newJobRow(withDebounce(job)),
+      ...newJobRow(withDebounce(withRules(job))),
       dedup_key: job.keyed.key,
       ...throttleWindowOf(job),
       ...(isBesideRunning && isRerun(job)
@@ -68,6 +69,11 @@ export function existingResult(
 /** The order in which all clients lock keys. Jobs with the same key stay in the order of the call. */
 export function byKey(a: KeyedJob, b: KeyedJob): number {
   return compareBytes(a.kind, b.kind) || compareBytes(a.keyed.key, b.keyed.key)
+}
+
+function withRules(job: KeyedJob): KeyedJob {
+  const policyText = withKeyRules(job.stamp.policyText, job.keyed)
+  return { ...job, stamp: { ...job.stamp, policyText } }
 }
 
 // The first job of a debounced key is due when the window is over, but not before its `delay` or `at`.

@@ -2,7 +2,7 @@ import { HINTS_FIT } from '../../database/notifier/notification-queue.ts'
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { hintsOf } from '../enqueue/enqueue-statements.ts'
-import { startedWorkflow } from './started-workflows.ts'
+import { blockerOf, inputOrder, jobOf } from './key-rules.ts'
 
 // Notifies workers that a job waits for a rerun, so that they check for it. They receive it when the new
 // job is committed.
@@ -22,7 +22,25 @@ export interface ReleasedRow {
 /** The batch size of one statement. If it releases this many, there may be more. */
 export const RELEASE_BATCH_SIZE = 500
 
+/** The held job of the key `k` that may start next. Any others then wait for that one. */
+const NEXT_OF_KEY = `cross join lateral (
+    select j.tid
+    from (
+      select r.ctid as tid, j.*
+      from millrace.ready r
+      ${jobOf('r', 'j')}
+      where r.reason = 'rerun' and r.kind = k.kind and r.dedup_key = k.dedup_key
+      order by ${inputOrder('j')}
+      offset 0
+    ) j
+    where ${blockerOf('j')} is null
+    limit 1
+  ) w`
+
 const RELEASED = `
+due as materialized (
+  select ctid as tid from millrace.ready where ctid = any (array(select tid from free)) for update skip locked
+),
 changed as (
   update millrace.ready
   set due_at = $now::text::timestamptz, reason = null
@@ -35,24 +53,17 @@ select
   coalesce((select true from millrace.ready where reason = 'rerun' order by kind, dedup_key limit 1), false) as waiting
 from hints`
 
-// With `rerun`, a job waits until no job with its key is running. The worker that has settled the
-// running one releases it with `release_reruns_of`. While any job waits, workers also run this
+// A rerun, or a job that its claim refused, is held while it has a blocker. The worker that has settled the
+// blocker releases it with `release_reruns_of`. While any job waits, workers also run this
 // statement each second, in case that worker died.
 export const releaseReruns: Statement<{ hint_until: string }, ReleasedRow> = statement(
   'release_reruns',
   `
-with due as materialized (
-  select r.ctid as tid
-  from millrace.ready r
-  where r.reason = 'rerun'
-    and (
-      select true from millrace.leases l
-      where l.kind = r.kind and l.dedup_key = r.dedup_key
-      limit 1
-    ) is null
-    and ${startedWorkflow('r')} is null
+with free as materialized (
+  select w.tid
+  from (select distinct kind, dedup_key from millrace.ready where reason = 'rerun' order by kind, dedup_key) k
+  ${NEXT_OF_KEY}
   limit ${RELEASE_BATCH_SIZE}
-  for update skip locked
 ),
 ${RELEASED}`,
 )
@@ -66,23 +77,10 @@ with k as materialized (
   select distinct kind, dedup_key
   from json_to_recordset($keys::text::json) as k(kind text, dedup_key text)
 ),
-due as materialized (
+free as materialized (
   select w.tid
   from k
-  cross join lateral (
-    select r.ctid as tid
-    from millrace.ready r
-    where r.reason = 'rerun'
-      and r.kind = k.kind
-      and r.dedup_key = k.dedup_key
-      and (
-        select true from millrace.leases l
-        where l.kind = k.kind and l.dedup_key = k.dedup_key
-        limit 1
-      ) is null
-      and ${startedWorkflow('k')} is null
-    for update skip locked
-  ) w
+  ${NEXT_OF_KEY}
 ),
 ${RELEASED}`,
   )

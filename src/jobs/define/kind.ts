@@ -187,6 +187,8 @@ export type CancelledJob<K extends JobKind = JobKind> = JobFacts<K> &
     readonly why: string | null
     /** When it would have been due. Absent if it was due already, or was running or suspended. */
     readonly wasDueAt?: Date
+    /** Set if a newer input of its dedup key made it obsolete: the id of the job with that input. */
+    readonly supersededBy?: string
   }
 
 /** A job that has ended: completed, dead or cancelled. */

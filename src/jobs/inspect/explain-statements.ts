@@ -4,6 +4,7 @@ import type { StoredQueue } from '../../core/stored-queue.ts'
 import { sqlQueueOf } from '../../core/stored-queue.ts'
 import { untilToken } from './capacity-statements.ts'
 import { KNOWN_WORKERS, usedSlots } from './known-workers.ts'
+import { blockerOf } from '../dedup/key-rules.ts'
 
 /** A job and everything that may keep workers from taking it. What does not apply to its state is null or 0. */
 export interface ExplainRow {
@@ -209,9 +210,9 @@ select
   (extract(epoch from job.expires_at) * 1000)::float8 as expires_at,
   job.dedup_key,
   (
-    select min(l.job_id)
-    from millrace.leases l
-    where job.reason = 'rerun' and l.kind = job.kind and l.dedup_key = job.dedup_key
+    select ${blockerOf('j')}
+    from millrace.jobs j
+    where job.reason = 'rerun' and j.id = $id::text
   ) as held_by,
   turn.job_id as turn_of,
   coalesce((select f.state = 'dead' from millrace.finished f where f.job_id = turn.job_id), false) as is_halted,

@@ -39,6 +39,7 @@ export interface JobRow {
   readonly decided_by: string | null
   readonly why: string | null
   readonly hook_id: string | null
+  readonly superseded_by: string | null
   readonly note: string | null
   readonly attachment: string | null
   readonly result: string | null
@@ -125,7 +126,7 @@ export const recordColumns = (bodies: BodyColumns): string => `
   ${instant('f.was_due_at', 'was_due_at')},
   ${instant('f.finished_at', 'finished_at')},
   ${instant('f.prune_at', 'prune_at')},
-  f.decided_by, f.why, f.hook_id, f.note,
+  f.decided_by, f.why, f.hook_id, f.superseded_by, f.note,
   ${bodies.attachment} as attachment,
   ${bodies.result} as result,
   ${bodies.error} as error`

@@ -68,6 +68,7 @@ export function recordOf<K extends JobKind>(row: JobRow): JobRecord<K> {
         by: row.decided_by,
         why: row.why,
         ...wasDue(row.was_due_at),
+        ...(row.superseded_by !== null && { supersededBy: row.superseded_by }),
       }
   }
 }

@@ -20,6 +20,7 @@ import { createOnDemandClaimer, spaceOf } from '../../worker/claim/on-demand-cla
 import { servedQueues } from '../../worker/claim/queues/served-queues.ts'
 import type { LimitedQueues } from '../../worker/claim/limits/limited-queues.ts'
 import { decodePolicy } from '../../jobs/define/policy.ts'
+import { createAdmission } from '../../worker/claim/admission.ts'
 
 /**
  * Performs an action with the worker's own code. False: nothing changed, because a row is locked.
@@ -104,10 +105,12 @@ export function createDrainActions({
       if (handled === undefined) return false
       const { batch } = handled
       const mixesGroups = batch?.perGroup === false
+      let hasRefused = false
       const claimer = createOnDemandClaimer({
         ...context,
         worker,
         lostClaims,
+        admit: createAdmission({ worker, executor, hintUntil, onHeld: () => (hasRefused = true) }),
         limits,
         space: spaceOf([queue], [handled.kind]),
         ...(mixesGroups && { served: servedQueues([escapeQueueName(queueOf(queue))]) }),
@@ -117,7 +120,7 @@ export function createDrainActions({
         sizeAfter(failures ?? 0, batch?.size ?? 1, decodePolicy(options).failures),
       )
       if (jobs.length > 0) await run(jobs)
-      return jobs.length > 0
+      return jobs.length > 0 || hasRefused
     },
   }
 }

@@ -4,7 +4,7 @@ import { HOLDS_TURN } from '../../outbox/turn-statements.ts'
 import { LEASE_GRACE_MS } from '../../worker/lease/lease-renewal.ts'
 import { toArrayLiteral } from '../../core/array-literal.ts'
 import type { Runner } from '../../database/connections/executor.ts'
-import { startedWorkflow } from '../../jobs/dedup/started-workflows.ts'
+import { blockerOf, jobOf } from '../../jobs/dedup/key-rules.ts'
 import { IS_EARLY, isLive } from '../../jobs/workflow/signal-statements.ts'
 import { sqlQueueOf } from '../../core/stored-queue.ts'
 import { freeSlots, untilStart } from '../../jobs/inspect/capacity-statements.ts'
@@ -98,9 +98,8 @@ steps (type, rank, due_at, subject, detail) as (
   union all (
     select 'rerun', 3, '-infinity', r.job_id, ''
     from millrace.ready r
-    where r.reason = 'rerun'
-      and not exists (select from millrace.leases l where l.kind = r.kind and l.dedup_key = r.dedup_key)
-      and ${startedWorkflow('r')} is null
+    ${jobOf('r', 'j')}
+    where r.reason = 'rerun' and ${blockerOf('j')} is null
     limit 1
   )
   union all (select 'turn', 4, '-infinity', job_id, '[]' from millrace.outbox_inbox order by arrival limit 1)

@@ -15,6 +15,8 @@ import type { LimitReport } from './limits/limit-waits.ts'
 import { probeParams } from './probe-params.ts'
 import type { ClaimPlan, ProbeSpace } from './probes.ts'
 import { inOrder } from './queue-turns.ts'
+import { isAdmitted } from './admission.ts'
+import type { Admit } from './admission.ts'
 
 /**
  * Sends the statement of a planned claim. If the response is lost, `LostClaims` searches for the
@@ -58,6 +60,7 @@ export interface ClaimSenderOptions {
   readonly worker: string
   readonly space: ProbeSpace
   readonly lostClaims: LostClaims
+  readonly admit: Admit
   readonly claimLane: Lane
   /** For limited claims, instead of the lease of each job. */
   readonly leaseMs?: number | null
@@ -92,6 +95,7 @@ export function createClaimSender(options: ClaimSenderOptions): ClaimSender {
       const response = await request(params, () => (isCommitted = true))
       isCommitted = true
       const jobs = claimedRows(response, { defaults: sent, now, claim, leaseMs })
+      await options.admit(jobs)
       lostClaims.markResolved(now)
       defaults = defaultsFrom(jobs, sent)
       return { jobs: inOrder(jobs, plan), response }
@@ -146,7 +150,7 @@ export function createClaimSender(options: ClaimSenderOptions): ClaimSender {
       const states: readonly LimitState[] = JSON.parse(response?.states ?? '[]')
       const reports = states.map(([index, isFull, waitMs, slackMs, left, concurrency]) => ({
         queue: names[index] ?? queue,
-        isFull,
+        isFull: isFull && jobs.every(isAdmitted),
         waitMs,
         slackMs,
         left,

@@ -35,6 +35,8 @@ export interface ClaimedRow {
   carry: string | null
   /** Follow-ups are kept with the carry. */
   has_follow_ups?: boolean
+  /** Its dedup key does not let it start, and its lease is gone (`admission.ts`). */
+  isRefused?: boolean
 }
 
 /**
@@ -256,7 +258,7 @@ where j.id = $id::text`,
 export const claimHandles: Statement<
   ProbeParams & { lease_ms: number | null },
   (
-    | Omit<ClaimedRow, 'crashes' | 'decoded' | 'meanLength' | 'has_follow_ups'>
+    | Omit<ClaimedRow, 'crashes' | 'decoded' | 'meanLength' | 'has_follow_ups' | 'isRefused'>
     | { readonly job_id: null }
   ) & {
     readonly has_groups: boolean

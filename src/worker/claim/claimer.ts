@@ -35,6 +35,8 @@ import {
 import type { ClaimSlots } from './slots.ts'
 import { createGroupShares, MAX_LIMITED_CLAIM_SIZE } from './limits/group-shares.ts'
 import type { JobsLeft } from './limits/limit-statements.ts'
+import { isAdmitted } from './admission.ts'
+import type { Admit } from './admission.ts'
 
 export interface ClaimerOptions {
   readonly worker: string
@@ -53,6 +55,7 @@ export interface ClaimerOptions {
   readonly slots: ClaimSlots
   readonly positions: ScanPositions
   readonly lostClaims: LostClaims
+  readonly admit: Admit
   /** How many slots a priority gets for each slot of the next one; null: no rotation. */
   readonly ratio: number | null
   /** No jobs are claimed from paused queues. */
@@ -323,7 +326,13 @@ export function createClaimer(options: ClaimerOptions): ProbingClaimer {
   }
 
   return {
-    claim,
+    async claim(only) {
+      // The scan positions have counted the refused jobs. Their slots are still free.
+      const all = await claim(only)
+      return all.jobs.every(isAdmitted)
+        ? all
+        : { ...all, jobs: all.jobs.filter(isAdmitted), hasMore: true }
+    },
     catchUp,
     async nextDue() {
       if (queueFinder?.needsSearch === true && slots.idle > 0 && !rescans.areSlow) rescans.request()

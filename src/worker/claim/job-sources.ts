@@ -25,6 +25,7 @@ import type { KindClaimer } from './claimer-turns.ts'
 import { hasGroupOption } from './limits/declarations.ts'
 import type { LimitedQueues } from './limits/limited-queues.ts'
 import type { Slots } from './slots.ts'
+import type { Admit } from './admission.ts'
 
 /** The components that supply a worker with jobs. */
 export interface JobSources {
@@ -55,6 +56,7 @@ export interface JobSourcesOptions extends Pick<
   /** Whether no job of a queue or group may start. */
   readonly isPaused: (queue: StoredQueue) => boolean
   readonly lostClaims: LostClaims
+  readonly admit: Admit
   readonly onPolled: NextDueReaderOptions['onPolled']
   readonly warn: (message: string) => (error: unknown) => void
 }
@@ -97,6 +99,7 @@ export function createJobSources(options: JobSourcesOptions): JobSources {
       slots: kindSlots,
       positions: createScanPositions(),
       lostClaims,
+      admit: options.admit,
       ratio: setup.ratio,
       queues: { isPaused, ready: queueSettings.ready },
       nextDueReader,

@@ -11,6 +11,7 @@ import { lanesOf } from './probes.ts'
 import type { ProbeSpace } from './probes.ts'
 import type { ServedQueues } from './queues/served-queues.ts'
 import { createScanPositions } from './scan-positions.ts'
+import type { Admit } from './admission.ts'
 
 /**
  * A claimer for callers without a claim loop and without notifications: `mill.claim` and `drain`. Each call looks at the
@@ -28,6 +29,7 @@ export interface OnDemandOptions {
   readonly executor: Executor
   readonly queueSettings: Pick<QueueSettings, 'isPaused' | 'ready'>
   readonly lostClaims: LostClaims
+  readonly admit: Admit
   readonly space: ProbeSpace
   /** As for `createClaimer`. */
   readonly served?: ServedQueues

@@ -17,6 +17,7 @@ import type { CheckedClaim } from './claim-options.ts'
 import { createHandleMaintenance } from './handle-maintenance.ts'
 import type { HandleMaintenanceOptions } from './handle-maintenance.ts'
 import { createHandleSender } from './handle-sender.ts'
+import { createAdmission } from '../claim/admission.ts'
 
 /**
  * Claims the jobs for handles. If the response of a claim is lost, the leases that it may have
@@ -68,6 +69,7 @@ export function createHandleClaimer(options: HandleClaimerOptions): HandleClaime
     events: executor.events,
   })
   const maintenance = createHandleMaintenance({ ...options, lostClaims })
+  const admit = createAdmission({ worker, executor, hintUntil, startsAtOnce: true })
   /** For each combination of kinds, queues and lease, so that its queues and groups take turns from call to call. */
   const claimers = new Map<string, OnDemandClaimer>()
   let lastClaim: Promise<unknown> = Promise.resolve()
@@ -129,6 +131,7 @@ export function createHandleClaimer(options: HandleClaimerOptions): HandleClaime
     const claimer: OnDemandClaimer = createOnDemandClaimer({
       ...options,
       lostClaims,
+      admit,
       space,
       served,
       limits: createLimitedQueues({
@@ -142,6 +145,7 @@ export function createHandleClaimer(options: HandleClaimerOptions): HandleClaime
         worker,
         space,
         lostClaims,
+        admit,
         claimLane: lane,
         leaseMs,
         onGroups: () => claimer.startSearching(),

@@ -20,6 +20,7 @@ export function createHandleSender(options: HandleSenderOptions): ClaimSender {
     sendLimited: createClaimSender(options).sendLimited,
     async send(plan, { max, now, dueBefore }) {
       const claim = lostClaims.markSent(now)
+      let isCommitted = false
       try {
         const rows = await claimLane.run(claimHandles, {
           ...probeParams(plan.rows),
@@ -30,17 +31,15 @@ export function createHandleSender(options: HandleSenderOptions): ClaimSender {
           due_before: instantText(dueBefore),
           now: instantText(now),
         })
+        isCommitted = true
+        const jobs = rows.filter((row) => row.job_id !== null)
+        await options.admit(jobs)
         lostClaims.markResolved(now)
         if (rows[0]?.has_groups === true) options.onGroups()
-        return {
-          jobs: inOrder(
-            rows.filter((row) => row.job_id !== null),
-            plan,
-          ),
-          isTruncated: false,
-        }
+        return { jobs: inOrder(jobs, plan), isTruncated: false }
       } catch (error) {
-        if (error instanceof DatabaseError && error.outcomeUnknown) lostClaims.markLost(now, claim)
+        const isUncertain = error instanceof DatabaseError && error.outcomeUnknown
+        if (isCommitted || isUncertain) lostClaims.markLost(now, claim)
         else lostClaims.markResolved(now)
         throw error
       }

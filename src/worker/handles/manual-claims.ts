@@ -72,6 +72,7 @@ export function createManualClaims(options: ManualClaimsOptions): ManualClaims {
   })
   const freedKeys = createFreedKeys({
     lane: executor.lane('maintenance'),
+    events: executor.events,
     mayHaveWaiters: () => true,
     hintUntil,
     onFailure: warn.of('jobs waiting on a dedup key could not be made due'),
@@ -101,6 +102,8 @@ export function createManualClaims(options: ManualClaimsOptions): ManualClaims {
     if (checked.limit <= 0) return []
     await queueSettings.fresh(QUEUE_SETTINGS_TTL_MS)
     forgetExpired()
+    // A handle that was just settled may make its successor due.
+    await freedKeys.flushed()
     const startedAt = clock.elapsed()
     const rows = await claimer.claim(checked)
     const created = await Promise.all(rows.map((row) => handleFor(row, checked)))

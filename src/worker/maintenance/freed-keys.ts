@@ -1,17 +1,27 @@
 import { createBatcher } from '../../database/connections/batcher.ts'
 import type { Lane } from '../../database/connections/executor.ts'
 import { releaseRerunsOf } from '../../jobs/dedup/rerun-statements.ts'
-import type { SettledRow } from '../settle/settle-statements.ts'
+import type { JobEvents } from '../../core/contracts/job-events.ts'
+import { toPlainArrayLiteral } from '../../core/array-literal.ts'
+import { supersedeJobs } from '../../jobs/dedup/admission-statements.ts'
+import { emitCancelled } from '../../jobs/workflow/relatives.ts'
+import type { SettledEventRow } from '../settle/run-events.ts'
 
-/** Makes the jobs due that waited for runs which were just settled, in a statement after the settlement. */
+/**
+ * Makes the jobs due that waited for runs which were just settled, in a statement after the settlement. A job that is pending
+ * again and has a successor ends now, instead of at its next claim.
+ */
 export interface FreedKeys {
-  ended(rows: readonly SettledRow[]): void
+  ended(rows: readonly SettledEventRow[]): void
   /** Resolves when all runs that ended so far were checked. */
+  flushed(): Promise<unknown>
+  /** The same, and those that end meanwhile. */
   idle(): Promise<void>
 }
 
 export interface FreedKeysOptions {
   readonly lane: Lane
+  readonly events: JobEvents
   /** Whether a job may wait for a run of this kind. */
   readonly mayHaveWaiters: (kind: string) => boolean
   readonly hintUntil: () => string
@@ -20,29 +30,42 @@ export interface FreedKeysOptions {
   readonly onFailure: (error: unknown) => void
 }
 
-interface Key {
-  readonly kind: string
-  readonly dedup_key: string
-}
-
 export function createFreedKeys(options: FreedKeysOptions): FreedKeys {
   const { lane, mayHaveWaiters, hintUntil, onWaiting, onFailure } = options
-  const releases = createBatcher<Key, null>({ flush: release, bytes: () => 100 })
+  const releases = createBatcher<SettledEventRow, null>({ flush, bytes: () => 100 })
+  let latest: Promise<unknown> = Promise.resolve()
 
-  async function release(keys: readonly Key[]): Promise<readonly null[]> {
-    const params = { keys: JSON.stringify(keys), hint_until: hintUntil() }
-    const [row] = await lane.run(releaseRerunsOf, params)
-    if (row?.waiting === true) onWaiting?.()
-    return keys.map(() => null)
+  async function flush(rows: readonly SettledEventRow[]): Promise<readonly null[]> {
+    const ids = rows.filter(mayBeSuperseded).map(({ id }) => id)
+    if (ids.length > 0)
+      emitCancelled(
+        options.events,
+        await lane.run(supersedeJobs, { ids: toPlainArrayLiteral(ids) }),
+      )
+    const keys = rows.flatMap(({ kind, dedup_key }) =>
+      mayHaveWaiters(kind) ? { kind, dedup_key } : [],
+    )
+    if (keys.length > 0) {
+      const params = { keys: JSON.stringify(keys), hint_until: hintUntil() }
+      const [row] = await lane.run(releaseRerunsOf, params)
+      if (row?.waiting === true) onWaiting?.()
+    }
+    return rows.map(() => null)
   }
 
   return {
     ended(rows) {
-      for (const { kind, dedup_key } of rows) {
-        if (dedup_key === null || !mayHaveWaiters(kind)) continue
-        releases.add({ kind, dedup_key }).catch(onFailure)
+      for (const row of rows) {
+        if (row.dedup_key !== null && (mayHaveWaiters(row.kind) || mayBeSuperseded(row)))
+          latest = releases.add(row).catch(onFailure)
       }
     },
+    flushed: () => latest,
     idle: releases.idle,
   }
+}
+
+function mayBeSuperseded({ outcome, update }: SettledEventRow): boolean {
+  const hasEnded = outcome === 'completed' || outcome === 'dead' || outcome === 'cancelled'
+  return !hasEnded && update?.reason !== 'suspend'
 }

@@ -7,6 +7,7 @@ import type { JobKind } from '../../jobs/define/kind.ts'
 import { RELEASE_BATCH_SIZE, releaseReruns } from '../../jobs/dedup/rerun-statements.ts'
 import { createFreedKeys } from './freed-keys.ts'
 import type { SettledRow } from '../settle/settle-statements.ts'
+import type { JobEvents } from '../../core/contracts/job-events.ts'
 
 /**
  * Makes a job due that waits for the running one of its dedup key (`rerun`), when that run has
@@ -22,6 +23,8 @@ export interface Reruns {
   ended(rows: readonly SettledRow[]): void
   /** A run of this kind ended; its dedup key is not known here. */
   endedOf(kind: string): void
+  /** A job may be waiting now. */
+  onWaiting(): void
   /** One check now. */
   sweep(): Promise<void>
   stop(): void
@@ -30,6 +33,7 @@ export interface Reruns {
 export interface RerunsOptions {
   readonly clock: Clock
   readonly lane: Lane
+  readonly events: JobEvents
   /** The kinds that this worker has handlers for. */
   readonly kinds: readonly JobKind[]
   readonly isListening: () => boolean
@@ -51,7 +55,7 @@ export function createReruns(options: RerunsOptions): Reruns {
   const kinds = new Set(options.kinds.filter(mayRerun).map(({ name }) => name))
   // The definition in the producer's release may differ, so a job that was seen to wait counts as well.
   const mayHaveWaiters = (kind: string): boolean => isWaiting || kinds.has(kind)
-  const freed = createFreedKeys({ lane, mayHaveWaiters, hintUntil, onWaiting, onFailure: failed })
+  const freed = createFreedKeys({ ...options, mayHaveWaiters, onWaiting, onFailure: failed })
   let isWaiting = false
 
   async function run(): Promise<void> {
@@ -74,6 +78,7 @@ export function createReruns(options: RerunsOptions): Reruns {
 
   function onWaiting(): void {
     if (!isWaiting) loop.wake()
+    isWaiting = true
   }
 
   function failed(error: unknown): void {
@@ -90,6 +95,7 @@ export function createReruns(options: RerunsOptions): Reruns {
     endedOf(kind) {
       if (mayHaveWaiters(kind)) loop.wake()
     },
+    onWaiting,
     sweep: poll,
     stop: loop.stop,
   }

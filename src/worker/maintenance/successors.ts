@@ -8,6 +8,8 @@ import type { Wakeup } from '../claim/wakeup.ts'
 import type { SettledRow } from '../settle/settle-statements.ts'
 import { giveAllTurns } from './all-turns.ts'
 import { createReruns } from './reruns.ts'
+import { createAdmission } from '../claim/admission.ts'
+import type { Admit } from '../claim/admission.ts'
 
 /**
  * Jobs that may start only when another one has ended: the rerun of a dedup key, and the next message
@@ -16,6 +18,7 @@ import { createReruns } from './reruns.ts'
 export interface Successors {
   /** Polls for them until `stop`, since a worker may die between a settlement and its successor. */
   run(): Promise<void>
+  readonly admit: Admit
   onHint(hint: WakeHint): void
   settled(rows: readonly SettledRow[]): void
   /** A run of this kind completed in a transaction of its own. */
@@ -26,6 +29,7 @@ export interface Successors {
 }
 
 export interface SuccessorsOptions {
+  readonly worker: string
   readonly executor: Executor
   readonly notifier: Pick<Notifier, 'isListening'>
   /** The kinds that this worker has handlers for. */
@@ -44,6 +48,7 @@ export function createSuccessors(options: SuccessorsOptions): Successors {
   const reruns = createReruns({
     ...shared,
     lane: executor.lane('maintenance'),
+    events: executor.events,
     kinds,
     onFailure: warn('jobs that wait for the end of a run could not be checked'),
   })
@@ -57,6 +62,7 @@ export function createSuccessors(options: SuccessorsOptions): Successors {
     onFailure: warn('the next messages of an outbox could not be released'),
   })
   return {
+    admit: createAdmission({ ...options, onHeld: reruns.onWaiting }),
     async run() {
       await Promise.all([reruns.run(), outboxes.size > 0 ? turns.run() : undefined])
     },

@@ -172,6 +172,7 @@ class Execution extends RunData implements RunInternals {
   #call(input: unknown): void {
     const state = this.#readState(input)
     if (state === undefined) return
+    this.services.reportStart(this)
     let end: HandlerEnd
     try {
       const returned = callHandler(this, state, input)

@@ -17,12 +17,14 @@ import type { BatchCall } from '../batch/batch-call.ts'
 import type { KeepParams } from '../follow-ups/follow-up-statements.ts'
 import type { KindFinder } from '../follow-ups/kept-calls.ts'
 import type { LogWriter } from './log-writer.ts'
+import type { ReportStart } from '../maintenance/start-reports.ts'
 
 /** What a run needs from its worker. */
 export interface RunServices extends WorkflowServices {
   readonly onDeferFailure: (kind: string, problem: unknown) => void
   /** Stores a hold. Never rejects: the job waits in any case. */
   readonly hold: (hold: Hold) => Promise<void>
+  readonly reportStart: ReportStart
   readonly readLargeValues: ReadLargeValues
   readonly history: (id: string, limit: number) => Promise<readonly JournalEntry[]>
   /** False: the lease is lost, and nothing was written. */

@@ -17,6 +17,7 @@ import { forEachKind } from '../warnings.ts'
 import type { Warnings } from '../warnings.ts'
 import type { WorkerContext } from '../worker-context.ts'
 import { createLateHandlers } from '../steps/late-handlers.ts'
+import { createStartReporter } from '../maintenance/start-reports.ts'
 
 export interface ServicesOptions {
   readonly worker: string
@@ -82,6 +83,14 @@ export function createRunServices(options: ServicesOptions): RunServices {
       executor.events.emitStepFailure(job)
       context.tracing?.stepFailed?.(job)
     },
+    reportStart: createStartReporter({
+      worker,
+      lane: executor.lane('maintenance'),
+      hintUntil,
+      onFailure: warn(
+        'the start of a run could not be recorded; a newer job of its dedup key waits for its end',
+      ),
+    }),
     readLargeValues: createLargeValueReader(executor, warn),
     history: (id, limit) => readJournal(read(), id, limit),
     async saveCarry({ id, run }, carry, followUps) {

@@ -48,7 +48,7 @@ fate as materialized (
     case when x.unstarted_claim is null then g.run else g.run - 1 end as last_run,
     x.carry, x.note, x.attachment, x.result,
     case when c.is_cancelled then g.failures else coalesce(x.failures, g.failures) end as failures,
-    coalesce(${NOW} + x.delay_ms * interval '1 millisecond', case when x.reason = 'suspend' then 'infinity' else g.due_at end) as due_at,
+    coalesce(${NOW} + x.delay_ms * interval '1 millisecond', case when x.reason in ('suspend', 'rerun') then 'infinity' else g.due_at end) as due_at,
     ${NOW}
       + case when c.is_cancelled then x.cancelled_keep_ms else x.keep_ms end * interval '1 millisecond' as prune_at,
     ${NOW} + x.check_ms * interval '1 millisecond' as check_at,

@@ -54,6 +54,7 @@ export const JOB = {
   prune_at: 'float8',
   decided_by: 'text',
   hook_id: 'text',
+  superseded_by: 'text',
   why: 'text',
   note: 'text',
   attachment: 'text',

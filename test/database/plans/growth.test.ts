@@ -28,6 +28,7 @@ const SCANS: Readonly<Record<string, string>> = {
   'release_reruns on ready':
     'checks each job that waits for a rerun: at most one for each job in progress',
   'release_reruns on leases': 'one look-up for each of those jobs',
+  'release_reruns on jobs': 'the same',
   'sample_backlog on ready':
     'counts up to 100 000 due jobs of each queue, once a minute for all workers',
   'trim_journal on journal': 'samples every 97th new entry, at most 10 000',

@@ -249,10 +249,11 @@ export const SAMPLES: readonly PlanSample[] = [
   },
   hot(insertUnlessRecorded, { asks: keyedRequests, ...requestTimes }, ['jobs_pkey', 'jobs_key']),
   rare(pruneThrottles, { most: 1_000, now }, ['throttles_until']),
-  rare(releaseReruns, { hint_until: now, now }, ['ready_rerun', 'leases_key']),
+  rare(releaseReruns, { hint_until: now, now }, ['ready_rerun', 'leases_key', 'jobs_pkey']),
   rare(releaseRerunsOf, { keys: JSON.stringify([key]), hint_until: now, now }, [
     'ready_rerun',
     'leases_key',
+    'jobs_pkey',
   ]),
   hot(enqueuedJobs, { ids: ids('R'), asked_at: now }, ['jobs_pkey']),
   hot(pruneJobs, { most: 1_000, now }, [

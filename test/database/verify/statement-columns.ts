@@ -3,6 +3,7 @@ import { describedStatement } from '../../../src/database/verify/describe.ts'
 import { requireTransaction } from '../../../src/database/drivers/borrowed.ts'
 import { cancelJobs, forceCancelJobs } from '../../../src/jobs/change/cancel-statements.ts'
 import { cleanUpFinished, countFinished } from '../../../src/jobs/change/cleanup-statements.ts'
+import * as admission from '../../../src/jobs/dedup/admission-statements.ts'
 import { insertUnlessRecorded } from '../../../src/jobs/dedup/record-statements.ts'
 import { explainJob } from '../../../src/jobs/inspect/explain-statements.ts'
 import { failureGroups } from '../../../src/jobs/stats/failures-statements.ts'
@@ -174,6 +175,10 @@ export const COLUMNS: Readonly<Record<string, Readonly<Record<string, string>>>>
     columnsOf(reruns.announceRerun, { sent: 'int4' }),
     columnsOf(reruns.releaseReruns, { released: 'int4', waiting: 'bool' }),
     columnsOf(reruns.releaseRerunsOf, { released: 'int4', waiting: 'bool' }),
+    columnsOf(admission.checkKeys, { id: 'text', conflict: 'text' }),
+    columnsOf(admission.markOvertaken, { id: 'text' }),
+    columnsOf(admission.supersedeJobs, CANCELLED),
+    columnsOf(admission.confirmStarts, { kind: 'text', dedup_key: 'text' }),
     columnsOf(sendMessages, { id: 'text' }),
     columnsOf(turning.takeTurns, TURNS),
     columnsOf(turning.endedHeads, ENDED_HEADS),

@@ -38,6 +38,7 @@ export const workflowColumns: readonly Described[] = [
     run: 'int4',
     error: 'text',
     steps: 'text',
+    has_key: 'bool',
     hook_id: 'text',
     hook_run: 'int4',
     hook_state: 'text',

@@ -105,37 +105,3 @@ test('a claim with an older snapshot does not run the input that was replaced', 
   expect({ outcomes, first }).toEqual({ outcomes: ['replaced'], first: [] })
   expect(await claimAround(() => Promise.resolve())).toEqual(['{"n":2}'])
 })
-
-test('a new job that would replace one that runs, and then fails, is a separate job', async () => {
-  await using t = await manualSetup()
-  const retry = { failures: 5, backoff: { type: 'fixed', base: '1m', jitter: 0 } } as const
-  const old = await t.mill.enqueue(replaced, { n: 1 }, { retry })
-  let fail: (() => void) | undefined
-  const failing = new Promise<void>((resolve) => {
-    fail = resolve
-  })
-  const runs: number[] = []
-  await using worker = t.mill.worker().handle(replaced, async ({ n }, run) => {
-    runs.push(n)
-    if (run.number > 1 || n > 1) return
-    await failing
-    throw new Error('no')
-  })
-  await worker.start()
-  await until(() => runs.length === 1)
-  expect(await t.mill.enqueue(replaced, { n: 2 })).toMatchObject({ outcome: 'inserted' })
-  fail?.()
-  await until(() => runs.length === 2)
-  await until(async () => (await t.mill.jobs.get(old.id))?.state === 'pending')
-  t.clock.advance(60_000)
-  // The jump may time out a check of a connection, and then the worker waits before it connects again.
-  await until(() => {
-    t.clock.advance(20)
-    return runs.length === 3
-  })
-  expect(runs).toEqual([1, 2, 1])
-  const outcomes: string[] = []
-  await until(async () => (await t.mill.jobs.get(old.id))?.state === 'completed')
-  for await (const { outcome } of t.mill.jobs.journal(old.id)) outcomes.push(outcome)
-  expect(outcomes).toEqual(['retried', 'completed'])
-})

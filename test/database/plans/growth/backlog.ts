@@ -13,10 +13,10 @@ export function backlogSql(size: number): string {
   return [
     ...PENDING.map((group) => `${pendingSql(group)} ${rows}`),
     ...OTHERS.map((insert) => `${insert} ${rows}`),
-    `insert into jobs (id, kind, queue, payload, priority, created_at, dedup_key)
-     select job_id, kind, queue, json '1', priority, ${PAST}, dedup_key from ready
-     union all select job_id, kind, queue, json '1', priority, ${PAST}, dedup_key from leases
-     union all select job_id, kind, queue, json '1', 5, ${PAST}, null from finished`,
+    `insert into jobs (id, kind, queue, payload, priority, created_at, dedup_key, input_at)
+     select job_id, kind, queue, json '1', priority, ${PAST}, dedup_key, ${INPUT_AT} from ready
+     union all select job_id, kind, queue, json '1', priority, ${PAST}, dedup_key, ${INPUT_AT} from leases
+     union all select job_id, kind, queue, json '1', 5, ${PAST}, null, null from finished`,
   ].join(';\n')
 }
 
@@ -37,6 +37,7 @@ const SPREAD = `(i * 7919 % 10007) * interval '1 second'`
 const FUTURE = `${AT} + interval '30 days' + ${SPREAD}`
 const PAST = `${AT} - interval '100 days'`
 const OVERDUE = `${PAST} - ${SPREAD}`
+const INPUT_AT = `case when dedup_key is not null then ${PAST} end`
 const KEY = `'other key ' || i`
 
 // One workflow has all the children, so the planner expects many for each parent.

@@ -80,6 +80,16 @@ export const ENQUEUE_SCENARIOS: Scenarios = {
     await drained()
   },
 
+  async 'an overtaken job'({ mill }) {
+    const claim = () => mill.claim({ kinds: [keyed], limit: 1 })
+    await mill.enqueue(keyed, 1)
+    const [older] = await claim()
+    await mill.enqueue(keyed, 1)
+    await claim()
+    await older?.release()
+    await claim()
+  },
+
   async outboxes({ mill, drained, advance }) {
     for (const number of [1, 1, 2]) await mill.send(message, number)
     await mill

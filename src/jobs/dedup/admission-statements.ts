@@ -1,0 +1,111 @@
+import { statement } from '../../database/statement.ts'
+import type { Statement } from '../../database/statement.ts'
+import type { CancelledRow } from '../change/cancel-statements.ts'
+import { pruneAt } from '../retention-statements.ts'
+import { blockerOf, jobOf, successorOf, unmarkedBefore } from './key-rules.ts'
+
+export interface KeyConflict {
+  readonly id: string
+  /** `overtakes`: it may start, after `mark_overtaken`. */
+  readonly conflict: 'superseded' | 'blocked' | 'overtakes'
+}
+
+const IDS = '$ids::text::text[]'
+
+// Runs after the claim has committed. So if two workers claim jobs of one key at the same time, at least one sees the other's
+// lease, and no lock is needed. Most jobs have no conflict, and get no row.
+export const checkKeys: Statement<{ ids: string }, KeyConflict> = statement(
+  'check_keys',
+  `
+with checked as materialized (
+  select j.id, case
+    when ${successorOf('j', 'l', 'l.run > 1')} is not null then 'superseded'
+    when ${blockerOf('j', IDS)} is not null then 'blocked'
+    when (${unmarkedBefore('j')}
+      limit 1
+    ) is not null then 'overtakes'
+  end as conflict
+  from millrace.leases l
+  ${jobOf('l', 'j')}
+  where l.job_id = any (${IDS})
+)
+select id, conflict from checked where conflict is not null`,
+)
+
+// The mark outlives the newer job, which retention may delete first. The order is checked again under the lock, because a
+// merge may have given the older job the newest input.
+export const markOvertaken: Statement<{ ids: string }, { id: string }> = statement(
+  'mark_overtaken',
+  `
+with older as materialized (
+  select locked.id, j.id as successor
+  from millrace.jobs j
+  cross join lateral (${unmarkedBefore('j')}
+      for no key update skip locked
+  ) locked
+  where j.id = any (${IDS})
+)
+update millrace.jobs j
+set overtaken_by = (select jsonb_object_agg(id, successor) from older) ->> j.id
+where j.id = any (array(select id from older))
+returning j.id`,
+)
+
+// Cancels those of the jobs that are pending and have a successor. A row that a merge has changed since the snapshot has
+// another ctid, so the delete misses it. A job that is skipped is checked again when it is claimed.
+export const supersedeJobs: Statement<{ ids: string }, CancelledRow> = statement(
+  'supersede_jobs',
+  `
+with pending as materialized (
+  select r.ctid as tid, r.job_id, ${successorOf('j', 'r', 'r.run > 0')} as successor
+  from millrace.ready r
+  ${jobOf('r', 'j')}
+  where r.job_id = any (${IDS})
+  order by r.job_id
+),
+locked as materialized (
+  select ctid as tid
+  from millrace.ready
+  where ctid = any (array(select tid from pending where successor is not null))
+  for update skip locked
+),
+gone as (
+  delete from millrace.ready
+  where ctid = any (array(select tid from locked))
+  returning job_id, kind, queue, run, failures, dedup_key
+),
+ended as (
+  insert into millrace.finished (job_id, state, kind, queue, run, failures, finished_at, prune_at, why, superseded_by)
+  select
+    g.job_id, 'cancelled', g.kind, g.queue, g.run, g.failures, $now::text::timestamptz,
+    ${pruneAt('g.job_id', 'cancelled')}, 'superseded by job ' || p.successor, p.successor
+  from gone g
+  join pending p on p.job_id = g.job_id
+  on conflict (job_id) do nothing
+)
+select job_id, kind, queue, run, dedup_key from gone`,
+)
+
+// Records that the handlers of these runs were called. It does not write the lease, because that would fail a
+// `run.transaction` at REPEATABLE READ.
+export const confirmStarts: Statement<
+  { runs: string; worker: string },
+  { kind: string; dedup_key: string }
+> = statement(
+  'confirm_starts',
+  `
+with started as materialized (
+  select j.id
+  from json_to_recordset($runs::text::json) as x(id text, run int)
+  cross join lateral (select run, worker from millrace.leases where job_id = x.id limit 1) l
+  cross join lateral (
+    select id from millrace.jobs
+    where id = x.id and l.run = x.run and l.worker = $worker::text
+    for no key update skip locked
+  ) j
+)
+update millrace.jobs j
+set started_run = (select l.run from millrace.leases l where l.job_id = j.id)
+where j.id = any (array(select id from started))
+returning j.kind, j.dedup_key`,
+)

@@ -1,0 +1,159 @@
+import type { DedupSettings } from '../enqueue/new-job.ts'
+import { joinOptions } from '../define/trace-context.ts'
+import { hasSteps } from './started-workflows.ts'
+
+// Which job of a dedup key may start (docs/adr/0044). In the SQL, `job` is the alias of a row of `jobs`.
+
+// The rules of a call are stored in the job's options, and found in their text: a JSON operator fails on U+0000. A
+// merge by a release without `input_at` overwrites the options, so a job whose order is outdated has no rules.
+const REPLACING = '"isReplacing":true'
+const EXCLUSIVE = '"isExclusive":true'
+
+/** The options of a job, with the rules of its call. A rerun stays exclusive, whatever call is merged into it. */
+export function withKeyRules(
+  options: string | null,
+  { mode: { type }, definition: { merge } }: DedupSettings,
+  isRerun = false,
+): string | null {
+  const replaces =
+    type === 'debounce' || (merge === 'replace' && (type === 'pending' || type === 'live'))
+  const rules = [
+    ...(replaces ? [REPLACING] : []),
+    ...(isRerun || type === 'live' ? [EXCLUSIVE] : []),
+  ]
+  return rules.length === 0 ? options : joinOptions(options, `{${rules.join(',')}}`)
+}
+
+interface StoredJob {
+  readonly dedup_key: string | null
+  readonly options: string | null
+}
+
+export function hasKeyRules({ dedup_key: key, options }: StoredJob): boolean {
+  return (
+    key !== null && options !== null && (options.includes(REPLACING) || options.includes(EXCLUSIVE))
+  )
+}
+
+/** Whether a newer job of the key may run beside this one, once it has started. */
+export function allowsOverlap(job: StoredJob): boolean {
+  return hasKeyRules(job) && job.options?.includes(EXCLUSIVE) === false
+}
+
+const hasRule = (job: string, rule: string): string =>
+  `(${job}.options::text like '%${rule}%') is true`
+
+const isReplacing = (job: string): string => hasRule(job, REPLACING)
+
+/** For a job that has rules or is held. A held job without rules is the rerun of an earlier release. */
+export const isExclusive = (job: string): string =>
+  `(${hasRule(job, EXCLUSIVE)} or not ${isReplacing(job)})`
+
+const sameKey = (a: string, b: string): string =>
+  `${a}.kind = ${b}.kind and ${a}.dedup_key = ${b}.dedup_key`
+
+/** Independent jobs, and those of earlier releases, have no `input_at`. */
+export const inputOrder = (job: string): string =>
+  `coalesce(${job}.input_at, ${job}.created_at), ${job}.id`
+
+const isOlder = (a: string, b: string): string => `(${inputOrder(a)}) < (${inputOrder(b)})`
+
+/** A column of the job that has the newest input with the kind and key of this row. */
+export const ofNewestInput = (column: 'id' | 'input_at', row: string): string => `(
+      select n.${column} from millrace.jobs n
+      where ${sameKey('n', row)} and n.input_at is not null
+      order by n.input_at desc, n.id desc
+      limit 1
+    )`
+
+/** Later than all inputs of the key, even if clocks differ. The time orders it after those that the snapshot lacks. */
+export const nextInputTime = (row: string): string =>
+  `greatest($now::text::timestamptz, ${ofNewestInput('input_at', row)} + interval '1 microsecond')`
+
+/** `row` is the job's row in `ready` or `leases`. */
+const isReplaceable = (job: string, row: string): string =>
+  `(${isReplacing(job)} and ${job}.is_retried_by_id is not true and not ${hasSteps(row)})`
+
+const isUnexpired = (row: string): string =>
+  `(${row}.expires_at <= $now::text::timestamptz) is not true`
+
+/**
+ * The id of the job that supersedes this one, or null. A newer job counts once it was claimed. If this job `hasRun`, one that
+ * is due or held counts too. That cannot apply to first runs, or frequent calls would let no job start.
+ */
+export const successorOf = (job: string, row: string, hasRun: string): string => `
+    case when ${isReplaceable(job, row)} then coalesce(${job}.overtaken_by, (
+      select n.id
+      from millrace.jobs n
+      where ${sameKey('n', job)} and n.input_at >= ${job}.input_at and ${isOlder(job, 'n')}
+        and case when ${isReplacing('n')} then coalesce(
+          (select true from millrace.leases nl where nl.job_id = n.id order by nl.job_id limit 1),
+          (select nf.run > 0 from millrace.finished nf where nf.job_id = n.id order by nf.job_id limit 1),
+          (
+            select nr.run > 0 or ${hasRun} and ${isUnexpired('nr')} and (nr.reason = 'rerun' or nr.due_at <= $now::text::timestamptz)
+            from millrace.ready nr where nr.job_id = n.id order by nr.job_id limit 1
+          )
+        ) end
+      order by n.input_at desc, n.id desc
+      limit 1
+    )) end`
+
+/**
+ * The ids of older jobs that could run again, and are not marked as overtaken. The search ends at a job that is marked or
+ * completed, because all jobs before that one are marked.
+ */
+export const unmarkedBefore = (job: string): string => `
+      select o.id
+      from millrace.jobs o
+      where ${isReplacing(job)} and ${sameKey('o', job)} and o.input_at <= ${job}.input_at and ${isOlder('o', job)}
+        and o.input_at > coalesce((
+          select m.input_at
+          from millrace.jobs m
+          where ${sameKey('m', job)} and m.input_at < ${job}.input_at and (
+            m.overtaken_by is not null
+            or (select f.state = 'completed' from millrace.finished f where f.job_id = m.id order by f.job_id limit 1)
+          )
+          order by m.input_at desc
+          limit 1
+        ), '-infinity')
+      order by o.input_at`
+
+export const jobOf = (row: string, alias: string): string =>
+  `left join lateral (select * from millrace.jobs where id = ${row}.job_id limit 1) ${alias} on true`
+
+/**
+ * The id of a job that this one has to wait for, or null.
+ *
+ * An exclusive job waits for a running job, and for a pending one that has run or is ahead of it, unless it supersedes that.
+ * Held jobs block none, so two jobs never wait for each other. Any other job waits only until an older one has started,
+ * which may be prefetched by another worker.
+ *
+ * `claimed`: the ids of the claim that took the job. Among these the oldest goes first.
+ */
+export const blockerOf = (job: string, claimed?: string): string => `coalesce(
+      (
+        select bl.job_id
+        from millrace.leases bl
+        ${jobOf('bl', 'o')}
+        where ${sameKey('bl', job)} and bl.job_id <> ${job}.id and case
+          when ${isExclusive(job)} then ${
+            claimed === undefined
+              ? 'true'
+              : `bl.cancel_requested_at is null and (${isOlder('o', job)} or bl.job_id <> all (${claimed}))`
+          }
+          else ${isOlder('o', job)} and o.started_run is distinct from bl.run and ${isReplaceable('o', 'bl')}
+        end
+        limit 1
+      ),
+      (
+        select br.job_id
+        from millrace.ready br
+        ${jobOf('br', 'o')}
+        where ${isExclusive(job)} and ${sameKey('br', job)} and br.sibling > '' and ${isUnexpired('br')}
+          and coalesce(br.reason, '') not in ('rerun', 'redrive')
+          and (br.run > 0 or ${isOlder('o', job)} and br.due_at <= $now::text::timestamptz)
+          and not (${isReplacing(job)} and ${isOlder('o', job)} and ${isReplaceable('o', 'br')})
+        order by br.sibling
+        limit 1
+      )
+    )`

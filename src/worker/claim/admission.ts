@@ -1,0 +1,114 @@
+import { toPlainArrayLiteral } from '../../core/array-literal.ts'
+import type { Executor } from '../../database/connections/executor.ts'
+import {
+  checkKeys,
+  confirmStarts,
+  markOvertaken,
+  supersedeJobs,
+} from '../../jobs/dedup/admission-statements.ts'
+import type { KeyConflict } from '../../jobs/dedup/admission-statements.ts'
+import { allowsOverlap, hasKeyRules } from '../../jobs/dedup/key-rules.ts'
+import { announceRerun, releaseRerunsOf } from '../../jobs/dedup/rerun-statements.ts'
+import { emitCancelled } from '../../jobs/workflow/relatives.ts'
+import { afterUnstarted } from '../settle/outcome.ts'
+import { emitSettled } from '../settle/run-events.ts'
+import { recoverRuns } from '../settle/settle-statements.ts'
+import type { ClaimedRow } from './claim-statements.ts'
+
+/**
+ * Checks the jobs of a claim against the other jobs of their dedup keys. Every run of such a job passes here, however the
+ * job became pending. One that must not start gets `isRefused`, and returns to `ready`. There it is superseded, or held
+ * like a rerun. If this rejects, the claim counts as lost.
+ */
+export type Admit = (claimed: readonly ClaimedRow[]) => Promise<void>
+
+export interface AdmissionOptions {
+  readonly worker: string
+  readonly executor: Executor
+  readonly hintUntil: () => string
+  /** The jobs do not wait for a slot, so they count as started. */
+  readonly startsAtOnce?: boolean
+  /** A job is held until another one of its key has started or ended. */
+  readonly onHeld?: () => void
+}
+
+type Conflicts = Readonly<Record<KeyConflict['conflict'], readonly ClaimedRow[]>>
+
+export function createAdmission(options: AdmissionOptions): Admit {
+  const { worker, executor, hintUntil } = options
+  const lane = executor.lane('claim')
+
+  async function check(jobs: readonly ClaimedRow[]): Promise<Conflicts> {
+    const rows = await lane.run(checkKeys, { ids: idsOf(jobs) })
+    const conflicts = new Map(rows.map(({ id, conflict }) => [id, conflict]))
+    const having = (conflict: KeyConflict['conflict']): readonly ClaimedRow[] =>
+      jobs.filter(({ job_id: id }) => conflicts.get(id) === conflict)
+    return {
+      superseded: having('superseded'),
+      blocked: having('blocked'),
+      overtakes: having('overtakes'),
+    }
+  }
+
+  async function refuse(jobs: readonly ClaimedRow[]): Promise<void> {
+    const updates = new Map(
+      jobs.map((job) => [
+        job.job_id,
+        { id: job.job_id, run: job.run, worker, ...afterUnstarted(job), reason: 'rerun' },
+      ]),
+    )
+    const hint_until = hintUntil()
+    try {
+      const rows = await lane.run(recoverRuns, {
+        fates: JSON.stringify([...updates.values()]),
+        recovered_by: null,
+        lapsed_before: 'infinity',
+        hint_until,
+      })
+      for (const job of jobs) job.isRefused = true
+      emitSettled(
+        executor.events,
+        rows.map((row) => ({ ...row, update: updates.get(row.id) })),
+      )
+      await supersede(idsOf(jobs))
+      // The other job may have ended since the check, or may have been refused too.
+      const [row] = await lane.run(releaseRerunsOf, { keys: JSON.stringify(rows), hint_until })
+      if (row?.waiting === true) await lane.run(announceRerun, { hint_until })
+    } finally {
+      options.onHeld?.()
+    }
+  }
+
+  async function supersede(ids: string): Promise<void> {
+    emitCancelled(executor.events, await lane.run(supersedeJobs, { ids }))
+  }
+
+  return async function admit(claimed): Promise<void> {
+    const jobs = claimed.filter((job) => hasKeyRules(job) && isAdmitted(job))
+    if (jobs.length === 0) return
+    const { superseded, blocked, overtakes } = await check(jobs)
+    if (superseded.length > 0) {
+      await refuse(superseded)
+      // Their leases may have blocked the others.
+      return admit(jobs)
+    }
+    if (blocked.length > 0) await refuse(blocked)
+    if (overtakes.length > 0) {
+      const older = await lane.run(markOvertaken, { ids: idsOf(overtakes) })
+      await supersede(toPlainArrayLiteral(older.map(({ id }) => id)))
+    }
+    if (options.startsAtOnce !== true) return
+    const runs = jobs
+      .filter((job) => isAdmitted(job) && allowsOverlap(job))
+      .map(({ job_id: id, run }) => ({ id, run }))
+    if (runs.length > 0) await lane.run(confirmStarts, { runs: JSON.stringify(runs), worker })
+  }
+}
+
+export function isAdmitted({ isRefused }: ClaimedRow): boolean {
+  return isRefused !== true
+}
+
+function idsOf(jobs: readonly ClaimedRow[]): string {
+  return toPlainArrayLiteral(jobs.map(({ job_id: id }) => id))
+}
