@@ -50,9 +50,10 @@ test('each job counts once, in its state, by queue and kind', async () => {
   await mill.enqueue(guest)
   await mill.enqueue(guest)
   await mill.enqueue(guest)
-  clock.advance(1_000)
   const [running, dead] = await mill.claim({ kinds: [guest], queues: ['mail'], limit: 2 })
   expect(running).toBeDefined()
+  // After the claim, which would make the expired job dead.
+  clock.advance(1_000)
   await dead?.fail(new Error('no'))
 
   const { total, queues } = await mill.jobs.stats()
