@@ -238,6 +238,7 @@ export class Client implements Mill {
       hintUntil: this.#hintUntil,
       clockJumps: this.#parts.clockJumps,
       tracing: this.#producers.forRuns.tracing,
+      writeJobs: this.#producers.forRuns.writeJobs,
     })
     const handles = await this.#manualClaims.claim(options)
     // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- it claims only the given kinds

@@ -167,7 +167,8 @@ const unlessLong = (json: string): string => `
         else ${json}::text
       end`
 
-const PLAIN_CARRY = `case when c.follow_ups_from is not null then '${OMITTED}' else ${unlessLong('c.carry')} end`
+const unlessFollowUps = (text: string): string =>
+  `case when c.follow_ups_from is not null then '${OMITTED}' else ${text} end`
 
 export const bodiesOf = (jobs: string): string => `
 bodies as materialized (
@@ -191,7 +192,7 @@ from (
     string_agg(l.job_id, ',') as ids,
     string_agg((date_part('epoch', greatest(l.due_at, 'epoch')) * 1000000)::int8::text, ',') as due,
     json_agg(json_build_array(
-      l.job_id, l.kind, l.queue, l.priority, l.lease_ms, l.run, l.failures,${carryOf(PLAIN_CARRY)},
+      l.job_id, l.kind, l.queue, l.priority, l.lease_ms, l.run, l.failures,${carryOf(unlessFollowUps(unlessLong('c.carry')))},
       l.dedup_key
     )) filter (where (
       l.kind = $usual_kind::text
@@ -228,7 +229,7 @@ select
   l.lease_ms::float8 as lease_ms,
   ${milliseconds('l.lease_ends_at')} as lease_ends_at,
   j.payload::text as payload,
-  j.options::text as options,${carryOf('c.carry::text')} as carry${LEASED}`
+  j.options::text as options,${carryOf(unlessFollowUps('c.carry::text'))} as carry${LEASED}`
 
 export const claimJobs: Statement<ClaimParams, ClaimResponse> = statement(
   'claim_jobs',

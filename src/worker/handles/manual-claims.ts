@@ -15,7 +15,7 @@ import { inputOf } from '../run/run-values.ts'
 import { afterRejectedRecord, afterUndecodable, afterUnstarted } from '../settle/outcome.ts'
 import type { JobRun } from '../settle/outcome.ts'
 import { createFreedKeys } from '../maintenance/freed-keys.ts'
-import { extendLease } from './handle-statements.ts'
+import { extendLease, lockLivingLease } from './handle-statements.ts'
 import { createHandleClaimer, RETRY_TIMEOUT_MS } from './handle-claimer.ts'
 import { createHandle } from './handle.ts'
 import type { Handle, SettleRequest } from './handle.ts'
@@ -24,7 +24,10 @@ import { createUnreadableJobs } from '../unreadable/unreadable-jobs.ts'
 import { createRunState } from '../run/run-state.ts'
 import { createBatchSettler, isRecordRejected, needsRepair } from '../settle/batch-settler.ts'
 import { settlementOf } from '../settle/settlement.ts'
-import { settleStrictly } from './strict-settlement.ts'
+import { settleKeyed } from '../settle/keyed-settlement.ts'
+import type { KeyedSettlementOptions } from '../settle/keyed-settlement.ts'
+import { takeKeptCalls } from '../follow-ups/kept-calls.ts'
+import { withoutRepeated, withoutWritten } from '../follow-ups/repeated-calls.ts'
 import { createWarnings } from '../warnings.ts'
 import { isCutShort } from '../claim/claim-response.ts'
 import { createHolds } from '../claim/limits/holds.ts'
@@ -48,6 +51,7 @@ export interface ManualClaimsOptions {
   readonly executor: Executor
   readonly queueSettings: QueueSettings
   readonly hintUntil: () => string
+  readonly writeJobs: KeyedSettlementOptions['writeJobs']
   readonly clockJumps: () => number
   readonly tracing?: JobTracing | undefined
 }
@@ -190,9 +194,12 @@ export function createManualClaims(options: ManualClaimsOptions): ManualClaims {
 
   function settle(
     row: ClaimedRow,
-    { update, leaseEndsAt }: SettleRequest,
-    { isStrict, leaseMs }: CheckedClaim,
+    { update: decided, leaseEndsAt }: SettleRequest,
+    { isStrict, leaseMs, kinds }: CheckedClaim,
   ): Promise<boolean> {
+    const { job_id: id, run } = row
+    const hasFollowUps = row.has_follow_ups === true && decided.outcome === 'completed'
+    const update = hasFollowUps ? withKeptFollowUps(id, decided, kinds) : decided
     const now = clock.now()
     // Even if the lease has ended, a failed statement is retried for a while.
     const retryDeadline = now + RETRY_TIMEOUT_MS
@@ -204,9 +211,16 @@ export function createManualClaims(options: ManualClaimsOptions): ManualClaims {
         return Math.max(retryDeadline, leaseEndsAt())
       },
     }
-    if (!isStrict) return settler.settle(settlement)
-    const onSettled = freedKeys.ended
-    return settleStrictly(settlement, { worker, executor, hintUntil, signal, onSettled })
+    if (!isStrict && !hasFollowUps) return settler.settle(settlement)
+    return settleKeyed(settlement, {
+      ...options,
+      signal,
+      isAwaited: true,
+      lanes: { run: (work) => work(executor.lane('settle handle')) },
+      onSettled: freedKeys.ended,
+      precondition: async (runner) =>
+        !isStrict || (await runner.run(lockLivingLease, { id, run, worker })).length > 0,
+    })
   }
 
   async function extend({ id, run }: JobRun, extendMs: number): Promise<number | null> {
@@ -255,5 +269,17 @@ async function settleWithFallback(
     if (update === null) throw error
     if (update.outcome !== request.update.outcome && needsRepair(error)) throw error
     return settleWithFallback(job, { ...request, update }, settle)
+  }
+}
+
+/** A handle cannot enqueue follow-ups, but a worker may have saved some in an earlier run. */
+function withKeptFollowUps(id: string, update: JobUpdate, kinds: CheckedClaim['kinds']): JobUpdate {
+  return {
+    ...update,
+    async resolveFollowUps(runner) {
+      const { runs, written } = await takeKeptCalls(runner, id, (name) => kinds.get(name))
+      const { calls } = withoutRepeated([...runs.values()])
+      return withoutWritten(calls, written, undefined).calls.map(({ job }) => job)
+    },
   }
 }

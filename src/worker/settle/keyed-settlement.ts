@@ -17,15 +17,20 @@ import { emitSettled } from './run-events.ts'
  * Settles a run that enqueues jobs with dedup keys or with ids that the handler chose. Such a job may
  * have to merge with another one, or to wait until another transaction commits or rolls back the
  * same key. So the run is settled in a transaction of its own and delays no batch. It waits for a
- * lock for a second at most, and then starts again. A run that restarts its job is settled in the same way.
+ * lock for a second at most, and then starts again. So is a run that restarts its job or has stored follow-ups,
+ * and a `strict` handle.
  */
 export interface KeyedSettlementOptions {
   readonly worker: string
   readonly executor: Executor
-  readonly lanes: LanePool
+  readonly lanes: Pick<LanePool, 'run'>
   readonly writeJobs: (runner: Runner, jobs: readonly NewJob[]) => Promise<unknown>
   readonly hintUntil: () => string
   readonly signal: AbortSignal
+  /** The application waits for the result, so retries end with the lease, also without a connection. */
+  readonly isAwaited?: boolean
+  /** Runs first in the transaction. False: the run is not settled. */
+  readonly precondition?: ((runner: Runner) => Promise<boolean>) | undefined
   /** Called with the settled run after the commit. Not called if the response was lost. */
   readonly onSettled: (rows: readonly SettledRow[]) => void
 }
@@ -43,9 +48,16 @@ export function settleKeyed(
     return (await lane.run(settledRuns, { runs, worker })).length > 0
   }
 
+  function inTransaction<T>(lane: Lane, work: (runner: Runner) => Promise<T>): Promise<T> {
+    const mayWait =
+      followUps.length > 0 || (update.restart ?? update.resolveFollowUps) !== undefined
+    return mayWait ? withShortLocks(lane, work) : lane.transaction(work)
+  }
+
   async function settle(lane: Lane): Promise<boolean> {
     let children: readonly CancelledRow[] = []
-    const settled = await withShortLocks(lane, async (runner) => {
+    const settled = await inTransaction(lane, async (runner) => {
+      if ((await options.precondition?.(runner)) === false) return undefined
       const [row] = await runner.run(settleRun, {
         ...updatesAt(executor.clock.now(), [settlement]),
         follow_ups: '[]',
@@ -67,10 +79,11 @@ export function settleKeyed(
     return true
   }
 
+  const leaseEndsAt = (): number => settlement.leaseEndsAt
   return withRetries(
     {
       clock: executor.clock,
-      until: whileHeld(() => settlement.leaseEndsAt),
+      until: options.isAwaited === true ? leaseEndsAt : whileHeld(leaseEndsAt),
       isTransient: createTransientCheck(),
       signal,
     },

@@ -45,6 +45,7 @@ test('with a clock that may be 60 ms ahead a claim waits until jobs are certainl
   ])
   await using executor = await executorOn(t, clock)
   const manualClaims = createManualClaims({
+    writeJobs: async () => [],
     worker: 'w',
     executor: { ...executor, aheadMs: () => 60 },
     queueSettings: createQueueSettings({

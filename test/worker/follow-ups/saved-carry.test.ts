@@ -139,6 +139,19 @@ test('a dead job writes no follow-ups until a manual retry completes it', async 
   expect((await bench.sql.query('select from follow_ups')).rowCount).toBe(0)
 })
 
+test.each([false, true])(
+  'a handle that completes the job writes its saved calls (strict: %s)',
+  async (strict) => {
+    await using bench = await manualSetup()
+    const { id } = await bench.mill.enqueue(campaign)
+    await runToEnd(bench, id, saveAndDie)
+    await bench.mill.jobs.retry(id)
+    const [handle] = await bench.mill.claim({ kinds: [campaign], strict })
+    expect(await handle?.complete()).toBe(true)
+    expect(await mailsOf(bench)).toEqual(['run 1'])
+  },
+)
+
 test('removing a job erases its saved calls', async () => {
   await using bench = await manualSetup()
   const { id } = await bench.mill.enqueue(campaign)

@@ -115,6 +115,7 @@ test('after a suspension recovery waits, but not twice in a row', async () => {
   await using executor = await executorOn(t, t.clock)
   let jumps = 0
   const claims = createManualClaims({
+    writeJobs: async () => [],
     worker: 'suspended',
     executor,
     queueSettings: createQueueSettings({
