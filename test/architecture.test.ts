@@ -49,6 +49,7 @@ const LAYERS: LayerTable = {
       'jobs',
       'queues',
       'schedules',
+      'locks',
       'streams',
       'locks',
       'outbox',

@@ -49,6 +49,12 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: 'Workflows of {{ $labels.kind }} wait far longer than usual for a signal'
+      - alert: MillraceLockOutlivesRun
+        expr: millrace_findings{rule="lock-outlives-run"}
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: 'A handler holds the lock {{ $labels.lock }} although its run has ended'
       - alert: MillraceRunsFail
         expr: millrace_findings{rule="runs-fail"}
         for: 5m

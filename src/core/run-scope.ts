@@ -1,40 +1,119 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
-
-/**
- * Which run the current code belongs to (docs/adr/0038). Timers and sockets keep the scope that they were created in,
- * so it does not refer to the run or its input.
- */
-export interface RunScope {
-  /** Only for the call of a batch handler and for deferred functions: the runs that they work for. */
-  readonly members: readonly RunScope[] | undefined
-  /** No `finally` runs when a workflow is suspended, so the worker releases these itself. */
-  locks: Set<ScopedLock> | undefined
-  /** The handler will not continue, and none of its steps is running. */
-  isAbandoned: boolean
-  /**
-   * Called once, for the first lock taken after the handler was abandoned. Later locks may come
-   * from a timer that the handler left running.
-   */
-  onLateLock?: (() => void) | undefined
-}
+import { createSharedController, onAbort } from './async/signals.ts'
+import { machineTime } from './time/clock.ts'
 
 export interface ScopedLock {
   /** Notifies the holder that the lock is lost, and releases it. */
   revoke(): void
 }
 
-interface ScopeFrame {
+/** The call of a handler, or of a function within it. */
+interface Frame {
   readonly scope: RunScope
   /** The function that the code is in, such as a step. Null: the handler itself. */
   readonly section: string | null
-  /** The function has ended. Timers and connections that outlive it belong to no run. */
+  /** That of the step. */
+  readonly timeout?: AbortSignal | undefined
   hasEnded: boolean
+  /** Only if the function ended after an interruption: until when the code that it started gets no lock. */
+  refusedUntil?: number
 }
 
-const frames = new AsyncLocalStorage<ScopeFrame>()
+// An interrupted function may leave branches running, which must not get locks either. But it may also have started a
+// timer or a connection that serves the whole process.
+const LEFTOVER_WORK_MS = 60_000
 
-export function createRunScope(members?: readonly RunScope[]): RunScope {
-  return { members, locks: undefined, isAbandoned: false }
+const frames = new AsyncLocalStorage<Frame>()
+
+/**
+ * Which run the current code belongs to (docs/adr/0038). Timers and sockets keep the scope that they were created in,
+ * so it does not refer to the run or its input.
+ */
+export class RunScope implements Frame {
+  readonly job: string
+  readonly scope: RunScope = this
+  readonly section = null
+  /** Only for the call of a batch handler and for deferred functions: the runs that they work for. */
+  readonly members: readonly RunScope[] | undefined
+  hasEnded = false
+  /** Each with the function that took it. */
+  locks: Map<ScopedLock, Frame> | undefined
+  /** The running functions of steps and transactions. At a timeout the handler stops waiting for them. */
+  calls: Set<Promise<unknown>> | undefined
+  /** The handler of a workflow will not continue. No `finally` runs, so the worker releases its locks. */
+  isAbandoned = false
+  /**
+   * Called for the first lock that an abandoned handler would get. Later requests may come from a timer that the
+   * handler left running.
+   */
+  onLateLock: (() => void) | undefined
+  #interruption: AbortController | undefined
+
+  constructor(job: string, members?: readonly RunScope[]) {
+    this.job = job
+    this.members = members
+  }
+
+  /** Aborts when the run is interrupted. */
+  get signal(): AbortSignal {
+    return (this.#interruption ??= createSharedController()).signal
+  }
+
+  get isInterrupted(): boolean {
+    return this.#interruption?.signal.aborted === true
+  }
+
+  /** The run has timed out, lost its lease or was ended by the worker. It gets no new lock. */
+  interrupt(reason: unknown): void {
+    this.#interruption ??= createSharedController()
+    this.#interruption.abort(reason)
+  }
+
+  /** The handler has returned or thrown, or cannot continue. */
+  end(): void {
+    endFrame(this)
+  }
+
+  /** Releases the locks of a handler that will not continue. A step that is still running keeps its own. */
+  abandon(): void {
+    this.isAbandoned = true
+    for (const [lock, frame] of this.locks ?? []) if (!isRunningStep(frame)) lock.revoke()
+  }
+}
+
+/** The scope of a call that works for several runs. It is interrupted when all of them are. */
+export class BatchScope extends RunScope {
+  #isListening = false
+
+  // Lazy, because most batches take no lock.
+  override get signal(): AbortSignal {
+    if (this.#isListening) return super.signal
+    this.#isListening = true
+    const signals = (this.members ?? []).map(({ signal }) => signal)
+    let left = signals.length
+    for (const signal of signals) {
+      onAbort([signal], () => {
+        left -= 1
+        if (left === 0) this.interrupt(signal.reason)
+      })
+    }
+    return super.signal
+  }
+
+  override get isInterrupted(): boolean {
+    return this.members?.every(({ isInterrupted }) => isInterrupted) === true
+  }
+}
+
+function endFrame(frame: Frame): void {
+  if (frame.hasEnded) return
+  frame.hasEnded = true
+  if (frame.scope.isInterrupted || frame.timeout?.aborted === true)
+    frame.refusedUntil = machineTime() + LEFTOVER_WORK_MS
+}
+
+function isRunningStep({ section, hasEnded }: Frame): boolean {
+  return section !== null && section !== LOCK_SECTION && !hasEnded
 }
 
 /** The runs that have started the current code. They may have ended. */
@@ -44,12 +123,7 @@ export function currentRuns(): readonly RunScope[] {
 }
 
 export function inScope<T>(scope: RunScope, work: () => T): T {
-  return frames.run({ scope, section: null, hasEnded: false }, work)
-}
-
-function currentScope(): RunScope | undefined {
-  const frame = frames.getStore()
-  return frame?.hasEnded === false ? frame.scope : undefined
+  return frames.run(scope, work)
 }
 
 /** Unlike a step, this section is not recorded, so every replay executes it again. */
@@ -59,15 +133,22 @@ export const LOCK_SECTION = 'mill.withLock()'
 export async function inSection<T>(
   section: string,
   work: () => T | Promise<T>,
-  scope: RunScope | undefined = currentScope(),
+  { scope, timeout }: Pick<Frame, 'scope' | 'timeout'>,
 ): Promise<T> {
-  if (scope === undefined || sectionOf(scope) !== null) return work()
-  const frame: ScopeFrame = { scope, section, hasEnded: false }
+  const frame: Frame = { scope, section, timeout, hasEnded: false }
   try {
     return await frames.run(frame, async () => work())
   } finally {
-    frame.hasEnded = true
+    endFrame(frame)
+    if (scope.isAbandoned && section !== LOCK_SECTION) scope.abandon()
   }
+}
+
+/** Calls the function of `mill.withLock`. */
+export function inLockSection<T>(work: () => T | Promise<T>): T | Promise<T> {
+  const frame = frames.getStore()
+  const isInHandler = frame?.section === null && !frame.hasEnded
+  return isInHandler ? inSection(LOCK_SECTION, work, frame) : work()
 }
 
 /** The outermost section of this scope that the current code is in, or null. */
@@ -76,21 +157,52 @@ export function sectionOf(scope: RunScope): string | null {
   return frame?.scope === scope && !frame.hasEnded ? frame.section : null
 }
 
-/** Registers a lock with the current run, until the returned function is called. */
-export function registerLock(lock: ScopedLock): () => void {
-  const scope = currentScope()
-  if (scope === undefined) return () => undefined
-  const locks = (scope.locks ??= new Set()).add(lock)
-  if (scope.isAbandoned) {
-    // The caller has to finish creating the lock first.
-    void Promise.resolve().then(scope.onLateLock)
-    scope.onLateLock = undefined
-  }
-  return () => void locks.delete(lock)
+/** Counts the call among the running functions of the scope until it settles. */
+export function trackCall<T>(scope: RunScope, call: Promise<T>): Promise<T> {
+  const calls = (scope.calls ??= new Set()).add(call)
+  return call.finally(() => calls.delete(call))
 }
 
-/** Releases the locks of a handler that will not continue. */
-export function abandonScope(scope: RunScope): void {
-  scope.isAbandoned = true
-  for (const lock of scope.locks ?? []) lock.revoke()
+/** Makes `fn` a function of the current run, even if a connection pool calls it in the context of another. */
+export function bindToRun<A, T>(fn: (argument: A) => Promise<T>): (argument: A) => Promise<T> {
+  const frame = frames.getStore()
+  if (frame === undefined) return fn
+  return (argument) =>
+    trackCall(
+      frame.scope,
+      frames.run(frame, async () => fn(argument)),
+    )
+}
+
+/** The run that requests a lock. */
+export interface LockCaller {
+  readonly job: string
+  /** One of them aborts when the caller may get no new lock. */
+  readonly signals: readonly AbortSignal[]
+  /** Adds the lock to the run, until the returned function is called. Undefined: its handler was abandoned. */
+  register(lock: ScopedLock): (() => void) | undefined
+}
+
+/** Undefined outside of runs. */
+export function lockCaller(): LockCaller | undefined {
+  const frame = frames.getStore()
+  if (frame === undefined) return undefined
+  const { scope, timeout, hasEnded, refusedUntil = 0 } = frame
+  const isOfRun = !hasEnded || machineTime() < refusedUntil
+  const mayBeHandler = !scope.isAbandoned || scope.onLateLock !== undefined
+  return {
+    job: scope.job,
+    signals: isOfRun ? [scope.signal, ...(timeout === undefined ? [] : [timeout])] : [],
+    register(lock) {
+      // Timers and connections that outlive a step belong to no run.
+      if (frame !== scope && frame.hasEnded) return () => undefined
+      if (scope.isAbandoned && mayBeHandler && !isRunningStep(frame)) {
+        scope.onLateLock?.()
+        scope.onLateLock = undefined
+        return undefined
+      }
+      const locks = (scope.locks ??= new Map()).set(lock, frame)
+      return () => void locks.delete(lock)
+    },
+  }
 }

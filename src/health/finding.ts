@@ -9,7 +9,7 @@ export interface Finding {
   /** `error` means that jobs do not run, or fail. `warning` means that it is not urgent. */
   readonly level: 'error' | 'warning'
   /**
-   * The queue, kind, schedule, outbox, stream or table. Null for the whole database. The message
+   * The queue, kind, schedule, outbox, stream, lock or table. Null for the whole database. The message
    * does not repeat it, so print both.
    */
   readonly subject: string | null

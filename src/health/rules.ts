@@ -8,6 +8,7 @@ export const RULES = {
   'backlog-grows': 'waits-too-long',
   'run-too-long': 'waits-too-long',
   'workflow-stuck': 'waits-too-long',
+  'lock-outlives-run': 'waits-too-long',
   'runs-fail': 'runs-fail',
   'schedule-failed': 'runs-fail',
   'jobs-died': 'runs-fail',

@@ -31,6 +31,44 @@ from released
 where (select sent from hints) is not null`,
 )
 
+// If a lock outlives its run, the job is appended to `owner`. Every release of Millrace overwrites that column when it
+// takes a lock, so the mark never passes to the next holder.
+const JOB_MARK = `' after a run of job '`
+
+export const markOutlivedLock: Statement<
+  { name: string; holder: string; owner: string; job: string },
+  { name: string }
+> = statement(
+  'mark_outlived_lock',
+  `
+update millrace.locks
+set owner = $owner::text || ${JOB_MARK} || $job::text
+where name = $name::text and holder = $holder::text
+returning name`,
+)
+
+export interface OutlivedLockRow {
+  readonly name: string
+  readonly owner: string
+  readonly job: string
+  readonly acquired_at: number
+}
+
+// Reads only locks that are held.
+export const outlivedLocks: Statement<{ max_rows: number }, OutlivedLockRow> = statement(
+  'outlived_locks',
+  `
+select
+  name,
+  split_part(owner, ${JOB_MARK}, 1) as owner,
+  split_part(owner, ${JOB_MARK}, 2) as job,
+  (extract(epoch from acquired_at) * 1000)::float8 as acquired_at
+from millrace.locks
+where expires_at > $now::text::timestamptz and holder is not null and strpos(owner, ${JOB_MARK}) > 0
+order by expires_at
+limit $max_rows::int`,
+)
+
 export interface ListedLockRow {
   readonly name: string
   readonly owner: string
@@ -45,7 +83,7 @@ export const listLocks: Statement<{ after: string; most: number }, ListedLockRow
   `
 select
   l.name,
-  l.owner,
+  split_part(l.owner, ${JOB_MARK}, 1) as owner,
   l.token::float8 as token,
   (extract(epoch from l.acquired_at) * 1000)::float8 as acquired_at,
   (extract(epoch from l.expires_at) * 1000)::float8 as expires_at,

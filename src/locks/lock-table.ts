@@ -4,6 +4,7 @@ import { instantText } from '../core/time/instant-text.ts'
 import type { Executor, Lane } from '../database/connections/executor.ts'
 import type { RecentClockJump } from './recent-clock-jump.ts'
 import type { RenewableLock } from './lock-renewal.ts'
+import { markOutlivedLock } from './lock-admin-statements.ts'
 import { leaveLock, releaseLocks, takeLock } from './lock-statements.ts'
 import type { TakeRow } from './lock-statements.ts'
 
@@ -19,6 +20,8 @@ export interface LockTable {
   take(request: TakeRequest, waiting: readonly string[]): Promise<TakeRow>
   /** Releases the locks and returns the holders that still had theirs. */
   release(locks: readonly Pick<RenewableLock, 'name' | 'holder'>[]): Promise<ReadonlySet<string>>
+  /** Records that the lock has outlived a run of this job. */
+  markOutlived(lock: Pick<RenewableLock, 'name' | 'holder'>, job: string): Promise<unknown>
   /** Removes these waiters from the queue. */
   leave(name: string, holders: readonly string[]): Promise<unknown>
 }
@@ -64,6 +67,8 @@ export function createLockTable({
       const rows = await lane().run(releaseLocks, { locks: JSON.stringify(items), announce })
       return new Set(rows.map(({ holder }) => holder))
     },
+    markOutlived: ({ name, holder }, job) =>
+      lane().run(markOutlivedLock, { name, holder, owner, job }),
     leave: (name, holders) =>
       lane().run(leaveLock, { name, holders: toPlainArrayLiteral(holders) }),
   }

@@ -1,3 +1,4 @@
+import { onAbort } from '../core/async/signals.ts'
 import type { Clock } from '../core/time/clock.ts'
 import type { Warn } from '../core/warn.ts'
 import type { Notifier } from '../database/notifier/notifier.ts'
@@ -14,10 +15,14 @@ import type { LockTable } from './lock-table.ts'
  */
 export interface LockWaits {
   /**
-   * Resolves when the lock was taken for `holder`. Rejects with `LockWaitError`, the signal's
+   * Resolves when the lock was taken for `holder`. Rejects with `LockWaitError`, a signal's
    * reason, or `ClosedError`.
    */
-  waitFor(settings: LockWaitSettings, holder: string): Promise<TakenRow>
+  waitFor(
+    settings: LockWaitSettings,
+    holder: string,
+    signals: readonly AbortSignal[],
+  ): Promise<TakenRow>
   close(): Promise<void>
 }
 
@@ -81,7 +86,7 @@ export function createLockWaits(options: LockWaitsOptions): LockWaits {
   }
 
   return {
-    waitFor({ name, ttlMs, waitMs, signal }, holder) {
+    waitFor({ name, ttlMs, waitMs }, holder, signals) {
       return new Promise((resolve, reject) => {
         const waiters = waitersOf(name)
         const waiter: Waiter = {
@@ -100,16 +105,15 @@ export function createLockWaits(options: LockWaitsOptions): LockWaits {
           waiters.leave(waiter)
           waiter.reject(error)
         }
-        const stop = (): void => giveUp(signal?.reason)
         const cancel =
           waitMs === null
             ? undefined
             : clock.after(waitMs, () => giveUp(new LockWaitError(name, waitMs)))
         const cleanUp = (): void => {
           cancel?.()
-          signal?.removeEventListener('abort', stop)
+          unlisten()
         }
-        signal?.addEventListener('abort', stop, { once: true })
+        const unlisten = onAbort(signals, giveUp)
         waiters.join(waiter)
       })
     },

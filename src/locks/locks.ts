@@ -16,7 +16,9 @@ import { lockSettings, lockWaitSettings } from './lock-options.ts'
 import type { LockOptions, LockSettings, LockWaitOptions } from './lock-options.ts'
 import { createLockTable } from './lock-table.ts'
 import { createLockWaits } from './lock-waits.ts'
-import { inSection, LOCK_SECTION, registerLock } from '../core/run-scope.ts'
+import { onAbort } from '../core/async/signals.ts'
+import { inLockSection, lockCaller } from '../core/run-scope.ts'
+import type { LockCaller } from '../core/run-scope.ts'
 import { createWarn } from '../core/warn.ts'
 
 /**
@@ -25,6 +27,8 @@ import { createWarn } from '../core/warn.ts'
  * A lock is a row in the `locks` table. It is acquired with one statement, kept by renewals, and
  * expires if its holder dies. Each holder gets a higher fencing token, so that the guarded resource
  * can reject a stale writer.
+ *
+ * In a run that has timed out, lost its lease or was abandoned, these methods reject with the reason.
  */
 export interface LockVerbs {
   /** Lists the locks that are held, and releases them by force. */
@@ -92,13 +96,16 @@ export interface LockingOptions {
 }
 
 const RETRY_TIMEOUT_MS = 10_000
+// A handler that obeys its signal needs a moment to release its locks.
+const REPORT_DELAY_MS = 1_000
+const RUN_ENDED = 'the run that took the lock has ended'
 
 export function createLocking(options: LockingOptions): Locking {
   const { executor, notifier, clockJumps } = options
   const { aheadMs, clock, errorMs, origin } = executor
   const announce = options.wake === 'listen'
   // Each with the function that removes it from the scope of its run.
-  const held = new Map<HeldLock, () => void>()
+  const held = new Map<HeldLock, (() => void) | undefined>()
   const revoked = new WeakSet<HeldLock>()
   const pending = new Set<Promise<unknown>>()
   let isClosed = false
@@ -136,10 +143,14 @@ export function createLocking(options: LockingOptions): Locking {
   async function tryLock(name: string, options: LockOptions): Promise<Lock | null> {
     const settings = lockSettings('tryLock()', name, options)
     if (isClosed) return rejectClosed()
-    return track(takeNow(settings))
+    const caller = lockCaller()
+    return rejectIfAborted(caller?.signals ?? []) ?? track(takeNow(settings, caller))
   }
 
-  async function takeNow(settings: LockSettings): Promise<Lock | null> {
+  async function takeNow(
+    settings: LockSettings,
+    caller: LockCaller | undefined,
+  ): Promise<Lock | null> {
     const request = { ...settings, holder: newHolder() }
     const end = clock.now() + RETRY_TIMEOUT_MS
     try {
@@ -147,7 +158,7 @@ export function createLocking(options: LockingOptions): Locking {
         table.take(request, []),
       )
       if (token === null || expiresAt === null) return null
-      return await createHeldLock({ ...request, token, expiresAt })
+      return await createHeldLock({ ...request, token, expiresAt }, caller)
     } catch (error) {
       // We may hold it although the response was lost: release it, so that others need not wait for
       // it to expire.
@@ -158,12 +169,14 @@ export function createLocking(options: LockingOptions): Locking {
 
   async function lock(name: string, options: LockWaitOptions, where = 'lock()'): Promise<Lock> {
     const settings = lockWaitSettings(where, name, options)
-    if (settings.signal?.aborted === true) await pauseBriefly()
-    settings.signal?.throwIfAborted()
+    const caller = lockCaller()
+    const signals = [settings.signal ?? [], caller?.signals ?? []].flat()
+    const rejection = rejectIfAborted(signals)
+    if (rejection !== undefined) return rejection
     if (isClosed) return rejectClosed()
     const holder = newHolder()
-    const { token, expires_at: expiresAt } = await waiting.waitFor(settings, holder)
-    return createHeldLock({ ...settings, holder, token, expiresAt })
+    const { token, expires_at: expiresAt } = await waiting.waitFor(settings, holder, signals)
+    return createHeldLock({ ...settings, holder, token, expiresAt }, caller)
   }
 
   async function withLock<T>(
@@ -176,7 +189,7 @@ export function createLocking(options: LockingOptions): Locking {
     }
     const taken = await lock(name, options, 'withLock()')
     try {
-      const value = await inSection(LOCK_SECTION, () => fn(taken))
+      const value = await inLockSection(() => fn(taken))
       // If the lock could not be released, it was held as far as this client knows, and expires by
       // itself.
       const wasHeld = await taken.release().catch(() => !taken.signal.aborted)
@@ -187,25 +200,44 @@ export function createLocking(options: LockingOptions): Locking {
     }
   }
 
-  /** Creates the lock that the database has granted, unless the client was closed meanwhile. */
-  async function createHeldLock(acquired: Acquired): Promise<Lock> {
-    if (!isClosed) {
+  /** Creates the lock that the database has granted, unless the client was closed or the run has ended meanwhile. */
+  async function createHeldLock(acquired: Acquired, caller: LockCaller | undefined): Promise<Lock> {
+    const interruption = caller?.signals.find(({ aborted }) => aborted)
+    if (!isClosed && interruption === undefined) {
       const created = createLock(acquired, context)
       // If the response came after the lock expired, it is lost already.
-      if (!created.signal.aborted) hold(created)
+      if (!created.signal.aborted) held.set(created, caller && addToRun(created, caller))
       return created
     }
-    await table.release([acquired]).catch(() => undefined)
-    throw new ClosedError()
+    await track(table.release([acquired]).catch(() => undefined))
+    throw interruption?.reason ?? new ClosedError()
   }
 
-  function hold(lock: HeldLock): void {
+  /** Returns a function that undoes it. Throws `LockLostError` if the handler was abandoned. */
+  function addToRun(lock: HeldLock, caller: LockCaller): () => void {
     const revoke = (): void => {
       revoked.add(lock)
-      lock.abandon(new Error('the run that took the lock has ended'))
+      lock.abandon(new Error(RUN_ENDED))
       releaseInBackground(lock)
     }
-    held.set(lock, registerLock({ revoke }))
+    const unregister = caller.register({ revoke })
+    if (unregister === undefined) {
+      revoke()
+      throw lock.signal.reason
+    }
+    let cancelReport: (() => void) | undefined
+    const reportLater = (): void => {
+      if (!held.has(lock)) return
+      cancelReport = clock.after(REPORT_DELAY_MS, () => {
+        track(table.markOutlived(lock, caller.job)).catch(reportLater)
+      })
+    }
+    const unlisten = onAbort(caller.signals, reportLater)
+    return () => {
+      unregister()
+      unlisten()
+      cancelReport?.()
+    }
   }
 
   function releaseInBackground(request: { readonly name: string; readonly holder: string }): void {
@@ -259,4 +291,10 @@ export function createLocking(options: LockingOptions): Locking {
     methods: { locks, tryLock, lock: (name, waitOptions) => lock(name, waitOptions), withLock },
     close,
   }
+}
+
+/** Rejects after a pause, so that a loop that tries again does not block the event loop. */
+function rejectIfAborted(signals: readonly AbortSignal[]): Promise<never> | undefined {
+  const signal = signals.find(({ aborted }) => aborted)
+  return signal && pauseBriefly().then(() => Promise.reject(signal.reason))
 }

@@ -7,6 +7,7 @@ const MAX_SERIES_PER_RULE = 100
 const SUBJECT_LABELS: Partial<Record<string, string>> = {
   'run-too-long': 'kind',
   'workflow-stuck': 'kind',
+  'lock-outlives-run': 'lock',
   'runs-fail': 'kind',
   'jobs-died': 'kind',
   'keys-halted': 'outbox',

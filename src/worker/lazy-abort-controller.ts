@@ -9,6 +9,12 @@ export class LazyAbortController {
   onStop: (() => void) | undefined
   #controller: AbortController | undefined
   #reason: Error | undefined
+  readonly #onAbort: ((reason: Error) => void) | undefined
+
+  /** `onAbort` gets every reason, before the listeners of the signal run. */
+  constructor(onAbort?: (reason: Error) => void) {
+    this.#onAbort = onAbort
+  }
 
   get reason(): Error | undefined {
     return this.#reason
@@ -28,6 +34,7 @@ export class LazyAbortController {
 
   abort(reason: Error): void {
     this.#reason ??= reason
+    this.#onAbort?.(reason)
     this.#controller?.abort(this.#reason)
     this.onStop?.()
   }

@@ -41,6 +41,7 @@ function facts(
     failedSchedules: [],
     unhandledSchedules: [],
     laggingConsumers: [],
+    outlivedLocks: [],
     lostRuns: null,
     expiredLeases: { leases: 0, since: null },
     ...rest,

@@ -199,6 +199,27 @@ export const INCIDENTS: Readonly<Record<Rule, Incident>> = {
     alert: 'RunTooLong',
     page: 'jobs',
   },
+  'lock-outlives-run': {
+    minutes: 1,
+    async cause({ mill }) {
+      const worker = mill
+        .worker()
+        .handle(task, () =>
+          mill.withLock(QUEUE, { ttl: '1d' }, () => new Promise(() => (isHeld = true))),
+        )
+      let isHeld = false
+      const { id } = await mill.enqueue(task)
+      await worker.start()
+      await until(() => isHeld)
+      await worker.stop({ grace: 0 })
+      await mill.jobs.cancel(id)
+      mill.advance('1m')
+      await until(async () => (await mill.health.attention()).length)
+    },
+    shows: QUEUE,
+    alert: 'LockOutlivesRun',
+    page: 'locks',
+  },
   'workflow-stuck': {
     minutes: 16,
     async cause({ mill }) {

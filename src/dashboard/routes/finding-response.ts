@@ -64,6 +64,7 @@ function pagesOf(finding: Finding): readonly [page: LinkResponse, related?: Link
     'backlog-grows': [page('queues'), due],
     'run-too-long': [job, jobs({ state: 'running' })],
     'workflow-stuck': [jobs({ state: 'suspended' }), job],
+    'lock-outlives-run': [{ name: 'locks', of: null }, job],
     'runs-fail': [failures('1h')],
     'schedule-failed': [page('schedules'), job],
     'jobs-died': [failures('1d'), jobs({ state: 'dead' })],

@@ -192,6 +192,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   mark_fires: 'text, text, text, text, boolean → text',
   mark_follow_ups: 'text, text → text',
   mark_handled: 'text, integer, text, text → text',
+  mark_outlived_lock: 'text, text, text, text → text',
   mark_overtaken: 'text → text',
   matching_children:
     'text, text, text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, integer → text, text',
@@ -224,6 +225,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   older_workers: 'text, integer → text',
   open_job_decision: 'text, text, text, text, text, text → text',
   open_transaction: 'integer, text → integer',
+  outlived_locks: 'text, integer → text, text, text, double precision',
   override_limits: 'text, text, text, text, text → text',
   pause_queue: 'text, text, text, text → text',
   pause_schedule: 'text, text, text, text → text',

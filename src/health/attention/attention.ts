@@ -1,7 +1,7 @@
 import type { Finding } from '../finding.ts'
 import { RULES } from '../rules.ts'
 import type { TargetOf } from '../targets.ts'
-import { hungRuns, stuckWorkflows } from './duration-rules.ts'
+import { hungRuns, outlivedLocks, stuckWorkflows } from './duration-rules.ts'
 import type { Facts } from './facts.ts'
 import { deadJobs, failingRuns, lapsedLeases, lostRuns } from './failure-rules.ts'
 import { haltedOutboxes, laggingConsumers } from './message-rules.ts'
@@ -32,6 +32,7 @@ export function attention(facts: Facts, targetOf: TargetOf): readonly Finding[] 
     ...aboutWaits(facts, served, targetOf),
     ...aboutFailures(facts, unservedKinds),
     ...stuckWorkflows(facts),
+    ...outlivedLocks(facts),
     ...pausedTooLong(facts),
     ...stoppedTooLong(facts),
     ...laggingConsumers(facts),

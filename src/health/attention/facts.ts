@@ -1,6 +1,8 @@
 import { instantText } from '../../core/time/instant-text.ts'
 import type { Executor, Runner } from '../../database/connections/executor.ts'
 import { WORKER_ALIVE_TTL_MS } from '../../jobs/stats/stats.ts'
+import { outlivedLocks } from '../../locks/lock-admin-statements.ts'
+import type { OutlivedLockRow } from '../../locks/lock-admin-statements.ts'
 import { haltedKeys } from '../../outbox/outbox-admin-statements.ts'
 import type { HaltedRow } from '../../outbox/outbox-admin-statements.ts'
 import { readQueues } from '../../queues/statements.ts'
@@ -60,6 +62,7 @@ export interface Facts extends RunFacts {
   /** The jobs that died within a day. */
   readonly dead: readonly DeadJobsRow[]
   readonly stuckWaits: readonly StuckWaitRow[]
+  readonly outlivedLocks: readonly OutlivedLockRow[]
   readonly lateSchedules: readonly LateScheduleRow[]
   readonly failedSchedules: readonly FailedScheduleRow[]
   /** The schedules of kinds that have due jobs and no handler. */
@@ -113,10 +116,11 @@ export async function readFacts(
 ): Promise<Facts> {
   const now = clock.now()
   const ago = (ms: number): string => instantText(now - ms)
-  const [ofQueues, ofFailures, stuck, late, halted, lagging] = await Promise.all([
+  const [ofQueues, ofFailures, stuck, locks, late, halted, lagging] = await Promise.all([
     readQueueFacts(runner, now),
     readFailureFacts(runner, now),
     runner.run(stuckWaits, { max_rows: MAX_PENDING_JOBS }),
+    runner.run(outlivedLocks, { max_rows: MAX_FINDINGS_PER_RULE }),
     runner.run(statements.lateSchedules, {
       before: ago(MAX_SCHEDULE_DELAY_MS),
       most: MAX_FINDINGS_PER_RULE,
@@ -133,6 +137,7 @@ export async function readFacts(
     ...ofQueues,
     ...ofFailures,
     stuckWaits: stuck,
+    outlivedLocks: locks,
     lateSchedules: late,
     haltedKeys: halted,
     laggingConsumers: lagging,

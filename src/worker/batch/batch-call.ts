@@ -1,5 +1,5 @@
 import { runDetached } from '../../core/async/run-detached.ts'
-import { createRunScope, inScope } from '../../core/run-scope.ts'
+import { BatchScope, inScope } from '../../core/run-scope.ts'
 import type { RunScope } from '../../core/run-scope.ts'
 import { afterRealTime } from '../../core/time/clock.ts'
 import { InvalidOptionError, ShutdownError } from '../../errors.ts'
@@ -59,9 +59,8 @@ export function createBatchCall(runs: readonly StartedRun[]): BatchCall {
     })
     arrived.clear()
     isCalling = true
-    const scope = createRunScope(arrivals.map((each) => each.scope))
     // The call must not inherit the async context of the job that arrived last.
-    void runDetached(() => inScope(scope, () => callHandler(arrivals))).then(callForStragglers)
+    void runDetached(callHandler, arrivals).then(callForStragglers)
   }
 
   function callForStragglers(): void {
@@ -90,11 +89,20 @@ async function callHandler(arrivals: readonly Arrival[]): Promise<void> {
   const [first] = arrivals
   if (first === undefined) return
   const jobs = arrivals.map(({ job }) => job)
+  const scope = new BatchScope(
+    first.scope.job,
+    arrivals.map((each) => each.scope),
+  )
   try {
     // Frozen, because outcomes are matched by position: sorting the array in place would mix them up.
-    const returned = await first.handler(Object.freeze([...jobs]), createBatch(jobs))
+    const returned = await inScope(scope, () =>
+      first.handler(Object.freeze([...jobs]), createBatch(jobs)),
+    )
     if (returned instanceof Error) throw returned
     const outcomes = outcomesOf(returned, jobs.length)
+    // An outcome may be a promise, whose work still belongs to the call.
+    const pending = outcomes?.filter((outcome) => outcome instanceof Promise) ?? []
+    void Promise.allSettled(pending).then(() => scope.end())
     for (const [index, { resolve, reject }] of arrivals.entries()) {
       const outcome = outcomes?.[index]
       if (!isSettledResult(outcome)) resolve(outcome)
@@ -102,6 +110,7 @@ async function callHandler(arrivals: readonly Arrival[]): Promise<void> {
       else reject(outcome.reason)
     }
   } catch (error) {
+    scope.end()
     for (const { reject } of arrivals) reject(error)
   }
 }

@@ -1,5 +1,4 @@
-import { createRunScope } from '../../core/run-scope.ts'
-import type { RunScope } from '../../core/run-scope.ts'
+import { RunScope } from '../../core/run-scope.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import type { NewJob } from '../../jobs/enqueue/new-job.ts'
 import { decodePolicy, stricter } from '../../jobs/define/policy.ts'
@@ -80,7 +79,7 @@ export interface ExecuteContext {
 export abstract class RunData implements ActiveRun {
   readonly row: ClaimedRow
   readonly policy: Policy
-  readonly scope: RunScope = createRunScope()
+  readonly scope: RunScope
   remarks: Remarks = NO_REMARKS
   leaseEndsAt: number
   renewAt: number
@@ -101,6 +100,7 @@ export abstract class RunData implements ActiveRun {
 
   constructor(row: ClaimedRow, context: ExecuteContext) {
     this.row = row
+    this.scope = new RunScope(row.job_id)
     this.policy = stricter(decodePolicy(row.options), context.failures)
     this.leaseEndsAt = row.lease_ends_at
     this.renewAt = row.lease_ends_at - (row.lease_ms * 2) / 3
@@ -166,7 +166,9 @@ export abstract class RunData implements ActiveRun {
   }
 
   get stop(): LazyAbortController {
-    this.#stop ??= new LazyAbortController()
+    this.#stop ??= new LazyAbortController((reason) => {
+      if (reason instanceof LeaseLostError) this.scope.interrupt(reason)
+    })
     return this.#stop
   }
 

@@ -1,4 +1,4 @@
-import { createRunScope, inScope } from '../../core/run-scope.ts'
+import { inScope, RunScope } from '../../core/run-scope.ts'
 import { afterRealTime } from '../../core/time/clock.ts'
 import type { RunInternals } from './run-internals.ts'
 
@@ -25,7 +25,7 @@ export function callDeferred(run: RunInternals, deferred: (() => unknown)[]): Pr
       resolve()
     })
     // A scope of its own, because cleanup may take locks however the handler has ended.
-    void inScope(createRunScope([run.scope]), callAll)
+    void inScope(new RunScope(run.id, [run.scope]), callAll)
       .then(cancel)
       .then(resolve)
   })

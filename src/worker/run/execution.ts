@@ -27,6 +27,8 @@ import {
 } from '../transaction/self-settlement.ts'
 import { callHandler } from './handler-run.ts'
 import { callDeferred } from './deferred.ts'
+import { createOverruns, excludesOthers } from './overruns.ts'
+import type { Overruns } from './overruns.ts'
 import { createRunState } from './run-state.ts'
 import type { RunState } from './run-state.ts'
 import { inputOf, isThenable } from './run-values.ts'
@@ -53,6 +55,9 @@ class Execution extends RunData implements RunInternals {
   #cancelTimeout: (() => void) | undefined
   #state: RunState | undefined
   #settlement: SelfSettlement | undefined
+  #overruns: Overruns | undefined
+  #onHandlerEnd: (() => void) | undefined
+  #hasHandlerEnded = false
   #isDecided = false
   // How long it took to read large inputs. That does not count for the timeout.
   #readingMs = 0
@@ -135,13 +140,21 @@ class Execution extends RunData implements RunInternals {
   }
 
   release(): void {
+    this.#overruns?.stopWaiting()
     const reason = this.stop.reason ?? this.stop.deferredReason ?? new ShutdownError()
     this.stop.abort(reason)
     const update = this.#state === undefined ? afterUnstarted(this.row) : afterShutdown(this)
     this.#forceEnd(reason, ended(update), RELEASE_TIMEOUT_MS)
   }
 
+  awaitOverrun(work: Promise<unknown>): Promise<void> | undefined {
+    if (this.scope.isInterrupted || this.#isDecided || !excludesOthers(this)) return undefined
+    this.#overruns ??= createOverruns(this.services, this.leaseMs)
+    return this.#overruns.add(work)
+  }
+
   abandon(): void {
+    this.#overruns?.stopWaiting()
     this.#forceEnd(new LeaseLostError(this.id, this.run), LOST, RELEASE_TIMEOUT_MS)
   }
 
@@ -180,6 +193,7 @@ class Execution extends RunData implements RunInternals {
         void this.#endLater(returned, state)
         return
       }
+      this.#handlerEnded(state)
       end = endOfReturn(this, returned, state)
     } catch (error) {
       void this.#fail(error, state)
@@ -192,6 +206,7 @@ class Execution extends RunData implements RunInternals {
     let end: HandlerEnd
     try {
       const value = await returned
+      this.#handlerEnded(state)
       const isIdle = this.#isIdle(state)
       end = isIdle
         ? endOfReturn(this, value, state)
@@ -204,7 +219,24 @@ class Execution extends RunData implements RunInternals {
   }
 
   async #fail(error: unknown, state: RunState): Promise<void> {
+    this.#handlerEnded(state)
     this.decide(await endOfThrow(this, error, state))
+  }
+
+  #handlerEnded({ workflow }: RunState): void {
+    this.#hasHandlerEnded = true
+    // The middleware of a workflow may end before its handler.
+    if (workflow === undefined) this.scope.end()
+    this.#onHandlerEnd?.()
+  }
+
+  /** Resolves when no function of the application runs for this job any more. */
+  async #untilStopped({ workflow, onAbandoned }: RunState): Promise<void> {
+    // The promise of an abandoned handler may never settle, but that of its middleware does.
+    if (!this.#hasHandlerEnded && (workflow === undefined || onAbandoned !== undefined))
+      await new Promise<void>((resolve) => (this.#onHandlerEnd = resolve))
+    await workflow?.stopped
+    if (this.scope.calls !== undefined) await Promise.allSettled(this.scope.calls)
   }
 
   /** The handler has left nothing running: no transaction, checkpoint, step or job to enqueue. */
@@ -246,6 +278,7 @@ class Execution extends RunData implements RunInternals {
       void this.#rejectInput(error)
       return
     }
+    void this.awaitOverrun(this.#untilStopped(this.#state))
     this.#forceEnd(error, ended(afterFailure(this, error, this.#state)), this.leaseMs)
     this.stop.abort(error)
   }
@@ -256,6 +289,7 @@ class Execution extends RunData implements RunInternals {
    * application's library: after `maxWaitMs` it leaves the transaction and the lease behind.
    */
   #forceEnd(reason: Error, end: HandlerEnd, maxWaitMs: number): void {
+    this.scope.interrupt(reason)
     const { settlement } = this
     const steps = this.#state?.workflow?.close(() => reason)
     const ended = settlement.end(() => reason) ?? steps?.then(() => false)
@@ -288,7 +322,10 @@ class Execution extends RunData implements RunInternals {
       this.update = resetsFailures ? { failures: 0, ...end.update } : end.update
       this.followUps = end.followUps
     }
-    if (state?.deferred === undefined) this.context.onEnd(this, end)
-    else void callDeferred(this, state.deferred).then(() => this.context.onEnd(this, end))
+    // Deferred functions do not wait for a handler that has timed out: they may be what stops it.
+    const cleanup = state?.deferred === undefined ? undefined : callDeferred(this, state.deferred)
+    const overruns = this.#overruns?.ended()
+    if ((cleanup ?? overruns) === undefined) this.context.onEnd(this, end)
+    else void Promise.all([cleanup, overruns]).then(() => this.context.onEnd(this, end))
   }
 }

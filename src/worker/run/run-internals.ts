@@ -64,6 +64,8 @@ export interface RunInternals extends JobRun {
   readonly startedAt: number
   readonly leaseEndsAt: number
   asWorkflow: WorkflowSummary | undefined
+  /** Waits for a function that has timed out, for at most one lease. Undefined: the job excludes no others. */
+  awaitOverrun(work: Promise<unknown>): Promise<void> | undefined
   /** Ends the run. Only the first call counts. */
   decide(end: HandlerEnd): void
   /**

@@ -1,3 +1,4 @@
+import { bindToRun } from '../../core/run-scope.ts'
 import type { Lane } from '../../database/connections/executor.ts'
 import { LARGE_RECORD_LENGTH, createLargeLane } from '../../database/connections/large-lane.ts'
 import { isOutage, withRetries } from '../../database/connections/with-retries.ts'
@@ -111,10 +112,10 @@ export function createRunServices(options: ServicesOptions): RunServices {
     transact(run, [first, ...rest]) {
       // A postgres.js `sql` is a function too. So the number of arguments decides.
       if (rest.length === 0 && isTransactionFunction(first))
-        return ownTransaction(run, first, transactions)
+        return ownTransaction(run, bindToRun(first), transactions)
       const [second] = rest
       if (isTransactionFunction(second))
-        return foreignTransaction(run, { db: first, fn: second }, transactions)
+        return foreignTransaction(run, { db: first, fn: bindToRun(second) }, transactions)
       throw new InvalidOptionError('transaction', second, 'pass a function of the transaction.')
     },
     onUnreadable: createUnreadableJobs({ lane: read(), warn }).onUnreadable,

@@ -86,6 +86,7 @@ function createHost(run: RunInternals, state: RunState): WorkflowHost {
       ),
     onStepFailure: () =>
       services.countStepFailure?.({ id, kind: row.kind, ...queueFields(row.queue) }),
+    awaitOverrun: (work) => run.awaitOverrun(work),
     abandon(abandonment) {
       state.onAbandoned?.(abandonment)
       // A timeout or a shutdown came first, and has decided how the run ends.

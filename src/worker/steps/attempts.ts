@@ -2,6 +2,7 @@ import { retryDelay } from '../../core/backoff.ts'
 import { encodeJson } from '../../core/json.ts'
 import { recordError } from '../../core/recorded-error.ts'
 import type { RecordedError } from '../../core/recorded-error.ts'
+import { createSharedController } from '../../core/async/signals.ts'
 import { untilAborted } from '../../core/async/wait.ts'
 import {
   CancelledError,
@@ -40,6 +41,8 @@ export interface Attempt {
   readonly number: number
   /** Aborts at the timeout of the step. Undefined: it has none. */
   readonly timeout: AbortSignal | undefined
+  /** Rejects at the timeout, even if the function of the step keeps running. */
+  readonly withTimeout: <T>(call: Promise<T>) => Promise<T>
 }
 
 /** The error of a step as it is stored. */
@@ -117,13 +120,14 @@ async function attempt(attempts: Attempts, previous: StepRow): Promise<void> {
   }
   const recordInterruption = (error: unknown): Promise<void> =>
     recorder.save(afterInterruptedAttempt(attempts, row, error))
-  const { timeout, cancel } = startTimeout(attempts)
+  const { timeout, withTimeout, cancel, overrun } = startTimeout(attempts)
   const retryAt = (): number =>
     host.services.clock.now() + (isLast ? 0 : backoffOf(attempts, number))
   recorder.attempts.set(step.name, { recordInterruption, retryAt })
   let thrown: Backoff['thrown']
   try {
-    thrown = await attempts.perform({ row, number, timeout })
+    thrown = await attempts.perform({ row, number, timeout, withTimeout })
+    if (timeout?.aborted === true) await overrun()
   } finally {
     cancel()
     recorder.attempts.delete(step.name)
@@ -199,23 +203,42 @@ function backOff(
   })
 }
 
+interface StepTimeout extends Pick<Attempt, 'timeout' | 'withTimeout'> {
+  readonly cancel: () => void
+  /** After the timeout: the run's wait for the function of the step. */
+  readonly overrun: () => Promise<void> | undefined
+}
+
+const NO_TIMEOUT: StepTimeout = {
+  timeout: undefined,
+  withTimeout: (call) => call,
+  cancel: () => undefined,
+  overrun: () => undefined,
+}
+
 function startTimeout({
-  workflow,
+  workflow: { host },
   step,
   settings: { timeoutMs },
-}: Attempts): Pick<Attempt, 'timeout'> & { readonly cancel: () => void } {
-  if (timeoutMs === undefined) return { timeout: undefined, cancel: () => undefined }
-  const controller = new AbortController()
-  const cancel = workflow.host.services.clock.after(timeoutMs, () => {
+}: Attempts): StepTimeout {
+  if (timeoutMs === undefined) return NO_TIMEOUT
+  const controller = createSharedController()
+  let running: Promise<unknown> | undefined
+  let overrun: Promise<void> | undefined
+  const cancel = host.services.clock.after(timeoutMs, () => {
+    if (running !== undefined) overrun = host.awaitOverrun(running)
     const message = `the step ${describeValue(step.name)} took longer than its timeout of ${timeoutMs} ms`
     controller.abort(new DOMException(message, 'TimeoutError'))
   })
-  return { timeout: controller.signal, cancel }
-}
-
-/** Rejects at the timeout, even if the function of the step keeps running. */
-export function withTimeout<T>({ timeout }: Attempt, work: Promise<T>): Promise<T> {
-  return timeout === undefined ? work : untilAborted(timeout, work)
+  return {
+    timeout: controller.signal,
+    withTimeout(call) {
+      running = call
+      return untilAborted(controller.signal, call)
+    },
+    cancel,
+    overrun: () => overrun,
+  }
 }
 
 /** Such an error is not the failure of the step, and uses up no attempt. */

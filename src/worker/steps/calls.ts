@@ -136,7 +136,7 @@ async function nextChunk(
     const next = await inSection(
       `the inputs of ${describeValue(step.name)}`,
       () => source.next(),
-      workflow.scope,
+      workflow,
     )
     return next.value ?? undefined
   } catch (error) {

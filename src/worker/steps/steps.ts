@@ -1,11 +1,11 @@
 import { checkName, checkOptions } from '../../core/names.ts'
-import { inSection } from '../../core/run-scope.ts'
+import { inSection, trackCall } from '../../core/run-scope.ts'
 import { InvalidOptionError, describeValue } from '../../errors.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'
 import { ATTEMPT_OPTIONS, readAttemptOptions } from '../../jobs/define/step-options.ts'
 import type { AttemptSettings } from '../../jobs/define/step-options.ts'
 import { isInstance } from '../is-instance.ts'
-import { startAttempts, withTimeout } from './attempts.ts'
+import { startAttempts } from './attempts.ts'
 import type { Attempt, Attempts, StepErrorValue } from './attempts.ts'
 import type { Slot } from './outcome-queue.ts'
 import type { Outcome, Step, StepRequest } from './recorder.ts'
@@ -179,9 +179,11 @@ function wrapStepFunction(
   }
   return (attempt, args) => {
     const call = (): Promise<unknown> =>
-      withTimeout(
-        attempt,
-        inSection(section, (): unknown => fn(...args), scope),
+      attempt.withTimeout(
+        trackCall(
+          scope,
+          inSection(section, (): unknown => fn(...args), { scope, timeout: attempt.timeout }),
+        ),
       )
     return host.services.traceStep?.({ name, attempt: attempt.number }, call) ?? call()
   }

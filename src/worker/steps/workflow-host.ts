@@ -41,6 +41,8 @@ export interface WorkflowHost extends StepOwner {
   /** Gets the arguments of `run.transaction` after the name: `fn`, or a database and `fn`. */
   readonly transact: (step: StepTransaction, args: readonly unknown[]) => Promise<unknown>
   onStepFailure(): void
+  /** Waits for a function that has timed out, for at most one lease. Undefined: the job excludes no others. */
+  awaitOverrun(work: Promise<unknown>): Promise<void> | undefined
   /** Ends the run without its handler. No step is running any more. */
   abandon(abandonment: Abandonment): void
 }

@@ -1,5 +1,5 @@
 import { afterRealTime, machineTime } from '../../core/time/clock.ts'
-import { abandonScope, sectionOf } from '../../core/run-scope.ts'
+import { LOCK_SECTION, sectionOf } from '../../core/run-scope.ts'
 import type { RunScope } from '../../core/run-scope.ts'
 import { InvalidOptionError, RunTimeoutError, ShutdownError } from '../../errors.ts'
 import { asFinal } from '../final-errors.ts'
@@ -39,6 +39,11 @@ export class Workflow {
   /** Steps that are in a transaction. Each has locked the lease. */
   readonly transactions: Set<Promise<unknown>> = new Set()
   readonly misuse: MisuseDetector
+  /** Resolves when the handler has ended, or waits for an outcome that it will not get. */
+  readonly stopped: Promise<void>
+  #onStopped!: () => void
+  /** The calls whose outcomes the handler has not received. */
+  readonly #pending = new Set<Step>()
   readonly #suspendDelayMs: number
   #suspendedAt: number | undefined
   #handler: 'running' | 'ended' | 'abandoned' = 'running'
@@ -49,6 +54,7 @@ export class Workflow {
   constructor(host: WorkflowHost, scope: RunScope) {
     this.host = host
     this.scope = scope
+    this.stopped = new Promise((resolve) => (this.#onStopped = resolve))
     this.#suspendDelayMs = host.services.lateHandlers.suspendDelayFor(host.id)
     this.recorder = new Recorder(host, {
       onCaughtUp: () => this.#caughtUp(),
@@ -69,19 +75,20 @@ export class Workflow {
 
   /**
    * Whether the calling code is an abandoned handler. Its steps that still run are not ignored, since
-   * the run waits for them.
+   * the run and their locks wait for them.
    */
   ignoresCaller(): boolean {
-    return (
-      this.#handler === 'abandoned' && (this.scope.isAbandoned || sectionOf(this.scope) === null)
-    )
+    if (this.#handler !== 'abandoned') return false
+    const section = sectionOf(this.scope)
+    return section === null || (section === LOCK_SECTION && this.scope.isAbandoned)
   }
 
   /** Replays the outcome from the log, or does the work. Throws `InvalidOptionError`. */
   replayOrRun(request: StepCall): Promise<unknown> {
     this.#assertOutsideSection(request.name)
     this.recorder.log.use(request)
-    const step = createStep(request)
+    const step = createStep(request, () => this.#pending.delete(step))
+    this.#pending.add(step)
     this.misuse.requested(step)
     step.promise.onAwaited = () => {
       this.misuse.awaited(step)
@@ -98,7 +105,8 @@ export class Workflow {
 
   /** To be called when an abandoned handler uses a workflow method, or ends. */
   onLateResume(): void {
-    if (this.scope.isAbandoned) abandonScope(this.scope)
+    this.#stop()
+    if (this.scope.isAbandoned) this.scope.abandon()
     if (this.#suspendedAt === undefined) return
     const { id, handled, services } = this.host
     const lateMs = Math.max(0, machineTime() - this.#suspendedAt)
@@ -129,7 +137,10 @@ export class Workflow {
 
   /** The handler has returned or thrown. False: it was abandoned before, so that does not count. */
   handlerEnded(): boolean {
-    if (this.#handler === 'running') this.#leave('ended')
+    if (this.#handler === 'running') {
+      this.#leave('ended')
+      this.#stop()
+    }
     return this.#handler === 'ended'
   }
 
@@ -234,12 +245,22 @@ export class Workflow {
     this.#leave('abandoned')
     this.#abandonment = abandonment
     if (abandonment.type === 'suspended') this.#suspendedAt = machineTime()
+    // An interrupted handler that is busy outside of steps keeps its locks until it ends, or uses a workflow method.
+    const isBusy =
+      this.scope.isInterrupted && ![...this.#pending].some(({ promise }) => promise.isAwaited)
+    if (!isBusy) this.#stop()
     // Steps that are running keep the locks of the handler, and are recorded.
-    void this.recorder.drained().then(() => {
-      abandonScope(this.scope)
+    const drained = this.recorder.drained()
+    void drained.then(() => this.host.abandon(abandonment))
+    void Promise.all([drained, this.stopped]).then(() => {
+      this.scope.abandon()
       this.scope.onLateLock = () => this.onLateResume()
-      this.host.abandon(abandonment)
     })
+  }
+
+  #stop(): void {
+    this.scope.end()
+    this.#onStopped()
   }
 
   #leave(state: 'ended' | 'abandoned'): void {
@@ -251,7 +272,7 @@ export class Workflow {
   }
 }
 
-function createStep(request: StepRequest): Step {
+function createStep(request: StepRequest, onSettled: () => void): Step {
   let settle!: Pick<Step, 'resolve' | 'reject'>
   const promise = new OutcomePromise<unknown>((resolve, reject) => {
     settle = { resolve, reject }
@@ -259,8 +280,12 @@ function createStep(request: StepRequest): Step {
   return {
     ...request,
     promise,
-    resolve: settle.resolve,
+    resolve(value) {
+      onSettled()
+      settle.resolve(value)
+    },
     reject(error) {
+      onSettled()
       promise.ignoreRejection()
       settle.reject(error)
     },

@@ -1,5 +1,7 @@
 import {
   listLocks,
+  markOutlivedLock,
+  outlivedLocks,
   pruneLocks,
   pruneLockWaiters,
 } from '../../../src/locks/lock-admin-statements.ts'
@@ -36,6 +38,8 @@ export const LOCK_SAMPLES: readonly PlanSample[] = [
   hot(takeLock, take, ['locks_pkey', 'lock_waiters_pkey']),
   hot(releaseLocks, { locks, announce: true, now }, ['locks_pkey']),
   hot(leaveLock, { name: 'lock 7', holders: '{h7,h8}' }, ['lock_waiters_pkey']),
+  rare(markOutlivedLock, { name: 'lock 7', holder: 'h7', owner: 'o', job: 'j' }, ['locks_pkey']),
+  rare(outlivedLocks, { max_rows: 100, now }, ['locks_end']),
   rare(listLocks, { after: '', most: 1_000, now }, ['locks_pkey', 'lock_waiters_pkey']),
   rare(pruneLocks, { most: 1_000, now }, ['locks_end']),
   rare(pruneLockWaiters, { most: 1_000, now }, ['lock_waiters_seen']),

@@ -1,3 +1,4 @@
+import * as lockAdmin from '../../../src/locks/lock-admin-statements.ts'
 import * as durations from '../../../src/health/attention/duration-statements.ts'
 import * as facts from '../../../src/health/attention/facts-statements.ts'
 import * as failures from '../../../src/health/attention/failure-statements.ts'
@@ -13,6 +14,13 @@ export const attentionColumns: readonly Described[] = [
     jobs: 'int4',
   }),
   columnsOf(facts.growingQueues, { queue: 'text', enqueued: 'float8', completed: 'float8' }),
+  columnsOf(lockAdmin.markOutlivedLock, { name: 'text' }),
+  columnsOf(lockAdmin.outlivedLocks, {
+    name: 'text',
+    owner: 'text',
+    job: 'text',
+    acquired_at: 'float8',
+  }),
   columnsOf(facts.laggingConsumers, {
     stream: 'text',
     consumer: 'text',
