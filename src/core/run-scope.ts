@@ -174,6 +174,11 @@ export function bindToRun<A, T>(fn: (argument: A) => Promise<T>): (argument: A) 
     )
 }
 
+/** Whether the current run holds a lock. */
+export function holdsLock(): boolean {
+  return (frames.getStore()?.scope.locks?.size ?? 0) > 0
+}
+
 /** The run that requests a lock. */
 export interface LockCaller {
   readonly job: string

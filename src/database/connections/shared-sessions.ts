@@ -11,7 +11,7 @@ import { IDLE_SWEEPS } from './idle-lanes.ts'
  */
 export interface SharedSessions {
   /** Waits while the budget is used up. Rejects with the reason of the signal. */
-  acquire(signal: AbortSignal): Promise<Session>
+  acquire(signal: AbortSignal, holdsLock?: boolean): Promise<Session>
   release(session: Session, isReusable: boolean): void
   readonly isAnyBusy: boolean
   /** Closes the sessions that have been idle for some sweeps. */
@@ -21,11 +21,12 @@ export interface SharedSessions {
 
 // Statements of the application may take long.
 const STATEMENT_TIMEOUT_MS = 600_000
+const LOST_CHECK_INTERVAL_MS = 1_000
 const WARN_DELAY_MS = 1_000
 const WARN_INTERVAL_MS = 600_000
 
 const WAIT_WARNING =
-  'a transaction has waited a second for a connection, which counts towards the timeout of its job. ' +
+  'a transaction has waited a second for a connection. ' +
   'Up to `connections` − 3 transactions are open at once: raise `connections`, or lower `concurrency`.'
 
 export interface SharedSessionsOptions {
@@ -42,11 +43,13 @@ export function createSharedSessions(
   const permits = new Map<Session, Permit>()
   // The last one is reused first, so that the others get old enough to be closed.
   let idle: { readonly session: Session; readonly since: number }[] = []
-  const waiters = new Set<(session: Session) => void>()
+  // Each with whether its run holds a lock.
+  const waiters = new Map<(session: Session | Promise<Session>) => void, boolean>()
+  let cancelLostCheck: (() => void) | undefined
   let sweeps = 0
   let warnedAt = Number.NEGATIVE_INFINITY
 
-  async function acquire(signal: AbortSignal): Promise<Session> {
+  async function acquire(signal: AbortSignal, holdsLock = false): Promise<Session> {
     for (let last = idle.pop(); last !== undefined; last = idle.pop()) {
       permits.get(last.session)?.keep()
       if (!last.session.isLost) return last.session
@@ -55,7 +58,37 @@ export function createSharedSessions(
     const permit = budget.tryAcquire()
     if (permit !== undefined) return connect(permit)
     const cancelWarning = clock.after(WARN_DELAY_MS, warn)
-    return wait(signal).finally(cancelWarning)
+    cancelLostCheck ??= clock.after(LOST_CHECK_INTERVAL_MS, reclaimLost)
+    try {
+      return await wait(signal, holdsLock)
+    } finally {
+      cancelWarning()
+      if (waiters.size === 0) {
+        cancelLostCheck?.()
+        cancelLostCheck = undefined
+      }
+    }
+  }
+
+  /** The function of a transaction may hang for ever after the server has ended its session. */
+  function reclaimLost(): void {
+    cancelLostCheck = clock.after(LOST_CHECK_INTERVAL_MS, reclaimLost)
+    for (const [session, permit] of permits) {
+      if (!session.isLost || idle.some((each) => each.session === session)) continue
+      permits.delete(session)
+      session.destroy()
+      passOn(permit)
+    }
+  }
+
+  /**
+   * For the permit of a transaction that was cut off. It may have been waiting for a lock whose holder waits here. That
+   * one goes first, or the next transaction could deadlock with it too.
+   */
+  function passOn(permit: Permit): void {
+    const [take] = [...waiters].find(([, holdsLock]) => holdsLock) ?? []
+    if (take === undefined) permit.release()
+    else take(connect(permit))
   }
 
   function warn(): void {
@@ -66,7 +99,7 @@ export function createSharedSessions(
   }
 
   /** Until a permit is free or a transaction hands its session over, which saves a new connection. */
-  function wait(signal: AbortSignal): Promise<Session> {
+  function wait(signal: AbortSignal, holdsLock: boolean): Promise<Session> {
     return new Promise((resolve, reject) => {
       const cancel = new AbortController()
       function abort(): void {
@@ -74,14 +107,14 @@ export function createSharedSessions(
         cancel.abort(signal.reason)
         reject(signal.reason)
       }
-      function take(session: Session): void {
+      function take(session: Session | Promise<Session>): void {
         waiters.delete(take)
         resolve(session)
         cancel.abort()
       }
       signal.throwIfAborted()
       signal.addEventListener('abort', abort, { once: true })
-      waiters.add(take)
+      waiters.set(take, holdsLock)
       budget
         .acquire(cancel.signal)
         .finally(() => signal.removeEventListener('abort', abort))
@@ -108,20 +141,23 @@ export function createSharedSessions(
     }
   }
 
-  async function close(session: Session): Promise<void> {
+  async function close(
+    session: Session,
+    free = (permit: Permit): void => permit.release(),
+  ): Promise<void> {
     const permit = permits.get(session)
     permits.delete(session)
     idle = idle.filter((each) => each.session !== session)
     // It may be closed already.
     await session.close().catch(() => undefined)
-    permit?.release()
+    if (permit !== undefined) free(permit)
   }
 
   return {
     acquire,
     release(session, isReusable) {
-      const [waiter] = waiters
-      if (!isReusable || session.isLost) void close(session)
+      const [waiter] = waiters.keys()
+      if (!isReusable || session.isLost) void close(session, passOn)
       else if (waiter !== undefined) waiter(session)
       else {
         idle.push({ session, since: sweeps })

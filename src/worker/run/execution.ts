@@ -2,6 +2,7 @@ import { LeaseLostError, RunTimeoutError, ShutdownError } from '../../errors.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'
 import { diesIfInterrupted } from '../../jobs/define/policy.ts'
 import { isInstance } from '../is-instance.ts'
+import { Timeout } from '../timeout.ts'
 import { RunData } from './active-run.ts'
 import type { ActiveRun, ExecuteContext } from './active-run.ts'
 import type { ClaimedRow } from '../claim/claim-statements.ts'
@@ -52,7 +53,7 @@ export function createRun(
  */
 class Execution extends RunData implements RunInternals {
   readonly handled: HandledKind
-  #cancelTimeout: (() => void) | undefined
+  timeout: Timeout | undefined
   #state: RunState | undefined
   #settlement: SelfSettlement | undefined
   #overruns: Overruns | undefined
@@ -77,7 +78,8 @@ class Execution extends RunData implements RunInternals {
 
   get deadline(): number | null {
     const { timeoutMs } = this.policy
-    return timeoutMs === null ? null : this.startedAt + this.#readingMs + timeoutMs
+    if (timeoutMs === null) return null
+    return this.startedAt + this.#readingMs + timeoutMs + (this.timeout?.waitedMs ?? 0)
   }
 
   get settlement(): SelfSettlement {
@@ -111,7 +113,7 @@ class Execution extends RunData implements RunInternals {
   #read(): void {
     const { timeoutMs } = this.policy
     if (timeoutMs !== null) {
-      this.#cancelTimeout = this.context.clock.after(timeoutMs, () => {
+      this.timeout = new Timeout(this.context.clock, timeoutMs, () => {
         this.#timeOut(timeoutMs)
       })
     }
@@ -175,7 +177,7 @@ class Execution extends RunData implements RunInternals {
    */
   async #rejectInput(error: unknown, isNotJson = isInstance(error, SyntaxError)): Promise<void> {
     // The next step may wait for the database. That must not become a timeout of the job.
-    this.#cancelTimeout?.()
+    this.timeout?.cancel()
     const update = isNotJson
       ? afterUndecodable(this, error)
       : await this.services.onUnreadable(this, this.kind, error)
@@ -309,7 +311,7 @@ class Execution extends RunData implements RunInternals {
   decide(end: HandlerEnd): void {
     if (this.#isDecided) return
     this.#isDecided = true
-    this.#cancelTimeout?.()
+    this.timeout?.cancel()
     // No transaction is open any more, or it was left behind.
     void this.#settlement?.end(runEndedError)
     const state = this.#state

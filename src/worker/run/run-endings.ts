@@ -77,6 +77,7 @@ function createSelfSettling(
     kind: row.kind,
     leaseMs: row.lease_ms,
     rollbackSignal,
+    timeouts: [internals.timeout],
     onSettling: () => {
       internals.settling()
     },

@@ -8,6 +8,7 @@ import type { StoredValues } from './stored-values.ts'
 import type { ReadLargeValues } from './large-values.ts'
 import type { SelfSettlement } from '../transaction/self-settlement.ts'
 import type { UnreadableJobs } from '../unreadable/unreadable-jobs.ts'
+import type { Timeout } from '../timeout.ts'
 import type { LazyAbortController } from '../lazy-abort-controller.ts'
 import type { JobUpdate } from '../settle/settle-statements.ts'
 import type { WorkflowSummary, WorkflowServices } from '../steps/workflow-host.ts'
@@ -60,6 +61,7 @@ export interface RunInternals extends JobRun {
   readonly settlement: SelfSettlement
   readonly stop: LazyAbortController
   readonly deadline: number | null
+  readonly timeout: Timeout | undefined
   readonly services: RunServices
   readonly startedAt: number
   readonly leaseEndsAt: number

@@ -73,7 +73,10 @@ function createHost(run: RunInternals, state: RunState): WorkflowHost {
     services,
     leaseMs: row.lease_ms,
     options: row.options,
-    deadline: run.deadline,
+    timeout: run.timeout,
+    get deadline() {
+      return run.deadline
+    },
     get failures() {
       return run.failures
     },

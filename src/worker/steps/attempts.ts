@@ -18,6 +18,7 @@ import { isInstance } from '../is-instance.ts'
 import { controlErrorOf, GiveUp, RetryIn, RateLimited } from '../settle/control-errors.ts'
 import { isShutdown } from '../settle/interruptions.ts'
 import { isTableError } from '../settle/table-errors.ts'
+import { Timeout } from '../timeout.ts'
 import type { Backoff } from './backoffs.ts'
 import type { Step } from './recorder.ts'
 import type { ReadStepRow, StepRow } from './step-statements.ts'
@@ -41,6 +42,7 @@ export interface Attempt {
   readonly number: number
   /** Aborts at the timeout of the step. Undefined: it has none. */
   readonly timeout: AbortSignal | undefined
+  readonly timer: Timeout | undefined
   /** Rejects at the timeout, even if the function of the step keeps running. */
   readonly withTimeout: <T>(call: Promise<T>) => Promise<T>
 }
@@ -120,16 +122,16 @@ async function attempt(attempts: Attempts, previous: StepRow): Promise<void> {
   }
   const recordInterruption = (error: unknown): Promise<void> =>
     recorder.save(afterInterruptedAttempt(attempts, row, error))
-  const { timeout, withTimeout, cancel, overrun } = startTimeout(attempts)
+  const { timeout, timer, withTimeout, overrun } = startTimeout(attempts)
   const retryAt = (): number =>
     host.services.clock.now() + (isLast ? 0 : backoffOf(attempts, number))
   recorder.attempts.set(step.name, { recordInterruption, retryAt })
   let thrown: Backoff['thrown']
   try {
-    thrown = await attempts.perform({ row, number, timeout, withTimeout })
+    thrown = await attempts.perform({ row, number, timeout, timer, withTimeout })
     if (timeout?.aborted === true) await overrun()
   } finally {
-    cancel()
+    timer?.cancel()
     recorder.attempts.delete(step.name)
   }
   if (thrown === undefined || recorder.isOver) return undefined
@@ -203,8 +205,7 @@ function backOff(
   })
 }
 
-interface StepTimeout extends Pick<Attempt, 'timeout' | 'withTimeout'> {
-  readonly cancel: () => void
+interface StepTimeout extends Pick<Attempt, 'timeout' | 'timer' | 'withTimeout'> {
   /** After the timeout: the run's wait for the function of the step. */
   readonly overrun: () => Promise<void> | undefined
 }
@@ -212,7 +213,7 @@ interface StepTimeout extends Pick<Attempt, 'timeout' | 'withTimeout'> {
 const NO_TIMEOUT: StepTimeout = {
   timeout: undefined,
   withTimeout: (call) => call,
-  cancel: () => undefined,
+  timer: undefined,
   overrun: () => undefined,
 }
 
@@ -225,7 +226,7 @@ function startTimeout({
   const controller = createSharedController()
   let running: Promise<unknown> | undefined
   let overrun: Promise<void> | undefined
-  const cancel = host.services.clock.after(timeoutMs, () => {
+  const timer = new Timeout(host.services.clock, timeoutMs, () => {
     if (running !== undefined) overrun = host.awaitOverrun(running)
     const message = `the step ${describeValue(step.name)} took longer than its timeout of ${timeoutMs} ms`
     controller.abort(new DOMException(message, 'TimeoutError'))
@@ -236,7 +237,7 @@ function startTimeout({
       running = call
       return untilAborted(controller.signal, call)
     },
-    cancel,
+    timer,
     overrun: () => overrun,
   }
 }

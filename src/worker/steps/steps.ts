@@ -110,6 +110,7 @@ async function transact(
         id,
         run,
         leaseMs,
+        timeouts: [host.timeout, attempt.timer],
         rollbackSignal:
           timeout === undefined ? rollback.signal : AbortSignal.any([rollback.signal, timeout]),
         record(runner, value) {

@@ -3,6 +3,7 @@ import type { JobTracing, TracedJob } from '../../core/contracts/tracing.ts'
 import type { JobKind } from '../../jobs/define/kind.ts'
 import type { Policy } from '../../jobs/define/policy.ts'
 import type { NewJob } from '../../jobs/enqueue/new-job.ts'
+import type { Timeout } from '../timeout.ts'
 import type { LazyAbortController } from '../lazy-abort-controller.ts'
 import type { StepTransaction } from '../transaction/settle-in-transaction.ts'
 import type { StepOwner, StepStore } from './step-store.ts'
@@ -33,6 +34,7 @@ export interface WorkflowHost extends StepOwner {
   readonly failures: number
   /** When the run times out. */
   readonly deadline: number | null
+  readonly timeout: Timeout | undefined
   readonly leaseMs: number
   /** The stored options of the job. */
   readonly options: string | null

@@ -9,6 +9,7 @@ import { hasNoData } from '../settle/outcome.ts'
 import { settledRuns } from '../settle/settle-statements.ts'
 import type { JobUpdate } from '../settle/settle-statements.ts'
 import { isRecordRejected } from '../settle/batch-settler.ts'
+import type { Timeout } from '../timeout.ts'
 import type { ConnectionHolds } from './connection-holds.ts'
 import type { TransactionPool } from './transaction-pool.ts'
 import { completeRun, lockLease, NO_LEASE } from './transaction-statements.ts'
@@ -19,7 +20,7 @@ export type RunTransaction = SelfSettling | StepTransaction
 
 export interface StepTransaction extends Pick<
   SelfSettling,
-  'id' | 'run' | 'leaseMs' | 'rollbackSignal'
+  'id' | 'run' | 'leaseMs' | 'rollbackSignal' | 'timeouts'
 > {
   /** Records the step, with the value that `fn` returned. */
   readonly record: (runner: Runner, value: unknown) => Promise<void>
@@ -35,6 +36,8 @@ export interface SelfSettling {
   readonly leaseMs: number
   /** Aborts when the run ends in another way: the transaction is rolled back. */
   readonly rollbackSignal: AbortSignal
+  /** Those of the run and the step. A wait for a connection extends them. */
+  readonly timeouts: readonly (Timeout | undefined)[]
   /** Called before the settlement is written. */
   readonly onSettling: () => void
   /**

@@ -1,6 +1,8 @@
+import { holdsLock } from '../../core/run-scope.ts'
 import type { Query, Queryable, Row, Session } from '../../database/database.ts'
 import type { Executor } from '../../database/connections/executor.ts'
 import { withRetries } from '../../database/connections/with-retries.ts'
+import type { Timeout } from '../timeout.ts'
 import { watchTransaction } from './transaction-watch.ts'
 import type { ServerSession } from './transaction-watch.ts'
 
@@ -27,6 +29,8 @@ export interface TransactionBounds {
   readonly leaseMs: number
   /** Aborts when the transaction must be rolled back. */
   readonly rollbackSignal: AbortSignal
+  /** Those of the run and the step. A wait for a connection extends them. */
+  readonly timeouts?: readonly (Timeout | undefined)[]
   /** Aborts when the caller no longer waits for a connection. Default: `rollbackSignal`. */
   readonly stop?: AbortSignal | undefined
 }
@@ -35,6 +39,7 @@ const CONNECT_TIMEOUT_MS = 30_000
 
 export function createTransactionPool(executor: Executor): TransactionPool {
   const { clock, sharedSessions } = executor
+  const mayWait = executor.budget.max !== null || executor.engine.isSingleConnection
   const open = new Set<Session>()
 
   /**
@@ -54,34 +59,44 @@ export function createTransactionPool(executor: Executor): TransactionPool {
         },
         onFailure: () => void executor.makeRoom('transaction'),
       },
-      () => sharedSessions.acquire(signal),
+      () => sharedSessions.acquire(signal, holdsLock()),
     )
   }
 
+  const transact: TransactionPool['transaction'] = async (
+    { rollbackSignal, leaseMs, stop = rollbackSignal },
+    work,
+  ) => {
+    const session = await acquire(stop)
+    open.add(session)
+    const watch = watchTransaction(
+      { leaseMs, rollbackSignal, giveUp: () => session.destroy() },
+      executor,
+    )
+    try {
+      rollbackSignal.throwIfAborted()
+      return await session.transaction((transaction) => {
+        function query(each: Query): Promise<readonly Row[]> {
+          if (each.isLast === true) watch.committing()
+          return transaction.query(each.isPinned === true ? each : { ...each, isUnprepared: true })
+        }
+        return work({ query }, watch.started).finally(watch.committing)
+      })
+    } finally {
+      watch.end()
+      open.delete(session)
+      sharedSessions.release(session, !rollbackSignal.aborted)
+    }
+  }
+
   return {
-    async transaction({ rollbackSignal, leaseMs, stop = rollbackSignal }, work) {
-      const session = await acquire(stop)
-      open.add(session)
-      const watch = watchTransaction(
-        { leaseMs, rollbackSignal, giveUp: () => session.destroy() },
-        executor,
-      )
-      try {
-        rollbackSignal.throwIfAborted()
-        return await session.transaction((transaction) => {
-          function query(each: Query): Promise<readonly Row[]> {
-            if (each.isLast === true) watch.committing()
-            return transaction.query(
-              each.isPinned === true ? each : { ...each, isUnprepared: true },
-            )
-          }
-          return work({ query }, watch.started).finally(watch.committing)
-        })
-      } finally {
-        watch.end()
-        open.delete(session)
-        sharedSessions.release(session, !rollbackSignal.aborted)
-      }
+    transaction(bounds, work) {
+      if (!mayWait) return transact(bounds, work)
+      const waits = (bounds.timeouts ?? []).map((timeout) => timeout?.startWait())
+      return transact(bounds, (transaction, onSession) => {
+        for (const wait of waits) wait?.connected()
+        return work(transaction, onSession)
+      }).finally(() => waits.forEach((wait) => wait?.ended()))
     },
     async close() {
       for (const session of open) session.destroy()

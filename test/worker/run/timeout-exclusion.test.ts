@@ -150,8 +150,6 @@ test('a job without a limit or a key fails at once', async () => {
 test('a drain does not wait for a clock that stands still', { tags: ['slow'] }, async () => {
   await using mill = await testMill()
   const { id } = await mill.enqueue(limited, undefined, { retry: { failures: 1 } })
-  await mill.drain(
-    defineHandlers().handle(limited, () => new Promise(() => mill.advance('10s'))),
-  )
+  await mill.drain(defineHandlers().handle(limited, () => new Promise(() => mill.advance('10s'))))
   expect(await mill.jobs.get(id)).toMatchObject({ error: { name: 'RunTimeoutError' } })
 })
