@@ -35,6 +35,11 @@ export function hasKeyRules({ dedup_key: key, options }: StoredJob): boolean {
   )
 }
 
+/** Whether the job was enqueued with `scope: 'live'`. Earlier releases did not store that. */
+export function hasLiveKey({ options }: StoredJob): boolean {
+  return options?.includes(EXCLUSIVE) === true
+}
+
 /** Whether a newer job of the key may run beside this one, once it has started. */
 export function allowsOverlap(job: StoredJob): boolean {
   return hasKeyRules(job) && job.options?.includes(EXCLUSIVE) === false

@@ -150,7 +150,8 @@ class Execution extends RunData implements RunInternals {
   }
 
   awaitOverrun(work: Promise<unknown>): Promise<void> | undefined {
-    if (this.scope.isInterrupted || this.#isDecided || !excludesOthers(this)) return undefined
+    if (this.scope.isInterrupted || this.#isDecided || !excludesOthers(this, this.handled.kind))
+      return undefined
     this.#overruns ??= createOverruns(this.services, this.leaseMs)
     return this.#overruns.add(work)
   }

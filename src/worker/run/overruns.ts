@@ -1,4 +1,7 @@
 import { afterRealTime } from '../../core/time/clock.ts'
+import { hasLiveKey } from '../../jobs/dedup/key-rules.ts'
+import { definitionOf } from '../../jobs/define/definition.ts'
+import type { JobKind } from '../../jobs/define/kind.ts'
 import { storedFields } from '../../jobs/define/policy.ts'
 import { STAMPED_KEY } from '../../outbox/message.ts'
 import type { ActiveRun } from './active-run.ts'
@@ -7,12 +10,10 @@ import type { RunServices } from './run-internals.ts'
 // The clock of the testing kit stands still until the run has ended.
 const TEST_KIT_MAX_WAIT_MS = 250
 
-/**
- * Whether the lease of the run may keep other jobs from starting. Every dedup key counts, because any call may pass
- * `scope: 'live'`.
- */
-export function excludesOthers({ isLimited, row }: ActiveRun): boolean {
-  return isLimited || row.dedup_key !== null || STAMPED_KEY in storedFields(row.options)
+/** Whether the lease of the run may keep other jobs from starting. */
+export function excludesOthers({ isLimited, row }: ActiveRun, kind: JobKind): boolean {
+  if (isLimited || hasLiveKey(row) || STAMPED_KEY in storedFields(row.options)) return true
+  return row.dedup_key !== null && definitionOf(kind).dedup?.mode.type === 'live'
 }
 
 /**

@@ -79,7 +79,7 @@ export interface Run<K extends JobKind = JobKind> extends WorkflowRun<K> {
    * `CancelledError` or `ShutdownError`.
    */
   readonly signal: AbortSignal
-  /** When this run times out. Null if the job has no `timeout`. */
+  /** When this run times out. A wait for a connection postpones it. Null if the job has no `timeout`. */
   readonly deadline: Date | null
   /**
    * Data that is kept for the next run of this job, starting with the kind's `carry`. You can
