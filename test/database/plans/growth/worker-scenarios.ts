@@ -93,6 +93,24 @@ export const WORKER_SCENARIOS: Scenarios = {
     await drained()
   },
 
+  async 'follow-ups that are saved with a carry'({ mill, drained }) {
+    const fanOut = defineJob('fan-out', { carry: 0 })
+    await mill.enqueue(fanOut, undefined, { retry: { backoff: { type: 'linear', base: '1s' } } })
+    await mill
+      .worker()
+      .handle(fanOut, async (_input, run) => {
+        await run.step('start', noop)
+        await run.enqueue(plain, (run.carry += 1))
+        await run.checkpoint()
+        await run.enqueue(plain, (run.carry += 1))
+        if (run.number === 1) throw new Error('the first run fails')
+        return run.number === 2 ? run.pause({ for: '1s' }) : undefined
+      })
+      .handle(plain, noop)
+      .start()
+    await drained()
+  },
+
   async 'long runs and cancels'({ mill, until, advance, drained }) {
     using running = gate()
     const jobs = await mill.enqueueMany(plain, [1, 2, 3], { lease: '3s' })
