@@ -41,16 +41,22 @@ export function earlierVersions(): readonly EarlierVersion[] {
 // busy tables, which no later one does (test/database/migration-locks.test.ts).
 const MIN_VERSION = 2
 
-const LAST_RELEASE = '501e3d8d810a0940b5dfae4d7eb4bc41e0b1bdaa'
+const FIRST_RELEASE = '501e3d8d810a0940b5dfae4d7eb4bc41e0b1bdaa'
+const LAST_RELEASE = '417aaf645091551af3262a5954b182d191c156a6'
 
 /** Undefined if the history does not have it, as in a shallow clone. */
 export function lastRelease(): EarlierVersion | undefined {
   return versionAt(LAST_RELEASE)
 }
 
-/** The last release that knows neither groups nor limits. */
-export function releaseBeforeGroups(): EarlierVersion | undefined {
-  return versionAt('501e3d8d810a0940b5dfae4d7eb4bc41e0b1bdaa')
+/** Release 0.1.0, which knows neither groups nor limits. */
+export function firstRelease(): EarlierVersion | undefined {
+  return versionAt(FIRST_RELEASE)
+}
+
+/** Release 0.2.0, which locks dedup keys only with advisory locks. */
+export function releaseBeforeRowLocks(): EarlierVersion | undefined {
+  return versionAt('417aaf645091551af3262a5954b182d191c156a6')
 }
 
 function versionAt(commit: string): EarlierVersion | undefined {

@@ -5,12 +5,12 @@ import { runSql } from '../../support/sql.ts'
 import { until } from '../../support/until.ts'
 import { checkLimits } from '../limits/check.ts'
 import type { History } from '../limits/history.ts'
-import { releaseBeforeGroups, NO_HISTORY } from './earlier-version.ts'
+import { firstRelease, NO_HISTORY } from './earlier-version.ts'
 import { createGroupedDeployment } from './grouped-deployment.ts'
 import { defineKinds, LIMITS } from './grouped-kinds.ts'
 import type { Sync } from './grouped-kinds.ts'
 
-const from = releaseBeforeGroups()
+const from = firstRelease()
 const { sync, flow } = defineKinds(true)
 const LONGEST_GROUP = 'é'.repeat(100)
 const GROUPS = ['acme', 'globex', 'initech', LONGEST_GROUP]

@@ -1,13 +1,19 @@
 import { expect, test } from 'vitest'
-import { lastRelease, NO_HISTORY } from './earlier-version.ts'
+import { firstRelease, lastRelease, NO_HISTORY } from './earlier-version.ts'
 import { rollOutAndBack, WORKLOADS } from './rollout.ts'
 import { startDurableServer } from './scenario.ts'
 
-const from = lastRelease()
+const workloads = [...WORKLOADS].map(([name, createWorkload]) => ({ name, createWorkload }))
 
-test.for([...WORKLOADS])(
-  'an upgrade from the last release and a rollback lose and double nothing: %s',
-  async ([name, createWorkload], { skip, onTestFinished }) => {
+// The first release gets only the widest workload here. The torture scenario runs all of them.
+test.for([
+  ...workloads.map((each) => ({ ...each, release: 'last', from: lastRelease() })),
+  ...workloads
+    .filter(({ name }) => name === 'mixed')
+    .map((each) => ({ ...each, release: 'first', from: firstRelease() })),
+])(
+  'an upgrade from the $release release and a rollback lose and double nothing: $name',
+  async ({ name, createWorkload, from }, { skip, onTestFinished }) => {
     if (from === undefined) return skip(NO_HISTORY)
     const server = await startDurableServer()
     onTestFinished(() => server.close())

@@ -1,6 +1,12 @@
 import { startServer } from '../../support/postgres-server.ts'
 import type { TestServer } from '../../support/postgres-server.ts'
-import { earlierVersions, lastRelease, NO_HISTORY, thisVersion } from './earlier-version.ts'
+import {
+  earlierVersions,
+  firstRelease,
+  lastRelease,
+  NO_HISTORY,
+  thisVersion,
+} from './earlier-version.ts'
 import { formatUnderLoad, isClean, rolloutText } from './report.ts'
 import { rollOutAndBack, WORKLOADS } from './rollout.ts'
 import type { RolloutOptions } from './rollout.ts'
@@ -35,21 +41,22 @@ export async function migrationsUnderLoad(
   }
 }
 
-/** From the last release to this version and back, with each workload. Returns whether all passed. */
+/** From the first and the last release to this version and back, with each workload. Returns whether all passed. */
 export async function rollouts(
   options: Pick<RolloutOptions, 'seed' | 'jobs'>,
   print: (line: string) => void,
 ): Promise<boolean> {
-  const from = lastRelease()
-  if (from === undefined) throw new Error(NO_HISTORY)
   const server = await startDurableServer()
   try {
     let hasPassed = true
-    for (const [name, createWorkload] of WORKLOADS) {
-      const url = await server.createDatabase(name)
-      const report = await rollOutAndBack(url, { ...options, from, createWorkload })
-      print(rolloutText(name, report))
-      hasPassed &&= report.violations.length === 0
+    for (const from of [firstRelease(), lastRelease()]) {
+      if (from === undefined) throw new Error(NO_HISTORY)
+      for (const [name, createWorkload] of WORKLOADS) {
+        const url = await server.createDatabase(`${name}_${from.newest}`)
+        const report = await rollOutAndBack(url, { ...options, from, createWorkload })
+        print(rolloutText(`${name} from version ${from.newest}`, report))
+        hasPassed &&= report.violations.length === 0
+      }
     }
     return hasPassed
   } finally {
