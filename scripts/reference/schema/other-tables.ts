@@ -36,7 +36,7 @@ export const OTHER_TABLES: RelationDescriptions = {
   },
   throttles: {
     about:
-      'Dedup keys that are currently throttled. A key with scope `record` has a row for an hour, so that a transaction with an older snapshot cannot create a second job.',
+      'Dedup keys that are currently throttled. A key with scope `record` has a row for an hour, so that a transaction with an older snapshot cannot create a second job. Rows with an empty kind are the key locks of large transactions: they have a hash of the key, and a transaction id.',
     columns: {
       kind: 'The kind.',
       dedup_key: 'The dedup key.',

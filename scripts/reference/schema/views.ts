@@ -94,6 +94,9 @@ export const FUNCTIONS: Readonly<Record<string, string>> = {
     'Internal: implements the `input` filter. Like `@>`, but it does not fail on a payload that `jsonb` rejects.',
   readable:
     'Returns a payload, result or attachment whose fields can safely be read as text. Characters that JSON allows and PostgreSQL text does not are replaced with U+FFFD.',
+  lock_keys: 'Internal: locks dedup keys until the transaction ends.',
+  claimed_job_of_key: 'Internal: finds the job that `check_key` compares a new job with.',
+  check_key: 'Internal: rejects a job whose insert could not see another job with its dedup key.',
   enqueue_hook: 'Internal: enqueues the `whenDead` or `whenCancelled` job of a job that ends.',
   line_up_message: 'Internal: assigns an outbox message its position when the sender commits.',
   sequence_events: 'Internal: assigns offsets to published events. Do not call it.',

@@ -325,4 +325,9 @@ export const EXPECTED_CATALOGUE: Readonly<Record<number, Readonly<Record<string,
   50: {
     'column finished.superseded_by': 'text collate "C"',
   },
+  51: {
+    'function check_key': ' returns trigger',
+    'function claimed_job_of_key': 'of_kind text, of_key text, new_id text returns text',
+    'function lock_keys': 'locks json returns integer',
+  },
 }

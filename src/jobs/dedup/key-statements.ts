@@ -10,18 +10,10 @@ export interface LockRow {
 }
 
 // For keys with scope `live` or `record`: calls for the same key are serialized. This must be a separate statement, so
-// that the next one sees what the previous call has committed. The name of the channel keeps namespaces apart.
+// that the next one sees what the previous call has committed. Each kind comes before its keys.
 export const lockKeys: Statement<{ locks: string }, { locked: number }> = statement(
   'lock_keys',
-  `
-select
-  count(
-    case
-      when is_shared then pg_advisory_xact_lock_shared(hashtextextended('{{channel}} ' || name, 0))
-      else pg_advisory_xact_lock(hashtextextended('{{channel}} ' || name, 0))
-    end
-  )::int4 as locked
-from json_to_recordset($locks::text::json) as l(name text, is_shared boolean)`,
+  `select millrace.lock_keys($locks::text::json) as locked`,
 )
 
 export interface ThrottleRow {

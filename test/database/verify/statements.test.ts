@@ -85,6 +85,7 @@ describe.each(statements.map((each) => [each.name, each] as const))('%s', (name,
       'queue_limits',
       'limit_usage',
       'queue_capacity',
+      'lock_keys',
       ...sequencesOf(expectedCatalogue()).map((sequence) => sequence.name),
     ])
     expect(tables.map(([, table = '']) => table).filter((table) => !known.has(table))).toEqual([])
@@ -148,7 +149,8 @@ describe("the database's clock", () => {
     ])
   })
 
-  test('is read in the migrations only by the SQL functions for triggers', () => {
+  // The released statement `lock_keys` has no `$now`. Its time only says when a lock's row may be pruned.
+  test('is read in the migrations only by the SQL functions for triggers, and by lock_keys', () => {
     const folder = new URL('../../../src/database/migrations/', import.meta.url)
     const files = readdirSync(folder).filter((file) => file.endsWith('.sql'))
     expect(files.length).toBeGreaterThan(1)
@@ -156,7 +158,7 @@ describe("the database's clock", () => {
       const text = readFileSync(new URL(file, folder), 'utf8').replaceAll(/--.*$/gm, '')
       return CLOCK.test(
         text.replace(
-          /create (?:or replace )?function millrace\.enqueue(?:_in_group)?\([\s\S]*?\$body\$;/,
+          /create (?:or replace )?function millrace\.(?:enqueue|enqueue_in_group|lock_keys)\([\s\S]*?\$body\$;/,
           '',
         ),
       )

@@ -1,0 +1,123 @@
+-- compatible-from: 1
+--
+-- Advisory locks fill the server's lock table, and row locks do not. So a transaction takes advisory locks for its first
+-- 1 000 dedup keys, and locks a row of `throttles` for each further one (ADR 46). Such a row has an empty kind, which no job
+-- can have, the id of the lock as its key, and the id of the transaction in `job_id`.
+
+create or replace function millrace.lock_keys(locks json) returns int
+language plpgsql volatile
+set enable_seqscan = off
+as $body$
+declare
+  -- A local setting is undone with its transaction or savepoint, as the locks are.
+  total constant int := coalesce(nullif(current_setting('millrace_keys.locked', true), ''), '0')::int
+    + (select count(*) from json_to_recordset(locks) as l(is_shared boolean) where not is_shared);
+  is_large constant boolean := total > 1000;
+  may_wait boolean := true;
+  wanted record;
+  lock_id bigint;
+  -- Large transactions share this lock. Nobody waits for it: it tells the others to lock the kind's rows too.
+  flag_id bigint;
+begin
+  perform set_config('millrace_keys.locked', total::text, true);
+  for wanted in select * from json_to_recordset(locks) as l(name text, is_shared boolean) loop
+    lock_id := hashtextextended('{{channel}} ' || wanted.name, 0);
+    if wanted.is_shared then
+      perform pg_advisory_xact_lock_shared(lock_id);
+      flag_id := hashtextextended('{{channel}} large ' || wanted.name, 0);
+      if is_large then
+        perform pg_advisory_xact_lock_shared(flag_id);
+      end if;
+      continue;
+    end if;
+
+    -- A session lock is taken and released in one expression, where no cancellation can leave it behind.
+    if not is_large then
+      if not pg_try_advisory_xact_lock(lock_id) then
+        perform pg_advisory_xact_lock(lock_id);
+      end if;
+      continue when (case when pg_try_advisory_lock(flag_id) then pg_advisory_unlock(flag_id) end);
+    end if;
+
+    continue when pg_current_xact_id()::text = (
+      select t.job_id from millrace.throttles t where t.kind = '' and t.dedup_key = lock_id::text
+    );
+
+    -- A transaction that locked the key before the flag was set has no row. This waits for it, and keeps no lock.
+    if is_large and may_wait and (case when pg_try_advisory_lock(lock_id) then pg_advisory_unlock(lock_id) end) is null then
+      begin
+        perform pg_advisory_xact_lock(lock_id);
+        raise exception 'release the lock';
+      exception
+        when raise_exception then null;
+        -- Release 0.2.0 locks all its keys first, and then waits for a job of this transaction. check_key covers it.
+        when deadlock_detected then may_wait := false;
+      end;
+    end if;
+
+    insert into millrace.throttles (kind, dedup_key, until, job_id)
+    values ('', lock_id::text, clock_timestamp() + interval '1 hour', pg_current_xact_id()::text)
+    on conflict (kind, dedup_key) do update set until = excluded.until, job_id = excluded.job_id;
+  end loop;
+  return json_array_length(locks);
+end
+$body$;
+
+comment on function millrace.lock_keys(json) is 'Internal. Locks dedup keys until the transaction ends, with a bounded number of advisory locks.';
+
+-- Volatile, so that it sees what was committed while the calling statement ran.
+create or replace function millrace.claimed_job_of_key(of_kind text, of_key text, new_id text) returns text
+language plpgsql volatile
+as $body$
+declare
+  lock_id constant text := hashtextextended('{{channel}} ' || array_to_json(array[of_kind, of_key])::text, 0);
+begin
+  perform from millrace.throttles t where t.kind = '' and t.dedup_key = lock_id;
+  if not found then
+    return null;
+  end if;
+  return coalesce(
+    (select l.job_id from millrace.leases l where l.kind = of_kind and l.dedup_key = of_key and l.cancel_requested_at is null limit 1),
+    (
+      select newest.id
+      from (
+        select j.id from millrace.jobs j
+        where j.kind = of_kind and j.dedup_key between of_key and of_key and j.id <> new_id
+        order by j.dedup_key desc, j.id desc
+        limit 1
+      ) newest
+      where (select r.run from millrace.ready r where r.job_id = newest.id) is distinct from 0
+    )
+  );
+end
+$body$;
+
+comment on function millrace.claimed_job_of_key(text, text, text) is 'Internal. Another job that is no longer waiting for its first run, if its key was locked by a row.';
+
+-- Release 0.2.0 ignores the row locks. The unique index on `ready` still stops a second job, unless the first one is
+-- committed and claimed while the insert runs. This function is stable, so it has the snapshot of that insert.
+create or replace function millrace.check_key() returns trigger
+language plpgsql stable
+set enable_seqscan = off
+as $body$
+declare
+  other_id constant text := millrace.claimed_job_of_key(new.kind, new.dedup_key, new.id);
+begin
+  if other_id is null then
+    return null;
+  end if;
+  perform from millrace.jobs j where j.id = other_id;
+  if not found then
+    raise unique_violation using message = format('millrace: job %s has just taken this dedup key. Try again.', other_id);
+  end if;
+  return null;
+end
+$body$;
+
+comment on function millrace.check_key() is 'Rejects a job whose insert could not see another job with its key.';
+
+create or replace trigger {{jobs_check_key}}
+  after insert on millrace.jobs
+  for each row
+  when (new.dedup_key is not null)
+  execute function millrace.check_key();
