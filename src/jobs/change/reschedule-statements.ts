@@ -25,8 +25,8 @@ interface RescheduledRow {
 }
 
 // Changes pending jobs only. A claim that began earlier skips the changed row and takes it next time. Priority and queue in
-// `jobs` change as well, so that a later retry or copy keeps them. A job that waits for the end of a run of its key no longer waits when
-// it gets a time. A message that waits behind another of its key keeps its position; the new time counts when it is
+// `jobs` change as well, so that a later retry or copy keeps them. A job that waits for the end of a run of its key gets the time too, and
+// its claim checks the key again. A message that waits behind another of its key keeps its position; the new time counts when it is
 // next. A suspended workflow keeps its time, which is that of its waits. Steps in backoff get the new time.
 export const rescheduleJobs: Statement<RescheduleParams, RescheduledRow> = statement(
   'reschedule_jobs',

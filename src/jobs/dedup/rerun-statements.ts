@@ -22,14 +22,17 @@ export interface ReleasedRow {
 /** The batch size of one statement. If it releases this many, there may be more. */
 export const RELEASE_BATCH_SIZE = 500
 
-/** The held job of the key `k` that may start next. Any others then wait for that one. */
+/** The held job of the key `k` that may start next. Any others then wait for that one. The inner limit bounds the sort. */
 const NEXT_OF_KEY = `cross join lateral (
     select j.tid
     from (
-      select r.ctid as tid, j.*
-      from millrace.ready r
+      select r.tid, j.*
+      from (
+        select ctid as tid, job_id from millrace.ready
+        where reason = 'rerun' and kind = k.kind and dedup_key = k.dedup_key
+        limit ${RELEASE_BATCH_SIZE}
+      ) r
       ${jobOf('r', 'j')}
-      where r.reason = 'rerun' and r.kind = k.kind and r.dedup_key = k.dedup_key
       order by ${inputOrder('j')}
       offset 0
     ) j

@@ -106,10 +106,12 @@ export function createManualClaims(options: ManualClaimsOptions): ManualClaims {
     if (checked.limit <= 0) return []
     await queueSettings.fresh(QUEUE_SETTINGS_TTL_MS)
     forgetExpired()
-    // A handle that was just settled may make its successor due.
-    await freedKeys.flushed()
     const startedAt = clock.elapsed()
-    const rows = await claimer.claim(checked)
+    const freeing = freedKeys.pending()
+    let rows = await claimer.claim(checked)
+    // A handle that was just settled may make its successor due.
+    if (rows.length === 0 && freeing !== undefined)
+      rows = await freeing.then(() => claimer.claim(checked))
     const created = await Promise.all(rows.map((row) => handleFor(row, checked)))
     const handles = created.filter((each) => each !== null)
     if (handles.length > 0) {

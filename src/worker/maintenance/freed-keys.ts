@@ -13,9 +13,9 @@ import type { SettledEventRow } from '../settle/run-events.ts'
  */
 export interface FreedKeys {
   ended(rows: readonly SettledEventRow[]): void
-  /** Resolves when all runs that ended so far were checked. */
-  flushed(): Promise<unknown>
-  /** The same, and those that end meanwhile. */
+  /** Resolves when all runs that ended so far were checked. Undefined if they are. */
+  pending(): Promise<unknown> | undefined
+  /** Resolves when no run is left to check. */
   idle(): Promise<void>
 }
 
@@ -33,7 +33,7 @@ export interface FreedKeysOptions {
 export function createFreedKeys(options: FreedKeysOptions): FreedKeys {
   const { lane, mayHaveWaiters, hintUntil, onWaiting, onFailure } = options
   const releases = createBatcher<SettledEventRow, null>({ flush, bytes: () => 100 })
-  let latest: Promise<unknown> = Promise.resolve()
+  let latest: Promise<unknown> | undefined
 
   async function flush(rows: readonly SettledEventRow[]): Promise<readonly null[]> {
     const ids = rows.filter(mayBeSuperseded).map(({ id }) => id)
@@ -60,7 +60,7 @@ export function createFreedKeys(options: FreedKeysOptions): FreedKeys {
           latest = releases.add(row).catch(onFailure)
       }
     },
-    flushed: () => latest,
+    pending: () => (releases.size > 0 ? latest : undefined),
     idle: releases.idle,
   }
 }

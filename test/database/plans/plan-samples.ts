@@ -7,6 +7,12 @@ import { rescheduleJobs } from '../../../src/jobs/change/reschedule-statements.t
 import { filterParams } from '../../../src/jobs/inspect/filter.ts'
 import { endedJobs } from '../../../src/jobs/inspect/wait-statements.ts'
 import { cancelledRuns } from '../../../src/worker/lease/cancel-statements.ts'
+import {
+  checkKeys,
+  confirmStarts,
+  markOvertaken,
+  supersedeJobs,
+} from '../../../src/jobs/dedup/admission-statements.ts'
 import { lookUpKeys, mergeIntoKeys } from '../../../src/jobs/dedup/dedup-statements.ts'
 import {
   enqueuedJobs,
@@ -182,6 +188,14 @@ const merges = JSON.stringify(
     carry: '{}',
   })),
 )
+const SUCCESSOR = [
+  'jobs_pkey',
+  'jobs_inputs',
+  'ready_pkey',
+  'leases_pkey',
+  'finished_pkey',
+  'steps_pkey',
+]
 const KEY_LOOKUP = ['jobs_pkey', 'journal_asked', 'leases_key', 'ready_key', 'carries_pkey']
 const CLAIM = ['ready_claim', 'leases_pkey', 'jobs_pkey', 'carries_pkey']
 const STATE_TABLES = ['ready_pkey', 'leases_pkey', 'finished_pkey']
@@ -228,16 +242,21 @@ export const SAMPLES: readonly PlanSample[] = [
   hot(enqueueStartingJob, { id: seededId('R', 1), payload: '{}', worker, ...alike }, []),
   hot(enqueueMissingJobs, { asks: requests, hint_until: now, now }, []),
   hot(insertKeyedJobs, { asks: keyedRequests, ...requestTimes }, [
+    'jobs_inputs',
     'ready_key',
     'leases_key',
     'jobs_pkey',
     'journal_asked',
   ]),
   hot(insertIndependentJobs, { asks: keyedRequests, ...requestTimes }, []),
-  hot(lookUpKeys, { asks: keyed(100), now }, KEY_LOOKUP),
+  hot(lookUpKeys, { asks: keyed(100), now }, [...KEY_LOOKUP, 'jobs_inputs']),
   {
     // The row itself is found by its physical location.
-    ...hot(mergeIntoKeys, { merges, ...requestTimes }, ['jobs_pkey', 'journal_asked']),
+    ...hot(mergeIntoKeys, { merges, ...requestTimes }, [
+      'jobs_pkey',
+      'jobs_inputs',
+      'journal_asked',
+    ]),
     mayRead: ['ready_pkey', 'carries_pkey'],
   },
   {
@@ -248,6 +267,10 @@ export const SAMPLES: readonly PlanSample[] = [
     mayRead: ['finished_pkey', 'leases_pkey', 'ready_key'],
   },
   hot(insertUnlessRecorded, { asks: keyedRequests, ...requestTimes }, ['jobs_pkey', 'jobs_key']),
+  hot(checkKeys, { ids: ids('H'), now }, [...SUCCESSOR, 'leases_key', 'ready_key']),
+  hot(supersedeJobs, { ids: ids('R'), now }, SUCCESSOR),
+  hot(markOvertaken, { ids: ids('H') }, ['jobs_pkey', 'jobs_inputs', 'finished_pkey']),
+  hot(confirmStarts, { runs, worker }, ['jobs_pkey', 'leases_pkey']),
   rare(pruneThrottles, { most: 1_000, now }, ['throttles_until']),
   rare(releaseReruns, { hint_until: now, now }, ['ready_rerun', 'leases_key', 'jobs_pkey']),
   rare(releaseRerunsOf, { keys: JSON.stringify([key]), hint_until: now, now }, [
