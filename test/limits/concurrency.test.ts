@@ -206,6 +206,7 @@ test(
     await t.mill.queues.limit('api', { concurrency: 2 })
     await t.mill.enqueueMany(call, ['second', 'third'])
     await t.pass(2_000, 50)
+    expect(t.statements.count('include_running_jobs')).toBeGreaterThan(0)
     expect(t.statements.count('include_running_jobs')).toBeLessThan(12)
     expect(runs.started).toHaveLength(1)
     await t.sql.query('rollback')

@@ -47,6 +47,7 @@ test(
     const times = await startTimes(t.sql)
     expect(maxWithin(times, 600_000)).toBe(1)
     expect(maxWithin(times, 1_260_000)).toBe(3)
+    expect(t.statements.count('claim_limited_jobs')).toBeGreaterThan(2)
     expect(t.statements.count('claim_limited_jobs')).toBeLessThan(20)
   },
 )

@@ -108,6 +108,7 @@ test(
     await t.mill.enqueueMany(mail, repeated('x', 20))
     await t.completed(21)
     // The first one only prepares the statement.
+    expect(t.statements.count('claim_limited_jobs')).toBeGreaterThan(0)
     expect(t.statements.count('claim_limited_jobs')).toBeLessThanOrEqual(3)
   },
 )

@@ -24,6 +24,7 @@ test(
     await held?.release()
     const got = await waited
     expect(got.token).toBeGreaterThan(held?.token ?? Infinity)
+    expect(statements.count('take_lock') - before).toBeGreaterThan(0)
     expect(statements.count('take_lock') - before).toBeLessThanOrEqual(2)
     expect(await waitersOf(t)).toBe(0)
   },
@@ -121,6 +122,7 @@ test('waits of one client for the same lock share their queries', { tags: ['slow
   )
   await until(async () => (await waitersOf(t)) === 100)
   await statements.quiet(300)
+  expect(statements.count('take_lock')).toBeGreaterThan(0)
   expect(statements.count('take_lock')).toBeLessThanOrEqual(4)
   await t.mill.close()
   expect((await Promise.all(waits)).every((each) => each instanceof ClosedError)).toBe(true)

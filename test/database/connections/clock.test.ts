@@ -85,6 +85,7 @@ test(
     for (let n = 0; n < 30; n += 1) await t.mill.enqueue(plain, { n })
     // A machine that stalls for a second is mistaken for one that slept, so the clock may be sampled
     // again.
+    expect(statements.count('sample_clock')).toBeGreaterThan(0)
     expect(statements.count('sample_clock')).toBeLessThan(10)
   },
 )

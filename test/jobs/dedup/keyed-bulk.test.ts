@@ -218,6 +218,7 @@ test('waiting jobs are merged together, with the same results as one by one', as
   const results = await t.mill.enqueueMany(item, again, { delay: '2h', priority: 3 })
   expect(results.every(({ outcome }) => outcome === 'replaced')).toBe(true)
   expect(results.map(({ id }) => id)).toEqual([...first.map(({ id }) => id), first[3]?.id])
+  expect(statements.count('merge_into_keys')).toBeGreaterThan(0)
   expect(statements.count('merge_into_keys')).toBeLessThan(10)
   const { rows } = await t.sql.query(
     `select payload ->> 'n' as n, count(*)::int as jobs, min(ready.priority) as priority, max(due_at) < now() + interval '1 hour' as is_sooner

@@ -192,6 +192,7 @@ test('while no rerun waits, workers check for them once a minute', { tags: ['slo
     t.clock.advance(10_000)
     await statements.quiet(50)
   }
+  expect(statements.count('release_reruns') - before).toBeGreaterThan(0)
   expect(statements.count('release_reruns') - before).toBeLessThanOrEqual(3)
 })
 

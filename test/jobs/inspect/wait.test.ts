@@ -99,6 +99,7 @@ test(
       clock.advance(pause)
       await statements.quiet(50)
     }
+    expect(statements.count('ended_jobs') - before).toBeGreaterThan(0)
     expect(statements.count('ended_jobs') - before).toBeLessThanOrEqual(6)
     await mill.jobs.cancel(jobs.map(({ id }) => id))
     clock.advance(1_000)

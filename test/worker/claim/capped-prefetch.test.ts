@@ -32,6 +32,7 @@ test.each([
     await t.mill.worker(workerOptions).handle(render, handler, kindOptions).start()
     await until(() => order.length === 600)
     expect([max, order]).toEqual([2, range(600)])
+    expect(sent.count('claim_jobs_within_caps')).toBeGreaterThan(0)
     expect(sent.count('claim_jobs_within_caps')).toBeLessThan(30)
   },
 )

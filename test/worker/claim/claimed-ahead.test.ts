@@ -63,6 +63,7 @@ test('short runs that were claimed together are settled together', async () => {
   await worker.start()
   await until(async () => (await countRows(sql, schema)).finished === jobs)
   const claims = statements.count('claim_jobs')
+  expect(statements.count('complete_alike_runs')).toBeGreaterThan(0)
   expect(statements.count('complete_alike_runs')).toBeLessThanOrEqual(claims * 2)
   await assertRunsRecordedOnce(sql, schema)
 })

@@ -140,6 +140,7 @@ test.each([
       await until(() => ran === job)
       await sent.quiet(50)
     }
+    expect(sent.count('claim_jobs') - before).toBeGreaterThan(0)
     expect(sent.count('claim_jobs') - before).toBeLessThanOrEqual(WORKERS + 3 * JOBS)
   },
 )

@@ -29,6 +29,7 @@ test(
 
     // Full speed: claims return as many jobs as there are slots for, and more, and none waits for a
     // poll.
+    expect(statements.count('claim_jobs')).toBeGreaterThan(0)
     expect(statements.count('claim_jobs')).toBeLessThan(JOBS / SLOTS)
     expect(performance.now() - startedAt).toBeLessThan(MAX_DURATION_MS)
     await worker.stop()

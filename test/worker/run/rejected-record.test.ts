@@ -46,7 +46,8 @@ test(
       note: expect.stringMatching(/^the data of this run could not be stored: .*refused/),
     })
     // The batch is bisected, not written row by row.
-    expect(statements.count('settle_runs')).toBeLessThan(60)
+    expect(statements.count('complete_runs')).toBeGreaterThan(1)
+    expect(statements.count('complete_runs')).toBeLessThan(60)
     await assertEachJobInOneTable(sql, schema)
     await assertRunsRecordedOnce(sql, schema)
   },
