@@ -230,17 +230,6 @@ describe('RateLimited', () => {
       undefined,
       { now },
     )
-  const WEEK_MS = 7 * 86_400_000
-
-  test.each([Number.NaN, new Date(Number.NaN), WEEK_MS + 1, new Date(NOON + WEEK_MS + 1)])(
-    'with %s the run fails as usual',
-    async (until) => {
-      expect(await runWith(until)).toMatchObject({
-        outcome: 'retried',
-        error: { name: 'InvalidOptionError' },
-      })
-    },
-  )
 
   test.each([0, -5, 99, new Date(NOON - 1_000)])('%s counts as 100 ms', async (until) => {
     expect(await runWith(until)).toMatchObject({ outcome: 'paused', dueAt: new Date(NOON + 100) })

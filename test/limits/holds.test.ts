@@ -179,7 +179,7 @@ test('a handle that has ended its job sets no hold', async () => {
   expect(await t.mill.claim({ kinds: [call] })).toHaveLength(1)
 })
 
-test('a hold in the past lasts 100 ms, and one of over 7 days fails the run', SLOW, async () => {
+test('a hold in the past lasts 100 ms, and one of over 7 days lasts 7 days', SLOW, async () => {
   await using t = await manualFleet()
   const { id } = await t.mill.enqueue(call, 'x')
   await t.mill
@@ -190,8 +190,9 @@ test('a hold in the past lasts 100 ms, and one of over 7 days fails the run', SL
     .start()
   await until(() => countOf(t.sql, PAUSED))
   expect(await heldForMs(t.mill)).toBe(100)
-  await t.passUntil(async () => (await t.mill.jobs.get(id))?.failures === 1, 100)
-  expect(await heldForMs(t.mill)).toBeUndefined()
+  await t.passUntil(async () => (await countOf(t.sql, PAUSED)) === 2, 100)
+  expect(((await heldForMs(t.mill)) ?? 0) / 86_400_000).toBeCloseTo(7)
+  expect(await t.mill.jobs.get(id)).toMatchObject({ state: 'pending', failures: 0 })
 })
 
 test(

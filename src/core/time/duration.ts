@@ -87,7 +87,7 @@ function isDurationText(text: string): text is DurationText {
   return /^-?\d{1,16}(?:\.\d{1,16})?(?:ms|s|m|h|d|w)$/.test(text)
 }
 
-function parseDurationText(text: string): number | undefined {
+export function parseDurationText(text: string): number | undefined {
   if (!isDurationText(text)) return undefined
   const exact = ms(text)
   // In binary '1.005s' is 1004.9999999999999. An error in the last digit is rounded away.

@@ -72,7 +72,7 @@ export function createManualClaims(options: ManualClaimsOptions): ManualClaims {
   const holds = createHolds({
     lane: executor.lane('claim'),
     settings: queueSettings,
-    onFailure: warn.of('the hold of a RateLimited could not be stored'),
+    warn: warn.of,
   })
   const freedKeys = createFreedKeys({
     lane: executor.lane('maintenance'),

@@ -1,11 +1,11 @@
 import { recogniseInAllCopies } from '../../core/copies.ts'
 import type { Duration } from '../../core/time/duration.ts'
-import { checkDuration } from '../../core/time/duration.ts'
+import { MAX_DURATION_MS } from '../../core/time/duration.ts'
 import { queueOf } from '../../core/stored-queue.ts'
 import type { StoredQueue } from '../../core/stored-queue.ts'
 import { checkOptions } from '../../core/names.ts'
-import { checkInstant } from '../../core/time/instant.ts'
 import { InvalidOptionError } from '../../errors.ts'
+import { MAX_HOLD_MS, parseRetryAfter, readDelay } from './retry-after.ts'
 
 /**
  * Throw this in a handler to make the job dead immediately, without further retries.
@@ -41,12 +41,19 @@ export class GiveUp extends Error {
 export class RetryIn extends Error {
   /** The delay before the next run, in milliseconds. */
   readonly delayMs: number
+  /** Set if the delay was unreadable or too long. The job then waits at least its usual backoff. */
+  declare readonly warning?: string | undefined
 
-  /** Creates the error. `why` is its message, which is recorded with the run. */
+  /**
+   * Creates the error. `why` is its message, which is recorded with the run. An unreadable delay
+   * counts as 30 seconds, and one of over 100 years as 7 days. The message then says so.
+   */
   constructor(delay: Duration, why = 'the handler requested a later run', options?: ErrorOptions) {
-    super(why, options)
+    const { ms, warning } = readDelay(delay, MAX_DURATION_MS)
+    super(warning === undefined ? why : `${why} (${warning})`, options)
     this.name = 'RetryIn'
-    this.delayMs = checkDuration('delay', delay, { zero: true })
+    this.delayMs = ms
+    if (warning !== undefined) this.warning = warning
   }
 }
 
@@ -60,7 +67,6 @@ export interface RateLimitedOptions extends ErrorOptions {
 }
 
 const MIN_HOLD_MS = 100
-const MAX_HOLD_MS = 7 * 86_400_000
 
 /**
  * Throw this in a handler when another service rate-limits you, for example with HTTP 429. It puts
@@ -73,10 +79,7 @@ const MAX_HOLD_MS = 7 * 86_400_000
  * import { RateLimited } from 'millrace'
  *
  * const response = await fetch(url)
- * if (response.status === 429) {
- *   const seconds = Number(response.headers.get('retry-after')) || 30
- *   throw new RateLimited(seconds * 1000)
- * }
+ * if (response.status === 429) throw RateLimited.fromHeader(response.headers.get('retry-after'))
  * ```
  */
 export class RateLimited extends Error {
@@ -84,10 +87,25 @@ export class RateLimited extends Error {
   readonly until: number | Date
   /** The `scope` option. */
   readonly scope: 'group' | 'queue'
+  /** Set if the duration was unreadable or too long. The worker logs it. */
+  declare readonly warning?: string | undefined
 
   /**
-   * Creates the error. `until` is a duration or a `Date`, at most 7 days from now. Less than 100
-   * ms, or a time in the past, counts as 100 ms.
+   * Creates the error from the value of a `Retry-After` header: seconds or a date. A missing or
+   * unreadable value counts as 30 seconds.
+   */
+  static fromHeader(
+    value: string | number | readonly string[] | null | undefined,
+    options?: RateLimitedOptions,
+  ): RateLimited {
+    // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the constructor reads any value
+    return new RateLimited(parseRetryAfter(value) as Duration | Date, options)
+  }
+
+  /**
+   * Creates the error. `until` is a duration or a `Date`. Less than 100 ms, or a time in the past,
+   * counts as 100 ms. More than 7 days counts as 7 days and an unreadable value as 30 seconds,
+   * both with a warning.
    */
   constructor(until: Duration | Date, options: RateLimitedOptions = {}) {
     super('the handler reported a rate limit', options)
@@ -96,28 +114,37 @@ export class RateLimited extends Error {
     if (scope !== 'group' && scope !== 'queue')
       throw new InvalidOptionError('scope', scope, "pass 'group' or 'queue'.")
     this.scope = scope
-    if (until instanceof Date) this.until = new Date(checkInstant('until', until))
+    if (until instanceof Date && !Number.isNaN(until.getTime())) this.until = new Date(until)
     else {
-      const delay = typeof until === 'number' ? Math.max(0, Math.ceil(until)) : until
-      this.until = checkDuration('until', delay, { zero: true, max: MAX_HOLD_MS })
+      const { ms, warning } = readDelay(until, MAX_HOLD_MS)
+      this.until = ms
+      if (warning !== undefined) this.warning = warning
     }
   }
 }
 
-/** What a `RateLimited` holds, and until when. Throws `InvalidOptionError` for a time that is too far away. */
-export function holdOf({ until, scope }: RateLimited, queue: StoredQueue, now: number): Hold {
-  const delayMs = typeof until === 'number' ? until : until.getTime() - now
-  if (delayMs > MAX_HOLD_MS)
-    throw new InvalidOptionError('until', until, 'RateLimited takes at most 7 days.')
+/** What a `RateLimited` holds, and until when. */
+export function holdOf(
+  { until, scope, warning }: RateLimited,
+  queue: StoredQueue,
+  now: number,
+): Hold {
+  const delay = readDelay(
+    typeof until === 'number' ? until : until.getTime() - Math.ceil(now),
+    MAX_HOLD_MS,
+  )
   return {
     queue: scope === 'queue' ? queueOf(queue) : queue,
-    until: Math.ceil(now + Math.max(MIN_HOLD_MS, delayMs)),
+    until: Math.ceil(now + Math.max(MIN_HOLD_MS, delay.ms)),
+    warning: warning ?? delay.warning,
   }
 }
 
 export interface Hold {
   readonly queue: StoredQueue
   readonly until: number
+  /** Why `until` is not the requested time. */
+  readonly warning?: string | undefined
 }
 
 recogniseInAllCopies({ GiveUp, RetryIn, RateLimited })
@@ -130,4 +157,11 @@ export function controlErrorOf(thrown: unknown): GiveUp | RetryIn | undefined {
     // `instanceof` throws for some proxies.
     return undefined
   }
+}
+
+/** The delay after a failure. A corrected `RetryIn` must not use up the attempts faster than the backoff would. */
+export function retryDelayOf(thrown: unknown, backoff: () => number): number {
+  const control = controlErrorOf(thrown)
+  if (!(control instanceof RetryIn)) return backoff()
+  return control.warning === undefined ? control.delayMs : Math.max(control.delayMs, backoff())
 }

@@ -7,7 +7,7 @@ import { decodePolicy } from '../../jobs/define/policy.ts'
 import type { Policy } from '../../jobs/define/policy.ts'
 import { MAX_UNREADABLE_RUNS, NOT_CALLED } from '../unreadable/unreadable-statements.ts'
 import type { JobUpdate, Restart } from './settle-statements.ts'
-import { controlErrorOf, GiveUp, RetryIn } from './control-errors.ts'
+import { controlErrorOf, GiveUp, retryDelayOf } from './control-errors.ts'
 import type { ClaimedRow } from '../claim/claim-statements.ts'
 import { describeQueue } from '../../core/stored-queue.ts'
 import type { Hold } from './control-errors.ts'
@@ -73,12 +73,12 @@ export function afterPause(
 /** The handler threw `RateLimited`. The job is due at the end of the hold, behind those that are due already. */
 export function afterRateLimit(
   job: JobRun,
-  { queue, until }: Hold,
+  { queue, until, warning }: Hold,
   carry: string | undefined,
 ): JobUpdate {
   const paused = afterPause(job, { until: { due_ms: until }, carry })
   const note = `rate limited: ${describeQueue(queue)} is on hold`
-  return { ...paused, note: paused.note === undefined ? note : `${note}; ${paused.note}` }
+  return { ...paused, note: [note, warning, paused.note].filter(Boolean).join('; ') }
 }
 
 /** The handler called `run.restart`. */
@@ -93,7 +93,7 @@ export function afterThrow(job: JobRun, error: unknown, carry?: string): JobUpda
   if (control instanceof GiveUp) return dead(job, 'gave-up', error)
   if (isLastAttempt(job)) return dead(job, 'failed', error)
   const failures = nextFailureCount(job)
-  const delayMs = control instanceof RetryIn ? control.delayMs : backoff(job, failures)
+  const delayMs = retryDelayOf(error, () => backoff(job, failures))
   return afterRetry(job, { error, failures, delayMs }, carry)
 }
 

@@ -15,7 +15,7 @@ import { DEFAULT_STEP_BACKOFF } from '../../jobs/define/step-options.ts'
 import type { AttemptSettings } from '../../jobs/define/step-options.ts'
 import { isFinal } from '../final-errors.ts'
 import { isInstance } from '../is-instance.ts'
-import { controlErrorOf, GiveUp, RetryIn, RateLimited } from '../settle/control-errors.ts'
+import { controlErrorOf, GiveUp, RateLimited, retryDelayOf } from '../settle/control-errors.ts'
 import { isShutdown } from '../settle/interruptions.ts'
 import { isTableError } from '../settle/table-errors.ts'
 import { Timeout } from '../timeout.ts'
@@ -174,8 +174,7 @@ function afterFailure(
   host.onStepFailure()
   const failures = (row.failures ?? 0) + 1
   const wasInDoubt = decodeValue<StepErrorValue | undefined>(row.value)?.inDoubt === true
-  const control = controlErrorOf(error)
-  const delay = control instanceof RetryIn ? control.delayMs : backoffOf(attempts, failures)
+  const delay = retryDelayOf(error, () => backoffOf(attempts, failures))
   return {
     ...row,
     failures,

@@ -1,10 +1,11 @@
-import { queueOf } from '../../../core/stored-queue.ts'
+import { describeQueue, queueOf } from '../../../core/stored-queue.ts'
 import type { StoredQueue } from '../../../core/stored-queue.ts'
 import { instantText } from '../../../core/time/instant-text.ts'
 import type { Runner } from '../../../database/connections/executor.ts'
 import { holdQueue } from '../../../queues/limit-statements.ts'
 import type { QueueSettings } from '../../../queues/queue-settings.ts'
 import type { Hold } from '../../settle/control-errors.ts'
+import type { Warnings } from '../../warnings.ts'
 
 /** Stores the holds of runs that threw `RateLimited`. */
 export interface Holds {
@@ -18,10 +19,12 @@ export interface HoldsOptions {
   readonly lane: Runner
   readonly settings: Pick<QueueSettings, 'limited' | 'readChange'>
   readonly onStored?: () => void
-  readonly onFailure: (error: unknown) => void
+  readonly warn: Warnings['of']
 }
 
-export function createHolds({ lane, settings, onStored, onFailure }: HoldsOptions): Holds {
+export function createHolds({ lane, settings, onStored, warn }: HoldsOptions): Holds {
+  const onFailure = warn('the hold of a RateLimited could not be stored')
+  const onCorrected = warn('the delay of a RateLimited was corrected')
   /** The latest end of each hold that is being stored. */
   const pending = new Map<StoredQueue, number>()
   const storing = new Map<StoredQueue, Promise<void>>()
@@ -43,7 +46,8 @@ export function createHolds({ lane, settings, onStored, onFailure }: HoldsOption
 
   return {
     add(hold) {
-      const { queue, until } = hold
+      const { queue, until, warning } = hold
+      if (warning !== undefined) onCorrected(`${describeQueue(queue)}: ${warning}`)
       pending.set(queue, Math.max(until, pending.get(queue) ?? until))
       const stored = storing.get(queue) ?? store(hold)
       storing.set(queue, stored)

@@ -51,7 +51,7 @@ export function createWorkerLimits({
     lane,
     settings,
     onStored: wake,
-    onFailure: warn('the hold of a RateLimited could not be stored'),
+    warn,
   })
   const warnOfDefaultQueue = warn(
     'RateLimited holds the default queue, and so the jobs of all other kinds in it',
