@@ -1,4 +1,5 @@
 import { recogniseInAllCopies } from './core/copies.ts'
+import { mayHavePassword, withoutPassword } from './core/passwords.ts'
 
 /**
  * The base class of the errors that Millrace throws. Each subclass has a stable `code`, and its
@@ -54,6 +55,7 @@ export class InvalidNameError extends MillraceError {
     super(`${describeValue(value)} cannot be ${/^[aeio]/.test(what) ? 'an' : 'a'} ${what}: ${rule}`)
     this.what = what
     this.value = value
+    keepOutOfLogs(this, what)
   }
 }
 
@@ -75,9 +77,10 @@ export class InvalidOptionError extends MillraceError {
 
   constructor(option: string, value: unknown, rule: string | BrokenRule) {
     const { text, ...options } = typeof rule === 'string' ? { text: rule } : rule
-    super(`option "${option}" got ${describeValue(value)}: ${text}`, options)
+    super(`option "${option}" got ${describeValue(hidePassword(option, value))}: ${text}`, options)
     this.option = option
     this.value = value
+    keepOutOfLogs(this, option)
   }
 }
 
@@ -310,20 +313,37 @@ recogniseInAllCopies({
   WaitTimeoutError,
 })
 
-/** Formats a value for an error message, truncated to 120 characters. */
+/** Formats a value for an error message, without passwords and truncated to 120 characters. */
 export function describeValue(value: unknown): string {
   const text =
     typeof value === 'string'
-      ? JSON.stringify(value)
+      ? safeJson(value)
       : typeof value === 'object' && value !== null
         ? `${value.constructor?.name ?? 'object'} ${safeJson(value)}`
         : String(value)
   return text.length > 120 ? `${text.slice(0, 117)}...` : text
 }
 
-function safeJson(value: object): string {
+/** A connection string or a driver's configuration may be passed as any option by mistake. */
+function hidePassword(name: string, value: unknown): unknown {
+  if (typeof value !== 'string') return value
+  if (/^pass$|password$/i.test(name)) return '***'
+  return mayHavePassword(value) ? withoutPassword(value) : value
+}
+
+/** Loggers print the enumerable fields of an error. An object may have a password at any depth. */
+function keepOutOfLogs(error: { readonly value: unknown }, name: string): void {
+  const { value } = error
+  const mayBeSecret =
+    typeof value === 'object' && value !== null
+      ? /\*\*\*|^\(not JSON/.test(safeJson(value))
+      : typeof value === 'string' && hidePassword(name, value) !== value
+  if (mayBeSecret) Object.defineProperty(error, 'value', { enumerable: false })
+}
+
+function safeJson(value: object | string): string {
   try {
-    return JSON.stringify(value)
+    return JSON.stringify(value, hidePassword)
   } catch {
     return '(not JSON)'
   }

@@ -26,6 +26,7 @@ import { addGlobalOptions } from './input/config.ts'
 import { applyEnvFile } from './input/env-defaults.ts'
 import { exitCodeOf } from './exit-code.ts'
 import { rejectFlagsAsValues, warnOnRepeatedOptions } from './input/option-warnings.ts'
+import { hidePasswords } from './output/hide-passwords.ts'
 import { printError, printJsonError } from './output/output.ts'
 import { checkArguments } from './input/standard-input.ts'
 import { RELEASE } from '../core/packed-release.ts'
@@ -35,24 +36,27 @@ export async function runProgram(argv: readonly string[]): Promise<void> {
   const isJson = argv.includes('--json')
   try {
     checkArguments(argv)
-    await createProgram(isJson)
+    await createProgram(isJson, argv)
       .hook('preAction', (_program, command) => rejectFlagsAsValues(argv, command))
       .hook('preAction', applyEnvFile)
       .parseAsync(argv)
   } catch (error) {
     process.exitCode = exitCodeOf(error)
-    if (!(error instanceof CommanderError)) printError(error, isJson)
-    else if (isJson && error.exitCode !== 0) printJsonError('USAGE', usageText(error))
+    if (!(error instanceof CommanderError)) printError(error, isJson, argv)
+    else if (isJson && error.exitCode !== 0)
+      printJsonError('USAGE', hidePasswords(usageText(error), argv))
   }
 }
 
 /** Creates all commands. With `isJson`, commander does not print usage errors as text. */
-export function createProgram(isJson: boolean): Command {
+export function createProgram(isJson: boolean, argv: readonly string[] = []): Command {
   const program = new Command('millrace')
     .description('Background jobs in the PostgreSQL that your application already uses.')
     .version(RELEASE, '-V, --version')
     .configureHelp({ showGlobalOptions: true, sortSubcommands: false })
-    .configureOutput({ writeErr: (text) => void (isJson || process.stderr.write(text)) })
+    .configureOutput({
+      writeErr: (text) => void (isJson || process.stderr.write(hidePasswords(text, argv))),
+    })
     .showHelpAfterError('(--help shows arguments and options)')
     .exitOverride()
   addGlobalOptions(program)

@@ -1,8 +1,8 @@
 import { win32 } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { withoutPassword } from '../core/passwords.ts'
 import { InvalidOptionError } from '../errors.ts'
 import type { Engine } from './database.ts'
-import { withoutPassword } from './drivers/connection-url.ts'
 import { createNodePostgresEngine } from './drivers/node-postgres.ts'
 import { createPgliteEngine } from './drivers/pglite.ts'
 import type { Pglite } from './drivers/pglite-connection.ts'
@@ -78,6 +78,10 @@ export async function createEngine(
 function engineForVariable(name: string): Engine {
   const text = process.env[name]?.trim() ?? ''
   if (text !== '') return engineForString(name, text)
+  if (withoutPassword(name) !== name) {
+    const rule = `expected the name of a variable, not its value. Write { env: 'DATABASE_URL' }`
+    throw new InvalidOptionError('env', withoutPassword(name), rule)
+  }
   const what = process.env[name] === undefined ? 'is not set' : 'is empty'
   throw new InvalidOptionError(
     'env',
@@ -91,6 +95,11 @@ function engineForVariable(name: string): Engine {
 // directory.
 function engineForString(option: string, text: string): Engine {
   if (/^postgres(?:ql)?:\/\//i.test(text)) return createNodePostgresEngine({ url: text })
+  if (/postgres(?:ql)?:\/\/|^\/\/[^/:]*:.*@/i.test(text)) {
+    const rule =
+      'Expected a URL that starts with postgres://. Remove any quotes, spaces, variable name or command around it.'
+    throw new InvalidOptionError(option, withoutPassword(text), rule)
+  }
   if (text === 'memory:') return createPgliteEngine({ memory: true })
   if (text.startsWith('file:')) return createPgliteEngine({ directory: directoryOf(option, text) })
   if (/^(?:\.{1,2}\/|\/)/.test(text)) return createPgliteEngine({ directory: text })

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { readEnvFile } from '../../src/cli/input/env-file.ts'
-import { withoutPassword } from '../../src/cli/input/server-url.ts'
+import { withoutPassword } from '../../src/core/passwords.ts'
 import { millrace } from '../support/command-line.ts'
 import { freshDatabase } from '../support/database.ts'
 

@@ -6,7 +6,7 @@ import { runCommand } from '../run-command.ts'
 import { collectValues } from '../input/values.ts'
 
 export function addImportCommand(program: Command): void {
-  const importCommand = program
+  program
     .command('import')
     .description('move the waiting jobs and the schedules of another queue to Millrace')
     .addArgument(
@@ -47,14 +47,6 @@ export function addImportCommand(program: Command): void {
         return runImport(request, output)
       }),
     )
-  hideRedisUrls(importCommand)
-}
-
-// Commander quotes an unknown option or a wrong argument, which may be a URL with a password.
-function hideRedisUrls(command: Command): void {
-  const fail = command.error.bind(command)
-  command.error = (message, options) =>
-    fail(message.replace(/(rediss?:\/\/).*'/is, "$1***'"), options)
 }
 
 type Arguments = readonly [

@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import { type EnvFile, envFileError, readEnvFile } from './env-file.ts'
 import { printable } from '../output/output.ts'
-import { withoutPassword } from './server-url.ts'
+import { withoutPassword } from '../../core/passwords.ts'
 
 /**
  * Takes options from `./.env` if neither `--database` nor DATABASE_URL is set. Schema, prefix and

@@ -1,3 +1,4 @@
+import { withoutPassword } from '../../core/passwords.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { migrations } from '../../index.ts'
 
@@ -20,7 +21,7 @@ export function redactUrl(original: URL): { readonly href: string; readonly hasS
 }
 
 // Secrets in the query of a URL for libpq.
-const SECRETS = ['password', 'sslpassword']
+const SECRETS = ['password', 'sslpassword', 'api_key']
 
 /**
  * Connects through Millrace first, so that the errors of an unreachable server are the same as in
@@ -29,13 +30,4 @@ const SECRETS = ['password', 'sslpassword']
 export async function checkServer(database: string): Promise<void> {
   await using tables = migrations(database)
   await tables.status()
-}
-
-// The text may not be a URL, so it is not parsed. The password may be anything between the first colon
-// and the last @.
-export function withoutPassword(text: string): string {
-  return text
-    .replace(/([?&](?:(?:ssl)?password|api_key)=)[^&]*/gi, '$1***')
-    .replace(/^([a-z][a-z\d+.-]*:\/\/[^:@/]*|[^:@/]*):(?!\/\/).*@/is, '$1:***@')
-    .replace(/(password\s*=\s*)(?:'[^']*'|[^&#\s]*)/gi, '$1***')
 }

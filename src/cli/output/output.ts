@@ -1,6 +1,7 @@
 import Table from 'cli-table3'
 import colors from 'picocolors'
 import { MillraceError } from '../../errors.ts'
+import { hidePasswords } from './hide-passwords.ts'
 import { stringifyExact } from './json-output.ts'
 
 /**
@@ -42,13 +43,13 @@ export function createOutput(isJson: boolean): Output {
  * Prints `CODE: message`, or `{"error":{"code","message"}}` with `--json`. An unexpected error is
  * printed with its stack.
  */
-export function printError(error: unknown, isJson: boolean): void {
+export function printError(error: unknown, isJson: boolean, argv: readonly string[] = []): void {
   const isKnown = error instanceof MillraceError
   const code = isKnown ? error.code : 'FAILED'
   const message = error instanceof Error ? error.message : String(error)
-  if (isJson) return printJsonError(code, message)
+  if (isJson) return printJsonError(code, hidePasswords(message, argv))
   const detail = isKnown || !(error instanceof Error) ? message : (error.stack ?? message)
-  process.stderr.write(`${red(code)}: ${printable(detail)}\n`)
+  process.stderr.write(`${red(code)}: ${printable(hidePasswords(detail, argv))}\n`)
 }
 
 export function printJsonError(code: string, message: string): void {

@@ -1,3 +1,4 @@
+import { withoutPassword } from '../../core/passwords.ts'
 import { InvalidOptionError } from '../../errors.ts'
 
 /**
@@ -37,15 +38,18 @@ export function parameterOf(url: string, name: string): string | undefined {
 }
 
 /**
- * Removes the password, for messages: from a URL, from `user:password@host`, from `host=…
- * password=…`. In doubt it removes too much, because a string that gets here could not be parsed as
- * a URL.
+ * Whether a driver would take part of the password for the host, the database or another parameter, which its errors
+ * quote. Such a URL is not rejected, because a database name may contain an @.
  */
-export function withoutPassword(text: string): string {
-  return text
-    .replace(/([?&](?:(?:ssl)?password|api_key)=)[^&]*/gi, '$1***')
-    .replace(/^([a-z][a-z\d+.-]*:\/\/[^:@/]*|[^:@/]*):(?!\/\/).*@/is, '$1:***@')
-    .replace(/(password\s*=\s*)(?:'[^']*'|[^&#\s]*)/gi, '$1***')
+export function hasMisplacedPassword(url: string): boolean {
+  const [, before = '', , after = ''] = PARTS.exec(url) ?? []
+  const rest = url
+    .slice(before.length)
+    .replace(/\?.*/s, (query) => query.replaceAll(/(?:^\?|&)(?:ssl)?password=[^&]*/g, ''))
+  if (/(?:password|pwd)\s*=/i.test(rest)) return true
+  // An @ is common in the values of parameters, as in `user=app@server`.
+  const hasStrayAt = after.replaceAll(/[?&][a-z_]+=[^&:]*/g, '').includes('@')
+  return hasStrayAt && withoutPassword(url) !== url
 }
 
 // The user part ends at the last @ before the path, because passwords often contain an unescaped @.

@@ -1,7 +1,9 @@
+import { withoutPassword } from '../../core/passwords.ts'
+import { DatabaseError } from '../../errors.ts'
 import { createHash } from 'node:crypto'
 import { runDetached } from '../../core/async/run-detached.ts'
 import type { Engine, Query, Row } from '../database.ts'
-import { parameterOf, urlsByHost } from './connection-url.ts'
+import { hasMisplacedPassword, parameterOf, urlsByHost } from './connection-url.ts'
 import { closeOrDestroy } from './deadline.ts'
 import { baseClientOf, checkSslValue, expandUrl } from './node-postgres-url.ts'
 import { callMethod, hasMethod, property, textProperty } from './property.ts'
@@ -91,7 +93,14 @@ async function openClient(
     await wire.connect()
     return wire
   } catch (error) {
-    throw connectionError(error, tlsContext(baseConfig, ssl))
+    const failure = connectionError(error, tlsContext(baseConfig, ssl))
+    if (url === undefined || !hasMisplacedPassword(url)) throw failure
+    // The driver's message and the cause are left out, because they may quote the password.
+    const code = textProperty(error, 'code') ?? 'no error code'
+    throw new DatabaseError(
+      `connecting to the database failed (${code}), and the URL ${withoutPassword(url)} seems to be malformed. Write postgres://user:password@host/database, and encode the password with encodeURIComponent.`,
+      failure,
+    )
   }
 }
 

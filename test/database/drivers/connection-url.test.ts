@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
-import { urlsByHost, withoutPassword } from '../../../src/database/drivers/connection-url.ts'
+import { withoutPassword } from '../../../src/core/passwords.ts'
+import { urlsByHost } from '../../../src/database/drivers/connection-url.ts'
 import { InvalidOptionError } from '../../../src/errors.ts'
 
 test.each([

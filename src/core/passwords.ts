@@ -1,0 +1,48 @@
+/**
+ * Removes the password from a connection string, for messages: from a URL, from `user:password@host`, and from
+ * `host=… password=…`. The text may be mistyped, quoted or part of a pasted command, so it is not parsed. In doubt this
+ * removes too much.
+ */
+export function withoutPassword(text: string): string {
+  // Both are found in the original, because a password may contain the delimiter of the other form.
+  const spans = [...userInfoSpans(text), ...parameterSpans(text)].toSorted(([a], [b]) => a - b)
+  let shown = ''
+  let end = 0
+  for (const [from, to] of spans) {
+    if (from > end) shown += `${text.slice(end, from)}***`
+    end = Math.max(end, to)
+  }
+  return shown + text.slice(end)
+}
+
+/** Whether a value of unknown purpose needs `withoutPassword`. A key such as `user:ada@example.org` does not. */
+export function mayHavePassword(text: string): boolean {
+  return /:\/|\/\/|password|pwd|@[\w.-]{1,253}[:/]/i.test(text) && withoutPassword(text) !== text
+}
+
+type Span = readonly [from: number, to: number]
+
+/** From the colon after the user to the last @, because passwords often contain an unescaped @ or /. */
+function userInfoSpans(text: string): readonly Span[] {
+  const first = text.indexOf(':')
+  const hasScheme = text.startsWith('://', first)
+  const colon = hasScheme ? text.indexOf(':', first + 1) : first
+  if (colon === -1) return []
+  const at = text.lastIndexOf('@')
+  if (at > colon) return [[colon + 1, at]]
+  // A shell or a .env file may have cut the URL off before its @. Then what follows the colon is not a port.
+  const isCutOff =
+    hasScheme && /^:\/\/[^:/@[\s]*:(?!\d{0,5}(?:[/?,;'"\s]|$))/.test(text.slice(first))
+  return isCutOff ? [[colon + 1, text.length]] : []
+}
+
+function parameterSpans(text: string): readonly Span[] {
+  return [...text.matchAll(PARAMETER)].map(({ index, 0: whole, 1: name = '' }) => [
+    index + name.length,
+    index + whole.length,
+  ])
+}
+
+// A value ends at the next parameter after its quotes. The second form is a JSON property.
+const PARAMETER =
+  /((?:password|pwd|api_key)(?:\s*=|["']\s*:)\s*)(?:'(?:\\.|[^'\\])*'|"(?:\\.|[^"\\])*")?.*?(?=[&;\s]\w{1,40}=|$)/gis

@@ -1,0 +1,114 @@
+import { inspect } from 'node:util'
+import { expect, test } from 'vitest'
+import { InvalidOptionError, open } from 'millrace'
+import { describeValue } from '../../src/errors.ts'
+import { millrace } from '../support/command-line.ts'
+import { freshDatabase } from '../support/database.ts'
+
+const SECRET = /plum|kiwi/
+const url = 'postgres://app:plumkiwi@127.0.0.1:1/shop'
+
+/** All are rejected before anything connects. */
+const PASTED = [
+  `"${url}"`,
+  `psql '${url}'`,
+  `export DATABASE_URL="${url}"`,
+  `url: ${url}`,
+  `jdbc:${url}`,
+  `"postgres://app@server:plum@/'kiwi@127.0.0.1:1/shop"`,
+  '"postgres://app:plum?password=kiwi@127.0.0.1:1/shop"',
+  '"postgres://127.0.0.1:1/shop?password=plum@&kiwi"',
+  '"postgres://app:plumkiwi',
+  'postgres:/app:plumkiwi@127.0.0.1:1/shop',
+  'postgres//app:plumkiwi@127.0.0.1:1/shop',
+  'PGPASSWORD="plum kiwi" psql -h 127.0.0.1',
+  String.raw`host=127.0.0.1 password='plum\' x=kiwi'`,
+  'host=127.0.0.1 password=plum#kiwi',
+  'Server=127.0.0.1;Pwd=plum kiwi;Database=shop',
+  '{"password":"plumkiwi","host":"127.0.0.1"}',
+]
+
+async function loggedError(...args: unknown[]): Promise<string> {
+  const error: unknown = await Reflect.apply(open, undefined, args).catch(
+    (thrown: unknown) => thrown,
+  )
+  expect(error).toBeInstanceOf(Error)
+  return `${inspect(error, { depth: null })} ${JSON.stringify(error)}`
+}
+
+test.each(PASTED)('open() does not print the password of %s', async (text) => {
+  expect(await loggedError(text)).not.toMatch(SECRET)
+})
+
+test('a URL without its scheme is not taken for a directory', async () => {
+  expect(await loggedError(url.replace('postgres:', ''))).toContain(
+    '"//app:***@127.0.0.1:1/shop": Expected a URL',
+  )
+})
+
+test.each<unknown[]>([
+  [{ env: url }],
+  [{ connectionString: url }],
+  [new URL(url)],
+  [url, url],
+  [url, { url }],
+  [url, { schema: url }],
+  [url, { password: 'plumkiwi' }],
+  [url, { connection: { password: 'plumkiwi', replicas: [new URL(url)] } }],
+])('open() does not print a password in the wrong argument: %j %j', async (...args) => {
+  expect(await loggedError(...args)).not.toMatch(SECRET)
+})
+
+test.each(['&password=plumkiwi', ' password=plumkiwi', url])(
+  'the server cannot quote a password as part of the database name: %s',
+  async (suffix) => {
+    await using database = await freshDatabase()
+    const logged = await loggedError(new URL('/shop', database.url).href + suffix)
+    expect(logged).toContain('seems to be malformed')
+    expect(logged).not.toMatch(SECRET)
+  },
+)
+
+test('other values are shown unchanged, and a program can still read a hidden one', () => {
+  for (const text of ['user:ada@example.org', 'http://127.0.0.1:80/a', 'reset-password'])
+    expect(describeValue(text)).toBe(`"${text}"`)
+  expect(new InvalidOptionError('url', url, 'it is unknown.').value).toBe(url)
+})
+
+test.each(['stats', 'doctor', 'migrate up', 'bench', 'demo'])(
+  'millrace %s does not print a pasted password',
+  { tags: ['slow'] },
+  async (command) => {
+    for (const text of PASTED) {
+      const { code, out, err } = await millrace([...command.split(' '), '--database', text])
+      expect(code).toBeGreaterThan(0)
+      expect(out + err).not.toMatch(SECRET)
+    }
+  },
+)
+
+test('a command does not print a URL in the wrong position', { tags: ['slow'] }, async () => {
+  await using database = await freshDatabase()
+  await millrace(['migrate', 'up', '-d', database.url])
+  for (const start of [
+    '',
+    'stats ',
+    'stats --url=',
+    'stats --schema ',
+    'jobs list --limit ',
+    'jobs show ',
+    'work ',
+    'enqueue a ',
+  ]) {
+    for (const flags of [[], ['--json']]) {
+      const { code, out, err } = await millrace([
+        ...`${start}${url}`.split(' '),
+        '-d',
+        database.url,
+        ...flags,
+      ])
+      expect(code).toBeGreaterThan(0)
+      expect(out + err).not.toMatch(SECRET)
+    }
+  }
+})
