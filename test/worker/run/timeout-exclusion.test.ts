@@ -101,7 +101,7 @@ test('a handler that never ends keeps its lease for one more period', async () =
   const renewed = `select from leases where lease_ends_at > started_at + interval '75 s'`
   await until(async () => (await t.sql.query(renewed)).rowCount)
   t.clock.advance(29_999)
-  expect(await t.mill.jobs.get(id)).toMatchObject({ state: 'running' })
+  expect(await t.mill.jobs.get(id)).toMatchObject({ state: 'running', run: 1 })
   expect(worker.running).toHaveLength(1)
   t.clock.advance(1)
   await until(async () => (await t.mill.jobs.get(id))?.failures === 1)
