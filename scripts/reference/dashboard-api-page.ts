@@ -152,7 +152,7 @@ const TEXTS: ReadonlyMap<string, Text> = new Map<string, Text>([
   ['POST jobs/reschedule', [CHANGED, 'Body: `RescheduleRequest`']],
   [
     'POST jobs/remove',
-    [CHANGED, 'Body: `ChangeRequest`. Requires `allowDelete`. Running jobs are not deleted'],
+    [CHANGED, 'Body: `RemoveRequest`. Requires `allowDelete`. Running jobs are not deleted'],
   ],
   ['POST jobs/enqueue', ['`EnqueueResponse`', 'Body: `EnqueueRequest`']],
   ['GET kinds', ['`KindsResponse`', 'The kinds and queues in use']],

@@ -32,7 +32,7 @@ import type { WaitForStepOptions } from './inspect/wait-for-step.ts'
 import type { JobSignal } from './inspect/signals.ts'
 import type { SignalSender } from './workflow/signal-sender.ts'
 import type { CountOptions } from './stats/count.ts'
-import type { RemoveOptions } from './change/remove.ts'
+import type { RemoveOptions, RemoveResult } from './change/remove.ts'
 import type { LogLine } from './inspect/logs.ts'
 
 /**
@@ -211,7 +211,8 @@ export interface Jobs extends SignalSender<Ids | Omit<JobFilter, 'kind'>> {
   /**
    * Deletes pending and ended jobs with everything stored for them: input, result, journal, log,
    * steps, signals and the completed hook. It cannot be undone, and fires no hook. Running jobs are
-   * counted in `matched`, but not deleted.
+   * counted in `matched`, but not deleted. Child jobs are deleted only with `descendants`; `left`
+   * counts the related jobs that remain.
    *
    * Nothing is left waiting for a deleted job: a parent sees the child as cancelled, unfinished
    * children are cancelled, the next message of the key gets its turn, and `jobs.wait` throws
@@ -221,10 +222,10 @@ export interface Jobs extends SignalSender<Ids | Omit<JobFilter, 'kind'>> {
    *
    * @example
    * ```ts
-   * await mill.jobs.remove({ input: { customerId: 7 } }, { by: 'ada', why: 'erasure request' })
+   * await mill.jobs.remove({ input: { customerId: 7 } }, { descendants: true, why: 'erasure request' })
    * ```
    */
-  remove(which: Ids | JobFilter, options?: RemoveOptions): Promise<ChangedStep>
+  remove(which: Ids | JobFilter, options?: RemoveOptions): Promise<RemoveResult>
   /**
    * Enqueues a copy of a job, whatever its state: the same kind, input, queue, priority and
    * options, due now. It has no dedup key, no expiry and no schedule, and starts without a carry.

@@ -8,8 +8,10 @@ import {
   childrenOf,
   endOf,
   fail,
+  flow,
   hookedWorkflow,
   untilSuspended,
+  workOnChildren,
 } from '../workflows/flows.ts'
 import type { FlowHandler } from '../workflows/flows.ts'
 
@@ -172,5 +174,41 @@ test(
       err: '',
     })
     expect((await send('og')).err).toContain('It waits for "go".')
+  },
+)
+
+test(
+  'jobs retry and jobs remove name the child that they leave out',
+  { tags: ['slow'] },
+  async () => {
+    await using at = await setup()
+    const jobs = (...args: string[]) => millrace(['jobs', ...args, '-d', at.url, '-s', at.schema])
+    await workOnChildren(at.mill, () => fail(new GiveUp('no stock')))
+    const id = await startFlow(at.mill, (run) => run.call(child, 1).catch(() => 'refunded'))
+    await endOf(at, id)
+    const [called = ''] = await childrenOf(at.sql, id)
+
+    expect(await jobs('retry', '--state', 'dead')).toMatchObject({
+      out: 'enqueued again: 0 of 1\n',
+      err: expect.stringContaining(`pass their ids, or add --force:\n  ${called}, called by ${id}`),
+    })
+    expect((await jobs('remove', '--kind', 'flow', '--descendants')).err).toContain(
+      '1 job and 1 descendant',
+    )
+    expect(await jobs('remove', id)).toMatchObject({
+      code: 0,
+      err: expect.stringContaining(called),
+    })
+    expect(await jobs('remove', id, '--descendants')).toMatchObject({
+      code: 0,
+      err: 'Also removed 1 descendant.\n',
+    })
+
+    const { id: parent } = await at.mill.enqueue(flow)
+    await endOf(at, parent)
+    expect(await jobs('remove', '--parent', parent, '--descendants', '--yes')).toMatchObject({
+      code: 1,
+      err: expect.stringContaining(parent),
+    })
   },
 )

@@ -274,6 +274,11 @@ export interface ChangeResponse {
     /** No hook is involved: that workflow has caught the failure. */
     readonly isCaught?: true
   }[]
+  /** For a removal: the descendants that are deleted too. */
+  readonly descendants?: number
+  /** For a removal: how many descendants, hooks and parents remain after this step, and up to 100 of their ids. */
+  readonly left?: number
+  readonly leftIds?: readonly string[]
   /** For a signal: dead jobs that receive it when they are retried. */
   readonly stored?: number
 }

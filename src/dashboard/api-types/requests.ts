@@ -82,6 +82,12 @@ export interface RescheduleRequest extends ChangeRequest {
   readonly priority?: number
 }
 
+/** `POST api/jobs/remove` */
+export interface RemoveRequest extends ChangeRequest {
+  /** Also deletes the jobs that they called, at any depth, and their hooks. */
+  readonly descendants?: boolean
+}
+
 /** `POST api/jobs/copy` */
 export interface CopyRequest {
   readonly id: string

@@ -47,11 +47,12 @@ export const jobChangeRoutes: Routes = {
     async handle(call, context) {
       const { mill } = context
       checkMayDelete(context)
-      call.parameters.only(...CHANGE_FIELDS)
+      call.parameters.only(...CHANGE_FIELDS, 'descendants')
+      const descendants = call.parameters.boolean('descendants')
       return changeSelectedJobs(call, context, {
         what: 'remove-jobs',
         apply: async (jobs, options) => ({
-          ...toChangeResponse(await mill.jobs.remove(jobs, options)),
+          ...(await mill.jobs.remove(jobs, { ...options, descendants })),
           ...(await findReordering(context, 'remove', { ...options, jobs })),
           ...(await countRunning(mill, jobs, options)),
         }),

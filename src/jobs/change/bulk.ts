@@ -193,6 +193,11 @@ function firstOfChunk(chunk: Chunk, count: number): Chunk {
   return { ...chunk, ids, last: ids.at(-1) ?? null }
 }
 
+export function checkFlag(option: string, value: unknown = false): boolean {
+  if (typeof value === 'boolean') return value
+  throw new InvalidOptionError(option, value, 'pass true or false.')
+}
+
 export function isIds(which: Ids | JobFilter): which is Ids {
   return typeof which === 'string' || Array.isArray(which)
 }

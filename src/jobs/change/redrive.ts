@@ -1,6 +1,6 @@
 import { checkName, checkOptions } from '../../core/names.ts'
 import { InvalidOptionError, describeValue } from '../../errors.ts'
-import { changeJobs, decisionFromOptions, isIds, STEP_OPTIONS } from './bulk.ts'
+import { changeJobs, checkFlag, decisionFromOptions, isIds, STEP_OPTIONS } from './bulk.ts'
 import type { BulkContext, Change, ChangedStep, Ids, StepOptions } from './bulk.ts'
 import type { JobFilter } from '../inspect/list-options.ts'
 import { isRetriable, planJobs, retryPlanned } from './planned-retries.ts'
@@ -111,11 +111,6 @@ export function redrive(
   return changeJobs(which, change, { options, context }).then((changed) =>
     summary.resultOf(changed, isFirst && changed.next === null),
   )
-}
-
-function checkFlag(option: string, value: unknown = false): boolean {
-  if (typeof value === 'boolean') return value
-  throw new InvalidOptionError(option, value, 'pass true or false.')
 }
 
 interface Summary {

@@ -5,14 +5,46 @@ import { kindOption, rejectUndefined, STATES } from '../inspect/filter.ts'
 import type { JobFilter } from '../inspect/list-options.ts'
 import { createRelatives } from '../workflow/relatives.ts'
 import { idsOf, idsText, parseBulkCursor } from './bulk-chunks.ts'
-import { changeJobs, decisionFromOptions, isIds, STEP_OPTIONS, withoutSkipped } from './bulk.ts'
+import {
+  changeJobs,
+  checkFlag,
+  decisionFromOptions,
+  isIds,
+  STEP_OPTIONS,
+  withoutSkipped,
+} from './bulk.ts'
 import type { BulkContext, ChangedStep, Ids, StepOptions } from './bulk.ts'
 import { pendingHooksAmong } from './cancel-statements.ts'
+import { planTrees, relatedJobs } from './related-jobs.ts'
+import type { RelatedRow, TreePlan } from './related-jobs.ts'
 import { jobsInCleanup, removeJobs, removeLinks } from './remove-statements.ts'
 import type { RemovedRow } from './remove-statements.ts'
 
 /** Options for `mill.jobs.remove`. */
-export type RemoveOptions = StepOptions
+export interface RemoveOptions extends StepOptions {
+  /**
+   * Also deletes the jobs that these jobs have called, at any depth, and the hooks of all of them.
+   * While one of those is running, or a hook is pending, the selected job stays with all its
+   * descendants. Jobs from `run.enqueue` are not descendants. Default: `false`.
+   */
+  descendants?: boolean | undefined
+}
+
+/**
+ * The result of `mill.jobs.remove`. The removal is complete if `applied` equals `matched`, and
+ * `left` is absent. A dry run predicts the optional fields, which are omitted if they are 0 or empty.
+ */
+export interface RemoveResult extends ChangedStep {
+  /** How many jobs the option `descendants` has deleted in addition to `applied`. */
+  readonly descendants?: number
+  /**
+   * How many related jobs remain, and may have data of the selected jobs: descendants, hooks, and
+   * parents with a copy of a result or an error. A later call with `cursor` may still delete them.
+   */
+  readonly left?: number
+  /** The ids of up to 100 of those jobs. */
+  readonly leftIds?: readonly string[]
+}
 
 export interface RemoveContext extends BulkContext {
   /** Gives the turn to the next message of these keys. */
@@ -22,6 +54,7 @@ export interface RemoveContext extends BulkContext {
 }
 
 const REMOVABLE = STATES.filter((state) => state !== 'running')
+const MAX_LISTED = 100
 const PENDING_HOOKS =
   'remove has skipped hooks that have not run. To remove them too, name their kind or their ids.'
 const IN_CLEANUP =
@@ -35,8 +68,9 @@ export async function remove(
   which: Ids | JobFilter,
   options: RemoveOptions,
   context: RemoveContext,
-): Promise<ChangedStep> {
-  checkOptions('remove()', options, STEP_OPTIONS)
+): Promise<RemoveResult> {
+  checkOptions('remove()', options, [...STEP_OPTIONS, 'descendants'])
+  const withDescendants = checkFlag('descendants', options.descendants)
   if (!isIds(which)) rejectUndefined(which)
   const { runner, warn } = context
   const byAndWhy = decisionFromOptions(options)
@@ -49,23 +83,76 @@ export async function remove(
   })
   const name = isIds(which) ? ANY_KIND : nameOfKinds(which?.kind)
   let decision: string | null = null
+  const left = new Set<string>()
+  const descendants = new Set<string>()
+  // A dry run deletes nothing, so later chunks find the jobs of earlier ones again.
+  const previewed = new Set<string>()
+
+  async function withoutProtected(
+    all: string,
+    skip: (id: string, warning: string) => void,
+  ): Promise<string> {
+    const inCleanup = await runner().run(jobsInCleanup, { ids: all })
+    const ids = withoutSkipped(all, inCleanup, (id) => skip(id, IN_CLEANUP))
+    if (!skipsHooks) return ids
+    const hooks = await runner().run(pendingHooksAmong, { ids })
+    return withoutSkipped(ids, hooks, (id) => skip(id, PENDING_HOOKS))
+  }
+
+  /** Related jobs count as left until they are deleted. */
+  async function findRelated(ids: string): Promise<readonly RelatedRow[]> {
+    const rows = await runner().run(relatedJobs, { ids })
+    for (const { id, depth } of rows) if (depth !== 0 && !previewed.has(id)) left.add(id)
+    return rows
+  }
+
+  function planOf(rows: readonly RelatedRow[], states: string): TreePlan {
+    const removable = REMOVABLE.filter((state) => idsOf(states).includes(state))
+    return planTrees(withDescendants ? rows : rows.filter(({ depth }) => depth === 0), removable)
+  }
+
+  async function preview(all: string, states: string): Promise<void> {
+    const rows = await findRelated(await withoutProtected(all, () => undefined))
+    const { busy, ended, pending } = planOf(rows, states)
+    for (const id of [...ended.flat(), ...pending]) if (!previewed.has(id)) descendants.add(id)
+    for (const { root, id, depth, is_hook, state } of rows) {
+      const isOwn = depth === 0 || (depth === 1 && is_hook && state === 'completed')
+      if (busy.has(root) || !(isOwn || descendants.has(id))) continue
+      if (depth === 0) descendants.delete(id)
+      previewed.add(id)
+      left.delete(id)
+    }
+  }
 
   async function apply(
     all: string,
     states: string,
     skip: (id: string) => void,
   ): Promise<readonly string[]> {
-    let ids = withoutSkipped(all, await runner().run(jobsInCleanup, { ids: all }), (id) => {
+    const ids = await withoutProtected(all, (id, warning) => {
       skip(id)
-      warn(IN_CLEANUP, {})
+      warn(warning, {})
     })
-    if (skipsHooks) {
-      ids = withoutSkipped(ids, await runner().run(pendingHooksAmong, { ids }), (id) => {
-        skip(id)
-        warn(PENDING_HOOKS, {})
-      })
+    const rows = await findRelated(ids)
+    const { busy, ended, pending } = planOf(rows, states)
+    for (const { id, depth } of rows) if (depth === 0 && busy.has(id)) skip(id)
+    for (const level of ended) {
+      const change = { states: REMOVABLE, apply: removeDescendants }
+      await changeJobs(level, change, { options: { signal: options.signal }, context })
     }
-    return removeWithHooks(idsOf(ids), states)
+    const roots = new Set(idsOf(ids).filter((id) => !busy.has(id)))
+    const allStates = pending.length === 0 ? states : idsText([...idsOf(states), 'pending'])
+    const removed = await removeWithHooks([...roots, ...pending], allStates)
+    for (const id of removed) if (!roots.has(id)) descendants.add(id)
+    // A job may have called another one meanwhile, and a cancelled child may have fired its hook.
+    await findRelated(idsText(roots))
+    return removed.filter((id) => roots.has(id))
+  }
+
+  async function removeDescendants(ids: string, states: string): Promise<readonly string[]> {
+    const removed = await removeWithHooks(idsOf(ids), states)
+    for (const id of removed) descendants.add(id)
+    return removed
   }
 
   /** A completed hook has a copy of the input. */
@@ -83,6 +170,7 @@ export async function remove(
       ...byAndWhy,
     })
     decision = rows[0]?.decision ?? decision
+    for (const { job_id } of rows) left.delete(job_id)
     await releaseWaiters(rows)
     await removeWithHooks(
       rows.flatMap(({ hook_id }) => hook_id ?? []),
@@ -111,14 +199,18 @@ export async function remove(
 
   const changed = await changeJobs(
     which,
-    { states: REMOVABLE, matchedStates: STATES, apply },
+    { states: REMOVABLE, matchedStates: STATES, apply, preview },
     { options, context },
   )
   const { startedAt } = parseBulkCursor(options.cursor, context.clock)
   if (decision !== null && startedAt !== null) {
     await closeDecision(runner(), { id: decision, count: null, since: startedAt })
   }
-  return changed
+  return {
+    ...changed,
+    ...(descendants.size > 0 && { descendants: descendants.size }),
+    ...(left.size > 0 && { left: left.size, leftIds: [...left].slice(0, MAX_LISTED) }),
+  }
 }
 
 /** Other fields of a filter may contain personal data. */

@@ -151,6 +151,30 @@ describe('a workflow', () => {
     expect(await mill.jobs.get(shipping?.id ?? '')).toMatchObject({ state: 'dead' })
   })
 
+  test('that caught the failure of its child blocks a retry, and is deleted with that child', async () => {
+    const { mill, page, go } = await show()
+    await workOnChildren(mill, () => fail(new GiveUp('no stock')))
+    const id = await startFlow(mill, (run) => run.call(child, 1).catch(() => 'refunded'))
+    await mill.jobs.wait(id)
+    const [called] = (await mill.jobs.list({ parent: id }).page()).items
+    await go(`/jobs/${called?.id}`)
+    await page.getByText('flow, completed').waitFor()
+    await page.getByRole('button', { name: 'Retry', exact: true }).click()
+    await page.getByText('their workflows continue without them').waitFor()
+    await page.getByRole('checkbox', { name: 'Retry anyway' }).waitFor()
+    await page.keyboard.press('Escape')
+
+    await go(`/jobs/${id}`)
+    await page.getByText('refunded').first().waitFor()
+    await page.getByRole('button', { name: 'Delete', exact: true }).click()
+    await page.getByText('This leaves up to 1 related job').waitFor()
+    await page.getByRole('checkbox', { name: 'Also delete their child jobs' }).check()
+    await page.getByText('at any depth (1 job)').waitFor()
+    await page.getByRole('button', { name: 'Delete 1 job' }).click()
+    await until(async () => (await mill.jobs.get(id)) === null)
+    expect((await mill.jobs.list().page()).items).toEqual([])
+  })
+
   test('with hostile names stays text, accessible and within the screen', async () => {
     const { mill, page, go } = await show()
     const id = await startFlow(mill, async (run) => {

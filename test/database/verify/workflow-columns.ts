@@ -1,4 +1,5 @@
 import { hooksAmong } from '../../../src/jobs/change/cancel-statements.ts'
+import { relatedJobs } from '../../../src/jobs/change/related-jobs.ts'
 import { retriableJobs } from '../../../src/jobs/change/redrive-statements.ts'
 import { awaitedSteps } from '../../../src/jobs/inspect/wait-statements.ts'
 import { markHandled } from '../../../src/worker/steps/handled-failures.ts'
@@ -46,6 +47,13 @@ export const workflowColumns: readonly Described[] = [
     is_cleaned_up: 'bool',
     ancestors: 'text',
     callers: 'text',
+  }),
+  columnsOf(relatedJobs, {
+    root: 'text',
+    id: 'text',
+    depth: 'int4',
+    is_hook: 'bool',
+    state: 'text',
   }),
   columnsOf(hooksAmong, { id: 'text' }),
   columnsOf(restartJob, { child_id: 'text' }),

@@ -5,11 +5,7 @@ import { defineJob, defineOutbox, defineStream, typed } from 'millrace'
 import type { HookInput } from 'millrace'
 import { createLeftoverPruning } from '../../../src/worker/maintenance/cleaner.ts'
 import { removeJobs } from '../../../src/jobs/change/remove-statements.ts'
-import { createNamespace } from '../../../src/database/namespace.ts'
-import { bind } from '../../../src/database/statement.ts'
-import type { Parameters, Statement } from '../../../src/database/statement.ts'
 import { assertEachJobInOneTable, setup } from '../../support/mill.ts'
-import type { Setup } from '../../support/mill.ts'
 import { until } from '../../support/until.ts'
 import {
   child,
@@ -22,6 +18,7 @@ import {
   workOnChildren,
 } from '../../workflows/flows.ts'
 import { gate } from '../../support/gate.ts'
+import { runnerOf } from './runner.ts'
 
 const NO_DECISION = { decision: null, name: 'jobs', by: null, why: null }
 const mail = defineJob('mail', { input: typed<{ to: string }>() })
@@ -40,17 +37,6 @@ async function tablesWith(sql: Client, text: string) {
     .map(({ name }) => String(name))
     .toSorted()
 }
-
-const runnerOf = ({ sql, schema }: Setup) => ({
-  async run<P extends Parameters, R>(statement: Statement<P, R>, params: P): Promise<R[]> {
-    const { text, values } = bind(
-      statement,
-      { now: new Date().toISOString(), ...params },
-      createNamespace(schema),
-    )
-    return (await sql.query(text, [...values])).rows
-  },
-})
 
 test('no row of a removed job is left, and other jobs stay whole', async () => {
   await using t = await setup()
@@ -332,8 +318,7 @@ describe('hooks', () => {
       ...NO_DECISION,
       now: new Date().toISOString(),
     }
-    const { text, values } = bind(removeJobs, params, createNamespace(t.schema))
-    await t.sql.query(text, [...values])
+    await runnerOf(t).run(removeJobs, params)
     expect(await tablesWith(t.sql, 'leaves@')).toEqual([])
   })
 

@@ -38,23 +38,23 @@ export function addChangeOptions(command: Command): Command {
     .option('--dry-run', 'only count the jobs')
 }
 
-export interface JobChange {
+export interface JobChange<Result extends Changed = Changed> {
   /** The start of the output, before the numbers: `rescheduled`. */
   readonly label: string
   /** Its type in the audit log. Omitted if `apply` records the change itself. */
   readonly what?: JobDecision['what']
-  readonly apply: (mill: Mill, selection: Ids | JobFilter, options: StepOptions) => Promise<Changed>
-  /** Printed if a job matched and was not changed. The command then exits with 1. */
-  readonly whenIncomplete?: string
+  readonly apply: (mill: Mill, selection: Ids | JobFilter, options: StepOptions) => Promise<Result>
+  /** Prints the details of the result. Returns an exit code to override the usual one. */
+  readonly report?: (result: Result, output: Output) => ExitCode | undefined
   /** Does a dry run and prints its details. False: the user declined. */
   readonly confirm?: (mill: Mill, selection: Ids | JobFilter, output: Output) => Promise<boolean>
 }
 
 /** Exits with 1 if ids were passed and no job was changed. */
-export function runChange(
+export function runChange<Result extends Changed>(
   command: Command,
   { ids, flags }: { readonly ids: readonly string[]; readonly flags: ChangeFlags },
-  change: JobChange,
+  change: JobChange<Result>,
 ): Promise<void> {
   const selection = selectJobs(ids, flags, command.name())
   const isDryRun = flags.dryRun === true
@@ -63,7 +63,7 @@ export function runChange(
     const options = { by, why, dryRun: isDryRun, onProgress: createProgressReporter(output) }
     if ((await change.confirm?.(mill, selection, output)) === false) return EXIT_NEGATIVE
     const { what } = change
-    const apply = (): Promise<Changed> => change.apply(mill, selection, options)
+    const apply = (): Promise<Result> => change.apply(mill, selection, options)
     const changed = await (what === undefined || isDryRun
       ? apply()
       : mill.decisions.record(
@@ -71,11 +71,9 @@ export function runChange(
           apply,
         ))
     printChanged(output, changed, isDryRun ? null : change.label)
-    if (change.whenIncomplete !== undefined && !isDryRun && changed.applied < changed.matched) {
-      output.info(change.whenIncomplete)
-      return EXIT_NEGATIVE
-    }
-    return exitCodeFor(changed, { isDryRun, hasIds: ids.length > 0 })
+    return (
+      change.report?.(changed, output) ?? exitCodeFor(changed, { isDryRun, hasIds: ids.length > 0 })
+    )
   })
 }
 

@@ -7,7 +7,13 @@ import type { BulkProgress } from '../store/run-batches.ts'
 import { useBulkRun } from '../store/use-bulk-run.ts'
 import { useCount } from '../store/use-count.ts'
 import type { CountState } from '../store/use-count.ts'
-import { BulkFields, initialInput, requestFields, runningText } from './bulk-fields.tsx'
+import {
+  BulkFields,
+  initialInput,
+  RelatedJobs,
+  requestFields,
+  runningText,
+} from './bulk-fields.tsx'
 import { reorderText, resultText, VERBS } from './bulk-verbs.ts'
 import type { Bulk } from './bulk-verbs.ts'
 import { showDialog } from './dialog-host.tsx'
@@ -45,6 +51,7 @@ function Round({ bulk, close, follow }: RoundProps): VNode {
   const counting = useCount(path, {
     ...selection,
     ...(verb === 'Retry' && { force: input.force }),
+    ...(verb === 'Delete' && { descendants: input.descendants }),
     ...(verb === 'Reschedule' && { at: new Date(0).toISOString() }),
   })
   const { count } = counting
@@ -60,7 +67,7 @@ function Round({ bulk, close, follow }: RoundProps): VNode {
     if (count === null || fields === null || !isOffered) return
     const end = await run.start({ ...selection, ...fields, ...filledFields({ why }) }, count)
     if (end === null) return
-    const closes = bulk.closesWhenDone === true && end.isFinished
+    const closes = bulk.closesWhenDone === true && end.isFinished && end.done.left === undefined
     const text = resultText(verb, end.done, isRequest)
     if (closes || end.isClosed) notice.set({ text: end.isFinished ? text : `Stopped. ${text}` })
     if (closes) close()
@@ -98,6 +105,7 @@ function Round({ bulk, close, follow }: RoundProps): VNode {
           {count === null && isOffered ? countingText(counting) : null}
         </p>
         {verb === 'Delete' && phase === 'finished' ? <Remains rest={rest} bulk={bulk} /> : null}
+        {isStarted ? <RelatedJobs progress={done} /> : null}
         <ErrorMessage>{counting.error ?? run.error ?? rest.error}</ErrorMessage>
         <div class="actions">
           {!isStarted && isOffered ? (
@@ -130,7 +138,11 @@ function Round({ bulk, close, follow }: RoundProps): VNode {
             </button>
           ) : null}
           {(rest.count?.matched ?? 0) > 0 ? (
-            <button type="button" class="danger" onClick={() => follow(bulk)}>
+            <button
+              type="button"
+              class="danger"
+              onClick={() => follow({ ...bulk, withDescendants: input.descendants })}
+            >
               Delete the rest
             </button>
           ) : null}
@@ -183,13 +195,13 @@ function Remains({ rest, bulk }: { rest: CountState; bulk: Bulk }): VNode | null
             : `${runningText(running)} Wait for the end, or cancel first. `}
           {running === matched
             ? ''
-            : 'Jobs also remain if they are newer than the count, or if their hook has not run yet.'}
+            : 'Jobs also remain if they are newer than the count, if their hook has not run yet, or if a child job to delete is running.'}
         </p>
       )}
       {isSearch ? (
         <p class="dim">
           If you are erasing a person: only inputs and keys were searched, without redacted values.
-          Results, logs, child jobs, schedules and streams may still have their data.
+          Results, logs, follow-up jobs, schedules and streams may still have their data.
         </p>
       ) : null}
     </div>

@@ -5,13 +5,14 @@ import type { Bulk } from './bulk-verbs.ts'
 import { Checkbox, filledFields, TextField } from './fields.tsx'
 import { JsonEditor, validateOptionalJson } from './json-editor.tsx'
 import { MomentInput } from './moment-input.tsx'
-import { RetryPreview } from './retry-preview.tsx'
+import { NameList, RetryPreview } from './retry-preview.tsx'
 
 /** What the viewer has entered. Each verb uses some of the fields. */
 export interface BulkInput {
   readonly force: boolean
   readonly keepsTime: boolean
   readonly discardSignals: boolean
+  readonly descendants: boolean
   readonly at: number | null
   /** Null until the viewer has typed. */
   readonly name: string | null
@@ -20,12 +21,13 @@ export interface BulkInput {
   readonly signalId: string
 }
 
-export function initialInput({ isForced = false }: Bulk): BulkInput {
+export function initialInput({ isForced = false, withDescendants = false }: Bulk): BulkInput {
   const signalId = crypto.getRandomValues(new Uint32Array(4)).join('-')
   return {
     force: isForced,
     keepsTime: true,
     discardSignals: false,
+    descendants: withDescendants,
     at: null,
     name: null,
     data: '',
@@ -43,7 +45,7 @@ export function requestFields(
   if (verb === 'Retry') return { force, discardSignals, due: keepsTime ? 'as-before' : 'now' }
   if (verb === 'Cancel') return { force }
   if (verb === 'Reschedule') return at === null ? null : { at: new Date(at).toISOString() }
-  if (verb === 'Delete') return {}
+  if (verb === 'Delete') return { descendants: input.descendants }
   const name = signalName(input, count)
   if (name.trim() === '' || validateOptionalJson(data) !== null) return null
   return { name, signalId, ...filledFields({ data }) }
@@ -90,12 +92,26 @@ export function BulkFields(props: BulkFieldsProps): VNode | null {
             This cannot be undone. It deletes inputs, results, logs and steps, and cancels
             unfinished child jobs.
           </p>
+          {input.descendants || count?.left !== undefined ? (
+            <Checkbox isChecked={input.descendants} set={(descendants) => set({ descendants })}>
+              Also delete their child jobs and hooks, at any depth
+              {count?.descendants === undefined ? '' : ` (${pluralize(count.descendants, 'job')})`}
+            </Checkbox>
+          ) : null}
+          <RelatedJobs progress={count} />
           {count?.running === undefined ? null : (
             <p class="retrying">{runningText(count.running)} Running jobs are not deleted.</p>
           )}
         </>
       )
   }
+}
+
+/** The sum is an upper bound: a later batch may delete what an earlier one has left. */
+export function RelatedJobs({ progress }: { progress: BulkProgress | null }): VNode | null {
+  if (progress?.left === undefined) return null
+  const title = `This leaves up to ${pluralize(progress.left, 'related job')} (children, hooks or parents) that may have the same data`
+  return <NameList title={title} names={progress.leftIds} />
 }
 
 export function runningText(running: number): string {

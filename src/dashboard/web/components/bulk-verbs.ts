@@ -12,6 +12,7 @@ export interface Bulk {
   /** Describes the jobs: `all dead jobs of kind charge-card`. */
   readonly description: string
   readonly isForced?: boolean
+  readonly withDescendants?: boolean
   /** For one job: the dialog closes by itself, and a notice has the result. */
   readonly closesWhenDone?: boolean
   /** Called after jobs were changed. */

@@ -50,7 +50,7 @@ const BLOCKED = {
     'These jobs are skipped, because their workflows continue without them, and may have compensated for the failure',
 } as const
 
-function NameList({
+export function NameList({
   title,
   names,
 }: {

@@ -34,6 +34,10 @@ function addBatch(progress: BulkProgress, batch: ChangeResponse): BulkProgress {
     ...batch,
     ...progress,
     ...(changedBefore !== undefined && { changedBefore }),
+    ...(batch.descendants !== undefined && {
+      descendants: (progress.descendants ?? 0) + batch.descendants,
+    }),
+    ...(batch.left !== undefined && { left: (progress.left ?? 0) + batch.left }),
     matched: progress.matched + matched,
     applied: progress.applied + applied,
     next,
