@@ -87,7 +87,7 @@ groups:
         expr: millrace_findings{rule="schedule-failed"}
         labels: { severity: page }
         annotations:
-          summary: 'The last job of the schedule {{ $labels.schedule }} has died'
+          summary: 'The last job of the schedule {{ $labels.schedule }} has died, or keeps failing'
       - alert: MillraceScheduleBlocked
         expr: millrace_findings{rule="schedule-blocked"}
         labels: { severity: page }

@@ -39,6 +39,7 @@ function facts(
     usualRunMs: new Map(),
     stuckWaits: [],
     failedSchedules: [],
+    resettingSchedules: [],
     unhandledSchedules: [],
     laggingConsumers: [],
     outlivedLocks: [],

@@ -275,6 +275,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   register_schedule:
     'text, text, text, text, text, text, text, text, text, text, text, double precision, double precision, double precision, integer, integer, boolean → text',
   relabel: 'text, timestamp with time zone → text',
+  related_jobs: 'text → text, text, integer, boolean, text',
   release_consumer: 'text, text, double precision, double precision, boolean → integer',
   release_locks: 'text, text, boolean → text, text',
   release_reruns: 'text, text → integer, boolean',
@@ -290,6 +291,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   reported_workers: 'text, integer → text, double precision, boolean, integer, text, text',
   reschedule_jobs:
     'text, text, text, text, double precision, integer, text, text, text, text → text, text, boolean',
+  resetting_schedules: 'integer → text, text, text, integer, double precision',
   restart_job: 'text, text, integer, text, text → text',
   restricted_queues:
     'text, text → text, text, text, text, text, double precision, double precision, double precision, boolean, text',

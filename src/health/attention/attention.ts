@@ -14,7 +14,12 @@ import {
   withoutFreeSlot,
   withoutWorker,
 } from './queue-rules.ts'
-import { failedSchedules, lateSchedules, unservedSchedules } from './schedule-rules.ts'
+import {
+  failedSchedules,
+  lateSchedules,
+  resettingSchedules,
+  unservedSchedules,
+} from './schedule-rules.ts'
 import type { DueJobs } from './queue-rules.ts'
 
 /**
@@ -79,6 +84,9 @@ function aboutFailures(facts: Facts, reportedKinds: readonly string[]): readonly
   const halted = haltedOutboxes(facts)
   const failing = failingRuns(facts, { countsLost: lost.length === 0 })
   const kinds = new Set([...subjectsOf([...failing, ...halted]), ...reportedKinds])
+  // Also beside `runs-fail`, which does not say that no hook will fire.
+  const resetting = resettingSchedules(facts)
+  for (const { kind } of resetting) kinds.add(kind ?? null)
   const schedules = failedSchedules(facts).filter(({ kind }) => !kinds.has(kind ?? null))
   for (const { kind } of schedules) kinds.add(kind ?? null)
   const dead = deadJobs(facts, { countsLost: lost.length === 0 })
@@ -86,6 +94,7 @@ function aboutFailures(facts: Facts, reportedKinds: readonly string[]): readonly
     ...lost,
     ...halted,
     ...failing,
+    ...resetting,
     ...schedules,
     ...dead.filter(({ subject }) => !kinds.has(subject)),
   ]

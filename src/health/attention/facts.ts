@@ -23,6 +23,7 @@ import * as failures from './failure-statements.ts'
 import type {
   DeadJobsRow,
   FailedScheduleRow,
+  ResettingScheduleRow,
   LostRunsRow,
   RecentRunsRow,
 } from './failure-statements.ts'
@@ -65,6 +66,7 @@ export interface Facts extends RunFacts {
   readonly outlivedLocks: readonly OutlivedLockRow[]
   readonly lateSchedules: readonly LateScheduleRow[]
   readonly failedSchedules: readonly FailedScheduleRow[]
+  readonly resettingSchedules: readonly ResettingScheduleRow[]
   /** The schedules of kinds that have due jobs and no handler. */
   readonly unhandledSchedules: readonly KindScheduleRow[]
   readonly haltedKeys: readonly HaltedRow[]
@@ -203,10 +205,11 @@ async function readQueueFacts(runner: Runner, now: number) {
 async function readFailureFacts(runner: Runner, now: number) {
   const ago = (ms: number): string => instantText(now - ms)
   const [recent, lapsed] = [ago(RECENT_WINDOW_MS), ago(LIMITS.leaseMs)]
-  const [runs, dead, failedSchedules, [lost], [expired]] = await Promise.all([
+  const [runs, dead, failedSchedules, resettingSchedules, [lost], [expired]] = await Promise.all([
     runner.run(failures.recentRuns, { since: ago(RUNS_WINDOW_MS), recent_since: recent }),
     runner.run(failures.deadKinds, { since: ago(DEAD_JOBS_WINDOW_MS), max_rows: MAX_ROWS }),
     runner.run(failures.failedSchedules, { max_rows: MAX_ROWS }),
+    runner.run(failures.resettingSchedules, { max_rows: MAX_ROWS }),
     runner.run(failures.lostRuns, {
       since: ago(LOST_RUNS_WINDOW_MS),
       recent_since: recent,
@@ -226,6 +229,7 @@ async function readFailureFacts(runner: Runner, now: number) {
     retrying: new Map(retrying.map(({ kind, jobs }) => [kind, jobs])),
     dead,
     failedSchedules,
+    resettingSchedules,
     lostRuns: lost ?? null,
     expiredLeases: expired ?? { leases: 0, since: null },
   }

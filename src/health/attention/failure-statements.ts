@@ -1,5 +1,7 @@
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
+import { DEFAULT_POLICY } from '../../jobs/define/policy.ts'
+import { isLive } from '../../jobs/workflow/signal-statements.ts'
 import { STALL_NOTE } from '../../core/contracts/stall-note.ts'
 
 export interface RecentRunsRow {
@@ -141,6 +143,12 @@ export interface FailedScheduleRow {
 const completedSince = (table: string): string =>
   `(select true from millrace.${table} r where r.at > f.finished_at and r.kind = s.kind and r.completed > 0 order by r.at limit 1)`
 
+const NONE_COMPLETED_SINCE = `coalesce(
+    ${completedSince('rollups')},
+    ${completedSince('rollup_minutes')},
+    ${completedSince('rollup_hours')}
+  ) is null`
+
 // While the last job of a schedule is live, the one that ended before it decides. Retention may have deleted
 // completed jobs in between, so that one counts only if it is recent and the kind has completed nothing since.
 export const failedSchedules: Statement<{ max_rows: number }, FailedScheduleRow> = statement(
@@ -177,13 +185,75 @@ where case
   when f.state <> 'dead' then false
   when f.job_id = s.last_job_id then true
   when f.finished_at < $now::text::timestamptz - interval '48 hours' then false
-  else coalesce(
-    ${completedSince('rollups')},
-    ${completedSince('rollup_minutes')},
-    ${completedSince('rollup_hours')}
-  ) is null
+  else ${NONE_COMPLETED_SINCE}
 end
 order by f.finished_at desc, s.schedule
+limit 1000`,
+)
+
+export interface ResettingScheduleRow {
+  readonly schedule: string
+  readonly kind: string
+  /** The job that failed last. */
+  readonly job_id: string
+  readonly failed: number
+  readonly first_failed_at: number
+}
+
+// Bounds the jobs to read for a kind that allows very many failures.
+const MAX_RESET_FAILURES = 25
+
+// Schedules whose job would be dead if their fires did not reset its failures. A fire replaces a pending job, and
+// supersedes one that was running, so the superseded jobs before the live one count too. A pause or a manual retry
+// starts a new count.
+export const resettingSchedules: Statement<{ max_rows: number }, ResettingScheduleRow> = statement(
+  'resetting_schedules',
+  `
+select s.schedule, s.kind, e.job_id, e.failed, (extract(epoch from e.first_at) * 1000)::float8 as first_failed_at
+from (
+  select s.schedule, s.kind, s.last_job_id, s.options ->> 'failures' as max_failures
+  from millrace.schedules s
+  where s.dedup_key is not null and s.paused_at is null and ${isLive('s.last_job_id')}
+  order by s.last_fire_at desc
+  limit $max_rows::int
+) s
+cross join lateral (
+  with recent as (
+    select
+      j.id, f.finished_at,
+      bool_or(f.finished_at is not null and f.superseded_by is null) over (order by j.boundary desc) as is_over
+    from (
+      select j.id, j.boundary from millrace.jobs j where j.schedule = s.schedule
+      order by j.boundary desc
+      limit ${2 * MAX_RESET_FAILURES}
+    ) j
+    left join lateral (select f.superseded_by, f.finished_at from millrace.finished f where f.job_id = j.id limit 1) f on true
+  ),
+  entries as (
+    select
+      e.job_id, e.at, e.outcome in ('retried', 'stale-recovered') as is_failure,
+      j.has_ended or (e.decision = 'replace' and e.run > 0 and e.schedule is not null) as is_reset,
+      bool_or(e.outcome in ('paused', 'redriven')) over (order by e.id desc) as is_over
+    from (
+      select s.last_job_id as id, false as has_ended
+      union
+      select f.id, f.finished_at is not null
+      from recent f
+      where case when f.is_over then false when f.finished_at is null then true else ${NONE_COMPLETED_SINCE} end
+    ) j
+    cross join lateral (select * from millrace.journal e where e.job_id = j.id order by e.id desc limit 1000) e
+  )
+  select
+    max(job_id) filter (where is_failure) as job_id, (count(*) filter (where is_failure))::int4 as failed,
+    min(at) filter (where is_failure) as first_at, bool_or(is_reset) as is_reset
+  from entries
+  where not is_over
+) e
+where e.is_reset and e.failed >= least(
+  ${MAX_RESET_FAILURES},
+  case when s.max_failures ~ '^[1-9][0-9]*$' then s.max_failures::numeric else ${DEFAULT_POLICY.failures} end
+)
+order by e.first_at, s.schedule
 limit 1000`,
 )
 

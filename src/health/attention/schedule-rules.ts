@@ -80,3 +80,30 @@ export function failedSchedules({ now, command, failedSchedules: all }: Facts): 
     } as const
   })
 }
+
+/** Schedules whose job keeps failing and never dies. As above, there is one finding for each kind. */
+export function resettingSchedules({
+  now,
+  command,
+  resettingSchedules: all,
+}: Facts): readonly Finding[] {
+  return all.flatMap((row) => {
+    const { schedule, kind, job_id: job, failed, first_failed_at: since } = row
+    const [first, ...others] = all.filter((each) => each.kind === kind)
+    if (row !== first) return []
+    const more =
+      others.length === 0
+        ? ''
+        : ` The same applies to ${formatCount(others.length, 'other schedule')}.`
+    return {
+      ...ofRule('schedule-failed'),
+      level: 'error',
+      subject: schedule,
+      kind,
+      job,
+      message: `the ${kind} job of this schedule has failed ${formatCount(failed, 'time')} in ${formatAge(now - since)}. It has a dedup key, so each fire replaces it and resets its failures: it never dies, and no whenDead hook fires.${more}`,
+      cure: `To let such a job die, give the schedule overlap: 'skip'. To see the errors: ${command('jobs journal', [job])}`,
+      since: new Date(since),
+    } as const
+  })
+}

@@ -59,6 +59,13 @@ export const attentionColumns: readonly Described[] = [
     job_id: 'text',
     dead_at: 'float8',
   }),
+  columnsOf(failures.resettingSchedules, {
+    schedule: 'text',
+    kind: 'text',
+    job_id: 'text',
+    failed: 'int4',
+    first_failed_at: 'float8',
+  }),
   columnsOf(failures.lostRuns, {
     lost: 'int4',
     since: 'float8',
