@@ -2,6 +2,7 @@ import { firstRows, NOW, statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { CANCELLED, cancelling } from '../change/cancel-statements.ts'
 import type { CancelledRow } from '../change/cancel-statements.ts'
+import { hasChild } from './former-children.ts'
 import { hasOpenChild } from './open-children.ts'
 import { announced, isLive } from './signal-statements.ts'
 import { DEPENDENT_ROWS, idColumns } from '../retention-statements.ts'
@@ -160,6 +161,9 @@ const OWNERS = {
   former_children: 'child_id',
 }
 
+// A link that leads to further jobs stays. If it counted as pruned, the caller would repeat the statement forever.
+const IS_LEAF = ` where not ${hasChild('o.job_id')}`
+
 const eachOwner = (part: (table: string, owner: string) => string, separator: string): string =>
   Object.entries(OWNERS)
     .map(([table, owner]) => part(table, owner))
@@ -181,7 +185,7 @@ with ${eachOwner(
     ',\n',
   )},
 owners as materialized (
-  ${eachOwner((table) => `select job_id from of_${table}`, ' union ')}
+  ${eachOwner((table) => `select job_id from of_${table} o${table === 'former_children' ? IS_LEAF : ''}`, ' union ')}
 ),
 ids as materialized (
   select ${idColumns('owners.job_id')}
