@@ -1,6 +1,7 @@
 import { startServer } from '../support/postgres-server.ts'
 import { chaos } from './chaos/chaos.ts'
 import { chaosText } from './chaos/report.ts'
+import { combinedScenario } from './combined/scenario.ts'
 import { violationsOf } from './processes/check.ts'
 import { dashboardScenario } from './dashboard/scenario.ts'
 import { backlogScenario, scaleScenario, snapshotScenario } from './load/gates.ts'
@@ -27,6 +28,7 @@ import { workflowsScenario } from './workflows/scenario.ts'
 type Scenario = (args: TortureArgs, print: (line: string) => void) => Promise<boolean>
 
 const SCENARIOS: ReadonlyMap<string, Scenario> = new Map([
+  ['combined', combinedScenario],
   ['processes', processesScenario],
   ['lifecycle', lifecycleScenario],
   ['transaction', transactionScenario],

@@ -2,7 +2,16 @@ import { parseArgs } from 'node:util'
 
 export const USAGE = `usage: npm run torture -- [scenario …] [options]
 
-processes (default): workers and producers in separate processes, with faults of every kind
+combined (default): generated kinds and events, checked against docs/guide/guarantees.md
+
+  --strength <n>    2 covers every pair of features and events, 3 every triple (3)
+  --seed <n>        which combinations (from the clock)
+  --minutes <n>     how long, continuing with the next seeds (until one seed is covered)
+  --only <features> one combination, such as event=kill,dedup=live; can be repeated
+  --shrink <n>      for how many rules a failure is shrunk (3)
+  --build <folder>  tests another built checkout (this one)
+
+processes: workers and producers in separate processes, with faults of every kind
 
   --minutes <n>     how long to inject faults (5)
   --seed <n>        what happens, in which order (from the clock)
@@ -120,6 +129,10 @@ const OPTIONS = {
   help: { type: 'boolean', default: false },
   control: { type: 'boolean', default: false },
   hang: { type: 'boolean', default: false },
+  only: { type: 'string', multiple: true },
+  build: { type: 'string' },
+  strength: { type: 'string' },
+  shrink: { type: 'string' },
   minutes: { type: 'string' },
   seed: { type: 'string' },
   workers: { type: 'string' },
@@ -140,7 +153,10 @@ const OPTIONS = {
 } as const
 
 /** An option with a non-negative number. Its default depends on the scenario. */
-export type NumberOption = Exclude<keyof typeof OPTIONS, 'help' | 'control' | 'hang'>
+export type NumberOption = Exclude<
+  keyof typeof OPTIONS,
+  'help' | 'control' | 'hang' | 'only' | 'build'
+>
 
 export interface TortureArgs {
   /** In the order given. */
@@ -148,6 +164,8 @@ export interface TortureArgs {
   readonly isHelp: boolean
   readonly hasControl: boolean
   readonly isHung: boolean
+  readonly only: readonly string[]
+  readonly build: string | undefined
   number<Fallback>(option: NumberOption, fallback: Fallback): number | Fallback
 }
 
@@ -159,10 +177,12 @@ export function parseTortureArgs(argv: readonly string[]): TortureArgs {
     options: OPTIONS,
   })
   return {
-    scenarios: positionals.length === 0 ? ['processes'] : positionals,
+    scenarios: positionals.length === 0 ? ['combined'] : positionals,
     isHelp: values.help,
     hasControl: values.control,
     isHung: values.hang,
+    only: values.only ?? [],
+    build: values.build,
     number(option, fallback) {
       const raw = values[option]
       return raw === undefined ? fallback : parseNumber(option, raw)

@@ -39,6 +39,7 @@ export type Program =
   | 'processes/producer-process.ts'
   | 'chaos/worker-process.ts'
   | 'chaos/producer-process.ts'
+  | 'combined/worker-process.ts'
   | 'workflows/role-process.ts'
   | 'limits/worker-process.ts'
   | 'migrations/grouped-worker-process.ts'

@@ -5,7 +5,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { proxyTo } from '../../support/proxy.ts'
 import type { Proxy } from '../../support/proxy.ts'
 import { startProcess } from '../process.ts'
-import type { TortureProcess } from '../process.ts'
+import type { Program, TortureProcess } from '../process.ts'
 import type { ChaosProducerSettings } from './producer-process.ts'
 import { trueNow } from './true-time.ts'
 import type { ChaosWorkerSettings } from './worker-process.ts'
@@ -54,6 +54,8 @@ export interface FleetOptions {
   readonly intervalMs: number
   /** The budget of each client. Default: none. */
   readonly connections?: number | undefined
+  /** Another program for the workers, and its additional settings. */
+  readonly worker?: { readonly program: Program; readonly settings: object }
 }
 
 // Allows for the grace period, statements on half-open connections, and a slow machine.
@@ -98,8 +100,9 @@ export function createFleet(url: string, options: FleetOptions): Fleet {
     }
     const production = { first: index * RANGE, intervalMs: options.intervalMs }
     const settings: ChaosWorkerSettings | ChaosProducerSettings =
-      role === 'worker' ? own : { ...own, ...production }
-    const process = await startProcess(PROGRAMS[role], settings, { shiftMs, folder })
+      role === 'worker' ? { ...own, ...options.worker?.settings } : { ...own, ...production }
+    const program = role === 'worker' && options.worker ? options.worker.program : PROGRAMS[role]
+    const process = await startProcess(program, settings, { shiftMs, folder })
     const refuse = (response: Buffer | undefined): void => void (refusal = response)
     const member = { role, process, proxy, refuse }
     members.add(member)

@@ -1,0 +1,202 @@
+import { expect, test } from 'vitest'
+import { check, hasHappened, RULES } from './check.ts'
+import { parseCombination } from './combinations.ts'
+import { DIMENSIONS } from './dimensions.ts'
+import { historyOf } from './history.ts'
+import type { Entry, History, ObservedJob } from './history.ts'
+import { ITEMS, LEASE_MS } from './kinds.ts'
+import type { FactData, RunFact } from './log.ts'
+
+interface Example {
+  readonly features?: string
+  readonly facts?: readonly (FactData & { readonly at?: number })[]
+  readonly jobs?: readonly Partial<ObservedJob>[]
+  readonly children?: readonly Partial<ObservedJob>[]
+}
+
+const JOB: ObservedJob = {
+  id: 'a',
+  state: 'completed',
+  parent: null,
+  run: 1,
+  failures: 0,
+  result: 1,
+  successor: undefined,
+  journal: [{ outcome: 'completed', run: 1, at: 0 }],
+  followUps: [],
+  hooks: 0,
+  effects: [],
+}
+
+function history({
+  features = 'event=none',
+  facts = [],
+  jobs = [],
+  children = [],
+}: Example): History {
+  return historyOf({
+    trial: { ...parseCombination(features), name: 'trial' },
+    facts: facts.map((fact, position) => ({
+      at: position,
+      position,
+      process: 'worker',
+      trial: 'trial',
+      ...fact,
+    })),
+    jobs: jobs.map((job) => ({ ...JOB, ...job })),
+    children: children.map((job) => ({ ...JOB, id: 'child', parent: 'a', ...job })),
+    errors: [],
+  })
+}
+
+/** Creates the facts of one run. */
+function runOf(job: string, run: number, revision: number) {
+  const did = (fact: RunFact) => ({ job, run, ...fact })
+  const start = {
+    job,
+    run,
+    what: 'started',
+    key: 'subject',
+    revisions: [revision],
+    item: 0,
+  } as const
+  return {
+    did,
+    start,
+    inBatch: { ...start, batch: 'batch' },
+    call: {
+      what: 'enqueued',
+      job,
+      key: 'subject',
+      revision,
+      outcome: 'inserted',
+      since: 0,
+    } as const,
+    work: ITEMS.map((item) => did({ what: 'working', item })),
+    end: did({ what: 'returned' }),
+    exposed: did({ what: 'exposed' }),
+    abort: (error: string) => did({ what: 'aborted', error }),
+  }
+}
+
+const [a, again, b] = [runOf('a', 1, 1), runOf('a', 2, 1), runOf('b', 1, 2)]
+const ended = (outcome: Entry['outcome']) => ({ journal: [{ outcome, run: 1, at: 0 }] })
+const timeout = a.abort('RunTimeoutError')
+const healthy = { facts: [a.call, a.start, ...a.work, a.end], jobs: [{}] }
+const overlap = [a.start, timeout, b.start, a.end]
+const overtaken = [a.call, a.start, b.call, a.did({ what: 'failing', item: 0 }), b.start]
+const followUp = { trial: 'trial', job: 'a', revision: 1, label: 'attempt' }
+
+const VIOLATIONS: Record<string, Example> = {
+  'every-job-ends': { jobs: [{ state: 'pending' }] },
+  'at-least-once': { facts: [a.call] },
+  'only-if-committed': { facts: [{ ...a.call, what: 'rolled-back' }, a.start] },
+  'at-most-once': { features: 'retry=at-most-once', facts: [a.start, again.start] },
+  retries: { jobs: [{ state: 'dead', ...ended('dead') }] },
+  'healthy-runs-succeed': { ...healthy, jobs: [ended('retried')] },
+  'deploy-is-no-failure': {
+    facts: [a.start, a.exposed, a.abort('ShutdownError')],
+    jobs: [ended('retried')],
+  },
+  '429-is-no-failure': {
+    facts: [a.start, a.did({ what: 'limited', item: 0 })],
+    jobs: [ended('retried')],
+  },
+  'cancel-is-final': { facts: [a.start, a.abort('CancelledError'), again.start] },
+  'budget-wait-is-free': {
+    features: 'connections=4,transaction=worker',
+    facts: [
+      b.start,
+      b.did({ what: 'tx-began' }),
+      a.start,
+      a.did({ what: 'tx-requested' }),
+      timeout,
+      b.did({ what: 'tx-ending' }),
+    ],
+    jobs: [{ id: 'b' }],
+  },
+  'batch-isolates': { facts: [a.inBatch, b.inBatch, b.exposed], jobs: [{ state: 'dead' }] },
+  'batch-waits': { features: 'handler=batch,limit=rate', facts: [a.call, a.inBatch] },
+  'exactly-once': { features: 'transaction=worker', jobs: [{ run: 2, effects: [1, 2] }] },
+  'steps-once': {
+    facts: [a.start, a.did({ what: 'step-recorded', item: 0 }), again.start, ...again.work],
+  },
+  'carry-resumes': { facts: [a.start, a.did({ what: 'checkpointed', item: 2 }), again.start] },
+  'carry-skips-nothing': { ...healthy, features: 'followUps=per-item' },
+  'follow-ups-once': { ...healthy, jobs: [{ followUps: [followUp, followUp] }] },
+  'hook-per-ending': {
+    features: 'hook=set',
+    jobs: [{ state: 'cancelled', successor: 'b', hooks: 1 }],
+  },
+  'bulk-retry-skips-handled': {
+    facts: [
+      a.start,
+      a.did({ what: 'caught' }),
+      a.did({ what: 'step-recorded', item: 2 }),
+      { what: 'children-retried', skipped: 0 },
+    ],
+    jobs: [{}],
+    children: [{ state: 'dead', ...ended('redriven') }],
+  },
+  'erasure-is-complete': { facts: [{ what: 'erased', left: 1 }] },
+  'newest-input-wins': { features: 'dedup=replace', facts: [...overtaken, again.start] },
+  'no-input-lost': {
+    features: 'dedup=merge',
+    facts: [{ ...a.call, revision: 2, outcome: 'merged' }, ...healthy.facts],
+    jobs: [{}],
+  },
+  'no-input-copied': { facts: [a.call, b.call, { ...again.start, revisions: [2] }] },
+  'duplicates-merge': { features: 'dedup=record', facts: [a.call, b.call] },
+  'outbox-order': { features: 'handler=outbox', facts: [...overtaken, again.start] },
+  'one-lease': { facts: [a.start, again.start, a.end] },
+  'live-is-exclusive': { features: 'dedup=rerun', facts: overlap },
+  'outbox-one-at-a-time': { features: 'handler=outbox', facts: overlap },
+  'limits-hold': { features: 'limit=group-1', facts: overlap },
+  'one-lock-holder': {
+    facts: [
+      a.start,
+      b.start,
+      a.did({ what: 'locked', token: 1 }),
+      b.did({ what: 'locked', token: 2 }),
+      a.did({ what: 'unlocking', token: 1 }),
+    ],
+  },
+  'no-lock-after-end': { facts: [a.start, timeout, a.did({ what: 'locked', token: 1 })] },
+  'one-job-per-fire': { facts: [{ what: 'fired', times: [1_000, 2_000, 2_000] }] },
+  'stream-order': { facts: [{ what: 'consumed', published: 2, events: [2, 1] }] },
+  'bounded-locks': { facts: [{ what: 'imported', locks: 3_000 }] },
+  'bounded-repeats': { facts: [{ what: 'unrecorded', jobs: 16, concurrency: 3 }] },
+}
+
+const violatedRules = (example: Example) => check(history(example)).map(({ rule }) => rule)
+
+test('a job that runs once and completes violates no rule', () => {
+  expect(violatedRules(healthy)).toEqual([])
+})
+
+test.each(Object.keys(RULES))('the rule %s reports a history that violates it', (rule) => {
+  expect(violatedRules(VIOLATIONS[rule] ?? {})).toContain(rule)
+})
+
+test('a run may overlap one that lost its lease, or that timed out a lease ago', () => {
+  const features = 'limit=group-1'
+  const lost = { features, facts: overlap, jobs: [ended('stale-recovered')] }
+  const late = { features, facts: [a.start, timeout, { ...b.start, at: LEASE_MS }, a.end] }
+  expect([lost, late].flatMap(violatedRules)).not.toContain('limits-hold')
+})
+
+test('an older input may run again after a retry by id, but not after a retry by filter', () => {
+  const facts = [...overtaken, { what: 'retrying', job: 'a' } as const, again.start]
+  const after = (event: string) =>
+    violatedRules({ features: `event=${event},dedup=replace`, facts, jobs: [ended('redriven')] })
+  expect(after('retry')).not.toContain('newest-input-wins')
+  expect(after('bulk-retry')).toContain('newest-input-wins')
+})
+
+test('a trial that nothing happened to covers no event', () => {
+  const calm = history({ ...healthy, facts: [...healthy.facts, a.exposed] })
+  const covered = DIMENSIONS.event.filter((event) =>
+    hasHappened({ ...calm, trial: { ...calm.trial, event } }),
+  )
+  expect(covered).toEqual(['none'])
+})

@@ -1,0 +1,42 @@
+import { EVENTS } from './events.ts'
+import { has } from './history.ts'
+import type { History, Rule } from './history.ts'
+import { EFFECT_RULES } from './rules/effects.ts'
+import { EXCLUSION_RULES } from './rules/exclusion.ts'
+import { KEY_RULES } from './rules/keys.ts'
+import { OUTCOME_RULES } from './rules/outcomes.ts'
+import { SIDE_WORK_RULES } from './rules/side-work.ts'
+
+export interface Violation {
+  readonly rule: string
+  readonly message: string
+}
+
+/**
+ * The promises of docs/guide/guarantees.md, by the names that the page gives them. Rules compare
+ * positions in the log. They use a duration only as a minimum, which a slow machine cannot violate.
+ */
+export const RULES: Readonly<Record<string, Rule>> = {
+  ...OUTCOME_RULES,
+  ...EFFECT_RULES,
+  ...KEY_RULES,
+  ...EXCLUSION_RULES,
+  ...SIDE_WORK_RULES,
+}
+
+export function check(history: History): readonly Violation[] {
+  return Object.entries(RULES).flatMap(([rule, violationsOf]) =>
+    [...violationsOf(history)].map((message) => ({ rule, message })),
+  )
+}
+
+/** Whether the planned events hit one job. Only then does the trial count as coverage. */
+export function hasHappened(history: History): boolean {
+  const { trial, runs } = history
+  const hit = runs.find((run) => has(run, 'exposed'))
+  const first = runs.find(({ job }) => job === hit?.job)
+  if (hit === undefined || first === undefined) return false
+  return (
+    EVENTS[trial.firstRun].happened(first, history) && EVENTS[trial.event].happened(hit, history)
+  )
+}

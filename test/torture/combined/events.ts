@@ -1,0 +1,232 @@
+import { setTimeout as pause } from 'node:timers/promises'
+import { GiveUp, RateLimited } from 'millrace'
+import { collect } from '../../support/collect.ts'
+import type { Attempt, Query } from './attempt.ts'
+import type { Combination } from './dimensions.ts'
+import { has, wasAborted } from './history.ts'
+import type { History, ObservedRun } from './history.ts'
+import { BACKOFF_MS, emptyTransaction, LAST_ITEM, LEASE_MS } from './kinds.ts'
+import { now, only } from './log.ts'
+import type { Operator } from './operator.ts'
+
+export type ProcessFault = 'deploy' | 'kill' | 'freeze' | 'disconnect'
+
+/** Something that happens to a run, and the evidence that it did. */
+export interface TrialEvent {
+  /** The handler's part. It has `query` inside a transaction. */
+  inHandler?(attempt: Attempt, query?: Query): Promise<void> | void
+  /** The operator's part while the run is in progress, and after it has ended. */
+  during?(operator: Operator, job: string): Promise<void>
+  after?(operator: Operator, job: string): Promise<void>
+  readonly fault?: ProcessFault
+  /** It hits every run of the job. */
+  readonly repeats?: boolean
+  /** It happens outside the step, the lock and the transaction. */
+  isBeforeItem?(combination: Combination): boolean
+  happened(run: ObservedRun, history: History): boolean
+}
+
+export class PlannedError extends Error {
+  override readonly name = 'PlannedError'
+}
+
+/** How long a handler continues after its signal has aborted. */
+const CLEANUP_MS = 400
+
+const error: TrialEvent = {
+  inHandler(attempt) {
+    attempt.emit({ what: 'failing', item: positionOf(attempt) })
+    throw new PlannedError('the partner responded with 500')
+  },
+  happened: (run) => has(run, 'failing') && !run.isLost,
+}
+
+const kill: TrialEvent = {
+  fault: 'kill',
+  isBeforeItem: needsOnlyConnection,
+  inHandler: (_, query) => stay(() => false, query),
+  happened: (run) => run.isLost && run.wasHit,
+}
+
+export const EVENTS: Readonly<Record<Combination['event'], TrialEvent>> = {
+  none: { happened: () => true },
+  error,
+  'always-error': { ...error, repeats: true },
+  '429': rateLimited(() => new RateLimited(BACKOFF_MS)),
+  'long-429': longHold(() => new RateLimited(30 * 86_400_000)),
+  'unreadable-429': longHold(() => new RateLimited(new Date('soon'))),
+  pause: { happened: (run) => has(run, 'pausing') && !run.isLost },
+  timeout: {
+    async inHandler({ signal }, query) {
+      await stay(() => signal.aborted, query)
+      await pause(LEASE_MS / 2)
+    },
+    happened: (run) => wasAborted(run, 'RunTimeoutError') && !run.isLost,
+  },
+  hang: {
+    isBeforeItem: () => true,
+    inHandler: ({ log }) => stay(() => log.has('drained')),
+    happened: (run) => wasAborted(run, 'RunTimeoutError'),
+  },
+  slow: {
+    inHandler(_, query) {
+      const end = now() + LEASE_MS * 1.5
+      return stay(() => now() > end, query)
+    },
+    happened: (run) => has(run, 'survived') && !run.isLost,
+  },
+  cancel: {
+    inHandler: obeySignal,
+    async during({ mill, log }, job) {
+      log.emit({ what: 'cancelling', job })
+      if ((await mill.jobs.cancel(job)).applied > 0) log.emit({ what: 'cancelled', job })
+    },
+    happened: (run) => wasAborted(run, 'CancelledError'),
+  },
+  retry: retried(({ mill }, job) => mill.jobs.retry(job, { force: true })),
+  'bulk-retry': retried(({ mill, trial }) => mill.jobs.retry({ kind: trial.name, state: 'dead' })),
+  'ended-session': {
+    async inHandler({ mill, emit }, query) {
+      emit({ what: 'tx-ending' })
+      await query?.('select pg_terminate_backend(pg_backend_pid())').catch(() => undefined)
+      // Under a budget, this needs the permit of the session that has ended.
+      await mill.jobs.wait((await mill.enqueue(emptyTransaction, {})).id)
+    },
+    happened: (run) => has(run, 'survived') && run.entry?.outcome !== 'completed',
+  },
+  deadlock: {
+    async inHandler({ mill, trial, emit }, query) {
+      // The other job holds the lock, and needs the connection of this transaction.
+      await mill.enqueue(emptyTransaction, { lock: trial.name })
+      while (!(await mill.locks.list()).some(({ name }) => name === trial.name)) {
+        await query?.('select pg_sleep(0.1)')
+      }
+      emit({ what: 'locking' })
+      await mill.withLock(trial.name, { ttl: LEASE_MS }, () => undefined)
+    },
+    happened: (run) => has(run, 'locking'),
+  },
+  'worker-pause': {
+    isBeforeItem: () => true,
+    async inHandler({ worker }) {
+      // As in a limiter, no stack trace leads from the call to the handler.
+      await new Promise((resolve, reject) => {
+        setImmediate(() => void worker.pause().then(() => resolve(undefined), reject))
+      })
+      worker.resume()
+    },
+    happened: (run) => has(run, 'survived'),
+  },
+  deploy: {
+    fault: 'deploy',
+    isBeforeItem: needsOnlyConnection,
+    inHandler: obeySignal,
+    happened: (run) => wasAborted(run, 'ShutdownError') && !run.isLost,
+  },
+  abandon: {
+    fault: 'deploy',
+    isBeforeItem: ({ transaction }) => transaction !== 'none',
+    async inHandler({ stopped, emit }) {
+      await stopped
+      emit({ what: 'abandoned' })
+    },
+    happened: (run) => has(run, 'abandoned') && !run.isLost,
+  },
+  kill,
+  'always-kill': { ...kill, repeats: true },
+  freeze: {
+    fault: 'freeze',
+    // An open transaction of the application's library keeps the lease.
+    isBeforeItem: ({ transaction }) => transaction !== 'none',
+    async inHandler(attempt) {
+      await stay(() => wasHit(attempt))
+      // Without a lock, the handler races the worker's discovery that the lease is lost.
+      const { trial, signal } = attempt
+      if (trial.lock !== 'none') await stay(() => signal.aborted)
+    },
+    happened: (run) => run.isLost && has(run, 'survived'),
+  },
+  disconnect: {
+    fault: 'disconnect',
+    isBeforeItem: needsOnlyConnection,
+    inHandler: (attempt, query) => stay(() => wasHit(attempt), query),
+    happened: (run) => run.wasHit,
+  },
+}
+
+function rateLimited(create: () => RateLimited): TrialEvent {
+  return {
+    inHandler(attempt) {
+      attempt.emit({ what: 'limited', item: positionOf(attempt) })
+      throw create()
+    },
+    happened: (run) => has(run, 'limited') && !run.isLost,
+  }
+}
+
+/** The operator sees the hold, and ends it. */
+function longHold(create: () => RateLimited): TrialEvent {
+  return {
+    ...rateLimited(create),
+    happened: (run, history) => has(run, 'limited') && has(history, 'held'),
+    async after({ mill, trial, log }, job) {
+      const group = (await mill.jobs.get(job))?.group
+      await pause(BACKOFF_MS)
+      const holders =
+        group === undefined
+          ? (await mill.queues.list())
+              .filter(({ queue }) => queue === trial.name)
+              .map(({ limits }) => limits)
+          : await collect(mill.queues.groups(trial.name))
+      if (holders.some((holder) => holder?.heldUntil)) log.emit({ what: 'held' })
+      await mill.queues.resume(trial.name, group === undefined ? {} : { group })
+      await mill.jobs.reschedule(job, { delay: 0 })
+    },
+  }
+}
+
+function retried(retry: (operator: Operator, job: string) => Promise<unknown>): TrialEvent {
+  return {
+    inHandler(attempt) {
+      attempt.emit({ what: 'giving-up', item: positionOf(attempt) })
+      throw new GiveUp('the partner responded with 410')
+    },
+    async after(operator, job) {
+      const record = await operator.mill.jobs.get(job)
+      if (record?.state !== 'dead') return
+      if (record.hook !== undefined) await operator.untilEnded({ id: record.hook })
+      await pause(BACKOFF_MS)
+      operator.log.emit({ what: 'retrying', job })
+      await retry(operator, job)
+    },
+    happened: (run, history) => has(run, 'giving-up') && has(history, 'retrying'),
+  }
+}
+
+async function obeySignal({ signal }: Attempt, query?: Query): Promise<void> {
+  await stay(() => signal.aborted, query)
+  await pause(CLEANUP_MS)
+  signal.throwIfAborted()
+}
+
+/** Waits, and keeps a transaction from being ended as idle. */
+async function stay(isOver: () => boolean, query?: Query): Promise<void> {
+  for (let count = 1; !isOver(); count += 1) {
+    await pause(50)
+    if (count % 10 === 0) await query?.('select').catch(() => undefined)
+  }
+}
+
+/** A fault hits many runs together, but a budget allows only one of them a transaction. */
+function needsOnlyConnection({ connections, transaction }: Combination): boolean {
+  return connections === '4' && transaction === 'worker'
+}
+
+function wasHit({ log, worker }: Attempt): boolean {
+  return only(log.facts(), 'process-hit').some(({ target }) => target === worker.id)
+}
+
+/** Without the change that a rollback undoes. */
+function positionOf({ state }: Attempt): number {
+  return Math.min(state.carry.item, LAST_ITEM)
+}

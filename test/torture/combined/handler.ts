@@ -1,0 +1,196 @@
+import { setTimeout as pause } from 'node:timers/promises'
+import { CallFailedError } from 'millrace'
+import type { Application, Attempt, Query, Work } from './attempt.ts'
+import { EVENTS } from './events.ts'
+import { BACKOFF_MS, child, followUp, LAST_ITEM, LEASE_MS, SUBJECT } from './kinds.ts'
+
+export const EFFECTS_TABLE = 'create table effects (job text, run int, position serial)'
+
+type Hit = (query?: Query) => Promise<void> | void
+
+/**
+ * The handler of every generated kind. It works through four items. The first run ends before item
+ * 1, a workflow waits before item 2, and item 3 has the lock, the transaction and the event.
+ */
+export async function handle(application: Application, work: Work): Promise<'done' | 'pause'> {
+  const { id, number, input, signal, state, batch } = work
+  const emit: Attempt['emit'] = (fact) => application.log.emit({ job: id, run: number, ...fact })
+  emit({ what: 'started', ...input, item: state.carry.item, batch })
+  const onAbort = (): void => emit({ what: 'aborted', ...describe(signal.reason) })
+  if (signal.aborted) onAbort()
+  signal.addEventListener('abort', onAbort)
+  try {
+    const outcome = await workThroughItems({ ...application, ...work, emit })
+    emit(outcome === 'done' ? { what: 'returned' } : { what: 'pausing', item: state.carry.item })
+    return outcome
+  } catch (error) {
+    emit({ what: 'threw', ...describe(error) })
+    throw error
+  }
+}
+
+async function workThroughItems(attempt: Attempt): Promise<'done' | 'pause'> {
+  const { trial, state, run, emit } = attempt
+  if (trial.followUps === 'per-attempt') {
+    await enqueueFollowUp(attempt, 'attempt', Date.now())
+    if (trial.carry !== 'none') state.carry.attempts += 1
+  }
+  for (let { item } = state.carry; item <= LAST_ITEM; item += 1) {
+    if (item === 1 && attempt.number === 1) {
+      if (trial.firstRun === 'pause') return 'pause'
+      await EVENTS[trial.firstRun].inHandler?.(attempt)
+    }
+    if (item === 2) await waitInWorkflow(attempt)
+    const isHit = item === LAST_ITEM && isSubject(attempt)
+    if (isHit && trial.event === 'pause') {
+      await untilProceed(attempt)
+      emit({ what: 'exposed' })
+      return 'pause'
+    }
+    if (trial.followUps === 'per-item') await enqueueFollowUp(attempt, `item ${item}`)
+    if (trial.followUps === 'named') await enqueueFollowUp(attempt, `item ${item}`, Math.random())
+    if (item === LAST_ITEM) await doLastItem(attempt, isHit)
+    else await inStep(attempt, item, () => doItem(attempt, item, () => pause(5)))
+    advance(attempt, item)
+    if (trial.carry === 'checkpoint' && item < LAST_ITEM) {
+      await run?.checkpoint()
+      emit({ what: 'checkpointed', item: item + 1 })
+    }
+  }
+  return 'done'
+}
+
+function isSubject({ trial, input, log }: Attempt): boolean {
+  if (input.key !== SUBJECT || !input.revisions.includes(1)) return false
+  return EVENTS[trial.event].repeats === true || !log.has('exposed')
+}
+
+async function untilProceed({ emit, log }: Attempt): Promise<void> {
+  emit({ what: 'ready' })
+  await log.waitFor('proceed')
+}
+
+async function doLastItem(attempt: Attempt, isHit: boolean): Promise<void> {
+  const { trial, input, log, emit } = attempt
+  const event = EVENTS[trial.event]
+  const hit: Hit = async (query) => {
+    emit({ what: 'exposed' })
+    await event.inHandler?.(attempt, query)
+    emit({ what: 'survived' })
+  }
+  const isEarly = event.isBeforeItem?.(trial) === true
+  if (isHit) await untilProceed(attempt)
+  if (isHit && isEarly) await hit()
+  if (input.key === SUBJECT && !input.revisions.includes(1) && !log.has('drained')) {
+    // A later job of the key is still running when the first one comes back.
+    if (trial.event === 'retry' && attempt.batch === undefined) await log.waitFor('event-over')
+    await pause(BACKOFF_MS * 1.5)
+  }
+  const body: Hit = (query) =>
+    doItem(attempt, LAST_ITEM, async () => {
+      await (isHit && !isEarly ? hit(query) : pause(20))
+      if (trial.lock === 'inner') await withLock(attempt, () => pause(20))
+    })
+  const locked = async (fn: Hit): Promise<void> =>
+    trial.lock === 'outer' ? withLock(attempt, fn) : fn()
+
+  if (trial.transaction === 'none') await inStep(attempt, LAST_ITEM, () => locked(body))
+  else if (trial.workflow === 'none') await locked(() => inTransaction(attempt, body))
+  // A workflow method must not be called under a lock.
+  else await inTransaction(attempt, (query) => locked(() => body(query)))
+}
+
+async function doItem({ emit }: Attempt, item: number, fn: () => Promise<void>): Promise<void> {
+  emit({ what: 'working', item })
+  try {
+    await fn()
+  } finally {
+    emit({ what: 'worked', item })
+  }
+}
+
+function advance({ trial, state }: Attempt, item: number): void {
+  if (trial.carry !== 'none') state.carry.item = item + 1
+}
+
+async function enqueueFollowUp(attempt: Attempt, label: string, at = 0): Promise<void> {
+  const revision = Math.max(...attempt.input.revisions)
+  const { name: trial, followUps } = attempt.trial
+  const options = followUps === 'named' ? { name: label } : {}
+  await attempt.run?.enqueue(followUp, { trial, job: attempt.id, revision, label, at }, options)
+  attempt.emit({ what: 'followed-up', label })
+}
+
+async function inStep(attempt: Attempt, item: number, fn: () => Promise<void>): Promise<void> {
+  if (attempt.trial.workflow === 'none') return fn()
+  await attempt.run?.step(`item ${item}`, () => logErrors(attempt, fn))
+  attempt.emit({ what: 'step-recorded', item })
+}
+
+async function inTransaction(attempt: Attempt, body: Hit): Promise<void> {
+  const { trial, run, pool, emit } = attempt
+  async function write(tx: { query: Query }): Promise<number> {
+    emit({ what: 'tx-began' })
+    await logErrors(attempt, async () => {
+      await tx.query('insert into effects values ($1, $2)', [attempt.id, attempt.number])
+      // If a rollback kept this change, the next run would skip the effect.
+      advance(attempt, LAST_ITEM)
+      await body((text) => tx.query(text))
+    }).finally(() => emit({ what: 'tx-ending' }))
+    return attempt.number
+  }
+  const isOwn = trial.transaction === 'worker'
+  emit({ what: 'tx-requested' })
+  if (trial.workflow === 'none') {
+    await (isOwn ? run?.transaction(write) : run?.transaction(pool, write))
+  } else {
+    await (isOwn ? run?.transaction('write', write) : run?.transaction('write', pool, write))
+    emit({ what: 'step-recorded', item: LAST_ITEM })
+  }
+}
+
+async function withLock({ mill, trial, emit }: Attempt, fn: Hit): Promise<void> {
+  emit({ what: 'locking' })
+  await mill.withLock(trial.name, { ttl: LEASE_MS }, async (lock) => {
+    const token = Number(lock.token)
+    emit({ what: 'locked', token })
+    try {
+      await fn()
+    } finally {
+      emit({ what: 'unlocking', token })
+    }
+  })
+}
+
+async function waitInWorkflow({ trial, run, emit }: Attempt): Promise<void> {
+  if (run === undefined || trial.workflow === 'none' || trial.workflow === 'steps') return
+  const inputOf = (fails: boolean) => ({ trial: trial.name, fails })
+  emit({ what: 'waiting' })
+  if (trial.workflow === 'sleep') await run.sleep('sleep', 200)
+  else if (trial.workflow === 'counted-children') {
+    await run.callMany(child, [inputOf(true), inputOf(false)])
+  } else {
+    try {
+      await run.call(child, inputOf(trial.workflow === 'caught-child'))
+    } catch (error) {
+      if (!(error instanceof CallFailedError)) throw error
+      emit({ what: 'caught' })
+    }
+  }
+  emit({ what: 'waited' })
+}
+
+/** The handler does not see the error of a step, because the worker abandons it. */
+async function logErrors({ emit }: Attempt, fn: () => Promise<void>): Promise<void> {
+  try {
+    await fn()
+  } catch (error) {
+    emit({ what: 'threw', ...describe(error) })
+    throw error
+  }
+}
+
+function describe(error: unknown): { error: string; message: string } {
+  const { name, message } = error instanceof Error ? error : new Error(String(error))
+  return { error: name, message: message.slice(0, 160) }
+}

@@ -1,0 +1,149 @@
+import { countEntries, finalRun, has, pairsOf, runsOf } from '../history.ts'
+import type { ObservedRun, Rule } from '../history.ts'
+import { ITEMS, LAST_ITEM } from '../kinds.ts'
+import { only } from '../log.ts'
+
+/** What jobs leave behind: rows, steps, carries, follow-ups, hooks and children. */
+export const EFFECT_RULES: Readonly<Record<string, Rule>> = {
+  *'exactly-once'({ trial, jobs }) {
+    if (trial.transaction === 'none') return
+    for (const { id, state, effects, run } of jobs) {
+      // A step commits before its job ends.
+      const isRight =
+        trial.workflow === 'none'
+          ? effects.join() === (state === 'completed' ? `${run}` : '')
+          : effects.length === 1 || (effects.length === 0 && state !== 'completed')
+      if (!isRight) yield `${id} is ${state} with the writes of runs [${effects.join()}]`
+    }
+  },
+
+  *'steps-once'({ trial, runs, jobs, children }) {
+    for (const [first, second] of successiveRuns(runs)) {
+      for (const { item } of only(first.facts, 'step-recorded')) {
+        if (hasWorked(second, item)) yield `${second.name} repeated the recorded step ${item}`
+      }
+    }
+    if (!trial.workflow.includes('child')) return
+    const expected = trial.workflow === 'counted-children' ? 2 : 1
+    for (const { id } of jobs.filter(({ state }) => state === 'completed')) {
+      const { length } = children.filter(({ parent }) => parent === id)
+      if (length !== expected) yield `${id} has ${length} children instead of ${expected}`
+    }
+  },
+
+  *'carry-resumes'({ runs, jobs }) {
+    for (const [first, second] of successiveRuns(runs)) {
+      // A merge resets the carry. Concurrent calls have the same revision.
+      const isMerged = jobs.some((job) => job.id === first.job && countEntries(job, 'merged') > 0)
+      if (first.revision !== second.revision || (isMerged && first.key === 'late')) continue
+      const isSaved = ['paused', 'retried'].includes(first.entry?.outcome ?? '')
+      const ends =
+        isSaved && !has(first, 'aborted') ? (['failing', 'limited', 'pausing'] as const) : []
+      for (const { item } of only(first.facts, 'checkpointed', ...ends)) {
+        if (second.start.item < item) yield `${second.name} started before the saved item ${item}`
+      }
+    }
+  },
+
+  *'carry-skips-nothing'(history) {
+    const { trial, jobs } = history
+    for (const job of jobs) {
+      const final = finalRun(history, job)
+      if (final === undefined) continue
+      const runs = runsOf(history, job.id).filter(({ revision }) => revision === final.revision)
+      const written = job.followUps.filter(({ revision }) => revision === final.revision)
+      for (const item of ITEMS) {
+        if (!runs.some((run) => hasWorked(run, item))) yield `${job.id} skipped item ${item}`
+      }
+      if (trial.followUps === 'none') continue
+      const labels =
+        trial.followUps === 'per-attempt' ? ['attempt'] : ITEMS.map((item) => `item ${item}`)
+      for (const label of labels) {
+        if (!written.some((each) => each.label === label))
+          yield `${job.id} lost follow-up "${label}"`
+      }
+    }
+  },
+
+  *'follow-ups-once'(history) {
+    const { trial, jobs } = history
+    for (const job of jobs) {
+      const writers = runsOf(history, job.id).filter(
+        (run) =>
+          run.entry?.outcome === 'completed' ||
+          (has(run, 'pausing') && run.entry?.outcome === 'paused'),
+      )
+      if (writers.length === 0 && job.followUps.length > 0) {
+        yield `${job.id} wrote follow-ups, but never paused or completed`
+      }
+      for (const { label, revision } of job.followUps) {
+        const { length } = job.followUps.filter(
+          (each) => each.label === label && each.revision === revision,
+        )
+        const calls = writers
+          .filter((run) => run.revision === revision)
+          .flatMap((run) => only(run.facts, 'followed-up'))
+          .filter((call) => call.label === label)
+        // Without steps, each pause writes its own. One that a carry kept has no such call.
+        const expected = trial.workflow === 'none' ? Math.max(1, calls.length) : 1
+        if (length !== expected)
+          yield `${job.id} wrote "${label}" ${length} times instead of ${expected}`
+      }
+    }
+  },
+
+  *'hook-per-ending'({ trial, jobs }) {
+    if (trial.hook === 'none') return
+    for (const job of jobs) {
+      const hasHook = ['dead', 'cancelled'].includes(job.state) && job.successor === undefined
+      const expected = countEntries(job, 'redriven') + Number(hasHook)
+      if (job.hooks !== expected) yield `${job.id} has ${job.hooks} hooks instead of ${expected}`
+    }
+  },
+
+  *'bulk-retry-skips-handled'(history) {
+    const { trial, facts, jobs, children } = history
+    const [retry] = only(facts, 'children-retried')
+    if (retry === undefined) return
+    for (const child of children.filter(({ state }) => state === 'dead')) {
+      const parent = jobs.find(({ id }) => id === child.parent)
+      if (parent === undefined) continue
+      const isRetried = countEntries(child, 'redriven') > 0
+      if (trial.workflow === 'counted-children') {
+        const isDue = parent.state === 'completed' && parent.hooks === 0
+        if (isDue && !isRetried) yield `the counted child ${child.id} was not retried`
+      } else if (hasContinued(runsOf(history, parent.id))) {
+        if (isRetried) yield `${child.id} was retried, although its parent had caught its failure`
+        else if (retry.skipped === 0) yield `${child.id} was skipped without a report`
+      }
+    }
+  },
+
+  *'erasure-is-complete'({ facts }) {
+    for (const { left } of only(facts, 'erased')) {
+      if (left > 0) yield `${left} descendants are left`
+    }
+  },
+}
+
+function successiveRuns(runs: readonly ObservedRun[]): ReturnType<typeof pairsOf<ObservedRun>> {
+  // A run that has lost its lease can still read what a later run recorded.
+  return pairsOf(runs).flatMap(([first, second]) => {
+    if (first.job !== second.job || first.number >= second.number) return []
+    const facts = first.facts.filter(({ position }) => position < second.start.position)
+    return [[{ ...first, facts }, second] as const]
+  })
+}
+
+function hasWorked({ facts }: ObservedRun, item: number): boolean {
+  return only(facts, 'working').some((fact) => fact.item === item)
+}
+
+/** The parent caught the failure, and recorded a step after it. */
+function hasContinued(runs: readonly ObservedRun[]): boolean {
+  return runs.some(
+    (run) =>
+      has(run, 'caught') &&
+      only(run.facts, 'step-recorded').some(({ item }) => item >= LAST_ITEM - 1),
+  )
+}

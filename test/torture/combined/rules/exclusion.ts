@@ -1,0 +1,131 @@
+import { abortOf, has, isBefore, isCrash, isRetried, pairsOf, previousRun } from '../history.ts'
+import type { History, ObservedRun, Rule } from '../history.ts'
+import { GRACE_MS, LEASE_MS, RATE_INTERVAL_MS } from '../kinds.ts'
+import { only } from '../log.ts'
+
+/** What must not happen at the same time. */
+export const EXCLUSION_RULES: Readonly<Record<string, Rule>> = {
+  *'one-lease'({ trial, runs, jobs }) {
+    for (const [first, second] of pairsOf(runs)) {
+      if (first.job !== second.job) continue
+      if (first.number === second.number) yield `${first.name} started twice`
+      // Without a limit or a key, a retry does not wait for a handler that timed out.
+      if (overlaps(first, second) && abortOf(first, 'RunTimeoutError') === undefined) {
+        yield `${second.name} started beside ${first.name}`
+      }
+    }
+    for (const { id, state, result, run, journal } of jobs) {
+      const latest = Math.max(
+        run,
+        ...runs.filter(({ job }) => job === id).map(({ number }) => number),
+      )
+      if (state === 'completed' && trial.handler !== 'outbox' && result !== latest) {
+        yield `${id} has the result of run ${String(result)} instead of ${latest}`
+      }
+      for (const { at, claimedAt = 0 } of journal.filter(isCrash)) {
+        if (at - claimedAt < LEASE_MS * 0.75) yield `${id} was recovered before its lease expired`
+      }
+    }
+  },
+
+  *'live-is-exclusive'(history) {
+    if (!['live', 'rerun', 'merging-rerun'].includes(history.trial.dedup)) return
+    for (const [first, second] of pairsOf(history.runs)) {
+      if (first.key !== second.key || isCancelling(history, first, second)) continue
+      if (overlaps(first, second)) yield `${second.name} started beside ${first.name}`
+      if (first.job === second.job || first.isLost || second.isLost) continue
+      if (isRetried(history, first) || isRetried(history, second)) continue
+      if (isBefore(previousRun(history, second)?.start, first.start)) {
+        yield `${first.name} started before ${second.job} had ended`
+      }
+    }
+  },
+
+  *'outbox-one-at-a-time'({ trial, runs }) {
+    if (trial.handler !== 'outbox') return
+    for (const [first, second] of pairsOf(runs)) {
+      if (first.key === second.key && overlaps(first, second)) {
+        yield `${second.name} started beside ${first.name}`
+      }
+    }
+  },
+
+  *'limits-hold'({ trial, runs, facts }) {
+    const max = Number(trial.limit.split('-')[1] ?? Infinity)
+    for (const run of runs) {
+      const others = runs
+        .filter((other) => overlaps(other, run))
+        .filter((other) => trial.limit !== 'cap-1' || sharesCap(other, run))
+      if (others.length >= max) yield `${run.name} exceeded the limit, beside ${others[0]?.name}`
+    }
+    if (trial.limit !== 'rate') return
+    const inserts = only(facts, 'enqueued').filter(({ outcome }) => outcome === 'inserted')
+    for (const { since } of inserts) {
+      // Jobs that did not exist at that time were claimed after it.
+      const later = runs.filter((run) =>
+        inserts.some((call) => call.job === run.job && call.since >= since),
+      )
+      const early = later.find(
+        ({ start }, index) => start.at - since < (index - 1) * RATE_INTERVAL_MS,
+      )
+      if (early !== undefined) yield `${early.name} exceeded the rate`
+    }
+  },
+
+  *'one-lock-holder'({ runs }) {
+    const holds = runs
+      .flatMap((run) => only(run.facts, 'locked').map((locked) => ({ run, locked })))
+      .toSorted((a, b) => a.locked.token - b.locked.token)
+    for (const [first, second] of pairsOf(holds)) {
+      const [request] = only(first.run.facts, 'locking')
+      const [release] = only(first.run.facts, 'unlocking')
+      if (first.locked.token === second.locked.token || isBefore(second.locked, request)) {
+        yield `the token of ${first.run.name} is not above all earlier ones`
+      }
+      const mayHaveExpired = second.locked.at - (request?.at ?? 0) >= LEASE_MS * 0.9
+      if (isBefore(second.locked, release) && !mayHaveExpired && !has(first.run, 'abandoned')) {
+        yield `${second.run.name} got the lock of ${first.run.name}`
+      }
+    }
+  },
+
+  *'no-lock-after-end'({ trial, runs }) {
+    for (const run of runs) {
+      // The handler of a batch works for all of its runs.
+      const together =
+        trial.handler === 'batch'
+          ? runs.filter(({ start }) => start.batch === run.start.batch)
+          : [run]
+      const [locked] = only(run.facts, 'locked')
+      const ends = together.map(
+        (each) =>
+          abortOf(each, 'RunTimeoutError', 'LeaseLostError') ?? only(each.facts, 'abandoned')[0],
+      )
+      if (ends.every((end) => isBefore(end, locked))) yield `${run.name} got a lock after its end`
+    }
+  },
+}
+
+/** Whether `second` started while `first` was in progress, and had to wait for it. */
+function overlaps(first: ObservedRun, second: ObservedRun): boolean {
+  if (!isBefore(first.start, second.start) || !isBefore(second.start, first.last)) return false
+  if (first.isLost || second.isLost) return false
+  const timeout = abortOf(first, 'RunTimeoutError')
+  if (timeout !== undefined) return second.start.at - timeout.at < LEASE_MS * 0.75
+  const shutdown = abortOf(first, 'ShutdownError')
+  if (shutdown === undefined) return true
+  // The signal of an at-most-once job aborts only at the end of the grace period.
+  return first.entry?.outcome !== 'dead' && second.start.at - shutdown.at < GRACE_MS / 2
+}
+
+/** A cap counts the runs of one worker, until they time out. */
+function sharesCap(first: ObservedRun, second: ObservedRun): boolean {
+  return first.start.process === second.start.process && !abortOf(first, 'RunTimeoutError')
+}
+
+/** A run whose cancellation was requested no longer holds its key. */
+function isCancelling({ facts }: History, run: ObservedRun, next: ObservedRun): boolean {
+  return only(facts, 'cancelling').some(
+    (fact) => fact.job === run.job && isBefore(fact, next.start),
+  )
+}

@@ -1,0 +1,118 @@
+import { finalRun, has, isBefore, isRetried, pairsOf, previousRun, runsOf } from '../history.ts'
+import type { History, ObservedRun, Rule } from '../history.ts'
+import { only } from '../log.ts'
+
+const REPLACING = new Set(['replace', 'debounce', 'live', 'rerun'])
+
+/** Which inputs of a key run, and in which order. */
+export const KEY_RULES: Readonly<Record<string, Rule>> = {
+  *'newest-input-wins'(history) {
+    const { trial, runs } = history
+    if (!REPLACING.has(trial.dedup)) return
+    for (const [newer, older] of pairsOf(runs)) {
+      if (newer.key !== older.key || older.revision >= newer.revision) continue
+      // A step may be recorded even if its handler never learns of it.
+      const previous = previousRun(history, older)
+      if (trial.workflow !== 'none' && previous !== undefined) continue
+      if (trial.event === 'retry' && isRetried(history, older)) continue
+      if (wasClaimedAfterCall(history, older, newer))
+        yield `${older.name} started after ${newer.name}`
+    }
+  },
+
+  *'no-input-lost'(history) {
+    const { trial, facts, jobs } = history
+    const calls = only(facts, 'enqueued')
+    const isReplacing = REPLACING.has(trial.dedup)
+    for (const call of calls) {
+      const job = jobs.find(({ id }) => id === call.job)
+      const name = `revision ${call.revision} of ${call.key}`
+      if (job === undefined) continue
+      if (call.outcome === 'kept') {
+        const isLive = !isBefore(only(facts, 'drained')[0], call)
+        const keeping = ['record', 'throttle', ...(isLive ? ['keep', 'live'] : [])]
+        if (!keeping.includes(trial.dedup)) yield `${name} was dropped as a duplicate`
+        continue
+      }
+      const ran = finalRun(history, job)?.start.revisions
+      const covers = (revision: number): boolean =>
+        isReplacing ? revision >= call.revision : revision === call.revision
+      if (ran !== undefined && !ran.some(covers)) yield `${job.id} completed without ${name}`
+      if (job.successor === undefined) continue
+      const isOvertaken = calls.some(
+        (other) => other.job === job.successor && other.key === call.key && covers(other.revision),
+      )
+      if (!isOvertaken) yield `${name} was superseded by a job without a newer input`
+      if (runsOf(history, job.id).some((run) => has(run, 'step-recorded'))) {
+        yield `the started workflow ${job.id} was superseded`
+      }
+    }
+  },
+
+  *'no-input-copied'({ facts, runs }) {
+    for (const { job, key, start, name } of runs) {
+      const own = only(facts, 'enqueued').filter(
+        (call) => call.job === job && call.key === key && call.outcome !== 'kept',
+      )
+      for (const revision of start.revisions) {
+        if (!own.some((call) => call.revision === revision)) {
+          yield `${name} has revision ${revision}, which no call gave to its job`
+        }
+      }
+    }
+  },
+
+  *'duplicates-merge'(history) {
+    const { trial, facts, jobs, runs } = history
+    const calls = only(facts, 'enqueued')
+    for (const [first, second] of pairsOf(calls)) {
+      if (first.key !== second.key || first.job === second.job) continue
+      const isThrottled = jobs.some(
+        ({ id, journal }) =>
+          id === first.job &&
+          journal.every(({ outcome }) => !['dead', 'cancelled', 'redriven'].includes(outcome)),
+      )
+      // While this run is in progress, no other job of its key or queue can start.
+      const blocker = runs.find(
+        (run) =>
+          run.key === first.key &&
+          !run.isLost &&
+          run.start.at < Math.min(first.since, second.since) &&
+          isBefore(second, only(run.facts, 'exposed')[0]) &&
+          !isBefore(only(run.facts, 'aborted')[0], second),
+      )
+      const isSerial =
+        ['live', 'rerun', 'merging-rerun'].includes(trial.dedup) ||
+        ['group-1', 'queue-1'].includes(trial.limit)
+      const mustMerge =
+        trial.dedup === 'record' ||
+        (trial.dedup === 'throttle' && isThrottled && !has(history, 'retrying')) ||
+        (!['none', 'independent'].includes(trial.dedup) && isSerial && blocker !== undefined)
+      if (mustMerge) yield `${first.key} has the jobs ${first.job} and ${second.job}`
+    }
+  },
+
+  *'outbox-order'(history) {
+    if (history.trial.handler !== 'outbox') return
+    for (const [first, second] of pairsOf(history.runs)) {
+      if (first.key !== second.key || second.isLost || isRetried(history, second)) continue
+      if (second.revision < first.revision) yield `${second.name} started after ${first.name}`
+    }
+  },
+}
+
+/**
+ * A run begins with its claim, and a slow process may call the handler much later. The claim came
+ * after the newer call if the job's previous run was still in progress then, or by the journal.
+ */
+function wasClaimedAfterCall(history: History, older: ObservedRun, newer: ObservedRun): boolean {
+  const call = only(history.facts, 'enqueued').find(({ job }) => job === newer.job)
+  const previous = previousRun(history, older)
+  const [abort] = only(previous?.facts ?? [], 'aborted')
+  const isHeld = previous !== undefined && !previous.isLost
+  if (isHeld && isBefore(call, abort ?? previous.last)) return true
+  return (older.entry?.claimedAt ?? 0) > (newer.entry?.claimedAt ?? Infinity) + CLOCK_ERROR_MS
+}
+
+/** Each client estimates the server's clock. */
+const CLOCK_ERROR_MS = 250

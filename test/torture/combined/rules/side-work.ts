@@ -1,0 +1,35 @@
+import type { Rule } from '../history.ts'
+import { only } from '../log.ts'
+
+/** Half of the keys that the transaction enqueues. */
+const MAX_LOCKS = 1_500
+
+export const SIDE_WORK_RULES: Readonly<Record<string, Rule>> = {
+  *'one-job-per-fire'({ facts }) {
+    for (const { times } of only(facts, 'fired')) {
+      const sorted = times.toSorted((a, b) => a - b)
+      const wrong = sorted.find((time, index) => time !== Math.min(...times) + index * 1_000)
+      if (wrong !== undefined) yield `the schedule repeated or skipped a time at ${wrong}`
+    }
+  },
+
+  *'stream-order'({ facts }) {
+    for (const { published, events } of only(facts, 'consumed')) {
+      if (events.length !== published || events.some((event, index) => event !== index + 1)) {
+        yield `the consumer of ${published} events wrote ${events.join()}`
+      }
+    }
+  },
+
+  *'bounded-locks'({ facts }) {
+    for (const { locks } of only(facts, 'imported')) {
+      if (locks > MAX_LOCKS) yield `a transaction held ${locks} locks`
+    }
+  },
+
+  *'bounded-repeats'({ facts }) {
+    for (const { jobs, concurrency } of only(facts, 'unrecorded')) {
+      if (jobs > 5 * concurrency) yield `${jobs} jobs were unrecorded at concurrency ${concurrency}`
+    }
+  },
+}

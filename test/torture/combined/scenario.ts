@@ -1,0 +1,48 @@
+import { spawnSync } from 'node:child_process'
+import { cpSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join, resolve } from 'node:path'
+import type { TortureArgs } from '../options.ts'
+import { coveringArray, parseCombination } from './combinations.ts'
+import { combined } from './combined.ts'
+import { now } from './log.ts'
+
+/** `npm run torture -- combined`. With `--minutes`, it continues with the following seeds. */
+export async function combinedScenario(
+  args: TortureArgs,
+  print: (line: string) => void,
+): Promise<boolean> {
+  if (args.build !== undefined) return runOnBuild(args.build)
+  const [strength, maxShrinks] = [args.number('strength', 3), args.number('shrink', 3)]
+  const end = now() + args.number('minutes', Infinity) * 60_000
+  // Several copies, because a failure may depend on a race.
+  const chosen = args.only.map(parseCombination).flatMap((each) => [each, each, each])
+  let seed = args.number('seed', Date.now() % 1_000_000)
+  do {
+    const combinations = chosen.length > 0 ? chosen : coveringArray(seed, strength)
+    print(`torture: combined, seed ${seed}, ${combinations.length} combinations`)
+    const options = { combinations, strength, durationMs: end - now(), maxShrinks, print }
+    if ((await combined(options)).failures.length > 0) return false
+    seed += 1
+  } while (Number.isFinite(end) && now() < end)
+  return true
+}
+
+/** Runs a copy of these programs beside a copy of that build, which they import as `millrace`. */
+function runOnBuild(build: string): boolean {
+  const folder = mkdtempSync(join(tmpdir(), 'millrace-build-'))
+  try {
+    const copy = (from: string, name: string): void =>
+      cpSync(join(from, name), join(folder, name), { recursive: true })
+    for (const name of ['dist', 'package.json']) copy(build, name)
+    for (const name of ['test', 'scripts', 'bench', 'src']) copy('.', name)
+    symlinkSync(resolve('node_modules'), join(folder, 'node_modules'))
+    const args = process.argv
+      .slice(2)
+      .filter((arg, index, all) => !arg.startsWith('--build') && all[index - 1] !== '--build')
+    const command = ['scripts/run.mjs', join(folder, 'test/torture/main.ts'), ...args]
+    return spawnSync(process.execPath, command, { stdio: 'inherit' }).status === 0
+  } finally {
+    rmSync(folder, { recursive: true, force: true })
+  }
+}

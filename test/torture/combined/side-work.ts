@@ -1,0 +1,107 @@
+import { setTimeout as pause } from 'node:timers/promises'
+import { defineJob, defineStream, open, typed } from 'millrace'
+import { collect } from '../../support/collect.ts'
+import type { Application } from './attempt.ts'
+import type { Combination } from './dimensions.ts'
+import { kindOf, LEASE_MS, RETRIES } from './kinds.ts'
+import type { Trial } from './kinds.ts'
+import type { Operator } from './operator.ts'
+
+/** What the application does beside the jobs of a trial. Each logs what it has observed. */
+export const SIDE_WORK: Record<Combination['beside'], (operator: Operator) => Promise<void>> = {
+  none: () => Promise.resolve(),
+
+  async schedule({ mill, trial, log, until }) {
+    const kind = defineJob('tick', { queue: 'ticks' })
+    const read = () => collect(mill.jobs.list({ schedule: trial.name }))
+    await mill.schedule(trial.name, { kind, every: '1s', catchUp: { all: 1_000 } })
+    await until(async () => log.has('drained') && (await read()).length > 1, 300)
+    await mill.schedules.pause(trial.name)
+    log.emit({ what: 'fired', times: (await read()).map((job) => Number(job.schedule?.boundary)) })
+  },
+
+  async stream({ mill, pool, trial, log, until }) {
+    let published = 0
+    await until(async () => {
+      published += 1
+      await mill.publish(streamOf(trial), published)
+      return log.has('drained')
+    }, 700)
+    async function read(): Promise<readonly number[]> {
+      const text = 'select run from effects where job = $1 order by position'
+      return (await pool.query<{ run: number }>(text, [trial.name])).rows.map(({ run }) => run)
+    }
+    await until(async () => (await read()).includes(published), 300)
+    log.emit({ what: 'consumed', published, events: await read() })
+  },
+
+  async 'many-keys'({ mill, pool, trial, log }) {
+    const kind = kindOf({ ...trial, name: `${trial.name}-import` })
+    const client = await pool.connect()
+    try {
+      await client.query('begin')
+      for (let page = 0; page < 12; page += 1) {
+        const inputs = Array.from({ length: 250 }, (_, at) => ({
+          key: `${page} ${at}`,
+          revisions: [1],
+        }))
+        await mill.in(client).enqueueMany(kind, inputs)
+      }
+      const { rows } = await client.query('select from pg_locks where pid = pg_backend_pid()')
+      log.emit({ what: 'imported', locks: rows.length })
+    } finally {
+      client.release(true)
+    }
+  },
+
+  /** Counts what a kill would repeat while a worker cannot record outcomes. */
+  async backlog({ pool, trial, log, until }) {
+    const [schema, concurrency] = [trial.name.replace('-', '_'), 3]
+    await using mill = await open(pool, { schema, migrate: 'auto', logger: false })
+    const kind = defineJob('backlog', { retry: RETRIES[trial.retry] })
+    await mill.enqueueMany(
+      kind,
+      Array.from({ length: 150 }, () => undefined),
+    )
+    const client = await pool.connect()
+    let started = 0
+    let blocking: Promise<unknown> | undefined
+    try {
+      const worker = mill.worker({ concurrency, ahead: 0 }).handle(kind, async () => {
+        // The lock that REINDEX takes.
+        await (blocking ??= client.query(`begin; lock ${schema}.finished in share mode`))
+        started += 1
+      })
+      await worker.start()
+      await until(() => started > 0)
+      await pause(3_000)
+      log.emit({ what: 'unrecorded', jobs: started, concurrency })
+    } finally {
+      client.release(true)
+    }
+  },
+}
+
+/** The workers' part of `stream`. A consumer that fails is restarted, as an application would. */
+export async function consume(
+  { mill, trial, log }: Application,
+  signal: AbortSignal,
+): Promise<void> {
+  const done = new AbortController()
+  await log.waitFor('enqueued')
+  void log.waitFor('consumed').then(() => done.abort())
+  const options = { as: 'totals', lease: LEASE_MS, signal: AbortSignal.any([signal, done.signal]) }
+  while (!options.signal.aborted) {
+    await mill
+      .consume(streamOf(trial), options, async (events, tx) => {
+        for (const { data } of events) {
+          await tx.query('insert into effects values ($1, $2)', [trial.name, data])
+        }
+      })
+      .catch(() => pause(200))
+  }
+}
+
+function streamOf({ name }: Trial) {
+  return defineStream(name, { data: typed<number>() })
+}

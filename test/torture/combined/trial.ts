@@ -1,0 +1,129 @@
+import { setTimeout as pause } from 'node:timers/promises'
+import type { JobFilter, JournalEntry } from 'millrace'
+import { collect } from '../../support/collect.ts'
+import { EVENTS } from './events.ts'
+import type { Entry, Evidence, ObservedJob } from './history.ts'
+import { child, followUp, hook, SUBJECT } from './kinds.ts'
+import { only } from './log.ts'
+import type { Operator } from './operator.ts'
+import { SIDE_WORK } from './side-work.ts'
+
+/** Enqueues the jobs of a trial around its event, and returns what the API says about them. */
+export async function runTrial(operator: Operator): Promise<Omit<Evidence, 'facts'>> {
+  const { trial, mill, log, signal } = operator
+  const errors: string[] = []
+  await Promise.all([drive(operator), SIDE_WORK[trial.beside](operator)]).catch(
+    (error: unknown) => {
+      errors.push(signal.aborted ? 'the trial stalled' : `a call threw ${String(error)}`)
+    },
+  )
+  const jobs = await observe(operator, { kind: trial.name })
+  const hasChildren = trial.workflow.includes('child')
+  const children = hasChildren ? await observe(operator, childrenOf(operator)) : []
+  if (errors.length === 0) {
+    const options = { by: 'operator', descendants: true }
+    // A build without the option rejects it, and leaves everything.
+    await mill.jobs.remove({ kind: trial.name }, options).catch(() => undefined)
+    const left = hasChildren ? await collect(mill.jobs.list(childrenOf(operator))) : []
+    log.emit({ what: 'erased', left: left.length })
+  }
+  return { trial, jobs, children, errors }
+}
+
+async function drive(operator: Operator): Promise<void> {
+  const { trial, mill, log } = operator
+  const [job] = await Promise.all([operator.call(SUBJECT), operator.call('early')])
+  await driveEvent(operator, job)
+  log.emit({ what: 'event-over' })
+  await operator.untilEnded({ kind: trial.name })
+  log.emit({ what: 'drained' })
+  // The event must have left the key, the limit and the lock usable.
+  await operator.call(SUBJECT)
+  await operator.untilEnded({ kind: trial.name })
+  if (!trial.workflow.includes('child')) return
+  await operator.untilEnded(childrenOf(operator))
+  const { skipped = 0 } = await mill.jobs.retry({ ...childrenOf(operator), state: 'dead' })
+  log.emit({ what: 'children-retried', skipped })
+  await operator.untilEnded(childrenOf(operator))
+  await operator.untilEnded({ kind: hook, input: { kind: trial.name } })
+}
+
+async function driveEvent(operator: Operator, job: string): Promise<void> {
+  const { trial, mill, log } = operator
+  const event = EVENTS[trial.event]
+  await untilFact(operator, job, 'ready')
+  await Promise.all([trial.calls === 'after' || operator.callTwice(SUBJECT), operator.race('late')])
+  if (trial.enqueue === 'transaction') await operator.rollBack(SUBJECT)
+  // Gives jobs that must wait a chance to start.
+  await pause(150)
+  log.emit({ what: 'proceed' })
+  await untilFact(operator, job, 'exposed')
+  const [exposed] = only(log.facts(), 'exposed')
+  if (exposed === undefined) return
+  await operator.call('concurrent')
+  await event.during?.(operator, job)
+  await operator.until(
+    async () => {
+      const record = await mill.jobs.get(job)
+      return record?.state !== 'running' || record.run > exposed.run
+    },
+    event.fault === undefined ? 150 : 500,
+  )
+  if (trial.calls !== 'before') await operator.callTwice(SUBJECT)
+  await event.after?.(operator, job)
+}
+
+/** On a slow machine, the job can end before the fact. The trial is then repeated. */
+function untilFact(operator: Operator, id: string, what: 'ready' | 'exposed'): Promise<void> {
+  let polls = 0
+  return operator.until(() => {
+    polls += 1
+    return operator.log.has(what) || (polls % 25 === 0 && operator.hasEnded(id))
+  }, 40)
+}
+
+function childrenOf({ trial }: Operator) {
+  return { kind: child, input: { trial: trial.name } }
+}
+
+async function observe(
+  { mill, pool, trial }: Operator,
+  filter: JobFilter,
+): Promise<readonly ObservedJob[]> {
+  const { name } = trial
+  const jobs = await collect(mill.jobs.list(filter))
+  const [followUps, hooks, effects] = await Promise.all([
+    trial.followUps === 'none'
+      ? []
+      : collect(mill.jobs.list({ kind: followUp, input: { trial: name } })),
+    trial.hook === 'none' ? [] : collect(mill.jobs.list({ kind: hook, input: { kind: name } })),
+    pool.query<{ job: string; run: number }>('select job, run from effects'),
+  ])
+  return Promise.all(
+    jobs.map(async (job) => ({
+      id: job.id,
+      state: job.state,
+      parent: job.parent,
+      run: job.run,
+      failures: job.failures,
+      result: job.state === 'completed' ? job.result : undefined,
+      successor: 'supersededBy' in job ? String(job.supersededBy) : undefined,
+      journal: (await collect(mill.jobs.journal(job.id))).map(entryOf),
+      followUps: followUps.map(({ input }) => input).filter((input) => input.job === job.id),
+      hooks: hooks.filter(({ input }) => input.id === job.id).length,
+      effects: effects.rows.filter((row) => row.job === job.id).map(({ run }) => run),
+    })),
+  )
+}
+
+function entryOf(entry: JournalEntry): Entry {
+  const run = 'startedAt' in entry ? entry : 'lastRun' in entry ? entry.lastRun : undefined
+  const error = 'error' in entry ? entry.error : null
+  return {
+    outcome: entry.outcome,
+    at: entry.at.getTime(),
+    run: 'run' in entry ? entry.run : undefined,
+    claimedAt: run?.startedAt.getTime(),
+    error: error === null ? undefined : `${error.name}: ${error.message}`,
+  }
+}
