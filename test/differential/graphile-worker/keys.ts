@@ -92,7 +92,7 @@ export const keys: readonly Scenario<GraphileSide>[] = [
     same: ['first', 'second'],
   },
   {
-    title: 'a running job that jobKey has superseded is not retried, whereas Millrace retries it',
+    title: 'a running job that jobKey has superseded is not retried',
     rows: ['`jobKey`'],
     async peer({ utils, runOnce, log, fail, logged }) {
       const { id } = await utils.addJob('job', { name: 'old' }, { jobKey: 'key' })
@@ -114,13 +114,9 @@ export const keys: readonly Scenario<GraphileSide>[] = [
         return fail(name)
       })
       await mill.drain(handlers, { for: '1m' })
-      return logged(3)
+      return logged(2)
     },
-    differs: {
-      stated: 'is still retried, possibly after the new one',
-      peer: ['old', 'new'],
-      millrace: ['old', 'new', 'old'],
-    },
+    same: ['old', 'new'],
   },
   {
     title: 'jobKey replaces the priority, whereas Millrace keeps the better one',
