@@ -100,6 +100,11 @@ export const OUTCOME_RULES: Readonly<Record<string, Rule>> = {
     for (const run of history.runs) {
       if (!hasFailed(run) || has(run, 'aborted', 'limited')) continue
       if (batchOf(history, run).some((each) => has(each, 'failing', 'giving-up'))) continue
+      // The run after a step's last attempt was interrupted receives the failure of that step.
+      const previous = previousRun(history, run)
+      const wasCut = previous !== undefined && (previous.isLost || has(previous, 'aborted'))
+      if (wasCut && run.entry?.error?.startsWith('StepFailedError') && !has(run, 'working'))
+        continue
       // The server may end a session, and a lock may expire.
       if (has(run, 'tx-requested', 'locking') || run.wasHit) {
         if (/Database|Connection|Lock|connection|timeout|ECONN|EPIPE/.test(run.entry?.error ?? ''))
