@@ -57,6 +57,7 @@ const REMOVED = [
   'children_position',
   'finished_pkey',
   'logs_pkey',
+  'follow_ups_pkey',
   'former_children_pkey',
   'former_children_parent',
 ]
@@ -65,7 +66,7 @@ const REMOVED = [
 export const READ_FOR_WORKFLOWS: Readonly<Record<string, readonly string[]>> = {
   reschedule_jobs: ['steps_pkey'],
   merge_into_keys: ['steps_pkey'],
-  read_steps: ['journal_job'],
+  read_steps: ['journal_job', 'follow_ups_pkey'],
   send_signals: ['steps_pkey'],
   lapsed_leases: ['steps_pkey'],
   release_reruns: ['steps_pkey', 'ready_key'],

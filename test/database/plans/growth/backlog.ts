@@ -123,6 +123,7 @@ const OTHERS: readonly string[] = [
    select ${id('F')}, 'call', 'call', 'waiting', ${PAST}, 1, 1, false`,
   `insert into signals (job_id, name, sent_at, is_of_child, is_new) select ${id('K')}, 'approved', ${PAST}, false, false`,
   `insert into signals (job_id, name, sent_at, is_of_child, is_new) select ${id('H')}, 'approved', ${PAST}, false, true`,
+  `insert into former_children (child_id, parent_id, is_caught) select ${id('M')}, ${PARENT}, false`,
   `insert into children (child_id, parent_id, name, position, run, outcome)
    select ${id('K')}, ${PARENT}, 'a call that has ended', i, 1, 'completed'`,
   `insert into children (child_id, parent_id, name, position, run) select ${id('A')}, ${PARENT}, 'call', i, 1`,
