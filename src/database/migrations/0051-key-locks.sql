@@ -116,8 +116,9 @@ $body$;
 
 comment on function millrace.check_key() is 'Rejects a job whose insert could not see another job with its key.';
 
+-- Jobs with the default scope and merge rule take no key lock, so they skip the check.
 create or replace trigger {{jobs_check_key}}
   after insert on millrace.jobs
   for each row
-  when (new.dedup_key is not null)
+  when (new.dedup_key is not null and (new.options::text like '%"isReplacing":true}') is not true)
   execute function millrace.check_key();

@@ -150,8 +150,8 @@ test.each([
   ['alter table millrace.ready alter column run drop not null', 'column "ready.run"'],
   ['alter table millrace.ready alter column sibling drop default', 'column "ready.sibling"'],
   [
-    'alter table millrace.jobs alter column dedup_key type text collate "default"',
-    'column "jobs.dedup_key"',
+    'alter table millrace.leases alter column dedup_key type text collate "default"',
+    'column "leases.dedup_key"',
   ],
   ['drop index millrace.ready_claim', 'index "ready_claim"'],
   [

@@ -213,13 +213,14 @@ test('a run that returns does not wait for an uncommitted job of its key, nor do
   const uncommitted = await t.mill.in(held).enqueue(page, { n: 2, key: 'a' })
   release?.()
   await until(async () => (await countRows(t.sql, t.schema)).ready === 21)
+  await worker.stop()
   await held.query('commit')
   expect(uncommitted.outcome).toBe('inserted')
   const ids = [first, ...rest].map(({ id }) => id)
   const { rows } = await t.sql.query('select job_id from ready where job_id = any ($1)', [ids])
   expect(rows).toHaveLength(21)
-  // Both jobs of the key exist. The oldest takes the next merge.
-  expect(await t.mill.enqueue(page, { n: 3, key: 'a' })).toMatchObject({ id: first.id })
+  // Both jobs of the key exist. The newest takes the next merge.
+  expect(await t.mill.enqueue(page, { n: 3, key: 'a' })).toMatchObject({ id: uncommitted.id })
 })
 
 test('jobs of one key whose leases expire together all come back, beside one that waits', async () => {
