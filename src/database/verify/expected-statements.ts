@@ -31,7 +31,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
     'text, text, text, integer, integer, text, text, integer, text, text, integer, double precision, text → text, text, text, text, text, text, text, boolean',
   claim_limited_jobs:
     'text, text, text, text, text, text, integer, text, double precision, integer, text, text, integer, double precision, text → text, text, text, text, text, text, text, boolean, text',
-  claimed_texts: 'text → text, text, boolean',
+  claimed_texts: 'text → text, text',
   clean_up_finished: 'text, integer, text, text, text → integer, integer, text',
   close_job_decision: 'integer, text, text →',
   complete_alike_runs: 'text[], integer, text, text, double precision → integer, text, text',

@@ -31,10 +31,8 @@ export interface ClaimedRow {
   /** The mean length of those payloads, in characters. */
   readonly meanLength?: number
   readonly options: string | null
-  /** Left by an earlier run; null: the kind's default. */
+  /** Left by an earlier run; null: the kind's default. It may start with `WITH_FOLLOW_UPS`. */
   carry: string | null
-  /** Follow-ups are kept with the carry. */
-  has_follow_ups?: boolean
   /** Its dedup key does not let it start, and its lease is gone (`admission.ts`). */
   isRefused?: boolean
 }
@@ -66,7 +64,7 @@ export interface ClaimResponse {
   readonly is_truncated: boolean
 }
 
-/** A long carry is `OMITTED`, and so is one with follow-ups. */
+/** A long carry is `OMITTED`. */
 export type UnusualJob = readonly [
   id: string,
   kind: string,
@@ -83,6 +81,13 @@ export type Stamp = readonly [id: string, options: string | null]
 
 /** Placeholder for a value that is read later, with `claimed_texts`. It is not valid JSON. */
 export const OMITTED = '*'
+
+/** Precedes a carry that has saved follow-ups. A column for that would need a second lookup in each claim. */
+export const WITH_FOLLOW_UPS = '+'
+
+export function hasKeptFollowUps({ carry }: ClaimedRow): boolean {
+  return carry?.startsWith(WITH_FOLLOW_UPS) === true
+}
 
 export const SAME_IDS = '='
 
@@ -161,14 +166,13 @@ const carryOf = (text: string): string => `
 // The values of 1 000 jobs must fit into the longest string that the server and JavaScript allow. A
 // value that takes up to 2 000 bytes in the table has at most half a megabyte, even if it is
 // compressed.
-const unlessLong = (json: string): string => `
+const unlessLong = (json: string, text = `${json}::text`): string => `
       case
         when pg_column_size(${json}) > 2000 and octet_length(${json}::text) > 100000 then '${OMITTED}'
-        else ${json}::text
+        else ${text}
       end`
 
-const unlessFollowUps = (text: string): string =>
-  `case when c.follow_ups_from is not null then '${OMITTED}' else ${text} end`
+const CARRY_TEXT = `case when c.follow_ups_from is null then '' else '${WITH_FOLLOW_UPS}' end || c.carry::text`
 
 export const bodiesOf = (jobs: string): string => `
 bodies as materialized (
@@ -192,7 +196,7 @@ from (
     string_agg(l.job_id, ',') as ids,
     string_agg((date_part('epoch', greatest(l.due_at, 'epoch')) * 1000000)::int8::text, ',') as due,
     json_agg(json_build_array(
-      l.job_id, l.kind, l.queue, l.priority, l.lease_ms, l.run, l.failures,${carryOf(unlessFollowUps(unlessLong('c.carry')))},
+      l.job_id, l.kind, l.queue, l.priority, l.lease_ms, l.run, l.failures,${carryOf(unlessLong('c.carry', CARRY_TEXT))},
       l.dedup_key
     )) filter (where (
       l.kind = $usual_kind::text
@@ -229,7 +233,7 @@ select
   l.lease_ms::float8 as lease_ms,
   ${milliseconds('l.lease_ends_at')} as lease_ends_at,
   j.payload::text as payload,
-  j.options::text as options,${carryOf(unlessFollowUps('c.carry::text'))} as carry${LEASED}`
+  j.options::text as options,${carryOf(CARRY_TEXT)} as carry${LEASED}`
 
 export const claimJobs: Statement<ClaimParams, ClaimResponse> = statement(
   'claim_jobs',
@@ -242,24 +246,23 @@ export const claimJobsWithinCaps: Statement<ClaimParams, ClaimResponse> = statem
 )
 
 /** The payload and carry that were too long for the claim. */
-export const claimedTexts: Statement<
-  { id: string },
-  { payload: string; carry: string | null; has_follow_ups: boolean }
-> = statement(
-  'claimed_texts',
-  `
-select j.payload::text as payload, c.carry::text as carry, c.follow_ups_from is not null as has_follow_ups
+export const claimedTexts: Statement<{ id: string }, { payload: string; carry: string | null }> =
+  statement(
+    'claimed_texts',
+    `
+select
+  j.payload::text as payload,
+  (select ${CARRY_TEXT} from millrace.carries c where c.job_id = j.id) as carry
 from millrace.jobs j
-left join lateral (select carry, follow_ups_from from millrace.carries c where c.job_id = j.id limit 1) c on true
 where j.id = $id::text`,
-)
+  )
 
 // For `mill.claim`. The caller may choose the length of the lease. If the job is claimed again
 // later, its own lease applies. A claim without jobs returns one row without an id.
 export const claimHandles: Statement<
   ProbeParams & { lease_ms: number | null },
   (
-    | Omit<ClaimedRow, 'crashes' | 'decoded' | 'meanLength' | 'has_follow_ups' | 'isRefused'>
+    | Omit<ClaimedRow, 'crashes' | 'decoded' | 'meanLength' | 'isRefused'>
     | { readonly job_id: null }
   ) & {
     readonly has_groups: boolean

@@ -25,11 +25,14 @@ export interface CallTime {
 // ISO 8601, or milliseconds or seconds since the epoch.
 const TIMESTAMP = /\d{4}-\d\d-\d\dT[\d:.]{8,18}(?:Z|[+-]\d\d:\d\d)|\b\d{10}(?:\d{3})?(?:\.\d+)?\b/g
 const MAX_EPOCH_SECONDS = 1e10
+const MAX_EXPIRY_MS = 400 * 86_400_000
 
 export function hashesOf(job: NewJob, time: CallTime): Pick<CallIdentity, 'exact' | 'timeless'> {
   const { kind, stamp, keyed, hasCustomId, id, payload } = job
-  const text = JSON.stringify([kind, stamp.queue, keyed?.key, hasCustomId && id]) + payload
-  const timeless = text.replace(TIMESTAMP, (match) => (isDuringRun(match, time) ? '\u0000' : match))
+  // A delay with milliseconds is computed or random, so it differs between runs.
+  const delayMs = (stamp.delayMs ?? 0) % 1_000 === 0 ? stamp.delayMs : null
+  const text = JSON.stringify([kind, stamp.queue, keyed?.key, hasCustomId && id, delayMs]) + payload
+  const timeless = text.replace(TIMESTAMP, (match) => relativeTime(match, time) ?? match)
   const exact = hash(text)
   return { exact, timeless: timeless === text ? exact : hash(timeless) }
 }
@@ -38,10 +41,16 @@ export function hash(text: string): string {
   return createHash('sha256').update(text).digest('base64url').slice(0, 22)
 }
 
-function isDuringRun(timestamp: string, { now, elapsedMs }: CallTime): boolean {
+/** A placeholder that is the same in each run. Undefined: the timestamp was not computed from the current time. */
+function relativeTime(timestamp: string, { now, elapsedMs }: CallTime): string | undefined {
   const value = timestamp.includes('T') ? Date.parse(timestamp) : Number(timestamp)
   const at = value < MAX_EPOCH_SECONDS ? value * 1_000 : value
   // A timestamp may be rounded to seconds.
   const toleranceMs = at % 1_000 === 0 ? 1_100 : 100
-  return now.some((end) => at >= end - elapsedMs - toleranceMs && at <= end + toleranceMs)
+  if (now.some((end) => at >= end - elapsedMs - toleranceMs && at <= end + toleranceMs))
+    return '\u0000'
+  // An expiry such as `Date.now() + DAY`. A whole minute is a planned time, and ten digits may be an id.
+  const start = now.findLast((end) => at > end && at < end + MAX_EXPIRY_MS)
+  if (start === undefined || value < MAX_EPOCH_SECONDS || at % 60_000 === 0) return undefined
+  return `\u0000${Math.round((at - start) / 60_000)}`
 }

@@ -61,6 +61,14 @@ export function identify(calls: readonly FollowUp[]): Chunk['calls'] {
   return calls.flatMap((call) => {
     const { job, name, step, position } = call
     if (job === undefined) return []
-    return { kind: job.kind, name, step, position, job, ...hashesOf(job, call) }
+    return {
+      kind: job.kind,
+      name,
+      step,
+      position,
+      key: job.keyed?.key,
+      job,
+      ...hashesOf(job, call),
+    }
   })
 }

@@ -19,8 +19,8 @@ export interface JobCall extends Call {
 export interface Chunk<Job = NewJob> {
   /** A hash of the saved carry. */
   readonly position: string
-  readonly isCheckpoint: boolean
-  readonly calls: readonly (Omit<Call, 'isLast' | 'isCheckpointed'> & { readonly job: Job })[]
+  readonly isProgress: boolean
+  readonly calls: readonly (Omit<Call, 'isLast' | 'isProgress'> & { readonly job: Job })[]
 }
 
 interface StoredJob extends Omit<NewJob, 'keyed' | 'stamp'> {
@@ -53,12 +53,12 @@ export async function takeKeptCalls(
     .map(({ run, calls }): [number, Chunk<StoredJob>] => [run, JSON.parse(calls)])
   const lastChunks = new Map(chunks)
   const runs = new Map<number, JobCall[]>()
-  for (const [run, { calls, isCheckpoint: isCheckpointed }] of chunks) {
+  for (const [run, { calls, isProgress }] of chunks) {
     const ofRun = runs.get(run) ?? []
     runs.set(run, ofRun)
     for (const call of calls) {
       const isLast = call.position === lastChunks.get(run)?.position
-      ofRun.push({ ...call, isLast, isCheckpointed, job: await restoreJob(call.job, findKind) })
+      ofRun.push({ ...call, isLast, isProgress, job: await restoreJob(call.job, findKind) })
     }
   }
   return { runs, written: JSON.parse(rows.find(({ run }) => run === WRITTEN_RUN)?.calls ?? '[]') }

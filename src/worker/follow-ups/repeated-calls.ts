@@ -5,10 +5,13 @@ import type { CallIdentity } from './call-identity.ts'
 export interface Call extends CallIdentity {
   /** A hash of the carry at the time of the call. Undefined: unknown. */
   readonly position?: string | undefined
+  readonly job: { readonly payload: string }
+  /** The dedup key. */
+  readonly key?: string | undefined
   /** The carry did not change between the call and the last save of its run. */
   readonly isLast: boolean
-  /** `run.checkpoint` saved it. */
-  readonly isCheckpointed: boolean
+  /** It was saved by a checkpoint, a wait or `RateLimited`, not by a failure. */
+  readonly isProgress: boolean
 }
 
 export interface Selection<C> {
@@ -20,6 +23,8 @@ export interface Selection<C> {
 /** Calls with the same key are the same follow-up. Undefined: the rule does not apply to this call. */
 type Rule<C> = (call: C) => string | undefined
 
+const MAX_COMPARED_FIELDS = 20
+
 const byName: Rule<CallIdentity> = ({ name }) => name
 
 /** The calls of successive runs, in order, without those that a later run has repeated. */
@@ -27,6 +32,7 @@ export function withoutRepeated<C extends Call>(runs: readonly (readonly C[])[])
   const loopKinds = keysInLoops(runs, ({ kind }) => kind)
   const loopInputs = keysInLoops(runs, ({ timeless }) => timeless)
   const loopExacts = keysInLoops(runs, ({ exact }) => exact)
+  const loopSteps = keysInLoops(runs, afterStep)
   const pool = createPool<C>([
     byName,
     unnamed(({ exact, position }) =>
@@ -35,7 +41,10 @@ export function withoutRepeated<C extends Call>(runs: readonly (readonly C[])[])
     unnamed(({ timeless, position }) =>
       loopInputs.has(timeless) ? position && timeless + position : timeless,
     ),
+    // A replay sees the latest carry at each step.
+    unnamed((call) => (loopSteps.has(afterStep(call)) ? undefined : afterStep(call))),
   ])
+  const kindsAfterAdvance = groupByKind((runs.at(-1) ?? []).filter(({ isLast }) => isLast))
   const previousByKind = new Map<string, readonly C[]>()
   let ambiguousKind: string | undefined
   for (const calls of runs) {
@@ -46,27 +55,92 @@ export function withoutRepeated<C extends Call>(runs: readonly (readonly C[])[])
       previousByKind.set(kind, ofKind)
       if (earlier.length === 0 || later.length === 0) continue
       const isLoop = loopKinds.has(kind)
-      const replaced = isLoop ? repeatedIteration(earlier, later) : repeatedAttempt(earlier, later)
-      for (const call of replaced) pool.calls.delete(call)
-      if (!isLoop || replaced.length > 0 || later.some(({ timeless }) => loopInputs.has(timeless)))
+      if (
+        !isLoop ||
+        sharesUniqueField(earlier, later) ||
+        later.some(({ timeless }) => loopInputs.has(timeless))
+      )
         ambiguousKind = kind
+      if (isLoop && kindsAfterAdvance.has(kind)) continue
+      for (const [call, repeat] of (isLoop ? repeatedIteration : repeatedAttempt)(earlier, later)) {
+        pool.replace(call, repeat)
+        ambiguousKind = kind
+      }
     }
     pool.add(calls)
   }
-  return { calls: [...pool.calls], ambiguousKind }
+  const { repeats } = pool
+  for (const [kind, calls] of runs.flatMap((run) => [...groupByKind(run)]))
+    if (loopKinds.has(kind) && keepEqualItems(calls, repeats)) ambiguousKind = kind
+  return { calls: inOrder(runs, repeats), ambiguousKind }
+}
+
+/** Whether a later call has a field, such as an id, of exactly one earlier call. The rest may be a random value. */
+function sharesUniqueField(earlier: readonly Call[], later: readonly Call[]): boolean {
+  const fields = later[0]?.job.payload.split(/[,{}]/, MAX_COMPARED_FIELDS) ?? []
+  const others = [earlier, later].map((calls) =>
+    calls.map(({ job }) => job.payload.split(/[,{}]/, MAX_COMPARED_FIELDS)),
+  )
+  return fields.some((field, index) =>
+    others.every((calls) => calls.filter((each) => each[index] === field).length === 1),
+  )
+}
+
+function afterStep({ timeless, step = '' }: Call): string {
+  return timeless + step
 }
 
 /** A loop that enqueues before it advances repeats its last iteration, perhaps with other inputs. */
-function repeatedIteration<C extends Call>(earlier: readonly C[], later: readonly C[]): C[] {
+function repeatedIteration<C extends Call>(earlier: readonly C[], later: readonly C[]): [C, C][] {
   const last = earlier.filter(({ isLast }) => isLast)
-  const repeats = later.filter(({ position, isLast }) => !isLast && position === last[0]?.position)
-  return last.slice(0, repeats.length)
+  return pair(
+    last,
+    later.filter(({ position }) => position === last[0]?.position),
+  )
 }
 
 /** A handler counts its attempts in the carry, and then enqueues one job whose input differs each time. */
-function repeatedAttempt<C extends Call>(earlier: readonly C[], later: readonly C[]): C[] {
+function repeatedAttempt<C extends Call>(earlier: readonly C[], later: readonly C[]): [C, C][] {
   if (earlier.length > 1 || later.length > 1) return []
-  return earlier.filter(({ isLast, isCheckpointed }) => isLast && !isCheckpointed)
+  return pair(
+    earlier.filter(({ isLast, isProgress }) => isLast && !isProgress),
+    later,
+  )
+}
+
+function pair<C extends Call>(earlier: readonly C[], later: readonly C[]): [C, C][] {
+  return earlier.flatMap((call, index): [C, C][] => {
+    const repeat = later[index]
+    return repeat !== undefined && repeat.key === call.key ? [[call, repeat]] : []
+  })
+}
+
+/**
+ * A later run repeats only the calls before a loop, and its last iterations. An equal call in between is another item
+ * of the list, so this removes it from `repeats`. Returns whether any call may be such an item.
+ */
+function keepEqualItems<C extends Call>(calls: readonly C[], repeats: Map<C, C>): boolean {
+  const first = calls.findIndex((call) => !repeats.has(call))
+  const last = calls.findLastIndex((call) => !repeats.has(call))
+  let isAmbiguous = false
+  for (const [index, call] of calls.slice(0, last + 1).entries()) {
+    const repeat = repeats.get(call)
+    if (repeat === undefined || repeat.position === call.position) continue
+    isAmbiguous = true
+    if (index > first) repeats.delete(call)
+  }
+  return isAmbiguous
+}
+
+/** A repeat stays before the calls that followed it and were not repeated. Their order matters if they share a key. */
+function inOrder<C>(runs: readonly (readonly C[])[], repeats: ReadonlyMap<C, C>): C[] {
+  const latest = new Map<C, C>()
+  for (const [call, repeat] of [...repeats].toReversed())
+    latest.set(call, latest.get(repeat) ?? repeat)
+  const placed = runs.flatMap((calls) =>
+    calls.slice(0, calls.findLastIndex((call) => !repeats.has(call)) + 1),
+  )
+  return [...new Set(placed.map((call) => latest.get(call) ?? call))]
 }
 
 /** How far the current run of a workflow has come. */
@@ -118,7 +192,11 @@ export function withoutWritten<C extends CallIdentity>(
 }
 
 interface Pool<C> {
-  readonly calls: Set<C>
+  readonly calls: ReadonlySet<C>
+  /** For each removed call, the one that repeats it. */
+  readonly repeats: Map<C, C>
+  /** False: the call was removed before. */
+  replace(call: C, repeat: C): boolean
   add(calls: readonly C[]): void
   /** Removes at most one call for each of `later`. Returns those that repeat none. */
   removeRepeatedBy<L extends C>(later: readonly L[]): readonly L[]
@@ -128,23 +206,33 @@ interface Pool<C> {
 function createPool<C>(rules: readonly Rule<C>[]): Pool<C> {
   const calls = new Set<C>()
   const indexes = rules.map((rule) => ({ rule, byKey: new Map<string | undefined, C[]>() }))
+  const repeats = new Map<C, C>()
 
-  function removeOne(candidates: C[] = []): boolean {
+  function replace(call: C, repeat: C): boolean {
+    if (!calls.delete(call)) return false
+    repeats.set(call, repeat)
+    return true
+  }
+
+  function removeOne(repeat: C, candidates: C[] = []): boolean {
     for (let call = candidates.pop(); call !== undefined; call = candidates.pop())
-      if (calls.delete(call)) return true
+      if (replace(call, repeat)) return true
     return false
   }
 
   return {
     calls,
+    repeats,
+    replace,
     add(added) {
       for (const call of added) calls.add(call)
-      for (const { rule, byKey } of indexes) for (const call of added) push(byKey, rule(call), call)
+      for (const { rule, byKey } of indexes)
+        for (const call of added.toReversed()) push(byKey, rule(call), call)
     },
     removeRepeatedBy(later) {
       let rest = later
       for (const { rule, byKey } of indexes)
-        rest = rest.filter((call) => !removeOne(byKey.get(rule(call))))
+        rest = rest.filter((call) => !removeOne(call, byKey.get(rule(call))))
       return rest
     },
   }

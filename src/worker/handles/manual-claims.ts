@@ -9,6 +9,7 @@ import { decodePolicy } from '../../jobs/define/policy.ts'
 import type { QueueSettings } from '../../queues/queue-settings.ts'
 import { checkClaim } from './claim-options.ts'
 import type { CheckedClaim, ClaimOptions } from './claim-options.ts'
+import { hasKeptFollowUps } from '../claim/claim-statements.ts'
 import type { ClaimedRow } from '../claim/claim-statements.ts'
 import { isInstance } from '../is-instance.ts'
 import { inputOf } from '../run/run-values.ts'
@@ -200,7 +201,7 @@ export function createManualClaims(options: ManualClaimsOptions): ManualClaims {
     { isStrict, leaseMs, kinds }: CheckedClaim,
   ): Promise<boolean> {
     const { job_id: id, run } = row
-    const hasFollowUps = row.has_follow_ups === true && decided.outcome === 'completed'
+    const hasFollowUps = hasKeptFollowUps(row) && decided.outcome === 'completed'
     const update = hasFollowUps ? withKeptFollowUps(id, decided, kinds) : decided
     const now = clock.now()
     // Even if the lease has ended, a failed statement is retried for a while.

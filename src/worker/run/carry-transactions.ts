@@ -15,8 +15,6 @@ interface Frame {
   readonly owner: CarryTransactions
   readonly calls: FollowUp[]
   before: Savepoint | undefined
-  isUsedInside: boolean
-  isUsedOutside: boolean
   /** After a timeout the function may still run. It then gets a carry of its own. */
   detached?: { carry: unknown }
   hasReturned: boolean
@@ -34,7 +32,10 @@ const frames = new AsyncLocalStorage<Frame>()
 export class CarryTransactions {
   readonly #state: TransactionalState
   // A workflow can have several, in the order of their snapshots.
-  readonly #open: Frame[] = []
+  readonly #open = new Set<Frame>()
+  // Those that had changed nothing when other code used the carry. A rollback must keep what that code changes.
+  #bystanders: readonly Frame[] = []
+  #isWatching = false
 
   constructor(state: TransactionalState) {
     this.#state = state
@@ -42,11 +43,13 @@ export class CarryTransactions {
 
   /** The carry without uncommitted changes. Undefined: there are none. */
   get committedCarry(): string | undefined {
-    return this.#open.find(ownsChanges)?.before?.text
+    this.#advanceSavepoints()
+    const [oldest] = this.#open
+    return oldest?.before?.text
   }
 
   get uncommittedCalls(): readonly FollowUp[] {
-    return this.#open.flatMap(({ calls }) => calls)
+    return [...this.#open].flatMap(({ calls }) => calls)
   }
 
   /** Where the calling code adds follow-ups. Undefined: it is not in a transaction. */
@@ -58,15 +61,25 @@ export class CarryTransactions {
   access(): { carry: unknown } {
     const current = this.#current()
     if (current?.detached !== undefined) return current.detached
-    if (current !== undefined && !ownsChanges(current)) {
-      current.before = createSavepoint(this.#state)
-      this.#open.push(...this.#open.splice(this.#open.indexOf(current), 1))
-    }
-    for (const frame of this.#open) {
-      if (frame === current) frame.isUsedInside = true
-      else frame.isUsedOutside = true
+    if (current !== undefined && this.#bystanders.includes(current)) this.#advanceSavepoints()
+    const others = [...this.#open].filter((frame) => frame !== current)
+    if (others.length > 0 && !this.#isWatching) {
+      const text = this.#state.snapshot()
+      this.#bystanders = others.filter(({ before }) => before?.text === text)
+      this.#isWatching = true
+      queueMicrotask(() => this.#advanceSavepoints())
     }
     return this.#state
+  }
+
+  #advanceSavepoints(): void {
+    const savepoint = this.#bystanders.length > 0 ? createSavepoint(this.#state) : undefined
+    for (const frame of this.#bystanders) {
+      frame.before = savepoint ?? frame.before
+      if (this.#open.delete(frame)) this.#open.add(frame)
+    }
+    this.#bystanders = []
+    this.#isWatching = false
   }
 
   /** Calls `transact` with the arguments of `run.transaction`: `fn`, or a database and `fn`. */
@@ -88,7 +101,7 @@ export class CarryTransactions {
     }
     try {
       const value = await transact(args.with(index, call))
-      if (last !== undefined) this.#commit(last)
+      if (last !== undefined) this.#open.delete(last)
       return value
     } catch (error) {
       if (last !== undefined) this.#rollBack(last)
@@ -106,35 +119,25 @@ export class CarryTransactions {
       owner: this,
       calls: [],
       before: createSavepoint(this.#state),
-      isUsedInside: false,
-      isUsedOutside: false,
       hasReturned: false,
     }
-    this.#open.push(frame)
+    this.#open.add(frame)
     return frame
   }
 
-  #commit(frame: Frame): void {
-    this.#open.splice(this.#open.indexOf(frame), 1)
-  }
-
   #rollBack(frame: Frame): void {
+    this.#advanceSavepoints()
     const state = this.#state
     const { before } = frame
-    const index = this.#open.indexOf(frame)
-    this.#open.splice(index, 1)
+    const open = [...this.#open]
+    this.#open.delete(frame)
     state.followUps?.releaseNames(frame.calls)
     const after = state.snapshot()
     frame.detached = { carry: after === undefined ? undefined : decodeJson(after) }
-    if (before === undefined || before.text === after || !ownsChanges(frame)) return
+    if (before === undefined || before.text === after) return
     before.restore()
-    for (const later of this.#open.slice(index)) later.before = before
+    for (const later of open.slice(open.indexOf(frame))) later.before = before
   }
-}
-
-/** The function may change the carry through a variable. So changes are its own, unless only other code used `run.carry`. */
-function ownsChanges({ isUsedInside, isUsedOutside }: Frame): boolean {
-  return isUsedInside || !isUsedOutside
 }
 
 /** It restores each object in place, because the handler may have the carry or a part of it in a variable. */

@@ -30,7 +30,6 @@ export function createLargeValueReader(executor: Executor, warn: Warnings['of'])
       )
       row.payload = values?.payload ?? null
       row.carry = values?.carry ?? null
-      row.has_follow_ups = values?.has_follow_ups === true
       return true
     } catch (error) {
       if (error instanceof DatabaseError && !isTransient(error)) throw error

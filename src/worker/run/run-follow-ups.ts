@@ -4,6 +4,7 @@ import type { Runner } from '../../database/connections/executor.ts'
 import { LeaseLostError } from '../../errors.ts'
 import type { JobKind } from '../../jobs/define/kind.ts'
 import type { NewJob } from '../../jobs/enqueue/new-job.ts'
+import { hasKeptFollowUps } from '../claim/claim-statements.ts'
 import { enqueueError } from '../final-errors.ts'
 import { hash } from '../follow-ups/call-identity.ts'
 import { keepFollowUps, markFollowUps } from '../follow-ups/follow-up-statements.ts'
@@ -72,7 +73,7 @@ export async function checkpoint(internals: RunInternals, state: RunState): Prom
   let kept: KeepParams | undefined
   if (followUps !== undefined) {
     await Promise.all(calls.map(({ validated }) => validated))
-    kept = keepParams(internals, followUps, { carry, calls, isCheckpoint: true })
+    kept = keepParams(internals, followUps, { carry, calls, isProgress: true })
     followUps.hasSaved = true
   }
   if (!(await services.saveCarry({ id, run }, carry, kept))) throw new LeaseLostError(id, run)
@@ -99,7 +100,11 @@ export function withCarry(
   if (followUps === undefined) return { ...update, carry }
   // The next run has to repeat a call that cannot be kept, so it gets the previous carry.
   if (calls.some(({ job }) => job === undefined)) return update
-  const kept = keepParams(internals, followUps, { carry, calls, isCheckpoint: false })
+  const kept = keepParams(internals, followUps, {
+    carry,
+    calls,
+    isProgress: update.outcome === 'paused',
+  })
   return {
     ...update,
     carry,
@@ -110,15 +115,15 @@ export function withCarry(
 interface Save {
   readonly carry: string
   readonly calls: readonly FollowUp[]
-  readonly isCheckpoint: boolean
+  readonly isProgress: boolean
 }
 
 function keepParams(
   { id, run }: RunInternals,
   { savedCount }: FollowUps,
-  { carry, calls, isCheckpoint }: Save,
+  { carry, calls, isProgress }: Save,
 ): KeepParams {
-  const chunk = { position: hash(carry), isCheckpoint, calls: identify(calls) }
+  const chunk = { position: hash(carry), isProgress, calls: identify(calls) }
   return { id, run, carry, first_call: savedCount, calls: encodeChunk(chunk) }
 }
 
@@ -143,8 +148,12 @@ export function withFollowUps(
   const followUps = calls.flatMap(({ job }) => job ?? [])
   const log = state.workflow?.recorder.log
   const isPause = update.outcome === 'paused' && update.restart === undefined
-  const hasKept = row.has_follow_ups === true || state.followUps?.hasSaved === true
-  const hasReplays = log !== undefined && calls.length > 0 && (isPause || log.hasFollowUps)
+  const hasKept = hasKeptFollowUps(row) || state.followUps?.hasSaved === true
+  // A workflow that has paused before may end this run before its first step.
+  const mayBeWorkflow =
+    run > row.failures + 1 && (!isPause || calls.some(({ name }) => name !== undefined))
+  const hasReplays =
+    calls.length > 0 && (log === undefined ? mayBeWorkflow : isPause || log.hasFollowUps)
   if (!hasKept && !hasReplays) return { type: 'update', update, followUps }
 
   const kinds = new Map(calls.map(({ kind }) => [kind.name, kind]))
@@ -152,7 +161,7 @@ export function withFollowUps(
   const own = identify(calls).map((call) => ({
     ...call,
     isLast: call.position === end,
-    isCheckpointed: false,
+    isProgress: false,
   }))
 
   async function resolveFollowUps(runner: Runner): Promise<readonly NewJob[]> {
@@ -170,7 +179,7 @@ export function withFollowUps(
     if (kind !== undefined) {
       services.onAmbiguousFollowUp(
         row.kind,
-        `several runs of job ${id} enqueued a job of kind "${kind}". Pass a name that identifies each follow-up: run.enqueue(kind, input, { name }).`,
+        `several runs of job ${id} enqueued a job of kind "${kind}", so one may be missing or doubled. Pass a name that identifies each follow-up: run.enqueue(kind, input, { name }).`,
       )
     }
     return unwritten.calls.map(({ job }) => job)

@@ -70,7 +70,7 @@ export function createRunServices(options: ServicesOptions): RunServices {
     findKind: options.findKind,
     onAmbiguousFollowUp: forEachKind((kind) =>
       warn(
-        `cannot tell whether a run.enqueue() of kind "${kind}" repeats an earlier call`,
+        `cannot tell whether a run.enqueue() in the handler of "${kind}" repeats an earlier call`,
         ADVICE_INTERVAL_MS,
       ),
     ),

@@ -1,6 +1,7 @@
 import { decodeJson, encodeJson } from '../../core/json.ts'
 import { initialCarry } from '../../jobs/define/definition.ts'
 import type { Definition } from '../../jobs/define/definition.ts'
+import { WITH_FOLLOW_UPS } from '../claim/claim-statements.ts'
 import { asFinal } from '../final-errors.ts'
 import type { DueTime } from '../settle/outcome.ts'
 import type { Abandonment } from '../steps/workflow-host.ts'
@@ -84,8 +85,9 @@ export class RunState {
 export function createRunState(
   definition: Definition,
   input: unknown,
-  stored: string | null,
+  claimed: string | null,
 ): RunState {
+  const stored = claimed?.startsWith(WITH_FOLLOW_UPS) === true ? claimed.slice(1) : claimed
   const carry = stored === null ? initialCarry(definition, input) : decodeJson(stored)
   return new RunState(carry, definition.carry === null ? null : (stored ?? encodeJson(carry)))
 }

@@ -29,6 +29,7 @@ export interface KeyedSettlementOptions {
   readonly signal: AbortSignal
   /** The application waits for the result, so retries end with the lease, also without a connection. */
   readonly isAwaited?: boolean
+  readonly onLocked?: (error: unknown) => void
   /** Runs first in the transaction. False: the run is not settled. */
   readonly precondition?: ((runner: Runner) => Promise<boolean>) | undefined
   /** Called with the settled run after the commit. Not called if the response was lost. */
@@ -85,6 +86,9 @@ export function settleKeyed(
       clock: executor.clock,
       until: options.isAwaited === true ? leaseEndsAt : whileHeld(leaseEndsAt),
       isTransient: createTransientCheck(),
+      onFailure: (error) => {
+        if (error.sqlstate === '55P03') options.onLocked?.(error)
+      },
       signal,
     },
     (isUncertain) =>

@@ -59,7 +59,13 @@ interface RejectedOutcome extends Pick<EndedRun, 'update' | 'followUps'> {
 export function createSettler(options: SettlerOptions): Settler {
   const { worker, settler, warn, signal } = options
   const { clock } = options.executor
-  const keyed = { ...options, lanes: createLanePool(options.executor, 'settle keyed') }
+  const keyed = {
+    ...options,
+    lanes: createLanePool(options.executor, 'settle keyed'),
+    onLocked: warn(
+      'the outcome of a run waits for a lock, such as an uncommitted enqueue with the key of its follow-up; if many wait, the worker stops claiming',
+    ),
+  }
   const warnNotSettled = warn('a run could not be settled; its job comes back when the lease ends')
   const warnNotSettledYet = warn(
     `the tables of Millrace reject the outcome of a run; the worker retries until they are repaired. Run: ${millraceCommand(options.executor.origin, 'doctor')}`,

@@ -232,7 +232,7 @@ export const COLUMNS: Readonly<Record<string, Readonly<Record<string, string>>>>
     columnsOf(claiming.claimJobs, CLAIM_RESULT),
     columnsOf(claiming.claimJobsWithinCaps, CLAIM_RESULT),
     columnsOf(claiming.claimHandles, CLAIMED),
-    columnsOf(claiming.claimedTexts, { payload: 'text', carry: 'text', has_follow_ups: 'bool' }),
+    columnsOf(claiming.claimedTexts, { payload: 'text', carry: 'text' }),
     columnsOf(looking.waitingLevels, { queue: 'text', level: 'int4', lane: 'int4' }),
     columnsOf(refusing.refusalsBefore, { job_id: 'text', refusals: 'int4' }),
     columnsOf(refusing.refusedInputs, { kind: 'text', payload: 'text' }),

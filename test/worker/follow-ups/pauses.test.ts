@@ -65,3 +65,13 @@ test('a workflow that restarts writes its follow-up again', async () => {
   })
   expect(mails).toEqual(['same', 'same'])
 })
+
+test('a run that returns before its first step does not write the follow-up again', async () => {
+  const { mails } = await complete(async (run) => {
+    await run.enqueue(mail, 'same')
+    if (run.number === 2) return null
+    await run.step('step', () => 1)
+    return pauseTwice(run)
+  })
+  expect(mails).toEqual(['same'])
+})

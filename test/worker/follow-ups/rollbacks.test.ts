@@ -89,3 +89,21 @@ test('a synchronous function that returns nothing commits', async () => {
   const { mails } = await complete((run) => run.transaction(() => void run.enqueue(mail, 'sent')))
   expect(mails).toEqual(['sent'])
 })
+
+test('a rollback undoes changes through a variable, although other code has read the carry', async () => {
+  const [begun, read] = [gate(), gate()]
+  const { mails } = await complete(async (run) => {
+    const { carry } = run
+    const failing = run.transaction(async () => {
+      begun.open()
+      await read.enter('')
+      carry.next += 1
+      throw new Error('no')
+    })
+    await begun.enter('')
+    run.progress(run.carry.next)
+    read.open()
+    await failing.catch(() => run.enqueue(mail, run.carry.next))
+  })
+  expect(mails).toEqual([0])
+})

@@ -103,6 +103,87 @@ test.each(['returns', 'commits'])('a last run that only %s writes the saved call
   expect(mails).toEqual(['saved'])
 })
 
+test('an item that occurs twice in a list gets two jobs', async () => {
+  const list = ['ann', 'bob', 'cy', 'bob', 'di']
+  const result = await complete(async (run) => {
+    for (; run.carry.next < list.length; run.carry.next += 1) {
+      if (run.carry.next === 3) failUntil(run, 2)
+      await run.enqueue(mail, list[run.carry.next])
+    }
+  })
+  expect(result).toEqual({ mails: list, isWarned: true })
+})
+
+test('a loop may enqueue before and after it advances', async () => {
+  const { mails } = await complete(async (run) => {
+    for (let row = run.carry.next; row < 2; row += 1) {
+      await run.enqueue(mail, `start ${row}`)
+      run.carry.next += 1
+      await run.enqueue(mail, `end ${row}`)
+      failUntil(run, 2)
+    }
+  })
+  expect(mails).toEqual(['start 0', 'end 0', 'start 1', 'end 1'])
+})
+
+test('a repeated call does not replace the input of a call that followed it', async () => {
+  const { mails } = await complete(async (run) => {
+    await run.enqueue(mail, 'started', { dedup: 'status' })
+    if (run.carry.next === 0) await run.enqueue(mail, 'paid', { dedup: 'status' })
+    run.carry.next += 1
+    failUntil(run, 3)
+  })
+  expect(mails).toEqual(['paid'])
+})
+
+test('identical calls between steps that change the carry are not doubled', async () => {
+  const { mails } = await complete(async (run) => {
+    for (const name of 'abc') {
+      await run.enqueue(mail, 'tick')
+      await run.step(name, () => (run.carry.next += 1))
+    }
+    failUntil(run, 2)
+  })
+  expect(mails).toHaveLength(3)
+})
+
+test('calls with different keys or delays are different follow-ups', async () => {
+  const keyed = await complete(async (run) => {
+    await run.enqueue(mail, 'same', { dedup: String((run.carry.next += 1)) })
+    failUntil(run, 2)
+  })
+  const delayed = await complete(async (run) => {
+    await run.enqueue(mail, 'same', { delay: run.carry.next === 0 ? '1d' : '7d' })
+    run.carry.next += 1
+    failUntil(run, 2)
+  })
+  expect([keyed.mails.length, delayed.mails.length]).toEqual([2, 2])
+})
+
+test.each(['a wait', 'a rate limit'])('one item per run loses none after %s', async (name) => {
+  const { mails } = await complete(async (run, bench) => {
+    while (run.carry.next < 3) {
+      await run.enqueue(mail, (run.carry.next += 1))
+      await INTERRUPTIONS[name]?.(run, bench)
+    }
+  })
+  expect(mails).toEqual([1, 2, 3])
+})
+
+test.each([
+  ['an expiry', (now: number) => now + 86_400_001, [3, false]],
+  ['a random value', () => randomUUID(), [5, true]],
+])('a page is repeated with a counter, and %s in each input', async (_title, extra, expected) => {
+  const { mails, isWarned } = await complete(async (run, { clock }) => {
+    for (const id of [1, 2, 3]) {
+      if (id === 3) failUntil(run, 2)
+      await run.enqueue(mail, { id, extra: extra(clock.now()) })
+      run.carry.next += 1
+    }
+  })
+  expect([mails.length, isWarned]).toEqual(expected)
+})
+
 test('saved calls keep their keys and merge functions', async () => {
   const sum = defineJob('sum', {
     input: typed<number>(),
