@@ -129,6 +129,8 @@ export const PINNED: readonly string[] = [
   'event=kill,transaction=library',
   'event=slow,transaction=worker,timeout=set,connections=4',
   'event=ended-session,transaction=worker,connections=4',
+  'event=error,handler=outbox,enqueue=transaction',
+  'event=kill,handler=outbox',
   'event=always-error,handler=batch',
   'event=always-kill,handler=batch,retry=crashes',
   'event=kill,handler=batch,retry=at-most-once',

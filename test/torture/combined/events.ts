@@ -3,9 +3,9 @@ import { GiveUp, RateLimited } from 'millrace'
 import { collect } from '../../support/collect.ts'
 import type { Attempt, Query } from './attempt.ts'
 import type { Combination } from './dimensions.ts'
-import { has, wasAborted } from './history.ts'
+import { has, isBefore, wasAborted } from './history.ts'
 import type { History, ObservedRun } from './history.ts'
-import { BACKOFF_MS, emptyTransaction, LAST_ITEM, LEASE_MS } from './kinds.ts'
+import { BACKOFF_MS, emptyTransaction, LAST_ITEM, LEASE_MS, SUBJECT } from './kinds.ts'
 import { now, only } from './log.ts'
 import type { Operator } from './operator.ts'
 
@@ -164,14 +164,23 @@ function rateLimited(create: () => RateLimited): TrialEvent {
   }
 }
 
-/** The operator sees the hold, and ends it. */
+/** The operator sees that the hold keeps a new job waiting, and ends it. */
 function longHold(create: () => RateLimited): TrialEvent {
   return {
     ...rateLimited(create),
-    happened: (run, history) => has(run, 'limited') && has(history, 'held'),
-    async after({ mill, trial, log }, job) {
+    happened(run, history) {
+      const [resumed] = only(history.facts, 'event-over')
+      const ignored = history.runs.some(
+        ({ key, start }) => key === 'held' && isBefore(start, resumed),
+      )
+      return has(run, 'limited') && has(history, 'held') && !ignored
+    },
+    async after({ mill, trial, log, call }, job) {
       const group = (await mill.jobs.get(job))?.group
-      await pause(BACKOFF_MS)
+      // Workers learn of a queue's first limit within a second.
+      await pause(1_200)
+      if (group !== SUBJECT) await call('held')
+      await pause(500)
       const holders =
         group === undefined
           ? (await mill.queues.list())
@@ -179,6 +188,7 @@ function longHold(create: () => RateLimited): TrialEvent {
               .map(({ limits }) => limits)
           : await collect(mill.queues.groups(trial.name))
       if (holders.some((holder) => holder?.heldUntil)) log.emit({ what: 'held' })
+      log.emit({ what: 'event-over' })
       await mill.queues.resume(trial.name, group === undefined ? {} : { group })
       await mill.jobs.reschedule(job, { delay: 0 })
     },

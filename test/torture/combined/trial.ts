@@ -33,6 +33,8 @@ export async function runTrial(operator: Operator): Promise<Omit<Evidence, 'fact
 async function drive(operator: Operator): Promise<void> {
   const { trial, mill, log } = operator
   const [job] = await Promise.all([operator.call(SUBJECT), operator.call('early')])
+  // This call can find a job that is claimed, but has not started.
+  if (trial.dedup !== 'none') await pause(60).then(() => operator.call('early'))
   await driveEvent(operator, job)
   log.emit({ what: 'event-over' })
   await operator.untilEnded({ kind: trial.name })

@@ -1,5 +1,5 @@
 import { finalRun, has, isBefore, isRetried, pairsOf, previousRun, runsOf } from '../history.ts'
-import type { History, ObservedRun, Rule } from '../history.ts'
+import type { Rule } from '../history.ts'
 import { only } from '../log.ts'
 
 const REPLACING = new Set(['replace', 'debounce', 'live', 'rerun'])
@@ -15,8 +15,7 @@ export const KEY_RULES: Readonly<Record<string, Rule>> = {
       const previous = previousRun(history, older)
       if (trial.workflow !== 'none' && previous !== undefined) continue
       if (trial.event === 'retry' && isRetried(history, older)) continue
-      if (wasClaimedAfterCall(history, older, newer))
-        yield `${older.name} started after ${newer.name}`
+      if (!older.isLost) yield `${older.name} started after ${newer.name}`
     }
   },
 
@@ -100,19 +99,3 @@ export const KEY_RULES: Readonly<Record<string, Rule>> = {
     }
   },
 }
-
-/**
- * A run begins with its claim, and a slow process may call the handler much later. The claim came
- * after the newer call if the job's previous run was still in progress then, or by the journal.
- */
-function wasClaimedAfterCall(history: History, older: ObservedRun, newer: ObservedRun): boolean {
-  const call = only(history.facts, 'enqueued').find(({ job }) => job === newer.job)
-  const previous = previousRun(history, older)
-  const [abort] = only(previous?.facts ?? [], 'aborted')
-  const isHeld = previous !== undefined && !previous.isLost
-  if (isHeld && isBefore(call, abort ?? previous.last)) return true
-  return (older.entry?.claimedAt ?? 0) > (newer.entry?.claimedAt ?? Infinity) + CLOCK_ERROR_MS
-}
-
-/** Each client estimates the server's clock. */
-const CLOCK_ERROR_MS = 250
