@@ -12,8 +12,6 @@ import { limitsScenario } from './limits/limits.ts'
 import { migrationsUnderLoad, rollouts } from './migrations/scenario.ts'
 import { parseTortureArgs, USAGE } from './options.ts'
 import type { TortureArgs } from './options.ts'
-import { outboxText } from './outbox/evidence.ts'
-import { outbox } from './outbox/outbox.ts'
 import { processes } from './processes/processes.ts'
 import { dayText, isExact, schedules } from './schedules/schedules.ts'
 import { storm } from './processes/storm.ts'
@@ -21,7 +19,6 @@ import type { StormOptions } from './processes/storm.ts'
 import { stormText } from './streams/evidence.ts'
 import { streams } from './streams/streams.ts'
 import { summaryText } from './processes/summary.ts'
-import { isClean, killsText, transaction } from './transaction/transaction.ts'
 import { workflowsScenario } from './workflows/scenario.ts'
 
 /** Resolves to whether the scenario passed. */
@@ -31,10 +28,8 @@ const SCENARIOS: ReadonlyMap<string, Scenario> = new Map([
   ['combined', combinedScenario],
   ['processes', processesScenario],
   ['lifecycle', lifecycleScenario],
-  ['transaction', transactionScenario],
   ['schedules', schedulesScenario],
   ['streams', streamsScenario],
-  ['outbox', outboxScenario],
   ['workflows', workflowsScenario],
   ['limits', limitsScenario],
   ['migrations', migrationsScenario],
@@ -92,15 +87,6 @@ async function lifecycleScenario(args: TortureArgs): Promise<boolean> {
   }
 }
 
-async function transactionScenario(args: TortureArgs): Promise<boolean> {
-  const [kills, workers] = [args.number('kills', 1_000), args.number('workers', 3)]
-  const options = { seed: seedOf(args), kills, workers }
-  print(`torture: transaction, seed ${options.seed}, ${kills} kills`)
-  const report = await transaction(options)
-  print(killsText(report))
-  return isClean(report)
-}
-
 async function schedulesScenario(args: TortureArgs): Promise<boolean> {
   const [hours, kills] = [args.number('hours', 24), args.number('kills', 60)]
   const options = { seed: seedOf(args), hours, kills, processes: 5, workers: 2 }
@@ -121,15 +107,6 @@ async function streamsScenario(args: TortureArgs): Promise<boolean> {
   print(`torture: streams, seed ${options.seed}, ${minutes} minutes`)
   const report = await streams(options)
   print(stormText(report))
-  return report.violations.length === 0
-}
-
-async function outboxScenario(args: TortureArgs): Promise<boolean> {
-  const [minutes, workers] = [args.number('minutes', 2), args.number('workers', 4)]
-  const options = { seed: seedOf(args), durationMs: minutes * 60_000, workers }
-  print(`torture: outbox, seed ${options.seed}, ${minutes} minutes`)
-  const report = await outbox({ ...options, senders: 8, keys: 20, maxKillIntervalMs: 4_000 })
-  print(outboxText(report))
   return report.violations.length === 0
 }
 

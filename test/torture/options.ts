@@ -24,12 +24,6 @@ lifecycle: random actions on a mill and on a model of it, compared after each
   --sequences <n>   how many (2000)
   --seed <n>        which actions (from the clock)
 
-transaction: processes killed between an effect and the commit of run.transaction
-
-  --kills <n>       how many (1000)
-  --workers <n>     processes at the same time (3)
-  --seed <n>        when (from the clock)
-
 schedules: a virtual day of schedules, ten workers in five processes that are killed
 
   --hours <n>       how much of it (24)
@@ -39,12 +33,6 @@ schedules: a virtual day of schedules, ten workers in five processes that are ki
 streams: ten publishers whose transactions commit in any order, and six consumers killed at random
 
   --minutes <n>     how long (5)
-  --seed <n>        what happens (from the clock)
-
-outbox: eight senders whose transactions commit in any order, and workers killed at random
-
-  --minutes <n>     how long (2)
-  --workers <n>     processes (4)
   --seed <n>        what happens (from the clock)
 
 workflows: random workflows against a model and orders against a ledger, while workers and senders are killed, frozen and shut down

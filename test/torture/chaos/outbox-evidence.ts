@@ -86,9 +86,3 @@ export async function evidenceOf(url: string): Promise<OutboxEvidence> {
     violations,
   }
 }
-
-export function outboxText(evidence: OutboxEvidence & { readonly kills: number }): string {
-  const { committed, delivered, dead, redelivered, ordered, kills, violations } = evidence
-  const head = `${committed} messages were committed and ${delivered + dead} ended (${dead} dead), ${redelivered} deliveries were restarted, ${kills} workers were killed; ${ordered} pairs had an order`
-  return [head, ...violations.map((each) => `VIOLATION ${each}`)].join('\n')
-}
