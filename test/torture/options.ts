@@ -9,6 +9,7 @@ combined (default): generated kinds and events, checked against docs/guide/guara
   --minutes <n>     how long, continuing with the next seeds (until one seed is covered)
   --only <features> one combination, such as event=kill,dedup=live; can be repeated
   --shrink <n>      for how many rules a failure is shrunk (3)
+  --bail            starts no further trials after a violation
   --build <folder>  tests another built checkout (this one)
 
 processes: workers and producers in separate processes, with faults of every kind
@@ -57,7 +58,7 @@ migrations: from each earlier version of the tables, while workers of that versi
   --lease <ms>      how long a lease lasts (3000)
   --seed <n>        which jobs are enqueued (from the clock)
 
-rollout: from the last release to this version and back, under load
+rollout: from 0.1.0 and from 0.2.0 to this version and back, under load
 
   --jobs <n>        finished by each version in each phase (300)
   --seed <n>        which jobs and workflows (from the clock)
@@ -116,6 +117,7 @@ Exits 1 when something was lost, doubled or run twice at once, or a gate failed.
 const OPTIONS = {
   help: { type: 'boolean', default: false },
   control: { type: 'boolean', default: false },
+  bail: { type: 'boolean', default: false },
   hang: { type: 'boolean', default: false },
   only: { type: 'string', multiple: true },
   build: { type: 'string' },
@@ -143,7 +145,7 @@ const OPTIONS = {
 /** An option with a non-negative number. Its default depends on the scenario. */
 export type NumberOption = Exclude<
   keyof typeof OPTIONS,
-  'help' | 'control' | 'hang' | 'only' | 'build'
+  'help' | 'control' | 'hang' | 'bail' | 'only' | 'build'
 >
 
 export interface TortureArgs {
@@ -152,6 +154,7 @@ export interface TortureArgs {
   readonly isHelp: boolean
   readonly hasControl: boolean
   readonly isHung: boolean
+  readonly bails: boolean
   readonly only: readonly string[]
   readonly build: string | undefined
   number<Fallback>(option: NumberOption, fallback: Fallback): number | Fallback
@@ -169,6 +172,7 @@ export function parseTortureArgs(argv: readonly string[]): TortureArgs {
     isHelp: values.help,
     hasControl: values.control,
     isHung: values.hang,
+    bails: values.bail,
     only: values.only ?? [],
     build: values.build,
     number(option, fallback) {

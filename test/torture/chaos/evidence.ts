@@ -59,13 +59,10 @@ export async function chaosEvidence(
       ...(await invariantViolations(url, facts)),
       ...lateRecoveries([...faults, ...startups], facts),
       ...stream.violations,
-      ...outbox.violations.filter((each) => !each.startsWith(OTHER_JOBS)),
+      ...outbox.violations,
     ],
   }
 }
-
-// This check is for the outbox scenario, where all jobs are messages.
-const OTHER_JOBS = 'in an unexpected state'
 
 function factOf({ how, target, from, to }: InjectedFault): Fact {
   // A kill has no end.

@@ -3,12 +3,6 @@ import { runSql } from '../../support/sql.ts'
 /** What a storm over an outbox left behind. */
 export interface OutboxEvidence {
   readonly committed: number
-  readonly delivered: number
-  readonly dead: number
-  /** Deliveries that were restarted: after a failure, or because their process was killed. */
-  readonly redelivered: number
-  /** Pairs of messages of a key of which one was committed before the other's commit began. */
-  readonly ordered: number
   readonly violations: readonly string[]
 }
 
@@ -54,10 +48,6 @@ const VIOLATIONS: readonly (readonly [what: string, query: string])[] = [
   ['left in the line', 'select job_id, key from millrace.outbox_line where not is_over'],
   ['left with a turn', 'select key, job_id from millrace.outbox_heads'],
   ['left in the inbox', 'select job_id from millrace.outbox_inbox'],
-  [
-    'in an unexpected state',
-    `select id, state from millrace.all_jobs where state not in ('completed', 'dead')`,
-  ],
 ]
 
 export async function evidenceOf(url: string): Promise<OutboxEvidence> {
@@ -66,23 +56,6 @@ export async function evidenceOf(url: string): Promise<OutboxEvidence> {
     const rows = await runSql(url, query)
     violations.push(...rows.map((row) => `${what}: ${JSON.stringify(row)}`))
   }
-  const [counts] = await runSql(
-    url,
-    `${FIRSTS}
-     select
-       (select count(*) from committed)::int as committed,
-       (select count(distinct id) from deliveries where what = 'ends')::int as delivered,
-       (select count(distinct id) from deliveries where what = 'dies')::int as dead,
-       (select count(*) from deliveries where what = 'begins')::int as begun,
-       (select count(*) from pairs)::int as ordered`,
-  )
-  const count = (name: string): number => Number(counts?.[name])
-  return {
-    committed: count('committed'),
-    delivered: count('delivered'),
-    dead: count('dead'),
-    redelivered: count('begun') - count('delivered') - count('dead'),
-    ordered: count('ordered'),
-    violations,
-  }
+  const [counts] = await runSql(url, 'select count(*) from committed')
+  return { committed: Number(counts?.['count']), violations }
 }

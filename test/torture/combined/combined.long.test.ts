@@ -11,6 +11,7 @@ test(
       combinations: coveringArray(1, 2),
       strength: 2,
       durationMs: Infinity,
+      bails: true,
       maxShrinks: 1,
       print: (line) => void process.stdout.write(`${line}\n`),
     })

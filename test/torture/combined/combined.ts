@@ -16,6 +16,8 @@ export interface CombinedOptions {
   readonly strength: number
   /** No wave of new combinations starts after this time. */
   readonly durationMs: number
+  /** Nor after the first violation. */
+  readonly bails: boolean
   /** For how many rules a failure is shrunk. */
   readonly maxShrinks: number
   readonly print: (line: string) => void
@@ -48,11 +50,12 @@ export async function combined(options: CombinedOptions): Promise<CombinedReport
   const results: Result[] = []
   let [left, end] = [combinations, now() + options.durationMs]
   for (const size of WAVE_SIZES) {
-    const round = await runAll(server, left, { size, end })
+    const round = await runAll(server, left, { size, end, bails: options.bails })
     const missed = round.filter(({ violations }) => violations.includes(MISSED))
     const repeated = size === WAVE_SIZES.at(-1) ? [] : missed
     results.push(...round.filter((result) => !repeated.includes(result)))
     if (round.length > 0) print(`${round.length} trials, ${missed.length} without their event`)
+    if (options.bails && results.some(isViolated)) break
     left = repeated.map(({ combination }) => combination)
     end = Infinity
   }
@@ -69,7 +72,10 @@ export async function combined(options: CombinedOptions): Promise<CombinedReport
 async function runAll(
   server: TestServer,
   combinations: readonly Combination[],
-  { size, end }: { size: number; end: number } = { size: WAVE_SIZES[0], end: Infinity },
+  { size, end, bails }: { size: number; end: number; bails?: boolean } = {
+    size: WAVE_SIZES[0],
+    end: Infinity,
+  },
 ): Promise<readonly Result[]> {
   const waves: Combination[][] = []
   for (const combination of combinations) {
@@ -81,10 +87,15 @@ async function runAll(
   async function runWaves(): Promise<void> {
     for (let wave = waves.shift(); wave !== undefined && now() < end; wave = waves.shift()) {
       results.push(...(await runWave(server, wave)).map(resultOf))
+      if (bails && results.some(isViolated)) waves.length = 0
     }
   }
   await Promise.all(Array.from({ length: CONCURRENT_WAVES }, runWaves))
   return results
+}
+
+function isViolated({ violations }: Result): boolean {
+  return violations.some((violation) => violation !== MISSED)
 }
 
 function resultOf(history: History): Result {

@@ -60,7 +60,7 @@ export const DIMENSIONS = {
   lock: ['none', 'outer', 'inner'],
   connections: ['unlimited', '4'],
   /** See `side-work.ts`. */
-  beside: ['none', 'schedule', 'stream', 'many-keys', 'backlog'],
+  beside: ['none', 'schedule', 'stream', 'many-keys', 'racing-claims', 'backlog'],
 } as const
 
 export type Dimension = keyof typeof DIMENSIONS
@@ -94,6 +94,7 @@ export const CONSTRAINTS: readonly (readonly [Values, Values])[] = [
     { event: ['deadlock'] },
     { ...DEFAULTS, event: ['deadlock'], transaction: ['worker'], connections: ['4'] },
   ],
+  [{ beside: ['racing-claims'] }, { ...DEFAULTS, beside: ['racing-claims'] }],
   [{ beside: ['many-keys'] }, { ...DEFAULTS, beside: ['many-keys'], dedup: ['live', 'record'] }],
   [
     { beside: ['backlog'] },
@@ -116,11 +117,11 @@ export const PINNED: readonly string[] = [
     ),
   ),
   'event=retry,dedup=live,calls=after',
-  ...['limit=group-1', 'limit=queue-1', 'dedup=rerun', 'handler=outbox', 'lock=outer'].map(
-    (feature) => `event=timeout,timeout=set,${feature}`,
+  ...['limit=group-1', 'limit=queue-1', 'dedup=live', 'dedup=rerun', 'handler=outbox'].flatMap(
+    (feature) => ['timeout', 'hang'].map((event) => `event=${event},timeout=set,${feature}`),
   ),
   'event=timeout,timeout=set,lock=inner',
-  'event=hang,timeout=set,limit=group-1',
+  'event=timeout,timeout=set,lock=outer',
   'event=freeze,lock=inner',
   'event=abandon,lock=inner',
   'event=freeze,transaction=worker',

@@ -42,6 +42,7 @@ export type OperatorFact =
   | { readonly what: 'children-retried'; readonly skipped: number }
   | { readonly what: 'fired'; readonly times: readonly number[] }
   | { readonly what: 'consumed'; readonly published: number; readonly events: readonly number[] }
+  | { readonly what: 'claimed'; readonly jobs: number }
   | { readonly what: 'imported'; readonly locks: number }
   | { readonly what: 'unrecorded'; readonly jobs: number; readonly concurrency: number }
   | { readonly what: 'erased'; readonly left: number }

@@ -21,7 +21,14 @@ export async function combinedScenario(
   do {
     const combinations = chosen.length > 0 ? chosen : coveringArray(seed, strength)
     print(`torture: combined, seed ${seed}, ${combinations.length} combinations`)
-    const options = { combinations, strength, durationMs: end - now(), maxShrinks, print }
+    const options = {
+      combinations,
+      strength,
+      durationMs: end - now(),
+      bails: args.bails,
+      maxShrinks,
+      print,
+    }
     if ((await combined(options)).failures.length > 0) return false
     seed += 1
   } while (Number.isFinite(end) && now() < end)

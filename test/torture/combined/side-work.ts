@@ -54,6 +54,22 @@ export const SIDE_WORK: Record<Combination['beside'], (operator: Operator) => Pr
     }
   },
 
+  /** Two clients claim at the same moment, which the few jobs of a trial rarely make workers do. */
+  async 'racing-claims'({ mill, pool, trial, log }) {
+    const queue = `${trial.name}-race`
+    const kind = defineJob(queue, { queue, lease: '10m' })
+    const rounds = Array.from({ length: 30 }, () => undefined)
+    await mill.queues.limit(queue, { concurrency: 1 })
+    await mill.enqueueMany(kind, rounds)
+    await using one = await open(pool, { logger: false })
+    await using other = await open(pool, { logger: false })
+    for (const _ of rounds) {
+      const claims = await Promise.all([one, other].map((each) => each.claim({ kinds: [kind] })))
+      log.emit({ what: 'claimed', jobs: claims.flat().length })
+      await Promise.all(claims.flat().map((job) => job.complete()))
+    }
+  },
+
   /** Counts what a kill would repeat while a worker cannot record outcomes. */
   async backlog({ pool, trial, log, until }) {
     const [schema, concurrency] = [trial.name.replace('-', '_'), 3]

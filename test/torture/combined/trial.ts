@@ -42,6 +42,10 @@ async function drive(operator: Operator): Promise<void> {
   // The event must have left the key, the limit and the lock usable.
   await operator.call(SUBJECT)
   await operator.untilEnded({ kind: trial.name })
+  // A handler that timed out proves an overlap only with its next fact.
+  if (['timeout', 'hang'].includes(trial.event) && log.has('exposed')) {
+    await operator.until(() => log.has('survived'))
+  }
   if (!trial.workflow.includes('child')) return
   await operator.untilEnded(childrenOf(operator))
   const { skipped = 0 } = await mill.jobs.retry({ ...childrenOf(operator), state: 'dead' })

@@ -58,6 +58,9 @@ export const EXCLUSION_RULES: Readonly<Record<string, Rule>> = {
         .filter((other) => trial.limit !== 'cap-1' || sharesCap(other, run))
       if (others.length >= max) yield `${run.name} exceeded the limit, beside ${others[0]?.name}`
     }
+    for (const { jobs } of only(facts, 'claimed')) {
+      if (jobs > 1) yield `concurrent claims got ${jobs} jobs under a limit of 1`
+    }
     if (trial.limit !== 'rate') return
     const inserts = only(facts, 'enqueued').filter(({ outcome }) => outcome === 'inserted')
     for (const { since } of inserts) {
