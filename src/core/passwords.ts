@@ -5,7 +5,9 @@
  */
 export function withoutPassword(text: string): string {
   // Both are found in the original, because a password may contain the delimiter of the other form.
-  const spans = [...userInfoSpans(text), ...parameterSpans(text)].toSorted(([a], [b]) => a - b)
+  const spans = [...userInfoSpans(text), ...mistypedSpans(text), ...parameterSpans(text)].toSorted(
+    ([a], [b]) => a - b,
+  )
   let shown = ''
   let end = 0
   for (const [from, to] of spans) {
@@ -35,6 +37,20 @@ function userInfoSpans(text: string): readonly Span[] {
     hasScheme && /^:\/\/[^:/@[\s]*:(?!\d{0,5}(?:[/?,;'"\s]|$))/.test(text.slice(first))
   return isCutOff ? [[colon + 1, text.length]] : []
 }
+
+/** Whether another character seems to replace the colon after the user, as in `postgres://app;secret@host`. */
+export function hasMistypedColon(text: string): boolean {
+  return MISTYPED_COLON.test(text)
+}
+
+function mistypedSpans(text: string): readonly Span[] {
+  const match = MISTYPED_COLON.exec(text)
+  return match === null ? [] : [[match.index + match[0].length, text.lastIndexOf('@')]]
+}
+
+// Ends with the first character that is unusual in a user name.
+const MISTYPED_COLON =
+  /(?:^|postgres\w{0,3}:?)\/\/(?:[\p{L}\d_.@+-]|%40){1,63}(?!%40)[^\p{L}\d_.@+:/?-](?=[^:/?@]{1,256}@)/iu
 
 function parameterSpans(text: string): readonly Span[] {
   return [...text.matchAll(PARAMETER)].map(({ index, 0: whole, 1: name = '' }) => [

@@ -1,6 +1,6 @@
 import { win32 } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { withoutPassword } from '../core/passwords.ts'
+import { hasMistypedColon, withoutPassword } from '../core/passwords.ts'
 import { InvalidOptionError } from '../errors.ts'
 import type { Engine } from './database.ts'
 import { createNodePostgresEngine } from './drivers/node-postgres.ts'
@@ -95,7 +95,7 @@ function engineForVariable(name: string): Engine {
 // directory.
 function engineForString(option: string, text: string): Engine {
   if (/^postgres(?:ql)?:\/\//i.test(text)) return createNodePostgresEngine({ url: text })
-  if (/postgres(?:ql)?:\/\/|^\/\/[^/:]*:.*@/i.test(text)) {
+  if (/postgres(?:ql)?:\/\/|^\/\/[^/:]*:.*@/i.test(text) || hasMistypedColon(text)) {
     const rule =
       'Expected a URL that starts with postgres://. Remove any quotes, spaces, variable name or command around it.'
     throw new InvalidOptionError(option, withoutPassword(text), rule)

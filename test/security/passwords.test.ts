@@ -1,6 +1,7 @@
 import { inspect } from 'node:util'
 import { expect, test } from 'vitest'
 import { InvalidOptionError, open } from 'millrace'
+import { requireExistingDatabase } from '../../src/cli/input/config.ts'
 import { describeValue } from '../../src/errors.ts'
 import { millrace } from '../support/command-line.ts'
 import { freshDatabase } from '../support/database.ts'
@@ -21,6 +22,9 @@ const PASTED = [
   '"postgres://app:plumkiwi',
   'postgres:/app:plumkiwi@127.0.0.1:1/shop',
   'postgres//app:plumkiwi@127.0.0.1:1/shop',
+  '//app:plumkiwi@127.0.0.1:1/shop',
+  '//app;plumkiwi@127.0.0.1:1/shop',
+  '"postgres://app;plumkiwi@127.0.0.1:1/shop"',
   'PGPASSWORD="plum kiwi" psql -h 127.0.0.1',
   String.raw`host=127.0.0.1 password='plum\' x=kiwi'`,
   'host=127.0.0.1 password=plum#kiwi',
@@ -66,6 +70,33 @@ test.each(['&password=plumkiwi', ' password=plumkiwi', url])(
     const logged = await loggedError(new URL('/shop', database.url).href + suffix)
     expect(logged).toContain('seems to be malformed')
     expect(logged).not.toMatch(SECRET)
+  },
+)
+
+test.each([';', ',', ' ', '=', '%3A'])(
+  'the server cannot quote a password as part of the user: app%s',
+  async (separator) => {
+    await using database = await freshDatabase()
+    const logged = await loggedError(
+      `postgres://app${separator}plumkiwi@${new URL(database.url).host}/shop`,
+    )
+    expect(logged).toContain('seems to be malformed')
+    expect(logged).not.toMatch(SECRET)
+  },
+)
+
+test.each(['//', '/', './', 'file:'])(
+  'a URL that starts with %s is not quoted as a missing directory',
+  (start) => {
+    const config = {
+      database: url.replace('postgres://', start),
+      schema: undefined,
+      prefix: undefined,
+      isJson: false,
+    }
+    expect(() => requireExistingDatabase(config)).toThrow(
+      ':***@127.0.0.1:1/shop": there is no such directory',
+    )
   },
 )
 

@@ -3,6 +3,7 @@ import { win32 } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { Option } from 'commander'
 import type { Command } from 'commander'
+import { mayHavePassword, withoutPassword } from '../../core/passwords.ts'
 import { InvalidOptionError, NotMigratedError } from '../../errors.ts'
 
 /** The options that every command has. */
@@ -71,6 +72,10 @@ export function requireExistingDatabase(config: Config): string {
   const database = requireDatabase(config)
   const directory = directoryOf(database)
   if (directory === undefined || existsSync(directory)) return database
+  if (mayHavePassword(directory)) {
+    const rule = 'there is no such directory. A PostgreSQL URL starts with postgres://'
+    throw new InvalidOptionError('--database', withoutPassword(database), rule)
+  }
   const what = `there is no embedded database at "${database}"`
   // cmd.exe supports only double quotes.
   const quotedPath = process.platform === 'win32' ? `"${database}"` : `'${database}'`

@@ -1,4 +1,4 @@
-import { withoutPassword } from '../../core/passwords.ts'
+import { hasMistypedColon, withoutPassword } from '../../core/passwords.ts'
 import { InvalidOptionError } from '../../errors.ts'
 
 /**
@@ -38,7 +38,7 @@ export function parameterOf(url: string, name: string): string | undefined {
 }
 
 /**
- * Whether a driver would take part of the password for the host, the database or another parameter, which its errors
+ * Whether a driver would take part of the password for the user, the host, the database or another parameter, which its errors
  * quote. Such a URL is not rejected, because a database name may contain an @.
  */
 export function hasMisplacedPassword(url: string): boolean {
@@ -46,7 +46,7 @@ export function hasMisplacedPassword(url: string): boolean {
   const rest = url
     .slice(before.length)
     .replace(/\?.*/s, (query) => query.replaceAll(/(?:^\?|&)(?:ssl)?password=[^&]*/g, ''))
-  if (/(?:password|pwd)\s*=/i.test(rest)) return true
+  if (hasMistypedColon(url) || /(?:password|pwd)\s*=/i.test(rest)) return true
   // An @ is common in the values of parameters, as in `user=app@server`.
   const hasStrayAt = after.replaceAll(/[?&][a-z_]+=[^&:]*/g, '').includes('@')
   return hasStrayAt && withoutPassword(url) !== url
