@@ -95,19 +95,41 @@ describe.each([
     await expectSkipped(mill, id)
   })
 
-  test('retries it only together with a workflow that ran a step and rethrew', async () => {
+  test('skips it and a workflow that ran a step and rethrew, unless forced', async () => {
     await using mill = await newMill()
     const { id } = await mill.enqueue(order)
     const rethrowing = ordering(called, async (run, error) => {
-      await run.step('notify', () => undefined)
+      await refund(run)
       throw error
     })
     await mill.drain([rethrowing, children])
 
     await expectSkipped(mill, id)
-    const { matched, applied } = await mill.jobs.retry({ state: 'dead' })
+    for (const dryRun of [true, false]) {
+      const result = await mill.jobs.retry({ state: 'dead' }, { dryRun })
+      expect(result).toMatchObject({ applied: 0, skipped: result.matched })
+      expect(result.blocked).toContainEqual({ id, reason: 'hook-has-run', isCaught: true })
+    }
+    const { matched, applied } = await mill.jobs.retry({ state: 'dead' }, { force: true })
     expect(applied).toBe(matched)
   })
+
+  test.each([true, false])(
+    'skips the caller of a workflow that rethrew only after a refund: %s',
+    async (refunds) => {
+      await using mill = await newMill()
+      const checkout = defineJob('checkout', ONCE)
+      const { id } = await mill.enqueue(checkout)
+      const rethrowing = ordering(called, async (run, error) => {
+        if (refunds) await refund(run)
+        throw error
+      }).handle(checkout, (_input, run) => run.call(order, undefined))
+      await mill.drain([rethrowing, children])
+
+      expect(await mill.jobs.retry({ kind: checkout })).toMatchObject({ applied: refunds ? 0 : 1 })
+      expect(await mill.jobs.retry(id)).toMatchObject({ applied: refunds ? 1 : 0 })
+    },
+  )
 
   test('retries it before the workflow has received the failure, and nothing is refunded', async () => {
     await using mill = await newMill()

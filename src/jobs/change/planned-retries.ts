@@ -1,6 +1,6 @@
 import type { Runner } from '../../database/connections/executor.ts'
 import { documentOf, errorOf } from '../inspect/records.ts'
-import { planRetry } from '../workflow/retry-plan.ts'
+import { planRetry, repeatsCaughtCall } from '../workflow/retry-plan.ts'
 import type { HookState, RetryPlan, StepFacts } from '../workflow/retry-plan.ts'
 import { idsText } from './bulk-chunks.ts'
 import { redriveJobs, retriableJobs } from './redrive-statements.ts'
@@ -26,7 +26,8 @@ export interface BlockedJob {
   readonly workflow?: string
   /**
    * Set if no hook is involved: `workflow` has caught the failure of its call or is about to
-   * receive it, or has continued without the result. Only a retry by filter skips such a job.
+   * receive it, or has continued without the result. Without `workflow`, the retry would repeat
+   * a call whose failure this job or a descendant has caught. Only a retry by filter skips such a job.
    */
   readonly isCaught?: true
 }
@@ -72,7 +73,7 @@ export async function planJobs(
     return { row, steps, plan, blockedBy: reason === null ? null : { reason } }
   })
   const allowed = jobs.filter((job) => isRetriable(job) && !blockOfAncestors(job.row, force))
-  const checked = isFiltered && !force ? withCallersChecked(allowed) : allowed
+  const checked = isFiltered && !force ? await withCatchesChecked(runner, allowed) : allowed
   const checkedById = new Map(checked.map((job) => [job.row.job_id, job]))
   const obsolete = new Set(checked.filter(isRetriable).map(({ row }) => row.hook_id))
   return jobs
@@ -85,6 +86,45 @@ export async function planJobs(
     }))
 }
 
+/** Blocks both ways to repeat a caught failure: through the workflow, and through its child. */
+async function withCatchesChecked(
+  runner: Runner,
+  jobs: readonly PlannedJob[],
+): Promise<readonly PlannedJob[]> {
+  const catching = await findCatching(runner, jobs)
+  const blockedBy = { reason: 'hook-has-run', isCaught: true } as const
+  return [
+    ...[...catching].map((job) => ({ ...job, blockedBy })),
+    ...withCallersChecked(jobs.filter((job) => !catching.has(job))),
+  ]
+}
+
+/** Finds the workflows whose retry repeats a caught failure, also in the children that it retries in turn. */
+async function findCatching(
+  runner: Runner,
+  jobs: readonly PlannedJob[],
+): Promise<ReadonlySet<PlannedJob>> {
+  const catching = new Set(
+    jobs.filter(({ steps, plan }) => plan !== null && repeatsCaughtCall(steps, plan)),
+  )
+  const parents = new Map<string, PlannedJob>()
+  for (const job of jobs.filter((each) => !catching.has(each))) {
+    const forgotten = new Set(job.plan?.forget)
+    for (const { name, child } of job.steps)
+      if (child !== null && forgotten.has(name)) parents.set(child, job)
+  }
+  if (parents.size === 0) return catching
+  const children = await planJobs(runner, {
+    ids: idsText([...parents.keys()]),
+    states: '{dead,cancelled}',
+  })
+  for (const { row } of await findCatching(runner, children)) {
+    const parent = parents.get(row.job_id)
+    if (parent !== undefined) catching.add(parent)
+  }
+  return catching
+}
+
 /** Blocks the jobs for whose failure a workflow may compensate in a `catch`, such as with a refund. */
 function withCallersChecked(jobs: readonly PlannedJob[]): readonly PlannedJob[] {
   const repeatedCalls = new Map(
@@ -93,7 +133,7 @@ function withCallersChecked(jobs: readonly PlannedJob[]): readonly PlannedJob[] 
   function blocks({ id, child_id, name, is_caught, is_waiting, run }: Caller): boolean {
     // A pending workflow never sees the failure if its own child is retried now. A running one may have read it.
     if (is_waiting) return run === null || !repeatedCalls.has(child_id)
-    // A workflow that rethrew the failure, and is retried too, needs its child again.
+    // A workflow that is retried too, and repeats the call, needs its child again.
     return is_caught && repeatedCalls.get(id)?.has(name) !== true
   }
   return jobs.map((job) => {

@@ -77,6 +77,14 @@ export function planRetry(workflow: EndedWorkflow, from?: string): RetryPlan | n
   }
 }
 
+/** Whether the plan repeats a failed `run.call` after which the handler continued, for example with a refund. */
+export function repeatsCaughtCall(steps: readonly StepFacts[], plan: RetryPlan): boolean {
+  const forgotten = new Set(plan.forget)
+  return [...handledFailures(steps)].some(
+    ({ type, is_failure, name }) => type === 'call' && is_failure && forgotten.has(name),
+  )
+}
+
 const nameOf = ({ name }: StepFacts): string => name
 
 function isWait({ type }: StepFacts): boolean {

@@ -31,7 +31,7 @@ export function addRetryCommand(group: Command): void {
     .option('--discard-signals', 'delete the signals that repeated waits had read')
     .option(
       '--force',
-      'also retry workflows whose hook has run, and children whose failure was caught',
+      'also retry workflows whose hook has run, and calls whose failure was caught',
     )
     .option('--yes', 'with --from or --force: do not ask for confirmation')
     .action((ids: readonly string[], flags: RetryJobsFlags, command: Command) =>
@@ -81,9 +81,11 @@ const BLOCKED_BY_PARENT =
   'Skipped, because a hook may have undone the steps of their workflows. Retry those workflows instead:'
 
 const CAUGHT =
-  'Skipped, because their workflows continue without them, and may have compensated for the failure. To run them anyway, pass their ids, or add --force:'
+  'Skipped, because a workflow has continued after a failed call, and may have compensated for it. To run them anyway, pass their ids, or add --force:'
 
 const MAX_IDS = 5
+const MORE =
+  'and more: --dry-run --json lists up to 100. After the retry, "jobs list" with the same filter finds all.'
 
 function previewLines({
   matched,
@@ -94,7 +96,7 @@ function previewLines({
 }: RetryResult): readonly string[] {
   const idsOf = (heading: string): readonly string[] => {
     const ids = blocked.flatMap((job) => (headingOf(job) === heading ? blockedJobText(job) : []))
-    return ids.length > MAX_IDS ? [...ids.slice(0, MAX_IDS), 'and more'] : ids
+    return ids.length > MAX_IDS ? [...ids.slice(0, MAX_IDS), MORE] : ids
   }
   return [
     ...listOf('These steps run again, with new idempotency keys:', namesOf(repeated)),

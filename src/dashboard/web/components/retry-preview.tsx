@@ -47,7 +47,7 @@ const BLOCKED = {
   'hook-obsolete':
     'These jobs are skipped. They are hooks of jobs that were retried, or children of deleted workflows that a hook has compensated',
   caught:
-    'These jobs are skipped, because their workflows continue without them, and may have compensated for the failure',
+    'These jobs are skipped, because a workflow has continued after a failed call, and may have compensated for it',
 } as const
 
 export function NameList({
