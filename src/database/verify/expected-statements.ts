@@ -196,6 +196,8 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   mark_overtaken: 'text → text',
   matching_children:
     'text, text, text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, integer → text, text',
+  matching_follow_ups:
+    'text, text, text, text, text, text, text, integer, integer → text, integer, integer, text',
   matching_ids:
     'text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, integer → text, text',
   matching_jobs:

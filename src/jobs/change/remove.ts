@@ -19,6 +19,7 @@ import { planTrees, relatedJobs } from './related-jobs.ts'
 import type { RelatedRow, TreePlan } from './related-jobs.ts'
 import { jobsInCleanup, removeJobs, removeLinks } from './remove-statements.ts'
 import type { RemovedRow } from './remove-statements.ts'
+import { findFollowUpHolders } from './saved-follow-ups.ts'
 
 /** Options for `mill.jobs.remove`. */
 export interface RemoveOptions extends StepOptions {
@@ -38,8 +39,9 @@ export interface RemoveResult extends ChangedStep {
   /** How many jobs the option `descendants` has deleted in addition to `applied`. */
   readonly descendants?: number
   /**
-   * How many related jobs remain, and may have data of the selected jobs: descendants, hooks, and
-   * parents with a copy of a result or an error. A later call with `cursor` may still delete them.
+   * How many related jobs remain, and may have data of the selected jobs: descendants, hooks,
+   * parents with a copy of a result or an error, and jobs that have saved a matching call of
+   * `run.enqueue` with their carry. A later call with `cursor` may still delete them.
    */
   readonly left?: number
   /** The ids of up to 100 of those jobs. */
@@ -205,6 +207,10 @@ export async function remove(
   const { startedAt } = parseBulkCursor(options.cursor, context.clock)
   if (decision !== null && startedAt !== null) {
     await closeDecision(runner(), { id: decision, count: null, since: startedAt })
+  }
+  if (!isIds(which) && changed.next === null) {
+    for (const id of await findFollowUpHolders(runner(), which, options.signal))
+      if (!previewed.has(id)) left.add(id)
   }
   return {
     ...changed,

@@ -1,5 +1,6 @@
 import { hooksAmong } from '../../../src/jobs/change/cancel-statements.ts'
 import { relatedJobs } from '../../../src/jobs/change/related-jobs.ts'
+import { matchingFollowUps } from '../../../src/jobs/change/saved-follow-ups.ts'
 import { retriableJobs } from '../../../src/jobs/change/redrive-statements.ts'
 import { awaitedSteps } from '../../../src/jobs/inspect/wait-statements.ts'
 import { markHandled } from '../../../src/worker/steps/handled-failures.ts'
@@ -54,6 +55,12 @@ export const workflowColumns: readonly Described[] = [
     depth: 'int4',
     is_hook: 'bool',
     state: 'text',
+  }),
+  columnsOf(matchingFollowUps, {
+    job_id: 'text',
+    run: 'int4',
+    first_call: 'int4',
+    matches: 'text',
   }),
   columnsOf(hooksAmong, { id: 'text' }),
   columnsOf(restartJob, { child_id: 'text' }),
