@@ -85,6 +85,8 @@ const isUnexpired = (row: string): string =>
 /**
  * The id of the job that supersedes this one, or null. A newer job counts once it was claimed. If this job `hasRun`, one that
  * is due or held counts too. That cannot apply to first runs, or frequent calls would let no job start.
+ *
+ * With `=` instead of `between`, a plan for a nearly empty `ready` may scan all of `ready_claim`.
  */
 export const successorOf = (job: string, row: string, hasRun: string): string => `
     case when ${isReplaceable(job, row)} then coalesce(${job}.overtaken_by, (
@@ -96,7 +98,7 @@ export const successorOf = (job: string, row: string, hasRun: string): string =>
           (select nf.run > 0 from millrace.finished nf where nf.job_id = n.id order by nf.job_id limit 1),
           (
             select nr.run > 0 or ${hasRun} and ${isUnexpired('nr')} and (nr.reason = 'rerun' or nr.due_at <= $now::text::timestamptz)
-            from millrace.ready nr where nr.job_id = n.id order by nr.job_id limit 1
+            from millrace.ready nr where nr.job_id between n.id and n.id order by nr.job_id limit 1
           )
         ) end
       order by n.input_at desc, n.id desc
