@@ -25,7 +25,7 @@ const CONFLICTS = new Set(
 /** A covering array: every valid set of `strength` features occurs in at least one combination. */
 export function coveringArray(seed: number, strength: number): readonly Combination[] {
   const random = seededRandom(seed)
-  const rows = PINNED.map(parseCombination)
+  const rows = PINNED.flatMap(expand)
   const covered = new Set(rows.flatMap((row) => tuplesOf(row, strength)))
   // Each row starts from an uncovered tuple, and adds the features that cover most others.
   function rank(domain: readonly Feature[], chosen: readonly Feature[]): readonly Feature[] {
@@ -80,6 +80,17 @@ export function conflictOf(combination: Combination): string | undefined {
 /** Uses the default of each dimension that has no feature. */
 export function combinationOf(features: readonly Feature[]): Combination {
   return Object.fromEntries([...DEFAULTS, ...features].map((feature) => feature.split('=')))
+}
+
+/** The valid combinations of a text with alternatives, such as `event=kill|deploy`. */
+function expand(text: string): readonly Combination[] {
+  const domains = text.split(',').map((part) => {
+    const [name, values = ''] = part.split('=')
+    return values.split('|').map((value) => `${name}=${value}`)
+  })
+  const valid = product(domains).filter((features) => !conflictOf(combinationOf(features)))
+  if (valid.length === 0) throw new RangeError(`${text} has no valid combination`)
+  return valid.map((features) => parseCombination(features.join()))
 }
 
 function complete(

@@ -102,37 +102,30 @@ export const CONSTRAINTS: readonly (readonly [Values, Values])[] = [
   ],
 ]
 
-/** Promises that take more than two features to break. Every run includes these combinations. */
+/** The code paths by which a handler is called and ends. Each must keep a promise by itself. */
+const ANY_HANDLER = 'handler=single|batch|outbox,workflow=none|steps,transaction=none|worker'
+
+/**
+ * Promises that take more than two features to break. Every run includes these, with each valid
+ * choice of the alternatives.
+ */
 export const PINNED: readonly string[] = [
-  'event=error,carry=position,followUps=per-item,transaction=worker',
-  'event=error,carry=position,followUps=per-attempt,firstRun=error',
+  `event=error,firstRun=error,carry=position,followUps=per-item,${ANY_HANDLER}`,
+  'event=error,firstRun=error,carry=position,followUps=per-attempt',
   'event=429,carry=position,followUps=per-item,workflow=sleep',
-  'event=kill,carry=checkpoint,followUps=per-item',
-  'event=deploy,carry=checkpoint,followUps=per-item',
-  'event=pause,firstRun=pause,followUps=per-item',
-  'event=pause,firstRun=pause,followUps=per-item,workflow=steps',
-  ...['error', '429', 'pause', 'deploy', 'kill', 'retry'].flatMap((event) =>
-    ['replace', 'debounce', 'rerun', 'merging-rerun'].map(
-      (dedup) => `event=${event},dedup=${dedup},hook=set`,
-    ),
-  ),
+  'event=kill|deploy,carry=checkpoint,followUps=per-item',
+  'event=pause,firstRun=pause,followUps=per-item,workflow=none|steps',
+  'event=error|429|pause|deploy|kill|retry|bulk-retry,dedup=replace|debounce|rerun|merging-rerun,hook=set',
   'event=retry,dedup=live,calls=after',
-  ...['limit=group-1', 'limit=queue-1', 'dedup=live', 'dedup=rerun', 'handler=outbox'].flatMap(
-    (feature) => ['timeout', 'hang'].map((event) => `event=${event},timeout=set,${feature}`),
-  ),
-  'event=timeout,timeout=set,lock=inner',
-  'event=timeout,timeout=set,lock=outer',
-  'event=freeze,lock=inner',
-  'event=abandon,lock=inner',
-  'event=freeze,transaction=worker',
-  'event=freeze,transaction=library',
-  'event=kill,transaction=worker',
-  'event=kill,transaction=library',
-  'event=slow,transaction=worker,timeout=set,connections=4',
-  'event=ended-session,transaction=worker,connections=4',
-  'event=error,handler=outbox,enqueue=transaction',
-  'event=kill,handler=outbox',
-  'event=always-error,handler=batch',
-  'event=always-kill,handler=batch,retry=crashes',
+  `event=timeout,timeout=set,limit=group-1,lock=inner,${ANY_HANDLER}`,
+  'event=timeout|hang,timeout=set,limit=queue-1',
+  'event=timeout|hang,timeout=set,dedup=live|rerun',
+  'event=timeout|hang,timeout=set,handler=outbox',
+  'event=timeout,timeout=set,lock=outer|inner',
+  'event=freeze|abandon,lock=inner,handler=single|batch',
+  'event=freeze|kill,transaction=worker|library',
+  'event=slow|ended-session,transaction=worker,timeout=set,connections=4,workflow=none|steps',
+  'event=error|kill,handler=outbox,enqueue=transaction',
+  'event=always-error|always-kill,handler=batch,retry=crashes',
   'event=kill,handler=batch,retry=at-most-once',
 ]
