@@ -23,7 +23,29 @@ interface Frame {
 // timer or a connection that serves the whole process.
 const LEFTOVER_WORK_MS = 60_000
 
-const frames = new AsyncLocalStorage<Frame>()
+/** A frame within the function of a `run.transaction`. */
+interface TransactionFrame {
+  readonly frame: Frame | undefined
+  readonly transaction: object
+}
+
+// One for both, because before Node 24 each storage slows down every promise.
+const frames = new AsyncLocalStorage<Frame | TransactionFrame>()
+
+function currentFrame(): Frame | undefined {
+  const store = frames.getStore()
+  return store !== undefined && 'transaction' in store ? store.frame : store
+}
+
+/** What was passed to `inTransaction` for the current code. */
+export function currentTransaction(): object | undefined {
+  const store = frames.getStore()
+  return store !== undefined && 'transaction' in store ? store.transaction : undefined
+}
+
+export function inTransaction<T>(transaction: object, work: () => T): T {
+  return frames.run({ frame: currentFrame(), transaction }, work)
+}
 
 /**
  * Which run the current code belongs to (docs/adr/0038). Timers and sockets keep the scope that they were created in,
@@ -118,7 +140,7 @@ function isRunningStep({ section, hasEnded }: Frame): boolean {
 
 /** The runs that have started the current code. They may have ended. */
 export function currentRuns(): readonly RunScope[] {
-  const scope = frames.getStore()?.scope
+  const scope = currentFrame()?.scope
   return scope === undefined ? [] : (scope.members ?? [scope])
 }
 
@@ -136,8 +158,11 @@ export async function inSection<T>(
   { scope, timeout }: Pick<Frame, 'scope' | 'timeout'>,
 ): Promise<T> {
   const frame: Frame = { scope, section, timeout, hasEnded: false }
+  const transaction = currentTransaction()
   try {
-    return await frames.run(frame, async () => work())
+    return await frames.run(transaction === undefined ? frame : { frame, transaction }, async () =>
+      work(),
+    )
   } finally {
     endFrame(frame)
     if (scope.isAbandoned && section !== LOCK_SECTION) scope.abandon()
@@ -146,14 +171,14 @@ export async function inSection<T>(
 
 /** Calls the function of `mill.withLock`. */
 export function inLockSection<T>(work: () => T | Promise<T>): T | Promise<T> {
-  const frame = frames.getStore()
+  const frame = currentFrame()
   const isInHandler = frame?.section === null && !frame.hasEnded
   return isInHandler ? inSection(LOCK_SECTION, work, frame) : work()
 }
 
 /** The outermost section of this scope that the current code is in, or null. */
 export function sectionOf(scope: RunScope): string | null {
-  const frame = frames.getStore()
+  const frame = currentFrame()
   return frame?.scope === scope && !frame.hasEnded ? frame.section : null
 }
 
@@ -165,7 +190,7 @@ export function trackCall<T>(scope: RunScope, call: Promise<T>): Promise<T> {
 
 /** Makes `fn` a function of the current run, even if a connection pool calls it in the context of another. */
 export function bindToRun<A, T>(fn: (argument: A) => Promise<T>): (argument: A) => Promise<T> {
-  const frame = frames.getStore()
+  const frame = currentFrame()
   if (frame === undefined) return fn
   return (argument) =>
     trackCall(
@@ -176,7 +201,7 @@ export function bindToRun<A, T>(fn: (argument: A) => Promise<T>): (argument: A) 
 
 /** Whether the current run holds a lock. */
 export function holdsLock(): boolean {
-  return (frames.getStore()?.scope.locks?.size ?? 0) > 0
+  return (currentFrame()?.scope.locks?.size ?? 0) > 0
 }
 
 /** The run that requests a lock. */
@@ -190,7 +215,7 @@ export interface LockCaller {
 
 /** Undefined outside of runs. */
 export function lockCaller(): LockCaller | undefined {
-  const frame = frames.getStore()
+  const frame = currentFrame()
   if (frame === undefined) return undefined
   const { scope, timeout, hasEnded, refusedUntil = 0 } = frame
   const isOfRun = !hasEnded || machineTime() < refusedUntil

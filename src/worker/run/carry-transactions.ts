@@ -1,5 +1,5 @@
-import { AsyncLocalStorage } from 'node:async_hooks'
 import { decodeJson } from '../../core/json.ts'
+import { currentTransaction, inTransaction } from '../../core/run-scope.ts'
 import type { FollowUp, FollowUps } from '../follow-ups/follow-ups.ts'
 
 /** The state of a run that a rollback undoes. */
@@ -12,12 +12,10 @@ export interface TransactionalState {
 
 /** One call of the function of a `run.transaction`. */
 interface Frame {
-  readonly owner: CarryTransactions
   readonly calls: FollowUp[]
   before: Savepoint | undefined
   /** After a timeout the function may still run. It then gets a carry of its own. */
   detached?: { carry: unknown }
-  hasReturned: boolean
 }
 
 interface Savepoint {
@@ -25,8 +23,6 @@ interface Savepoint {
   readonly text: string
   restore(): void
 }
-
-const frames = new AsyncLocalStorage<Frame>()
 
 /** Makes changes to the carry, and calls of `run.enqueue`, part of the `run.transaction` that they are in. */
 export class CarryTransactions {
@@ -36,6 +32,8 @@ export class CarryTransactions {
   // Those that had changed nothing when other code used the carry. A rollback must keep what that code changes.
   #bystanders: readonly Frame[] = []
   #isWatching = false
+  // Until its function returns. The keys are empty, because timers and sockets keep them alive.
+  readonly #frames = new Map<object | undefined, Frame>()
 
   constructor(state: TransactionalState) {
     this.#state = state
@@ -94,9 +92,10 @@ export class CarryTransactions {
     const call = async (tx: unknown): Promise<unknown> => {
       // Some libraries repeat a transaction.
       if (last !== undefined) this.#rollBack(last)
-      const frame = (last = this.#begin())
-      const value: unknown = await frames.run(frame, () => fn(tx))
-      frame.hasReturned = true
+      const key = {}
+      this.#frames.set(key, (last = this.#begin()))
+      const value: unknown = await inTransaction(key, () => fn(tx))
+      this.#frames.delete(key)
       return value
     }
     try {
@@ -110,16 +109,13 @@ export class CarryTransactions {
   }
 
   #current(): Frame | undefined {
-    const frame = frames.getStore()
-    return frame?.owner === this && !frame.hasReturned ? frame : undefined
+    return this.#frames.get(currentTransaction())
   }
 
   #begin(): Frame {
     const frame: Frame = {
-      owner: this,
       calls: [],
       before: createSavepoint(this.#state),
-      hasReturned: false,
     }
     this.#open.add(frame)
     return frame
