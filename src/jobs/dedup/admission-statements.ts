@@ -13,12 +13,15 @@ export interface KeyConflict {
 const IDS = '$ids::text::text[]'
 
 // Runs after the claim has committed. So if two workers claim jobs of one key at the same time, at least one sees the other's
-// lease, and no lock is needed. Most jobs have no conflict, and get no row.
+// lease, and no lock is needed. Most jobs have no conflict, and get no row. The only job of a key needs just one lookup.
 export const checkKeys: Statement<{ ids: string }, KeyConflict> = statement(
   'check_keys',
   `
 with checked as materialized (
   select j.id, case
+    when j.overtaken_by is null and (
+      select true from millrace.jobs o where o.kind = j.kind and o.dedup_key = j.dedup_key and o.id <> j.id order by o.id limit 1
+    ) is null then null
     when ${successorOf('j', 'l', 'l.run > 1')} is not null then 'superseded'
     when ${blockerOf('j', IDS)} is not null then 'blocked'
     when (${unmarkedBefore('j')}

@@ -267,7 +267,7 @@ export const SAMPLES: readonly PlanSample[] = [
     mayRead: ['finished_pkey', 'leases_pkey', 'ready_key'],
   },
   hot(insertUnlessRecorded, { asks: keyedRequests, ...requestTimes }, ['jobs_pkey', 'jobs_key']),
-  hot(checkKeys, { ids: ids('H'), now }, [...SUCCESSOR, 'leases_key', 'ready_key']),
+  hot(checkKeys, { ids: ids('H'), now }, [...SUCCESSOR, 'jobs_key', 'leases_key', 'ready_key']),
   hot(supersedeJobs, { ids: ids('R'), now }, SUCCESSOR),
   hot(markOvertaken, { ids: ids('H') }, ['jobs_pkey', 'jobs_inputs', 'finished_pkey']),
   hot(confirmStarts, { runs, worker }, ['jobs_pkey', 'leases_pkey']),
