@@ -20,6 +20,7 @@ export interface Chunk<Job = NewJob> {
   /** A hash of the saved carry. */
   readonly position: string
   readonly isProgress: boolean
+  readonly wait?: string | undefined
   readonly calls: readonly (Omit<Call, 'isLast' | 'isProgress'> & { readonly job: Job })[]
 }
 
@@ -53,12 +54,12 @@ export async function takeKeptCalls(
     .map(({ run, calls }): [number, Chunk<StoredJob>] => [run, JSON.parse(calls)])
   const lastChunks = new Map(chunks)
   const runs = new Map<number, JobCall[]>()
-  for (const [run, { calls, isProgress }] of chunks) {
+  for (const [run, { calls, isProgress, wait }] of chunks) {
     const ofRun = runs.get(run) ?? []
     runs.set(run, ofRun)
     for (const call of calls) {
       const isLast = call.position === lastChunks.get(run)?.position
-      ofRun.push({ ...call, isLast, isProgress, job: await restoreJob(call.job, findKind) })
+      ofRun.push({ ...call, isLast, isProgress, wait, job: await restoreJob(call.job, findKind) })
     }
   }
   return { runs, written: JSON.parse(rows.find(({ run }) => run === WRITTEN_RUN)?.calls ?? '[]') }

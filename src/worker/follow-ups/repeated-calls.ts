@@ -12,6 +12,8 @@ export interface Call extends CallIdentity {
   readonly isLast: boolean
   /** It was saved by a checkpoint, a wait or `RateLimited`, not by a failure. */
   readonly isProgress: boolean
+  /** The name of the wait that saved it. */
+  readonly wait?: string | undefined
 }
 
 export interface Selection<C> {
@@ -28,7 +30,10 @@ const MAX_COMPARED_FIELDS = 20
 const byName: Rule<CallIdentity> = ({ name }) => name
 
 /** The calls of successive runs, in order, without those that a later run has repeated. */
-export function withoutRepeated<C extends Call>(runs: readonly (readonly C[])[]): Selection<C> {
+export function withoutRepeated<C extends Call>(
+  runs: readonly (readonly C[])[],
+  steps?: StepProgress,
+): Selection<C> {
   const loopKinds = keysInLoops(runs, ({ kind }) => kind)
   const loopInputs = keysInLoops(runs, ({ timeless }) => timeless)
   const loopExacts = keysInLoops(runs, ({ exact }) => exact)
@@ -62,7 +67,10 @@ export function withoutRepeated<C extends Call>(runs: readonly (readonly C[])[])
       )
         ambiguousKind = kind
       if (isLoop && kindsAfterAdvance.has(kind)) continue
-      for (const [call, repeat] of (isLoop ? repeatedIteration : repeatedAttempt)(earlier, later)) {
+      const pairs = isLoop
+        ? repeatedIteration(earlier, later)
+        : repeatedAttempt(earlier, later, steps)
+      for (const [call, repeat] of pairs) {
         pool.replace(call, repeat)
         ambiguousKind = kind
       }
@@ -100,10 +108,16 @@ function repeatedIteration<C extends Call>(earlier: readonly C[], later: readonl
 }
 
 /** A handler counts its attempts in the carry, and then enqueues one job whose input differs each time. */
-function repeatedAttempt<C extends Call>(earlier: readonly C[], later: readonly C[]): [C, C][] {
+function repeatedAttempt<C extends Call>(
+  earlier: readonly C[],
+  later: readonly C[],
+  steps: StepProgress | undefined,
+): [C, C][] {
   if (earlier.length > 1 || later.length > 1) return []
+  // A loop that the carry has advanced does not request its earlier waits again.
+  const isReplayed = ({ wait }: C): boolean => wait !== undefined && steps?.hasUsed(wait) === true
   return pair(
-    earlier.filter(({ isLast, isProgress }) => isLast && !isProgress),
+    earlier.filter((call) => call.isLast && (!call.isProgress || isReplayed(call))),
     later,
   )
 }

@@ -12,6 +12,7 @@ import type { KeepParams } from '../follow-ups/follow-up-statements.ts'
 import { FollowUps, identify } from '../follow-ups/follow-ups.ts'
 import type { FollowUp } from '../follow-ups/follow-ups.ts'
 import { encodeChunk, takeKeptCalls } from '../follow-ups/kept-calls.ts'
+import type { Chunk } from '../follow-ups/kept-calls.ts'
 import { withoutRepeated, withoutWritten } from '../follow-ups/repeated-calls.ts'
 import type { JobUpdate } from '../settle/settle-statements.ts'
 import type { EndWithUpdate, RunInternals } from './run-internals.ts'
@@ -100,11 +101,10 @@ export function withCarry(
   if (followUps === undefined) return { ...update, carry }
   // The next run has to repeat a call that cannot be kept, so it gets the previous carry.
   if (calls.some(({ job }) => job === undefined)) return update
-  const kept = keepParams(internals, followUps, {
-    carry,
-    calls,
-    isProgress: update.outcome === 'paused',
-  })
+  const isProgress = update.outcome === 'paused'
+  const isSuspension = isProgress && update.reason !== 'pause'
+  const wait = isSuspension ? state.workflow?.recorder.log.lastUsed : undefined
+  const kept = keepParams(internals, followUps, { carry, calls, isProgress, wait })
   return {
     ...update,
     carry,
@@ -112,18 +112,17 @@ export function withCarry(
   }
 }
 
-interface Save {
+interface Save extends Pick<Chunk, 'isProgress' | 'wait'> {
   readonly carry: string
   readonly calls: readonly FollowUp[]
-  readonly isProgress: boolean
 }
 
 function keepParams(
   { id, run }: RunInternals,
   { savedCount }: FollowUps,
-  { carry, calls, isProgress }: Save,
+  { carry, calls, ...rest }: Save,
 ): KeepParams {
-  const chunk = { position: hash(carry), isProgress, calls: identify(calls) }
+  const chunk = { position: hash(carry), ...rest, calls: identify(calls) }
   return { id, run, carry, first_call: savedCount, calls: encodeChunk(chunk) }
 }
 
@@ -170,7 +169,7 @@ export function withFollowUps(
       id,
       (name) => kinds.get(name) ?? services.findKind(name),
     )
-    const distinct = withoutRepeated([...new Map(kept.runs).set(run, own).values()])
+    const distinct = withoutRepeated([...new Map(kept.runs).set(run, own).values()], log)
     const unwritten = withoutWritten(distinct.calls, kept.written, log)
     const written = log === undefined ? kept.written : unwritten.written
     if (isPause && written.length > 0)

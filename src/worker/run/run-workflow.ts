@@ -110,14 +110,15 @@ async function endOfAbandoned(
   await awaitSaves(state)
   try {
     const until = abandonment.until === null ? null : { due_ms: abandonment.until }
-    const paused = withCarry(run, state, afterPause(run, { until, carry: undefined }))
-    return ended({
+    const paused = afterPause(run, { until, carry: undefined })
+    const update = {
       ...paused,
       reason: abandonment.failures === undefined ? 'suspend' : 'retry',
       failures: abandonment.failures ?? 0,
       ...(abandonment.failures === undefined &&
         state.workflow?.needsConfirmation === true && { check_ms: CONFIRM_DELAY_MS }),
-    })
+    }
+    return ended(withCarry(run, state, update))
   } catch (unstorableCarry) {
     return endOfFailure(run, unstorableCarry, state)
   }

@@ -145,7 +145,7 @@ test('an unknown migration and a skipped one are both listed', async () => {
 })
 
 test.each([
-  ['alter table millrace.jobs drop column options', 'column "jobs.options"'],
+  ['alter table millrace.jobs drop column overtaken_by', 'column "jobs.overtaken_by"'],
   ['alter table millrace.jobs alter column queue type varchar(20)', 'column "jobs.queue"'],
   ['alter table millrace.ready alter column run drop not null', 'column "ready.run"'],
   ['alter table millrace.ready alter column sibling drop default', 'column "ready.sibling"'],
