@@ -117,6 +117,8 @@ export interface MergeRow {
   readonly carry?: string | undefined
   /** A `replace` makes it start over: without failures, and without the stored carry. */
   readonly is_replaced?: boolean
+  /** Drops the follow-ups that were saved with the carry, because the next run skips no work. */
+  readonly starts_over?: boolean | undefined
   readonly entries: readonly MergeEntry[]
 }
 
@@ -145,7 +147,7 @@ with x as materialized (
   select *
   from json_to_recordset($merges::text::json) as a(
     job_id text, row_place text, row_version text, payload text, queue text, priority smallint, lease_ms bigint,
-    options text, expires_at timestamptz, due_at timestamptz, carry text, is_replaced boolean, entries json
+    options text, expires_at timestamptz, due_at timestamptz, carry text, is_replaced boolean, starts_over boolean, entries json
   )
 ),
 held as materialized (
@@ -204,11 +206,13 @@ uncarried as (
   where job_id = any (array(select job_id from changed where is_replaced and carry is null))
 ),
 carried as (
-  insert into millrace.carries (job_id, carry)
+  insert into millrace.carries as c (job_id, carry)
   select job_id, carry::json
   from changed
   where carry is not null
-  on conflict (job_id) do update set carry = excluded.carry
+  on conflict (job_id) do update
+  set carry = excluded.carry,
+    follow_ups_from = case when c.job_id not in (select job_id from x where starts_over) then c.follow_ups_from end
 ),
 logged as (
   insert into millrace.journal (job_id, at, outcome, run, failures, due_at, decision, asked_id)

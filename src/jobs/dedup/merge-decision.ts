@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util'
 import { decodeJson } from '../../core/json.ts'
 import { plainValue } from '../../core/json-text.ts'
 import { initialCarry } from '../define/definition.ts'
@@ -11,7 +12,13 @@ export type MergeStep =
   | { readonly type: 'keep' }
   | { readonly type: 'independent' }
   | { readonly type: 'replace'; readonly payload: string }
-  | { readonly type: 'merge'; readonly payload: string; readonly carry: string | null }
+  | {
+      readonly type: 'merge'
+      readonly payload: string
+      readonly carry: string | null
+      /** The function has reset the carry to its initial value. */
+      readonly startsOver?: true
+    }
 
 /** The job that is waiting with the same key. */
 export interface ExistingJob {
@@ -59,12 +66,15 @@ export async function decideMerge(
   if (typeof decision === 'string') return { type: decision }
   const payload = encodeInput(definition, decision.input, maxPayload)
   // Checks that the handler can read the new input: better an error for the caller than a dead job later.
-  await parseInput(definition, plainValue(decision.input))
-  return {
-    type: 'merge',
-    payload,
-    carry: hasCarry ? encodeCarry(definition, decision.carry) : null,
-  }
+  const parsed: unknown = await parseInput(definition, plainValue(decision.input))
+  if (!hasCarry) return { type: 'merge', payload, carry: null }
+  const carry = encodeCarry(definition, decision.carry)
+  const equals = (other: unknown): boolean => isDeepStrictEqual(decodeJson(carry), other)
+  const startsOver =
+    waiting.carry !== null &&
+    !equals(decodeJson(waiting.carry)) &&
+    equals(initialCarry(definition, parsed))
+  return { type: 'merge', payload, carry, ...(startsOver && { startsOver }) }
 }
 
 /** The waiting job, as passed to the merge function. Null: it cannot be read. */

@@ -111,6 +111,7 @@ function withInput(
       due_at: dueAt === plan.dueAt ? plan.row.due_at : instantText(dueAt),
       carry: isReplaced ? undefined : (carry ?? plan.row.carry),
       is_replaced: isReplaced || plan.row.is_replaced === true,
+      starts_over: isReplaced || (step.startsOver ?? plan.row.starts_over),
     },
   }
 }

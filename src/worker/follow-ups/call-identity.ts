@@ -31,7 +31,8 @@ export function hashesOf(job: NewJob, time: CallTime): Pick<CallIdentity, 'exact
   const { kind, stamp, keyed, hasCustomId, id, payload } = job
   // A delay with milliseconds is computed or random, so it differs between runs.
   const delayMs = (stamp.delayMs ?? 0) % 1_000 === 0 ? stamp.delayMs : null
-  const text = JSON.stringify([kind, stamp.queue, keyed?.key, hasCustomId && id, delayMs]) + payload
+  const text =
+    JSON.stringify([kind, stamp.queue, keyed?.key, hasCustomId && id, delayMs, stamp.at]) + payload
   const timeless = text.replace(TIMESTAMP, (match) => relativeTime(match, time) ?? match)
   const exact = hash(text)
   return { exact, timeless: timeless === text ? exact : hash(timeless) }

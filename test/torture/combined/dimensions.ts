@@ -10,6 +10,7 @@ export const DIMENSIONS = {
     'always-error',
     '429',
     'long-429',
+    'header-429',
     'unreadable-429',
     'pause',
     'timeout',
@@ -112,6 +113,7 @@ const ANY_HANDLER = 'handler=single|batch|outbox,workflow=none|steps,transaction
 export const PINNED: readonly string[] = [
   `event=error,firstRun=error,carry=position,followUps=per-item,${ANY_HANDLER}`,
   'event=error,firstRun=error,carry=position,followUps=per-attempt',
+  'event=error|timeout,timeout=set,firstRun=pause,calls=after,dedup=merge,carry=position,followUps=per-attempt',
   'event=429,carry=position,followUps=per-item,workflow=sleep',
   'event=kill|deploy,carry=checkpoint,followUps=per-item',
   'event=pause,firstRun=pause,followUps=per-item,workflow=none|steps',

@@ -54,6 +54,7 @@ export const EVENTS: Readonly<Record<Combination['event'], TrialEvent>> = {
   'always-error': { ...error, repeats: true },
   '429': rateLimited(() => new RateLimited(BACKOFF_MS)),
   'long-429': longHold(() => new RateLimited(30 * 86_400_000)),
+  'header-429': longHold(() => RateLimited.fromHeader('2592000.0')),
   'unreadable-429': longHold(() => new RateLimited(new Date('soon'))),
   pause: { happened: (run) => has(run, 'pausing') && !run.isLost },
   timeout: {
