@@ -20,6 +20,7 @@ import { createRunServices } from './run/run-services.ts'
 import { createRuns } from './run/runs.ts'
 import { createBatchSettler } from './settle/batch-settler.ts'
 import { createEndNotices } from './settle/end-notices.ts'
+import { createBackpressure } from './settle/backpressure.ts'
 import { createSettler } from './settle/settler.ts'
 import { createConnectionHolds } from './transaction/connection-holds.ts'
 import { createTransactionPool } from './transaction/transaction-pool.ts'
@@ -96,8 +97,15 @@ export function startWorker(
     onSettled: successors.settled,
     onFailure: warn.of('the outcomes of runs could not be written yet'),
   })
+  const backpressure = createBackpressure({
+    kinds: setup.kinds,
+    slots,
+    wakeup,
+    onBlockedChanged: () => sources.changeQueues(),
+  })
   const settler = createSettler({
     ...shared,
+    onLocked: backpressure.onLocked,
     settler: batchSettler,
     writeJobs: context.writeJobs,
     onSettled: successors.settled,
@@ -155,6 +163,7 @@ export function startWorker(
     onFailure: warn.of('a blocked event loop could not be recorded'),
   })
   const runs: Runs = createRuns({
+    backpressure,
     worker: id,
     executor,
     setup,
@@ -217,7 +226,8 @@ export function startWorker(
     limits: limits.queues,
     isPaused: limits.isPaused,
     lostClaims,
-    isBehind: runs.isBehind,
+    isBehind: backpressure.isBehind,
+    isBlocked: backpressure.isBlocked,
     admit: successors.admit,
     dispatch: runs.dispatch,
     onPolled: maintenance.onPolled,

@@ -36,7 +36,7 @@ export interface JobSources {
   readonly isClaiming: boolean
   /** The queue of each job that has a slot, and is not dispatched yet. */
   undispatched(): readonly StoredQueue[]
-  /** To be called when the worker has other queues, is paused or resumes. Claims start anew. */
+  /** To be called when the worker has other queues or blocked kinds, is paused or resumes. Claims start anew. */
   changeQueues(): void
   /** A job may start now, whatever the claim loop believes. */
   markDue(queue: StoredQueue, dueAt: number): void
@@ -55,6 +55,8 @@ export interface JobSourcesOptions extends Pick<
   readonly limits: LimitedQueues
   /** Whether no job of a queue or group may start. */
   readonly isPaused: (queue: StoredQueue) => boolean
+  /** Whether no job of a kind may be claimed. */
+  readonly isBlocked: (kind: string) => boolean
   readonly lostClaims: LostClaims
   readonly admit: Admit
   readonly onPolled: NextDueReaderOptions['onPolled']
@@ -114,18 +116,18 @@ export function createJobSources(options: JobSourcesOptions): JobSources {
     }
   }
 
-  const single = [...setup.kinds.values()].filter(({ batch }) => batch === undefined)
-  const batched = [...setup.kinds.values()].filter(({ batch }) => batch !== undefined)
-  const memberSlots = [
-    ...(single.length === 0 ? [] : [slots]),
-    ...[...options.batchesByKind.values()].map((batches) => batches.slots),
-  ]
-  const free =
-    batched.length === 0 ? slots.free : () => Math.max(...memberSlots.map((each) => each.free()))
+  let members: readonly KindClaimer[] = []
+  const free = (): number =>
+    options.batchesByKind.size === 0
+      ? slots.free()
+      : Math.max(...members.map((member) => member.slots.free()))
   const serves = (queue: StoredQueue): boolean => !setup.isPaused && setup.served.has(queue)
 
   function createClaimers(): QueueClaimer {
-    const members = [
+    const kinds = [...setup.kinds.values()].filter(({ kind }) => !options.isBlocked(kind.name))
+    const single = kinds.filter(({ batch }) => batch === undefined)
+    const batched = kinds.filter(({ batch }) => batch !== undefined)
+    members = [
       ...(single.length === 0 ? [] : [claimerFor(single)]),
       ...batched.map((handled) =>
         claimerFor([handled], options.batchesByKind.get(handled.kind.name)),
@@ -160,7 +162,10 @@ export function createJobSources(options: JobSourcesOptions): JobSources {
   const directStarts = createDirectStarts({
     worker,
     served: { has: serves },
-    handles: (kind) => setup.kinds.has(kind) && setup.kinds.get(kind)?.batch === undefined,
+    handles: (kind) =>
+      setup.kinds.has(kind) &&
+      setup.kinds.get(kind)?.batch === undefined &&
+      !options.isBlocked(kind),
     isRestricted: (queue) => isPaused(queue) || limits.has(queue),
     isBehind: options.isBehind,
     slots,

@@ -9,6 +9,7 @@ import type { RunServices } from './run-internals.ts'
 import type { LeaseRenewal } from '../lease/lease-renewal.ts'
 import type { CancelWatcher } from '../lease/cancel-watcher.ts'
 import type { Successors } from '../maintenance/successors.ts'
+import type { Backpressure } from '../settle/backpressure.ts'
 import type { Wakeup } from '../claim/wakeup.ts'
 import type { WorkerSetup } from '../options.ts'
 import type { TrackedRuns } from '../lease/tracked-runs.ts'
@@ -42,8 +43,6 @@ export interface Runs {
   changeQueues(undispatched: readonly StoredQueue[]): void
   /** Starts the batches that wait for more jobs. */
   startBatches(): void
-  /** Whether so many outcomes wait to be written that the worker must claim no more. */
-  isBehind(): boolean
   readonly startedCount: number
   /** Whether all runs that have ended are recorded, and no job is being put back. */
   readonly isWritten: boolean
@@ -70,6 +69,7 @@ export interface RunsOptions {
   readonly tracked: TrackedRuns
   readonly leases: Pick<LeaseRenewal, 'onRunAdded'>
   readonly cancels: Pick<CancelWatcher, 'onRunAdded'>
+  readonly backpressure: Backpressure
   readonly settler: Settler
   /** Called for each run whose outcome is stored. */
   readonly onRecorded: (run: ActiveRun) => void

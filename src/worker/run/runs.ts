@@ -8,7 +8,6 @@ import type { ActiveRun, ExecuteContext } from './active-run.ts'
 import type { HandlerEnd } from './run-internals.ts'
 import { createCappedRuns } from './capped-runs.ts'
 import { hasTimeLeft } from './waiting-runs.ts'
-import { createBackpressure } from '../settle/backpressure.ts'
 import { createUnrecordedRuns } from '../settle/unrecorded-runs.ts'
 import { createRunSet } from './run-set.ts'
 import { createRunStarter } from './run-starter.ts'
@@ -37,7 +36,7 @@ export function createRuns(options: RunsOptions): Runs {
     onWriteError,
   }
   const unrecordedRuns = createUnrecordedRuns(worker, executor)
-  const backpressure = createBackpressure({ kinds, slots, wakeup })
+  const { backpressure } = options
   const active = createRunSet()
   const starter = createRunStarter(executor.origin, options.tracing)
   const stalls = createStallMonitor({ clock, active, onStall: options.stallReports.report })
@@ -299,7 +298,6 @@ export function createRuns(options: RunsOptions): Runs {
       waiting = createWaiting()
     },
     startBatches: () => batches.forEach((each) => each.startForming()),
-    isBehind: backpressure.isBehind,
     get startedCount() {
       return startedCount
     },

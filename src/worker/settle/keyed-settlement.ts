@@ -9,7 +9,7 @@ import { createTransientCheck, whileHeld } from './batch-settler.ts'
 import { restart } from './restart.ts'
 import { settledRuns, settleRun } from './settle-statements.ts'
 import type { SettledRow } from './settle-statements.ts'
-import { updatesAt } from './settlement.ts'
+import { mayWriteJobs, updatesAt } from './settlement.ts'
 import type { Settlement } from './settlement.ts'
 import { emitSettled } from './run-events.ts'
 
@@ -17,8 +17,8 @@ import { emitSettled } from './run-events.ts'
  * Settles a run that enqueues jobs with dedup keys or with ids that the handler chose. Such a job may
  * have to merge with another one, or to wait until another transaction commits or rolls back the
  * same key. So the run is settled in a transaction of its own and delays no batch. It waits for a
- * lock for a second at most, and then starts again. So is a run that restarts its job or has stored follow-ups,
- * and a `strict` handle.
+ * lock for a second at most, and then starts again. Restarts, saved follow-ups and `strict` handles
+ * need such a transaction too.
  */
 export interface KeyedSettlementOptions {
   readonly worker: string
@@ -29,7 +29,7 @@ export interface KeyedSettlementOptions {
   readonly signal: AbortSignal
   /** The application waits for the result, so retries end with the lease, also without a connection. */
   readonly isAwaited?: boolean
-  readonly onLocked?: (error: unknown) => void
+  readonly onLocked?: (kind: string, error: unknown) => void
   /** Runs first in the transaction. False: the run is not settled. */
   readonly precondition?: ((runner: Runner) => Promise<boolean>) | undefined
   /** Called with the settled run after the commit. Not called if the response was lost. */
@@ -50,8 +50,7 @@ export function settleKeyed(
   }
 
   function inTransaction<T>(lane: Lane, work: (runner: Runner) => Promise<T>): Promise<T> {
-    const mayWait =
-      followUps.length > 0 || (update.restart ?? update.resolveFollowUps) !== undefined
+    const mayWait = mayWriteJobs(settlement) || update.restart !== undefined
     return mayWait ? withShortLocks(lane, work) : lane.transaction(work)
   }
 
@@ -87,7 +86,7 @@ export function settleKeyed(
       until: options.isAwaited === true ? leaseEndsAt : whileHeld(leaseEndsAt),
       isTransient: createTransientCheck(),
       onFailure: (error) => {
-        if (error.sqlstate === '55P03') options.onLocked?.(error)
+        if (error.sqlstate === '55P03') options.onLocked?.(settlement.kind, error)
       },
       signal,
     },

@@ -71,6 +71,11 @@ export function followUpRows(settlements: readonly Settlement[]): string {
   return JSON.stringify(rows)
 }
 
+/** Whether the run has follow-ups, or earlier runs may have saved some. */
+export function mayWriteJobs({ update, followUps = [] }: Settlement): boolean {
+  return followUps.length > 0 || update.resolveFollowUps !== undefined
+}
+
 /** The run completed and enqueues no jobs. */
 export function isPlain({ update, followUps }: Settlement): boolean {
   return update.outcome === 'completed' && (followUps === undefined || followUps.length === 0)

@@ -10,8 +10,9 @@ import type { KeyedSettlementOptions } from './keyed-settlement.ts'
 import { isRecordRejected, needsRepair } from './batch-settler.ts'
 import type { BatchSettler } from './batch-settler.ts'
 import type { JobUpdate } from './settle-statements.ts'
-import { settlementOf } from './settlement.ts'
+import { mayWriteJobs, settlementOf } from './settlement.ts'
 import type { Settlement } from './settlement.ts'
+import { forEachKind } from '../warnings.ts'
 import { millraceCommand } from '../../database/migrate/migration-command.ts'
 
 /**
@@ -40,7 +41,9 @@ export interface EndedRun extends Settlement, BatchEntry<Settlement, boolean> {
   shrinkRecord(error: unknown): boolean
 }
 
-export interface SettlerOptions extends Omit<KeyedSettlementOptions, 'lanes'> {
+export interface SettlerOptions extends Omit<KeyedSettlementOptions, 'lanes' | 'onLocked'> {
+  /** An outcome of this kind waits for another transaction. */
+  readonly onLocked: (kind: string) => void
   readonly executor: Executor
   readonly settler: BatchSettler
   readonly warn: (message: string) => (error: unknown) => void
@@ -59,12 +62,18 @@ interface RejectedOutcome extends Pick<EndedRun, 'update' | 'followUps'> {
 export function createSettler(options: SettlerOptions): Settler {
   const { worker, settler, warn, signal } = options
   const { clock } = options.executor
+  const warnLocked = forEachKind((kind) =>
+    warn(
+      `the outcome of a "${kind}" job waits for a lock; if many wait, the worker stops claiming that kind. End any open transaction that has enqueued the key or id of its follow-up.`,
+    ),
+  )
   const keyed = {
     ...options,
     lanes: createLanePool(options.executor, 'settle keyed'),
-    onLocked: warn(
-      'the outcome of a run waits for a lock, such as an uncommitted enqueue with the key of its follow-up; if many wait, the worker stops claiming',
-    ),
+    onLocked(kind: string, error: unknown) {
+      options.onLocked(kind)
+      warnLocked(kind, error)
+    },
   }
   const warnNotSettled = warn('a run could not be settled; its job comes back when the lease ends')
   const warnNotSettledYet = warn(
@@ -92,7 +101,7 @@ export function createSettler(options: SettlerOptions): Settler {
     const isRepairable = needsRepair(error)
     // The smallest record makes the job dead. That is right only if its own data is the cause, which
     // includes the jobs that it enqueues.
-    const canEndJob = !isRepairable || (followUps?.length ?? 0) > 0
+    const canEndJob = !isRepairable || mayWriteJobs(run)
     const isSmaller = isRecordRejected(error) && run.shrinkRecord(error)
     if (isSmaller && (canEndJob || run.update.outcome === update.outcome)) write(run)
     else if (isRepairable && !signal.aborted && clock.now() < run.leaseEndsAt) {

@@ -184,6 +184,18 @@ test.each([
   expect([mails.length, isWarned]).toEqual(expected)
 })
 
+test.each([
+  ['planned times', (next: number) => Date.UTC(2040, next), 2],
+  ['times that follow the clock', (_next: number, now: number) => now + 3_600_001, 1],
+])('calls that differ only in at: %s', async (_title, at, count) => {
+  const { mails } = await complete(async (run, { clock }) => {
+    await run.enqueue(mail, 'same', { at: new Date(at(run.carry.next, clock.now())) })
+    run.carry.next += 1
+    failUntil(run, 2)
+  })
+  expect(mails).toHaveLength(count)
+})
+
 test('saved calls keep their keys and merge functions', async () => {
   const sum = defineJob('sum', {
     input: typed<number>(),
@@ -242,13 +254,12 @@ test('removing a job erases its saved calls', async () => {
   expect((await bench.sql.query('select from follow_ups')).rowCount).toBe(0)
 })
 
-test('a job that is replaced starts over without its saved calls', async () => {
+test('a saved call that the database rejects makes the job dead', async () => {
   await using bench = await manualSetup()
-  const { id } = await bench.mill.enqueue(campaign, undefined, { dedup: 'key' })
-  await runOnce(bench, id, (run) => saveOne(run).then(() => failUntil(run, 2)))
-  await bench.mill.enqueue(campaign, undefined, { dedup: 'key' })
-  await runToEnd(bench, id, saveOne)
-  expect(await mailsOf(bench)).toEqual(['run 2'])
+  await bench.sql.query(`alter table jobs add check (kind <> 'mail')`)
+  const { id } = await bench.mill.enqueue(campaign)
+  const state = await runToEnd(bench, id, (run) => saveOne(run).then(() => failUntil(run, 2)))
+  expect(state).toBe('dead')
 })
 
 test('a run that has lost its lease saves no calls', async () => {
