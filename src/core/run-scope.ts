@@ -12,7 +12,7 @@ interface Frame {
   readonly scope: RunScope
   /** The function that the code is in, such as a step. Null: the handler itself. */
   readonly section: string | null
-  /** That of the step. */
+  /** Aborts at the timeout of the step. */
   readonly timeout?: AbortSignal | undefined
   hasEnded: boolean
   /** Only if the function ended after an interruption: until when the code that it started gets no lock. */

@@ -59,51 +59,38 @@ export function unservedSchedules(facts: Facts, all: readonly DueJobs[]): readon
   })
 }
 
-/** One finding for each kind: an application may have a schedule for each customer. */
 export function failedSchedules({ now, command, failedSchedules: all }: Facts): readonly Finding[] {
   const active = all.filter(({ is_paused: isPaused }) => !isPaused)
-  return active.flatMap((row) => {
-    const { schedule, kind, job_id: job, dead_at: since } = row
-    const [first, ...others] = active.filter((each) => each.kind === kind)
-    if (row !== first) return []
-    const more =
-      others.length === 0 ? '' : ` So did that of ${formatCount(others.length, 'other schedule')}.`
-    return {
-      ...ofRule('schedule-failed'),
-      level: 'error',
-      subject: schedule,
-      kind,
-      job,
-      message: `the last ${kind} job of this schedule died ${formatAge(now - since)} ago.${more}`,
-      cure: `To see the error: ${command('jobs show', [job])}. Once the cause is fixed: ${command('jobs retry', [job])}`,
-      since: new Date(since),
-    } as const
-  })
+  return failuresByKind(active, ({ kind, job_id: job, dead_at: since }, others) => ({
+    message: `the last ${kind} job of this schedule died ${formatAge(now - since)} ago.${others && ` So did that of ${others}.`}`,
+    cure: `To see the error: ${command('jobs show', [job])}. Once the cause is fixed: ${command('jobs retry', [job])}`,
+    since: new Date(since),
+  }))
 }
 
-/** Schedules whose job keeps failing and never dies. As above, there is one finding for each kind. */
-export function resettingSchedules({
-  now,
-  command,
-  resettingSchedules: all,
-}: Facts): readonly Finding[] {
-  return all.flatMap((row) => {
-    const { schedule, kind, job_id: job, failed, first_failed_at: since } = row
-    const [first, ...others] = all.filter((each) => each.kind === kind)
+/** Schedules whose job keeps failing and never dies. */
+export function resettingSchedules(facts: Facts): readonly Finding[] {
+  const { now, command, resettingSchedules: all } = facts
+  return failuresByKind(all, ({ kind, job_id: job, failed, first_failed_at: since }, others) => ({
+    message: `the ${kind} job of this schedule has failed ${formatCount(failed, 'time')} in ${formatAge(now - since)}. It has a dedup key, so each fire replaces it and resets its failures: it never dies, and no whenDead hook fires.${others && ` The same applies to ${others}.`}`,
+    cure: `To let such a job die, give the schedule overlap: 'skip'. To see the errors: ${command('jobs journal', [job])}`,
+    since: new Date(since),
+  }))
+}
+
+/** One finding for each kind: an application may have a schedule for each customer. */
+function failuresByKind<Row extends Record<'schedule' | 'kind' | 'job_id', string>>(
+  rows: readonly Row[],
+  describe: (row: Row, others: string) => Pick<Finding, 'message' | 'cure' | 'since'>,
+): readonly Finding[] {
+  return rows.flatMap((row) => {
+    const { schedule: subject, kind, job_id: job } = row
+    const [first, ...others] = rows.filter((each) => each.kind === kind)
     if (row !== first) return []
-    const more =
-      others.length === 0
-        ? ''
-        : ` The same applies to ${formatCount(others.length, 'other schedule')}.`
-    return {
-      ...ofRule('schedule-failed'),
-      level: 'error',
-      subject: schedule,
-      kind,
-      job,
-      message: `the ${kind} job of this schedule has failed ${formatCount(failed, 'time')} in ${formatAge(now - since)}. It has a dedup key, so each fire replaces it and resets its failures: it never dies, and no whenDead hook fires.${more}`,
-      cure: `To let such a job die, give the schedule overlap: 'skip'. To see the errors: ${command('jobs journal', [job])}`,
-      since: new Date(since),
-    } as const
+    const texts = describe(
+      row,
+      others.length === 0 ? '' : formatCount(others.length, 'other schedule'),
+    )
+    return { ...ofRule('schedule-failed'), level: 'error', subject, kind, job, ...texts } as const
   })
 }

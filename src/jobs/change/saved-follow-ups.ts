@@ -14,7 +14,7 @@ type CallFilter = Pick<FilterParams, 'kinds' | 'queues' | 'groups' | 'dedup_key'
 const PAGE_SIZE = 200
 
 // Reads the page after a key. `matches` is JSON: an array of `Candidate`, or null. For the format of `calls`, see
-// `kept-calls.ts`. Earlier releases leave the rows of deleted jobs behind.
+// `saved-calls.ts`. Earlier releases leave the rows of deleted jobs behind.
 export const matchingFollowUps: Statement<RowKey & CallFilter, SavedRow> = statement(
   'matching_follow_ups',
   `

@@ -42,7 +42,7 @@ export function hasLiveKey({ options }: StoredJob): boolean {
 
 /** Whether a newer job of the key may run beside this one, once it has started. */
 export function allowsOverlap(job: StoredJob): boolean {
-  return hasKeyRules(job) && job.options?.includes(EXCLUSIVE) === false
+  return hasKeyRules(job) && !hasLiveKey(job)
 }
 
 const hasRule = (job: string, rule: string): string =>

@@ -85,7 +85,7 @@ export const OMITTED = '*'
 /** Precedes a carry that has saved follow-ups. A column for that would need a second lookup in each claim. */
 export const WITH_FOLLOW_UPS = '+'
 
-export function hasKeptFollowUps({ carry }: ClaimedRow): boolean {
+export function hasSavedFollowUps({ carry }: ClaimedRow): boolean {
   return carry?.startsWith(WITH_FOLLOW_UPS) === true
 }
 

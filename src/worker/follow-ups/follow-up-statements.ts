@@ -2,7 +2,7 @@ import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 
 /** A carry, and the calls of `run.enqueue` since the run last saved one. */
-export type KeepParams = {
+export type SaveParams = {
   readonly id: string
   readonly run: number
   readonly carry: string
@@ -20,7 +20,7 @@ overwritten as (
   delete from millrace.follow_ups
   where job_id = (select job_id from job) and run = $run::int and first_call > $first_call::int
 ),
-kept as (
+saved as (
   insert into millrace.follow_ups (job_id, run, first_call, calls)
   select job_id, $run::int, $first_call::int, $calls::text::json
   from job
@@ -34,7 +34,7 @@ set carry = excluded.carry, follow_ups_from = coalesce(c.follow_ups_from, exclud
 returning job_id`
 
 /** For a checkpoint. It returns no row if the lease is lost. */
-export const saveFollowUps: Statement<KeepParams & { worker: string }, { job_id: string }> =
+export const saveFollowUps: Statement<SaveParams & { worker: string }, { job_id: string }> =
   statement(
     'save_follow_ups',
     keep(`select job_id
@@ -45,7 +45,7 @@ export const saveFollowUps: Statement<KeepParams & { worker: string }, { job_id:
 
 // The next statements run in the transaction that has settled the run. That is their guard.
 
-export const keepFollowUps: Statement<KeepParams, { job_id: string }> = statement(
+export const keepFollowUps: Statement<SaveParams, { job_id: string }> = statement(
   'keep_follow_ups',
   keep('select $id::text as job_id'),
 )
@@ -53,7 +53,7 @@ export const keepFollowUps: Statement<KeepParams, { job_id: string }> = statemen
 /** The `run` of the row that identifies the follow-ups that a workflow has written. */
 export const WRITTEN_RUN = 0
 
-// A job whose input was replaced starts over without its carry. The calls that were kept with that carry are dropped.
+// A job whose input was replaced starts over without its carry. The calls that were saved with that carry are dropped.
 export const takeFollowUps: Statement<{ id: string }, { run: number; calls: string }> = statement(
   'take_follow_ups',
   `

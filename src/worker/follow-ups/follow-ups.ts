@@ -3,7 +3,7 @@ import type { JobKind } from '../../jobs/define/kind.ts'
 import type { NewJob } from '../../jobs/enqueue/new-job.ts'
 import { hash, hashesOf } from './call-identity.ts'
 import type { CallTime } from './call-identity.ts'
-import type { Chunk } from './kept-calls.ts'
+import type { Chunk } from './saved-calls.ts'
 
 /** A call of `run.enqueue` in the current run. */
 export interface FollowUp extends CallTime {
@@ -61,14 +61,6 @@ export function identify(calls: readonly FollowUp[]): Chunk['calls'] {
   return calls.flatMap((call) => {
     const { job, name, step, position } = call
     if (job === undefined) return []
-    return {
-      kind: job.kind,
-      name,
-      step,
-      position,
-      key: job.keyed?.key,
-      job,
-      ...hashesOf(job, call),
-    }
+    return { kind: job.kind, name, step, position, job, ...hashesOf(job, call) }
   })
 }

@@ -1,3 +1,4 @@
+import type { NewJob } from '../../jobs/enqueue/new-job.ts'
 import type { CallIdentity } from './call-identity.ts'
 
 // Decides which calls of `run.enqueue` repeat those of an earlier run. ADR 43 has the reasons for each rule.
@@ -5,9 +6,7 @@ import type { CallIdentity } from './call-identity.ts'
 export interface Call extends CallIdentity {
   /** A hash of the carry at the time of the call. Undefined: unknown. */
   readonly position?: string | undefined
-  readonly job: { readonly payload: string }
-  /** The dedup key. */
-  readonly key?: string | undefined
+  readonly job: NewJob
   /** The carry did not change between the call and the last save of its run. */
   readonly isLast: boolean
   /** It was saved by a checkpoint, a wait or `RateLimited`, not by a failure. */
@@ -30,15 +29,15 @@ const MAX_COMPARED_FIELDS = 20
 const byName: Rule<CallIdentity> = ({ name }) => name
 
 /** The calls of successive runs, in order, without those that a later run has repeated. */
-export function withoutRepeated<C extends Call>(
-  runs: readonly (readonly C[])[],
+export function withoutRepeated(
+  runs: readonly (readonly Call[])[],
   steps?: StepProgress,
-): Selection<C> {
+): Selection<Call> {
   const loopKinds = keysInLoops(runs, ({ kind }) => kind)
   const loopInputs = keysInLoops(runs, ({ timeless }) => timeless)
   const loopExacts = keysInLoops(runs, ({ exact }) => exact)
   const loopSteps = keysInLoops(runs, afterStep)
-  const pool = createPool<C>([
+  const pool = createPool<Call>([
     byName,
     unnamed(({ exact, position }) =>
       loopExacts.has(exact) ? position && exact + position : exact,
@@ -50,7 +49,7 @@ export function withoutRepeated<C extends Call>(
     unnamed((call) => (loopSteps.has(afterStep(call)) ? undefined : afterStep(call))),
   ])
   const kindsAfterAdvance = groupByKind((runs.at(-1) ?? []).filter(({ isLast }) => isLast))
-  const previousByKind = new Map<string, readonly C[]>()
+  const previousByKind = new Map<string, readonly Call[]>()
   let ambiguousKind: string | undefined
   for (const calls of runs) {
     const added = new Set(pool.removeRepeatedBy(calls))
@@ -99,7 +98,7 @@ function afterStep({ timeless, step = '' }: Call): string {
 }
 
 /** A loop that enqueues before it advances repeats its last iteration, perhaps with other inputs. */
-function repeatedIteration<C extends Call>(earlier: readonly C[], later: readonly C[]): [C, C][] {
+function repeatedIteration(earlier: readonly Call[], later: readonly Call[]): [Call, Call][] {
   const last = earlier.filter(({ isLast }) => isLast)
   return pair(
     last,
@@ -108,24 +107,27 @@ function repeatedIteration<C extends Call>(earlier: readonly C[], later: readonl
 }
 
 /** A handler counts its attempts in the carry, and then enqueues one job whose input differs each time. */
-function repeatedAttempt<C extends Call>(
-  earlier: readonly C[],
-  later: readonly C[],
+function repeatedAttempt(
+  earlier: readonly Call[],
+  later: readonly Call[],
   steps: StepProgress | undefined,
-): [C, C][] {
+): [Call, Call][] {
   if (earlier.length > 1 || later.length > 1) return []
   // A loop that the carry has advanced does not request its earlier waits again.
-  const isReplayed = ({ wait }: C): boolean => wait !== undefined && steps?.hasUsed(wait) === true
+  const isReplayed = ({ wait }: Call): boolean =>
+    wait !== undefined && steps?.hasUsed(wait) === true
   return pair(
     earlier.filter((call) => call.isLast && (!call.isProgress || isReplayed(call))),
     later,
   )
 }
 
-function pair<C extends Call>(earlier: readonly C[], later: readonly C[]): [C, C][] {
-  return earlier.flatMap((call, index): [C, C][] => {
+function pair(earlier: readonly Call[], later: readonly Call[]): [Call, Call][] {
+  return earlier.flatMap((call, index): [Call, Call][] => {
     const repeat = later[index]
-    return repeat !== undefined && repeat.key === call.key ? [[call, repeat]] : []
+    return repeat !== undefined && repeat.job.keyed?.key === call.job.keyed?.key
+      ? [[call, repeat]]
+      : []
   })
 }
 
@@ -133,7 +135,7 @@ function pair<C extends Call>(earlier: readonly C[], later: readonly C[]): [C, C
  * A later run repeats only the calls before a loop, and its last iterations. An equal call in between is another item
  * of the list, so this removes it from `repeats`. Returns whether any call may be such an item.
  */
-function keepEqualItems<C extends Call>(calls: readonly C[], repeats: Map<C, C>): boolean {
+function keepEqualItems(calls: readonly Call[], repeats: Map<Call, Call>): boolean {
   const first = calls.findIndex((call) => !repeats.has(call))
   const last = calls.findLastIndex((call) => !repeats.has(call))
   let isAmbiguous = false

@@ -9,7 +9,7 @@ import { decodePolicy } from '../../jobs/define/policy.ts'
 import type { QueueSettings } from '../../queues/queue-settings.ts'
 import { checkClaim } from './claim-options.ts'
 import type { CheckedClaim, ClaimOptions } from './claim-options.ts'
-import { hasKeptFollowUps } from '../claim/claim-statements.ts'
+import { hasSavedFollowUps } from '../claim/claim-statements.ts'
 import type { ClaimedRow } from '../claim/claim-statements.ts'
 import { isInstance } from '../is-instance.ts'
 import { inputOf } from '../run/run-values.ts'
@@ -27,7 +27,7 @@ import { createBatchSettler, isRecordRejected, needsRepair } from '../settle/bat
 import { settlementOf } from '../settle/settlement.ts'
 import { settleKeyed } from '../settle/keyed-settlement.ts'
 import type { KeyedSettlementOptions } from '../settle/keyed-settlement.ts'
-import { takeKeptCalls } from '../follow-ups/kept-calls.ts'
+import { takeSavedCalls } from '../follow-ups/saved-calls.ts'
 import { withoutRepeated, withoutWritten } from '../follow-ups/repeated-calls.ts'
 import { createWarnings } from '../warnings.ts'
 import { isCutShort } from '../claim/claim-response.ts'
@@ -201,8 +201,8 @@ export function createManualClaims(options: ManualClaimsOptions): ManualClaims {
     { isStrict, leaseMs, kinds }: CheckedClaim,
   ): Promise<boolean> {
     const { job_id: id, run } = row
-    const hasFollowUps = hasKeptFollowUps(row) && decided.outcome === 'completed'
-    const update = hasFollowUps ? withKeptFollowUps(id, decided, kinds) : decided
+    const hasFollowUps = hasSavedFollowUps(row) && decided.outcome === 'completed'
+    const update = hasFollowUps ? withSavedFollowUps(id, decided, kinds) : decided
     const now = clock.now()
     // Even if the lease has ended, a failed statement is retried for a while.
     const retryDeadline = now + RETRY_TIMEOUT_MS
@@ -276,11 +276,15 @@ async function settleWithFallback(
 }
 
 /** A handle cannot enqueue follow-ups, but a worker may have saved some in an earlier run. */
-function withKeptFollowUps(id: string, update: JobUpdate, kinds: CheckedClaim['kinds']): JobUpdate {
+function withSavedFollowUps(
+  id: string,
+  update: JobUpdate,
+  kinds: CheckedClaim['kinds'],
+): JobUpdate {
   return {
     ...update,
     async resolveFollowUps(runner) {
-      const { runs, written } = await takeKeptCalls(runner, id, (name) => kinds.get(name))
+      const { runs, written } = await takeSavedCalls(runner, id, (name) => kinds.get(name))
       const { calls } = withoutRepeated([...runs.values()])
       return withoutWritten(calls, written, undefined).calls.map(({ job }) => job)
     },

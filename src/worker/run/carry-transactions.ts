@@ -2,11 +2,10 @@ import { decodeJson } from '../../core/json.ts'
 import { currentTransaction, inTransaction } from '../../core/run-scope.ts'
 import type { FollowUp, FollowUps } from '../follow-ups/follow-ups.ts'
 
-/** The state of a run that a rollback undoes. */
-export interface TransactionalState {
+/** The part of `RunState` that a rollback undoes. */
+interface TransactionalState {
   carry: unknown
   readonly followUps: FollowUps | undefined
-  /** Undefined: the kind has no carry, or it is not JSON at the moment. */
   snapshot(): string | undefined
 }
 
@@ -29,10 +28,10 @@ export class CarryTransactions {
   readonly #state: TransactionalState
   // A workflow can have several, in the order of their snapshots.
   readonly #open = new Set<Frame>()
-  // Those that had changed nothing when other code used the carry. A rollback must keep what that code changes.
+  // Open transactions that had changed nothing when other code used the carry. A rollback must keep what that code changes.
   #bystanders: readonly Frame[] = []
   #isWatching = false
-  // Until its function returns. The keys are empty, because timers and sockets keep them alive.
+  // By the key in the async context. Timers and sockets keep that key alive, so it must not refer to the carry.
   readonly #frames = new Map<object | undefined, Frame>()
 
   constructor(state: TransactionalState) {
@@ -93,7 +92,9 @@ export class CarryTransactions {
       // Some libraries repeat a transaction.
       if (last !== undefined) this.#rollBack(last)
       const key = {}
-      this.#frames.set(key, (last = this.#begin()))
+      last = { calls: [], before: createSavepoint(this.#state) }
+      this.#open.add(last)
+      this.#frames.set(key, last)
       const value: unknown = await inTransaction(key, () => fn(tx))
       this.#frames.delete(key)
       return value
@@ -110,15 +111,6 @@ export class CarryTransactions {
 
   #current(): Frame | undefined {
     return this.#frames.get(currentTransaction())
-  }
-
-  #begin(): Frame {
-    const frame: Frame = {
-      calls: [],
-      before: createSavepoint(this.#state),
-    }
-    this.#open.add(frame)
-    return frame
   }
 
   #rollBack(frame: Frame): void {

@@ -5,7 +5,7 @@ import { isInstance } from '../is-instance.ts'
 import { Timeout } from '../timeout.ts'
 import { RunData } from './active-run.ts'
 import type { ActiveRun, ExecuteContext } from './active-run.ts'
-import { hasKeptFollowUps } from '../claim/claim-statements.ts'
+import { hasSavedFollowUps } from '../claim/claim-statements.ts'
 import type { ClaimedRow } from '../claim/claim-statements.ts'
 import { isCutShort } from '../claim/claim-response.ts'
 import { afterShutdown } from '../settle/interruptions.ts'
@@ -249,7 +249,7 @@ class Execution extends RunData implements RunInternals {
     return (
       isUnsettled &&
       (lastSave ?? workflow ?? restart ?? followUps) === undefined &&
-      !hasKeptFollowUps(this.row)
+      !hasSavedFollowUps(this.row)
     )
   }
 

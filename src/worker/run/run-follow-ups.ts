@@ -4,15 +4,15 @@ import type { Runner } from '../../database/connections/executor.ts'
 import { LeaseLostError } from '../../errors.ts'
 import type { JobKind } from '../../jobs/define/kind.ts'
 import type { NewJob } from '../../jobs/enqueue/new-job.ts'
-import { hasKeptFollowUps } from '../claim/claim-statements.ts'
+import { hasSavedFollowUps } from '../claim/claim-statements.ts'
 import { enqueueError } from '../final-errors.ts'
 import { hash } from '../follow-ups/call-identity.ts'
 import { keepFollowUps, markFollowUps } from '../follow-ups/follow-up-statements.ts'
-import type { KeepParams } from '../follow-ups/follow-up-statements.ts'
+import type { SaveParams } from '../follow-ups/follow-up-statements.ts'
 import { FollowUps, identify } from '../follow-ups/follow-ups.ts'
 import type { FollowUp } from '../follow-ups/follow-ups.ts'
-import { encodeChunk, takeKeptCalls } from '../follow-ups/kept-calls.ts'
-import type { Chunk } from '../follow-ups/kept-calls.ts'
+import { encodeChunk, takeSavedCalls } from '../follow-ups/saved-calls.ts'
+import type { Chunk } from '../follow-ups/saved-calls.ts'
 import { withoutRepeated, withoutWritten } from '../follow-ups/repeated-calls.ts'
 import type { JobUpdate } from '../settle/settle-statements.ts'
 import type { EndWithUpdate, RunInternals } from './run-internals.ts'
@@ -71,13 +71,13 @@ export async function checkpoint(internals: RunInternals, state: RunState): Prom
   if (carry === undefined) return
   const calls = followUps?.calls.slice(followUps.savedCount, count) ?? []
   if (!state.needsSave(carry, calls)) return
-  let kept: KeepParams | undefined
+  let saved: SaveParams | undefined
   if (followUps !== undefined) {
     await Promise.all(calls.map(({ validated }) => validated))
-    kept = keepParams(internals, followUps, { carry, calls, isProgress: true })
+    saved = saveParams(internals, followUps, { carry, calls, isProgress: true })
     followUps.hasSaved = true
   }
-  if (!(await services.saveCarry({ id, run }, carry, kept))) throw new LeaseLostError(id, run)
+  if (!(await services.saveCarry({ id, run }, carry, saved))) throw new LeaseLostError(id, run)
   if (followUps !== undefined) followUps.savedCount = count
   state.markSaved(carry)
 }
@@ -99,16 +99,16 @@ export function withCarry(
   const calls = followUps?.calls.slice(followUps.savedCount) ?? []
   if (!state.needsSave(carry, calls)) return update
   if (followUps === undefined) return { ...update, carry }
-  // The next run has to repeat a call that cannot be kept, so it gets the previous carry.
+  // The next run has to repeat a call that cannot be saved, so it gets the previous carry.
   if (calls.some(({ job }) => job === undefined)) return update
   const isProgress = update.outcome === 'paused'
   const isSuspension = isProgress && update.reason !== 'pause'
   const wait = isSuspension ? state.workflow?.recorder.log.lastUsed : undefined
-  const kept = keepParams(internals, followUps, { carry, calls, isProgress, wait })
+  const saved = saveParams(internals, followUps, { carry, calls, isProgress, wait })
   return {
     ...update,
     carry,
-    resolveFollowUps: (runner) => runner.run(keepFollowUps, kept).then(() => []),
+    resolveFollowUps: (runner) => runner.run(keepFollowUps, saved).then(() => []),
   }
 }
 
@@ -117,11 +117,11 @@ interface Save extends Pick<Chunk, 'isProgress' | 'wait'> {
   readonly calls: readonly FollowUp[]
 }
 
-function keepParams(
+function saveParams(
   { id, run }: RunInternals,
   { savedCount }: FollowUps,
   { carry, calls, ...rest }: Save,
-): KeepParams {
+): SaveParams {
   const chunk = { position: hash(carry), ...rest, calls: identify(calls) }
   return { id, run, carry, first_call: savedCount, calls: encodeChunk(chunk) }
 }
@@ -147,13 +147,13 @@ export function withFollowUps(
   const followUps = calls.flatMap(({ job }) => job ?? [])
   const log = state.workflow?.recorder.log
   const isPause = update.outcome === 'paused' && update.restart === undefined
-  const hasKept = hasKeptFollowUps(row) || state.followUps?.hasSaved === true
+  const hasSaved = hasSavedFollowUps(row) || state.followUps?.hasSaved === true
   // A workflow that has paused before may end this run before its first step.
   const mayBeWorkflow =
     run > row.failures + 1 && (!isPause || calls.some(({ name }) => name !== undefined))
   const hasReplays =
     calls.length > 0 && (log === undefined ? mayBeWorkflow : isPause || log.hasFollowUps)
-  if (!hasKept && !hasReplays) return { type: 'update', update, followUps }
+  if (!hasSaved && !hasReplays) return { type: 'update', update, followUps }
 
   const kinds = new Map(calls.map(({ kind }) => [kind.name, kind]))
   const end = hash(state.snapshot() ?? '')
@@ -164,14 +164,14 @@ export function withFollowUps(
   }))
 
   async function resolveFollowUps(runner: Runner): Promise<readonly NewJob[]> {
-    const kept = await takeKeptCalls(
+    const saved = await takeSavedCalls(
       runner,
       id,
       (name) => kinds.get(name) ?? services.findKind(name),
     )
-    const distinct = withoutRepeated([...new Map(kept.runs).set(run, own).values()], log)
-    const unwritten = withoutWritten(distinct.calls, kept.written, log)
-    const written = log === undefined ? kept.written : unwritten.written
+    const distinct = withoutRepeated([...new Map(saved.runs).set(run, own).values()], log)
+    const unwritten = withoutWritten(distinct.calls, saved.written, log)
+    const written = log === undefined ? saved.written : unwritten.written
     if (isPause && written.length > 0)
       await runner.run(markFollowUps, { id, calls: JSON.stringify(written) })
     const kind = distinct.ambiguousKind ?? unwritten.ambiguousKind

@@ -15,8 +15,8 @@ import type { WorkflowSummary, WorkflowServices } from '../steps/workflow-host.t
 import type { RunTransaction } from '../transaction/settle-in-transaction.ts'
 import type { Hold } from '../settle/control-errors.ts'
 import type { BatchCall } from '../batch/batch-call.ts'
-import type { KeepParams } from '../follow-ups/follow-up-statements.ts'
-import type { KindFinder } from '../follow-ups/kept-calls.ts'
+import type { SaveParams } from '../follow-ups/follow-up-statements.ts'
+import type { KindFinder } from '../follow-ups/saved-calls.ts'
 import type { LogWriter } from './log-writer.ts'
 import type { ReportStart } from '../maintenance/start-reports.ts'
 
@@ -32,7 +32,7 @@ export interface RunServices extends WorkflowServices {
   readonly saveCarry: (
     run: { readonly id: string; readonly run: number },
     carry: string,
-    followUps?: KeepParams,
+    followUps?: SaveParams,
   ) => Promise<boolean>
   /** Finds a kind that this worker handles. */
   readonly findKind: KindFinder

@@ -64,7 +64,7 @@ export function isTableError(error: unknown, depth = 0): boolean {
   }
 }
 
-/** A table error ended the run. The job runs again later, without a failure. `carry`: only if it changed. */
+/** A table error ended the run. The job runs again later, without a failure. */
 export function afterTableError(job: JobRun, error: unknown): JobUpdate {
   return {
     ...afterRelease(job),

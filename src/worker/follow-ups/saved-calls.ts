@@ -11,17 +11,13 @@ import type { Call } from './repeated-calls.ts'
 
 // The format of `follow_ups.calls`. Later releases must be able to read it.
 
-export interface JobCall extends Call {
-  readonly job: NewJob
-}
-
 /** The calls of one save. */
 export interface Chunk<Job = NewJob> {
   /** A hash of the saved carry. */
   readonly position: string
   readonly isProgress: boolean
   readonly wait?: string | undefined
-  readonly calls: readonly (Omit<Call, 'isLast' | 'isProgress'> & { readonly job: Job })[]
+  readonly calls: readonly (Omit<Call, 'job' | 'isLast' | 'isProgress'> & { readonly job: Job })[]
 }
 
 interface StoredJob extends Omit<NewJob, 'keyed' | 'stamp'> {
@@ -31,9 +27,9 @@ interface StoredJob extends Omit<NewJob, 'keyed' | 'stamp'> {
 
 export type KindFinder = (name: string) => JobKind | undefined
 
-export interface KeptCalls {
+export interface SavedCalls {
   /** By run, oldest first. */
-  readonly runs: ReadonlyMap<number, readonly JobCall[]>
+  readonly runs: ReadonlyMap<number, readonly Call[]>
   readonly written: readonly CallIdentity[]
 }
 
@@ -43,17 +39,17 @@ export function encodeChunk(chunk: Chunk): string {
 }
 
 /** Reads and deletes what is stored about the follow-ups of a job. */
-export async function takeKeptCalls(
+export async function takeSavedCalls(
   runner: Runner,
   id: string,
   findKind: KindFinder,
-): Promise<KeptCalls> {
+): Promise<SavedCalls> {
   const rows = await runner.run(takeFollowUps, { id })
   const chunks = rows
     .filter(({ run }) => run !== WRITTEN_RUN)
     .map(({ run, calls }): [number, Chunk<StoredJob>] => [run, JSON.parse(calls)])
   const lastChunks = new Map(chunks)
-  const runs = new Map<number, JobCall[]>()
+  const runs = new Map<number, Call[]>()
   for (const [run, { calls, isProgress, wait }] of chunks) {
     const ofRun = runs.get(run) ?? []
     runs.set(run, ofRun)
