@@ -101,8 +101,13 @@ language plpgsql stable
 set enable_seqscan = off
 as $body$
 declare
-  other_id constant text := millrace.claimed_job_of_key(new.kind, new.dedup_key, new.id);
+  other_id text;
 begin
+  -- Jobs with the default scope and merge rule take no key lock. In the trigger's condition, this would slow down every insert.
+  if new.options::text like '%"isReplacing":true}' then
+    return null;
+  end if;
+  other_id := millrace.claimed_job_of_key(new.kind, new.dedup_key, new.id);
   if other_id is null then
     return null;
   end if;
@@ -116,9 +121,8 @@ $body$;
 
 comment on function millrace.check_key() is 'Rejects a job whose insert could not see another job with its key.';
 
--- Jobs with the default scope and merge rule take no key lock, so they skip the check.
 create or replace trigger {{jobs_check_key}}
   after insert on millrace.jobs
   for each row
-  when (new.dedup_key is not null and (new.options::text like '%"isReplacing":true}') is not true)
+  when (new.dedup_key is not null)
   execute function millrace.check_key();
