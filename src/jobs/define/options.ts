@@ -5,6 +5,7 @@ import type { RawOptions } from '../../core/names.ts'
 import { checkOptions, checkStoredQueue } from '../../core/names.ts'
 import type { OneOf } from '../../core/one-of.ts'
 import { InvalidOptionError } from '../../errors.ts'
+import { withChosen } from './chosen-options.ts'
 import type { EnqueueDedup } from './dedup-options.ts'
 import type { Definition } from './definition.ts'
 import type { InputOf, JobKind, StoredInputOf } from './kind.ts'
@@ -85,14 +86,7 @@ export function stampOptions(
   const isPlain = definition.derived.length === 0 && Object.keys(raw).length === 0
   return isPlain
     ? plainStamp(definition, defaultsOf)
-    : stampFrom(
-        definition,
-        { ...derivedFrom(definition, input), ...readOptions(raw) },
-        {
-          raw,
-          defaultsOf,
-        },
-      )
+    : stampFrom(definition, derivedFrom(definition, input), { raw, defaultsOf })
 }
 
 export interface StampContext {
@@ -128,14 +122,16 @@ function plainStamp(definition: Definition, defaultsOf: DefaultsOf): Stamp {
 
 function stampFrom(
   definition: Definition,
-  overrides: Settings,
+  derived: Settings,
   { raw, defaultsOf }: { readonly raw: RawOptions; readonly defaultsOf: DefaultsOf },
 ): Stamp {
-  const own = { ...definition.settings, ...overrides }
+  const passed = readOptions(raw)
+  const own = { ...definition.settings, ...derived, ...passed }
   const queue = own.queue ?? DEFAULT_QUEUE
   const settings = { ...defaultsOf(queue), ...own }
   const policy = policyFrom(settings)
   const { delayMs, at } = timingFrom(raw)
+  const text = withHooks(withCost(encodePolicy(policy), settings), definition, defaultsOf)
   return {
     queue: settings.group === undefined ? queue : checkStoredQueue(queue, settings.group),
     priority: settings.priority ?? DEFAULT_PRIORITY,
@@ -145,7 +141,7 @@ function stampFrom(
     delayMs,
     at,
     policy,
-    policyText: withHooks(withCost(encodePolicy(policy), settings), definition, defaultsOf),
+    policyText: withChosen(text, passed),
   }
 }
 

@@ -60,6 +60,7 @@ test('the call wins over the kind, field by field', async () => {
     lease_ms: 10_000,
     options: {
       failures: 4,
+      chosen: ['failures', 'keepCompleted'],
       leaseMs: 10_000,
       timeoutMs: 300_000,
       backoff: { type: 'fixed', baseMs: 2_000 },

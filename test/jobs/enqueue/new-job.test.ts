@@ -25,7 +25,7 @@ test('a job with a synchronous schema is prepared without a promise', () => {
 test('options that differ from the defaults are stored as text', () => {
   const options = { retry: { failures: 3 } }
   const { stamp } = atOnce(prepareJob(welcome, { userId: 'a' }, { ...context, options }))
-  expect(stamp.policyText).toBe('{"failures":3}')
+  expect(stamp.policyText).toBe('{"failures":3,"chosen":["failures"]}')
 })
 
 test('a job with an asynchronous schema is prepared as a promise', async () => {

@@ -1,0 +1,41 @@
+import { storedFields } from './policy.ts'
+import type { Settings } from './stamped-options.ts'
+import { joinOptions } from './trace-context.ts'
+
+// A job stores which settings its call passed, as `"chosen":["queue","timeoutMs"]`. That tells a
+// deliberate exception from a job that lacks what its kind declares.
+
+export type Setting = keyof Settings
+
+/** In the stored order. Priority and expiry are missing: jobs that pass only those need no stored options. */
+const SETTINGS: readonly Setting[] = [
+  'queue',
+  'group',
+  'cost',
+  'failures',
+  'crashes',
+  'backoff',
+  'leaseMs',
+  'timeoutMs',
+  'keepCompleted',
+  'keepCancelled',
+  'keepDead',
+]
+
+/** Adds the names of the settings that a call passed to the stored options. */
+export function withChosen(options: string | null, passed: Settings): string | null {
+  const chosen = SETTINGS.filter((setting) => setting in passed)
+  return chosen.length === 0 ? options : joinOptions(options, JSON.stringify({ chosen }))
+}
+
+/** The settings that the call of a job passed. Empty for a job of release 0.2.0 or earlier. */
+export function chosenSettings(options: string | null): readonly Setting[] {
+  const { chosen } = storedFields(options)
+  return Array.isArray(chosen) ? SETTINGS.filter((setting) => chosen.includes(setting)) : []
+}
+
+/** The inverse of `withChosen`. */
+export function withoutChosen(options: string | null): string | null {
+  const text = options?.replace(/,?"chosen":\[[^\]]*\]\}$/, '}') ?? '{}'
+  return text === '{}' ? null : text
+}
