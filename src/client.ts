@@ -117,6 +117,7 @@ export class Client implements Mill {
     this.#enqueuer = createEnqueuer({
       executor: parts.executor,
       maxPayload: parts.settings.maxPayload,
+      queues: parts.queueSettings,
       hintUntil,
     })
     const { queueSettings, clockJumps, settings, executor } = parts

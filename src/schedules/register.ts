@@ -88,12 +88,12 @@ const MAX_ATTEMPTS = 10
 
 function keyedColumns({ keyed }: NewJob): Pick<RegisterParams, 'dedup_key' | 'dedup' | 'merge'> {
   if (keyed === null) return { dedup_key: null, dedup: null, merge: null }
-  const { key, mode, definition } = keyed
+  const { key, mode, passed, definition } = keyed
   // An older worker fires scope `record` as `pending`, and must not replace the input.
   const merge = mode.type === 'record' ? 'keep' : definition.merge
   return {
     dedup_key: key,
-    dedup: JSON.stringify(mode),
+    dedup: JSON.stringify({ ...mode, passed }),
     merge: typeof merge === 'string' ? merge : 'function',
   }
 }

@@ -1,9 +1,10 @@
 import type { Warn } from '../../core/warn.ts'
 import type { Runner } from '../../database/connections/executor.ts'
+import type { StampContext } from '../define/options.ts'
 import type { EnqueueResult } from '../job.ts'
 import type { KeyedJob } from './keyed-job.ts'
 
-export interface KeyedContext {
+export interface KeyedContext extends Pick<StampContext, 'queues'> {
   readonly maxPayload: number
   readonly now: () => number
   readonly hintUntil: () => string

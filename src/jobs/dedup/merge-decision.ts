@@ -1,8 +1,10 @@
 import { isDeepStrictEqual } from 'node:util'
 import { decodeJson } from '../../core/json.ts'
-import { plainValue } from '../../core/json-text.ts'
+import { overriddenSettings, recompute } from '../define/computed-options.ts'
+import type { Stamp } from '../define/options.ts'
+import type { KeyedContext } from './keyed-context.ts'
 import { initialCarry } from '../define/definition.ts'
-import { encodeCarry, encodeInput, parseInput, readInput } from '../define/input.ts'
+import { encodeCarry, encodeInput, parsePassed, readInput } from '../define/input.ts'
 import { decisionFrom } from '../define/merge-rule.ts'
 import type { JournalEntry } from '../job.ts'
 import type { KeyedJob } from './keyed-job.ts'
@@ -16,6 +18,8 @@ export type MergeStep =
       readonly type: 'merge'
       readonly payload: string
       readonly carry: string | null
+      /** The options for the merged input. Undefined: the kind computes none. */
+      readonly stamp?: Stamp | undefined
       /** The function has reset the carry to its initial value. */
       readonly startsOver?: true
     }
@@ -48,7 +52,7 @@ export function hasMergeFunction({ keyed: { definition, mode } }: KeyedJob): boo
 export async function decideMerge(
   job: KeyedJob,
   waiting: ExistingJob,
-  maxPayload: number,
+  { maxPayload, queues }: Pick<KeyedContext, 'maxPayload' | 'queues'>,
 ): Promise<MergeStep> {
   const { definition, mode } = job.keyed
   const { merge } = definition
@@ -66,15 +70,27 @@ export async function decideMerge(
   if (typeof decision === 'string') return { type: decision }
   const payload = encodeInput(definition, decision.input, maxPayload)
   // Checks that the handler can read the new input: better an error for the caller than a dead job later.
-  const parsed: unknown = await parseInput(definition, plainValue(decision.input))
-  if (!hasCarry) return { type: 'merge', payload, carry: null }
+  const parsed: unknown = await parsePassed(definition, decision.input, payload)
+  const stamp = mergedStamp(job, parsed, queues)
+  if (!hasCarry) return { type: 'merge', payload, stamp, carry: null }
   const carry = encodeCarry(definition, decision.carry)
   const equals = (other: unknown): boolean => isDeepStrictEqual(decodeJson(carry), other)
   const startsOver =
     waiting.carry !== null &&
     !equals(decodeJson(waiting.carry)) &&
     equals(initialCarry(definition, parsed))
-  return { type: 'merge', payload, carry, ...(startsOver && { startsOver }) }
+  return { type: 'merge', payload, stamp, carry, ...(startsOver && { startsOver }) }
+}
+
+function mergedStamp(
+  { stamp, keyed: { definition, parsed, passed } }: KeyedJob,
+  merged: unknown,
+  queues: KeyedContext['queues'],
+): Stamp | undefined {
+  if (definition.derived.length === 0) return undefined
+  // A schedule of an earlier release has not stored what its call passed.
+  const kept = passed ?? overriddenSettings(stamp, { definition, parsed, queues })
+  return recompute(stamp, { definition, parsed: merged, queues }, kept)
 }
 
 /** The waiting job, as passed to the merge function. Null: it cannot be read. */

@@ -79,7 +79,7 @@ function withInput(
   }: { readonly job: KeyedJob; readonly step: Exclude<Decision, { readonly type: 'keep' }> },
   times: MergeTimes,
 ): MergePlan {
-  const { stamp } = job
+  const stamp = (step.type === 'merge' ? step.stamp : undefined) ?? job.stamp
   const { payload } = step
   const isReplaced = step.type === 'replace'
   const carry = isReplaced ? null : step.carry

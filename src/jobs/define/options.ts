@@ -166,7 +166,7 @@ function withHooks(
 
 const ENQUEUE_OPTIONS: readonly string[] = ['id', 'dedup', 'delay', 'at', ...STAMPED_OPTIONS]
 
-function derivedFrom(definition: Definition, input: unknown): Settings {
+export function derivedFrom(definition: Definition, input: unknown): Settings {
   const settings: Settings = {}
   for (const { option, from } of definition.derived) {
     const value = from(input)

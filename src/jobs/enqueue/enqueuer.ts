@@ -38,7 +38,7 @@ export interface Enqueuer extends JobWriter {
   idle(): Promise<void>
 }
 
-export interface EnqueuerOptions {
+export interface EnqueuerOptions extends Pick<KeyedContext, 'queues'> {
   readonly executor: Executor
   readonly maxPayload: number
   readonly hintUntil: () => string
@@ -168,7 +168,8 @@ export function createEnqueuer(options: EnqueuerOptions): Enqueuer {
   }
 
   function contextFor(attemptInfo: KeyedAttempt): KeyedContext {
-    return { maxPayload: options.maxPayload, now: clock.now, hintUntil, warn, ...attemptInfo }
+    const { maxPayload, queues } = options
+    return { maxPayload, queues, now: clock.now, hintUntil, warn, ...attemptInfo }
   }
 
   const writer: JobWriter = {

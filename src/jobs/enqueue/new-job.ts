@@ -2,6 +2,9 @@ import { isId, createId } from '../../core/id.ts'
 import { instantText } from '../../core/time/instant-text.ts'
 import type { Warn } from '../../core/warn.ts'
 import { InvalidOptionError } from '../../errors.ts'
+import type { Setting } from '../define/chosen-options.ts'
+import { settingNames } from '../define/computed-options.ts'
+import { readOptions } from '../define/stamped-options.ts'
 import { encodeInput, parsePassed } from '../define/input.ts'
 import type { JobKind } from '../define/kind.ts'
 import { keyOf, ruleOf } from '../define/dedup-options.ts'
@@ -12,7 +15,7 @@ import type { EnqueueOptions, Stamp } from '../define/options.ts'
 import { stampOptions } from '../define/options.ts'
 import type { KnownDefaults } from '../define/queue-defaults.ts'
 import type { NewJobRow } from './enqueue-statements.ts'
-import { warnAboutOptions } from './option-warnings.ts'
+import { warnAboutHooks, warnAboutOptions } from './option-warnings.ts'
 
 /** A job that is ready to be written: validated and encoded. Only the time of the insert is missing. */
 export interface NewJob {
@@ -35,6 +38,8 @@ export interface DedupSettings {
   readonly definition: Definition
   /** The input as the schema returned it. */
   readonly parsed: unknown
+  /** The settings that the call passed. Set only if a merge computes the others again. */
+  readonly passed?: readonly Setting[] | undefined
   /** The schema returned a promise. */
   readonly isAsync?: boolean | undefined
 }
@@ -96,6 +101,7 @@ async function stampParsed(
 function stampJob(checked: CheckedInput, context: NewJobContext): NewJob | Promise<NewJob> {
   const stamp = stampOptions(checked.kind, checked.parsed, context)
   const job = newJobFrom(checked, stamp, context)
+  if (context.warn !== undefined) warnAboutHooks(definitionOf(checked.kind), context.warn)
   const refreshed = context.queues?.fresh()
   if (refreshed === undefined) return withWarnings(job, context)
   return refreshed.then(() =>
@@ -112,7 +118,7 @@ function newJobFrom(checked: CheckedInput, stamp: Stamp, context: NewJobContext)
   const { kind, payload } = checked
   const { options } = context
   const definition = definitionOf(kind)
-  const keyed = dedupSettingsFrom(definition, checked, options.dedup)
+  const keyed = dedupSettingsFrom(definition, checked, options)
   const hasCustomId = options.id !== undefined
   return {
     id: idFrom(context),
@@ -127,12 +133,15 @@ function newJobFrom(checked: CheckedInput, stamp: Stamp, context: NewJobContext)
 function dedupSettingsFrom(
   definition: Definition,
   { parsed, isAsync }: CheckedInput,
-  option: unknown,
+  options: EnqueueOptions,
 ): DedupSettings | null {
-  const rule = ruleOf(definition.dedup, option)
+  const rule = ruleOf(definition.dedup, options.dedup)
   if (rule === null) return null
   const key = keyOf(rule, parsed)
-  return key === null ? null : { key, mode: rule.mode, definition, parsed, isAsync }
+  if (key === null) return null
+  const mayRecompute = typeof definition.merge === 'function' && definition.derived.length > 0
+  const passed = mayRecompute ? settingNames(readOptions({ ...options })) : undefined
+  return { key, mode: rule.mode, definition, parsed, isAsync, passed }
 }
 
 function idFrom({ options, now }: NewJobContext): string {

@@ -39,6 +39,16 @@ export function warnAboutOptions(job: ResolvedOptions, now: number, warn: Warn):
   }
 }
 
+export function warnAboutHooks({ name, hooks }: Definition, warn: Warn): void {
+  if (hooks === undefined) return
+  for (const { option, definition } of hooks) {
+    if (definition.dedup === null) continue
+    warn(
+      `dedup of kind "${definition.name}" has no effect when it is the ${option} hook of "${name}": each job that ends gets its own hook. Use a kind without dedup.`,
+    )
+  }
+}
+
 function expiresBeforeDue({ stamp, keyed }: ResolvedOptions, now: number): boolean {
   const expiresInMs = stamp.expiresAt === null ? stamp.expiresAfterMs : stamp.expiresAt - now
   if (expiresInMs === null) return false

@@ -1,4 +1,4 @@
-import type { NewJob } from '../../jobs/enqueue/new-job.ts'
+import type { DedupSettings, NewJob } from '../../jobs/enqueue/new-job.ts'
 import type { DedupMode } from '../../jobs/define/dedup-options.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'
 import type { Definition } from '../../jobs/define/definition.ts'
@@ -24,12 +24,13 @@ export async function firedJob(
 ): Promise<NewJob> {
   const policy = decodePolicy(row.options)
   const { definition, parsed } = await mergingOf(row, kinds.get(row.kind))
+  const { passed }: Pick<DedupSettings, 'passed'> = JSON.parse(row.dedup)
   return {
     id: row.id,
     hasCustomId: false,
     kind: row.kind,
     payload: row.payload,
-    keyed: { key: row.dedup_key, mode: modeFrom(row.dedup), definition, parsed },
+    keyed: { key: row.dedup_key, mode: modeFrom(row.dedup), definition, parsed, passed },
     stamp: {
       queue: row.queue,
       priority: row.priority,

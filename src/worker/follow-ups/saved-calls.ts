@@ -1,9 +1,8 @@
 import type { Runner } from '../../database/connections/executor.ts'
-import type { DedupMode } from '../../jobs/define/dedup-options.ts'
 import type { JobKind } from '../../jobs/define/kind.ts'
 import type { Stamp } from '../../jobs/define/options.ts'
 import { decodePolicy } from '../../jobs/define/policy.ts'
-import type { NewJob } from '../../jobs/enqueue/new-job.ts'
+import type { DedupSettings, NewJob } from '../../jobs/enqueue/new-job.ts'
 import { mergingOf } from '../../schedules/fire/fired-job.ts'
 import type { CallIdentity } from './call-identity.ts'
 import { takeFollowUps, WRITTEN_RUN } from './follow-up-statements.ts'
@@ -21,7 +20,9 @@ export interface Chunk<Job = NewJob> {
 }
 
 interface StoredJob extends Omit<NewJob, 'keyed' | 'stamp'> {
-  readonly keyed: { readonly key: string; readonly mode: DedupMode; readonly merge: string } | null
+  readonly keyed:
+    | (Pick<DedupSettings, 'key' | 'mode' | 'passed'> & { readonly merge: string })
+    | null
   readonly stamp: Omit<Stamp, 'policy'>
 }
 
@@ -63,15 +64,15 @@ export async function takeSavedCalls(
 
 function storedJob({ keyed, stamp: { policy: _policy, ...stamp }, ...job }: NewJob): StoredJob {
   if (keyed === null) return { ...job, stamp, keyed }
-  const { key, mode, definition } = keyed
+  const { key, mode, passed, definition } = keyed
   const merge = typeof definition.merge === 'string' ? definition.merge : 'function'
-  return { ...job, stamp, keyed: { key, mode, merge } }
+  return { ...job, stamp, keyed: { key, mode, passed, merge } }
 }
 
 async function restoreJob({ keyed, ...job }: StoredJob, findKind: KindFinder): Promise<NewJob> {
   const stamp = { ...job.stamp, policy: decodePolicy(job.stamp.policyText) }
   if (keyed === null) return { ...job, stamp, keyed }
-  const { key, mode, merge } = keyed
+  const { key, mode, passed, merge } = keyed
   const merging = await mergingOf({ ...job, merge }, findKind(job.kind))
-  return { ...job, stamp, keyed: { key, mode, ...merging } }
+  return { ...job, stamp, keyed: { key, mode, passed, ...merging } }
 }
