@@ -1,4 +1,6 @@
 import { definitionOf } from '../jobs/define/definition.ts'
+import { readOptions } from '../jobs/define/stamped-options.ts'
+import type { Duration } from '../core/time/duration.ts'
 import type { JobKind, NameOf, ParsedOf, ResultOf } from '../jobs/define/kind.ts'
 import { InvalidOptionError, UnknownKindError } from '../errors.ts'
 import { shareWithAllCopies } from '../core/copies.ts'
@@ -47,6 +49,11 @@ export interface HandlerOptions {
    * the first entry is outermost. Default: none.
    */
   middleware?: readonly Middleware[] | undefined
+  /**
+   * The time limit of each run, however the job was enqueued. If the job has a `timeout` too, the
+   * shorter one applies. At most 24 days. Default: only the job's.
+   */
+  timeout?: Duration | undefined
 }
 
 /**
@@ -125,6 +132,7 @@ export interface HandledKind {
   readonly concurrency: number | null
   /** Undefined: that of the worker. */
   readonly abort?: AbortMode | undefined
+  readonly timeoutMs?: number | undefined
   /** Only for `handleMany`. */
   readonly batch?: BatchSettings
 }
@@ -190,7 +198,7 @@ export function handledKind(
   if (!isHandler(handler)) {
     throw new InvalidOptionError('handler', handler, `pass a function for kind "${kind.name}"`)
   }
-  checkOptions('handle()', options, ['concurrency', 'middleware', 'abort'])
+  checkOptions('handle()', options, ['concurrency', 'middleware', 'abort', 'timeout'])
   const { concurrency } = options
   if (concurrency !== undefined && !(Number.isInteger(concurrency) && concurrency > 0)) {
     throw new InvalidOptionError('concurrency', concurrency, 'pass an integer of at least 1')
@@ -200,6 +208,7 @@ export function handledKind(
     handler,
     concurrency: concurrency ?? null,
     abort: checkAbortMode(options.abort),
+    timeoutMs: readOptions({ timeout: options.timeout }).timeoutMs,
   }
   return withMiddleware(handled, checkMiddleware(options.middleware))
 }
@@ -215,6 +224,7 @@ export function batchedKind(kind: JobKind, handler: unknown, options: BatchOptio
     'concurrency',
     'middleware',
     'abort',
+    'timeout',
   ])
   const { size: _size, within: _within, perGroup: _perGroup, ...ofHandler } = options
   const handled = handledKind(kind, joiningHandler(handler), ofHandler)

@@ -92,6 +92,14 @@ function policyFrom(text: string): Policy {
   }
 }
 
+/** The policy of a job whose handler has its own timeout: the shorter one applies. */
+export function withMaxTimeout(policy: Policy, timeoutMs: number | undefined): Policy {
+  if (timeoutMs === undefined) return policy
+  return policy.timeoutMs !== null && policy.timeoutMs <= timeoutMs
+    ? policy
+    : { ...policy, timeoutMs }
+}
+
 /** The policy of a job in a worker that has its own failure limit: the lower one applies. */
 export function stricter(policy: Policy, failures: number | null): Policy {
   return failures === null || failures >= policy.failures ? policy : { ...policy, failures }

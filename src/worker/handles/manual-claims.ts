@@ -12,6 +12,7 @@ import type { CheckedClaim, ClaimOptions } from './claim-options.ts'
 import { hasSavedFollowUps } from '../claim/claim-statements.ts'
 import type { ClaimedRow } from '../claim/claim-statements.ts'
 import { isInstance } from '../is-instance.ts'
+import { createOptionCheck } from '../outdated/missing-options.ts'
 import { inputOf } from '../run/run-values.ts'
 import { afterRejectedRecord, afterUndecodable, afterUnstarted } from '../settle/outcome.ts'
 import type { JobRun } from '../settle/outcome.ts'
@@ -68,6 +69,7 @@ export function createManualClaims(options: ManualClaimsOptions): ManualClaims {
   const claims = createPendingWork()
   const warn = createWarnings({ worker, origin: executor.origin, clock })
   const unreadableJobs = createUnreadableJobs({ lane: executor.lane('read'), warn: warn.of })
+  const checkOptions = createOptionCheck({ worker, origin: executor.origin, hasTimeouts: false })
   const storedValues = createStoredValues(warn.of)
   const readLargeValues = createLargeValueReader(executor, warn.of)
   const holds = createHolds({
@@ -154,6 +156,7 @@ export function createManualClaims(options: ManualClaimsOptions): ManualClaims {
       }
       const input = await inputOf(row, kind)
       isInputParsed = true
+      checkOptions(kind, { row, policy }, input)
       const state = createRunState(definition, input, row.carry)
       const leaseMs = checked.leaseMs ?? row.lease_ms
       const handle = createHandle(

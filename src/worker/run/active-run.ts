@@ -1,8 +1,9 @@
 import { RunScope } from '../../core/run-scope.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import type { NewJob } from '../../jobs/enqueue/new-job.ts'
-import { decodePolicy, stricter } from '../../jobs/define/policy.ts'
+import { decodePolicy, stricter, withMaxTimeout } from '../../jobs/define/policy.ts'
 import type { Policy } from '../../jobs/define/policy.ts'
+import type { OptionCheck } from '../outdated/missing-options.ts'
 import type { ClaimedRow } from '../claim/claim-statements.ts'
 import { afterRejectedRecord, NO_REMARKS } from '../settle/outcome.ts'
 import type { Remarks } from '../settle/outcome.ts'
@@ -65,6 +66,7 @@ export interface ExecuteContext {
   readonly services: RunServices
   /** The worker's limit of failures. The job's own limit may be lower. */
   readonly failures: number | null
+  readonly checkOptions?: OptionCheck
   /** The run was aborted while it waited for a slot. */
   readonly onAborted: (run: ActiveRun, reason: Error) => void
   /** How the run ends is decided. Called once. */
@@ -98,10 +100,13 @@ export abstract class RunData implements ActiveRun {
   protected readonly context: ExecuteContext
   #stop: LazyAbortController | undefined
 
-  constructor(row: ClaimedRow, context: ExecuteContext) {
+  constructor(row: ClaimedRow, context: ExecuteContext, maxTimeoutMs?: number) {
     this.row = row
     this.scope = new RunScope(row.job_id)
-    this.policy = stricter(decodePolicy(row.options), context.failures)
+    this.policy = withMaxTimeout(
+      stricter(decodePolicy(row.options), context.failures),
+      maxTimeoutMs,
+    )
     this.leaseEndsAt = row.lease_ends_at
     this.renewAt = row.lease_ends_at - (row.lease_ms * 2) / 3
     this.context = context

@@ -65,7 +65,7 @@ class Execution extends RunData implements RunInternals {
   #readingMs = 0
 
   constructor(row: ClaimedRow, handled: HandledKind, context: ExecuteContext) {
-    super(row, context)
+    super(row, context, handled.timeoutMs)
     this.handled = handled
   }
 
@@ -187,6 +187,7 @@ class Execution extends RunData implements RunInternals {
   }
 
   #call(input: unknown): void {
+    this.context.checkOptions?.(this.handled.kind, this, input)
     const state = this.#readState(input)
     if (state === undefined) return
     this.services.reportStart(this)

@@ -3,6 +3,7 @@ import { isTraced, runChannel } from '../../core/contracts/telemetry.ts'
 import { LeaseLostError, ShutdownError } from '../../errors.ts'
 import { isLastChance } from '../claim/last-chance.ts'
 import type { ClaimedRow } from '../claim/claim-statements.ts'
+import { createOptionCheck } from '../outdated/missing-options.ts'
 import { createRun } from './execution.ts'
 import type { ActiveRun, ExecuteContext } from './active-run.ts'
 import type { HandlerEnd } from './run-internals.ts'
@@ -30,6 +31,7 @@ export function createRuns(options: RunsOptions): Runs {
     clock,
     services,
     failures,
+    checkOptions: createOptionCheck({ worker, origin: executor.origin, hasTimeouts: true }),
     onAborted,
     onEnd,
     onWritten,

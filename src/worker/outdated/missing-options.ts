@@ -1,0 +1,149 @@
+import { notice } from '../../core/contracts/telemetry.ts'
+import type { Origin } from '../../core/contracts/telemetry.ts'
+import { hasGroup, queueOf } from '../../core/stored-queue.ts'
+import { chosenSettings } from '../../jobs/define/chosen-options.ts'
+import type { Setting } from '../../jobs/define/chosen-options.ts'
+import { definitionOf } from '../../jobs/define/definition.ts'
+import type { Definition } from '../../jobs/define/definition.ts'
+import type { JobKind } from '../../jobs/define/kind.ts'
+import type { Policy } from '../../jobs/define/policy.ts'
+import { readOption } from '../../jobs/define/stamped-options.ts'
+import type { Settings, StampedOption } from '../../jobs/define/stamped-options.ts'
+import type { ClaimedRow } from '../claim/claim-statements.ts'
+import { applyOptionsCure } from './cure.ts'
+
+/**
+ * A job runs with its stored options. This warns, once per kind, if they lack a safeguard that the
+ * kind declares. `input` is the parsed one.
+ */
+export type OptionCheck = (kind: JobKind, job: CheckedJob, input: unknown) => void
+
+interface CheckedJob {
+  readonly row: ClaimedRow
+  /** With the limits of the worker and the handler. */
+  readonly policy: Policy
+}
+
+interface Rule {
+  readonly option: StampedOption
+  /** A call that passed one of these has made an exception. */
+  readonly settings: readonly Setting[]
+  readonly appliesTo?: (definition: Definition) => boolean
+  readonly isDeclared: (settings: Settings) => boolean
+  readonly isAbsent: (job: CheckedJob, definition: Definition) => boolean
+  readonly text: string
+}
+
+const RULES: readonly Rule[] = [
+  {
+    option: 'queue',
+    settings: ['queue'],
+    appliesTo: ({ limits }) => limits !== undefined,
+    isDeclared: () => true,
+    isAbsent: ({ row }, { settings }) => queueOf(row.queue) !== settings.queue,
+    text: 'the queue with its limits',
+  },
+  {
+    option: 'group',
+    settings: ['group', 'queue'],
+    appliesTo: ({ limits }) => (limits?.groupConcurrency ?? limits?.groupRate) !== undefined,
+    isDeclared: ({ group }) => group !== undefined,
+    isAbsent: ({ row }) => !hasGroup(row.queue),
+    text: 'the group for limits.perGroup',
+  },
+  {
+    option: 'cost',
+    settings: ['cost', 'queue'],
+    appliesTo: ({ limits }) => (limits?.rate ?? limits?.groupRate) !== undefined,
+    isDeclared: ({ cost = 1 }) => cost > 1,
+    isAbsent: ({ row }) => row.options?.includes('"cost"') !== true,
+    text: 'the cost for its rate limit',
+  },
+  {
+    option: 'timeout',
+    settings: [],
+    isDeclared: ({ timeoutMs }) => timeoutMs !== undefined,
+    isAbsent: ({ policy }) => policy.timeoutMs === null,
+    text: 'the timeout',
+  },
+  ...(['failures', 'crashes'] as const).map((limit): Rule => ({
+    option: 'retry',
+    settings: [limit],
+    isDeclared: (settings) => settings[limit] === 1,
+    isAbsent: ({ policy }) => policy[limit] !== 1,
+    text: `retry.${limit}: 1 (it may run more than once)`,
+  })),
+]
+
+// The function of an option may leave it out for most inputs. So after this many calls, only one
+// in this many jobs is checked.
+const SAMPLE_SIZE = 100
+
+/** What the job lacks, if anything. */
+type Test = (job: CheckedJob, input: unknown) => string | undefined
+
+export function createOptionCheck(options: {
+  readonly worker: string
+  readonly origin: Origin
+  /** False for `mill.claim`. */
+  readonly hasTimeouts: boolean
+}): OptionCheck {
+  const { worker, origin, hasTimeouts } = options
+  const rules = RULES.filter(({ option }) => hasTimeouts || option !== 'timeout')
+  const testsByKind = new Map<string, readonly Test[]>()
+
+  return (kind, job, input) => {
+    let tests = testsByKind.get(kind.name)
+    if (tests === undefined)
+      testsByKind.set(kind.name, (tests = testsOf(definitionOf(kind), rules)))
+    let missing: string | undefined
+    for (const test of tests) {
+      const text = test(job, input)
+      if (text !== undefined) missing = missing === undefined ? text : `${missing}, ${text}`
+    }
+    if (missing === undefined) return
+    testsByKind.set(kind.name, [])
+    notice({
+      origin,
+      level: 'warn',
+      message: `a job of kind "${kind.name}" runs without options that the kind declares: ${missing}. It was enqueued without the current definition. Update its producer or schedule; in SQL use add_job(), and on the command line --declared. For the jobs that still wait, ${applyOptionsCure(origin, definitionOf(kind))}`,
+      facts: { code: 'missing-options', worker, kind: kind.name, job: job.row.job_id },
+    })
+  }
+}
+
+/** Empty for most kinds. */
+function testsOf(definition: Definition, rules: readonly Rule[]): readonly Test[] {
+  const ofHooks = (definition.hooks ?? []).map(({ option }): Test => {
+    const field = `"${option}":`
+    return ({ row }) => (row.options?.includes(field) === true ? undefined : `the hook ${option}`)
+  })
+  return [...rules.flatMap((rule) => testOf(definition, rule) ?? []), ...ofHooks]
+}
+
+function testOf(definition: Definition, rule: Rule): Test | undefined {
+  const compute = definition.derived.find(({ option }) => option === rule.option)?.from
+  if (rule.appliesTo?.(definition) === false) return undefined
+  if (compute === undefined && !rule.isDeclared(definition.settings)) return undefined
+  let count = 0
+
+  function isDeclaredFor(input: unknown): boolean {
+    if (compute === undefined) return true
+    count += 1
+    if (count > SAMPLE_SIZE && count % SAMPLE_SIZE !== 0) return false
+    try {
+      const value = compute(input)
+      return value !== undefined && rule.isDeclared(readOption(rule.option, value))
+    } catch {
+      // The function may work only in the producer. That must not fail the run.
+      return false
+    }
+  }
+
+  return (job, input) =>
+    rule.isAbsent(job, definition) &&
+    isDeclaredFor(input) &&
+    !chosenSettings(job.row.options).some((setting) => rule.settings.includes(setting))
+      ? rule.text
+      : undefined
+}
