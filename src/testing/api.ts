@@ -26,8 +26,8 @@ export interface TestMillOptions extends Pick<OpenOptions, 'maxPayload' | 'traci
    */
   database?: Database | undefined
   /**
-   * The logger, as for `open()`. Default: `false`, because tests make jobs fail on purpose and
-   * `drain()` reports the errors.
+   * The logger, as for `open()`. By default, only warnings about jobs that do not match their kind
+   * are printed, because tests make jobs fail on purpose and `drain()` reports the errors.
    */
   logger?: OpenOptions['logger']
   /** Called at the start and whenever the clock moves. Set your fake `Date` here. Default: none. */
@@ -51,6 +51,11 @@ export interface DrainOptions {
    * for example, `drain()` runs one job. Default: `true`.
    */
   limits?: boolean | undefined
+  /**
+   * The queues that your workers serve, as names or patterns. `drain` throws `DrainError` for a due
+   * job in any other queue. Default: all queues, except a former queue of a kind with `limits`.
+   */
+  queues?: readonly string[] | 'all' | undefined
   /**
    * Handlers that replace those of the same kinds, for example to stub the children of a workflow.
    * Default: none.

@@ -7,6 +7,8 @@ import { createMutex } from '../database/drivers/mutex.ts'
 import { ClosedError, InvalidOptionError } from '../index.ts'
 import type { Duration, Mill } from '../index.ts'
 import { openSettings } from '../open-options.ts'
+import { stderrLogger } from '../telemetry/logger.ts'
+import type { Logger } from '../telemetry/logger.ts'
 import type { TestMill, TestMillOptions } from './api.ts'
 import { drain } from './drain/drain.ts'
 import { createEnqueuedChecks } from './enqueued.ts'
@@ -17,6 +19,17 @@ import { acquireSchema } from './namespace/schemas.ts'
 import { startTestClient } from './test-client.ts'
 
 const OPTIONS = ['now', 'database', 'onTime', 'logger', 'maxPayload', 'tracing', 'events']
+
+// No report of a run shows these problems.
+const LOGGED_CODES: ReadonlySet<unknown> = new Set(['missing-options', 'unserved-queue'])
+
+const DEFAULT_LOGGER: Logger = {
+  ...stderrLogger,
+  error: () => undefined,
+  warn(facts, message) {
+    if ('code' in facts && LOGGED_CODES.has(facts.code)) stderrLogger.warn(facts, message)
+  },
+}
 
 /**
  * Opens a client for one test: its tables are empty, and its clock is frozen. Close it at the end
@@ -36,7 +49,7 @@ const OPTIONS = ['now', 'database', 'onTime', 'logger', 'maxPayload', 'tracing',
  */
 export async function testMill(options: TestMillOptions = {}): Promise<TestMill> {
   checkOptions('testMill()', options, OPTIONS)
-  const { now, database = 'memory:', onTime, logger = false, ...others } = options
+  const { now, database = 'memory:', onTime, logger = DEFAULT_LOGGER, ...others } = options
   const start = now === undefined ? machineTime() : checkInstant('now', now)
   if (onTime !== undefined && typeof onTime !== 'function') {
     throw new InvalidOptionError('onTime', onTime, 'pass a function of the new time.')

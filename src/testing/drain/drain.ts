@@ -6,7 +6,6 @@ import { untilAborted } from '../../core/async/wait.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import type { ClaimedRow } from '../../worker/claim/claim-statements.ts'
 import { checkWorkerOptions, setupOf } from '../../worker/options.ts'
-import type { WorkerSetup } from '../../worker/options.ts'
 import { workerId } from '../../worker/worker-context.ts'
 import { startWorker } from '../../worker/worker.ts'
 import { resolveHandlers } from '../handled-kinds.ts'
@@ -16,17 +15,17 @@ import type { TestClient } from '../test-client.ts'
 import { DrainError } from './drain-error.ts'
 import { nextAction } from './next-action.ts'
 import type { DrainAction } from './next-action.ts'
+import { createQueueCheck } from './queue-check.ts'
+import type { QueueRules } from './queue-check.ts'
 import { readReport } from './run-report.ts'
 import { createDrainActions } from './actions.ts'
 import { storedText } from '../../core/stored-queue.ts'
 import { createLimitedQueues } from '../../worker/claim/limits/limited-queues.ts'
 import { createLimitWaits } from '../../worker/claim/limits/limit-waits.ts'
 
-interface Plan {
-  readonly setup: WorkerSetup
+interface Plan extends QueueRules {
   readonly until: number
   readonly limit: number
-  readonly keepsLimits: boolean
 }
 
 // Groups take turns also from one drain to the next.
@@ -46,8 +45,8 @@ export async function drain(
   handlers: unknown,
   options: DrainOptions = {},
 ): Promise<RunReport[]> {
-  checkOptions('drain()', options, ['for', 'limit', 'limits', 'middleware', 'stubs'])
-  const { for: duration = 0, limit = DEFAULT_LIMIT, limits: keepsLimits = true } = options
+  checkOptions('drain()', options, ['for', 'limit', 'limits', 'middleware', 'queues', 'stubs'])
+  const { for: duration = 0, limit = DEFAULT_LIMIT, limits: keepsLimits = true, queues } = options
   const until = test.clock.now() + checkDuration('for', duration, { zero: true })
   if (!Number.isInteger(limit) || limit < 1) {
     throw new InvalidOptionError('limit', limit, 'pass an integer of at least 1.')
@@ -65,8 +64,9 @@ export async function drain(
       'pass what defineHandlers().handle() returned.',
     )
   }
-  const setup = setupOf(checkWorkerOptions({ concurrency: 1, ahead: 0 }), kinds)
-  return test.draining((closed) => runActions(test, { setup, until, limit, keepsLimits }, closed))
+  const setup = setupOf(checkWorkerOptions({ concurrency: 1, ahead: 0, queues }), kinds)
+  const plan = { setup, until, limit, keepsLimits, hasQueues: queues !== undefined }
+  return test.draining((closed) => runActions(test, plan, closed))
 }
 
 async function runActions(test: TestClient, plan: Plan, closed: AbortSignal): Promise<RunReport[]> {
@@ -89,6 +89,7 @@ async function runActions(test: TestClient, plan: Plan, closed: AbortSignal): Pr
   const scope = { kinds: [...setup.kinds.keys()], keepsLimits, lastTurns }
   const actions = createDrainActions({ worker: id, setup, context, limits, run })
   const worker = runDetached(startWorker, id, setup, context)
+  const checkQueue = createQueueCheck(context.executor.origin, plan)
   const runs: RunReport[] = []
   let fires = 0
   let attempts = 0
@@ -108,6 +109,8 @@ async function runActions(test: TestClient, plan: Plan, closed: AbortSignal): Pr
     const isOverLimit =
       action.type === 'run' ? runs.length >= limit : action.type === 'fire' && fires >= limit
     if (isOverLimit) throw new DrainError(limitText(action, limit, runs), runs)
+    const problem = checkQueue(action)
+    if (problem !== undefined) throw new DrainError(problem, runs)
     test.moveTo(action.at)
     attempts = (await actions[action.type](action)) ? 0 : attempts + 1
     if (attempts >= MAX_ATTEMPTS) throw new DrainError(lockedText(action), runs)
