@@ -24,6 +24,7 @@ import type { JobsParts } from './jobs/create-jobs.ts'
 import type { Jobs } from './jobs/jobs.ts'
 import { createDecisions } from './jobs/inspect/decisions.ts'
 import type { Producer } from './jobs/enqueue/producer.ts'
+import { createKinds } from './jobs/kinds/kinds.ts'
 import { createLocking } from './locks/locks.ts'
 import type { Locking, LockVerbs } from './locks/locks.ts'
 import { createHealth } from './health/health.ts'
@@ -75,6 +76,7 @@ export interface ClientParts {
 /** The client, which wires all domains together. */
 export class Client implements Mill {
   readonly jobs: Jobs
+  readonly kinds: Mill['kinds']
   readonly queues: Queues
   readonly workers: Mill['workers']
   readonly decisions: Mill['decisions']
@@ -181,6 +183,7 @@ export class Client implements Mill {
     this.#outlets = createEventOutlets({ clock, events, lane: eventLane, ...settings })
     this.outboxes = createOutboxes({ runner, hintUntil })
     this.queues = createQueues({ runner, longRunner, clock, queueSettings, warn })
+    this.kinds = createKinds({ runner })
     this.workers = createWorkers({ runner, clock })
     this.decisions = createDecisions({ runner })
     this.health = createHealth({ executor, runner: longRunner })

@@ -7,6 +7,7 @@ import type { Decisions } from './jobs/inspect/decisions.ts'
 import type { Jobs } from './jobs/jobs.ts'
 import type { JobKind } from './jobs/define/kind.ts'
 import type { Producer } from './jobs/enqueue/producer.ts'
+import type { Kinds } from './jobs/kinds/kinds.ts'
 import type { LockVerbs } from './locks/locks.ts'
 import type { Outboxes } from './outbox/outboxes.ts'
 import type { Queues } from './queues/queues.ts'
@@ -42,6 +43,8 @@ import type { Worker } from './worker/api.ts'
 export interface Mill extends Producer, LockVerbs, AsyncDisposable {
   /** Finds, inspects, cancels, retries and deletes jobs. */
   readonly jobs: Jobs
+  /** The kinds that workers have published, with their options. */
+  readonly kinds: Kinds
   /** Pauses queues, and sets their limits and defaults. */
   readonly queues: Queues
   /** Lists the workers of all processes. */

@@ -118,9 +118,15 @@ export function isOutboxKind(kind: JobKind): boolean {
   return outboxKinds.has(kind)
 }
 
+/** Undefined if the kind is not that of an outbox. */
+export function outboxRuleOf(kind: JobKind): Pick<OutboxSource, 'halts'> | undefined {
+  return isOutboxKind(kind) ? { halts: haltingKinds.has(kind) } : undefined
+}
+
 // In the global registry of symbols, because a process may load two copies of this package.
 const source: unique symbol = Symbol.for('millrace.outbox')
 const outboxKinds = shareWithAllCopies('outbox-kinds', () => new WeakSet<object>())
+const haltingKinds = shareWithAllCopies('halting-kinds', () => new WeakSet<object>())
 
 interface Defined {
   readonly [source]: OutboxSource
@@ -143,7 +149,9 @@ function sourceFrom(name: string, options: object): OutboxSource {
     dedup: checkKeyFunction(checked['key']),
   })
   outboxKinds.add(kind)
-  return Object.freeze({ kind, halts: checkOnDead(checked['onDead']) })
+  const halts = checkOnDead(checked['onDead'])
+  if (halts) haltingKinds.add(kind)
+  return Object.freeze({ kind, halts })
 }
 
 function checkMessageSchema(schema: unknown): Schema {

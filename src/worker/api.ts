@@ -223,6 +223,7 @@ class JobWorker implements Worker<string> {
     this.#warnOfOptions()
     const setup = { ...setupOf(this.#options, this.#kinds), isPaused: this.#isPaused }
     this.#runningWorker = runDetached(startWorker, this.id, setup, context)
+    await this.#runningWorker.published()
   }
 
   set(changes: WorkerChanges): void {

@@ -54,6 +54,8 @@ export interface RunningWorker {
   runClaimed(rows: readonly ClaimedRow[]): Promise<void>
   readonly running: readonly JobAtWork[]
   readonly control: WorkerControl
+  /** Resolves when the worker has tried to publish its kinds. */
+  published(): Promise<void>
 }
 
 // How long to search for the leases of a claim whose response was lost.
@@ -84,7 +86,13 @@ export function startWorker(
   const slots = createSlots({ ...setup, ahead: prefetch.maxWaiting })
   const tracked = createTrackedRuns()
   const wakeup = createWakeup({ clock, slots })
-  const limits = createWorkerLimits({ setup, context, wake: wakeup.wake, warn: warn.of })
+  const limits = createWorkerLimits({
+    worker: id,
+    setup,
+    context,
+    wake: wakeup.wake,
+    warn: warn.of,
+  })
 
   // What becomes of runs.
   const lostClaims = createLostClaims({ ...shared, lane, searchTimeoutMs: LOST_CLAIM_SEARCH_MS })
@@ -274,7 +282,9 @@ export function startWorker(
 
   const claiming = context.isStepped === true ? Promise.resolve() : claimLoop.run()
   const loops =
-    context.isStepped === true ? [leases, cancels] : [leases, maintenance, ...background]
+    context.isStepped === true
+      ? [leases, cancels]
+      : [limits.publisher, leases, maintenance, ...background]
   const others = Promise.all(loops.map((part) => part.run()))
 
   async function allEnded(): Promise<void> {
@@ -286,6 +296,7 @@ export function startWorker(
 
   return {
     control,
+    published: limits.publisher.tried,
     async stop(graceMs) {
       // Take nothing new. Jobs that wait for a slot go back, and running handlers are notified.
       stopClaimHints()
@@ -306,7 +317,8 @@ export function startWorker(
       await ended
       // Until here leases were renewed, cancels received and outcomes written.
       stopHints()
-      for (const part of [leases, maintenance, progress, ...background]) part.stop()
+      for (const part of [limits.publisher, leases, maintenance, progress, ...background])
+        part.stop()
       limits.queues.waits.close()
       await unwatch()
       await Promise.all([others, announced, endNotices.idle(), limits.sharing.idle()])

@@ -330,4 +330,18 @@ export const EXPECTED_CATALOGUE: Readonly<Record<number, Readonly<Record<string,
     'function claimed_job_of_key': 'of_kind text, of_key text, new_id text returns text',
     'function lock_keys': 'locks json returns integer',
   },
+  52: {
+    'function publish_kinds':
+      'publisher text, declarations jsonb, one_off boolean, at_instant timestamp with time zone returns text',
+    'index kind_declarations_pkey': 'primary key on kind_declarations using btree (id)',
+    'index kind_publishers_pkey': 'primary key on kind_publishers using btree (worker)',
+    'index kind_versions': 'index on kind_declarations using btree (kind, version)',
+    'index kinds_pkey': 'primary key on kinds using btree (kind)',
+    'table kind_declarations':
+      'id text collate "C" not null; kind text collate "C" not null; declaration jsonb not null; version integer not null; appeared_at timestamp with time zone not null',
+    'table kind_publishers':
+      'worker text collate "C" not null; declaration_ids text[] not null; is_one_off boolean not null; seen_at timestamp with time zone not null; missed_at timestamp with time zone',
+    'table kinds':
+      'kind text collate "C" not null; declaration jsonb not null; declaration_id text collate "C" default \'\'::text not null',
+  },
 }

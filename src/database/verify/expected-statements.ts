@@ -84,9 +84,11 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   first_event_since: 'text, double precision, integer, text → double precision, double precision',
   force_cancel_jobs: 'text, text, text, text, text → text, text, text, integer, text',
   forced_cancels: 'text, text → text, integer, text, text',
+  forget_kind: 'text, text → boolean, text',
   forget_messages: 'text, integer → integer, text',
   forget_worker: 'text, text, text → text',
   free_refused: 'text, text, text, text, text → integer',
+  get_declaration: 'text → text',
   get_job:
     'text, text → text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text, text',
   get_schedule:
@@ -157,6 +159,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
     'text, text, text, integer, text, text, text, text, text, text, boolean, text, text, text, text, text, integer, text, text, text, text, text, text, text, text, integer, boolean → text, integer, text, integer, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text, text',
   list_keyed_oldest:
     'text, text, text, integer, text, text, text, text, text, text, boolean, text, text, text, text, text, integer, text, text, text, text, text, text, text, text, integer, boolean → text, integer, text, integer, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text, text',
+  list_kinds: 'text, text → text, text, double precision, text',
   list_locks:
     'text, text, integer → text, text, double precision, double precision, double precision, integer',
   list_outboxes:
@@ -251,6 +254,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   prune_throttles: 'text, integer → integer',
   prune_time_series: 'text, integer → integer',
   publish_events: 'text, text, boolean → integer',
+  publish_kinds: 'text, text, boolean, text → text',
   queue_in_use: 'text → boolean',
   queue_stats:
     'text, text, text, text → text, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, boolean, boolean, boolean, double precision, double precision, double precision',

@@ -48,6 +48,8 @@ export interface Definition {
   readonly settings: Settings
   /** The options that were passed as functions of the input. */
   readonly derived: readonly Derived[]
+  /** Throws if a call needs code that this definition lacks. Only a kind from a declaration has it. */
+  readonly checkCall?: (options: RawOptions) => void
 }
 
 export interface Hook {

@@ -83,6 +83,7 @@ export function stampOptions(
   const definition = definitionOf(kind)
   const defaultsOf = queues?.defaultsOf ?? NO_DEFAULTS
   const raw = checkOptions('enqueue()', options, ENQUEUE_OPTIONS)
+  definition.checkCall?.(raw)
   const isPlain = definition.derived.length === 0 && Object.keys(raw).length === 0
   return isPlain
     ? plainStamp(definition, defaultsOf)

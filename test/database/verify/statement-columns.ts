@@ -101,6 +101,7 @@ import * as leases from '../../../src/worker/lease/lease-statements.ts'
 import * as refusing from '../../../src/worker/unreadable/unreadable-statements.ts'
 import * as seeking from '../../../src/worker/claim/queues/queue-statements.ts'
 import * as settling from '../../../src/worker/settle/settle-statements.ts'
+import { kindColumns } from './kind-columns.ts'
 import { limitColumns } from './limit-columns.ts'
 import { messagesAmong } from '../../../src/outbox/message-order.ts'
 import { listInstallations } from '../../../src/database/verify/other-installations.ts'
@@ -129,6 +130,7 @@ export const COLUMNS: Readonly<Record<string, Readonly<Record<string, string>>>>
     ...statisticsColumns,
     ...operationColumns,
     ...workflowColumns,
+    ...kindColumns,
     ...limitColumns,
     columnsOf(sampleClock, { database_time: 'float8' }),
     columnsOf(describedStatement, { types: 'text' }),

@@ -1,5 +1,7 @@
 import { secureRandom } from '../../../core/id.ts'
 import type { StoredQueue } from '../../../core/stored-queue.ts'
+import { createKindPublisher } from '../../maintenance/kind-publisher.ts'
+import type { KindPublisher } from '../../maintenance/kind-publisher.ts'
 import type { WorkerSetup } from '../../options.ts'
 import type { Warnings } from '../../warnings.ts'
 import type { WorkerContext } from '../../worker-context.ts'
@@ -15,6 +17,7 @@ import { DEFAULT_QUEUE } from '../../../jobs/define/options.ts'
 /** The parts of a worker that deal with limits for all workers (docs/adr/0035). */
 export interface WorkerLimits {
   readonly queues: LimitedQueues
+  readonly publisher: KindPublisher
   readonly holds: Holds
   readonly sharing: SlotSharing
   /** Whether no job of the queue or group may start here: it is paused, or its hold is being stored. */
@@ -22,6 +25,7 @@ export interface WorkerLimits {
 }
 
 export interface WorkerLimitsOptions {
+  readonly worker: string
   readonly setup: WorkerSetup
   readonly context: WorkerContext
   readonly wake: () => void
@@ -31,6 +35,7 @@ export interface WorkerLimitsOptions {
 const WARNING_INTERVAL_MS = 3_600_000
 
 export function createWorkerLimits({
+  worker,
   setup,
   context,
   wake,
@@ -40,8 +45,15 @@ export function createWorkerLimits({
   const { clock } = executor
   // On the connection of the claims, so that the next claim sees what was written.
   const lane = executor.lane('claim')
+  const kinds = [...setup.kinds.values()].map(({ kind }) => kind)
+  const publisher = createKindPublisher({
+    worker,
+    executor,
+    kinds,
+    onFailure: warn('the worker could not publish its kinds'),
+  })
   const queues = createLimitedQueues({
-    kinds: [...setup.kinds.values()].map(({ kind }) => kind),
+    kinds,
     served: { has: (queue) => setup.served.has(queue) },
     settings,
     waits: createLimitWaits({ clock, random: secureRandom, onElapsed: wake }),
@@ -58,6 +70,7 @@ export function createWorkerLimits({
     WARNING_INTERVAL_MS,
   )
   return {
+    publisher,
     queues,
     holds: {
       ...holds,
