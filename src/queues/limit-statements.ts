@@ -19,8 +19,8 @@ const KEPT_KINDS = `array(
 const DECLARED_BY = `array(select k from unnest(${KEPT_KINDS} || excluded.declared_by) k order by k collate "C")`
 const DECLARED = `case when excluded.declared_by = '{}' and ${OTHER_KINDS} <> '{}' then l.declared else excluded.declared end`
 
-// `$kinds` are all kinds of the worker. Those that no longer declare limits are removed, and the limits with the last
-// of them. A worker that declares what is stored already writes nothing.
+// Only release 0.2.0 sends this, and the trigger function `record_legacy_limits` handles it. It is still listed because
+// the names of statements are public. `$kinds` are all kinds of the worker.
 export const declareLimits: Statement<
   { readonly declarations: string; readonly kinds: string },
   { readonly queue: string }

@@ -98,7 +98,10 @@ export interface Worker<Names extends string = never> extends AsyncDisposable {
   ): Worker<Names | O['name']>
   /** Registers lists of handlers created with `defineHandlers()`. Call it before `start`. */
   use(...handlers: readonly Handlers<string>[]): this
-  /** Starts claiming jobs in the background. A second call has no effect. */
+  /**
+   * Starts claiming jobs in the background. Resolves when the worker has published its kinds, or if
+   * that fails or takes three seconds; the worker then keeps trying. A second call has no effect.
+   */
   start(): Promise<void>
   /**
    * Stops claiming jobs, and waits up to `grace` for running handlers. The default is the worker's
@@ -209,7 +212,11 @@ class JobWorker implements Worker<string> {
     return this
   }
 
-  async start(): Promise<void> {
+  start(): Promise<void> {
+    return this.#start({ isOneOff: false })
+  }
+
+  async #start({ isOneOff }: { readonly isOneOff: boolean }): Promise<void> {
     if (this.#stopping !== undefined) return rejectClosed('this worker')
     if (this.#kinds.size === 0) {
       throw new InvalidOptionError(
@@ -218,8 +225,8 @@ class JobWorker implements Worker<string> {
         'add one with handle() or use() before start()',
       )
     }
-    if (this.#runningWorker !== undefined) return
-    const context = this.#parts.context()
+    if (this.#runningWorker !== undefined) return this.#runningWorker.published()
+    const context = { ...this.#parts.context(), isOneOff }
     this.#warnOfOptions()
     const setup = { ...setupOf(this.#options, this.#kinds), isPaused: this.#isPaused }
     this.#runningWorker = runDetached(startWorker, this.id, setup, context)
@@ -274,7 +281,7 @@ class JobWorker implements Worker<string> {
     }
     signal?.addEventListener('abort', stop, { once: true })
     try {
-      await this.start()
+      await this.#start({ isOneOff: until === 'idle' })
       if (until === 'idle') await this.#stopWhenIdle()
       await this.#end
       await this.#stopping

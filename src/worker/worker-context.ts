@@ -36,6 +36,8 @@ export interface WorkerContext {
   readonly producerOn: (transaction: Queryable) => Producer
   /** The worker neither claims nor does maintenance. `drain()` of `millrace/testing` does both, step by step. */
   readonly isStepped?: true
+  /** It runs until it is idle, so its declarations do not replace those of other workers. */
+  readonly isOneOff?: boolean
 }
 
 /** The name of a worker: human-readable and unique. */

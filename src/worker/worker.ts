@@ -317,10 +317,9 @@ export function startWorker(
       await ended
       // Until here leases were renewed, cancels received and outcomes written.
       stopHints()
-      for (const part of [limits.publisher, leases, maintenance, progress, ...background])
-        part.stop()
+      for (const part of [leases, maintenance, progress, ...background]) part.stop()
       limits.queues.waits.close()
-      await unwatch()
+      await Promise.all([unwatch(), limits.publisher.close()])
       await Promise.all([others, announced, endNotices.idle(), limits.sharing.idle()])
       await Promise.all([logs.close(), pool.close()])
     },

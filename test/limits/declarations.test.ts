@@ -106,7 +106,7 @@ test(
 )
 
 test(
-  'with several services the last to start wins, and the limits stay until none declares any',
+  'of services that run one after another the last one wins, and the limits stay until none declares any',
   SLOW,
   async () => {
     await using t = await manualFleet()
@@ -138,7 +138,7 @@ test('a worker claims nothing until it has stored its limits', SLOW, async () =>
   const declaring = defineJob('declaring', { input, queue: 'api', limits: { concurrency: 1 } })
   await t.sql.query('alter table queue_limits add constraint broken check (false)')
   await t.mill.worker().handle(declaring, nothing).start()
-  await until(() => t.statements.count('declare_limits') > 0)
+  await until(() => t.statements.count('publish_kinds') > 0)
   await t.mill.enqueue(declaring, 'x')
   await t.pass(1_000, 500)
   expect(await countOf(t.sql, 'ready where run = 0')).toBe(1)

@@ -3,6 +3,44 @@ import type { RelationDescriptions } from './text.ts'
 const QUEUE = 'The queue, or the queue, U+001F and a group.'
 
 export const LIMIT_TABLES: RelationDescriptions = {
+  kinds: {
+    about: 'The declaration that applies to each published kind.',
+    columns: {
+      kind: 'The name of the kind or outbox.',
+      declaration: 'A copy from `kind_declarations`, so that producers read one row.',
+      declaration_id: 'Its id in `kind_declarations`.',
+    },
+  },
+  kind_declarations: {
+    about: 'Each distinct declaration of a kind.',
+    columns: {
+      id: 'A hash of the name and the declaration.',
+      kind: 'The name of the kind or outbox.',
+      declaration: 'Constant options, limits, hooks, and the names of computed options.',
+      version: 'The order of first appearance within the kind.',
+      appeared_at: 'When it was first published.',
+    },
+  },
+  kind_publishers: {
+    about: 'The live workers and one-off processes, with what they declare.',
+    columns: {
+      worker: 'Host, process id and a random part.',
+      declaration_ids: 'Its rows in `kind_declarations`.',
+      is_one_off: 'It runs until it is idle, or uses `mill.claim`.',
+      seen_at: 'Its last report.',
+      missed_at: 'When another process found its report overdue. Null: none has.',
+      sees_conflict: 'Some live processes disagree, so all report more often.',
+    },
+  },
+  legacy_limits: {
+    about: 'The limits that workers of release 0.2.0 declare. They publish no kinds.',
+    columns: {
+      queue: 'The limited queue.',
+      kind: 'The kind that declares the limits.',
+      limits: 'As in `queue_limits.declared`.',
+      declared_at: 'When such a worker last declared them.',
+    },
+  },
   queue_limits: {
     about:
       'The limits and the hold of a queue or a group. A row makes a queue limited, and a group has one only if its queue does.',

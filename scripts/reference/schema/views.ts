@@ -89,6 +89,20 @@ export const FUNCTIONS: Readonly<Record<string, string>> = {
     'Enqueues a job in the current transaction and returns its id. Use it from triggers and other languages. If a job with this id already exists, nothing changes. Options and the dedup key from `defineJob` do not apply.',
   enqueue_in_group: 'The same as `enqueue`, for a job with a group.',
   queue_capacity: 'Internal: computes what the limits of a queue and its groups allow.',
+  strictest_limits: 'Internal: the limits that keep all of the given ones.',
+  store_declared_limits:
+    'Internal: changes the declared limits of a queue, with an entry in the audit log.',
+  expire_publishers:
+    'Internal: removes the processes that no longer report. True if there were any.',
+  apply_declarations:
+    'Internal: derives kinds and the declared limits from the live processes. The caller holds the lock of the kinds.',
+  add_declaration:
+    'Internal: stores a new declaration, and keeps 50 of its kind besides those in use.',
+  publish_kinds:
+    'Internal: stores what a process declares, by kind. Null: the same as before. An empty object: it has stopped.',
+  forget_kind: 'Internal: deletes a kind, unless a live worker declares it.',
+  record_legacy_limits:
+    'Internal: keeps a worker of release 0.2.0 from overwriting the limits of newer workers.',
   save_limit_usage: 'Internal: replaces a row of `limit_usage`.',
   payload_contains:
     'Internal: implements the `input` filter. Like `@>`, but it does not fail on a payload that `jsonb` rejects.',

@@ -41,6 +41,7 @@ create table millrace.kind_publishers (
   is_one_off boolean not null,
   seen_at timestamptz not null,
   missed_at timestamptz,
+  sees_conflict boolean not null default false,
   constraint {{kind_publishers_pkey}} primary key (worker)
 );
 
@@ -50,28 +51,349 @@ comment on column millrace.kind_publishers.declaration_ids is 'Its rows in kind_
 comment on column millrace.kind_publishers.is_one_off is 'It runs until it is idle, or uses mill.claim.';
 comment on column millrace.kind_publishers.seen_at is 'Its last report.';
 comment on column millrace.kind_publishers.missed_at is 'When another process found its report overdue. Null: none has.';
+comment on column millrace.kind_publishers.sees_conflict is 'Some live processes disagree, so all report more often.';
 comment on index millrace.kind_publishers_pkey is 'By worker.';
 
-create function millrace.publish_kinds(publisher text, declarations jsonb, one_off boolean, at_instant timestamptz)
-returns text
-language plpgsql volatile
-set jit = off
+create table millrace.legacy_limits (
+  queue text collate "C" not null,
+  kind text collate "C" not null,
+  limits jsonb not null,
+  declared_at timestamptz not null,
+  constraint {{legacy_limits_pkey}} primary key (queue, kind)
+);
+
+comment on table millrace.legacy_limits is 'The limits that workers of release 0.2.0 declare. They publish no kinds.';
+comment on column millrace.legacy_limits.queue is 'The limited queue.';
+comment on column millrace.legacy_limits.kind is 'The kind that declares the limits.';
+comment on column millrace.legacy_limits.limits is 'As in queue_limits.declared.';
+comment on column millrace.legacy_limits.declared_at is 'When such a worker last declared them.';
+comment on index millrace.legacy_limits_pkey is 'By queue.';
+
+-- A bucket with the slowest refill and the smallest size keeps every rate, whatever their periods and bursts.
+create function millrace.strictest_limits(candidates jsonb[])
+returns jsonb
+language sql immutable
 as $body$
+  select coalesce(jsonb_object_agg(key, strictest), '{}')
+  from (
+    select key, coalesce(
+      to_jsonb(min(value::int) filter (where jsonb_typeof(value) = 'number')),
+      jsonb_strip_nulls((array_agg(value order by value -> 'tokensPerMs', value))[1] || jsonb_build_object(
+        'bucketSize', min((value ->> 'bucketSize')::numeric),
+        'burst', nullif(min(coalesce((value ->> 'burst')::int, 0)), 0)
+      ))
+    ) as strictest
+    from unnest(candidates) limits, jsonb_each(limits)
+    group by key
+  ) members
+$body$;
+
+comment on function millrace.strictest_limits(jsonb[]) is 'Internal. The limits that keep all of the given ones.';
+
+create function millrace.store_declared_limits(of_queue text, limits jsonb, by_kinds text[], at_instant timestamptz, actor text, reason text)
+returns void
+language plpgsql volatile
+as $body$
+declare
+  is_effective boolean;
 begin
-  perform pg_advisory_xact_lock(hashtextextended('{{channel}} kinds', 0));
-  delete from millrace.kind_publishers where worker = publisher;
-  if declarations = '{}' then return 'agreed'; end if;
-  insert into millrace.kind_declarations (id, kind, declaration, version, appeared_at)
-  select md5(key || value::text), key, value, (select coalesce(max(version), 0) + 1 from millrace.kind_declarations where kind = key), at_instant
-  from jsonb_each(declarations)
-  on conflict do nothing;
-  insert into millrace.kind_publishers (worker, declaration_ids, is_one_off, seen_at)
-  values (publisher, array(select md5(key || value::text) from jsonb_each(declarations)), one_off, at_instant);
-  insert into millrace.kinds (kind, declaration, declaration_id)
-  select key, value, md5(key || value::text) from jsonb_each(declarations)
-  on conflict (kind) do update set declaration = excluded.declaration, declaration_id = excluded.declaration_id;
-  return 'agreed';
+  insert into millrace.queue_limits as l (queue, changed_at, used_at) values (of_queue, at_instant, at_instant)
+  on conflict (queue) do update set changed_at = greatest(at_instant, l.changed_at + interval '1 microsecond'), used_at = at_instant
+  returning l.declared || l.override <> limits || l.override into is_effective;
+
+  perform set_config('{{channel}}.limit_writer', 'current', true);
+  update millrace.queue_limits set declared = limits, declared_by = by_kinds where queue = of_queue;
+  perform set_config('{{channel}}.limit_writer', '', true);
+
+  insert into millrace.decisions (at, what, name, decided_by, why, job_count)
+  select at_instant, 'set-queue', of_queue, actor, coalesce(reason, 'declared limits: ' || coalesce(string_agg(
+    replace(lower(key), 'group', 'perGroup.') || ' ' || coalesce(
+      (value ->> 'limit') || ' per ' || (value ->> 'per') || ' ms' || coalesce(' with burst ' || (value ->> 'burst'), ''), value::text
+    ), ', ' order by key
+  ), 'none')), count(*)
+  from jsonb_each(limits)
+  having is_effective;
+  perform pg_notify('{{channel}}', 'queues') where pg_notification_queue_usage() < 0.5;
 end
 $body$;
 
-comment on function millrace.publish_kinds(text, jsonb, boolean, timestamptz) is 'Internal. Stores what a process declares.';
+comment on function millrace.store_declared_limits(text, jsonb, text[], timestamptz, text, text) is 'Internal. Changes the declared limits of a queue, with an entry in the audit log.';
+
+-- In two steps, because after an outage of the database all reports are overdue, and live processes need time to reconnect.
+create function millrace.expire_publishers(at_instant timestamptz)
+returns boolean
+language plpgsql volatile
+as $body$
+begin
+  update millrace.kind_publishers set missed_at = at_instant
+  where missed_at is null and abs(extract(epoch from at_instant - seen_at)) >= 35;
+  delete from millrace.kind_publishers where abs(extract(epoch from at_instant - missed_at)) >= 14;
+  return found;
+end
+$body$;
+
+comment on function millrace.expire_publishers(timestamptz) is 'Internal. Removes the processes that no longer report. True if there were any.';
+
+-- Without nested loops the cost is linear, also before the tables have statistics.
+create function millrace.apply_declarations(at_instant timestamptz, actor text)
+returns void
+language plpgsql volatile
+set jit = off set enable_nestloop = off set enable_seqscan = on set plan_cache_mode = force_generic_plan
+as $body$
+declare
+  has_conflict boolean;
+  changes jsonb;
+begin
+  with live as materialized (
+    select d.*, p.is_one_off, p.is_missed
+    from (
+      select id, bool_and(is_one_off) as is_one_off, bool_and(is_missed) as is_missed
+      from (
+        select distinct declaration_ids, is_one_off, missed_at is not null as is_missed from millrace.kind_publishers
+      ) replicas, unnest(declaration_ids) id
+      group by id
+    ) p
+    join millrace.kind_declarations d on d.id = p.id
+  ),
+  applied as (
+    insert into millrace.kinds (kind, declaration, declaration_id)
+    select kind, declaration, id
+    from (
+      select distinct on (d.kind) d.*, k.declaration_id
+      from live d
+      left join millrace.kinds k on k.kind = d.kind
+      order by d.kind, d.is_one_off, d.is_missed and d.id <> k.declaration_id, d.version desc, d.appeared_at desc, d.id
+    ) chosen
+    -- A process that is probably dead keeps its declaration in effect, but does not replace another.
+    where id is distinct from declaration_id and not is_missed
+    on conflict (kind) do update set declaration = excluded.declaration, declaration_id = excluded.declaration_id
+  ),
+  legacy_kinds as materialized (
+    select kind collate "C" as kind, max(w.seen_at) > at_instant - interval '75 seconds' as is_live
+    from millrace.workers w, json_object_keys(w.kinds) kind
+    where w.schema_version between 36 and 51
+    group by 1
+  ),
+  -- Such a worker may declare its limits before its first heartbeat.
+  pruned as (
+    delete from millrace.legacy_limits
+    where declared_at <= at_instant - interval '30 seconds' and kind not in (select kind from legacy_kinds)
+  ),
+  declared as materialized (
+    select
+      queue, millrace.strictest_limits(array_agg(distinct limits)) as limits, array_agg(distinct kind order by kind) as kinds,
+      count(distinct limits) > 1 or bool_or(is_legacy) as is_disputed
+    from (
+      select (declaration #>> '{settings,queue}') collate "C" as queue, kind, declaration -> 'limits' as limits, false as is_legacy
+      from live
+      where declaration -> 'limits' is not null
+      union all
+      select queue, kind, limits, true
+      from millrace.legacy_limits
+      where declared_at > at_instant - interval '30 seconds' or kind in (select kind from legacy_kinds where is_live)
+    ) sources
+    group by queue
+  ),
+  stored as materialized (
+    select * from millrace.queue_limits where strpos(queue, E'\x1F') = 0
+  ),
+  -- Kinds without a live worker keep the last limits of their queue.
+  kept as (
+    select queue, s.declared as limits, array_agg(kind order by kind collate "C") as kinds
+    from stored s, unnest(s.declared_by) kind
+    where kind not in (select l.kind from live l union all select l.kind from legacy_kinds l where is_live)
+    group by queue, s.declared
+  ),
+  wanted as (
+    select queue, coalesce(d.limits, k.limits, '{}') as limits, coalesce(d.kinds, k.kinds, '{}') as kinds, s.declared, s.declared_by
+    from stored s
+    left join kept k using (queue)
+    full join declared d using (queue)
+  )
+  select
+    (select count(*) > count(distinct kind) from live) or exists (select from declared where is_disputed),
+    (select jsonb_agg(w order by queue) from wanted w where (limits, kinds) is distinct from (w.declared, declared_by))
+  into has_conflict, changes;
+
+  perform millrace.store_declared_limits(queue, limits, kinds, at_instant, actor, null)
+  from jsonb_to_recordset(changes) as c(queue text, limits jsonb, kinds text[]);
+  update millrace.kind_publishers set sees_conflict = has_conflict where sees_conflict <> has_conflict;
+end
+$body$;
+
+comment on function millrace.apply_declarations(timestamptz, text) is 'Internal. Derives kinds and the declared limits from the live processes. The caller holds the lock of the kinds.';
+
+create function millrace.add_declaration(new_id text, of_kind text, declared jsonb, at_instant timestamptz)
+returns void
+language plpgsql volatile
+set enable_seqscan = off set jit = off
+as $body$
+declare
+  surplus text[];
+begin
+  -- A date in expires may be computed at each start, which must not make an old declaration new.
+  insert into millrace.kind_declarations (id, kind, declaration, version, appeared_at)
+  select new_id, of_kind, declared, coalesce(
+    max(version) filter (where declaration #- '{settings,expiresAt}' = declared #- '{settings,expiresAt}'), max(version) + 1, 1
+  ), at_instant
+  from millrace.kind_declarations
+  where kind = of_kind;
+
+  surplus := array(
+    select id from millrace.kind_declarations
+    where kind = of_kind
+    order by row_number() over (partition by version order by appeared_at desc), version desc
+    offset 50
+  );
+  if surplus = '{}' then return; end if;
+  delete from millrace.kind_declarations d
+  where d.id = any (surplus)
+    and not exists (select from millrace.kind_publishers where d.id = any (declaration_ids))
+    and not exists (select from millrace.kinds where kind = of_kind and declaration_id = d.id);
+end
+$body$;
+
+comment on function millrace.add_declaration(text, text, jsonb, timestamptz) is 'Internal. Stores a new declaration, and keeps 50 of its kind besides those in use.';
+
+-- A function, because each statement after the lock needs a new snapshot.
+create function millrace.publish_kinds(publisher text, declarations jsonb, one_off boolean, at_instant timestamptz)
+returns text
+language plpgsql volatile
+set jit = off set lock_timeout = '2s'
+as $body$
+declare
+  ids text[];
+  names text[];
+  previous millrace.kind_publishers;
+  replica millrace.kind_publishers;
+  has_changed boolean;
+begin
+  select array_agg(left(encode(sha256(convert_to(key || value::text, 'UTF8')), 'base64'), 20)), array_agg(key)
+  into ids, names
+  from jsonb_each(declarations);
+
+  perform pg_advisory_xact_lock(hashtextextended('{{channel}} kinds', 0));
+  select * into previous from millrace.kind_publishers where worker = publisher;
+  if declarations is null then
+    if not found then return 'unknown'; end if;
+    update millrace.kind_publishers set seen_at = at_instant, missed_at = null where worker = publisher;
+    has_changed := previous.missed_at is not null;
+  else
+    delete from millrace.kind_publishers where worker = publisher;
+    -- The start or stop of one of several replicas changes nothing.
+    select * into replica from millrace.kind_publishers
+    where declaration_ids = coalesce(ids, previous.declaration_ids) and is_one_off = one_off and missed_at is null
+    limit 1;
+    has_changed := not found or (previous.declaration_ids <> ids) is true;
+    insert into millrace.kind_publishers (worker, declaration_ids, is_one_off, seen_at, sees_conflict)
+    select publisher, ids, one_off, at_instant, replica.sees_conflict is true where ids is not null;
+    perform millrace.add_declaration(own.id, own.kind, declarations -> own.kind, at_instant)
+    from unnest(ids, names) own (id, kind)
+    where has_changed and (select true from millrace.kind_declarations d where d.id = own.id) is null;
+  end if;
+
+  if millrace.expire_publishers(at_instant) then has_changed := true; end if;
+  if has_changed or exists (select from millrace.legacy_limits) then
+    perform millrace.apply_declarations(at_instant, publisher);
+  end if;
+  return case when (select sees_conflict from millrace.kind_publishers where worker = publisher) then 'conflict' else 'agreed' end;
+end
+$body$;
+
+comment on function millrace.publish_kinds(text, jsonb, boolean, timestamptz) is 'Internal. Stores what a process declares, by kind. Null: the same as before. An empty object: it has stopped.';
+
+create function millrace.forget_kind(of_kind text, at_instant timestamptz, actor text, reason text)
+returns table (is_forgotten boolean, live_worker text)
+language plpgsql volatile rows 1
+set jit = off
+as $body$
+declare
+  ids text[];
+begin
+  perform pg_advisory_xact_lock(hashtextextended('{{channel}} kinds', 0));
+  ids := array(select id from millrace.kind_declarations where kind = of_kind);
+  live_worker := coalesce(
+    (select min(worker) from millrace.kind_publishers where declaration_ids && ids and seen_at > at_instant - interval '1 minute'),
+    (select min(worker) from millrace.workers w
+     where schema_version between 36 and 51 and w.kinds -> of_kind is not null and seen_at > at_instant - interval '75 seconds')
+  );
+  is_forgotten := false;
+  if live_worker is null then
+    -- One that is alive after all publishes again with its next report.
+    delete from millrace.kind_publishers where declaration_ids && ids;
+    delete from millrace.kind_declarations where kind = of_kind;
+    delete from millrace.kinds where kind = of_kind;
+    delete from millrace.legacy_limits where kind = of_kind;
+    perform millrace.store_declared_limits(
+      queue, case when declared_by = array[of_kind] then '{}' else declared end, array_remove(declared_by, of_kind),
+      at_instant, actor, coalesce(reason, 'kind "' || of_kind || '" was forgotten')
+    )
+    from millrace.queue_limits
+    where strpos(queue, E'\x1F') = 0 and of_kind = any (declared_by)
+    order by queue;
+    is_forgotten := found or ids <> '{}';
+    perform millrace.apply_declarations(at_instant, actor);
+  end if;
+  return next;
+end
+$body$;
+
+comment on function millrace.forget_kind(text, timestamptz, text, text) is 'Internal. Deletes a kind, unless a live worker declares it.';
+
+-- Release 0.2.0 overwrites the declared limits with its statement declare_limits. This records what it declares instead,
+-- and applies the rule in the same commit, so that no claim sees a deleted limit.
+create function millrace.record_legacy_limits() returns trigger
+language plpgsql volatile
+as $body$
+begin
+  if tg_level = 'STATEMENT' and tg_when = 'BEFORE' then
+    begin
+      delete from millrace.legacy_limits where false;
+      perform pg_advisory_xact_lock(hashtextextended('{{channel}} kinds', 0));
+      perform set_config('{{channel}}.limit_writer', 'legacy', true);
+    exception when insufficient_privilege then
+      -- A role without grants for the new tables writes as it did before.
+    end;
+  elsif tg_level = 'STATEMENT' then
+    perform set_config('{{channel}}.limit_writer', '', true);
+    perform millrace.expire_publishers(now());
+    perform millrace.apply_declarations(now(), 'a worker of release 0.2.0');
+  elsif tg_op = 'UPDATE' then
+    delete from millrace.legacy_limits where queue = new.queue and kind = any (old.declared_by) and kind <> all (new.declared_by);
+    new.declared := old.declared;
+    return new;
+  elsif new.declared_by = '{}' then
+    -- A deletion, which continues as an update.
+    return new;
+  else
+    insert into millrace.legacy_limits (queue, kind, limits, declared_at)
+    select new.queue, unnest(new.declared_by), new.declared, now()
+    on conflict (queue, kind) do update set declared_at = excluded.declared_at;
+    update millrace.legacy_limits set limits = new.declared where queue = new.queue;
+  end if;
+  return null;
+end
+$body$;
+
+comment on function millrace.record_legacy_limits() is 'Internal. Keeps a worker of release 0.2.0 from overwriting the limits of newer workers.';
+
+create trigger {{legacy_limits_begin}}
+  before update of declared_by on millrace.queue_limits
+  for each statement
+  when (current_setting('{{channel}}.limit_writer', true) is distinct from 'current')
+  execute function millrace.record_legacy_limits();
+
+create trigger {{legacy_limits_row}}
+  before insert or update of declared_by on millrace.queue_limits
+  for each row
+  when (current_setting('{{channel}}.limit_writer', true) = 'legacy')
+  execute function millrace.record_legacy_limits();
+
+create trigger {{legacy_limits_end}}
+  after update of declared_by on millrace.queue_limits
+  for each statement
+  when (current_setting('{{channel}}.limit_writer', true) = 'legacy')
+  execute function millrace.record_legacy_limits();
+
+insert into millrace.legacy_limits (queue, kind, limits, declared_at)
+select queue, unnest(declared_by), declared, changed_at from millrace.queue_limits;

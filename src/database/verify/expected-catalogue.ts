@@ -331,17 +331,30 @@ export const EXPECTED_CATALOGUE: Readonly<Record<number, Readonly<Record<string,
     'function lock_keys': 'locks json returns integer',
   },
   52: {
+    'function add_declaration':
+      'new_id text, of_kind text, declared jsonb, at_instant timestamp with time zone returns void',
+    'function apply_declarations': 'at_instant timestamp with time zone, actor text returns void',
+    'function expire_publishers': 'at_instant timestamp with time zone returns boolean',
+    'function forget_kind':
+      'of_kind text, at_instant timestamp with time zone, actor text, reason text returns record',
     'function publish_kinds':
       'publisher text, declarations jsonb, one_off boolean, at_instant timestamp with time zone returns text',
+    'function record_legacy_limits': ' returns trigger',
+    'function store_declared_limits':
+      'of_queue text, limits jsonb, by_kinds text[], at_instant timestamp with time zone, actor text, reason text returns void',
+    'function strictest_limits': 'candidates jsonb[] returns jsonb',
     'index kind_declarations_pkey': 'primary key on kind_declarations using btree (id)',
     'index kind_publishers_pkey': 'primary key on kind_publishers using btree (worker)',
     'index kind_versions': 'index on kind_declarations using btree (kind, version)',
     'index kinds_pkey': 'primary key on kinds using btree (kind)',
+    'index legacy_limits_pkey': 'primary key on legacy_limits using btree (queue, kind)',
     'table kind_declarations':
       'id text collate "C" not null; kind text collate "C" not null; declaration jsonb not null; version integer not null; appeared_at timestamp with time zone not null',
     'table kind_publishers':
-      'worker text collate "C" not null; declaration_ids text[] not null; is_one_off boolean not null; seen_at timestamp with time zone not null; missed_at timestamp with time zone',
+      'worker text collate "C" not null; declaration_ids text[] not null; is_one_off boolean not null; seen_at timestamp with time zone not null; missed_at timestamp with time zone; sees_conflict boolean default false not null',
     'table kinds':
       'kind text collate "C" not null; declaration jsonb not null; declaration_id text collate "C" default \'\'::text not null',
+    'table legacy_limits':
+      'queue text collate "C" not null; kind text collate "C" not null; limits jsonb not null; declared_at timestamp with time zone not null',
   },
 }

@@ -84,7 +84,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   first_event_since: 'text, double precision, integer, text → double precision, double precision',
   force_cancel_jobs: 'text, text, text, text, text → text, text, text, integer, text',
   forced_cancels: 'text, text → text, integer, text, text',
-  forget_kind: 'text, text → boolean, text',
+  forget_kind: 'text, text, text, text → boolean, text',
   forget_messages: 'text, integer → integer, text',
   forget_worker: 'text, text, text → text',
   free_refused: 'text, text, text, text, text → integer',

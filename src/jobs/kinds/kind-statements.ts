@@ -42,7 +42,7 @@ where ($kind::text is null or k.kind = $kind::text)
 order by k.kind, d.id <> k.declaration_id, d.version desc`,
 )
 
-// `$declarations` is an object by kind. An empty one withdraws the worker.
+// `$declarations` is an object by kind. An empty one withdraws the worker, and null repeats its last report. Idempotent.
 export const publishKinds: Statement<
   { worker: string; declarations: string | null; is_one_off: boolean },
   { status: string }
@@ -58,11 +58,6 @@ export const forgetKind: Statement<
 > = statement(
   'forget_kind',
   `
-with live as (
-  select min(worker) as worker from millrace.kind_publishers
-  where seen_at > $now::text::timestamptz - interval '1 minute'
-    and declaration_ids && array(select id from millrace.kind_declarations where kind = $kind::text)
-),
-gone as (delete from millrace.kinds where kind = $kind::text and (select worker from live) is null returning kind)
-select exists (select from gone) as is_forgotten, worker from live`,
+select is_forgotten, live_worker as worker
+from millrace.forget_kind($kind::text, $now::text::timestamptz, $by::text, $why::text)`,
 )

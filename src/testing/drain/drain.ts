@@ -119,6 +119,7 @@ async function runActions(test: TestClient, plan: Plan, closed: AbortSignal): Pr
   }
 
   try {
+    await worker.published()
     await limits?.sync()
     for (;;) {
       const action = await nextAction(lane, scope)

@@ -11,6 +11,7 @@ import { createLimitWaits } from '../claim/limits/limit-waits.ts'
 import { createLimitedQueues } from '../claim/limits/limited-queues.ts'
 import { createOnDemandClaimer, spaceOf } from '../claim/on-demand-claimer.ts'
 import type { OnDemandClaimer } from '../claim/on-demand-claimer.ts'
+import { createKindPublisher } from '../maintenance/kind-publisher.ts'
 import { createLostClaims } from '../maintenance/lost-claims.ts'
 import { emitStarted } from '../settle/run-events.ts'
 import type { CheckedClaim } from './claim-options.ts'
@@ -70,6 +71,7 @@ export function createHandleClaimer(options: HandleClaimerOptions): HandleClaime
   })
   const maintenance = createHandleMaintenance({ ...options, lostClaims })
   const admit = createAdmission({ worker, executor, hintUntil, startsAtOnce: true })
+  const publisher = createKindPublisher({ worker, executor, isOneOff: true, warn })
   /** For each combination of kinds, queues and lease, so that its queues and groups take turns from call to call. */
   const claimers = new Map<string, OnDemandClaimer>()
   let lastClaim: Promise<unknown> = Promise.resolve()
@@ -105,6 +107,7 @@ export function createHandleClaimer(options: HandleClaimerOptions): HandleClaime
     const claimer = claimerFor(checked)
     // Connecting may set the clock, so read the time after it.
     await executor.lane('claim').ready()
+    await publisher.report()
     await maintenance.catchUp()
     const now = clock.now()
     const dueBefore = latestDueTime(now, executor.aheadMs())
@@ -152,6 +155,7 @@ export function createHandleClaimer(options: HandleClaimerOptions): HandleClaime
       }),
     })
     if ([...kinds.values()].some(hasGroupOption)) claimer.startSearching()
+    publisher.add(kinds.values())
     if (claimers.size >= MAX_CLAIMERS) claimers.clear()
     claimers.set(key, claimer)
     return claimer
@@ -167,7 +171,7 @@ export function createHandleClaimer(options: HandleClaimerOptions): HandleClaime
   return {
     claim: claimDue,
     async close() {
-      await searching
+      await Promise.all([searching, publisher.close()])
       await lostClaims.returnAll().catch(warn(SEARCH_FAILED))
     },
   }

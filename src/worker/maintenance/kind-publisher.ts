@@ -1,41 +1,111 @@
 import { createBackgroundLoop } from '../../core/async/background-loop.ts'
+import { afterRealTime } from '../../core/time/clock.ts'
 import type { Executor } from '../../database/connections/executor.ts'
 import { declarationOf } from '../../jobs/define/declaration.ts'
+import type { Declaration } from '../../jobs/define/declaration.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'
 import type { JobKind } from '../../jobs/define/kind.ts'
 import { publishKinds } from '../../jobs/kinds/kind-statements.ts'
 import { outboxRuleOf } from '../../outbox/outbox.ts'
 
-/** Stores the declarations of a process, and reports that it still has them. */
+/** Stores the declarations of a process, and reports that it still has them (docs/adr/0047). */
 export interface KindPublisher {
-  /** Resolves when the first report was tried. */
+  /** Includes these kinds from the next report on. */
+  add(kinds: Iterable<JobKind>): void
+  /** Reports if that is due. Rejects only if limits are not stored yet, since no job may start then. */
+  report(): Promise<void>
+  /** The same, but it never rejects, and does not wait long for the database. */
   tried(): Promise<void>
   run(): Promise<void>
-  /** Withdraws the declarations. `run` resolves afterwards. */
-  stop(): void
+  /** Ends `run`, and withdraws the declarations. */
+  close(): Promise<void>
 }
 
 export interface KindPublisherOptions {
   readonly worker: string
   readonly executor: Executor
-  readonly kinds: readonly JobKind[]
-  readonly onFailure: (error: unknown) => void
+  readonly isOneOff: boolean
+  readonly warn: (message: string) => (error: unknown) => void
 }
 
+// With the timeouts of the function `expire_publishers`, a killed worker stops counting within 55 seconds.
+const REPORT_INTERVAL_MS = 30_000
+const CONFLICT_INTERVAL_MS = 5_000
+const RETRY_DELAY_MS = 1_000
+const START_TIMEOUT_MS = 3_000
+
 export function createKindPublisher(options: KindPublisherOptions): KindPublisher {
-  const { worker, executor, kinds, onFailure } = options
-  const own = Object.fromEntries(
-    kinds.map((kind) => [kind.name, declarationOf(definitionOf(kind), outboxRuleOf(kind))]),
-  )
-  async function send(declared: object): Promise<void> {
-    const params = { worker, declarations: JSON.stringify(declared), is_one_off: false }
-    await executor.lane('claim').run(publishKinds, params).catch(onFailure)
-  }
-  let sending = Promise.resolve()
-  const loop = createBackgroundLoop(executor.clock, async () => {
-    sending = send(own)
-    await sending
-    return 30_000
+  const { worker, executor, isOneOff } = options
+  const { clock } = executor
+  const onFailure = options.warn('the kinds could not be published')
+  const declarations = new Map<string, Declaration>()
+  let isStored = false
+  let isReachable = false
+  let dueAt = Number.NEGATIVE_INFINITY
+  let reporting: Promise<void> | undefined
+  const loop = createBackgroundLoop(clock, async () => {
+    await report().catch(onFailure)
+    return Math.max(RETRY_DELAY_MS, dueAt - clock.elapsed())
   })
-  return { tried: () => sending, run: () => loop.run().then(() => send({})), stop: loop.stop }
+
+  async function send(text: string | null): Promise<string | undefined> {
+    const params = { worker, declarations: text, is_one_off: isOneOff }
+    // Claims may wait for it, so it must not wait for maintenance.
+    const [row] = await executor.lane('claim').run(publishKinds, params)
+    return row?.status
+  }
+
+  async function reportNow(): Promise<void> {
+    const startedAt = clock.elapsed()
+    try {
+      let status = isStored ? await send(null) : 'unknown'
+      if (status === 'unknown')
+        status = await send(JSON.stringify(Object.fromEntries(declarations)))
+      isStored = true
+      isReachable = true
+      dueAt = startedAt + (status === 'conflict' ? CONFLICT_INTERVAL_MS : REPORT_INTERVAL_MS)
+    } catch (error) {
+      isReachable = false
+      if (!isStored && [...declarations.values()].some(({ limits }) => limits !== undefined))
+        throw error
+      dueAt = clock.elapsed() + RETRY_DELAY_MS
+      onFailure(error)
+    }
+  }
+
+  async function report(): Promise<void> {
+    if (loop.isStopped || clock.elapsed() < dueAt) return
+    reporting ??= reportNow().finally(() => {
+      reporting = undefined
+    })
+    await reporting
+  }
+
+  return {
+    add(kinds) {
+      for (const kind of kinds) {
+        const definition = definitionOf(kind)
+        // A kind from `kinds.declared` lacks the computed options, and must not replace its source.
+        if (definition.checkCall !== undefined) continue
+        const declaration = declarationOf(definition, outboxRuleOf(kind))
+        if (JSON.stringify(declaration) === JSON.stringify(declarations.get(kind.name))) continue
+        declarations.set(kind.name, declaration)
+        isStored = false
+        dueAt = Number.NEGATIVE_INFINITY
+      }
+    },
+    report,
+    tried: () =>
+      new Promise((resolve) => {
+        const cancel = afterRealTime(START_TIMEOUT_MS, resolve)
+        void report().catch(onFailure).finally(cancel).then(resolve)
+      }),
+    run: loop.run,
+    async close() {
+      loop.stop()
+      await reporting?.catch(() => undefined)
+      // Otherwise the declarations expire, and the shutdown does not wait for another timeout.
+      if (isReachable) await send('{}').catch(onFailure)
+    },
+  }
 }

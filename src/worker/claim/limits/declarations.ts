@@ -4,16 +4,9 @@ import type { JobKind } from '../../../jobs/define/kind.ts'
 import { limitsFrom } from '../../../jobs/define/limits.ts'
 import type { StoredLimits } from '../../../jobs/define/limits.ts'
 
-/** The limits that kinds declare for a queue. */
-export interface Declaration {
-  readonly queue: string
-  readonly limits: StoredLimits
-  readonly kinds: readonly string[]
-}
-
-/** Throws `InvalidOptionError` if two kinds declare different limits for one queue. */
-export function declarationsOf(kinds: Iterable<JobKind>): readonly Declaration[] {
-  const byQueue = new Map<string, Declaration>()
+/** Returns whether a kind declares limits. Throws `InvalidOptionError` if two declare different ones for a queue. */
+export function checkDeclaredLimits(kinds: Iterable<JobKind>): boolean {
+  const byQueue = new Map<string, { readonly name: string; readonly limits: StoredLimits }>()
   for (const kind of kinds) {
     const { name, limits, settings } = definitionOf(kind)
     const { queue } = settings
@@ -23,12 +16,12 @@ export function declarationsOf(kinds: Iterable<JobKind>): readonly Declaration[]
       throw new InvalidOptionError(
         'limits',
         limitsFrom(limits),
-        `the kinds "${other.kinds[0]}" and "${name}" declare different limits for queue "${queue}". Declare them in one kind, or give each kind its own queue.`,
+        `the kinds "${other.name}" and "${name}" declare different limits for queue "${queue}". Declare them in one kind, or give each kind its own queue.`,
       )
     }
-    byQueue.set(queue, { queue, limits, kinds: [...(other?.kinds ?? []), name] })
+    byQueue.set(queue, { name, limits })
   }
-  return [...byQueue.values()]
+  return byQueue.size > 0
 }
 
 /** Whether a kind gives its jobs a group. */

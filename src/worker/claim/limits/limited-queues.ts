@@ -1,12 +1,10 @@
-import { toArrayLiteral } from '../../../core/array-literal.ts'
 import { queueOf } from '../../../core/stored-queue.ts'
 import type { StoredQueue } from '../../../core/stored-queue.ts'
 import type { Runner } from '../../../database/connections/executor.ts'
 import type { JobKind } from '../../../jobs/define/kind.ts'
-import { declareLimits } from '../../../queues/limit-statements.ts'
 import type { QueueSettings } from '../../../queues/queue-settings.ts'
 import type { ServedQueues } from '../queues/served-queues.ts'
-import { declarationsOf } from './declarations.ts'
+import { checkDeclaredLimits } from './declarations.ts'
 import { includeRunningJobs } from './limit-statements.ts'
 import type { LimitWaits } from './limit-waits.ts'
 
@@ -31,6 +29,8 @@ export interface LimitedQueues {
 
 export interface LimitedQueuesOptions {
   readonly kinds: readonly JobKind[]
+  /** Stores the limits of the kinds. Default: the caller does so before the first `sync`. */
+  readonly publish?: () => Promise<void>
   readonly served: Pick<ServedQueues, 'has'>
   readonly settings: Pick<QueueSettings, 'limited' | 'readChange'>
   readonly waits: LimitWaits
@@ -42,7 +42,7 @@ const RETRY_DELAY_MS = { min: 20, max: 1_000 }
 
 export function createLimitedQueues(options: LimitedQueuesOptions): LimitedQueues {
   const { kinds, served, settings, waits, lane } = options
-  const declarations = declarationsOf(kinds)
+  const hasLimits = checkDeclaredLimits(kinds)
   const counted = new Set<string>()
   /** Queues that became limited while this worker may have had runs of them. */
   const newlyLimited = new Set<string>()
@@ -51,11 +51,7 @@ export function createLimitedQueues(options: LimitedQueuesOptions): LimitedQueue
   let retryDelayMs = RETRY_DELAY_MS.min
 
   async function declare(): Promise<void> {
-    // Without declarations this removes those that the kinds had in an earlier deploy.
-    await lane.run(declareLimits, {
-      declarations: JSON.stringify(declarations),
-      kinds: toArrayLiteral(kinds.map(({ name }) => name)),
-    })
+    await options.publish?.()
     await settings.readChange(lane)
     applyChanges()
   }
@@ -97,7 +93,7 @@ export function createLimitedQueues(options: LimitedQueuesOptions): LimitedQueue
     },
     has: (queue) => settings.limited.size > 0 && settings.limited.has(queueOf(queue)),
     sync() {
-      if (known === undefined && declarations.length + settings.limited.size > 0) return declare()
+      if (known === undefined && (hasLimits || settings.limited.size > 0)) return declare()
       if (known !== settings.limited) applyChanges()
       return newlyLimited.size === 0 ? undefined : countNew()
     },

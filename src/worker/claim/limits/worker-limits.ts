@@ -46,13 +46,11 @@ export function createWorkerLimits({
   // On the connection of the claims, so that the next claim sees what was written.
   const lane = executor.lane('claim')
   const kinds = [...setup.kinds.values()].map(({ kind }) => kind)
-  const publisher = createKindPublisher({
-    worker,
-    executor,
-    kinds,
-    onFailure: warn('the worker could not publish its kinds'),
-  })
+  const isOneOff = context.isOneOff === true || context.isStepped === true
+  const publisher = createKindPublisher({ worker, executor, isOneOff, warn })
+  publisher.add(kinds)
   const queues = createLimitedQueues({
+    publish: publisher.report,
     kinds,
     served: { has: (queue) => setup.served.has(queue) },
     settings,
