@@ -70,7 +70,7 @@ test.each(range(6))('random deploys follow the rule, with seed %i', SLOW, async 
   await using t = await manualSetup()
   await using executor = await executorOn(t, t.clock)
   let random = BigInt(seed)
-  let live: readonly Process[] = []
+  let live: Process[] = []
   const appeared = new Set<Release>()
   const history: string[] = []
   let previous: State = { timeout: undefined, limits: {} }
@@ -127,7 +127,7 @@ test.each(range(6))('random deploys follow the rule, with seed %i', SLOW, async 
         [defineJob('call', { ...options, limits })],
         isOneOff,
       )
-      live = [...live, { release, isOneOff, publisher }]
+      live.push({ release, isOneOff, publisher })
       appeared.add(release)
       await check()
     } else if ((action === 'stop' || action === 'kill') && process !== undefined) {

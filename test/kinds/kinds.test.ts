@@ -28,7 +28,9 @@ const charge = defineJob('charge', {
 const hooks = defineOutbox('hooks', { message: input, key: (key) => key, onDead: 'halt' })
 
 async function declared(mill: Mill, name: string): Promise<JobKind> {
-  return (await mill.kinds.declared(name)) ?? expect.unreachable()
+  const kind = await mill.kinds.declared(name)
+  if (kind === null) throw new Error(`${name} is not published`)
+  return kind
 }
 
 test('a started worker has published its kinds and outboxes, and a producer publishes nothing', async () => {

@@ -29,6 +29,7 @@ with live as materialized (
       where seen_at > $now::text::timestamptz - interval '1 minute'
       group by declaration_ids
     ) replicas, unnest(declaration_ids) id
+    where $kind::text is null or id in (select d.id from millrace.kind_declarations d where d.kind = $kind::text)
     group by id
   ) declared
 )
