@@ -62,6 +62,10 @@ describe.each(statements.map((each) => [each.name, each] as const))('%s', (name,
       'time_series',
       'schedules',
       'stopped_workers',
+      'kinds',
+      'kind_declarations',
+      'kind_publishers',
+      'forget_kind',
       'throttles',
       'locks',
       'lock_waiters',
@@ -160,7 +164,7 @@ describe("the database's clock", () => {
       const text = readFileSync(new URL(file, folder), 'utf8').replaceAll(/--.*$/gm, '')
       return CLOCK.test(
         text.replace(
-          /create (?:or replace )?function millrace\.(?:enqueue|enqueue_in_group|lock_keys)\([\s\S]*?\$body\$;/,
+          /create (?:or replace )?function millrace\.(?:enqueue|enqueue_in_group|lock_keys|record_legacy_limits)\([\s\S]*?\$body\$;/,
           '',
         ),
       )
