@@ -30,6 +30,7 @@ import type { Locking, LockVerbs } from './locks/locks.ts'
 import { createHealth } from './health/health.ts'
 import type { Mill } from './mill.ts'
 import type { OpenSettings } from './open-options.ts'
+import { isOutbox, outboxSource } from './outbox/outbox.ts'
 import { createOutboxes } from './outbox/outboxes.ts'
 import { createProducers } from './producers.ts'
 import type { Producers } from './producers.ts'
@@ -176,6 +177,8 @@ export class Client implements Mill {
       maxPayload,
       sendSignal: this.#producers.own.signal,
       freeMessageKeys: (keys) => freeMessageKeys(runner(), keys, hintUntil()),
+      queueSettings,
+      unwrapOutbox: (kind) => (isOutbox(kind) ? outboxSource(kind).kind : kind),
       stepError,
     })
     this.jobs = this.#jobs.jobs

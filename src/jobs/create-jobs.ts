@@ -6,6 +6,8 @@ import type { Warn } from '../core/warn.ts'
 import type { Runner } from '../database/connections/executor.ts'
 import type { Notifier } from '../database/notifier/notifier.ts'
 import { InvalidOptionError, UnknownJobError } from '../errors.ts'
+import { applyOptions } from './change/apply-options.ts'
+import type { ApplyContext } from './change/apply-options.ts'
 import { cancel } from './change/cancel.ts'
 import { cleanUp } from './change/cleanup.ts'
 import { copy } from './change/copy.ts'
@@ -60,6 +62,8 @@ export interface JobsOptions {
   readonly maxPayload: number
   readonly sendSignal: Jobs['signal']
   readonly freeMessageKeys: RemoveContext['freeMessageKeys']
+  readonly queueSettings: ApplyContext['queueSettings']
+  readonly unwrapOutbox: ApplyContext['unwrapOutbox']
   readonly stepError: StepErrorFactory
 }
 
@@ -149,6 +153,8 @@ export function createJobs(options: JobsOptions): JobsParts {
     retry: async (which, settings = {}) => redrive(which, settings, options),
     reschedule: async (which, to, settings = {}) =>
       reschedule(which, to, { options: settings, context: options }),
+    applyOptions: async (kind, filter = {}, settings = {}) =>
+      applyOptions(kind, filter, { options: settings, context: options }),
     remove: async (which, settings = {}) => remove(which, settings, options),
     copy: async (id, settings = {}) => copy(id, settings, options),
     async kindOf(id) {

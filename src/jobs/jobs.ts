@@ -20,6 +20,8 @@ import type {
 } from './inspect/list-options.ts'
 import type { JournalEntry } from './job.ts'
 import type { RetryOptions, RetryResult } from './change/redrive.ts'
+import type { OutboxDefinition } from '../core/contracts/message-producer.ts'
+import type { ApplyOptions, ApplyResult } from './change/apply-options.ts'
 import type { Reschedule, RescheduleOptions } from './change/reschedule.ts'
 import type { Rates, RatesOptions } from './stats/rates.ts'
 import type { TimeSeries, TimeSeriesOptions } from './stats/time-series.ts'
@@ -208,6 +210,25 @@ export interface Jobs extends SignalSender<Ids | Omit<JobFilter, 'kind'>> {
     to: Reschedule,
     options?: RescheduleOptions,
   ): Promise<ChangedStep>
+  /**
+   * Gives pending jobs, including suspended workflows, the queue, group, cost, retry policy, timeout
+   * and hooks that their kind declares now. Call it after a deploy that changes the kind. Options
+   * that a call passed are kept, and a job stays at most once unless you pass `force`. Dead and
+   * cancelled jobs are included only if the filter names their `state`.
+   *
+   * With a name, it uses the declaration that workers have published. It throws `UnknownKindError`
+   * if there is none, and `InvalidOptionError` if one of these options is a function of the input.
+   *
+   * @example
+   * ```ts
+   * const { applied, running } = await mill.jobs.applyOptions(welcome)
+   * ```
+   */
+  applyOptions(
+    kind: JobKind | OutboxDefinition | string,
+    filter?: Omit<JobFilter, 'kind'>,
+    options?: ApplyOptions,
+  ): Promise<ApplyResult>
   /**
    * Deletes pending and ended jobs with everything stored for them: input, result, journal, log,
    * steps, signals and the completed hook. It cannot be undone, and fires no hook. Running jobs are

@@ -20,7 +20,9 @@ describe('docs/reference/cli.md', () => {
       const [, synopsis] = /^```text\nmillrace (.+)\n```$/m.exec(section) ?? []
       if (synopsis === undefined) return []
       const filters = synopsis.includes('[filters]') ? keysOf('Job filters') : ''
-      const options = optionsIn(`${synopsis} ${keysOf(title)} ${filters}`)
+      const options = optionsIn(`${synopsis} ${keysOf(title)} ${filters}`).filter(
+        (option) => !(synopsis.includes('<kind> [filters]') && option.includes('--kind')),
+      )
       const [usage] = synopsis.split(/ (?:\[filters]|\[options]|\[?--)/)
       return [[title, { usage, options }]]
     })

@@ -1,4 +1,3 @@
-import { setTimeout } from 'node:timers'
 import { Option } from 'commander'
 import type { Command } from 'commander'
 import { shutdownSignal } from '../../index.ts'
@@ -9,7 +8,7 @@ import type { ExitCode } from '../exit-code.ts'
 import type { Output } from '../output/output.ts'
 import { runWithMill } from '../run-command.ts'
 import { collectValues, countOption, durationOption } from '../input/values.ts'
-import { importWorkModule } from '../input/work-module.ts'
+import { exitSoon, importWorkModule } from '../input/work-module.ts'
 import { warnIfIgnored } from '../input/option-warnings.ts'
 
 export function addWorkCommand(program: Command): void {
@@ -56,14 +55,6 @@ export function addWorkCommand(program: Command): void {
       })
       return job.isOnce ? working.finally(exitSoon) : working
     })
-}
-
-// Time for the module to send its last logs and spans.
-const LINGER_MS = 2_000
-
-/** A pool or a timer of the module would keep the process alive, and no signal comes to end it. */
-function exitSoon(): void {
-  setTimeout(() => process.exit(), LINGER_MS).unref()
 }
 
 interface WorkFlags {

@@ -24,8 +24,12 @@ export interface FilterFlags extends ErrorFlags {
 }
 
 export function addFilterOptions(command: Command): Command {
+  command.option('-k, --kind <name>', 'only this kind; repeatable', collectValues)
+  return addFilterOptionsExceptKind(command)
+}
+
+export function addFilterOptionsExceptKind(command: Command): Command {
   command
-    .option('-k, --kind <name>', 'only this kind; repeatable', collectValues)
     .option('-q, --queue <name>', 'only this queue; repeatable', collectValues)
     .option('--group <name>', 'only this group; repeatable', collectGroups)
     .option('--state <state>', `only this state; repeatable: ${STATES.join(', ')}`, collectValues)

@@ -1,4 +1,5 @@
 import { resolve } from 'node:path'
+import { setTimeout } from 'node:timers'
 import { pathToFileURL } from 'node:url'
 import { isHandlers } from '../../index.ts'
 import type { Handlers, Mill, WorkerOptions } from '../../index.ts'
@@ -37,6 +38,14 @@ export async function importModule(path: string, command: string): Promise<Expor
     if (why === undefined) throw cause
     throw new InvalidOptionError('module', path, { text: why, cause })
   }
+}
+
+// Time for the module to send its last logs and spans.
+const LINGER_MS = 2_000
+
+/** A pool or a timer of the module would keep the process alive, and no signal comes to end it. */
+export function exitSoon(): void {
+  setTimeout(() => process.exit(), LINGER_MS).unref()
 }
 
 // Explains why the import failed. Errors that the module itself throws are passed on unchanged.

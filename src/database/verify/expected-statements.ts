@@ -266,6 +266,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
     'text, double precision, integer → double precision, text, text, text, double precision',
   read_events_of_key:
     'text, text, double precision, integer → double precision, text, text, text, double precision',
+  read_job_options: 'boolean, text, text → text, text, text, text, integer, text, text',
   read_log_newest: 'text, integer, integer, integer → double precision, integer, integer, text',
   read_log_oldest: 'text, integer, integer, integer → double precision, integer, integer, text',
   read_queues: '→ text, double precision, text, text',
@@ -376,5 +377,6 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   wake_jobs: 'text, text, integer, text, text → integer, text, integer, integer, text, boolean',
   worker_connections: 'integer, text → integer, double precision, double precision',
   worker_replicas: 'text, text → text',
+  write_job_options: 'text, text, text, text, text → text',
   written_times: '→ double precision, double precision',
 }

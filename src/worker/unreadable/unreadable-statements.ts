@@ -1,3 +1,4 @@
+import { APPLIED_NOTE } from '../../jobs/change/apply-options-statements.ts'
 import { hintsOf } from '../../jobs/enqueue/enqueue-statements.ts'
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
@@ -66,6 +67,7 @@ refused as materialized (
       select j.note
       from millrace.journal j
       where j.job_id = r.job_id and j.outcome <> 'released'
+        and (j.outcome = 'rescheduled' and j.note like '${APPLIED_NOTE}%') is not true
       order by j.id desc
       limit 1
     ) = $note::text

@@ -3,6 +3,10 @@ import { matchingJobs, statesOfJobs } from '../../../src/jobs/change/bulk-statem
 import { cancelJobs, forceCancelJobs } from '../../../src/jobs/change/cancel-statements.ts'
 import { cleanUpFinished, countFinished } from '../../../src/jobs/change/cleanup-statements.ts'
 import { redriveJobs } from '../../../src/jobs/change/redrive-statements.ts'
+import {
+  readJobOptions,
+  writeJobOptions,
+} from '../../../src/jobs/change/apply-options-statements.ts'
 import { rescheduleJobs } from '../../../src/jobs/change/reschedule-statements.ts'
 import { filterParams } from '../../../src/jobs/inspect/filter.ts'
 import { endedJobs } from '../../../src/jobs/inspect/wait-statements.ts'
@@ -307,6 +311,11 @@ export const SAMPLES: readonly PlanSample[] = [
   rare(matchingJobs, { ...list, asks_body: true }, [...STATE_TABLES, 'finished_rare', 'jobs_pkey']),
   rare(cancelJobs, { ...cancelled, ids: ids('R') }, CANCEL),
   rare(forceCancelJobs, { ...cancelled, ids: ids('H') }, CANCEL),
+  rare(readJobOptions, { ids: ids('R'), states: '{pending}', with_input: true }, [
+    ...STATE_TABLES,
+    'jobs_pkey',
+  ]),
+  rare(writeJobOptions, { ...moved, updates: '{}' }, ['ready_pkey', 'finished_pkey', 'jobs_pkey']),
   rare(rescheduleJobs, { ...moved, ids: ids('R'), states: '{pending}' }, [
     'ready_pkey',
     'jobs_pkey',

@@ -8,6 +8,10 @@ import { insertUnlessRecorded } from '../../../src/jobs/dedup/record-statements.
 import { explainJob } from '../../../src/jobs/inspect/explain-statements.ts'
 import { failureGroups } from '../../../src/jobs/stats/failures-statements.ts'
 import { redriveJobs } from '../../../src/jobs/change/redrive-statements.ts'
+import {
+  readJobOptions,
+  writeJobOptions,
+} from '../../../src/jobs/change/apply-options-statements.ts'
 import { rescheduleJobs } from '../../../src/jobs/change/reschedule-statements.ts'
 import { notifyChannel } from '../../../src/channels/channel-statements.ts'
 import { cancelledRuns, forcedCancels } from '../../../src/worker/lease/cancel-statements.ts'
@@ -218,6 +222,16 @@ export const COLUMNS: Readonly<Record<string, Readonly<Record<string, string>>>>
     columnsOf(cancelJobs, CANCELLED),
     columnsOf(forceCancelJobs, CANCELLED),
     columnsOf(redriveJobs, { job_id: 'text' }),
+    columnsOf(readJobOptions, {
+      id: 'text',
+      state: 'text',
+      row_version: 'text',
+      queue: 'text',
+      failures: 'int4',
+      options: 'text',
+      payload: 'text',
+    }),
+    columnsOf(writeJobOptions, { job_id: 'text' }),
     columnsOf(rescheduleJobs, { job_id: 'text', reason: 'text', expires_first: 'bool' }),
     columnsOf(cleanUpFinished, CLEANED),
     columnsOf(countFinished, CLEANED),

@@ -11,6 +11,7 @@ import { runReadOnly } from '../../run-command.ts'
 import { readRelatedDetails } from '../../output/related-details.ts'
 import { countOption, durationOption } from '../../input/values.ts'
 import { warnIfIgnored } from '../../input/option-warnings.ts'
+import { addApplyOptionsCommand } from './apply-options.ts'
 import { addCancelCommand, addRescheduleCommand } from './change-jobs.ts'
 import { addCopyCommand } from './copy.ts'
 import { addExplainCommand } from './explain.ts'
@@ -72,6 +73,7 @@ export function addJobsCommands(program: Command): void {
   addCancelCommand(group)
   addRetryCommand(group)
   addRescheduleCommand(group)
+  addApplyOptionsCommand(group)
   addRemoveCommand(group)
   addCopyCommand(group)
   addSignalCommand(group)

@@ -1,0 +1,86 @@
+import type { Command } from 'commander'
+import type { ApplyResult, JobKind } from '../../../index.ts'
+import { InvalidOptionError } from '../../../errors.ts'
+import { exportedKinds } from '../../../importer/kinds.ts'
+import { EXIT_NEGATIVE, EXIT_OK } from '../../exit-code.ts'
+import { decisionFromFlags } from '../../input/decision-options.ts'
+import { addFilterOptionsExceptKind, filterFromFlags } from '../../input/job-filter.ts'
+import { exitSoon, importModule } from '../../input/work-module.ts'
+import type { Output } from '../../output/output.ts'
+import { runWithMill } from '../../run-command.ts'
+import { createProgressReporter } from './change-jobs.ts'
+import type { ChangeFlags } from './change-jobs.ts'
+
+interface ApplyFlags extends ChangeFlags {
+  readonly module?: string
+  readonly force?: boolean
+}
+
+export function addApplyOptionsCommand(group: Command): void {
+  addFilterOptionsExceptKind(group.command('apply-options'))
+    .description(
+      'give pending jobs the options that their kind declares now; exits with 1 if it skips a job',
+    )
+    .argument('<kind>', 'the name of a kind or an outbox')
+    .option('--module <file>', 'a module that exports the kind; required if it computes options')
+    .option('--force', 'also replace the limits of at-most-once jobs')
+    .option('--by <name>', 'who makes the change; it is recorded')
+    .option('--why <text>', 'the reason; it is recorded')
+    .option('--dry-run', 'only report what would change')
+    .action((name: string, flags: ApplyFlags, command: Command) => {
+      const done = applyOptions(name, flags, command)
+      return flags.module === undefined ? done : done.finally(exitSoon)
+    })
+}
+
+async function applyOptions(name: string, flags: ApplyFlags, command: Command): Promise<void> {
+  const { module, force, dryRun = false } = flags
+  const filter = filterFromFlags(flags)
+  const decision = decisionFromFlags(flags)
+  const kind = module === undefined ? name : await importKind(module, name)
+  return runWithMill(command, async (mill, { output }) => {
+    const options = { ...decision, force, dryRun, onProgress: createProgressReporter(output) }
+    const apply = (): Promise<ApplyResult> => mill.jobs.applyOptions(kind, filter, options)
+    const result = await (dryRun
+      ? apply()
+      : mill.decisions.record({ what: 'reschedule-jobs', kind: name, ...decision }, apply))
+    printResult(result, dryRun ? 'would update' : 'updated', output)
+    const skipped = result.running + result.paused + result.unreadable
+    return dryRun || skipped === 0 ? EXIT_OK : EXIT_NEGATIVE
+  })
+}
+
+async function importKind(path: string, name: string): Promise<JobKind> {
+  const kinds = exportedKinds(path, await importModule(path, 'jobs apply-options'))
+  const found = kinds.get(name)
+  if (found !== undefined) return found.kind
+  const rule = `it exports no kind "${name}". Export it, or pass one of: ${[...kinds.keys()].join(', ')}`
+  throw new InvalidOptionError('--module', path, rule)
+}
+
+const REMARKS = [
+  ['atFailureLimit', 'at the new failure limit already. Each gets one more run.'],
+  ['keptAtMostOnce', 'kept at most once. To allow retries, add --force.'],
+  [
+    'keptChosen',
+    'kept options that were passed explicitly. To move such jobs, use jobs reschedule --to-queue.',
+  ],
+  [
+    'running',
+    'skipped: running. Repeat this command, because a job can return with its old options.',
+  ],
+  ['paused', 'skipped: in a paused queue or group. Resume it, or pause the new one too.'],
+  [
+    'unreadable',
+    'skipped: the options cannot be computed from the input. Fix the kind, or cancel the jobs.',
+  ],
+] as const
+
+function printResult(result: ApplyResult, label: string, output: Output): void {
+  const changes = Object.entries(result.changes).map(([option, count]) => `${option}: ${count}`)
+  const details = changes.length === 0 ? '' : ` (${changes.join(', ')})`
+  output.document(result, () => `${label} ${result.outdated} of ${result.matched}${details}`)
+  for (const [count, text] of REMARKS)
+    if (result[count] > 0) output.info(`${result[count]} ${text}`)
+  for (const { id, message } of result.errors) output.info(`  ${id}: ${message}`)
+}

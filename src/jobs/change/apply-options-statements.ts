@@ -1,0 +1,118 @@
+import type { StoredQueue } from '../../core/stored-queue.ts'
+import { NOW, statement } from '../../database/statement.ts'
+import type { Statement } from '../../database/statement.ts'
+import { hintsOf } from '../enqueue/enqueue-statements.ts'
+import type { JobState } from '../job.ts'
+
+export interface JobOptionsRow {
+  readonly id: string
+  readonly state: JobState
+  /** The version of the row that holds its state. It guards the write. */
+  readonly row_version: string
+  readonly queue: StoredQueue
+  readonly failures: number
+  readonly options: string | null
+  /** Null unless `with_input` is set. */
+  readonly payload: string | null
+}
+
+type ReadParams = { readonly ids: string; readonly states: string; readonly with_input: boolean }
+
+export const readJobOptions: Statement<ReadParams, JobOptionsRow> = statement(
+  'read_job_options',
+  `
+select
+  x.id, s.state, s.xmin::text as row_version, s.queue, s.failures, j.options::text as options,
+  case when $with_input::boolean then j.payload::text end as payload
+from unnest($ids::text::text[]) x (id)
+cross join lateral (
+  select 'pending' as state, xmin, queue, failures from millrace.ready where job_id = x.id
+  union all
+  select 'running', xmin, queue, failures from millrace.leases where job_id = x.id
+  union all
+  select state, xmin, queue, failures from millrace.finished where job_id = x.id
+  limit 1
+) s
+cross join lateral (select options, payload from millrace.jobs where id = x.id limit 1) j
+where s.state = any ($states::text::text[])`,
+)
+
+/** The start of the note in the journal. Such an entry does not change when the job is due. */
+export const APPLIED_NOTE = 'options applied:'
+
+export interface OptionsUpdate {
+  readonly row_version: string
+  readonly queue: StoredQueue
+  readonly options: string | null
+  readonly note: string
+}
+
+type WriteParams = {
+  /** JSON: an object with an `OptionsUpdate` for each job id. */
+  readonly updates: string
+  readonly by: string | null
+  readonly why: string | null
+  readonly hint_until: string
+}
+
+// A lookup by key needs no join, for which the planner could read a whole table.
+const fieldOf = (id: string, field: keyof OptionsUpdate): string =>
+  `((select updates from x) -> ${id} ->> '${field}')`
+
+const lockIfUnchanged = (table: string): string => `
+  select job_id
+  from millrace.${table}
+  where job_id = any (array(select jsonb_object_keys(updates) from x))
+    and xmin::text = ${fieldOf('job_id', 'row_version')}
+  for no key update skip locked`
+
+const setQueue = (table: string): string => `
+  update millrace.${table}
+  set queue = ${fieldOf('job_id', 'queue')}
+  where job_id = any (array(select id from locked))`
+
+// Writes only jobs that are unchanged since they were read: a merge may have replaced the input from which the options
+// were computed. The row in `ready` is updated even if the queue stays, so that a concurrent claim skips it instead of
+// running it with the old options. The notification then moves the worker's scan position back to it.
+export const writeJobOptions: Statement<WriteParams, { job_id: string }> = statement(
+  'write_job_options',
+  `
+with x as materialized (
+  select $updates::text::jsonb as updates
+),
+locked_pending as materialized (${lockIfUnchanged('ready')}
+),
+locked_ended as materialized (${lockIfUnchanged('finished')}
+),
+locked as materialized (
+  select id
+  from millrace.jobs
+  where id = any (array(select job_id from locked_pending union all select job_id from locked_ended))
+  for no key update skip locked
+),
+pending as (${setQueue('ready')}
+  returning job_id, queue, run, failures, due_at
+),
+ended as (${setQueue('finished')}
+  returning job_id, queue, run, failures, null::timestamptz as due_at
+),
+changed as materialized (
+  select * from pending
+  union all
+  select * from ended
+),
+bodies as (
+  update millrace.jobs
+  set queue = ${fieldOf('id', 'queue')}, options = ${fieldOf('id', 'options')}::json
+  where id = any (array(select job_id from changed))
+),
+logged as (
+  insert into millrace.journal (job_id, at, outcome, run, failures, due_at, decided_by, why, note)
+  select job_id, ${NOW}, 'rescheduled', run, failures, due_at, $by::text, $why::text, ${fieldOf('job_id', 'note')}
+  from changed
+),
+${hintsOf('pending')}
+select job_id
+from changed
+where (select sent from hints) is not null`,
+)

@@ -1,0 +1,266 @@
+import type { OutboxDefinition } from '../../core/contracts/message-producer.ts'
+import { checkName, checkOptions } from '../../core/names.ts'
+import { recordError } from '../../core/recorded-error.ts'
+import { describeQueue } from '../../core/stored-queue.ts'
+import type { StoredQueue } from '../../core/stored-queue.ts'
+import type { Runner } from '../../database/connections/executor.ts'
+import { InvalidOptionError, UnknownKindError } from '../../errors.ts'
+import { definitionOf } from '../define/definition.ts'
+import type { Definition } from '../define/definition.ts'
+import { readInput } from '../define/input.ts'
+import type { JobKind } from '../define/kind.ts'
+import { derivedFrom } from '../define/options.ts'
+import { decodePolicy } from '../define/policy.ts'
+import type { KnownDefaults } from '../define/queue-defaults.ts'
+import type { Settings } from '../define/stamped-options.ts'
+import { filterParams } from '../inspect/filter.ts'
+import type { JobFilter } from '../inspect/list-options.ts'
+import { constantDefinition, readDeclaration } from '../kinds/declared-kind.ts'
+import { APPLIED_NOTE, readJobOptions, writeJobOptions } from './apply-options-statements.ts'
+import type { JobOptionsRow, OptionsUpdate } from './apply-options-statements.ts'
+import { CHUNK_SIZE, idsOf, idsText } from './bulk-chunks.ts'
+import { changeJobs, checkFlag, decisionFromOptions, STEP_OPTIONS } from './bulk.ts'
+import type { BulkContext, Change, ChangedStep, StepOptions } from './bulk.ts'
+import { APPLIED_OPTIONS, planOptions } from './options-plan.ts'
+import type { OptionsPlan } from './options-plan.ts'
+
+/** Options for `mill.jobs.applyOptions`. */
+export interface ApplyOptions extends StepOptions {
+  /** Also replaces the limits of at-most-once jobs, so that they can run twice. Default: `false`. */
+  force?: boolean | undefined
+}
+
+/** The result of `mill.jobs.applyOptions`. A dry run returns the same counts, except for `applied`. */
+export interface ApplyResult extends ChangedStep {
+  /** The number of jobs that were changed, or that a dry run would change. */
+  readonly outdated: number
+  /** For each option that differed, the number of those jobs: `{ queue: 3, timeout: 1 }`. */
+  readonly changes: Readonly<Record<string, number>>
+  /** Of those jobs, the pending ones that have already reached their new failure limit. Each gets one more run. */
+  readonly atFailureLimit: number
+  /** Jobs that were skipped because they are running. They may return with their old options, so call again. */
+  readonly running: number
+  /** Jobs that were skipped because they would leave a paused queue or group. Resume it, or pause the new one. */
+  readonly paused: number
+  /** Jobs that were skipped because their options could not be computed from their input. */
+  readonly unreadable: number
+  /** The first ten unreadable jobs, each with the message of its error. */
+  readonly errors: readonly { readonly id: string; readonly message: string }[]
+  /** Jobs that stay at most once although the kind is not. See `force`. */
+  readonly keptAtMostOnce: number
+  /** Jobs that still differ from the kind in an option that their call passed. */
+  readonly keptChosen: number
+}
+
+export interface ApplyContext extends BulkContext {
+  readonly queueSettings: KnownDefaults & {
+    isPaused(queue: StoredQueue): boolean
+    readChange(runner: Runner): Promise<void>
+  }
+  /** For an outbox, the kind of its messages. Other values are returned as they are. */
+  readonly unwrapOutbox: (kind: JobKind | OutboxDefinition) => object
+}
+
+/** Gives existing jobs the queue, group, cost, retry policy, timeout and hooks that their kind declares. */
+export async function applyOptions(
+  kind: JobKind | OutboxDefinition | string,
+  filter: JobFilter,
+  { options, context }: { readonly options: ApplyOptions; readonly context: ApplyContext },
+): Promise<ApplyResult> {
+  checkOptions('applyOptions()', options, [...STEP_OPTIONS, 'force'])
+  checkFilter(filter)
+  checkFlag('dryRun', options.dryRun)
+  const isForced = checkFlag('force', options.force)
+  const decision = decisionFromOptions(options)
+  const definition = await resolveKind(kind, context)
+  await context.queueSettings.readChange(context.runner())
+  const review = createReviewer(definition, isForced, context)
+  const report = emptyReport()
+
+  const change: Change = {
+    // Running jobs are included, so that one that is claimed meanwhile is read again and reported.
+    states:
+      filter.state === undefined
+        ? ['pending', 'running']
+        : ['pending', 'running', 'dead', 'cancelled'],
+    async preview(ids, states) {
+      for (const job of await review(ids, states)) addToReport(report, job)
+    },
+    async apply(ids, states, skip) {
+      const jobs = await review(ids, states)
+      const written = await write(jobs, decision, context)
+      for (const job of jobs) {
+        if (job.status !== 'outdated') skip(job.id)
+        if (job.status !== 'outdated' || written.has(job.id)) addToReport(report, job)
+      }
+      return [...written]
+    },
+  }
+  const step = await changeJobs({ ...filter, kind: definition.name }, change, { options, context })
+  return { ...step, ...report }
+}
+
+function checkFilter(filter: JobFilter): void {
+  const misplaced = Object.keys(filter ?? {}).find(
+    (name) => name === 'force' || STEP_OPTIONS.includes(name),
+  )
+  if (misplaced !== undefined) {
+    const rule = `${misplaced} belongs in the third argument: applyOptions(kind, {}, { ${misplaced} }).`
+    throw new InvalidOptionError('filter', filter, rule)
+  }
+  filterParams(filter)
+  if (filter.kind !== undefined)
+    throw new InvalidOptionError(
+      'kind',
+      filter.kind,
+      'the first argument selects the kind. Remove it from the filter.',
+    )
+}
+
+function isApplied(option: string): boolean {
+  return APPLIED_OPTIONS.some((each) => each === option)
+}
+
+async function resolveKind(
+  kind: JobKind | OutboxDefinition | string,
+  { runner, unwrapOutbox }: ApplyContext,
+): Promise<Definition> {
+  if (typeof kind === 'string') return readPublished(checkName('kind', kind), runner())
+  const definition = definitionOf(unwrapOutbox(kind))
+  // A kind from `kinds.declared` has no more code than its name.
+  return definition.checkCall === undefined ? definition : readPublished(kind.name, runner())
+}
+
+async function readPublished(kind: string, runner: Runner): Promise<Definition> {
+  const declaration = await readDeclaration(runner, kind)
+  if (declaration === null)
+    throw new UnknownKindError(
+      kind,
+      `has not been published by any worker. Check the name, start a worker, or ${PASS_DEFINITION}`,
+    )
+  const computed = declaration.computed.filter(isApplied)
+  if (computed.length > 0) {
+    const rule = `it computes ${computed.join(' and ')} from the input, which needs its code. Instead of only the name, ${PASS_DEFINITION}`
+    throw new InvalidOptionError('kind', kind, rule)
+  }
+  return constantDefinition(kind, declaration)
+}
+
+const PASS_DEFINITION =
+  'pass what defineJob() or defineOutbox() returned (on the command line: --module <file>).'
+
+type ReviewedJob = Omit<JobOptionsRow, 'payload'> &
+  (
+    | { readonly status: 'current' | 'outdated' | 'running' | 'paused'; readonly plan: OptionsPlan }
+    | { readonly status: 'unreadable'; readonly message: string }
+  )
+
+// Inputs can be large, so fewer are in memory at a time.
+const INPUT_PAGE_SIZE = 100
+
+function createReviewer(
+  definition: Definition,
+  isForced: boolean,
+  { runner, queueSettings: queues }: ApplyContext,
+): (ids: string, states: string) => Promise<readonly ReviewedJob[]> {
+  const derived = definition.derived.filter(({ option }) => isApplied(option))
+  const needsInput = derived.length > 0
+  const pageSize = needsInput ? INPUT_PAGE_SIZE : CHUNK_SIZE
+
+  async function compute(payload: string): Promise<Settings> {
+    return derivedFrom({ ...definition, derived }, await readInput(definition, payload))
+  }
+
+  async function reviewJob({ payload, ...job }: JobOptionsRow): Promise<ReviewedJob> {
+    let plan: OptionsPlan
+    try {
+      plan = planOptions(job, payload === null ? {} : await compute(payload), {
+        definition,
+        queues,
+        isForced,
+      })
+    } catch (error) {
+      return { ...job, status: 'unreadable', message: recordError(error).message }
+    }
+    if (plan.changes.length === 0) return { ...job, plan, status: 'current' }
+    if (job.state === 'running') return { ...job, plan, status: 'running' }
+    const leavesPause = queues.isPaused(job.queue) && !queues.isPaused(plan.queue)
+    return { ...job, plan, status: leavesPause ? 'paused' : 'outdated' }
+  }
+
+  return async (chunk, states) => {
+    await queues.fresh()
+    const all = idsOf(chunk)
+    const jobs: ReviewedJob[] = []
+    for (let start = 0; start < all.length; start += pageSize) {
+      const ids = idsText(all.slice(start, start + pageSize))
+      const rows = await runner().run(readJobOptions, { ids, states, with_input: needsInput })
+      for (const row of rows) jobs.push(await reviewJob(row))
+    }
+    return jobs
+  }
+}
+
+/** Returns the ids of the jobs that were changed. The other outdated ones have changed meanwhile, or are locked. */
+async function write(
+  jobs: readonly ReviewedJob[],
+  decision: ReturnType<typeof decisionFromOptions>,
+  { runner, hintUntil }: ApplyContext,
+): Promise<ReadonlySet<string>> {
+  const updates = new Map<string, OptionsUpdate>()
+  for (const job of jobs) {
+    if (job.status !== 'outdated') continue
+    const { queue, options, changes } = job.plan
+    const move =
+      queue === job.queue
+        ? ''
+        : `; moved from ${describeQueue(job.queue)} to ${describeQueue(queue)}`
+    const note = `${APPLIED_NOTE} ${changes.join(', ')}${move}`
+    updates.set(job.id, { row_version: job.row_version, queue, options, note })
+  }
+  if (updates.size === 0) return new Set()
+  const rows = await runner().run(writeJobOptions, {
+    updates: JSON.stringify(Object.fromEntries(updates)),
+    ...decision,
+    hint_until: hintUntil(),
+  })
+  return new Set(rows.map(({ job_id }) => job_id))
+}
+
+type Count = Exclude<keyof ApplyResult, keyof ChangedStep | 'changes' | 'errors'>
+
+interface Report extends Record<Count, number> {
+  readonly changes: Record<string, number>
+  readonly errors: ApplyResult['errors'][number][]
+}
+
+const MAX_ERRORS = 10
+
+function emptyReport(): Report {
+  return {
+    outdated: 0,
+    changes: {},
+    atFailureLimit: 0,
+    running: 0,
+    paused: 0,
+    unreadable: 0,
+    errors: [],
+    keptAtMostOnce: 0,
+    keptChosen: 0,
+  }
+}
+
+function addToReport(report: Report, job: ReviewedJob): void {
+  if (job.status !== 'current') report[job.status] += 1
+  if (job.status === 'unreadable') {
+    if (report.errors.length < MAX_ERRORS) report.errors.push({ id: job.id, message: job.message })
+    return
+  }
+  const { changes, options, keepsAtMostOnce, keepsChosen } = job.plan
+  if (keepsAtMostOnce) report.keptAtMostOnce += 1
+  if (keepsChosen) report.keptChosen += 1
+  if (job.status !== 'outdated') return
+  for (const option of changes) report.changes[option] = (report.changes[option] ?? 0) + 1
+  if (job.state === 'pending' && job.failures >= decodePolicy(options).failures)
+    report.atFailureLimit += 1
+}
