@@ -1,7 +1,7 @@
 import { JOB_TABLES } from './schema/jobs.ts'
 import { OTHER_TABLES } from './schema/other-tables.ts'
 import type { RelationDescriptions } from './schema/text.ts'
-import { FUNCTIONS, VIEWS } from './schema/views.ts'
+import { ADD_JOB_PARTS, FUNCTIONS, VIEWS } from './schema/views.ts'
 import { WORKFLOW_TABLES } from './schema/workflows.ts'
 import { LIMIT_TABLES } from './schema/limits.ts'
 
@@ -30,6 +30,7 @@ export async function schemaPage(runQuery: RunQuery): Promise<string> {
       Object.keys({ ...text.columns, ...text.indexes }).map((name) => `${relation}.${name}`),
     ),
     ...Object.keys(FUNCTIONS),
+    ...ADD_JOB_PARTS,
   ]
   const present = [
     ...[...columns, ...indexes.filter(isSecondaryIndex)].map(
@@ -56,6 +57,8 @@ export async function schemaPage(runQuery: RunQuery): Promise<string> {
     ...Object.keys(FUNCTIONS).flatMap((name) =>
       functions.filter((row) => row['name'] === name).map(functionSection),
     ),
+    '### Parts of add_job',
+    `Internal: ${ADD_JOB_PARTS.map((name) => `\`${name}\``).join(', ')}.`,
     TABLES_HEAD,
     ...Object.keys({ ...JOB_TABLES, ...WORKFLOW_TABLES, ...LIMIT_TABLES, ...OTHER_TABLES }).map(
       section,

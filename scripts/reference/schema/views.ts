@@ -84,9 +84,35 @@ export const VIEWS: RelationDescriptions = {
   },
 }
 
+/** Internal functions that get no section of their own. */
+export const ADD_JOB_PARTS: readonly string[] = [
+  'announce_job',
+  'checked_name',
+  'duration_ms',
+  'expire_key',
+  'find_key',
+  'hook_fields',
+  'job_of_id',
+  'merge_job',
+  'new_job_id',
+  'newest_job_of_key',
+  'number_between',
+  'policy_fields',
+  'read_backoff',
+  'read_call',
+  'read_dedup',
+  'read_defaults',
+  'read_option',
+  'reject_argument',
+  'take_throttle',
+  'write_job',
+]
+
 export const FUNCTIONS: Readonly<Record<string, string>> = {
   enqueue:
     'Enqueues a job in the current transaction and returns its id. Use it from triggers and other languages. If a job with this id already exists, nothing changes. Options and the dedup key from `defineJob` do not apply.',
+  add_job:
+    'Enqueues a job with the options of its kind and queue. See [SQL functions](sql-functions.md#add_job).',
   enqueue_in_group: 'The same as `enqueue`, for a job with a group.',
   queue_capacity: 'Internal: computes what the limits of a queue and its groups allow.',
   strictest_limits: 'Internal: the limits that keep all of the given ones.',

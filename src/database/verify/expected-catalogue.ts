@@ -357,4 +357,38 @@ export const EXPECTED_CATALOGUE: Readonly<Record<number, Readonly<Record<string,
     'table legacy_limits':
       'queue text collate "C" not null; kind text collate "C" not null; limits jsonb not null; declared_at timestamp with time zone not null',
   },
+  53: {
+    'function checked_name': 'what text, value text returns text',
+    'function duration_ms': 'value jsonb, min_ms integer, max_days integer returns numeric',
+    'function hook_fields': 'declaration jsonb returns text',
+    'function number_between':
+      'value jsonb, min numeric, max numeric, is_integer boolean returns numeric',
+    'function policy_fields': 'settings jsonb returns text',
+    'function read_backoff': 'backoff jsonb returns jsonb',
+    'function read_call':
+      'options jsonb, computed jsonb, OUT settings jsonb, OUT chosen_field text returns record',
+    'function read_dedup': 'mode jsonb, scope text, on_duplicate text, due text returns jsonb',
+    'function read_defaults': 'defaults json returns jsonb',
+    'function read_option': 'name text, value jsonb returns jsonb',
+    'function reject_argument': 'name text, value text, fix text returns void',
+  },
+  54: {
+    'function announce_job':
+      'queue text, due_at timestamp with time zone, reason text returns void',
+    'function expire_key': 'job record, at timestamp with time zone returns void',
+    'function find_key':
+      'job record, at timestamp with time zone, is_live boolean, OUT job_id text, OUT sibling text, OUT run integer, OUT is_expired boolean, OUT running_id text returns record',
+    'function job_of_id': 'of_id text returns text',
+    'function merge_job':
+      'job record, pending record, existing record, mode jsonb, has_custom_id boolean returns boolean',
+    'function new_job_id': 'at timestamp with time zone returns text',
+    'function newest_job_of_key': 'job record returns text',
+    'function take_throttle': 'job record, window_ms double precision returns text',
+  },
+  55: {
+    'function add_job':
+      'kind text, payload anycompatible, queue text, due_at timestamp with time zone, priority integer, group_name text, cost integer, failures integer, dedup_key text, dedup_scope text, on_duplicate text, dedup_due text, expires_at timestamp with time zone, options jsonb, id text returns text',
+    'function write_job':
+      'job record, pending record, mode jsonb, has_custom_id boolean returns text',
+  },
 }

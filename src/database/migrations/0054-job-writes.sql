@@ -1,0 +1,283 @@
+-- compatible-from: 1
+--
+-- How add_job writes one job, with the locks and the input order of src/jobs/dedup (ADR 44, 46 and 48). `job` is the new row
+-- of `jobs`, and `pending` that of `ready`. These functions run with the planner settings of add_job. They assign to `ignored`,
+-- because `perform` would start the executor.
+
+-- A ULID. The microseconds follow the milliseconds, so that the jobs of one statement are claimed in the order of the calls.
+create or replace function millrace.new_job_id(at timestamptz) returns text
+language plpgsql
+as $body$
+declare
+  alphabet constant text := '0123456789ABCDEFGHJKMNPQRSTVWXYZ';
+  micros constant bigint := extract(epoch from at) * 1000000;
+  bits constant bigint := ((micros / 1000) << 10) + micros % 1000;
+  id text := '';
+begin
+  for shift in reverse 55 .. 0 by 5 loop
+    id := id || substr(alphabet, ((bits >> shift) & 31)::integer + 1, 1);
+  end loop;
+  return id || translate(
+    left(encode(sha256(uuid_send(gen_random_uuid())), 'base64'), 14), 'abcdefghijklmnopqrstuvwxyzILOU+/', alphabet
+  );
+end
+$body$;
+
+comment on function millrace.new_job_id is 'Internal. A new job id.';
+
+create or replace function millrace.job_of_id(of_id text) returns text
+language plpgsql stable
+as $body$
+begin
+  return coalesce(
+    (select j.id from millrace.jobs j where j.id = of_id),
+    (select e.job_id from millrace.journal e where e.asked_id = of_id)
+  );
+end
+$body$;
+
+comment on function millrace.job_of_id is 'Internal. The job that has this id, or that a call with this id was merged into.';
+
+-- Jobs that became due during one statement are announced with its start time, so the server sends one notification.
+create or replace function millrace.announce_job(queue text, due_at timestamptz, reason text) returns void
+language plpgsql
+as $body$
+declare
+  hint text;
+  ignored text;
+begin
+  if reason is not null then
+    hint := case reason when 'line' then 'outbox' else 'rerun' end;
+  elsif due_at <= clock_timestamp() + interval '30 seconds' then
+    due_at := case when due_at > clock_timestamp() then due_at else least(due_at, statement_timestamp()) end;
+    hint := concat_ws(' ', 'due', floor(extract(epoch from due_at) * 1000), queue);
+  end if;
+  if hint is not null and pg_notification_queue_usage() < 0.5 then
+    ignored := pg_notify('{{channel}}', hint);
+  end if;
+end
+$body$;
+
+comment on function millrace.announce_job is 'Internal. Notifies workers of a pending job, on commit.';
+
+-- Stable, so that it reads one snapshot: a job that is claimed meanwhile is found in `ready` or in `leases`.
+-- It returns the pending job that a call merges into and, if asked, a running job or started workflow, as look_at_keys does.
+create or replace function millrace.find_key(
+  job record, at timestamptz, is_live boolean,
+  out job_id text, out sibling text, out run integer, out is_expired boolean, out running_id text
+)
+language plpgsql stable
+as $body$
+declare
+  newest_id text;
+  candidate record;
+begin
+  if is_live then
+    select min(of_key.job_id) into running_id
+    from (
+      select l.job_id from millrace.leases l
+      where l.kind = job.kind and l.dedup_key = job.dedup_key and l.cancel_requested_at is null
+      offset 0
+    ) of_key;
+  end if;
+
+  select r.job_id, r.sibling, r.run, r.expires_at <= at into job_id, sibling, run, is_expired
+  from millrace.ready r
+  where r.kind = job.kind and r.dedup_key = job.dedup_key
+  order by r.sibling
+  limit 1;
+  if not found or sibling = '' then
+    return;
+  end if;
+
+  select n.id into newest_id
+  from millrace.jobs n
+  where n.kind = job.kind and n.dedup_key = job.dedup_key and n.input_at is not null
+  order by n.input_at desc, n.id desc
+  limit 1;
+  job_id := null;
+  is_expired := false;
+  for candidate in
+    select c.job_id, c.sibling, c.run, c.run > 0 and (
+      select true from millrace.steps s where s.job_id = c.job_id and (s.outcome <> 'waiting' or s.failures is null) limit 1
+    ) as has_steps
+    from (
+      select r.* from millrace.ready r where r.kind = job.kind and r.dedup_key = job.dedup_key and r.sibling = newest_id
+      union all
+      (select r.* from millrace.ready r where r.kind = job.kind and r.dedup_key = job.dedup_key order by r.sibling desc)
+    ) c
+    where (c.expires_at <= at) is not true and c.reason is distinct from 'line'
+  loop
+    if candidate.has_steps then
+      running_id := coalesce(running_id, case when is_live then candidate.job_id end);
+    elsif job_id is null then
+      job_id := candidate.job_id;
+      sibling := candidate.sibling;
+      run := candidate.run;
+      exit when not is_live or run = 0;
+    end if;
+  end loop;
+end
+$body$;
+
+comment on function millrace.find_key is 'Internal. The pending job and the running job of a dedup key.';
+
+-- The range leaves jobs_key as the only index with this order.
+create or replace function millrace.newest_job_of_key(job record) returns text
+language plpgsql stable
+as $body$
+begin
+  return (
+    select j.id from millrace.jobs j
+    where j.kind = job.kind and j.dedup_key between job.dedup_key and job.dedup_key
+    order by j.dedup_key desc, j.id desc
+    limit 1
+  );
+end
+$body$;
+
+comment on function millrace.newest_job_of_key is 'Internal. The newest job of a dedup key, in any state.';
+
+-- Returns the job that has the window, or null if another call has just taken it. A job whose work was not done has none.
+create or replace function millrace.take_throttle(job record, window_ms float8) returns text
+language plpgsql
+as $body$
+declare
+  held record;
+begin
+  select t.job_id, coalesce(
+    (select f.state <> 'completed' from millrace.finished f where f.job_id between t.job_id and t.job_id order by f.job_id),
+    (select l.cancel_requested_at is not null from millrace.leases l where l.job_id = t.job_id),
+    (select r.expires_at <= job.created_at from millrace.ready r where r.job_id between t.job_id and t.job_id order by r.job_id),
+    false
+  ) as is_void
+  into held
+  from millrace.throttles t
+  where t.kind = job.kind and t.dedup_key = job.dedup_key and (t.until > job.created_at) is true;
+
+  insert into millrace.throttles as t (kind, dedup_key, until, job_id)
+  values (job.kind, job.dedup_key, job.created_at + window_ms * interval '1 millisecond', job.id)
+  on conflict (kind, dedup_key) do update set until = excluded.until, job_id = excluded.job_id
+  where t.until <= job.created_at or held.is_void and t.job_id = held.job_id;
+  return case when found then job.id when not held.is_void then held.job_id end;
+end
+$body$;
+
+comment on function millrace.take_throttle is 'Internal. Takes the throttle window of a dedup key.';
+
+-- An expired job keeps its key until a worker cleans up, so the call that finds it ends it.
+create or replace function millrace.expire_key(job record, at timestamptz) returns void
+language plpgsql
+as $body$
+begin
+  with expired as (
+    delete from millrace.ready r
+    where r.kind = job.kind and r.dedup_key = job.dedup_key and r.sibling = '' and (r.expires_at <= at) is true
+    returning r.*, (select (j.options #> '{keep,dead}')::text from millrace.jobs j where j.id = r.job_id) as keep
+  )
+  insert into millrace.finished (job_id, state, reason, kind, queue, run, failures, finished_at, prune_at)
+  select e.job_id, 'dead', 'expired', e.kind, e.queue, e.run, e.failures, at,
+    case when e.keep is distinct from 'null' then
+      at + greatest(60000, coalesce(substring(e.keep from '^[0-9]{1,13}$')::float8, 2592000000)) * interval '1 millisecond'
+    end
+  from expired e
+  on conflict (job_id) do nothing;
+end
+$body$;
+
+comment on function millrace.expire_key is 'Internal. Ends the expired job of a dedup key.';
+
+-- Returns false if the job has moved since find_key. `pending.due_at` is the time that the call asked for.
+-- Unlike a client, this locks the row before it decides, so concurrent calls need no retry.
+create or replace function millrace.merge_job(job record, pending record, existing record, mode jsonb, has_custom_id boolean) returns boolean
+language plpgsql
+as $body$
+declare
+  before record;
+  after record;
+  stored record;
+  new_options text := job.options;
+  is_rerun boolean := false;
+  at timestamptz;
+  ignored text;
+begin
+  select r.ctid, r.xmin, r.job_id, r.queue, r.priority, r.lease_ms, r.due_at, r.expires_at, r.run, r.failures, r.reason
+  into before
+  from millrace.ready r
+  where r.kind = job.kind and r.dedup_key = job.dedup_key and r.sibling = existing.sibling
+    and (r.job_id = existing.job_id and r.run = existing.run) is true
+  for no key update;
+  -- During the wait for the lock, the job may have expired, or a call with the same id may have been merged.
+  at := date_trunc('milliseconds', clock_timestamp());
+  if not found or before.expires_at <= at or has_custom_id and millrace.job_of_id(job.id) is not null then
+    return false;
+  end if;
+  after := before;
+
+  if mode ->> 'merge' = 'replace' then
+    if before.reason = 'rerun' or mode ->> 'type' = 'debounce' then
+      select j.options::text, j.created_at into stored from millrace.jobs j where j.id = before.job_id;
+      is_rerun := before.reason = 'rerun'
+        and (stored.options like '%"isReplacing":true%' and stored.options not like '%"isExclusive":true%') is not true;
+    end if;
+
+    after.queue := pending.queue;
+    after.lease_ms := pending.lease_ms;
+    after.priority := least(before.priority, pending.priority);
+    after.expires_at := case when num_nulls(before.expires_at, pending.expires_at) = 0 then greatest(before.expires_at, pending.expires_at) end;
+    after.failures := 0;
+    if is_rerun then
+      new_options := replace(new_options, '"isReplacing":true}', '"isReplacing":true,"isExclusive":true}');
+    elsif mode ->> 'type' = 'debounce' then
+      after.reason := null;
+      after.due_at := greatest(pending.due_at, least(
+        stored.created_at + (mode ->> 'atMostMs')::float8 * interval '1 millisecond',
+        job.created_at + (mode ->> 'windowMs')::float8 * interval '1 millisecond'
+      ));
+    -- A job that is held until an older one has started counts as due, and stays held unless the call postpones it.
+    elsif before.reason is distinct from 'rerun' or mode ->> 'due' = 'new' and pending.due_at > at then
+      after.reason := null;
+      after.due_at := greatest(at, pending.due_at);
+      if mode ->> 'due' is distinct from 'new' then
+        after.due_at := least(before.due_at, after.due_at);
+      end if;
+    end if;
+
+    -- The row needs a new version, so that a claim with an older snapshot does not run the old input. One per transaction
+    -- is enough. Further versions cannot be pruned before the commit, and each later call would read them all.
+    if before.xmin <> pg_current_xact_id()::xid or after is distinct from before then
+      update millrace.ready r
+      set queue = after.queue, priority = after.priority, lease_ms = after.lease_ms, due_at = after.due_at,
+        expires_at = after.expires_at, failures = 0, reason = after.reason
+      where r.ctid = before.ctid;
+    end if;
+    update millrace.jobs j
+    set payload = job.payload, queue = after.queue, priority = after.priority, options = new_options::json,
+      overtaken_by = null, is_retried_by_id = null,
+      input_at = greatest(at, (
+        select n.input_at + interval '1 microsecond' from millrace.jobs n
+        where n.kind = job.kind and n.dedup_key = job.dedup_key and n.input_at is not null
+        order by n.input_at desc
+        limit 1
+      ))
+    where j.id = before.job_id and (
+      j.xmin = pg_current_xact_id()::xid and existing.sibling = ''
+      and (j.payload::text, j.options::text, j.queue, j.priority) = (job.payload::text, new_options, after.queue, after.priority)
+    ) is not true;
+    -- Saved follow-ups count only together with the carry.
+    delete from millrace.carries c where c.job_id = before.job_id;
+    if before.run > 0 then
+      update millrace.steps s set until = least(s.until, after.due_at), failures = 0
+      where s.job_id = before.job_id and (s.outcome = 'waiting' and s.failures > 0) is true;
+    end if;
+  end if;
+
+  insert into millrace.journal (job_id, at, outcome, run, failures, due_at, decision, asked_id)
+  values (after.job_id, job.created_at, 'merged', after.run, after.failures, after.due_at, mode ->> 'merge', job.id);
+  -- Claims have skipped the locked row.
+  ignored := millrace.announce_job(after.queue, after.due_at, null);
+  return true;
+end
+$body$;
+
+comment on function millrace.merge_job is 'Internal. Replaces or keeps the pending job of a dedup key.';
