@@ -137,6 +137,14 @@ export const FUNCTIONS: Readonly<Record<string, string>> = {
   lock_keys: 'Internal: locks dedup keys until the transaction ends.',
   claimed_job_of_key: 'Internal: finds the job that `check_key` compares a new job with.',
   check_key: 'Internal: rejects a job whose insert could not see another job with its dedup key.',
+  send_signal:
+    'Sends a signal in the current transaction, by job id or dedup key. Returns the number of pending and running jobs that have it.',
+  cancel_job:
+    'Cancels a job in the current transaction. Returns false if the job has ended or does not exist.',
+  apply_cancel: 'Internal: cancels one job for `cancel_job`.',
+  apply_key_cancels: 'Internal: applies the deferred cancels of a dedup key before an enqueue.',
+  finish_cancels:
+    'Internal: applies the rows of `deferred_cancels` when their transaction commits.',
   enqueue_hook: 'Internal: enqueues the `whenDead` or `whenCancelled` job of a job that ends.',
   line_up_message: 'Internal: assigns an outbox message its position when the sender commits.',
   sequence_events: 'Internal: assigns offsets to published events. Do not call it.',

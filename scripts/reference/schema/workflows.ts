@@ -83,6 +83,18 @@ export const WORKFLOW_TABLES: RelationDescriptions = {
       children_list: 'Lists the children of a parent in the order of their ids.',
     },
   },
+  deferred_cancels: {
+    about:
+      'One row per call of `cancel_job` for a running job, a parent or a child. The commit deletes it, so no other transaction sees it.',
+    columns: {
+      transaction_id: 'The transaction of the call.',
+      key_lock: 'The id of the lock on the dedup key of the job.',
+      job_id: 'The job.',
+      decided_by: 'Who cancelled it.',
+      why: 'The reason.',
+    },
+    indexes: {},
+  },
   former_children: {
     about:
       'One row per child whose parent was deleted, has restarted, or has repeated the call. It stays while the child or one of its descendants has a record.',

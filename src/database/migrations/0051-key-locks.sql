@@ -59,6 +59,10 @@ begin
     values ('', lock_id::text, clock_timestamp() + interval '1 hour', pg_current_xact_id()::text)
     on conflict (kind, dedup_key) do update set until = excluded.until, job_id = excluded.job_id;
   end loop;
+  -- Only cancel_job sets this, so the function of that later migration exists.
+  if current_setting('{{channel}}.has_cancels', true) = 'on' then
+    perform millrace.apply_key_cancels(hashtextextended('{{channel}} ' || l.name, 0)) from json_to_recordset(locks) as l(name text);
+  end if;
   return json_array_length(locks);
 end
 $body$;

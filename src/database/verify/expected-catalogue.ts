@@ -391,4 +391,17 @@ export const EXPECTED_CATALOGUE: Readonly<Record<number, Readonly<Record<string,
     'function write_job':
       'job record, pending record, mode jsonb, has_custom_id boolean returns text',
   },
+  56: {
+    'function apply_cancel':
+      'of_id text, by_whom text, for_reason text, may_lock_lease boolean returns text',
+    'function apply_key_cancels': 'lock_id bigint returns void',
+    'function cancel_job': 'id text, decided_by text, why text returns boolean',
+    'function finish_cancels': ' returns trigger',
+    'function send_signal':
+      'kind text, name text, data anycompatible, job_id text, dedup_key text, signal_id text returns integer',
+    'index deferred_cancels_pkey':
+      'primary key on deferred_cancels using btree (transaction_id, key_lock, job_id)',
+    'table deferred_cancels':
+      'transaction_id text collate "C" not null; key_lock bigint not null; job_id text collate "C" not null; decided_by text; why text',
+  },
 }

@@ -1,0 +1,337 @@
+-- compatible-from: 1
+--
+-- send_signal and cancel_job run in the caller's transaction, which may stay open for long. So they lock no row that a
+-- worker waits for: a locked lease would block the settlements of its whole worker. cancel_job ends a pending job
+-- immediately, and leaves leases, parents and children to a trigger that runs at the commit.
+
+-- With anycompatible, one function accepts json, jsonb and untyped literals.
+create function millrace.send_signal(
+  kind text,
+  name text,
+  data anycompatible default null::text,
+  job_id text default null,
+  dedup_key text default null,
+  signal_id text default null
+) returns integer
+language plpgsql
+set enable_seqscan = off
+as $body$
+#variable_conflict use_column
+declare
+  of_kind alias for kind;
+  of_id alias for job_id;
+  of_key alias for dedup_key;
+  signal_name alias for name;
+  signal_value constant json := data::text::json;
+  -- The same key as that of mill.signal, which counts the name in UTF-16 code units.
+  signal_key constant text :=
+    'id:' || length(regexp_replace(name, E'[\\U00010000-\\U0010FFFF]', '..', 'g')) || ':' || name || ':' || signal_id;
+  declared jsonb;
+  live text[];
+  retriable text;
+begin
+  if coalesce(kind, '') !~ '[^[:space:]]' then
+    raise exception 'millrace: % cannot be a kind; pass the name from defineJob()', quote_nullable(kind) using errcode = '22023';
+  end if;
+  if coalesce(name, '') !~ '[^[:space:]]' or octet_length(name) > 200 or starts_with(name, 'millrace.') then
+    raise exception 'millrace: % cannot be a signal name: 1 to 200 bytes, not only white space, not beginning with "millrace."', quote_nullable(name)
+      using errcode = '22023';
+  end if;
+  if num_nonnulls(job_id, dedup_key) <> 1 then
+    raise exception 'millrace: job_id is % and dedup_key is %; pass exactly one of them', quote_nullable(job_id), quote_nullable(dedup_key)
+      using errcode = '22023';
+  end if;
+  if job_id !~ '^[0-7][0-9A-HJKMNP-TV-Z]{25}$' then
+    raise exception 'millrace: % is not a job id; pass the id that add_job returned, or use dedup_key', quote_nullable(job_id)
+      using errcode = '22023';
+  end if;
+  if octet_length(dedup_key) not between 1 and 1000 then
+    raise exception 'millrace: dedup_key has % bytes; pass 1 to 1000', octet_length(dedup_key) using errcode = '22023';
+  end if;
+  if octet_length(signal_id) not between 1 and 1000 then
+    raise exception 'millrace: signal_id has % bytes; pass 1 to 1000, or NULL for none', octet_length(signal_id) using errcode = '22023';
+  end if;
+
+  -- Workers of release 0.2.0 publish no kinds, so an unknown kind accepts any signal.
+  select k.declaration -> 'signals' into declared from millrace.kinds k where k.kind = of_kind;
+  if not jsonb_exists(declared, split_part(name, ':', 1)) then
+    raise exception 'millrace: the kind % has no signal %, only %; declare it with "signals" in defineJob(), and start a worker',
+      quote_literal(kind), quote_literal(name), declared using errcode = '22023';
+  end if;
+
+  -- Each branch reads all tables in one snapshot, so it cannot miss a job that moves between them.
+  if of_id is not null then
+    select
+      case when f.state is null then array[j.id] end,
+      case when f.state = 'dead' or f.state = 'cancelled' and (select true from millrace.children c where c.child_id = of_id) then j.id end
+    into live, retriable
+    from millrace.jobs j, (select (select e.state from millrace.finished e where e.job_id = of_id) as state) f
+    where j.id = of_id and (j.kind = of_kind) is true;
+  else
+    select
+      array(
+        select r.job_id from millrace.ready r where r.kind = of_kind and r.dedup_key = of_key
+        union all
+        select l.job_id from millrace.leases l where l.kind = of_kind and l.dedup_key = of_key
+      ),
+      (
+        select newest.id
+        from (
+          select j.id from millrace.jobs j
+          where j.kind = of_kind and j.dedup_key between of_key and of_key
+          order by j.dedup_key desc, j.id desc
+          limit 1
+        ) newest
+        where (select f.state from millrace.finished f where f.job_id = newest.id) = 'dead'
+      )
+    into live, retriable;
+  end if;
+
+  insert into millrace.signals (job_id, name, sent_at, is_of_child, is_new, value, key)
+  select receiver, signal_name, date_trunc('milliseconds', clock_timestamp()), false, true, signal_value, signal_key
+  from unnest(array_append(live, retriable)) receiver
+  where receiver is not null
+  order by receiver collate "C"
+  on conflict (job_id, key) where key is not null do nothing;
+  if found and pg_notification_queue_usage() < 0.5 then
+    perform pg_notify('{{channel}}', 'signals');
+  end if;
+  return coalesce(cardinality(live), 0);
+end
+$body$;
+
+comment on function millrace.send_signal(text, text, anycompatible, text, text, text) is 'Sends a signal in the caller''s transaction. Returns the number of pending and running jobs that have it.';
+
+create table millrace.deferred_cancels (
+  transaction_id text collate "C" not null,
+  key_lock bigint not null,
+  job_id text collate "C" not null,
+  decided_by text,
+  why text,
+  constraint {{deferred_cancels_pkey}} primary key (transaction_id, key_lock, job_id)
+);
+
+comment on table millrace.deferred_cancels is 'A row for each call of cancel_job that has work left for the commit, which deletes the row.';
+comment on column millrace.deferred_cancels.transaction_id is 'The transaction of the call.';
+comment on column millrace.deferred_cancels.key_lock is 'The id of the lock on the dedup key of the job.';
+comment on column millrace.deferred_cancels.job_id is 'The job.';
+comment on column millrace.deferred_cancels.decided_by is 'Who cancelled it.';
+comment on column millrace.deferred_cancels.why is 'The reason.';
+comment on index millrace.deferred_cancels_pkey is 'finish_cancels finds the rows of a transaction, and apply_key_cancels those of a key.';
+
+-- Writes what the statement cancel_jobs does.
+create function millrace.apply_cancel(of_id text, by_whom text, for_reason text, may_lock_lease boolean) returns text
+language plpgsql
+set enable_seqscan = off
+as $body$
+declare
+  now_ms constant timestamptz := date_trunc('milliseconds', clock_timestamp());
+  gone record;
+  due timestamptz;
+  keep text;
+  lease_holder text;
+begin
+  -- A claim or a settlement may move the job between two statements.
+  for attempt in 1 .. 1000 loop
+    delete from millrace.ready r where r.job_id = of_id returning r.kind, r.queue, r.run, r.failures, r.reason, r.due_at into gone;
+    if found then
+      due := case gone.reason
+        when 'line' then (select l.due_at from millrace.outbox_line l where l.job_id = of_id)
+        when 'suspend' then null
+        else gone.due_at
+      end;
+      select (j.options #> '{keep,cancelled}')::text into keep from millrace.jobs j where j.id = of_id;
+      insert into millrace.finished (job_id, state, kind, queue, run, failures, finished_at, prune_at, decided_by, why, was_due_at)
+      values (
+        of_id, 'cancelled', gone.kind, gone.queue, gone.run, gone.failures, now_ms,
+        case when keep is distinct from 'null' then
+          now_ms + greatest(60000, coalesce(substring(keep from '^[0-9]{1,13}$')::float8, 604800000)) * interval '1 millisecond'
+        end,
+        by_whom, for_reason, case when due > now_ms and due < 'infinity' then due end
+      )
+      on conflict (job_id) do nothing;
+      return 'pending';
+    end if;
+
+    if may_lock_lease then
+      update millrace.leases l
+      set
+        cancel_requested_at = coalesce(l.cancel_requested_at, now_ms),
+        cancel_by = case when l.cancel_requested_at is null then by_whom else l.cancel_by end,
+        cancel_why = case when l.cancel_requested_at is null then for_reason else l.cancel_why end
+      where l.job_id = of_id
+      returning l.worker into lease_holder;
+      if found then
+        perform pg_notify('{{channel}}', 'cancel ' || lease_holder) where pg_notification_queue_usage() < 0.5;
+        return 'running';
+      end if;
+    elsif (select true from millrace.leases l where l.job_id = of_id) then
+      return 'running';
+    end if;
+
+    perform from millrace.ready r where r.job_id = of_id union all select from millrace.leases l where l.job_id = of_id;
+    if not found then
+      return null;
+    end if;
+  end loop;
+  raise serialization_failure using message = format('millrace: job %s kept changing while it was cancelled. Try again.', of_id);
+end
+$body$;
+
+comment on function millrace.apply_cancel(text, text, text, boolean) is 'Internal. Cancels one job, and returns its state before: pending, running or null.';
+
+create function millrace.cancel_job(id text, decided_by text default null, why text default null) returns boolean
+language plpgsql
+set enable_seqscan = off
+as $body$
+declare
+  of_id alias for id;
+  mark constant text := E'\u2026 [truncated]';
+  state text;
+begin
+  if id is null or id !~ '^[0-7][0-9A-HJKMNP-TV-Z]{25}$' then
+    raise exception 'millrace: % is not a job id; pass the id that add_job returned', quote_nullable(id) using errcode = '22023';
+  end if;
+  while octet_length(decided_by) > 1000 loop
+    decided_by := left(left(decided_by, 1001), -1 - length(mark)) || mark;
+  end loop;
+  while octet_length(why) > 1000 loop
+    why := left(left(why, 1001), -1 - length(mark)) || mark;
+  end loop;
+
+  state := millrace.apply_cancel(of_id, decided_by, why, false);
+  if state is null then
+    return false;
+  end if;
+  if state = 'running'
+    or (select c.outcome is null from millrace.children c where c.child_id = of_id)
+    or (select true from millrace.children c where c.parent_id = of_id and c.outcome is null order by c.name, c.position limit 1)
+  then
+    insert into millrace.deferred_cancels (transaction_id, key_lock, job_id, decided_by, why)
+    select
+      pg_current_xact_id()::text, hashtextextended('{{channel}} ' || array_to_json(array[j.kind, j.dedup_key])::text, 0),
+      of_id, decided_by, why
+    from millrace.jobs j
+    where j.id = of_id
+    on conflict do nothing;
+    perform set_config('{{channel}}.has_cancels', 'on', true);
+  end if;
+  return true;
+end
+$body$;
+
+comment on function millrace.cancel_job(text, text, text) is 'Cancels a job in the caller''s transaction. Returns false if it has ended or does not exist.';
+
+-- An enqueue must not be merged into a job that its own transaction is about to cancel. So this cancel cannot wait for
+-- the commit. Callers check the setting has_cancels first, which costs less than a call.
+create function millrace.apply_key_cancels(lock_id bigint) returns void
+language plpgsql
+set enable_seqscan = off
+as $body$
+begin
+  perform millrace.apply_cancel(d.job_id, d.decided_by, d.why, true)
+  from millrace.deferred_cancels d
+  where d.transaction_id = pg_current_xact_id()::text and d.key_lock = lock_id
+  order by d.job_id;
+end
+$body$;
+
+comment on function millrace.apply_key_cancels(bigint) is 'Internal. Applies the deferred cancels of a dedup key before the transaction enqueues with it.';
+
+-- Security definer: before PostgreSQL 18, a deferred trigger runs as the role that commits, which may have reached
+-- cancel_job through a function of another role. Attached to another table it does nothing, so it grants no access.
+create function millrace.finish_cancels() returns trigger
+language plpgsql
+security definer
+set search_path = pg_catalog, pg_temp
+set enable_seqscan = off
+as $body$
+declare
+  own_id constant text := pg_current_xact_id()::text;
+  now_ms constant timestamptz := date_trunc('milliseconds', clock_timestamp());
+  -- The commit does not wait until a million children are cancelled. Workers scan for the rest, and for locked ones.
+  children_left integer := 1000;
+  ended text[] := '{}';
+  next_index integer := 1;
+  request record;
+  link record;
+begin
+  if pg_typeof(new) <> pg_typeof(null::millrace.deferred_cancels) then
+    return null;
+  end if;
+  -- The first call handles all rows, because it must lock leases in id order, as settlements do.
+  perform from millrace.deferred_cancels d where (d.transaction_id, d.key_lock, d.job_id) = (own_id, new.key_lock, new.job_id);
+  if not found then
+    return null;
+  end if;
+  for request in
+    with gone as (delete from millrace.deferred_cancels d where d.transaction_id = own_id returning d.job_id, d.decided_by, d.why)
+    select * from gone order by job_id
+  loop
+    perform millrace.apply_cancel(request.job_id, request.decided_by, request.why, true);
+    -- The lock keeps a retry from coming in between.
+    perform from millrace.finished f where f.job_id = request.job_id and (f.state = 'cancelled') is true for key share skip locked;
+    continue when not found;
+    ended := array_append(ended, request.job_id);
+
+    select c.parent_id, c.name into link
+    from millrace.children c
+    where c.child_id = request.job_id and (c.outcome is null) is true
+    for update skip locked;
+    continue when not found;
+    update millrace.children c set outcome = 'cancelled', finished_at = now_ms where c.child_id = request.job_id;
+    -- A sibling that ends now still sees this child as live, and sends no signal. So the parent always gets one, which
+    -- wake_jobs keeps until the call has no open child.
+    perform from millrace.signals s where s.job_id = link.parent_id and s.name = link.name and s.is_of_child limit 1 for key share skip locked;
+    if not found then
+      insert into millrace.signals (job_id, name, sent_at, is_of_child, is_new) values (link.parent_id, link.name, now_ms, true, true);
+    end if;
+    perform pg_notify('{{channel}}', 'signals') where pg_notification_queue_usage() < 0.5;
+  end loop;
+
+  while next_index <= cardinality(ended) and children_left > 0 loop
+    for link in
+      select c.child_id from millrace.children c
+      where c.parent_id = ended[next_index] and c.outcome is null
+      order by c.name, c.position
+      limit children_left
+      for update skip locked
+    loop
+      children_left := children_left - 1;
+      continue when coalesce(
+        (select true from millrace.ready r where r.job_id = link.child_id for update skip locked),
+        (select true from millrace.leases l where l.job_id = link.child_id for no key update skip locked)
+      ) is null;
+      if millrace.apply_cancel(link.child_id, null, 'its parent has ended', true) = 'pending' then
+        ended := array_append(ended, link.child_id);
+      end if;
+      update millrace.children c set outcome = 'cancelled', finished_at = now_ms where c.child_id = link.child_id;
+    end loop;
+    next_index := next_index + 1;
+  end loop;
+  return null;
+end
+$body$;
+
+comment on function millrace.finish_cancels() is 'Internal. At the commit of cancel_job: cancels running jobs and children, and notifies parents.';
+
+create constraint trigger {{deferred_cancels_finish}}
+  after insert on millrace.deferred_cancels
+  deferrable initially deferred
+  for each row execute function millrace.finish_cancels();
+
+-- The same for a message that add_job sends through a function of another role.
+create or replace function millrace.line_up_message() returns trigger
+language plpgsql
+security definer
+set search_path = pg_catalog, pg_temp
+as $body$
+begin
+  if pg_typeof(new) = pg_typeof(null::millrace.outbox_inbox) then
+    insert into millrace.outbox_line as l (job_id, kind, key, due_at, halts)
+    values (new.job_id, new.kind, new.key, new.due_at, new.halts)
+    on conflict on constraint {{outbox_line_pkey}} do nothing;
+  end if;
+  return null;
+end
+$body$;
