@@ -1,0 +1,137 @@
+import { readFileSync } from 'node:fs'
+import { expect, test } from 'vitest'
+import { defineJob, defineOutbox, open, typed } from 'millrace'
+import { grantRole } from '../../src/database/migrate/grants.ts'
+import { createNamespace } from '../../src/database/namespace.ts'
+import { freshDatabase } from '../support/database.ts'
+import { sessionOn } from '../support/migrated.ts'
+import { createRole } from '../support/roles.ts'
+import { runSql } from '../support/sql.ts'
+import { until } from '../support/until.ts'
+
+const page = readFileSync(new URL('../../docs/guide/sql.md', import.meta.url), 'utf8')
+const slow = { tags: ['slow'] }
+const DENIED = { code: '42501' }
+
+function blockWith(text: string): string {
+  const block = page.match(/(?<=```sql example\n)[^`]+/g)?.find((each) => each.includes(text))
+  if (block === undefined) throw new Error(`the page has no block with ${text}`)
+  return block
+}
+
+const ship = defineJob('ship', { input: typed<{ order: number }>(), queue: 'shipping' })
+const reindex = defineJob('reindex', {
+  input: typed<{ id: number; name: string }>(),
+  queue: 'search',
+  dedup: { key: ({ id }) => String(id) },
+})
+const order = defineJob('order', { signals: { paid: typed<{ cents: number }>() } })
+const updates = defineOutbox('updates', { message: typed<number>(), key: (n) => String(n) })
+
+/** A worker whose queues `shipping` and `search` are paused, the application's role, and a role without privileges. */
+async function setup() {
+  const database = await freshDatabase()
+  const mill = await open(database.url, { migrate: 'auto', logger: false })
+  const [app, outsider] = [await createRole(database, 'app'), await createRole(database, 'shop')]
+  await using owner = await sessionOn(database.url)
+  await grantRole(owner, createNamespace(), app.name)
+  await owner.execute(
+    `grant create on database ${database.name} to ${app.name}; grant create on schema public to ${app.name}`,
+  )
+  for (const queue of ['shipping', 'search']) await mill.queues.pause(queue)
+  const received: unknown[] = []
+  await mill
+    .worker({ grace: 0 })
+    .handle(ship, () => undefined)
+    .handle(reindex, () => undefined)
+    .handle(order, async (_input, run) => {
+      received.push(await run.waitFor('paid'))
+      await run.call(ship, { order: 7 })
+    })
+    .deliver(updates, (n) => void received.push(n))
+    .start()
+  return {
+    mill,
+    app,
+    outsider,
+    received,
+    jobs: () =>
+      runSql(app.url, 'select queue, state, payload from millrace.all_jobs order by payload::text'),
+    async [Symbol.asyncDispose]() {
+      await mill.close()
+      for (const role of [outsider, app]) await role[Symbol.asyncDispose]()
+      await database.drop()
+    },
+  }
+}
+
+test(
+  'the trigger and the cron query keep one job per product, with its committed name',
+  slow,
+  async () => {
+    await using t = await setup()
+    await runSql(
+      t.app.url,
+      `create table products (id int, name text); grant all on products to ${t.outsider.name}; ${blockWith('create trigger')}`,
+    )
+    await runSql(t.outsider.url, "insert into products values (1, 'cup'), (2, 'pot')")
+    await runSql(t.outsider.url, "update products set name = 'mug' where id = 1")
+    await runSql(t.outsider.url, "begin; update products set name = 'undone'; rollback")
+    const expected = [
+      { queue: 'search', state: 'pending', payload: { id: 1, name: 'mug' } },
+      { queue: 'search', state: 'pending', payload: { id: 2, name: 'pot' } },
+    ]
+    expect(await t.jobs()).toEqual(expected)
+    expect(await runSql(t.app.url, blockWith('cron.schedule').split('$$')[1] ?? '')).toHaveLength(2)
+    expect(await t.jobs()).toEqual(expected)
+  },
+)
+
+test('the role enqueues one kind and reads nothing', slow, async () => {
+  await using t = await setup()
+  const recipe = blockWith('create role').replace('create role storefront login;', '')
+  await runSql(t.app.url, recipe.replaceAll('storefront', t.outsider.name))
+  await runSql(t.outsider.url, 'select jobs_api.ship(7)')
+  expect(await t.jobs()).toEqual([{ queue: 'shipping', state: 'pending', payload: { order: 7 } }])
+  for (const text of [
+    'select from millrace.all_jobs',
+    'select from millrace.kinds',
+    "select millrace.add_job('order')",
+    "select millrace.enqueue('order')",
+    "select millrace.cancel_job('')",
+    blockWith('send_signal'),
+  ]) {
+    await expect(runSql(t.outsider.url, text)).rejects.toMatchObject(DENIED)
+  }
+  expect(
+    await runSql(
+      t.app.url,
+      "select has_function_privilege('public', 'jobs_api.ship(int)', 'execute') as may",
+    ),
+  ).toEqual([{ may: false }])
+})
+
+test(
+  'a wrapper lets that role signal, cancel and send, including the work at the commit',
+  slow,
+  async () => {
+    await using t = await setup()
+    async function runWrapped(text: string): Promise<void> {
+      await runSql(
+        t.app.url,
+        `create or replace function wrapped() returns void language sql security definer
+       set search_path = pg_catalog, pg_temp as $$ ${text} $$`,
+      )
+      await runSql(t.outsider.url, 'select wrapped()')
+    }
+    const { id } = await t.mill.enqueue(order, undefined, { dedup: { key: 'order 7' } })
+    await runSql(t.app.url, `create table orders as select 7 as id, '${id}' as job_id`)
+    await runWrapped(blockWith('send_signal'))
+    await until(async () => (await t.jobs()).length === 2)
+    await runWrapped(blockWith('cancel_job'))
+    await until(async () => (await t.jobs()).every(({ state }) => state === 'cancelled'))
+    await runWrapped("select millrace.add_job('updates', '1', dedup_key => '1')")
+    await until(() => t.received.length === 2)
+    expect(t.received).toEqual([{ cents: 1200 }, 1])
+  },
+)
