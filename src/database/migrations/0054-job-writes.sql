@@ -4,6 +4,9 @@
 -- of `jobs`, and `pending` that of `ready`. These functions run with the planner settings of add_job. They assign to `ignored`,
 -- because `perform` would start the executor.
 
+-- Each merge writes the journal. The server plans a check again for each statement, so it goes like those of migration 8.
+alter table millrace.journal drop constraint if exists {{journal_outcome}};
+
 -- A ULID. The microseconds follow the milliseconds, so that the jobs of one statement are claimed in the order of the calls.
 create or replace function millrace.new_job_id(at timestamptz) returns text
 language plpgsql
@@ -17,8 +20,9 @@ begin
   for shift in reverse 55 .. 0 by 5 loop
     id := id || substr(alphabet, ((bits >> shift) & 31)::integer + 1, 1);
   end loop;
+  -- Bytes 7 to 9 of a UUID have its version and variant.
   return id || translate(
-    left(encode(sha256(uuid_send(gen_random_uuid())), 'base64'), 14), 'abcdefghijklmnopqrstuvwxyzILOU+/', alphabet
+    upper(left(encode(overlay(uuid_send(gen_random_uuid()) placing '' from 7 for 3), 'base64'), 14) collate "C"), 'ILOU+/', '012345'
   );
 end
 $body$;
@@ -60,63 +64,67 @@ $body$;
 
 comment on function millrace.announce_job is 'Internal. Notifies workers of a pending job, on commit.';
 
--- Stable, so that it reads one snapshot: a job that is claimed meanwhile is found in `ready` or in `leases`.
--- It returns the pending job that a call merges into and, if asked, a running job or started workflow, as look_at_keys does.
-create or replace function millrace.find_key(
-  job record, at timestamptz, is_live boolean,
-  out job_id text, out sibling text, out run integer, out is_expired boolean, out running_id text
-)
+-- Returns the row of `ready` that a call merges into, as look_at_keys does. With scope live, `running_id` is a running job or a
+-- started workflow. Stable, so that it reads one snapshot: a job that is claimed meanwhile is found in `ready` or in `leases`.
+create or replace function millrace.find_key(job record, at timestamptz, is_live boolean) returns record
 language plpgsql stable
 as $body$
 declare
-  newest_id text;
+  existing record;
   candidate record;
+  chosen_sibling text;
+  workflow_id text;
 begin
+  select r.ctid, r.xmin, r.job_id, r.sibling, r.queue, r.priority, r.lease_ms, r.due_at, r.expires_at, r.run, r.failures, r.reason,
+    null::text as running_id
+  into existing
+  from millrace.ready r
+  where r.kind = job.kind and r.dedup_key = job.dedup_key
+  order by r.sibling
+  limit 1;
+
+  if existing.sibling > '' or is_live and existing.expires_at <= at then
+    for candidate in
+      select c.job_id, c.sibling, c.run, c.run > 0 and (
+        select true from millrace.steps s where s.job_id = c.job_id and (s.outcome <> 'waiting' or s.failures is null) limit 1
+      ) as has_steps
+      from (
+        select r.* from millrace.ready r
+        where r.kind = job.kind and r.dedup_key = job.dedup_key and r.sibling = (
+          select n.id from millrace.jobs n
+          where n.kind = job.kind and n.dedup_key = job.dedup_key and n.input_at is not null
+          order by n.input_at desc, n.id desc
+          limit 1
+        )
+        union all
+        (select r.* from millrace.ready r where r.kind = job.kind and r.dedup_key = job.dedup_key order by r.sibling desc)
+      ) c
+      where (c.expires_at <= at) is not true and c.reason is distinct from 'line'
+    loop
+      if candidate.has_steps then
+        workflow_id := least(workflow_id, candidate.job_id);
+      elsif chosen_sibling is null then
+        chosen_sibling := candidate.sibling;
+        exit when not is_live or candidate.run = 0 and workflow_id is null;
+      end if;
+    end loop;
+    -- Without a candidate this finds only an expired job, which the caller ends.
+    select r.ctid, r.xmin, r.job_id, r.sibling, r.queue, r.priority, r.lease_ms, r.due_at, r.expires_at, r.run, r.failures, r.reason,
+      null::text as running_id
+    into existing
+    from millrace.ready r
+    where r.kind = job.kind and r.dedup_key = job.dedup_key and r.sibling = coalesce(chosen_sibling, '');
+  end if;
+
   if is_live then
-    select min(of_key.job_id) into running_id
+    select coalesce(min(of_key.job_id), workflow_id) into existing.running_id
     from (
       select l.job_id from millrace.leases l
       where l.kind = job.kind and l.dedup_key = job.dedup_key and l.cancel_requested_at is null
       offset 0
     ) of_key;
   end if;
-
-  select r.job_id, r.sibling, r.run, r.expires_at <= at into job_id, sibling, run, is_expired
-  from millrace.ready r
-  where r.kind = job.kind and r.dedup_key = job.dedup_key
-  order by r.sibling
-  limit 1;
-  if not found or sibling = '' then
-    return;
-  end if;
-
-  select n.id into newest_id
-  from millrace.jobs n
-  where n.kind = job.kind and n.dedup_key = job.dedup_key and n.input_at is not null
-  order by n.input_at desc, n.id desc
-  limit 1;
-  job_id := null;
-  is_expired := false;
-  for candidate in
-    select c.job_id, c.sibling, c.run, c.run > 0 and (
-      select true from millrace.steps s where s.job_id = c.job_id and (s.outcome <> 'waiting' or s.failures is null) limit 1
-    ) as has_steps
-    from (
-      select r.* from millrace.ready r where r.kind = job.kind and r.dedup_key = job.dedup_key and r.sibling = newest_id
-      union all
-      (select r.* from millrace.ready r where r.kind = job.kind and r.dedup_key = job.dedup_key order by r.sibling desc)
-    ) c
-    where (c.expires_at <= at) is not true and c.reason is distinct from 'line'
-  loop
-    if candidate.has_steps then
-      running_id := coalesce(running_id, case when is_live then candidate.job_id end);
-    elsif job_id is null then
-      job_id := candidate.job_id;
-      sibling := candidate.sibling;
-      run := candidate.run;
-      exit when not is_live or run = 0;
-    end if;
-  end loop;
+  return existing;
 end
 $body$;
 
@@ -187,93 +195,114 @@ $body$;
 
 comment on function millrace.expire_key is 'Internal. Ends the expired job of a dedup key.';
 
--- Returns false if the job has moved since find_key. `pending.due_at` is the time that the call asked for.
--- Unlike a client, this locks the row before it decides, so concurrent calls need no retry.
-create or replace function millrace.merge_job(job record, pending record, existing record, mode jsonb, has_custom_id boolean) returns boolean
+-- `before` is the result of find_key, and `pending.due_at` the time that the call asked for. Returns false if the row has
+-- changed since. A call that has waited for the row then holds its lock, so its next attempt succeeds.
+create or replace function millrace.merge_job(
+  job record, pending record, before record, mode jsonb, at timestamptz, has_custom_id boolean
+) returns boolean
 language plpgsql
 as $body$
 declare
-  before record;
-  after record;
-  stored record;
-  new_options text := job.options;
-  is_rerun boolean := false;
-  at timestamptz;
+  decision constant text := mode ->> 'merge';
+  after record := before;
+  old_options text;
+  first_call_at timestamptz;
+  is_rerun boolean;
+  is_repeated boolean;
   ignored text;
 begin
-  select r.ctid, r.xmin, r.job_id, r.queue, r.priority, r.lease_ms, r.due_at, r.expires_at, r.run, r.failures, r.reason
-  into before
-  from millrace.ready r
-  where r.kind = job.kind and r.dedup_key = job.dedup_key and r.sibling = existing.sibling
-    and (r.job_id = existing.job_id and r.run = existing.run) is true
-  for no key update;
-  -- During the wait for the lock, the job may have expired, or a call with the same id may have been merged.
-  at := date_trunc('milliseconds', clock_timestamp());
-  if not found or before.expires_at <= at or has_custom_id and millrace.job_of_id(job.id) is not null then
-    return false;
+  if decision = 'keep' or has_custom_id then
+    perform from millrace.ready r where r.ctid = before.ctid and r.xmin = before.xmin for no key update;
+    -- A call with the same id may have been merged during the wait.
+    if not found or has_custom_id and millrace.job_of_id(job.id) is not null then
+      return false;
+    end if;
   end if;
-  after := before;
 
-  if mode ->> 'merge' = 'replace' then
-    if before.reason = 'rerun' or mode ->> 'type' = 'debounce' then
-      select j.options::text, j.created_at into stored from millrace.jobs j where j.id = before.job_id;
+  if decision = 'replace' then
+    if before.reason = 'rerun' or mode ->> 'atMostMs' is not null then
+      select j.options::text, j.created_at into old_options, first_call_at from millrace.jobs j where j.id = before.job_id;
       is_rerun := before.reason = 'rerun'
-        and (stored.options like '%"isReplacing":true%' and stored.options not like '%"isExclusive":true%') is not true;
+        and (old_options like '%"isReplacing":true%' and old_options not like '%"isExclusive":true%') is not true;
     end if;
 
     after.queue := pending.queue;
     after.lease_ms := pending.lease_ms;
     after.priority := least(before.priority, pending.priority);
-    after.expires_at := case when num_nulls(before.expires_at, pending.expires_at) = 0 then greatest(before.expires_at, pending.expires_at) end;
+    if before.expires_at is not null then
+      after.expires_at := case when pending.expires_at is not null then greatest(before.expires_at, pending.expires_at) end;
+    end if;
     after.failures := 0;
     if is_rerun then
-      new_options := replace(new_options, '"isReplacing":true}', '"isReplacing":true,"isExclusive":true}');
+      job.options := replace(job.options::text, '"isReplacing":true}', '"isReplacing":true,"isExclusive":true}')::json;
     elsif mode ->> 'type' = 'debounce' then
       after.reason := null;
       after.due_at := greatest(pending.due_at, least(
-        stored.created_at + (mode ->> 'atMostMs')::float8 * interval '1 millisecond',
+        first_call_at + (mode ->> 'atMostMs')::float8 * interval '1 millisecond',
         job.created_at + (mode ->> 'windowMs')::float8 * interval '1 millisecond'
       ));
-    -- A job that is held until an older one has started counts as due, and stays held unless the call postpones it.
-    elsif before.reason is distinct from 'rerun' or mode ->> 'due' = 'new' and pending.due_at > at then
+    elsif mode ->> 'due' = 'new' then
       after.reason := null;
       after.due_at := greatest(at, pending.due_at);
-      if mode ->> 'due' is distinct from 'new' then
-        after.due_at := least(before.due_at, after.due_at);
-      end if;
+    -- A job that is held until an older one has started counts as due.
+    elsif before.reason is distinct from 'rerun' then
+      after.reason := null;
+      after.due_at := least(before.due_at, greatest(at, pending.due_at));
     end if;
 
     -- The row needs a new version, so that a claim with an older snapshot does not run the old input. One per transaction
     -- is enough. Further versions cannot be pruned before the commit, and each later call would read them all.
-    if before.xmin <> pg_current_xact_id()::xid or after is distinct from before then
+    is_repeated := before.xmin = pg_current_xact_id()::xid;
+    if not is_repeated or after is distinct from before then
       update millrace.ready r
       set queue = after.queue, priority = after.priority, lease_ms = after.lease_ms, due_at = after.due_at,
         expires_at = after.expires_at, failures = 0, reason = after.reason
-      where r.ctid = before.ctid;
+      where r.ctid = before.ctid and r.xmin = before.xmin;
+      if not found then
+        return false;
+      end if;
     end if;
-    update millrace.jobs j
-    set payload = job.payload, queue = after.queue, priority = after.priority, options = new_options::json,
-      overtaken_by = null, is_retried_by_id = null,
-      input_at = greatest(at, (
-        select n.input_at + interval '1 microsecond' from millrace.jobs n
+    -- If this transaction wrote the newest input, no indexed column has to change. This index has the last version first.
+    if is_repeated then
+      update millrace.jobs j
+      set payload = job.payload, queue = after.queue, priority = after.priority, options = job.options,
+        overtaken_by = null, is_retried_by_id = null
+      where (j.id = before.job_id and j.xmin = before.xmin) is true and j.ctid = (
+        select n.ctid from millrace.jobs n
         where n.kind = job.kind and n.dedup_key = job.dedup_key and n.input_at is not null
-        order by n.input_at desc
+        order by n.input_at desc, n.id desc
         limit 1
-      ))
-    where j.id = before.job_id and (
-      j.xmin = pg_current_xact_id()::xid and existing.sibling = ''
-      and (j.payload::text, j.options::text, j.queue, j.priority) = (job.payload::text, new_options, after.queue, after.priority)
-    ) is not true;
-    -- Saved follow-ups count only together with the carry.
-    delete from millrace.carries c where c.job_id = before.job_id;
+      );
+    end if;
+    if not (is_repeated and found) then
+      update millrace.jobs j
+      set payload = job.payload, queue = after.queue, priority = after.priority, options = job.options,
+        overtaken_by = null, is_retried_by_id = null,
+        input_at = greatest(at, (
+          select n.input_at + interval '1 microsecond' from millrace.jobs n
+          where n.kind = job.kind and n.dedup_key = job.dedup_key and n.input_at is not null
+          order by n.input_at desc
+          limit 1
+        ))
+      where j.id = before.job_id;
+      if not found then
+        raise data_corrupted using
+          message = format('millrace: job %s has this dedup key, but no row in jobs', before.job_id),
+          hint = 'Delete its row in ready.';
+      end if;
+    end if;
     if before.run > 0 then
       update millrace.steps s set until = least(s.until, after.due_at), failures = 0
       where s.job_id = before.job_id and (s.outcome = 'waiting' and s.failures > 0) is true;
     end if;
   end if;
 
+  -- Saved follow-ups count only together with the carry.
+  with uncarried as (
+    delete from millrace.carries c where c.job_id = before.job_id and decision = 'replace'
+  )
   insert into millrace.journal (job_id, at, outcome, run, failures, due_at, decision, asked_id)
-  values (after.job_id, job.created_at, 'merged', after.run, after.failures, after.due_at, mode ->> 'merge', job.id);
+  values (after.job_id, job.created_at, 'merged', after.run, after.failures, after.due_at, decision, job.id);
   -- Claims have skipped the locked row.
   ignored := millrace.announce_job(after.queue, after.due_at, null);
   return true;

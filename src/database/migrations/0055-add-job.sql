@@ -13,7 +13,6 @@ declare
   existing record;
   written record;
   other_id text;
-  is_ordered boolean;
   ignored text;
 begin
   if mode_type in ('live', 'record') then
@@ -31,8 +30,6 @@ begin
   for attempt in 1 .. 1000 loop
     at := date_trunc('milliseconds', clock_timestamp());
     written := pending;
-    written.due_at := greatest(job.created_at, pending.due_at);
-    is_ordered := false;
     if has_custom_id then
       other_id := millrace.job_of_id(job.id);
       if other_id is not null then
@@ -45,7 +42,6 @@ begin
       if existing.running_id is not null and mode -> 'rerun' is distinct from 'true' then
         return existing.running_id;
       elsif existing.job_id is null then
-        is_ordered := true;
         if existing.running_id is not null then
           written.due_at := 'infinity';
           written.reason := 'rerun';
@@ -54,13 +50,13 @@ begin
             pending.due_at, job.created_at + least((mode ->> 'windowMs')::float8, (mode ->> 'atMostMs')::float8) * interval '1 millisecond'
           );
         end if;
-      elsif existing.is_expired then
+      elsif existing.expires_at <= at then
         perform millrace.expire_key(job, at);
         continue;
       elsif mode ->> 'merge' = 'independent' then
         written.sibling := job.id;
       else
-        continue when not millrace.merge_job(job, pending, existing, mode, has_custom_id);
+        continue when not millrace.merge_job(job, pending, existing, mode, at, has_custom_id);
         return existing.job_id;
       end if;
     elsif mode_type = 'record' then
@@ -80,6 +76,7 @@ begin
       written.reason := 'line';
       written.sibling := job.id;
     end if;
+    written.due_at := greatest(job.created_at, written.due_at);
 
     -- The unique index on `ready` decides between concurrent calls. Not every caller takes the key lock, so the key is
     -- read again in the snapshot of this statement, which the trigger check_key relies on.
@@ -89,7 +86,7 @@ begin
         job.id, written.queue, job.kind, written.priority, written.due_at, written.expires_at, written.lease_ms, 0, 0,
         written.reason, job.dedup_key, written.sibling
       where case mode_type
-        when 'live' then written.reason = 'rerun' or written.sibling <> '' or (millrace.find_key(job, at, true)).running_id is null
+        when 'live' then written.reason = 'rerun' or written.sibling <> '' or to_json(millrace.find_key(job, at, true)) ->> 'running_id' is null
         when 'record' then millrace.newest_job_of_key(job) is null
         else true
       end
@@ -98,7 +95,7 @@ begin
     )
     insert into millrace.jobs (id, kind, queue, payload, priority, created_at, options, dedup_key, input_at)
     select inserted.job_id, job.kind, written.queue, job.payload, written.priority, job.created_at, job.options, job.dedup_key,
-      case when is_ordered then greatest(at, (
+      case when mode_type <> 'record' and written.sibling = '' then greatest(at, (
         select n.input_at + interval '1 microsecond' from millrace.jobs n
         where n.kind = job.kind and n.dedup_key = job.dedup_key and n.input_at is not null
         order by n.input_at desc
@@ -186,7 +183,7 @@ begin
 
   select k.declaration, (
     select millrace.read_defaults(q.defaults) from millrace.queues q
-    where q.queue = coalesce(pending.queue, k.declaration #>> '{settings,queue}', 'default')
+    where q.queue = coalesce(pending.queue, k.declaration -> 'settings' ->> 'queue', 'default')
   )
   into declared, settings
   from millrace.kinds k
@@ -238,10 +235,11 @@ begin
   end if;
 
   omitted := (declared -> 'computed') - case when dedup_key is null then '' else 'dedup' end;
-  while jsonb_exists(passed, omitted ->> 0) loop
-    omitted := omitted - 0;
-  end loop;
-  if omitted <> '[]' then
+  while omitted <> '[]' loop
+    if jsonb_exists(passed, omitted ->> 0) then
+      omitted := omitted - 0;
+      continue;
+    end if;
     select string_agg(name, ', ') as names, string_agg(case
       when name = 'dedup' then 'dedup_key ('''' for no key)'
       when name = 'group' then 'group_name ('''' for no group)'
@@ -255,7 +253,7 @@ begin
     raise invalid_parameter_value using
       message = format('millrace: kind %L computes %s from its input, and the call passes no value', kind, missing.names),
       hint = format('SQL cannot call the function. Pass %s.', missing.arguments);
-  end if;
+  end loop;
 
   job.dedup_key := coalesce(nullif(job.dedup_key, ''), declared #>> '{dedup,key}');
   if octet_length(job.dedup_key) > 1000 then

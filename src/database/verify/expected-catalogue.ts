@@ -376,11 +376,10 @@ export const EXPECTED_CATALOGUE: Readonly<Record<number, Readonly<Record<string,
     'function announce_job':
       'queue text, due_at timestamp with time zone, reason text returns void',
     'function expire_key': 'job record, at timestamp with time zone returns void',
-    'function find_key':
-      'job record, at timestamp with time zone, is_live boolean, OUT job_id text, OUT sibling text, OUT run integer, OUT is_expired boolean, OUT running_id text returns record',
+    'function find_key': 'job record, at timestamp with time zone, is_live boolean returns record',
     'function job_of_id': 'of_id text returns text',
     'function merge_job':
-      'job record, pending record, existing record, mode jsonb, has_custom_id boolean returns boolean',
+      'job record, pending record, before record, mode jsonb, at timestamp with time zone, has_custom_id boolean returns boolean',
     'function new_job_id': 'at timestamp with time zone returns text',
     'function newest_job_of_key': 'job record returns text',
     'function take_throttle': 'job record, window_ms double precision returns text',

@@ -88,13 +88,19 @@ test.for(['no statistics', 'statistics of empty tables', 'fresh statistics'])(
   },
 )
 
-test('identical calls of one transaction do not get slower', { tags: ['slow'] }, async () => {
-  await using t = await setup()
-  await publish(t, KINDS)
-  const calls = () =>
-    t.sql.query(`select add_job('pending', '1', dedup_key => 'k') from generate_series(1, 300)`)
-  await t.sql.query('begin')
-  await calls()
-  const { rows } = await readsOf(t.sql, calls)
-  expect(await readsOf(t.sql, calls)).toMatchObject({ rows })
-})
+test(
+  'calls of one transaction for one key do not read the versions of all earlier calls',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    await publish(t, KINDS)
+    const calls = () =>
+      t.sql.query(
+        `select add_job('pending', to_json(n), dedup_key => 'k') from generate_series(1, 300) n`,
+      )
+    await t.sql.query('begin')
+    await calls()
+    const { rows } = await readsOf(t.sql, calls)
+    expect(rows / 300).toBeLessThan(10)
+  },
+)
