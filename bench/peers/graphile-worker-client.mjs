@@ -57,6 +57,8 @@ export async function connect(url) {
   }
 }
 
+export const ADD_JOB = 'graphile_worker.add_job(new.kind, to_json(new), job_key => new.key)'
+
 export const WAITING_ROWS = {
   'graphile_worker._private_jobs': { key: `'seed-' || i`, run_at: `run_at + i * interval '1 ms'` },
 }

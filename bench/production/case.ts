@@ -75,6 +75,8 @@ export interface Variant {
   readonly peers?: Readonly<Partial<Record<System, Variant['options']>>>
   /** A build from before groups and limits skips it. */
   readonly needsLimits?: boolean
+  /** A build without the SQL function `add_job` skips it. */
+  readonly needsAddJob?: boolean
   /** Runs in the first round only: it mostly waits, and load on the machine hardly changes its result. */
   readonly isOnce?: boolean
   /** Runs beside `--backlog` waiting jobs, in a database that is seeded once for each contender. */

@@ -6,6 +6,14 @@ const GRAPHILE = 'graphile-worker'
 const SERIAL = { callers: 1, maxCalls: 600, durationMs: 1_500 }
 const CONCURRENT = { callers: 50, durationMs: 1_200 }
 const KEYS = { 'new keys': undefined, '50 keys': 50, 'one key': 1 }
+const TRIGGERS = {
+  'new keys': { callers: 4, rows: 1 },
+  'waiting keys': { callers: 4, rows: 1, keys: 100_000 },
+  'new keys, 1 000 rows': { callers: 1, rows: 1_000 },
+  'waiting keys, 1 000 rows': { callers: 1, rows: 1_000, keys: 100_000 },
+  'one key, 1 000 rows': { callers: 1, rows: 1_000, keys: 1 },
+}
+const TRIGGER = { task: 'trigger', needsAddJob: true, peers: { [GRAPHILE]: {} } }
 const TWENTY_A_SECOND = { count: 40, intervalMs: 50 }
 const FLEET = { ...TWENTY_A_SECOND, isPolling: true }
 const MANY_KINDS = { ...TWENTY_A_SECOND, queues: 10, caps: 10 }
@@ -85,6 +93,24 @@ export const CASES: readonly Case[] = [
       ratio([name, GRAPHILE], 'rate', atLeast(3)),
       ratio([name, 'pg-boss'], 'rate', atLeast(1)),
     ]),
+  },
+  {
+    name: 'trigger',
+    title: 'Keyed add_job from a row trigger, beside 100 000 waiting keyed jobs',
+    figures: ['rate'],
+    variants: [
+      { ...TRIGGER, name: 'empty', options: TRIGGERS['new keys'] },
+      ...Object.entries(TRIGGERS).map(([name, options]) => ({
+        ...TRIGGER,
+        name,
+        options: { ...options, waiting: 100_000 },
+        database: 'trigger',
+      })),
+    ],
+    goals: [
+      ...Object.keys(TRIGGERS).map((name) => ratio([name, GRAPHILE], 'rate', atLeast(1))),
+      ratio(['new keys', 'empty'], 'rows', atMost(1.2)),
+    ],
   },
   {
     name: 'delayed',

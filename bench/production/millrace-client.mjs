@@ -23,6 +23,11 @@ export async function connect(url, { build, connections }) {
   return {
     mill,
     install: async () => {},
+    async publish(kind) {
+      const worker = mill.worker({ queues: ['unused'] }).handle(define(kind), () => {})
+      await worker.start()
+      await worker.stop()
+    },
     enqueue(kind, data) {
       const delay = kind.isDelayed ? '1d' : kind.delayMs
       return mill.enqueue(define(kind), data, delay === undefined ? undefined : { delay })
@@ -46,6 +51,8 @@ export async function connect(url, { build, connections }) {
     close: () => mill.close(),
   }
 }
+
+export const ADD_JOB = 'millrace.add_job(new.kind, to_json(new), dedup_key => new.key)'
 
 const ID = `'00' || lpad(i::text, 24, '0')`
 

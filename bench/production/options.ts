@@ -29,6 +29,8 @@ export interface Contender {
   readonly build: string
   /** A build from before groups and limits. */
   readonly lacksLimits?: boolean
+  /** A build from before published kinds and `add_job`. */
+  readonly lacksAddJob?: boolean
 }
 
 const SYSTEMS: readonly System[] = ['millrace', 'graphile-worker', 'pg-boss']
@@ -87,7 +89,14 @@ function contenderAt(checkout: string): Contender {
   const entry = resolve(checkout, 'dist/index.js')
   if (existsSync(entry)) {
     const lacksLimits = !readFileSync(entry, 'utf8').includes('RateLimited')
-    return { name: BEFORE, system: 'millrace', build: pathToFileURL(entry).href, lacksLimits }
+    const lacksAddJob = !readFileSync(entry.replace(/js$/, 'd.ts'), 'utf8').includes('KindRecord')
+    return {
+      name: BEFORE,
+      system: 'millrace',
+      build: pathToFileURL(entry).href,
+      lacksLimits,
+      lacksAddJob,
+    }
   }
   throw new RangeError(
     `--before got "${checkout}", which has no dist/index.js: run npm run build there`,

@@ -98,7 +98,8 @@ function stepsOf({ name, variants }: Case, options: ProductionOptions): Step[] {
   return Array.from({ length: rounds }, (_, round) => stepsIn(round)).flat()
 }
 
-export function canRun({ system, lacksLimits }: Contender, variant: Variant): boolean {
+export function canRun({ system, lacksLimits, lacksAddJob }: Contender, variant: Variant): boolean {
+  if (lacksAddJob === true && variant.needsAddJob === true) return false
   if (system === 'millrace') return lacksLimits !== true || variant.needsLimits !== true
   return variant.isMillraceOnly !== true && (variant.peers === undefined || system in variant.peers)
 }

@@ -5,6 +5,7 @@ import { keyed } from './keyed.mjs'
 import { cleaner, idle, schedules } from './maintenance.mjs'
 import { frozen, paced } from './paced.mjs'
 import { soak } from './soak.mjs'
+import { trigger } from './trigger.mjs'
 import { userSql } from './user-sql.mjs'
 
 export const tasks = {
@@ -17,5 +18,6 @@ export const tasks = {
   paced,
   schedules,
   soak,
+  trigger,
   userSql,
 }
