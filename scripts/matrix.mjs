@@ -20,6 +20,7 @@ const OF_VERSION = [
   'test/database/verify/',
   'test/database/drivers/node-postgres.test.ts',
   'test/environments/server.test.ts',
+  'test/jobs/add-job/',
 ]
 // PGlite is the same whatever the server: it runs once.
 const NO_PGLITE = [
@@ -36,7 +37,7 @@ for (const name of SERVERS) {
   const native = nativeOf(name)
   if (isShort) testOn(name, native, OF_VERSION)
   else {
-    testOn(name, native, ['test/database', 'test/environments', ...NO_PGLITE])
+    testOn(name, native, ['test/database', 'test/environments', 'test/jobs/add-job', ...NO_PGLITE])
     testOn(`${name}-long`, native, [LONG, 'test/environments', ...NO_PGLITE])
   }
 }

@@ -1,12 +1,6 @@
 import { defineJob, typed } from 'millrace'
-import type {
-  Dedup,
-  EnqueueOptions,
-  HookInput,
-  JobKind,
-  QueueDefaults,
-  StampedOptions,
-} from 'millrace'
+import type { EnqueueOptions, HookInput, JobKind, QueueDefaults, StampedOptions } from 'millrace'
+import type { Dedup } from '../../../src/jobs/define/dedup-options.ts'
 import { pick } from '../../torture/random.ts'
 import type { Random } from '../../torture/random.ts'
 import type { Arguments } from './calls.ts'
