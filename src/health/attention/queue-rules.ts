@@ -30,6 +30,12 @@ export function withoutWorker(facts: Facts, all: readonly DueJobs[]): readonly F
     const kinds = formatNames(due.map(({ jobs }) => jobs.kind))
     const waiting = `${jobsText(due)} due, the oldest for ${formatAge(facts.now - since)}`
     const isPaused = due.some(({ claims }) => claims.hasPausedWorker)
+    const move = isPaused
+      ? ''
+      : moveCure(
+          facts,
+          due.map(({ jobs }) => jobs),
+        )
     return {
       ...ofRule('no-worker'),
       level: 'error',
@@ -38,10 +44,17 @@ export function withoutWorker(facts: Facts, all: readonly DueJobs[]): readonly F
       message: facts.claimers.isEmpty
         ? `no worker is alive, and ${waiting}. Of the workers for ${kinds}, ${lastWorkerText(facts, due)}.`
         : `${waiting}. No live worker claims ${kinds} from this queue; ${lastWorkerText(facts, due)}.`,
-      cure: `${isPaused ? 'Call worker.resume(), or start' : 'Start'} a worker that has a handler for ${kinds}: ${facts.command(`work <module> ${flag('--queue', queue)}`)}. To list the waiting jobs: ${facts.command(`jobs list --oldest ${filterOf(queue, due)}`)}`,
+      cure: `${isPaused ? 'Call worker.resume(), or start' : 'Start'} a worker that has a handler for ${kinds}: ${facts.command(`work <module> ${flag('--queue', queue)}`)}. To list the waiting jobs: ${facts.command(`jobs list --oldest ${filterOf(queue, due)}`)}${move}`,
       since: new Date(since),
     }
   })
+}
+
+/** A further sentence for a cure, if live workers handle one of these kinds in other queues. */
+export function moveCure(facts: Facts, jobs: readonly { readonly kind: string }[]): string {
+  const moved = jobs.find(({ kind }) => facts.claimers.handlesKind(kind))
+  if (moved === undefined) return ''
+  return `. If the kind has moved to another queue, move its jobs instead: ${facts.command('jobs apply-options', [moved.kind])}`
 }
 
 export function lastWorkerText({ now }: Facts, due: readonly DueJobs[]): string {

@@ -2,6 +2,7 @@ import { instantText } from '../../core/time/instant-text.ts'
 import { formatNumber } from '../../core/numbers.ts'
 import { flag, millraceCommand } from '../../database/migrate/migration-command.ts'
 import { formatAge, formatCount } from '../format.ts'
+import { moveCure } from '../attention/queue-rules.ts'
 import type { Finding } from '../finding.ts'
 import type { Facts } from '../attention/facts.ts'
 import { laterJobs, crowdedQueues, SUPPORTED_GROUPS } from '../attention/facts-statements.ts'
@@ -73,13 +74,14 @@ export async function checkFutureJobs(
   const unserved = Array.from(new Set(later.map(({ queue }) => queue)))
     .filter((queue) => !claimers.servesQueue(queue))
     .map((queue): Finding => {
-      const next = nextOf(later.filter((each) => each.queue === queue))
+      const jobs = later.filter((each) => each.queue === queue)
+      const next = nextOf(jobs)
       return {
         code: 'queue-unserved',
         level: 'warning',
         subject: queue,
         message: `a job in this queue is due in ${next}, and no live worker serves the queue.`,
-        cure: `Start a worker for it: ${command(`work <module> ${flag('--queue', queue)}`)}`,
+        cure: `Start a worker for it: ${command(`work <module> ${flag('--queue', queue)}`)}${moveCure(facts, jobs)}`,
         since: null,
       }
     })

@@ -38,6 +38,8 @@ export interface ExplainRow {
   readonly last_seen_at: number | null
   /** A program that does not report, as with `mill.claim`, holds a valid lease of its queue and kind. */
   readonly has_manual_claim: boolean
+  /** The queue that workers have published for its kind. Null if there is none, or it is computed or chosen. */
+  readonly declared_queue: string | null
   /** How many more such jobs they could take now. */
   readonly free: number
   /** The sums over those workers that are at a limit: jobs that run, and the limit. */
@@ -255,6 +257,12 @@ select
     where ${sqlQueueOf('l.queue')} = job.queue_name and l.kind = job.kind and l.lease_ends_at > $now::text::timestamptz
       and l.worker not in (select w.worker from ${KNOWN_WORKERS} w)
   ) as has_manual_claim,
+  (
+    select coalesce(d.declaration #>> '{settings,queue}', 'default')
+    from millrace.kinds d
+    where d.kind = job.kind and not d.declaration -> 'computed' @> '"queue"'
+      and (select millrace.readable(j.options)::jsonb -> 'chosen' @> '"queue"' from millrace.jobs j where j.id = job.id) is not true
+  ) as declared_queue,
   slots.free::float8 as free,
   slots.full_running::float8 as full_running,
   slots.full_cap::float8 as full_cap,

@@ -51,6 +51,8 @@ export type ExplainReason =
       readonly queue: string
       readonly kind: string
       readonly lastSeenAt: Date | null
+      /** The queue of the kind, if it is another one and the job's call chose none. `jobs.applyOptions` moves jobs there. */
+      readonly declaredQueue?: string
     }
   | {
       /**
@@ -187,11 +189,13 @@ function causeOf(reason: string | null): 'scheduled' | 'retrying' | 'paused' {
 }
 
 function workersOf(row: ExplainRow): readonly ExplainReason[] {
-  const { kind, last_seen_at: seen } = row
+  const { kind, last_seen_at: seen, declared_queue: declaredQueue } = row
   const queue = queueOf(row.queue)
   if (row.has_manual_claim) return []
   if (row.alive === 0) {
-    return [{ code: 'no-worker', queue, kind, lastSeenAt: seen === null ? null : dateFrom(seen) }]
+    const lastSeenAt = seen === null ? null : dateFrom(seen)
+    const hasMoved = declaredQueue !== null && declaredQueue !== queue
+    return [{ code: 'no-worker', queue, kind, lastSeenAt, ...(hasMoved && { declaredQueue }) }]
   }
   if (row.free > 0) return []
   const { kind_running, kind_cap, queue_running, queue_cap, full_running, full_cap } = row
@@ -276,7 +280,11 @@ function noWorkerText(reason: Extract<ExplainReason, { readonly code: 'no-worker
     reason.lastSeenAt === null
       ? ''
       : `; the last one that did reported at ${reason.lastSeenAt.toISOString()}`
-  return `no running worker takes kind "${reason.kind}" from queue "${reason.queue}"${seen}`
+  const cure =
+    reason.declaredQueue === undefined
+      ? ''
+      : `; to move the job to queue "${reason.declaredQueue}" of its kind, use jobs.applyOptions() or millrace jobs apply-options`
+  return `no running worker takes kind "${reason.kind}" from queue "${reason.queue}"${seen}${cure}`
 }
 
 function instant(milliseconds: number | null): string {

@@ -5,6 +5,7 @@ import type { FireLoop } from '../../schedules/fire/fire-loop.ts'
 import type { Slots } from '../claim/slots.ts'
 import type { TrackedRuns } from '../lease/tracked-runs.ts'
 import type { WorkerSetup } from '../options.ts'
+import { createUnservedJobs } from '../outdated/unserved-jobs.ts'
 import { createReread } from '../unreadable/reread.ts'
 import type { WorkerContext } from '../worker-context.ts'
 import { createCleaner } from './cleaner.ts'
@@ -90,6 +91,13 @@ export function createMaintenance(options: MaintenanceOptions): Maintenance {
     setup,
     onFailure: warn('the search for jobs that other workers cannot read failed'),
   })
+  const unservedJobs = createUnservedJobs({
+    ...shared,
+    origin: executor.origin,
+    setup,
+    isPaused: (queue) => context.queueSettings.isPaused(queue),
+    onFailure: warn('the search for jobs in unserved queues failed'),
+  })
   const heartbeat = createHeartbeat({
     ...shared,
     setup,
@@ -99,7 +107,7 @@ export function createMaintenance(options: MaintenanceOptions): Maintenance {
     onFailure: warn('the worker could not report that it is alive'),
   })
 
-  const parts = [recovery, cleaner, fireLoop, reread, heartbeat] as const
+  const parts = [recovery, cleaner, fireLoop, reread, unservedJobs, heartbeat] as const
   return {
     async run() {
       await Promise.all(parts.map((part) => part.run()))
@@ -112,6 +120,7 @@ export function createMaintenance(options: MaintenanceOptions): Maintenance {
       await recovery.sweep()
       await cleaner.idle()
       await cleaner.expire()
+      await unservedJobs.sweep()
     },
     stop() {
       for (const part of parts) part.stop()

@@ -142,6 +142,7 @@ export const EXPLAINED = {
   alive: 'float8',
   last_seen_at: 'float8',
   has_manual_claim: 'bool',
+  declared_queue: 'text',
   free: 'float8',
   full_running: 'float8',
   full_cap: 'float8',

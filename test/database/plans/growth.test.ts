@@ -31,6 +31,8 @@ const SCANS: Readonly<Record<string, string>> = {
   'release_reruns on jobs': 'the same',
   'sample_backlog on ready':
     'counts up to 100 000 due jobs of each queue, once a minute for all workers',
+  'kinds_in_queues on ready': 'reads a slice of 10 000 jobs',
+  'queues_and_workers on ready': 'reads one job of each of 500 queues',
   'trim_journal on journal': 'samples every 97th new entry, at most 10 000',
   'ended_heads on outbox_heads': 'reads a slice of 5 000 heads',
   'ended_heads on leases': 'one look-up for each head of the slice',

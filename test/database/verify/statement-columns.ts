@@ -103,6 +103,7 @@ import * as looking from '../../../src/worker/claim/peek-statements.ts'
 import * as handles from '../../../src/worker/handles/handle-statements.ts'
 import * as leases from '../../../src/worker/lease/lease-statements.ts'
 import * as refusing from '../../../src/worker/unreadable/unreadable-statements.ts'
+import * as unserved from '../../../src/worker/outdated/unserved-statements.ts'
 import * as seeking from '../../../src/worker/claim/queues/queue-statements.ts'
 import * as settling from '../../../src/worker/settle/settle-statements.ts'
 import { kindColumns } from './kind-columns.ts'
@@ -254,6 +255,9 @@ export const COLUMNS: Readonly<Record<string, Readonly<Record<string, string>>>>
     columnsOf(refusing.refusedInputs, { kind: 'text', payload: 'text' }),
     columnsOf(refusing.waitingQueues, { queue: 'text' }),
     columnsOf(refusing.freeRefused, { freed: 'int4' }),
+    columnsOf(unserved.queuesAndWorkers, { queues: 'text', workers: 'text' }),
+    columnsOf(unserved.kindsInQueues, { queue: 'text', jobs: 'text', cursor: 'text' }),
+    columnsOf(unserved.stillPending, { id: 'text', queue: 'text', options: 'text' }),
     columnsOf(handles.extendLease, { lease_ends_at: 'float8' }),
     columnsOf(handles.lockLivingLease, { locked: 'int4' }),
     columnsOf(scheduling.listSchedules, SCHEDULE),

@@ -29,6 +29,17 @@ export const LIMIT_SCENARIOS: Scenarios = {
     await advance(30_000)
   },
 
+  async 'a job in the former queue of its kind'({ mill, settled }) {
+    const { id } = await mill.enqueue(defineJob(limited.name))
+    await settled(
+      mill
+        .worker()
+        .handle(limited, () => undefined)
+        .run({ until: 'idle' }),
+    )
+    await mill.jobs.cancel(id)
+  },
+
   async 'a worker that runs until a held group is all that is left'({ mill, settled }) {
     await mill.enqueue(limited, 'hold', { group: 'small' })
     await mill.enqueue(limited, 'a', { group: 'small' })

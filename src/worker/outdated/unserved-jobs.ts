@@ -1,0 +1,174 @@
+import { toArrayLiteral } from '../../core/array-literal.ts'
+import { createSleeper } from '../../core/async/wait.ts'
+import { notice } from '../../core/contracts/telemetry.ts'
+import type { Origin } from '../../core/contracts/telemetry.ts'
+import { queueOf } from '../../core/stored-queue.ts'
+import type { Clock } from '../../core/time/clock.ts'
+import { instantText } from '../../core/time/instant-text.ts'
+import type { Lane } from '../../database/connections/executor.ts'
+import { definitionOf } from '../../jobs/define/definition.ts'
+import type { Definition } from '../../jobs/define/definition.ts'
+import { WORKER_ALIVE_TTL_MS } from '../../jobs/stats/stats.ts'
+import { servedQueues } from '../claim/queues/served-queues.ts'
+import type { WorkerSetup } from '../options.ts'
+import { applyOptionsCure, isInFormerQueue } from './cure.ts'
+import { kindsInQueues, queuesAndWorkers, stillPending } from './unserved-statements.ts'
+
+/**
+ * Warns about jobs of this worker's kinds in a queue where no live worker claims them. It does not
+ * run them, because that would bypass the limits of the kind's own queue.
+ *
+ * A check reads a slice of the unserved queues, and remembers one job of each queue and kind. A later
+ * check warns if that job is still unserved, so workers that start moments apart cause no warning.
+ */
+export interface UnservedJobs {
+  run(): Promise<void>
+  /** For a worker that stops when idle, and so cannot wait for a later check. Only the first call checks. */
+  sweep(): Promise<void>
+  stop(): void
+}
+
+export interface UnservedJobsOptions {
+  readonly worker: string
+  readonly origin: Origin
+  readonly clock: Clock
+  readonly lane: Lane
+  readonly setup: Pick<WorkerSetup, 'kinds' | 'served'>
+  readonly isPaused: (queue: string) => boolean
+  readonly onFailure: (error: unknown) => void
+}
+
+interface Sample {
+  readonly id: string
+  readonly queue: string
+  readonly definition: Definition
+  readonly foundAt: number
+  /** `final`: not reported again, because the workers of that queue may run only now and then. */
+  state: 'new' | 'reported' | 'final'
+}
+
+type IsServed = (queue: string, kind: string) => boolean
+
+const INITIAL_DELAY_MS = 3_000
+const CONFIRM_DELAY_MS = 5_000
+const CHECK_INTERVAL_MS = 60_000
+// Of one check.
+const MAX_QUEUES = 500
+const MAX_ROWS = 10_000
+// An application may have a queue for each tenant.
+const MAX_QUEUES_PER_KIND = 5
+
+export function createUnservedJobs(options: UnservedJobsOptions): UnservedJobs {
+  const { worker, origin, clock, lane, setup, onFailure } = options
+  const sleeper = createSleeper(clock)
+  const kinds = [...setup.kinds.keys()]
+  const cursors = new Map<string, string>()
+  const samples = new Set<Sample>()
+  let firstQueue = ''
+  let isStopped = false
+  let swept: Promise<void> | undefined
+
+  async function run(): Promise<void> {
+    await sleeper.sleep(INITIAL_DELAY_MS)
+    while (!isStopped) {
+      await check(CONFIRM_DELAY_MS).catch(onFailure)
+      if (!isStopped) await sleeper.sleep(CHECK_INTERVAL_MS)
+    }
+  }
+
+  async function check(confirmDelayMs: number): Promise<void> {
+    const { queues, isServed } = await read(MAX_QUEUES)
+    firstQueue = queues[MAX_QUEUES - 1] ?? ''
+    await confirm(isServed)
+    const known = samples.size
+    await scan(queues, isServed)
+    if (samples.size === known || isStopped) return
+    if (confirmDelayMs > 0) await sleeper.sleep(confirmDelayMs)
+    if (!isStopped) await confirm((await read(1)).isServed)
+  }
+
+  async function read(most: number): Promise<{ queues: readonly string[]; isServed: IsServed }> {
+    const alive_after = instantText(clock.now() - WORKER_ALIVE_TTL_MS)
+    const [row] = await lane.run(queuesAndWorkers, { first: firstQueue, most, worker, alive_after })
+    const reports: readonly (readonly [object, object])[] = JSON.parse(row?.workers ?? '[]')
+    const others = reports.map(([queues, handled]) => {
+      const names = Object.keys(queues)
+      // A paused worker reports no queues, and may serve any.
+      return { served: servedQueues(names.length === 0 ? ['*'] : names), handled }
+    })
+    return {
+      queues: JSON.parse(row?.queues ?? '[]'),
+      isServed: (queue, kind) =>
+        setup.served.has(queue) ||
+        options.isPaused(queue) ||
+        others.some(({ served, handled }) => Object.hasOwn(handled, kind) && served.has(queue)),
+    }
+  }
+
+  async function scan(queues: readonly string[], isServed: IsServed): Promise<void> {
+    const unserved = queues.filter((queue) => kinds.some((kind) => !isServed(queue, kind)))
+    if (unserved.length === 0) return
+    const slices = await lane.run(kindsInQueues, {
+      cursors: JSON.stringify(unserved.map((queue) => ({ queue, cursor: cursors.get(queue) }))),
+      queue_count: unserved.length,
+      most: Math.floor(MAX_ROWS / unserved.length),
+    })
+    // Queues that have become empty leave their cursors behind.
+    if (cursors.size > MAX_ROWS) cursors.clear()
+    for (const { queue, jobs, cursor } of slices) {
+      if (cursor === null) cursors.delete(queue)
+      else cursors.set(queue, cursor)
+      for (const [kind, id] of Object.entries<string>(JSON.parse(jobs)))
+        if (!isServed(queue, kind)) addSample(id, queue, kind)
+    }
+  }
+
+  function addSample(id: string, queue: string, name: string): void {
+    const handled = setup.kinds.get(name)
+    if (handled === undefined) return
+    const definition = definitionOf(handled.kind)
+    const known = [...samples].filter((each) => each.definition === definition)
+    if (known.length < MAX_QUEUES_PER_KIND && known.every((each) => each.queue !== queue))
+      samples.add({ id, queue, definition, foundAt: clock.elapsed(), state: 'new' })
+  }
+
+  async function confirm(isServed: IsServed): Promise<void> {
+    const open = [...samples].filter(({ state }) => state !== 'final')
+    if (open.length === 0) return
+    const rows = await lane.run(stillPending, { ids: toArrayLiteral(open.map(({ id }) => id)) })
+    const jobs = new Map(rows.map((row) => [row.id, row]))
+    for (const sample of open) {
+      const { id, queue, definition } = sample
+      const job = jobs.get(id)
+      if (job === undefined || queueOf(job.queue) !== queue || isServed(job.queue, definition.name))
+        samples.delete(sample)
+      else if (sample.state === 'new') report(sample, job.options)
+    }
+  }
+
+  function report(sample: Sample, stored: string | null): void {
+    const { id: job, queue, definition, foundAt } = sample
+    const isFormer = isInFormerQueue(definition, { queue, options: stored })
+    // The job is where it was meant to be, so its workers get more time to start.
+    if (!isFormer && clock.elapsed() - foundAt < CHECK_INTERVAL_MS) return
+    sample.state = isFormer ? 'reported' : 'final'
+    const cure = isFormer
+      ? 'To move them to the queue of their kind'
+      : 'Start a worker for that queue. If the kind has moved to another one'
+    notice({
+      origin,
+      level: 'warn',
+      message: `jobs of kind "${definition.name}" wait in queue "${queue}", where no live worker claims them. ${cure}, ${applyOptionsCure(origin, definition)}`,
+      facts: { code: 'unserved-queue', worker, kind: definition.name, queue, job },
+    })
+  }
+
+  return {
+    run,
+    sweep: () => (swept ??= check(0).catch(onFailure)),
+    stop() {
+      isStopped = true
+      sleeper.wake()
+    },
+  }
+}
