@@ -3,7 +3,6 @@ import { checkName } from '../core/names.ts'
 import type { Executor, Runner } from '../database/connections/executor.ts'
 import { DatabaseError, InvalidOptionError } from '../errors.ts'
 import type { NewJob } from '../jobs/enqueue/new-job.ts'
-import { withoutChosen } from '../jobs/define/chosen-options.ts'
 import type { JobKind } from '../jobs/define/kind.ts'
 import type { EnqueueOptions } from '../jobs/define/options.ts'
 import { expiresDateError, readScheduleOptions } from './options.ts'
@@ -53,7 +52,7 @@ export async function prepareSchedule(
     kind: job.kind,
     queue: stamp.queue,
     payload: job.payload,
-    options: withoutChosen(stamp.policyText),
+    options: stamp.policyText,
     ...keyedColumns(job),
     cron: timing.type === 'cron' ? timing.cron : null,
     timezone: timing.type === 'cron' ? timing.timezone : null,

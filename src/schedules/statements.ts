@@ -109,6 +109,9 @@ export type RegisterParams = {
   readonly next_fire_at: string
 }
 
+// The field that `withChosen` appends to the options. It is stored in its own column.
+const CHOSEN = `',?"chosen":([[][^]]*])}$'`
+
 // Writes only what has changed, so an application may register its schedules at every start. The
 // next time to fire changes only if the timing did. A paused schedule stays paused. `json` has no
 // equality operator, so its text is compared.
@@ -118,19 +121,21 @@ export const registerSchedule: Statement<RegisterParams, Named> = statement(
 with changed as (
   insert into millrace.schedules as s (
     schedule, kind, queue, payload, options, dedup_key, dedup, merge, cron, timezone, next_fire_at,
-    lease_ms, expires_after_ms, every_ms, catch_up, priority, skips_overlap
+    lease_ms, expires_after_ms, every_ms, catch_up, priority, skips_overlap, chosen
   )
   values (
-    $schedule::text, $kind::text, $queue::text, $payload::text::json, $options::text::json,
+    $schedule::text, $kind::text, $queue::text, $payload::text::json,
+    nullif(regexp_replace($options::text, ${CHOSEN}, '}'), '{}')::json,
     $dedup_key::text, $dedup::text::json, $merge::text, $cron::text, $timezone::text,
     $next_fire_at::text::timestamptz, $lease_ms::float8, $expires_after_ms::float8, $every_ms::float8,
-    $catch_up::int, $priority::int, $skips_overlap::boolean
+    $catch_up::int, $priority::int, $skips_overlap::boolean, substring($options::text from ${CHOSEN})::json
   )
   on conflict (schedule) do update set
     kind = excluded.kind,
     queue = excluded.queue,
     payload = excluded.payload,
     options = excluded.options,
+    chosen = excluded.chosen,
     dedup_key = excluded.dedup_key,
     dedup = excluded.dedup,
     merge = excluded.merge,
@@ -150,11 +155,12 @@ with changed as (
     skips_overlap = excluded.skips_overlap
   where (
       s.kind, s.queue, s.payload::text, s.options::text, s.dedup_key, s.dedup::text, s.merge, s.cron,
-      s.timezone, s.every_ms, s.lease_ms, s.expires_after_ms, s.catch_up, s.priority, s.skips_overlap
+      s.timezone, s.every_ms, s.lease_ms, s.expires_after_ms, s.catch_up, s.priority, s.skips_overlap, s.chosen::text
     ) is distinct from (
       excluded.kind, excluded.queue, excluded.payload::text, excluded.options::text, excluded.dedup_key,
       excluded.dedup::text, excluded.merge, excluded.cron, excluded.timezone, excluded.every_ms,
-      excluded.lease_ms, excluded.expires_after_ms, excluded.catch_up, excluded.priority, excluded.skips_overlap
+      excluded.lease_ms, excluded.expires_after_ms, excluded.catch_up, excluded.priority, excluded.skips_overlap,
+      excluded.chosen::text
     )
   returning schedule
 ),

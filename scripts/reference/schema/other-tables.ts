@@ -157,6 +157,7 @@ export const OTHER_TABLES: RelationDescriptions = {
       revision: 'Increases with every change, so that a worker does not use an outdated schedule.',
       priority: 'The priority of its jobs.',
       skips_overlap: 'Whether a fire time is skipped while the last job has not ended.',
+      chosen: 'The names of the job options that `mill.schedule` was called with.',
     },
     indexes: { schedules_due: 'Finds the schedule that is due next.' },
   },

@@ -2,6 +2,11 @@
 --
 -- Workers publish the declarations of their kinds. docs/reference/kinds.md has the rule that selects among them.
 
+-- Not in `options`: an earlier release would remove it from there at each start.
+alter table millrace.schedules add column if not exists chosen json;
+
+comment on column millrace.schedules.chosen is 'The settings that the call passed, for jobs.options (fire_schedules).';
+
 create table millrace.kinds (
   kind text collate "C" not null,
   declaration jsonb not null,

@@ -74,7 +74,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   expired_jobs: 'text, integer → text, text',
   expired_leases: 'text, integer → integer, double precision',
   explain_job:
-    'text, text, text → text, text, text, text, double precision, double precision, text, text, text, boolean, text, integer, text, text, double precision, double precision, double precision, double precision, text, double precision, double precision, boolean, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision',
+    'text, text, text → text, text, text, text, double precision, double precision, text, text, text, boolean, text, integer, text, text, double precision, double precision, double precision, double precision, text, double precision, double precision, boolean, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision',
   extend_lease: 'text, double precision, text, integer, text → double precision',
   failed_schedules: 'integer, text → text, text, boolean, text, double precision',
   failure_groups:
@@ -117,6 +117,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   keep_consumer:
     'text, text, double precision, double precision, text, double precision → double precision',
   keep_follow_ups: 'text, integer, integer, text, text → text',
+  kinds_in_queues: 'text, integer, integer → text, text, text',
   label_first: 'text, timestamp with time zone →',
   lagging_consumers:
     'text, integer, integer → text, text, boolean, double precision, double precision',
@@ -258,6 +259,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   queue_in_use: 'text → boolean',
   queue_stats:
     'text, text, text, text → text, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, boolean, boolean, boolean, double precision, double precision, double precision',
+  queues_and_workers: 'text, integer, text, text → text, text',
   read_candidates:
     'text, boolean, text, text, text, text, text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, integer, boolean → text, text, text, text',
   read_claimed_jobs:
@@ -347,6 +349,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   soonest_schedules:
     'text, boolean, integer → text, text, text, text, text, text, text, text, double precision, integer, boolean, integer, double precision, double precision, text, double precision',
   start_delays: 'text, text → text, double precision',
+  still_pending: 'text → text, text, text',
   stray_leases:
     'text, text → text, integer, text, integer, text, integer, boolean, double precision, double precision, text',
   stream_ends: 'text → double precision, double precision',
