@@ -180,6 +180,7 @@ export class Client implements Mill {
       queueSettings,
       unwrapOutbox: (kind) => (isOutbox(kind) ? outboxSource(kind).kind : kind),
       stepError,
+      queueSettings,
     })
     this.jobs = this.#jobs.jobs
     const eventLane = (): Lane => lane(this.#notifier.isCreated ? 'maintenance' : 'enqueue')

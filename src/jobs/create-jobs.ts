@@ -11,6 +11,7 @@ import type { ApplyContext } from './change/apply-options.ts'
 import { cancel } from './change/cancel.ts'
 import { cleanUp } from './change/cleanup.ts'
 import { copy } from './change/copy.ts'
+import type { CopyContext } from './change/copy.ts'
 import { createEndWatcher, waitForEnd } from './inspect/wait.ts'
 import { createEventStream } from './events/event-stream.ts'
 import { explain } from './inspect/explain.ts'
@@ -65,6 +66,7 @@ export interface JobsOptions {
   readonly queueSettings: ApplyContext['queueSettings']
   readonly unwrapOutbox: ApplyContext['unwrapOutbox']
   readonly stepError: StepErrorFactory
+  readonly queueSettings: CopyContext['queueSettings']
 }
 
 /** `mill.jobs`, and what the client calls when it closes: then all waits reject with `ClosedError`. */

@@ -1,7 +1,7 @@
 import type { Bulk, Changed, ChangedStep, Ids } from './change/bulk.ts'
 import type { CancelOptions } from './change/cancel.ts'
 import type { CleanupFilter } from './change/cleanup.ts'
-import type { CopyOptions } from './change/copy.ts'
+import type { CopyOptions, CopyResult } from './change/copy.ts'
 import type { EventsOptions, JobNews } from './events/event-stream.ts'
 import type { ExplainReport } from './inspect/explain.ts'
 import type { FinishedJob, JobRecord, JobKind } from './define/kind.ts'
@@ -253,14 +253,14 @@ export interface Jobs extends SignalSender<Ids | Omit<JobFilter, 'kind'>> {
    * The journal of the new job names the original. Throws `UnknownJobError`, `InvalidInputError` or
    * `PayloadTooLargeError`.
    *
-   * The copy of a message from an outbox is delivered immediately, outside the order of its key.
+   * The copy of a message from an outbox waits behind the other messages of its key.
    *
    * @example
    * ```ts
-   * const copy = await mill.jobs.copy(id, { input: { cents: 500 }, by: 'ada' })
+   * const copy = await mill.jobs.copy(id, { input: { cents: 500 }, kind: charge, by: 'ada' })
    * ```
    */
-  copy(id: string, options?: CopyOptions): Promise<{ readonly id: string }>
+  copy(id: string, options?: CopyOptions): Promise<CopyResult>
   /**
    * Returns a kind with the stored options of a job: queue, priority, retries, lease, timeout,
    * retention, cost and hooks. It is for tools that enqueue without the definition. It accepts any

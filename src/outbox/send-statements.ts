@@ -70,3 +70,37 @@ select body.id
 from body
 where (select sent from hints) is not null`,
   )
+
+export type OrderParams = {
+  readonly id: string
+  readonly key: string
+  readonly halts: boolean
+  readonly options: string
+  readonly hint_until: string
+}
+
+// Turns a pending job into what `send_messages` writes. It needs no guard, because its transaction has just
+// settled the job's run: no other session sees the row in `ready`.
+export const orderMessage: Statement<OrderParams, { sent: number }> = statement(
+  'order_message',
+  `
+with held as (
+  update millrace.ready
+  set due_at = 'infinity', reason = 'line', dedup_key = $key::text, sibling = job_id
+  where job_id = $id::text
+  returning job_id, kind
+),
+body as (
+  update millrace.jobs
+  set dedup_key = $key::text, options = $options::text::json, input_at = null
+  where id = $id::text
+),
+arrived as (
+  insert into millrace.outbox_inbox (job_id, kind, key, due_at, halts)
+  select job_id, kind, $key::text, ${NOW}, $halts::boolean
+  from held
+)
+select count(pg_notify('{{channel}}', 'outbox'))::int4 as sent
+from held
+where $hint_until::text::timestamptz > '-infinity' and ${HINTS_FIT}`,
+)

@@ -157,6 +157,8 @@ function execute(
       maxPayload: environment.maxPayload,
       signalListeners: new Map(),
       onMisuse: noop,
+      warn: noop,
+      hintUntil: () => '-infinity',
       findKind: () => undefined,
       onAmbiguousFollowUp: noop,
       onDeferFailure: noop,

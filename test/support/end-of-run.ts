@@ -54,6 +54,8 @@ export function endOfRun(
           latestSignal: none,
           retryChildren: none,
         },
+        warn: none,
+        hintUntil: none,
         history: none,
         saveCarry: none,
         progress: none,

@@ -41,6 +41,8 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   confirm_starts: 'text, text → text, text',
   connection_counts: '→ integer, integer, integer, integer, integer, integer, integer',
   copy_job: 'text, text, text, text, text, text, text → text, text, boolean',
+  copy_job_as:
+    'text, text, integer, text, double precision, text, text, text, text, text, text → text, text, boolean',
   count_crashes: 'text → text, integer',
   count_deaths: 'text, text, text, text, text, double precision → double precision',
   count_finished: 'text, integer, text, text, text → integer, integer, text',
@@ -231,6 +233,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   older_workers: 'text, integer → text',
   open_job_decision: 'text, text, text, text, text, text → text',
   open_transaction: 'integer, text → integer',
+  order_message: 'text, text, text, text, boolean, text → integer',
   outlived_locks: 'text, integer → text, text, text, double precision',
   override_limits: 'text, text, text, text, text → text',
   pause_queue: 'text, text, text, text → text',

@@ -1,3 +1,5 @@
+import { HINTS_FIT } from '../../database/notifier/notification-queue.ts'
+import { isOrderedMessage } from '../dedup/key-rules.ts'
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { hintsOf } from '../enqueue/enqueue-statements.ts'
@@ -22,33 +24,50 @@ export interface CopiedRow {
   readonly is_new: boolean
 }
 
-// The queue and priority are those that the job has now: both may differ from those that it was enqueued with. The
-// journal of the copy begins with an entry that says who made it, and from which job.
-export const copyJob: Statement<CopyParams, CopiedRow> = statement(
-  'copy_job',
-  `
+// The journal of the copy begins with an entry that says who made it, and from which job. The copy of a message is
+// written as `send_messages` does it. With another payload its key may differ, so the worker that claims it does that.
+const copySql = (settings: string): string => `
 with source as materialized (
   select
-    j.kind, coalesce(r.queue, l.queue, f.queue, j.queue) as queue, coalesce(r.priority, l.priority, j.priority) as priority,
-    coalesce($payload::text::json, j.payload) as payload, j.options,
-    case when j.options ->> 'leaseMs' ~ '^\\d{1,10}$' then (j.options ->> 'leaseMs')::bigint else 60000 end as lease_ms
+    j.kind, coalesce($payload::text::json, j.payload) as payload,
+    case when $payload::text is null and ${isOrderedMessage('j')} then j.dedup_key end as key,
+    ${settings}
   from millrace.jobs j
   ${RECORD_JOINS}
   where j.id = $id::text
 ),
 body as (
-  insert into millrace.jobs (id, kind, queue, payload, priority, created_at, options)
-  select $copy::text, kind, queue, payload, priority, $now::text::timestamptz, options
+  insert into millrace.jobs (id, kind, queue, payload, priority, created_at, options, dedup_key)
+  select $copy::text, kind, queue, payload, priority, $now::text::timestamptz, options, key
   from source
   on conflict (id) do nothing
   returning id
 ),
 place as (
-  insert into millrace.ready (job_id, queue, kind, priority, due_at, lease_ms, run, failures)
-  select body.id, queue, kind, priority, $now::text::timestamptz, lease_ms, 0, 0
+  insert into millrace.ready (job_id, queue, kind, priority, due_at, lease_ms, run, failures, reason, dedup_key, sibling)
+  select
+    body.id, queue, kind, priority, case when key is null then $now::text::timestamptz else 'infinity' end, lease_ms, 0, 0,
+    case when key is not null then 'line' end, key, case when key is null then '' else body.id end
   from body
   cross join source
   returning queue, due_at
+),
+arrived as (
+  insert into millrace.outbox_inbox (job_id, kind, key, due_at, halts)
+  select body.id, kind, key, $now::text::timestamptz, coalesce(
+    (select (k.declaration -> 'outbox' ->> 'halts')::boolean from millrace.kinds k where k.kind = source.kind),
+    (select o.halts from millrace.outbox_line o where o.job_id = $id::text),
+    false
+  )
+  from body
+  cross join source
+  where key is not null
+  returning job_id
+),
+announced as (
+  select count(pg_notify('{{channel}}', 'outbox')) as sent
+  from arrived
+  where $hint_until::text::timestamptz > '-infinity' and ${HINTS_FIT}
 ),
 logged as (
   insert into millrace.journal (job_id, at, outcome, run, failures, due_at, decided_by, why, note)
@@ -58,5 +77,26 @@ logged as (
 ${hintsOf('place')}
 select kind, queue, (select true from body) is true as is_new
 from source
-where (select sent from hints) is not null`,
+where (select sent from hints) is not null and (select sent from announced) is not null`
+
+// The queue and priority are those that the job has now: both may differ from those that it was enqueued with.
+export const copyJob: Statement<CopyParams, CopiedRow> = statement(
+  'copy_job',
+  copySql(`coalesce(r.queue, l.queue, f.queue, j.queue) as queue, coalesce(r.priority, l.priority, j.priority) as priority,
+    j.options,
+    case when j.options ->> 'leaseMs' ~ '^\\d{1,10}$' then (j.options ->> 'leaseMs')::bigint else 60000 end as lease_ms`),
+)
+
+export type CopySettings = {
+  readonly queue: string
+  readonly priority: number
+  readonly options: string | null
+  readonly lease_ms: number
+}
+
+export const copyJobAs: Statement<CopyParams & CopySettings, CopiedRow> = statement(
+  'copy_job_as',
+  copySql(
+    '$queue::text as queue, $priority::int as priority, $options::text::json as options, $lease_ms::float8 as lease_ms',
+  ),
 )

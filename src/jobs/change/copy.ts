@@ -1,18 +1,39 @@
 import { decisionText } from '../../core/decision-text.ts'
 import { isId, createId } from '../../core/id.ts'
 import { instantText } from '../../core/time/instant-text.ts'
-import { checkOptions } from '../../core/names.ts'
+import { checkGroup, checkOptions, checkStoredQueue } from '../../core/names.ts'
+import { hasGroup, queueOf, storedText } from '../../core/stored-queue.ts'
 import { withRetries } from '../../database/connections/with-retries.ts'
 import { InvalidOptionError, UnknownJobError } from '../../errors.ts'
-import { encodeInput } from '../define/input.ts'
+import { chosenSettings } from '../define/chosen-options.ts'
+import { declaresExpiry, recompute, storedStamp } from '../define/computed-options.ts'
+import type { NewInput } from '../define/computed-options.ts'
+import { declarationOf } from '../define/declaration.ts'
+import type { Declaration } from '../define/declaration.ts'
+import { definitionOf } from '../define/definition.ts'
+import { encodeInput, parsePassed } from '../define/input.ts'
+import type { JobKind } from '../define/kind.ts'
+import { storedFields } from '../define/policy.ts'
+import type { KnownDefaults } from '../define/queue-defaults.ts'
+import { getJob } from '../inspect/inspect-statements.ts'
+import type { JobRow } from '../inspect/inspect-statements.ts'
 import { retryUntil } from '../enqueue/insert.ts'
+import { readDeclaration } from '../kinds/declared-kind.ts'
 import type { BulkContext } from './bulk.ts'
-import { copyJob } from './copy-statements.ts'
+import { copyJob, copyJobAs } from './copy-statements.ts'
+import type { CopySettings } from './copy-statements.ts'
 
 /** Options for `mill.jobs.copy`. */
 export interface CopyOptions {
-  /** A different input. It is not validated until a worker runs the job. Default: the input of the original. */
+  /** A different input. Without `kind`, it is not validated until a worker runs the job. Default: the input of the original. */
   input?: unknown
+  /**
+   * The job's kind. It validates `input`, and computes the options that are functions of the input,
+   * such as the group. Default: the copy keeps those of the original, with a warning.
+   */
+  kind?: JobKind | undefined
+  /** The group of the copy. Default: the one that `kind` computes, or that of the original. */
+  group?: string | undefined
   /** Who makes the copy, recorded in the new job's journal. At most 1 000 bytes. Default: none. */
   by?: string | undefined
   /**
@@ -26,7 +47,16 @@ export interface CopyOptions {
   id?: string | undefined
 }
 
+/** The result of `mill.jobs.copy`. */
+export interface CopyResult {
+  /** The id of the new job. */
+  readonly id: string
+  /** How the copy differs from what its kind declares. These are also logged. Absent if there are none. */
+  readonly warnings?: readonly string[]
+}
+
 export interface CopyContext extends BulkContext {
+  readonly queueSettings: KnownDefaults
   /** The maximum size of an input, in bytes. */
   readonly maxPayload: number
 }
@@ -39,26 +69,107 @@ export async function copy(
   id: string,
   options: CopyOptions,
   context: CopyContext,
-): Promise<{ readonly id: string }> {
-  checkOptions('copy()', options, ['input', 'by', 'why', 'id'])
+): Promise<CopyResult> {
+  checkOptions('copy()', options, ['input', 'kind', 'group', 'by', 'why', 'id'])
   const { clock, runner, events, hintUntil, maxPayload } = context
   const { input } = options
+  const definition = options.kind === undefined ? undefined : definitionOf(options.kind)
+  const group = options.group === undefined ? undefined : checkGroup(options.group)
   const decision = { by: decisionText('by', options.by), why: decisionText('why', options.why) }
   const payload =
-    input === undefined ? null : encodeInput({ name: `copy of ${id}` }, input, maxPayload)
+    input === undefined
+      ? null
+      : encodeInput(definition ?? { name: `copy of ${id}` }, input, maxPayload)
   if (options.id !== undefined && !isId(options.id)) {
     throw new InvalidOptionError('id', options.id, 'an id is a ULID: 26 characters, in upper case')
   }
   if (!isId(id)) throw new UnknownJobError(id)
+  const queues = context.queueSettings
+  const newInput =
+    definition === undefined || payload === null
+      ? undefined
+      : { definition, parsed: await parsePassed(definition, input, payload), queues }
+  const retrying = { clock, until: retryUntil(clock) }
+  const [original] = await withRetries(retrying, () => runner().run(getJob, { id }))
+  if (original === undefined) throw new UnknownJobError(id)
+  if (definition !== undefined && definition.name !== original.kind) {
+    const fix = `job ${id} is of kind "${original.kind}". Pass that kind.`
+    throw new InvalidOptionError('kind', definition.name, fix)
+  }
+  const published = await withRetries(retrying, () => readDeclaration(runner(), original.kind))
+  const declaration = published ?? (definition === undefined ? null : declarationOf(definition))
+  if (newInput !== undefined) await queues.fresh()
+  const settings = copySettings(original, newInput, group)
   const now = clock.now()
   const copyId = options.id ?? createId(now)
   const params = { id, copy: copyId, payload, ...decision, now: instantText(now) }
   // After a lost response the same id is sent again, and nothing is written twice.
-  const [copied] = await withRetries({ clock, until: retryUntil(clock) }, () =>
-    runner().run(copyJob, { ...params, hint_until: hintUntil() }),
+  const [copied] = await withRetries(retrying, () =>
+    settings === undefined
+      ? runner().run(copyJob, { ...params, hint_until: hintUntil() })
+      : runner().run(copyJobAs, { ...params, ...settings, hint_until: hintUntil() }),
   )
   if (copied === undefined) throw new UnknownJobError(id)
   const { kind, queue, is_new: isNew } = copied
   if (isNew) events?.emit('created', { id: copyId, kind, queue, inTransaction: false })
-  return { id: copyId }
+  const hasNewInput = payload !== null && payload !== original.payload
+  const renewed = definition?.derived.map(({ option }) => option) ?? []
+  if (group !== undefined) renewed.push('group')
+  const warnings = [
+    ...(hasNewInput ? keptWarning(original, declaration, renewed) : []),
+    ...droppedWarning(original, declaration),
+  ]
+  for (const warning of warnings) context.warn(warning, { id: copyId })
+  return { id: copyId, ...(warnings.length > 0 && { warnings }) }
+}
+
+/** These describe the input, so the values that the original's call chose do not suit another input. */
+const OF_INPUT: ReadonlySet<string> = new Set(['queue', 'group', 'cost'])
+
+/** Undefined: those of the original. */
+function copySettings(
+  original: JobRow,
+  newInput: NewInput | undefined,
+  group: string | undefined,
+): CopySettings | undefined {
+  if (newInput === undefined && group === undefined) return undefined
+  const kept = chosenSettings(original.options).filter((name) => !OF_INPUT.has(name))
+  const stored = storedStamp(original)
+  const { queue, priority, policyText, leaseMs } =
+    newInput === undefined ? stored : recompute(stored, newInput, kept)
+  return {
+    queue: storedText(group === undefined ? queue : checkStoredQueue(queueOf(queue), group)),
+    priority,
+    options: policyText,
+    lease_ms: leaseMs,
+  }
+}
+
+function keptWarning(
+  { kind, queue, options }: JobRow,
+  declaration: Declaration | null,
+  renewed: readonly string[],
+): readonly string[] {
+  // If no worker has published the kind, a cost was probably computed.
+  const computed = declaration?.computed ?? ('cost' in storedFields(options) ? ['cost'] : [])
+  const hasOwnGroup = hasGroup(queue) && declaration?.settings.group === undefined
+  const kept = [...new Set([...computed, ...(hasOwnGroup ? ['group'] : [])])].filter(
+    (name) => name !== 'dedup' && name !== 'expires' && !renewed.includes(name),
+  )
+  if (kept.length === 0) return []
+  return [
+    `the copy of a job of kind "${kind}" has a new input, but keeps these options of the original: ${kept.join(', ')}. Pass kind${kept.includes('group') ? ' or group' : ''} to jobs.copy(), or enqueue a new job.`,
+  ]
+}
+
+function droppedWarning({ kind }: JobRow, declaration: Declaration | null): readonly string[] {
+  if (declaration === null || declaration.outbox !== undefined) return []
+  const dropped = [
+    ...(declaration.dedup === undefined ? [] : ['dedup']),
+    ...(declaresExpiry(declaration) ? ['expires'] : []),
+  ]
+  if (dropped.length === 0) return []
+  return [
+    `these options of kind "${kind}" do not apply to a copy: ${dropped.join(', ')}. If you need them, enqueue a new job.`,
+  ]
 }

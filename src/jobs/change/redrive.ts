@@ -2,7 +2,9 @@ import { checkName, checkOptions } from '../../core/names.ts'
 import { InvalidOptionError, describeValue } from '../../errors.ts'
 import { changeJobs, checkFlag, decisionFromOptions, isIds, STEP_OPTIONS } from './bulk.ts'
 import type { BulkContext, Change, ChangedStep, Ids, StepOptions } from './bulk.ts'
+import { declaresExpiry } from '../define/computed-options.ts'
 import type { JobFilter } from '../inspect/list-options.ts'
+import { readDeclaration } from '../kinds/declared-kind.ts'
 import { isRetriable, planJobs, retryPlanned } from './planned-retries.ts'
 import type { BlockedJob, PlannedJob } from './planned-retries.ts'
 
@@ -81,6 +83,7 @@ export function redrive(
   const from = options.from === undefined ? undefined : checkName('step name', options.from)
   const planOptions = { from, force, isFiltered: !isIds(which) }
   const summary = createSummary(from)
+  const kinds = new Set<string>()
   const change: Change = {
     states: ['dead', 'cancelled'],
     async preview(ids, states) {
@@ -98,6 +101,11 @@ export function redrive(
         keeps_time: due === 'as-before',
         hint_until: context.hintUntil(),
       }
+      for (const { row } of jobs.filter(isRetriable)) {
+        if (kinds.has(row.kind)) continue
+        kinds.add(row.kind)
+        await warnIfKindExpires(row.kind, context)
+      }
       const retried = await retryPlanned(context.runner(), jobs, params)
       const done = new Set(retried)
       for (const job of jobs) {
@@ -110,6 +118,14 @@ export function redrive(
   const isFirst = (options.cursor ?? null) === null
   return changeJobs(which, change, { options, context }).then((changed) =>
     summary.resultOf(changed, isFirst && changed.next === null),
+  )
+}
+
+async function warnIfKindExpires(kind: string, { runner, warn }: BulkContext): Promise<void> {
+  const declaration = await readDeclaration(runner(), kind)
+  if (declaration === null || !declaresExpiry(declaration)) return
+  warn(
+    `expires of kind "${kind}" does not apply to a job that is retried manually: it runs however late. If you need the expiry, enqueue a new job.`,
   )
 }
 

@@ -3,7 +3,7 @@ import type { Statement } from '../../database/statement.ts'
 import { hintsOf } from '../enqueue/enqueue-statements.ts'
 import { startedWorkflow, hasSteps } from './started-workflows.ts'
 import type { StoredQueue } from '../../core/stored-queue.ts'
-import { isExclusive, nextInputTime, ofNewestInput } from './key-rules.ts'
+import { isExclusive, isOrderedMessage, nextInputTime, ofNewestInput } from './key-rules.ts'
 
 /** What the database has for a new job whose key is taken. */
 export interface KeyLookup {
@@ -30,6 +30,7 @@ export interface KeyLookup {
   readonly due_at: number | null
   readonly expires_at: number | null
   readonly created_at: number | null
+  /** Null for a message of an outbox, so that nothing is merged into it. */
   readonly payload: string | null
   readonly carry: string | null
 }
@@ -74,7 +75,7 @@ select
   ${milliseconds(`case when c.reason = 'rerun' and not ${isExclusive('b')} then $now::text::timestamptz else c.due_at end`)} as due_at,
   ${milliseconds('c.expires_at')} as expires_at,
   ${milliseconds('b.created_at')} as created_at,
-  b.payload::text as payload,
+  case when not ${isOrderedMessage('b')} then b.payload::text end as payload,
   (select s.carry::text from millrace.carries s where s.job_id = c.job_id) as carry
 from x
 left join lateral (select id, created_at from millrace.jobs where id = x.id limit 1) j on true
@@ -87,7 +88,7 @@ left join lateral (
     ${candidate(`r.sibling > '' and ${takesMerges}`)}
     limit 1
 ) c on true
-left join lateral (select payload, options, created_at from millrace.jobs where id = c.job_id limit 1) b on true`
+left join lateral (select payload, options, created_at, dedup_key from millrace.jobs where id = c.job_id limit 1) b on true`
 
 export const lookUpKeys: Statement<{ asks: string }, KeyLookup> = statement(
   'look_at_keys',

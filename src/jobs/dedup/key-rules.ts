@@ -50,6 +50,10 @@ const hasRule = (job: string, rule: string): string =>
 
 const isReplacing = (job: string): string => hasRule(job, REPLACING)
 
+/** Whether the job is a message with a position among those of its key. */
+export const isOrderedMessage = (job: string): string =>
+  `(${job}.dedup_key is not null and ${hasRule(job, '"key":')})`
+
 /** For a job that has rules or is held. A held job without rules is the rerun of an earlier release. */
 export const isExclusive = (job: string): string =>
   `(${hasRule(job, EXCLUSIVE)} or not ${isReplacing(job)})`

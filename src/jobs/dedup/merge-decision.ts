@@ -29,7 +29,7 @@ export interface ExistingJob {
   readonly id: string
   readonly run: number
   readonly failures: number
-  /** Null: its row in `jobs` is missing. */
+  /** Null: its row in `jobs` is missing, or it is a message of an outbox. */
   readonly payload: string | null
   readonly carry: string | null
   /** Read only if the kind has a merge function. */

@@ -1,10 +1,13 @@
 import { queueFields } from '../../core/stored-queue.ts'
+import { chosenSettings } from './chosen-options.ts'
 import type { Setting } from './chosen-options.ts'
+import type { Declaration } from './declaration.ts'
+import { definitionFrom } from './definition.ts'
 import type { Definition } from './definition.ts'
 import { kindFrom } from './kind.ts'
 import { DEFAULT_QUEUE, derivedFrom, stampOptions } from './options.ts'
 import type { Stamp, StampContext } from './options.ts'
-import { storedFields } from './policy.ts'
+import { decodePolicy, storedFields } from './policy.ts'
 import type { Settings, StampedOption } from './stamped-options.ts'
 import { joinOptions } from './trace-context.ts'
 
@@ -41,14 +44,21 @@ export function recompute(stamp: Stamp, input: NewInput, kept: readonly Setting[
   const { definition, parsed, queues } = input
   const old = settingsOf(stamp)
   const fresh = { ...declaredSettings(definition, parsed), ...pick(old, kept) }
-  const computed = definition.derived.flatMap(({ option }) => SETTINGS_OF[option])
-  const hasMoved = computed.includes('queue') && (fresh.queue ?? DEFAULT_QUEUE) !== old.queue
+  const computed = new Set(definition.derived.flatMap(({ option }) => SETTINGS_OF[option]))
+  const hasMoved = computed.has('queue') && (fresh.queue ?? DEFAULT_QUEUE) !== old.queue
   const unchanged = SETTINGS.filter(
-    (name) => !computed.includes(name) && (!hasMoved || name === 'group' || name === 'cost'),
+    (name) => !computed.has(name) && (!hasMoved || name === 'group' || name === 'cost'),
   )
   const changed = SETTINGS.filter((name) => !unchanged.includes(name))
-  const settings = { ...pick(old, unchanged), ...pick(fresh, changed) }
-  const next = stampOf({ ...definition, settings, derived: [] }, { parsed, queues })
+  return restamp(stamp, { ...pick(old, unchanged), ...pick(fresh, changed) }, queues)
+}
+
+export function withSettings(stamp: Stamp, settings: Settings): Stamp {
+  return restamp(stamp, { ...settingsOf(stamp), ...settings }, undefined)
+}
+
+function restamp(stamp: Stamp, settings: Settings, queues: NewInput['queues']): Stamp {
+  const next = stampOf(settings, queues)
   const others = Object.entries(storedFields(stamp.policyText)).filter(
     ([name]) => !STORED_SETTINGS.has(name),
   )
@@ -61,7 +71,8 @@ export function recompute(stamp: Stamp, input: NewInput, kept: readonly Setting[
 
 /** The settings in which a stamp differs from that of a call without options. */
 export function overriddenSettings(stamp: Stamp, input: NewInput): readonly Setting[] {
-  const [own, plain] = [settingsOf(stamp), settingsOf(stampOf(input.definition, input))]
+  const own = settingsOf(stamp)
+  const plain = settingsOf(stampOf(declaredSettings(input.definition, input.parsed), input.queues))
   return SETTINGS.filter((name) => !isSame(own[name], plain[name]))
 }
 
@@ -75,6 +86,27 @@ export function unmetOptions(stamp: Stamp, declared: Settings): readonly string[
     .map(([option]) => option)
 }
 
+/** The computed options that another input would change, unless the job's call chose them. The expiry is not compared. */
+export function outdatedOptions(stamp: Stamp, { definition, parsed }: NewInput): readonly string[] {
+  const ignored = new Set([...chosenSettings(stamp.policyText), ...SETTINGS_OF.expires])
+  const compared = SETTINGS.filter((name) => !ignored.has(name))
+  return unmetOptions(stamp, pick(derivedFrom(definition, parsed), compared))
+}
+
+/** The stamp of a stored job, without its times. */
+export function storedStamp(
+  job: Pick<Stamp, 'queue' | 'priority'> & { readonly options: string | null },
+): Stamp {
+  const { queue, priority, options: policyText } = job
+  const policy = decodePolicy(policyText)
+  const times = { expiresAfterMs: null, expiresAt: null, delayMs: null, at: null }
+  return { ...times, queue, priority, leaseMs: policy.leaseMs, policy, policyText }
+}
+
+export function declaresExpiry({ settings, computed }: Declaration): boolean {
+  return 'expiresAt' in settings || computed.includes('expires')
+}
+
 export function settingNames(settings: Settings): readonly Setting[] {
   return SETTINGS.filter((name) => name in settings)
 }
@@ -84,11 +116,10 @@ export function declaredSettings(definition: Definition, parsed: unknown): Setti
   return { ...definition.settings, ...derivedFrom(definition, parsed) }
 }
 
-function stampOf(
-  { hooks: _hooks, ...definition }: Definition,
-  { parsed, queues }: Omit<NewInput, 'definition'>,
-): Stamp {
-  return stampOptions(kindFrom(definition), parsed, { options: {}, queues })
+const PLAIN = definitionFrom('plain', {})
+
+function stampOf(settings: Settings, queues: NewInput['queues']): Stamp {
+  return stampOptions(kindFrom({ ...PLAIN, settings }), undefined, { options: {}, queues })
 }
 
 function settingsOf(stamp: Stamp): Settings {

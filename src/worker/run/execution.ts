@@ -27,6 +27,7 @@ import {
   SelfSettlement,
   RELEASE_TIMEOUT_MS,
 } from '../transaction/self-settlement.ts'
+import { orderIfMessage } from './unordered-messages.ts'
 import { callHandler } from './handler-run.ts'
 import { callDeferred } from './deferred.ts'
 import { createOverruns, excludesOthers } from './overruns.ts'
@@ -193,6 +194,12 @@ class Execution extends RunData implements RunInternals {
     this.services.reportStart(this)
     let end: HandlerEnd
     try {
+      const update = orderIfMessage(this, input)
+      if (update !== undefined) {
+        this.#handlerEnded(state)
+        this.decide(ended(update))
+        return
+      }
       const returned = callHandler(this, state, input)
       if (isThenable(returned) || !this.#isIdle(state)) {
         void this.#endLater(returned, state)

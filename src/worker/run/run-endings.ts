@@ -1,6 +1,8 @@
 import { plainValue } from '../../core/json-text.ts'
 import { sectionOf } from '../../core/run-scope.ts'
 import { InvalidOptionError } from '../../errors.ts'
+import { outdatedOptions, storedStamp } from '../../jobs/define/computed-options.ts'
+import { keyOf } from '../../jobs/define/dedup-options.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'
 import { encodeInput, parseInput } from '../../jobs/define/input.ts'
 import { afterReturn } from '../settle/outcome.ts'
@@ -30,13 +32,30 @@ export function requestRestart(internals: RunInternals, state: RunState, input: 
   async function encode(): Promise<string> {
     try {
       const text = encodeInput(definition, input, services.maxPayload)
-      await parseInput(definition, plainValue(input))
+      warnIfOptionsDiffer(internals, await parseInput(definition, plainValue(input)))
       return text
     } catch (error) {
       throw enqueueError(error)
     }
   }
   state.restart = markAsHandled(encode())
+}
+
+function warnIfOptionsDiffer({ id, row, handled, services }: RunInternals, parsed: unknown): void {
+  const definition = definitionOf(handled.kind)
+  const { dedup } = definition
+  try {
+    const kept = [...outdatedOptions(storedStamp(row), { definition, parsed })]
+    const hasComputedKey = typeof dedup?.key === 'function' && row.dedup_key !== null
+    if (hasComputedKey && keyOf(dedup, parsed) !== row.dedup_key) kept.push('dedup')
+    if (kept.length === 0) return
+    services.warn(
+      `run.restart() keeps these options of a job of kind "${row.kind}", although the new input has others: ${kept.join(', ')}. To apply them, start a new job with run.enqueue().`,
+      { id },
+    )
+  } catch {
+    // The restart does not use these functions, so their errors must not fail it.
+  }
 }
 
 /** `run.transaction` without a name. */

@@ -25,6 +25,7 @@ export interface RunServices extends WorkflowServices {
   readonly onDeferFailure: (kind: string, problem: unknown) => void
   /** Stores a hold. Never rejects: the job waits in any case. */
   readonly hold: (hold: Hold) => Promise<void>
+  readonly hintUntil: () => string
   readonly reportStart: ReportStart
   readonly readLargeValues: ReadLargeValues
   readonly history: (id: string, limit: number) => Promise<readonly JournalEntry[]>

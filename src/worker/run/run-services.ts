@@ -1,4 +1,5 @@
 import { bindToRun } from '../../core/run-scope.ts'
+import { createWarn } from '../../core/warn.ts'
 import type { Lane } from '../../database/connections/executor.ts'
 import { LARGE_RECORD_LENGTH, createLargeLane } from '../../database/connections/large-lane.ts'
 import { isOutage, withRetries } from '../../database/connections/with-retries.ts'
@@ -55,6 +56,8 @@ export function createRunServices(options: ServicesOptions): RunServices {
   const [carries, largeCarries] = [executor.lane('carry'), createLargeLane(executor, 'carry')]
   return {
     clock,
+    hintUntil,
+    warn: createWarn(executor),
     steps: options.steps,
     hold: options.hold,
     signalListeners: options.signalListeners,

@@ -47,6 +47,11 @@ export function createChildFactory(
   return async (input) => {
     const job = await parent.services.prepareJob(kind, input, options)
     const stamp = { ...job.stamp, policyText: joinOptions(job.stamp.policyText, own) }
+    if (job.keyed !== null) {
+      parent.services.warn(
+        `dedup of kind "${kind.name}" has no effect on a child job, which runs beside the jobs of its key. Use run.enqueue(), or call a kind without dedup.`,
+      )
+    }
     // Without its dedup key: a child that merged with another job would have two parents.
     return { ...job, keyed: null, stamp }
   }

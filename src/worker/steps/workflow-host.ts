@@ -1,3 +1,4 @@
+import type { Warn } from '../../core/warn.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import type { JobTracing, TracedJob } from '../../core/contracts/tracing.ts'
 import type { JobKind } from '../../jobs/define/kind.ts'
@@ -15,6 +16,7 @@ export interface WorkflowServices {
   readonly steps: StepStore
   readonly lateHandlers: LateHandlers
   readonly onMisuse: (kind: string, misuse: unknown) => void
+  readonly warn: Warn
   readonly maxPayload: number
   /** In the testing kit the clock stands still during a run, so a step is retried in place at once. It has no maintenance loop. */
   readonly isTestKit?: boolean | undefined

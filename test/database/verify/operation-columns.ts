@@ -8,7 +8,7 @@ import {
 } from '../../../src/jobs/change/bulk-statements.ts'
 import * as logs from '../../../src/journal/log-statements.ts'
 import * as removing from '../../../src/jobs/change/remove-statements.ts'
-import { copyJob } from '../../../src/jobs/change/copy-statements.ts'
+import { copyJob, copyJobAs } from '../../../src/jobs/change/copy-statements.ts'
 import { listDead } from '../../../src/jobs/inspect/dead-statements.ts'
 import { listSignals, listSteps } from '../../../src/jobs/inspect/steps-statements.ts'
 import { jobStats, queueStats } from '../../../src/jobs/stats/stats-statements.ts'
@@ -39,6 +39,7 @@ const WORKER = {
 
 /** The columns of the statements for people who operate workers. */
 export const operationColumns: readonly Described[] = [
+  columnsOf(copyJobAs, { kind: 'text', queue: 'text', is_new: 'bool' }),
   columnsOf(copyJob, { kind: 'text', queue: 'text', is_new: 'bool' }),
   columnsOf(lastFiredJobs, JOB),
   columnsOf(listWorkers, WORKER),

@@ -39,7 +39,7 @@ import { limitLockWait } from '../../../src/database/connections/lock-timeout.ts
 import { allowIdling } from '../../../src/database/connections/lock-wait.ts'
 import { publishEvents } from '../../../src/streams/publish/publish-statements.ts'
 import { listOutboxes } from '../../../src/outbox/list-statements.ts'
-import { sendMessages } from '../../../src/outbox/send-statements.ts'
+import { orderMessage, sendMessages } from '../../../src/outbox/send-statements.ts'
 import { notifyEvents } from '../../../src/jobs/events/event-sender.ts'
 import { completeAlikeRuns, completeRuns } from '../../../src/worker/settle/complete-statements.ts'
 import {
@@ -186,6 +186,7 @@ export const COLUMNS: Readonly<Record<string, Readonly<Record<string, string>>>>
     columnsOf(admission.markOvertaken, { id: 'text' }),
     columnsOf(admission.supersedeJobs, CANCELLED),
     columnsOf(admission.confirmStarts, { kind: 'text', dedup_key: 'text' }),
+    columnsOf(orderMessage, { sent: 'int4' }),
     columnsOf(sendMessages, { id: 'text' }),
     columnsOf(turning.takeTurns, TURNS),
     columnsOf(turning.endedHeads, ENDED_HEADS),

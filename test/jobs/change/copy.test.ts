@@ -1,8 +1,7 @@
 import { expect, test } from 'vitest'
+import { z } from 'zod'
 import {
   defineJob,
-  defineOutbox,
-  GiveUp,
   InvalidInputError,
   InvalidOptionError,
   JsonText,
@@ -13,7 +12,6 @@ import {
 import { createId } from '../../../src/core/id.ts'
 import { collect } from '../../support/collect.ts'
 import { assertEachJobInOneTable, countRows, setup } from '../../support/mill.ts'
-import { until } from '../../support/until.ts'
 
 const charge = defineJob('charge', {
   input: typed<{ cents: number }>(),
@@ -101,25 +99,35 @@ test('the copy of a scheduled job belongs to no schedule', async () => {
   expect((await mill.jobs.get(copy.id))?.schedule).toBeNull()
 })
 
-test('the copy of a message is delivered while its key is halted', async () => {
+const report = defineJob('report', {
+  input: z.object({ tenant: z.string().optional(), rows: z.number() }),
+  group: ({ tenant }) => tenant,
+  cost: ({ rows }) => rows,
+  retry: ({ rows }) => ({ failures: rows }),
+})
+
+test('with its kind, a copy computes the options of the new input, and stays at most once', async () => {
   await using t = await setup()
-  const { mill } = t
-  const letters = defineOutbox('letters', {
-    message: typed<string>(),
-    key: () => 'ada',
-    onDead: 'halt',
-  })
-  const delivered: string[] = []
-  const worker = mill.worker().deliver(letters, (letter) => {
-    if (letter === 'bad') throw new GiveUp('refused')
-    delivered.push(letter)
-  })
-  await worker.start()
-  const { id } = await mill.send(letters, 'bad')
-  await mill.send(letters, 'second')
-  await until(async () => (await mill.outboxes.halted()).length === 1)
-  await mill.jobs.copy(id, { input: 'good' })
-  await until(() => delivered.length === 1)
-  expect(delivered).toEqual(['good'])
-  expect(await mill.outboxes.halted()).toMatchObject([{ id, waiting: 1 }])
+  const options = { group: 'ada', timeout: '1m', retry: { failures: 1, crashes: 1 } } as const
+  const { id } = await t.mill.enqueue(report, { tenant: 'ada', rows: 2 }, options)
+  const copy = await t.mill.jobs.copy(id, { kind: report, input: { rows: 9 } })
+  expect(copy).not.toHaveProperty('warnings')
+  const { rows } = await t.sql.query('select queue, options from jobs where id = $1', [copy.id])
+  expect(rows).toMatchObject([
+    { queue: 'default', options: { cost: 9, timeoutMs: 60_000, failures: 1, crashes: 1 } },
+  ])
+  await expect(t.mill.jobs.copy(id, { kind: report, input: {} })).rejects.toThrow(InvalidInputError)
+  await expect(t.mill.jobs.copy(id, { kind: charge })).rejects.toThrow('is of kind "report"')
+})
+
+test('a copy with a new input warns about the old group, even of an unpublished kind', async () => {
+  await using t = await setup()
+  const { jobs } = t.mill
+  const { id } = await t.mill.enqueue(report, { tenant: 'ada', rows: 1 })
+  const input = { tenant: 'bob', rows: 1 }
+  expect((await jobs.copy(id, { input })).warnings).toEqual([expect.stringContaining(': group.')])
+  expect(await jobs.copy(id)).not.toHaveProperty('warnings')
+  const moved = await jobs.copy(id, { input, group: 'bob' })
+  expect(moved).not.toHaveProperty('warnings')
+  expect(await jobs.get(moved.id)).toMatchObject({ group: 'bob' })
 })

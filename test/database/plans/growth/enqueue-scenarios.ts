@@ -92,6 +92,7 @@ export const ENQUEUE_SCENARIOS: Scenarios = {
 
   async outboxes({ mill, drained, advance }) {
     for (const number of [1, 1, 2]) await mill.send(message, number)
+    await mill.enqueue(defineJob('message', { input }), 1)
     await mill
       .worker()
       .deliver(message, () => {})
