@@ -1,3 +1,6 @@
+import type { Declaration } from '../jobs/define/declaration.ts'
+import { decodeDeclaration } from '../jobs/kinds/declared-kind.ts'
+import { listKinds } from '../jobs/kinds/kind-statements.ts'
 import { readRestrictions } from '../queues/limit-status.ts'
 import { claimingWorkers } from '../worker/inspect/claiming-workers.ts'
 import { createWorkers } from '../worker/inspect/workers.ts'
@@ -40,6 +43,7 @@ export function importFrom(options: ImportOptions): Promise<ImportReport> {
     const rules = {
       ...options,
       queues: target.queues,
+      published: await readPublished(target),
       isLargestFirst: options.source === 'pg-boss',
     }
     const context = { source, target, rules }
@@ -65,6 +69,12 @@ export function importFrom(options: ImportOptions): Promise<ImportReport> {
       ],
     }
   })
+}
+
+async function readPublished({ runner }: Target): Promise<ReadonlyMap<string, Declaration>> {
+  const rows = await runner.run(listKinds, { kind: null })
+  // The first row of a kind has the declaration that applies.
+  return new Map(rows.toReversed().map((row) => [row.kind, decodeDeclaration(row.declaration)]))
 }
 
 async function moveAllJobs(

@@ -7,18 +7,25 @@ import type { JobKind } from '../jobs/define/kind.ts'
 import type { Priority } from '../jobs/define/stamped-options.ts'
 import { prepareJob } from '../jobs/enqueue/new-job.ts'
 import type { NewJob, NewJobContext } from '../jobs/enqueue/new-job.ts'
+import { declaredSettings } from '../jobs/define/computed-options.ts'
+import type { Declaration } from '../jobs/define/declaration.ts'
+import { readInput } from '../jobs/define/input.ts'
+import { reconcile, reconcilePublished } from './declared-options.ts'
+import type { Reconciled } from './declared-options.ts'
 import { findKind } from './kinds.ts'
 import type { Naming, NewKind } from './kinds.ts'
 import { placeWork } from './limits.ts'
 import type { Loss } from './limits.ts'
 import { movedId } from './moved-id.ts'
-import { TOO_LARGE } from './source.ts'
+import { HAS_FAILED, TOO_LARGE } from './source.ts'
 import type { OldJob, OldWork, SourceOptions } from './source.ts'
 
 // Decides what becomes of an old job, without the database. A dry run and an import both use it.
 
 export interface Rules extends Naming, SourceOptions, Omit<NewJobContext, 'options'> {
   readonly fromSchema: string
+  /** The declarations that workers have published, by kind. */
+  readonly published?: ReadonlyMap<string, Declaration>
   readonly isLargestFirst: boolean
   /** Priorities by old priority. */
   readonly priorities: ReadonlyMap<number, Priority>
@@ -71,7 +78,7 @@ export async function planWork(
     const due = isMessage ? { delay: Math.ceil(dueAt - rules.now) } : { at: new Date(dueAt) }
     const options = { ...old.options, ...due, id, priority }
     const { prepared, inputNote } = await prepareInput(found.kind, old, { ...rules, options })
-    const { stamp } = prepared
+    const { stamp, ...declared } = await reconcileWithKind(prepared, found.kind, rules)
     const { queue, ...placed } = placeWork(old, {
       queue: stamp.queue,
       kinds: rules.kinds,
@@ -93,7 +100,10 @@ export async function planWork(
       isLater && (holdsBack ? LATER_MESSAGE : 'due later'),
       note,
       inputNote,
-      ...old.notes,
+      ...old.notes.map((text) =>
+        declared.hasKindsAttempts && isRetryNote(text) ? HAS_FAILED : text,
+      ),
+      ...declared.notes,
       ...placed.notes,
       ...lost.map(({ text }) => `ignored: ${text}`),
     ]
@@ -101,6 +111,18 @@ export async function planWork(
   } catch (error) {
     return stayOnError(error)
   }
+}
+
+async function reconcileWithKind(job: NewJob, kind: JobKind, rules: Rules): Promise<Reconciled> {
+  const published = rules.kinds === undefined ? rules.published?.get(job.kind) : undefined
+  if (published !== undefined) return reconcilePublished(job.stamp, published)
+  const definition = definitionOf(kind)
+  const parsed = definition.derived.length === 0 ? null : await readInput(definition, job.payload)
+  return reconcile(job.stamp, declaredSettings(definition, parsed))
+}
+
+function isRetryNote(text: string | false): boolean {
+  return text !== false && text.startsWith(HAS_FAILED)
 }
 
 const LATER_MESSAGE = 'due later, and later messages of its key wait for it'

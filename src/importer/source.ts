@@ -113,6 +113,8 @@ export interface OldSchedule extends OldWork {
   remove(): Promise<Changed>
 }
 
+/** The start of the note about remaining attempts. */
+export const HAS_FAILED = 'has failed'
 export const RUNNING = 'running now'
 export const IN_USE = 'in use, or changed meanwhile. Import again'
 export const TOO_LARGE = 'the input is larger than --max-payload'

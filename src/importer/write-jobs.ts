@@ -3,8 +3,10 @@ import type { Runner } from '../database/connections/executor.ts'
 import { hintUntil } from '../database/notifier/hint.ts'
 import type { Statement } from '../database/statement.ts'
 import { insertIndependentJobs, insertKeyedJobs } from '../jobs/dedup/insert-statements.ts'
+import { withKeyRules } from '../jobs/dedup/key-rules.ts'
 import { enqueueMissingJobs } from '../jobs/enqueue/enqueue-statements.ts'
 import { newJobRow } from '../jobs/enqueue/new-job.ts'
+import type { NewJob } from '../jobs/enqueue/new-job.ts'
 import { messageRows } from '../outbox/message.ts'
 import { sendMessages } from '../outbox/send-statements.ts'
 import type { Move } from './plan.ts'
@@ -57,7 +59,18 @@ async function writeBatch(
 }
 
 function serializeJobs(moves: readonly Move[]): string {
-  return JSON.stringify(moves.map(({ job }) => ({ ...newJobRow(job), dedup_key: job.keyed?.key })))
+  return JSON.stringify(
+    moves.map(({ job }) => ({ ...newJobRow(withRules(job)), dedup_key: job.keyed?.key })),
+  )
+}
+
+/** With `scope: 'live'`, the jobs of a key run one at a time. */
+function withRules(job: NewJob): NewJob {
+  const { keyed, stamp } = job
+  if (keyed?.mode.type !== 'live') return job
+  const definition = { ...keyed.definition, merge: 'independent' } as const
+  const policyText = withKeyRules(stamp.policyText, { ...keyed, definition })
+  return { ...job, stamp: { ...stamp, policyText } }
 }
 
 /** The ids of the jobs whose key is taken by a job that is pending or running in Millrace. */

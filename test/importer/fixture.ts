@@ -27,6 +27,8 @@ export const sweep = defineJob('sweep')
 export const strict = defineJob('strict', { input: z.strictObject({ n: z.number() }) })
 export const ledger = defineOutbox('ledger', { message: typed() })
 export const draft = defineJob('draft', { input: typed(), dedup: { key: ({ of }) => of, debounce: '1h' } })
+export const once = defineJob('once', { input: typed(), retry: { failures: 1, crashes: 1 } })
+export const alone = defineJob('alone', { input: typed(), retry: { failures: 3 }, dedup: { key: 'k', scope: 'live' } })
 const serial = { input: typed(), queue: 'accounts' }
 export const debit = defineJob('debit', { ...serial, limits: { perGroup: { concurrency: 1 } } })
 export const credit = defineJob('credit', serial)

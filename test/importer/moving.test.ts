@@ -15,7 +15,7 @@ beforeEach(async () => {
     delete from millrace.ready; delete from millrace.jobs; delete from millrace.schedules;
     drop schema if exists graphile_worker cascade; create schema graphile_worker; set search_path = graphile_worker;
     create table tasks (id, identifier) as values (1, 'mail'), (2, 'sweep'), (3, 'ledger'), (4, 'draft'), (5, 'other'),
-      (6, 'debit'), (7, 'credit'), (8, 'audit'), (9, 'sync');
+      (6, 'debit'), (7, 'credit'), (8, 'audit'), (9, 'sync'), (10, 'once'), (11, 'alone');
     create table job_queues (id, queue_name, locked_at) as values (1, 'account', null::timestamptz), (2, repeat('é', 101), null);
     create table known_crontabs (identifier text, known_since timestamptz default now(), last_execution timestamptz);
     create table jobs (
@@ -275,4 +275,23 @@ test('the report warns if live workers would run the jobs without the limits', s
     .handle(defineJob('debit', { ...options, limits }), () => undefined)
   await later.start()
   await until(async () => (await warnings()) === '')
+})
+
+test('the report says whether the attempts of the old queue or of the kind apply', async () => {
+  await add('(task_id, attempts) values (10, 1), (11, 0)')
+  const { jobs } = await run(module)
+  const notes = jobs.map(({ from, notes }) => [from, notes.map(({ text }) => text).toSorted()])
+  expect(Object.fromEntries(notes)).toEqual({
+    once: ['has failed', 'runs at most once in Millrace, as its kind declares'],
+    alone: ["keeps its old retry instead of its kind's"],
+  })
+})
+
+test('imported jobs of a key with scope live run one at a time', async () => {
+  await add('(task_id) values (11), (11)')
+  await run(module)
+  const kinds = [defineJob('alone', { input: typed<unknown>() })]
+  const handles = [...(await mill.claim({ kinds })), ...(await mill.claim({ kinds }))]
+  for (const handle of handles) await handle.complete()
+  expect(handles).toHaveLength(1)
 })
