@@ -1,6 +1,7 @@
 import { runDetached } from './core/async/run-detached.ts'
 import { CLIENT_CONTEXT } from './core/contracts/client-context.ts'
 import type { ClientContext } from './core/contracts/client-context.ts'
+import { STORED_OPTIONS } from './core/contracts/stored-options.ts'
 import { closeInOrder } from './core/async/closing.ts'
 import type { Origin } from './core/contracts/telemetry.ts'
 import { createId } from './core/id.ts'
@@ -38,6 +39,7 @@ import { createQueueSettings } from './queues/queue-settings.ts'
 import type { QueueSettings } from './queues/queue-settings.ts'
 import { createQueues } from './queues/queues.ts'
 import type { Queues } from './queues/queues.ts'
+import { createStoredOptions } from './schedules/stored-options.ts'
 import { createSchedules } from './schedules/schedules.ts'
 import type { Schedules, SchedulesParts } from './schedules/schedules.ts'
 import { createStreamService } from './streams/service.ts'
@@ -163,6 +165,9 @@ export class Client implements Mill {
       commandFlags: namespaceFlags(executor.namespace),
     }
     Object.defineProperty(this, CLIENT_CONTEXT, { value: context })
+    Object.defineProperty(this, STORED_OPTIONS, {
+      value: createStoredOptions(runner, queueSettings),
+    })
     const warn = createWarn(executor)
     this.#jobs = createJobs({
       warn,

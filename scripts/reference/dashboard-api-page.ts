@@ -155,6 +155,7 @@ const TEXTS: ReadonlyMap<string, Text> = new Map<string, Text>([
     [CHANGED, 'Body: `RemoveRequest`. Requires `allowDelete`. Running jobs are not deleted'],
   ],
   ['POST jobs/enqueue', ['`EnqueueResponse`', 'Body: `EnqueueRequest`']],
+  ['GET kinds/published', ['`PublishedKindsResponse`', 'The kinds that workers have published']],
   ['GET kinds', ['`KindsResponse`', 'The kinds and queues in use']],
   [
     'GET kinds/options',

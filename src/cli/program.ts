@@ -8,6 +8,7 @@ import { addDoctorCommand } from './commands/doctor.ts'
 import { addEnqueueCommand } from './commands/enqueue.ts'
 import { addImportCommand } from './commands/import.ts'
 import { addJobsCommands } from './commands/jobs/jobs.ts'
+import { addKindsCommands } from './commands/kinds.ts'
 import { addListenCommand } from './commands/listen.ts'
 import { addLocksCommands } from './commands/locks.ts'
 import { addMetricsCommand } from './commands/metrics.ts'
@@ -72,6 +73,7 @@ export function createProgram(isJson: boolean, argv: readonly string[] = []): Co
   addJobsCommands(program)
   addCleanupCommand(program)
   addQueuesCommands(program)
+  addKindsCommands(program)
   addWorkersCommand(program)
   addSchedulesCommands(program)
   addLocksCommands(program)

@@ -41,7 +41,7 @@ export interface DashboardOptions<Context> {
   allowDelete?: boolean | undefined
   /**
    * The kinds of your application. A job that an operator enqueues is then validated and gets all
-   * options of its kind. Jobs of other kinds get the options of the newest job of their kind.
+   * options of its kind. Jobs of other kinds get the options that workers have published.
    * Default: none.
    */
   kinds?: readonly JobKind[] | undefined

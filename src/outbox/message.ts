@@ -1,4 +1,5 @@
 import type { OutboxDefinition, SendOptions } from '../core/contracts/message-producer.ts'
+import { JOB_OPTIONS } from '../core/contracts/stored-options.ts'
 import { checkKey, checkOptions } from '../core/names.ts'
 import type { Warn } from '../core/warn.ts'
 import type { NewJob } from '../jobs/enqueue/new-job.ts'
@@ -30,7 +31,7 @@ export interface MessageContext {
  */
 export function prepareMessage(
   outbox: OutboxDefinition,
-  call: { readonly message: unknown; readonly options: SendOptions },
+  call: { readonly message: unknown; readonly options: SendOptions & { [JOB_OPTIONS]?: object } },
   context: MessageContext,
 ): Message | Promise<Message> {
   const { kind, halts } = outboxSource(outbox)
@@ -44,7 +45,7 @@ export function prepareMessage(
   }
   const job = prepareJob(kind, call.message, {
     ...context,
-    options: { dedup: key, delay, group, cost },
+    options: { ...call.options[JOB_OPTIONS], dedup: key, delay, group, cost },
   })
   return job instanceof Promise ? job.then(message) : message(job)
 

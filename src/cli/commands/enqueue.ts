@@ -1,12 +1,14 @@
 import { Option } from 'commander'
 import type { Command } from 'commander'
-import { defineJob, typed } from '../../index.ts'
-import type { DedupDue, EnqueueOptions, Mill } from '../../index.ts'
+import { storedOptionsOf } from '../../core/contracts/stored-options.ts'
+import { ifPermitted, sendMessage } from '../../dashboard/published-kind.ts'
+import type { DedupDue, EnqueueOptions, EnqueueResult, JobKind, Mill } from '../../index.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { EXIT_OK } from '../exit-code.ts'
-import type { ExitCode } from '../exit-code.ts'
+import { DECLARED_HELP, resolveKind, warnAboutDropped } from '../input/declared.ts'
+import { printWarning } from '../input/option-warnings.ts'
+import type { KindCall } from '../input/declared.ts'
 import { readJsonArgument } from '../input/json-input.ts'
-import type { Output } from '../output/output.ts'
 import { runWithMill } from '../run-command.ts'
 import {
   addGroupOptions,
@@ -23,6 +25,7 @@ export function addEnqueueCommand(program: Command): void {
     .description('enqueue a job')
     .argument('<kind>', 'the kind of job')
     .argument('[json]', 'its input; - reads it from standard input')
+    .option('--declared', DECLARED_HELP)
     .option('-q, --queue <name>', 'the queue (default: default)')
     .option('--priority <0-9>', '0 runs first; or high, normal, low (default: normal)')
     .addOption(
@@ -53,8 +56,13 @@ export function addEnqueueCommand(program: Command): void {
     )
     .action(async (...[kind, json, flags, command]: Arguments) => {
       const options = enqueueOptions(flags)
-      const job = { kind, input: await readJsonArgument(json), options, merge: flags.merge }
-      await runWithMill(command, (mill, { output }) => enqueue(mill, output, job))
+      const input = await readJsonArgument(json)
+      const job = { kind, input, options, merge: flags.merge, isDeclared: flags.declared === true }
+      await runWithMill(command, async (mill, { output }) => {
+        const result = await enqueue(mill, job, flags)
+        output.document(result, () => `${result.id} ${result.outcome}`)
+        return EXIT_OK
+      })
     })
 }
 
@@ -67,7 +75,8 @@ type Arguments = readonly [
   command: Command,
 ]
 
-interface EnqueueFlags extends GroupFlags, RetryFlags {
+export interface EnqueueFlags extends GroupFlags, RetryFlags {
+  readonly declared?: boolean
   readonly queue?: string
   readonly priority?: string
   readonly delay?: string
@@ -81,21 +90,48 @@ interface EnqueueFlags extends GroupFlags, RetryFlags {
   readonly merge?: 'replace' | 'keep'
 }
 
-interface NewJob {
-  readonly kind: string
+interface NewJob extends KindCall {
   readonly input: unknown
-  readonly options: EnqueueOptions
-  readonly merge: EnqueueFlags['merge']
 }
 
-async function enqueue(mill: Mill, output: Output, job: NewJob): Promise<ExitCode> {
-  const kind = defineJob(job.kind, { input: typed<unknown>(), merge: job.merge })
+async function enqueue(mill: Mill, job: NewJob, flags: EnqueueFlags): Promise<EnqueueResult> {
+  const { kind, record, warnings } = await resolveKind(mill, job)
+  if (job.isDeclared && record?.outbox) {
+    checkMessageFlags(job.kind, flags)
+    return sendMessage(mill, record, job)
+  }
+  const stored = storedOptionsOf<JobKind>(mill)
+  const key = stored.ofCall(kind, job.options)['dedup.key']
+  const waiting = key === undefined ? null : await ifPermitted(findWaitingJob(mill, job.kind, key))
+  const before = waiting === null ? null : await ifPermitted(stored.ofJob(waiting))
   const result = await mill.enqueue(kind, job.input, job.options)
-  output.document(result, () => `${result.id} ${result.outcome}`)
-  return EXIT_OK
+  for (const warning of warnings) printWarning(warning)
+  if (result.outcome === 'replaced' && result.id === waiting) {
+    // The job is replaced, so the command must not fail any more.
+    const after = await stored.ofJob(waiting).catch(() => null)
+    warnAboutDropped({ ...job, record }, { name: waiting, before, after, passed: job.options })
+  }
+  return result
 }
 
-function enqueueOptions(flags: EnqueueFlags): EnqueueOptions {
+async function findWaitingJob(mill: Mill, kind: string, dedupKey: string): Promise<string | null> {
+  const jobs = mill.jobs.list({ kind, dedupKey, state: 'pending' }, { bodies: false, limit: 1 })
+  return (await jobs.page()).items[0]?.id ?? null
+}
+
+function checkMessageFlags(
+  kind: string,
+  { at, expires, dedupScope, dedupDue, merge }: EnqueueFlags,
+): void {
+  const flags = { at, expires, 'dedup-scope': dedupScope, 'dedup-due': dedupDue, merge }
+  for (const [flag, value] of Object.entries(flags)) {
+    if (value === undefined) continue
+    const fix = `"${kind}" is an outbox, whose messages do not have this option. ${flag === 'at' ? 'Use --delay.' : 'Remove it.'}`
+    throw new InvalidOptionError(`--${flag}`, value, fix)
+  }
+}
+
+export function enqueueOptions(flags: EnqueueFlags): EnqueueOptions {
   return {
     queue: flags.queue,
     group: flags.group,

@@ -1,25 +1,18 @@
 import { Option } from 'commander'
 import type { Command } from 'commander'
-import { defineJob, typed } from '../../index.ts'
+import { storedOptionsOf } from '../../core/contracts/stored-options.ts'
+import { ifPermitted } from '../../dashboard/published-kind.ts'
 import type { CatchUp, ScheduleRecord } from '../../index.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { EXIT_OK } from '../exit-code.ts'
+import { DECLARED_HELP, resolveKind, warnAboutDropped } from '../input/declared.ts'
+import { printWarning } from '../input/option-warnings.ts'
 import { readJsonArgument } from '../input/json-input.ts'
 import { runWithMill } from '../run-command.ts'
-import {
-  addGroupOptions,
-  addRetryOptions,
-  countOption,
-  durationOption,
-  priorityOption,
-  retryOption,
-} from '../input/values.ts'
-import type { GroupFlags, RetryFlags } from '../input/values.ts'
+import { addGroupOptions, addRetryOptions, countOption, durationOption } from '../input/values.ts'
+import { enqueueOptions } from './enqueue.ts'
+import type { EnqueueFlags } from './enqueue.ts'
 
-/**
- * Adds `schedules set`. The command knows only the name of the kind, so the options of its definition
- * do not apply.
- */
 export function addSetCommand(group: Command): void {
   addGroupOptions(addRetryOptions(group.command('set')))
     .description('create or change a schedule, which enqueues a job regularly')
@@ -33,17 +26,32 @@ export function addSetCommand(group: Command): void {
     )
     .option('--catch-up <number>', 'how many missed fire times get a job, 0 for none (default: 1)')
     .option('--skip-overlap', 'skip a fire time while the previous job has not ended')
+    .option('--declared', DECLARED_HELP)
     .option('-q, --queue <name>', 'the queue of its jobs (default: default)')
     .option('--priority <0-9>', '0 runs first; or high, normal, low (default: normal)')
+    .option('--expires <duration>', 'expire a job if it has not started within this duration: 1h')
+    .option('--timeout <duration>', 'how long a run may take (default: no limit)')
+    .option('--dedup-key <key>', 'the dedup key of its jobs')
     .action(async (...[name, kind, json, flags, command]: Arguments) => {
-      const options = {
-        ...timingOf(flags),
-        ...settingsOf(flags),
-        kind: defineJob(kind, { input: typed<unknown>() }),
-        input: await readJsonArgument(json),
-      }
+      const options = jobOptionsOf(flags)
+      const settings = { ...timingOf(flags), ...settingsOf(flags), ...options }
+      const input = await readJsonArgument(json)
+      const call = { kind, options, isDeclared: flags.declared === true, isSchedule: true }
       await runWithMill(command, async (mill, { output }) => {
-        const record = await mill.schedule(name, options)
+        const resolved = await resolveKind(mill, call)
+        const stored = storedOptionsOf(mill)
+        const before = await ifPermitted(stored.ofSchedule(name))
+        const record = await mill.schedule(name, { ...settings, kind: resolved.kind, input })
+        for (const warning of resolved.warnings) printWarning(warning)
+        // The schedule is written, so the command must not fail any more.
+        const after = before && (await stored.ofSchedule(name).catch(() => null))
+        // An interval needs no time zone.
+        const passed = {
+          ...settings,
+          catchUp: flags.catchUp,
+          timezone: flags.timezone ?? flags.every,
+        }
+        warnAboutDropped({ ...call, record: resolved.record }, { name, before, after, passed })
         output.document(record, () => nextText(record))
         return EXIT_OK
       })
@@ -63,14 +71,12 @@ type Arguments = readonly [
   command: Command,
 ]
 
-interface ScheduleFlags extends GroupFlags, RetryFlags {
+interface ScheduleFlags extends EnqueueFlags {
   readonly cron?: string
   readonly timezone?: string
   readonly every?: string
   readonly catchUp?: string
   readonly skipOverlap?: boolean
-  readonly queue?: string
-  readonly priority?: string
 }
 
 function timingOf({ cron, timezone, every }: ScheduleFlags) {
@@ -79,24 +85,18 @@ function timingOf({ cron, timezone, every }: ScheduleFlags) {
   throw new InvalidOptionError('--cron', cron, "pass --cron, like '0 6 * * *', or --every 10m.")
 }
 
-function settingsOf({
-  catchUp,
-  skipOverlap,
-  queue,
-  group,
-  cost,
-  priority,
-  ...limits
-}: ScheduleFlags) {
+function settingsOf({ catchUp, skipOverlap }: ScheduleFlags) {
   return {
     catchUp: catchUp === undefined ? undefined : catchUpOf(catchUp),
     overlap: skipOverlap === true ? ('skip' as const) : undefined,
-    queue,
-    group,
-    cost,
-    priority: priority === undefined ? undefined : priorityOption('--priority', priority),
-    retry: retryOption(limits),
   }
+}
+
+function jobOptionsOf(flags: ScheduleFlags) {
+  const { queue, group, cost, priority, retry, timeout, dedup } = enqueueOptions(flags)
+  const expires =
+    flags.expires === undefined ? undefined : durationOption('--expires', flags.expires)
+  return { queue, group, cost, priority, retry, timeout, dedup, expires }
 }
 
 function catchUpOf(text: string): CatchUp {

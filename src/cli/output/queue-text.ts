@@ -1,7 +1,8 @@
+import { intervalText } from '../../core/time/interval-text.ts'
 import type { GroupRecord, Limits, QueueDefaults, QueueLimits, QueueRecord } from '../../index.ts'
 import { groupCell, table } from './output.ts'
 import type { Cell } from './output.ts'
-import { countText, intervalText } from './stats-text.ts'
+import { countText } from './stats-text.ts'
 
 const LIMIT_COLUMNS = ['running', 'rate', 'per group', 'override', 'held until']
 

@@ -66,17 +66,3 @@ export function ageText(ms: number): string {
   if (seconds < 7_200) return `${Math.round(seconds / 60)} min`
   return `${Math.round(seconds / 3_600)} h`
 }
-
-/** Uses the largest unit that divides the interval evenly. */
-export function intervalText(ms: number): string {
-  const [unit, length] = UNITS.find(([, each]) => ms % each === 0) ?? MILLISECOND
-  return `${ms / length}${unit}`
-}
-
-const MILLISECOND = ['ms', 1] as const
-const UNITS = [
-  ['d', 86_400_000],
-  ['h', 3_600_000],
-  ['m', 60_000],
-  ['s', 1_000],
-] as const

@@ -1,5 +1,5 @@
 import type { ChangeResponse } from './jobs.ts'
-import type { PolledResponse, Time } from './values.ts'
+import type { PolledResponse, QueueLimitsResponse, Time } from './values.ts'
 
 /** `GET api/kinds`: the names in use, sorted. */
 export interface KindsResponse extends PolledResponse {
@@ -7,11 +7,37 @@ export interface KindsResponse extends PolledResponse {
   readonly queues: readonly string[]
 }
 
+/** `GET api/kinds/published`: the kinds that workers have published, sorted. */
+export interface PublishedKindsResponse extends PolledResponse {
+  readonly kinds: readonly PublishedKindResponse[]
+}
+
+/** A kind, with the declaration that applies. */
+export interface PublishedKindResponse extends DeclarationResponse {
+  readonly kind: string
+  /** The different declarations of other live workers. */
+  readonly others: readonly DeclarationResponse[]
+}
+
+export interface DeclarationResponse {
+  /** Constant options and hooks as text, by a path such as `retry.failures`. Null: the viewer may not see it. */
+  readonly options: Readonly<Record<string, string | null>>
+  /** The options that are functions of the input. `dedup` is the dedup key, or the key of an outbox. */
+  readonly computed: readonly string[]
+  readonly limits: QueueLimitsResponse
+  readonly isOutbox: boolean
+  readonly appearedAt: Time
+  /** The live workers that declare it. */
+  readonly workers: readonly string[]
+}
+
 /** `GET api/kinds/options?kind=…`: where a job that is enqueued now would get its options from. */
 export interface KindOptionsResponse {
   /** The option `kinds` of the dashboard has its definition. */
   readonly isDefined: boolean
-  /** Otherwise its newest job. Null: none was found within a second, so the defaults apply. */
+  /** Otherwise its declaration, if a worker has published one. */
+  readonly declared?: DeclarationResponse
+  /** Its newest job, which stands in for a missing declaration. Null: none was found within a second. */
   readonly like: {
     readonly id: string
     readonly queue: string
@@ -33,9 +59,10 @@ export interface EnqueueRequest {
   readonly id?: string
   readonly queue?: string
   readonly priority?: number
+  readonly cost?: number
   /** A duration, such as `5m`. */
   readonly delay?: string
-  /** This and `group` are only for a viewer who may see payloads. */
+  /** For an outbox, the ordering key. This and `group` are only for a viewer who may see payloads. */
   readonly dedupKey?: string
   readonly group?: string
   readonly why?: string
@@ -45,6 +72,8 @@ export interface EnqueueResponse {
   /** The new job, or the one that has this id or key. */
   readonly id: string
   readonly outcome: 'inserted' | 'kept' | 'replaced' | 'merged'
+  /** How the job differs from what its kind declares. Absent if it does not. */
+  readonly warnings?: readonly string[]
 }
 
 /** `POST api/queues/pause-all` and `resume-all` take `why`, `dryRun` and `cursor`. The counts are of queues. */

@@ -34,6 +34,7 @@ export type PageName =
   | 'locks'
   | 'outboxes'
   | 'audit'
+  | 'kinds'
   | 'server'
 
 /** Something that needs attention, and how to fix it. */

@@ -1,13 +1,17 @@
+import { storedOptionsOf } from '../../core/contracts/stored-options.ts'
 import { createId, isId } from '../../core/id.ts'
+import { MAX_COUNT } from '../../core/limit-bounds.ts'
 import { checkName } from '../../core/names.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { defineJob, duration, JsonText, typed } from '../../index.ts'
-import type { JobKind, JobSummary } from '../../index.ts'
+import type { EnqueueOptions, EnqueueResult, JobKind, JobSummary } from '../../index.ts'
 import type { EnqueueResponse, KindOptionsResponse, KindsResponse } from '../api-types/actions.ts'
 import { HttpError } from '../http-error.ts'
+import { ifPermitted, omittedOptions, sendMessage } from '../published-kind.ts'
 import { decisionFromRequest } from '../route.ts'
 import type { Call, RouteContext, Routes } from '../route.ts'
 import { priorityOf } from './job-selection.ts'
+import { toDeclarationResponse } from './kinds-routes.ts'
 import { hasLiveWorker, readKnownNames } from './known-names.ts'
 
 export const enqueueRoutes: Routes = {
@@ -23,13 +27,15 @@ export const enqueueRoutes: Routes = {
   },
   'GET kinds/options': {
     type: 'read',
-    async handle({ parameters }, context): Promise<KindOptionsResponse> {
+    async handle({ parameters, seesPayloads }, context): Promise<KindOptionsResponse> {
       parameters.only('kind')
       const kind = checkName('kind', parameters.required('kind'))
       const isDefined = context.settings.kinds.has(kind)
       const job = isDefined ? undefined : await findNewestJob(kind, context)
+      const record = isDefined ? null : await ifPermitted(context.mill.kinds.get(kind))
       return {
         isDefined,
+        ...(record !== null && { declared: toDeclarationResponse(record, seesPayloads) }),
         like:
           job === undefined
             ? null
@@ -45,7 +51,18 @@ export const enqueueRoutes: Routes = {
 async function enqueue(call: Call, context: RouteContext): Promise<EnqueueResponse> {
   const { mill, clientContext } = context
   const { parameters } = call
-  parameters.only('kind', 'input', 'id', 'queue', 'group', 'priority', 'delay', 'dedupKey', 'why')
+  parameters.only(
+    'kind',
+    'input',
+    'id',
+    'queue',
+    'group',
+    'cost',
+    'priority',
+    'delay',
+    'dedupKey',
+    'why',
+  )
   // The outcome would reveal whether a job has this key.
   if (!call.seesPayloads && (parameters.has('dedupKey') || parameters.has('group'))) {
     throw new HttpError(403, 'NO_PAYLOADS', 'You may not use keys and groups.')
@@ -60,25 +77,64 @@ async function enqueue(call: Call, context: RouteContext): Promise<EnqueueRespon
     id,
     queue: parameters.string('queue'),
     group: parameters.string('group'),
+    cost: parameters.integer('cost', MAX_COUNT, 1),
     priority: priorityOf(parameters),
     dedup: parameters.string('dedupKey'),
     delay: delay === undefined ? undefined : duration(delay),
   }
   const decision = { kind: name, jobId: id, ...decisionFromRequest(call) }
-  const kind = await resolveKind(name, context)
+  const { write, warnings = [] } = await planEnqueue({ name, input, options }, context)
   const { result } = await mill.decisions.record(
     { what: 'enqueue-jobs', ...decision },
     async () => {
-      const result = await mill.enqueue(kind, input, options)
+      const result = await write()
       return { result, applied: result.outcome === 'kept' ? 0 : 1 }
     },
   )
-  return { id: result.id, outcome: result.outcome }
+  return { id: result.id, outcome: result.outcome, ...(warnings.length > 0 && { warnings }) }
 }
 
-async function resolveKind(name: string, context: RouteContext): Promise<JobKind> {
-  const defined = context.settings.kinds.get(name)
-  if (defined !== undefined) return defined
+interface NewJob {
+  readonly name: string
+  readonly input: unknown
+  readonly options: EnqueueOptions
+}
+
+interface EnqueuePlan {
+  readonly write: () => Promise<EnqueueResult>
+  readonly warnings?: readonly string[]
+}
+
+async function planEnqueue(job: NewJob, context: RouteContext): Promise<EnqueuePlan> {
+  const { name, input, options } = job
+  const { mill, settings } = context
+  const defined = settings.kinds.get(name)
+  const record = defined === undefined ? await ifPermitted(mill.kinds.get(name)) : null
+  if (record === null) {
+    const kind = defined ?? (await kindOfNewestJob(name, context))
+    return { write: () => mill.enqueue(kind, input, options) }
+  }
+  const omitted = omittedOptions(record, options)
+  const hasKey = (options.dedup ?? record.dedup?.key) !== undefined
+  const uncalled = [...omitted, ...(record.merge === 'function' && hasKey ? ['merge'] : [])]
+  const warning = `Kind "${name}" computes these options with functions that the dashboard could not call: ${uncalled.join(', ')}.`
+  const warnings = uncalled.length === 0 ? [] : [warning]
+  if (record.outbox !== null) {
+    if (!omitted.includes('dedup')) return { write: () => sendMessage(mill, record, job), warnings }
+    const fix = `"${name}" is an outbox that orders its messages by key. Pass the key of this message.`
+    throw new InvalidOptionError('dedupKey', undefined, fix)
+  }
+  // Only a rule that the kind declares may replace the input of another job.
+  const keeps = record.merge === 'function' || (record.merge === 'replace' && record.dedup === null)
+  const kind = await storedOptionsOf<JobKind>(mill).constantKind(name, {
+    merge: keeps ? 'keep' : undefined,
+    // The defaults could put the job in a queue that no worker serves, or retry it too often.
+    fallback: omitted.length === 0 ? undefined : await kindOfNewestJob(name, context),
+  })
+  return { write: () => mill.enqueue(kind, input, options), warnings }
+}
+
+async function kindOfNewestJob(name: string, context: RouteContext): Promise<JobKind> {
   const job = await findNewestJob(name, context)
   return job === undefined
     ? defineJob(name, { input: typed<unknown>(), merge: 'keep' })

@@ -1,3 +1,4 @@
+import { ifPermitted } from '../published-kind.ts'
 import type { RouteContext } from '../route.ts'
 import { readKindStats } from './kind-stats.ts'
 
@@ -9,10 +10,11 @@ export async function readKnownNames({
 }: RouteContext): Promise<Readonly<Record<'kinds' | 'queues', readonly string[]>>> {
   const used = [...(await readKindStats(statsCache)), ...(await mill.schedules.list())]
   const handled = (await statsCache.workers.get()).flatMap(({ kinds }) => kinds)
+  const published = (await ifPermitted(mill.kinds.list())) ?? []
   return {
     kinds: sortedSet([
       ...settings.kinds.keys(),
-      ...used.map(({ kind }) => kind),
+      ...[...used, ...published].map(({ kind }) => kind),
       ...handled.map(({ name }) => name),
     ]),
     queues: sortedSet([...used, ...(await mill.queues.list())].map(({ queue }) => queue)),

@@ -22,7 +22,7 @@ export function toLimitStatusResponse(status: LimitStatus): LimitStatusResponse 
   }
 }
 
-function toQueueLimitsResponse({ perGroup, ...limits }: QueueLimits): QueueLimitsResponse {
+export function toQueueLimitsResponse({ perGroup, ...limits }: QueueLimits): QueueLimitsResponse {
   return { ...toLimitsResponse(limits), ...(perGroup && { perGroup: toLimitsResponse(perGroup) }) }
 }
 

@@ -5,6 +5,7 @@ import { groupsRoutes } from './groups-routes.ts'
 import { jobRoutes } from './job-routes.ts'
 import { jobChangeRoutes } from './job-change-routes.ts'
 import { jobsRoutes } from './jobs-routes.ts'
+import { kindsRoutes } from './kinds-routes.ts'
 import { locksRoutes } from './locks-routes.ts'
 import { outboxesRoutes } from './outboxes-routes.ts'
 import { overviewRoutes } from './overview-routes.ts'
@@ -37,6 +38,7 @@ const ALL: Routes = {
   ...workersRoutes,
   ...schedulesRoutes,
   ...streamsRoutes,
+  ...kindsRoutes,
   ...locksRoutes,
   ...outboxesRoutes,
 }

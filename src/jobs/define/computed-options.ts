@@ -13,7 +13,7 @@ import { joinOptions } from './trace-context.ts'
 
 // Computes the options of a job again when its input changes.
 
-const SETTINGS_OF: Readonly<Record<StampedOption, readonly Setting[]>> = {
+export const SETTINGS_OF: Readonly<Record<StampedOption, readonly Setting[]>> = {
   queue: ['queue'],
   group: ['group'],
   cost: ['cost'],

@@ -76,7 +76,7 @@ function declarationFrom(row: DeclarationRow): KindDeclaration {
   }
 }
 
-function optionsFrom(settings: Settings): StampedOptions {
+export function optionsFrom(settings: Settings): StampedOptions {
   const { queue, group, cost, failures, crashes, backoff, expiresAt, expiresAfterMs } = settings
   const options = definedFields({
     queue,
@@ -112,7 +112,10 @@ function backoffFrom({ type, baseMs: base, factor, capMs: cap, jitter }: Curve):
   return type === 'exponential' ? { type, base, factor, cap, jitter } : { type, base, cap, jitter }
 }
 
-function dedupFrom({ mode, ...key }: NonNullable<Declaration['dedup']>): KindDeclaration['dedup'] {
+export function dedupFrom({
+  mode,
+  ...key
+}: NonNullable<Declaration['dedup']>): KindDeclaration['dedup'] {
   if (mode.type === 'throttle') return { ...key, throttle: mode.windowMs }
   if (mode.type === 'debounce') {
     const { windowMs: debounce, atMostMs: atMost } = mode

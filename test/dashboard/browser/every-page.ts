@@ -32,9 +32,8 @@ export async function findProblemsOnAllPages(
 }
 
 async function fragments(mill: Mill): Promise<readonly string[]> {
-  const lists = 'jobs failures queues workers schedules streams locks outboxes audit server'.split(
-    ' ',
-  )
+  const lists =
+    'jobs failures queues workers schedules streams locks outboxes audit kinds server'.split(' ')
   const { items } = await mill.jobs.list({ state: 'dead' }).page()
   const names = HOSTILE.map((name) => encodeURIComponent(name))
   return [
@@ -43,6 +42,7 @@ async function fragments(mill: Mill): Promise<readonly string[]> {
     ...items.slice(0, 4).map(({ id }) => `/jobs/${id}`),
     ...names.map((name) => `/queues/${name}`),
     `/schedules/${names[3]}`,
+    `/kinds/${names[3]}`,
     `/streams/${names[3]}`,
     `/outboxes/${names[0]}`,
     `/jobs?kind=${names[3]}&queue=${names[1]}`,

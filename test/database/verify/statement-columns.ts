@@ -108,6 +108,7 @@ import * as seeking from '../../../src/worker/claim/queues/queue-statements.ts'
 import * as settling from '../../../src/worker/settle/settle-statements.ts'
 import { kindColumns } from './kind-columns.ts'
 import { limitColumns } from './limit-columns.ts'
+import { scheduleOptions } from '../../../src/schedules/stored-options.ts'
 import { messagesAmong } from '../../../src/outbox/message-order.ts'
 import { listInstallations } from '../../../src/database/verify/other-installations.ts'
 
@@ -262,6 +263,7 @@ export const COLUMNS: Readonly<Record<string, Readonly<Record<string, string>>>>
     columnsOf(handles.extendLease, { lease_ends_at: 'float8' }),
     columnsOf(handles.lockLivingLease, { locked: 'int4' }),
     columnsOf(scheduling.listSchedules, SCHEDULE),
+    columnsOf(scheduleOptions, { options: 'text', priority: 'int2', expires_after_ms: 'float8' }),
     columnsOf(scheduling.getSchedule, SCHEDULE),
     columnsOf(scheduling.soonestSchedules, SCHEDULE),
     columnsOf(scheduling.registerSchedule, { schedule: 'text' }),

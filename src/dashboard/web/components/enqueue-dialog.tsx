@@ -15,7 +15,7 @@ import { session, useMayOperate } from '../store/session.ts'
 import { useQuery } from '../store/use-query.ts'
 import { showDialog } from './dialog-host.tsx'
 import { Dialog } from './dialog.tsx'
-import { ErrorMessage, filledFields, ReasonField, TextField } from './fields.tsx'
+import { Checkbox, ErrorMessage, filledFields, ReasonField, TextField } from './fields.tsx'
 import { JsonEditor, validateOptionalJson } from './json-editor.tsx'
 import { Select } from './select.tsx'
 import { ApiError } from '../store/api-error.ts'
@@ -29,7 +29,24 @@ export function EnqueueButton({ kind = '' }: { kind?: string }): VNode | null {
   ) : null
 }
 
-const EMPTY = { input: '', queue: '', priority: '', delay: '', dedupKey: '', group: '', why: '' }
+const EMPTY = {
+  input: '',
+  queue: '',
+  priority: '',
+  delay: '',
+  dedupKey: '',
+  group: '',
+  cost: '',
+  why: '',
+}
+/** The field of each computed option that the form can ask for. */
+const FIELD_OF: Readonly<Partial<Record<string, keyof typeof EMPTY>>> = {
+  queue: 'queue',
+  priority: 'priority',
+  group: 'group',
+  cost: 'cost',
+  dedup: 'dedupKey',
+}
 const PRIORITY_NAMES: Readonly<Record<number, string>> = {
   0: 'first',
   2: 'high',
@@ -58,6 +75,15 @@ function EnqueueDialog({ kind, close }: { kind: string; close: () => void }): VN
   const known = useQuery<KindsResponse>('kinds', 60_000).data
   const name = fields.kind.trim()
   const options = useKindOptions(name)
+  const declared = options?.declared
+  // The kind for which the operator has agreed to leave out computed options.
+  const [waivedKind, setWaivedKind] = useState('')
+  const omittedOf = (found: KindOptionsResponse | null): readonly string[] =>
+    (found?.declared?.computed ?? []).filter((option) => {
+      const key = FIELD_OF[option]
+      return key === undefined || fields[key].trim() === ''
+    })
+  const omitted = omittedOf(options)
   const inputError = validateOptionalJson(fields.input)
   const field = (key: keyof typeof fields): { value: string; set: (value: string) => void } => ({
     value: fields[key],
@@ -73,7 +99,13 @@ function EnqueueDialog({ kind, close }: { kind: string; close: () => void }): VN
     const isFirstAttempt = request.id === ''
     try {
       // An id contains its time, so it is not taken from when the dialog was opened.
-      request.id ||= (await readKindOptions(name))?.newId ?? ''
+      const current = isFirstAttempt ? await readKindOptions(name) : options
+      const missing = omittedOf(current)
+      if (missing.length > 0 && waivedKind !== name)
+        throw new Error(
+          `Enter the options that this kind computes (${missing.join(', ')}), or confirm that you leave them out`,
+        )
+      request.id ||= current?.newId ?? ''
       const body = filledFields({
         ...fields,
         kind: name,
@@ -83,7 +115,7 @@ function EnqueueDialog({ kind, close }: { kind: string; close: () => void }): VN
       const { data } = await fetchApi<EnqueueResponse>('jobs/enqueue', { body })
       close()
       if (data === null) return
-      notice.set({ text: OUTCOMES[data.outcome] })
+      notice.set({ text: [OUTCOMES[data.outcome], ...(data.warnings ?? [])].join(' ') })
       navigate(fragmentOf('jobs', data.id))
     } catch (cause) {
       setError(formatError(cause))
@@ -94,7 +126,12 @@ function EnqueueDialog({ kind, close }: { kind: string; close: () => void }): VN
     }
   }
 
-  const like = options?.like
+  const like = declared === undefined ? options?.like : null
+  const hint = (option: string, otherwise: string): string =>
+    declared?.computed.includes(option) === true
+      ? 'Required'
+      : (declared?.options[option] ?? otherwise)
+  const priority = declared?.options['priority'] ?? like?.priority
   return (
     <Dialog title="Enqueue a job" close={close}>
       <form onSubmit={(event) => void send(event)}>
@@ -106,23 +143,45 @@ function EnqueueDialog({ kind, close }: { kind: string; close: () => void }): VN
         <div class="field-grid">
           <TextField
             label="Queue"
-            placeholder={like?.queue ?? 'Default'}
+            placeholder={hint('queue', like?.queue ?? 'Default')}
             suggestions={known?.queues ?? []}
             {...field('queue')}
           />
           <Select
             label="Priority"
-            of={[['', like ? `Default (${like.priority})` : 'Default'], ...PRIORITIES]}
+            of={[
+              ['', priority === undefined ? hint('priority', 'Default') : `Default (${priority})`],
+              ...PRIORITIES,
+            ]}
             {...field('priority')}
           />
           <TextField label="Delay" placeholder="Such as 5m" {...field('delay')} />
           {session.get()?.seesPayloads === true ? (
             <>
-              <TextField label="Dedup key" placeholder="Optional" {...field('dedupKey')} />
-              <TextField label="Group" placeholder="Optional" {...field('group')} />
+              <TextField
+                label={declared?.isOutbox === true ? 'Ordering key' : 'Dedup key'}
+                placeholder={hint('dedup', hint('dedup.key', 'Optional'))}
+                {...field('dedupKey')}
+              />
+              <TextField
+                label="Group"
+                placeholder={hint('group', 'Optional')}
+                {...field('group')}
+              />
             </>
           ) : null}
+          {declared?.computed.includes('cost') === true || fields.cost !== '' ? (
+            <TextField label="Cost" placeholder="Required" {...field('cost')} />
+          ) : null}
         </div>
+        {omitted.length === 0 ? null : (
+          <Checkbox
+            isChecked={waivedKind === name}
+            set={(isSet) => setWaivedKind(isSet ? name : '')}
+          >
+            Enqueue without computing {omitted.join(', ')}
+          </Checkbox>
+        )}
         <ReasonField {...field('why')} />
         <ErrorMessage>{error}</ErrorMessage>
         <div class="actions">
@@ -143,15 +202,19 @@ function EnqueueDialog({ kind, close }: { kind: string; close: () => void }): VN
   )
 }
 
-function KindSource({ isDefined, like, hasWorker }: KindOptionsResponse): VNode {
+function KindSource({ isDefined, declared, like, hasWorker }: KindOptionsResponse): VNode {
   return (
     <>
       {isDefined
         ? 'It gets the options of its definition, whose schema checks the input.'
-        : like === null
-          ? 'No job of this kind was found, so it gets the default options.'
-          : 'It gets the retries, timeout and hooks of the newest job of this kind. Only the worker checks the input.'}
-      {like?.hasGroup === true ? ' That job has a group, which is not copied.' : ''}
+        : declared !== undefined
+          ? 'It gets the options that workers declare for this kind. Only the worker checks the input.'
+          : like === null
+            ? 'No job of this kind was found, so it gets the default options.'
+            : 'It gets the retries, timeout and hooks of the newest job of this kind. Only the worker checks the input.'}
+      {declared === undefined && like?.hasGroup === true
+        ? ' That job has a group, which is not copied.'
+        : ''}
       {hasWorker ? null : <span class="retrying"> No live worker handles this kind.</span>}
     </>
   )

@@ -8,7 +8,7 @@ export interface Route {
   readonly query: URLSearchParams
 }
 
-/** The pages of the header, in its order. `server` follows them, without a shortcut. */
+/** The pages of the header, in its order. The first ten have a digit as their shortcut. */
 export const PAGES: readonly (readonly [name: PageName, title: string])[] = [
   ['overview', 'Overview'],
   ['jobs', 'Jobs'],
@@ -20,13 +20,15 @@ export const PAGES: readonly (readonly [name: PageName, title: string])[] = [
   ['locks', 'Locks'],
   ['outboxes', 'Outboxes'],
   ['audit', 'Audit log'],
+  ['kinds', 'Kinds'],
+  ['server', 'Server'],
 ]
 
 /** A fragment without a known page leads to the overview. */
 export function parseFragment(fragment: string): Route {
   const [path = '', ...query] = fragment.replace(/^#?\/?/, '').split('?')
   const [name = '', ...rest] = path.split('/')
-  const page = name === 'server' ? name : PAGES.find(([known]) => known === name)?.[0]
+  const page = PAGES.find(([known]) => known === name)?.[0]
   return {
     page: page ?? 'overview',
     of: page === undefined || rest.length === 0 ? null : decoded(rest.join('/')),

@@ -6,6 +6,7 @@ import {
   MAX_PERIOD_MS,
   MIN_PERIOD_MS,
 } from '../../../core/limit-bounds.ts'
+import { intervalText } from '../../../core/time/interval-text.ts'
 
 type Rate = NonNullable<LimitsResponse['rate']>
 
@@ -16,15 +17,9 @@ const UNITS = [
   [1_000, 's'],
 ] as const
 
-/** An exact duration as the library accepts it: `90s`. */
-function periodText(ms: number): string {
-  const [size, unit] = UNITS.find(([each]) => ms % each === 0) ?? [1, 'ms']
-  return `${ms / size}${unit}`
-}
-
 /** `600 per min`, `1 per 10 min, burst 5` */
 export function rateText({ limit, per, burst }: Rate): string {
-  const period = periodText(per).replace(/[a-z]/, ' $&').replace(/m$/, 'min').replace(/^1 /, '')
+  const period = intervalText(per).replace(/[a-z]/, ' $&').replace(/m$/, 'min').replace(/^1 /, '')
   const more = burst === undefined ? '' : `, burst ${formatNumber(burst)}`
   return `${formatNumber(limit)} per ${period === 'd' ? 'day' : period}${more}`
 }
@@ -55,7 +50,7 @@ export function toLimitFields({ concurrency, rate }: LimitsResponse = {}): Limit
   return {
     concurrency: concurrency === null ? 'none' : String(concurrency ?? ''),
     rate:
-      rate === null ? 'none' : rate === undefined ? '' : `${rate.limit}/${periodText(rate.per)}`,
+      rate === null ? 'none' : rate === undefined ? '' : `${rate.limit}/${intervalText(rate.per)}`,
     burst: String(rate?.burst ?? ''),
   }
 }

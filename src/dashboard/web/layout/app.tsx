@@ -5,6 +5,7 @@ import { GlyphShapes } from '../components/glyph.tsx'
 import { DoctorPage } from '../pages/doctor.tsx'
 import { FailuresPage } from '../pages/failure-list/failure-list.tsx'
 import { JobsPage } from '../pages/job-list/jobs-page.tsx'
+import { KindsPage } from '../pages/kind-list.tsx'
 import { LocksPage } from '../pages/lock-list.tsx'
 import { OutboxesPage } from '../pages/outbox-list.tsx'
 import { OverviewPage } from '../pages/overview/overview.tsx'
@@ -35,6 +36,7 @@ const PAGES: Readonly<Record<PageName, (props: PageProps) => VNode>> = {
   locks: LocksPage,
   outboxes: OutboxesPage,
   audit: AuditPage,
+  kinds: KindsPage,
   server: DoctorPage,
 }
 

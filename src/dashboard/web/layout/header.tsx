@@ -36,7 +36,7 @@ export function Header({ page }: { page: PageName }): VNode {
             <a
               key={name}
               href={fragmentOf(name)}
-              data-key={String((at + 1) % 10)}
+              data-key={at < 10 ? String((at + 1) % 10) : undefined}
               aria-current={name === page ? 'page' : undefined}
             >
               <Icon path={PAGE_INFO[name].icon} /> {title}
@@ -48,9 +48,6 @@ export function Header({ page }: { page: PageName }): VNode {
               ) : null}
             </a>
           ))}
-          <a href={fragmentOf('server')} aria-current={page === 'server' ? 'page' : undefined}>
-            <Icon path={PAGE_INFO.server.icon} /> Server
-          </a>
         </nav>
         <Search />
       </div>

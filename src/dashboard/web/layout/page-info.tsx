@@ -49,6 +49,10 @@ export const PAGE_INFO: Readonly<Record<PageName, PageInfo>> = {
     icon: 'M3.5 1.8h9v12.4h-9zM6 5h4M6 8h4M6 11h2',
     description: 'Who changed what by hand in the last 90 days, and why.',
   },
+  kinds: {
+    icon: 'M2 2h5.5L14 8.5 8.5 14 2 7.5zM5 5h.1',
+    description: 'The options and limits that workers declare for each kind.',
+  },
   server: { icon: 'M2 2.5h12V7H2zM2 9h12v4.5H2zM4.5 4.75h.1M4.5 11.25h.1', description: null },
 }
 

@@ -1,0 +1,30 @@
+import type { OptionTexts } from '../option-texts.ts'
+
+/** The property of a client that has its `StoredOptions`. Registered, like `CLIENT_CONTEXT`. */
+export const STORED_OPTIONS: unique symbol = Symbol.for('millrace.stored-options')
+
+/** A hidden option of `send`: more options of `enqueue` for the job of the message, such as its id. */
+export const JOB_OPTIONS: unique symbol = Symbol.for('millrace.job-options')
+
+/**
+ * For the command line and the dashboard, which enqueue without the code of a kind. The texts
+ * leave out options that have the built-in default. `Kind` is `JobKind`, which this layer cannot import.
+ */
+export interface StoredOptions<Kind> {
+  /** The constant part of a published kind. The caller has to deal with what is computed. */
+  constantKind(name: string, overrides: KindOverrides<Kind>): Promise<Kind>
+  /** What a job would get from this call. */
+  ofCall(kind: Kind, options: object): OptionTexts
+  ofJob(id: string): Promise<OptionTexts | null>
+  ofSchedule(name: string): Promise<OptionTexts | null>
+}
+
+export interface KindOverrides<Kind> {
+  readonly merge?: 'replace' | 'keep' | undefined
+  /** Supplies values for the computed options. */
+  readonly fallback?: Kind | undefined
+}
+
+export function storedOptionsOf<Kind>(mill: object): StoredOptions<Kind> {
+  return Reflect.get(mill, STORED_OPTIONS)
+}

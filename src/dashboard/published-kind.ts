@@ -1,0 +1,57 @@
+import { JOB_OPTIONS } from '../core/contracts/stored-options.ts'
+import { optionTexts } from '../core/option-texts.ts'
+import type { OptionTexts } from '../core/option-texts.ts'
+import { DatabaseError } from '../errors.ts'
+import { defineOutbox, typed } from '../index.ts'
+import type { EnqueueOptions, EnqueueResult, KindDeclaration, KindRecord, Mill } from '../index.ts'
+
+// How the dashboard and the command line use a kind that they know only from its declaration.
+
+const INSUFFICIENT_PRIVILEGE = '42501'
+
+/** Null if the database role may not read it. A role that may enqueue needs no further grant. */
+export async function ifPermitted<T>(read: Promise<T>): Promise<T | null> {
+  try {
+    return await read
+  } catch (error) {
+    if (error instanceof DatabaseError && error.sqlstate === INSUFFICIENT_PRIVILEGE) return null
+    throw error
+  }
+}
+
+/** The options that the kind computes, and that the call does not pass. */
+export function omittedOptions(
+  { computed }: KindDeclaration,
+  options: EnqueueOptions,
+): KindDeclaration['computed'] {
+  return computed.filter((option) => options[option] === undefined)
+}
+
+/** Everything but the limits and the computed options. */
+export function declarationTexts(declaration: KindDeclaration): OptionTexts {
+  const { options, dedup, merge, hooks, signals, outbox } = declaration
+  return optionTexts({
+    ...options,
+    dedup,
+    merge: merge === 'replace' ? null : merge,
+    ...hooks,
+    signals: signals.length === 0 ? null : signals.join(', '),
+    ...outbox,
+  })
+}
+
+/** Sends a message to a published outbox. The dedup key of the call is its ordering key. */
+export async function sendMessage(
+  mill: Mill,
+  { kind, options: declared, outbox }: KindRecord,
+  { input, options }: { readonly input: unknown; readonly options: EnqueueOptions },
+): Promise<EnqueueResult> {
+  if (options.id !== undefined && (await mill.jobs.get(options.id, { text: true })) !== null)
+    return { id: options.id, outcome: 'kept', asked: options.id }
+  const { dedup, delay, group, cost } = options
+  const key = typeof dedup === 'object' ? dedup.key : dedup
+  const sendOptions = { key, delay, group, cost, [JOB_OPTIONS]: options }
+  const definition = defineOutbox(kind, { ...declared, ...outbox, message: typed<unknown>() })
+  const { id } = await mill.send(definition, input, sendOptions)
+  return { id, outcome: 'inserted', asked: id }
+}

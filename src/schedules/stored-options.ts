@@ -1,0 +1,138 @@
+import type { KindOverrides, StoredOptions } from '../core/contracts/stored-options.ts'
+import { optionTexts } from '../core/option-texts.ts'
+import type { OptionTexts } from '../core/option-texts.ts'
+import { typed } from '../core/schema.ts'
+import { queueFields } from '../core/stored-queue.ts'
+import type { StoredQueue } from '../core/stored-queue.ts'
+import type { Runner } from '../database/connections/executor.ts'
+import { statement } from '../database/statement.ts'
+import type { Statement } from '../database/statement.ts'
+import { InvalidOptionError } from '../errors.ts'
+import { hasLiveKey } from '../jobs/dedup/key-rules.ts'
+import { SETTINGS_OF } from '../jobs/define/computed-options.ts'
+import { keyOf, ruleOf } from '../jobs/define/dedup-options.ts'
+import { definitionOf } from '../jobs/define/definition.ts'
+import { kindFrom } from '../jobs/define/kind.ts'
+import type { JobKind } from '../jobs/define/kind.ts'
+import { DEFAULT_QUEUE, stampOptions } from '../jobs/define/options.ts'
+import type { EnqueueOptions } from '../jobs/define/options.ts'
+import type { KnownDefaults } from '../jobs/define/queue-defaults.ts'
+import { storedKind } from '../jobs/define/stored-kind.ts'
+import { getJob } from '../jobs/inspect/inspect-statements.ts'
+import { dateOrNull } from '../jobs/inspect/records.ts'
+import { constantDefinition, readDeclaration } from '../jobs/kinds/declared-kind.ts'
+import { dedupFrom, optionsFrom } from '../jobs/kinds/kind-records.ts'
+import { recordOf } from './record.ts'
+import { getSchedule } from './statements.ts'
+
+export const scheduleOptions: Statement<
+  { schedule: string },
+  { options: string | null; priority: number; expires_after_ms: number | null }
+> = statement(
+  'schedule_options',
+  `
+select s.options::text as options, s.priority, s.expires_after_ms::float8 as expires_after_ms
+from millrace.schedules s
+where s.schedule = $schedule::text`,
+)
+
+/** Reads the options of calls, jobs and schedules in one form, so that they can be compared. */
+export function createStoredOptions(
+  runner: () => Runner,
+  queues: KnownDefaults,
+): StoredOptions<JobKind> {
+  return {
+    constantKind: (name, overrides) => constantKind(runner(), name, overrides),
+    ofCall(kind, options: EnqueueOptions) {
+      const stamp = stampOptions(kind, undefined, { options, queues })
+      const { dedup, merge } = definitionOf(kind)
+      const rule = ruleOf(dedup, options.dedup)
+      const key = rule && keyOf(rule, undefined)
+      return textsOf(
+        { ...stamp, options: stamp.policyText },
+        {
+          expires: stamp.expiresAfterMs ?? dateOrNull(stamp.expiresAt),
+          ...(rule !== null &&
+            key !== null && { dedup: dedupFrom({ key, mode: rule.mode }), merge }),
+        },
+      )
+    },
+    async ofJob(id) {
+      const [row] = await runner().run(getJob, { id })
+      if (row === undefined) return null
+      return textsOf(row, {
+        // Each replacement moves the time, which drops nothing.
+        expires: row.expires_at === null ? null : 'set',
+        dedup: hasLiveKey(row) ? { scope: 'live' } : null,
+      })
+    },
+    async ofSchedule(schedule) {
+      const [row] = await runner().run(getSchedule, { schedule })
+      const [job] = await runner().run(scheduleOptions, { schedule })
+      if (row === undefined || job === undefined) return null
+      const { catchUp, overlap, timezone } = recordOf(row)
+      const { dedup_key: key, dedup: mode, merge } = row
+      const dedup =
+        key === null || mode === null ? null : dedupFrom({ key, mode: JSON.parse(mode) })
+      const expires = job.expires_after_ms
+      return textsOf({ ...row, ...job }, { expires, dedup, merge, catchUp, overlap, timezone })
+    },
+  }
+}
+
+async function constantKind(
+  runner: Runner,
+  name: string,
+  { merge, fallback }: KindOverrides<JobKind>,
+): Promise<JobKind> {
+  const declaration = await readDeclaration(runner, name)
+  if (declaration === null)
+    throw new InvalidOptionError(
+      'kind',
+      name,
+      'no worker has published it. Start one that handles it.',
+    )
+  const definition = constantDefinition(name, declaration)
+  const computed = new Set<string>(
+    declaration.computed.flatMap((option) => (option === 'dedup' ? [] : SETTINGS_OF[option])),
+  )
+  const supplied = Object.entries(fallback === undefined ? {} : definitionOf(fallback).settings)
+  return kindFrom({
+    ...definition,
+    input: typed<unknown>(),
+    merge: merge ?? definition.merge,
+    settings: {
+      ...Object.fromEntries(supplied.filter(([key]) => computed.has(key))),
+      ...definition.settings,
+    },
+  })
+}
+
+interface StoredJob {
+  readonly queue: StoredQueue
+  readonly priority: number
+  readonly options: string | null
+}
+
+const PLAIN_JOB: StoredJob = { queue: DEFAULT_QUEUE, priority: 5, options: null }
+const OTHER_DEFAULTS = {
+  dedup: { scope: 'pending', due: 'earlier', rerun: false },
+  merge: 'replace',
+  catchUp: 'last',
+  overlap: 'allow',
+  timezone: 'UTC',
+}
+
+function textsOf(job: StoredJob, others: object): OptionTexts {
+  const defaults = optionTexts({ ...optionsOf(PLAIN_JOB), ...OTHER_DEFAULTS })
+  const texts = Object.entries(optionTexts({ ...optionsOf(job), ...others }))
+  return Object.fromEntries(texts.filter(([path, text]) => text !== defaults[path]))
+}
+
+function optionsOf(job: StoredJob): object {
+  const { settings, hooks = [] } = definitionOf(storedKind({ ...job, kind: 'job' }))
+  return {
+    ...optionsFrom({ ...settings, ...queueFields(job.queue) }),
+    ...Object.fromEntries(hooks.map(({ option, definition }) => [option, definition.name])),
+  }
+}

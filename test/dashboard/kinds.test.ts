@@ -1,0 +1,52 @@
+import { defineJob, defineOutbox, typed } from 'millrace'
+import type { Worker } from 'millrace'
+import { expect, test } from 'vitest'
+import { setup } from '../support/mill.ts'
+import { boardOf } from './board.ts'
+
+const id = '01KD5ZM0G4T8Q3V6W9X2Y5Z7AB'
+const input = typed<string>()
+const noop = (): void => undefined
+
+async function publish(worker: Worker): Promise<void> {
+  await worker.start()
+  await worker.stop()
+}
+
+test('a job gets the declaration, and only omitted computed options come from the newest job', async () => {
+  await using t = await setup()
+  const sync = defineJob('sync', {
+    input,
+    queue: 'sync',
+    group: String,
+    retry: () => ({ failures: 1 }),
+  })
+  await publish(t.mill.worker().handle(sync, noop))
+  await t.mill.enqueue(sync, 'acme', { queue: 'odd', priority: 0 })
+  const { json } = await boardOf(t.mill).post('api/jobs/enqueue', { kind: 'sync', id })
+  expect(json).toMatchObject({ warnings: [expect.stringContaining('group, retry')] })
+  const job = await t.mill.jobs.get(id)
+  expect(job).toMatchObject({ queue: 'sync', priority: 5, failureLimit: 1 })
+  expect(job?.group).toBeUndefined()
+})
+
+test('a message needs its key, and a repeated request sends it once', async () => {
+  await using t = await setup()
+  await publish(t.mill.worker().deliver(defineOutbox('crm', { message: input, key: String }), noop))
+  const send = (more: object) =>
+    boardOf(t.mill).post('api/jobs/enqueue', { kind: 'crm', input: '"a"', id, ...more })
+  expect((await send({})).status).toBe(400)
+  expect((await send({ dedupKey: 'a' })).json).toEqual({ id, outcome: 'inserted' })
+  expect((await send({ dedupKey: 'a' })).json).toEqual({ id, outcome: 'kept' })
+  expect((await t.sql.query('select key from outbox_inbox')).rows).toEqual([{ key: 'a' }])
+})
+
+test('a declared group or key is shown only to a viewer who may see payloads', async () => {
+  await using t = await setup()
+  await publish(t.mill.worker().handle(defineJob('sync', { group: 'acme', dedup: 'acme' }), noop))
+  for (const route of ['api/kinds/published', 'api/kinds/options?kind=sync']) {
+    expect((await boardOf(t.mill).get(route)).text).toContain('"group":"acme","dedup.key":"acme"')
+    const { text } = await boardOf(t.mill, { payloads: 'never' }).get(route)
+    expect(text).toContain('"group":null,"dedup.key":null')
+  }
+})
