@@ -1,3 +1,4 @@
+import { contextOf } from '../core/contracts/client-context.ts'
 import { JOB_OPTIONS } from '../core/contracts/stored-options.ts'
 import { optionTexts } from '../core/option-texts.ts'
 import type { OptionTexts } from '../core/option-texts.ts'
@@ -25,6 +26,16 @@ export function omittedOptions(
   options: EnqueueOptions,
 ): KindDeclaration['computed'] {
   return computed.filter((option) => options[option] === undefined)
+}
+
+/** An outbox that no worker has published can be recognized only by its undelivered messages. */
+export async function unpublishedWarnings(mill: Mill, kind: string): Promise<readonly string[]> {
+  const { readMessageOrder } = contextOf(mill, 'dashboard(mill)')
+  const order = readMessageOrder && (await ifPermitted(readMessageOrder([])))
+  const outboxes = order?.hasAny === true ? await ifPermitted(mill.outboxes.list()) : null
+  return outboxes?.some(({ outbox }) => outbox === kind) === true
+    ? [`"${kind}" is an outbox, and this bypasses the order of its keys. Use mill.send().`]
+    : []
 }
 
 /** Everything but the limits and the computed options. */

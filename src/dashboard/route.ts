@@ -60,3 +60,9 @@ export function checkMayDelete({ settings }: RouteContext): void {
     'Deleting is turned off. Pass allowDelete: true to dashboard(), or --allow-delete to the command.',
   )
 }
+
+/** The outcome would reveal whether a job has this key. */
+export function checkMayUseKeys({ seesPayloads, parameters }: Call): void {
+  if (seesPayloads || !(parameters.has('dedupKey') || parameters.has('group'))) return
+  throw new HttpError(403, 'NO_PAYLOADS', 'You may not use keys and groups.')
+}

@@ -31,7 +31,7 @@ export const scheduleOptions: Statement<
 > = statement(
   'schedule_options',
   `
-select s.options::text as options, s.priority, s.expires_after_ms::float8 as expires_after_ms
+select s.options::text as options, s.priority::int4 as priority, s.expires_after_ms::float8 as expires_after_ms
 from millrace.schedules s
 where s.schedule = $schedule::text`,
 )

@@ -114,3 +114,24 @@ test('kinds are listed, shown and forgotten', SLOW, async () => {
   const lines = (await run('kinds --json')).out.trim().split('\n')
   expect(lines.map((line) => JSON.parse(line).kind)).toEqual(['crm', 'mail', 'sum'])
 })
+
+test(
+  'a copy with a new input takes a group, or warns that it keeps the old one',
+  SLOW,
+  async () => {
+    await using t = await setup()
+    const run = await publish(t)
+    const { id } = await t.mill.enqueue(sum, 1)
+    expect((await run(`jobs copy ${id} 2`)).err).toContain('of the original: group')
+    const { out } = await run(`jobs copy ${id} 2 --group 2`)
+    expect(await t.mill.jobs.get(out.trim())).toMatchObject({ group: '2' })
+  },
+)
+
+test('an unpublished outbox is recognized by its waiting messages', SLOW, async () => {
+  await using t = await setup()
+  const run = await publish(t)
+  await t.mill.send(crm, 1, { delay: '1h' })
+  await t.mill.kinds.forget('crm')
+  expect((await run('enqueue crm 2')).err).toContain('bypasses the order of its keys')
+})

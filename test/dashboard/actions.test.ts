@@ -113,7 +113,9 @@ test(
       'inserted',
       'kept',
     ])
-    const { rows } = await t.sql.query('select options::text, priority from jobs order by id')
+    const { rows } = await t.sql.query(
+      "select options::jsonb - 'chosen' as options, priority from jobs order by id",
+    )
     expect(rows).toEqual([rows[0], rows[0]])
     const job = await t.mill.jobs.get(id, { text: true })
     expect(job).toMatchObject({ queue: 'shop', waiting: 'scheduled', input: { text: body.input } })

@@ -50,3 +50,15 @@ test('a declared group or key is shown only to a viewer who may see payloads', a
     expect(text).toContain('"group":null,"dedup.key":null')
   }
 })
+
+test('a copy with a new input gets its own group, or a warning', async () => {
+  await using t = await setup()
+  const sync = defineJob('sync', { input, group: String })
+  await t.mill.enqueue(sync, 'old', { id })
+  const body = { id, input: '"new"' }
+  expect((await boardOf(t.mill).post('api/jobs/copy', body)).text).toContain('original: group')
+  await boardOf(t.mill, { kinds: [sync] }).post('api/jobs/copy', body)
+  for (const board of [boardOf(t.mill), boardOf(t.mill, { payloads: 'never' })])
+    await board.post('api/jobs/copy', { ...body, group: 'new' })
+  expect((await t.mill.jobs.count({ group: 'new' })).value).toBe(2)
+})

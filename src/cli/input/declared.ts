@@ -1,7 +1,7 @@
 import { storedOptionsOf } from '../../core/contracts/stored-options.ts'
 import { optionTexts } from '../../core/option-texts.ts'
 import type { OptionTexts } from '../../core/option-texts.ts'
-import { ifPermitted, omittedOptions } from '../../dashboard/published-kind.ts'
+import { ifPermitted, omittedOptions, unpublishedWarnings } from '../../dashboard/published-kind.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { defineJob, typed } from '../../index.ts'
 import type { EnqueueOptions, JobKind, KindRecord, Mill } from '../../index.ts'
@@ -50,7 +50,7 @@ export async function resolveKind(mill: Mill, call: KindCall): Promise<ResolvedK
   const kind = defineJob(name, { input: typed<unknown>(), merge })
   const actual = stored.ofCall(kind, options)
   const record = await ifPermitted(mill.kinds.get(name))
-  if (record === null) return { kind, record, warnings: [] }
+  if (record === null) return { kind, record, warnings: await unpublishedWarnings(mill, name) }
   // A throttle or debounce would reject `due`, which this call may use.
   const { dedup } = options
   const comparable = {

@@ -93,11 +93,15 @@ export interface CopyRequest {
   readonly id: string
   /** The JSON text of the new input. Without it the copy has the input of the job. */
   readonly input?: string
+  /** The group of the copy. Only for a viewer who may see payloads. */
+  readonly group?: string
   readonly why?: string
 }
 
 export interface CopyResponse {
   readonly id: string
+  /** How the copy differs from what its kind declares. Absent if it does not. */
+  readonly warnings?: readonly string[]
 }
 
 /** `POST api/jobs/signal`: `id`, or the fields of `ChangeRequest` for many jobs that have not ended. */

@@ -6,9 +6,8 @@ import { InvalidOptionError } from '../../errors.ts'
 import { defineJob, duration, JsonText, typed } from '../../index.ts'
 import type { EnqueueOptions, EnqueueResult, JobKind, JobSummary } from '../../index.ts'
 import type { EnqueueResponse, KindOptionsResponse, KindsResponse } from '../api-types/actions.ts'
-import { HttpError } from '../http-error.ts'
-import { ifPermitted, omittedOptions, sendMessage } from '../published-kind.ts'
-import { decisionFromRequest } from '../route.ts'
+import { ifPermitted, omittedOptions, sendMessage, unpublishedWarnings } from '../published-kind.ts'
+import { checkMayUseKeys, decisionFromRequest } from '../route.ts'
 import type { Call, RouteContext, Routes } from '../route.ts'
 import { priorityOf } from './job-selection.ts'
 import { toDeclarationResponse } from './kinds-routes.ts'
@@ -63,10 +62,7 @@ async function enqueue(call: Call, context: RouteContext): Promise<EnqueueRespon
     'dedupKey',
     'why',
   )
-  // The outcome would reveal whether a job has this key.
-  if (!call.seesPayloads && (parameters.has('dedupKey') || parameters.has('group'))) {
-    throw new HttpError(403, 'NO_PAYLOADS', 'You may not use keys and groups.')
-  }
+  checkMayUseKeys(call)
   const name = checkName('kind', parameters.required('kind'))
   const text = parameters.string('input')
   const input = text === undefined ? undefined : new JsonText(text)
@@ -83,7 +79,7 @@ async function enqueue(call: Call, context: RouteContext): Promise<EnqueueRespon
     delay: delay === undefined ? undefined : duration(delay),
   }
   const decision = { kind: name, jobId: id, ...decisionFromRequest(call) }
-  const { write, warnings = [] } = await planEnqueue({ name, input, options }, context)
+  const { write, warnings } = await planEnqueue({ name, input, options }, context)
   const { result } = await mill.decisions.record(
     { what: 'enqueue-jobs', ...decision },
     async () => {
@@ -102,7 +98,7 @@ interface NewJob {
 
 interface EnqueuePlan {
   readonly write: () => Promise<EnqueueResult>
-  readonly warnings?: readonly string[]
+  readonly warnings: readonly string[]
 }
 
 async function planEnqueue(job: NewJob, context: RouteContext): Promise<EnqueuePlan> {
@@ -112,7 +108,8 @@ async function planEnqueue(job: NewJob, context: RouteContext): Promise<EnqueueP
   const record = defined === undefined ? await ifPermitted(mill.kinds.get(name)) : null
   if (record === null) {
     const kind = defined ?? (await kindOfNewestJob(name, context))
-    return { write: () => mill.enqueue(kind, input, options) }
+    const warnings = defined === undefined ? await unpublishedWarnings(mill, name) : []
+    return { write: () => mill.enqueue(kind, input, options), warnings }
   }
   const omitted = omittedOptions(record, options)
   const hasKey = (options.dedup ?? record.dedup?.key) !== undefined

@@ -4,7 +4,7 @@ import { JsonText } from '../../index.ts'
 import type { ChangedStep, KindStep, Mill, StepOptions } from '../../index.ts'
 import type { ChangeResponse } from '../api-types/jobs.ts'
 import type { CopyResponse } from '../api-types/requests.ts'
-import { checkMayDelete, decisionFromRequest } from '../route.ts'
+import { checkMayDelete, checkMayUseKeys, decisionFromRequest } from '../route.ts'
 import type { RouteContext, Call, Routes } from '../route.ts'
 import { HIDDEN } from '../secrets/secret-names.ts'
 import { CHANGE_FIELDS, changeSelectedJobs, inStates, isIds, priorityOf } from './job-selection.ts'
@@ -124,7 +124,8 @@ async function stepName(mill: Mill, jobs: Selection, entry: number): Promise<str
 async function copy(call: Call, context: RouteContext): Promise<CopyResponse> {
   const { mill, redaction, clientContext } = context
   const { parameters } = call
-  parameters.only('id', 'input', 'why')
+  parameters.only('id', 'input', 'group', 'why')
+  checkMayUseKeys(call)
   const id = parameters.required('id')
   const text = parameters.string('input')
   const decision = decisionFromRequest(call)
@@ -138,11 +139,18 @@ async function copy(call: Call, context: RouteContext): Promise<CopyResponse> {
   }
   const input = text === undefined ? undefined : new JsonText(text)
   const jobId = createId(clientContext.clock.now())
-  await mill.decisions.record({ what: 'enqueue-jobs', kind, jobId, ...decision }, async () => {
-    await mill.jobs.copy(id, { ...decision, input, id: jobId })
-    return { applied: 1 }
-  })
-  return { id: jobId }
+  const options = {
+    ...decision,
+    input,
+    id: jobId,
+    group: parameters.string('group'),
+    kind: context.settings.kinds.get(kind),
+  }
+  const { result } = await mill.decisions.record(
+    { what: 'enqueue-jobs', kind, jobId, ...decision },
+    async () => ({ result: await mill.jobs.copy(id, options), applied: 1 }),
+  )
+  return result
 }
 
 const HIDDEN_SECRET_MESSAGE =

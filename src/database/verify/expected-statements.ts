@@ -334,6 +334,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
     'text, text, boolean, text, text, text, text, text, text, text, text, text, integer, text, text → integer, text, text',
   scan_source_oldest:
     'text, text, boolean, text, text, text, text, text, text, text, text, text, integer, text, text → integer, text, text',
+  schedule_options: 'text → text, integer, double precision',
   schedules_of_kinds: 'text → text, text, integer, integer',
   seek_queues:
     'text, text, integer, text, text → text, text, integer, boolean, integer, double precision, text, double precision',

@@ -337,7 +337,7 @@ test.each([360, 1280])(
     const list = `/jobs?kind=${encoded}`
     const cases: readonly (readonly [fragment: string, clicks: readonly string[], text: string])[] =
       [
-        [list, ['Enqueue a job'], 'newest job'],
+        [list, ['Enqueue a job'], 'workers declare'],
         [list, ['Select all matching jobs', 'Signal'], 'Signal 1 job'],
         [list, ['Delete'], 'Delete 1 job'],
         [`/schedules/${encoded}`, ['Remove'], 'now 0 jobs'],

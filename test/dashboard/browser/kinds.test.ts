@@ -27,7 +27,6 @@ test('a kind shows its disagreeing workers, and its form asks for the computed o
     },
   })
   await page.getByText('workers disagree').waitFor()
-  await page.screenshot({ path: 'build/1.png' })
   await page.locator('a[data-row]').click()
   await page.getByText('5 at once').waitFor()
   await page.getByText('2 at once').waitFor()
@@ -39,7 +38,6 @@ test('a kind shows its disagreeing workers, and its form asks for the computed o
   await submit.click()
   await page.getByRole('alert').getByText('group, cost').waitFor()
   await page.getByLabel('Cost', { exact: true }).fill('3')
-  await page.screenshot({ path: 'build/2.png' })
   await page.getByLabel('Group', { exact: true }).fill('acme')
   await submit.click()
   await page.getByText('The job was enqueued.', { exact: true }).waitFor()

@@ -263,7 +263,7 @@ export const COLUMNS: Readonly<Record<string, Readonly<Record<string, string>>>>
     columnsOf(handles.extendLease, { lease_ends_at: 'float8' }),
     columnsOf(handles.lockLivingLease, { locked: 'int4' }),
     columnsOf(scheduling.listSchedules, SCHEDULE),
-    columnsOf(scheduleOptions, { options: 'text', priority: 'int2', expires_after_ms: 'float8' }),
+    columnsOf(scheduleOptions, { options: 'text', priority: 'int4', expires_after_ms: 'float8' }),
     columnsOf(scheduling.getSchedule, SCHEDULE),
     columnsOf(scheduling.soonestSchedules, SCHEDULE),
     columnsOf(scheduling.registerSchedule, { schedule: 'text' }),

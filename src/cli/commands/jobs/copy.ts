@@ -1,6 +1,7 @@
 import type { Command } from 'commander'
 import { EXIT_OK } from '../../exit-code.ts'
 import { readJsonArgument } from '../../input/json-input.ts'
+import { groupOption } from '../../input/values.ts'
 import { runWithMill } from '../../run-command.ts'
 import { addDecisionOptions, decisionFromFlags } from '../../input/decision-options.ts'
 import type { DecisionFlags } from '../../input/decision-options.ts'
@@ -10,11 +11,17 @@ export function addCopyCommand(group: Command): void {
     .description('enqueue a copy of a job, and print its id')
     .argument('<id>')
     .argument('[json]', 'a different input; - reads it from standard input')
+    .option('--group <name>', 'the group of the copy (default: that of the original)', groupOption)
     .action(async (...[id, json, flags, command]: Arguments) => {
       const input = json === undefined ? undefined : await readJsonArgument(json)
       await runWithMill(command, async (mill, { output }) => {
-        const copy = await mill.jobs.copy(id, { input, ...decisionFromFlags(flags) })
-        output.document(copy, () => copy.id)
+        const copy = await mill.jobs.copy(id, {
+          input,
+          group: flags.group,
+          ...decisionFromFlags(flags),
+        })
+        // The client has printed the warnings.
+        output.document({ id: copy.id }, () => copy.id)
         return EXIT_OK
       })
     })
@@ -23,6 +30,6 @@ export function addCopyCommand(group: Command): void {
 type Arguments = readonly [
   id: string,
   json: string | undefined,
-  flags: DecisionFlags,
+  flags: DecisionFlags & { readonly group?: string },
   command: Command,
 ]

@@ -27,6 +27,7 @@ const LINKS: Readonly<Record<PageName, string>> = {
   schedules: 'Open schedule',
   streams: 'Open stream',
   locks: 'Show locks',
+  kinds: 'Show kinds',
   outboxes: 'Open outbox',
   audit: 'Show the audit log',
   server: 'Check the server',

@@ -8,7 +8,7 @@ import { mutate } from '../../store/mutate.ts'
 import { navigate } from '../../store/route.ts'
 import { fragmentOf } from '../../format/fragment.ts'
 import { indentJson } from '../../format/indent-json.ts'
-import { filledFields, ReasonField } from '../../components/fields.tsx'
+import { filledFields, ReasonField, TextField } from '../../components/fields.tsx'
 
 /** Enqueues a copy of a job, optionally with an edited input. */
 export function CopyDialog({ job, close }: { job: JobDetailsResponse; close: () => void }): VNode {
@@ -16,21 +16,28 @@ export function CopyDialog({ job, close }: { job: JobDetailsResponse; close: () 
   const initialInput = stored === null ? '' : indentJson(stored)
   const [input, setInput] = useState(initialInput)
   const [why, setWhy] = useState('')
+  const [group, setGroup] = useState('')
   const error = input === initialInput ? null : validateInput(input)
   const send = async (): Promise<void> => {
     close()
     // If the input is unchanged, the server copies the stored one, including what this page does not show.
-    const body = { id: job.id, ...(input !== initialInput && { input }), ...filledFields({ why }) }
+    const body = {
+      id: job.id,
+      ...(input !== initialInput && { input }),
+      ...filledFields({ group, why }),
+    }
     const copied = await mutate<CopyResponse>('jobs/copy', body, {
-      text: `A copy of ${job.kind} was enqueued.`,
+      text: ({ warnings = [] }) =>
+        [`A copy of ${job.kind} was enqueued.`, ...warnings].join(' Warning: '),
     })
     if (copied !== null) navigate(fragmentOf('jobs', copied.id))
   }
   return (
     <Dialog title={`Enqueue a copy of ${job.kind}`} close={close}>
       <p class="dim">
-        It has the options of this job, but no key, and is due now. Unless you change the input, it
-        is copied as it is stored.
+        It has the options of this job, but no dedup key, and is due now. A copy of an outbox
+        message waits behind the messages of its key. Unless you change the input, it is copied as
+        it is stored.
       </p>
       <p>
         A copy is a new job with new idempotency keys. It repeats all the work, including completed
@@ -41,6 +48,14 @@ export function CopyDialog({ job, close }: { job: JobDetailsResponse; close: () 
       ) : (
         <JsonEditor label="Input" value={input} set={setInput} error={error} />
       )}
+      {typeof job.group === 'string' ? (
+        <TextField
+          label="Group, if the copy is for another one"
+          placeholder={job.group}
+          value={group}
+          set={setGroup}
+        />
+      ) : null}
       <ReasonField value={why} set={setWhy} />
       <div class="actions">
         <button type="button" class="main" disabled={error !== null} onClick={() => void send()}>
