@@ -122,7 +122,8 @@ export function redrive(
 }
 
 async function warnIfKindExpires(kind: string, { runner, warn }: BulkContext): Promise<void> {
-  const declaration = await readDeclaration(runner(), kind)
+  // A role that may retry jobs need not be allowed to read the kinds.
+  const declaration = await readDeclaration(runner(), kind).catch(() => null)
   if (declaration === null || !declaresExpiry(declaration)) return
   warn(
     `expires of kind "${kind}" does not apply to a job that is retried manually: it runs however late. If you need the expiry, enqueue a new job.`,
