@@ -21,6 +21,8 @@ export interface Work {
   readonly input: Input
   readonly signal: AbortSignal
   readonly state: { carry: Carry }
+  /** What the handler can see of its job's options. */
+  readonly options: Partial<Pick<Run, 'queue' | 'group' | 'deadline' | 'failureLimit'>>
   readonly run?: Run<TrialKind>
   readonly batch?: string
 }

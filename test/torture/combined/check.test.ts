@@ -85,6 +85,8 @@ const timeout = a.abort('RunTimeoutError')
 const healthy = { facts: [a.call, a.start, ...a.work, a.end], jobs: [{}] }
 const overlap = [a.start, timeout, b.start, a.end]
 const overtaken = [a.call, a.start, b.call, a.did({ what: 'failing', item: 0 }), b.start]
+const noOptions = a.did({ what: 'options', hasTimeout: false })
+const deployed = { what: 'deployed' } as const
 const followUp = { trial: 'trial', job: 'a', revision: 1, label: 'attempt' }
 
 const VIOLATIONS: Record<string, Example> = {
@@ -162,6 +164,18 @@ const VIOLATIONS: Record<string, Example> = {
     ],
   },
   'no-lock-after-end': { facts: [a.start, timeout, a.did({ what: 'locked', token: 1 })] },
+  'declaration-applies': {
+    features: 'origin=sql,timeout=set',
+    facts: [a.call, a.start, noOptions],
+  },
+  'old-jobs-are-updated': {
+    features: 'change=adds-queue,limit=group-1',
+    facts: [a.call, deployed, a.start, noOptions],
+  },
+  'merged-cost-is-paid': {
+    features: 'dedup=merge,limit=cost',
+    facts: [a.call, { ...a.start, revisions: [1, 2] }, { ...b.call, since: 2 }, b.start],
+  },
   'one-job-per-fire': { facts: [{ what: 'fired', times: [1_000, 2_000, 2_000] }] },
   'stream-order': { facts: [{ what: 'consumed', published: 2, events: [2, 1] }] },
   'bounded-locks': { facts: [{ what: 'imported', locks: 3_000 }] },
@@ -183,6 +197,13 @@ test('a run may overlap one that lost its lease, or that timed out a lease ago',
   const lost = { features, facts: overlap, jobs: [ended('stale-recovered')] }
   const late = { features, facts: [a.start, timeout, { ...b.start, at: LEASE_MS }, a.end] }
   expect([lost, late].flatMap(violatedRules)).not.toContain('limits-hold')
+})
+
+test('a run before a deploy need not have the options that the deploy adds', () => {
+  const facts = [a.call, a.start, noOptions, ...a.work, a.end, deployed]
+  expect(violatedRules({ ...healthy, features: 'change=adds-options,timeout=set', facts })).toEqual(
+    [],
+  )
 })
 
 test('an older input may run again after a retry by id, but not after a retry by filter', () => {

@@ -1,6 +1,7 @@
 import { EVENTS } from './events.ts'
 import { has } from './history.ts'
 import type { History, Rule } from './history.ts'
+import { DECLARATION_RULES } from './rules/declarations.ts'
 import { EFFECT_RULES } from './rules/effects.ts'
 import { EXCLUSION_RULES } from './rules/exclusion.ts'
 import { KEY_RULES } from './rules/keys.ts'
@@ -21,6 +22,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
   ...EFFECT_RULES,
   ...KEY_RULES,
   ...EXCLUSION_RULES,
+  ...DECLARATION_RULES,
   ...SIDE_WORK_RULES,
 }
 

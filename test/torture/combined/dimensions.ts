@@ -17,6 +17,7 @@ export const DIMENSIONS = {
     'hang',
     'slow',
     'cancel',
+    'sql-cancel',
     'retry',
     'bulk-retry',
     'ended-session',
@@ -34,6 +35,10 @@ export const DIMENSIONS = {
   /** When further calls with the first job's key are made, relative to the event. */
   calls: ['before', 'after', 'both'],
   enqueue: ['direct', 'transaction'],
+  /** How every job of the trial is created. See `origins.ts`. */
+  origin: ['call', 'bulk', 'sql', 'declared', 'copy', 'follow-up'],
+  /** How a deploy changes the kind after its first jobs were enqueued. See `old-release.ts`. */
+  change: ['none', 'adds-queue', 'adds-limit', 'tightens-limit', 'adds-options'],
   handler: ['single', 'batch', 'outbox', 'claim'],
   dedup: [
     'none',
@@ -48,15 +53,16 @@ export const DIMENSIONS = {
     'merging-rerun',
     'record',
   ],
-  /** A number is a concurrency. A cap applies to one worker. */
-  limit: ['none', 'group', 'group-1', 'queue-1', 'queue-2', 'cap-1', 'rate'],
+  /** A number is a concurrency. A cap applies to one worker. The last two depend on the input. */
+  limit: ['none', 'group', 'group-1', 'queue-1', 'queue-2', 'cap-1', 'rate', 'tenant', 'cost'],
   retry: ['failures', 'crashes', 'at-most-once'],
   carry: ['none', 'position', 'checkpoint'],
   followUps: ['none', 'per-item', 'per-attempt', 'named'],
   workflow: ['none', 'steps', 'sleep', 'child', 'caught-child', 'counted-children'],
   transaction: ['none', 'worker', 'library'],
   hook: ['none', 'set'],
-  timeout: ['none', 'set'],
+  /** Set on the kind, or passed to `handle`. */
+  timeout: ['none', 'set', 'handler'],
   /** Held during the event and around the transaction, or acquired after the event and inside it. */
   lock: ['none', 'outer', 'inner'],
   connections: ['unlimited', '4'],
@@ -73,6 +79,14 @@ const DEFAULTS: Values = Object.fromEntries(
   Object.entries(DIMENSIONS).map(([name, [first]]) => [name, [first]]),
 )
 
+/** Enough to show that a job has the retry limits, timeout and hooks of its kind. */
+const BASIC_EVENTS = ['none', 'always-error', 'timeout', 'cancel', 'retry', 'kill'] as const
+
+function except<D extends Dimension>(name: D, ...values: readonly Combination[D][]): Values {
+  const all: readonly string[] = DIMENSIONS[name]
+  return { [name]: all.filter((value) => values.every((each) => each !== value)) }
+}
+
 /** Each value on the left is valid only with the values on the right. */
 export const CONSTRAINTS: readonly (readonly [Values, Values])[] = [
   [{ handler: ['batch', 'outbox', 'claim'] }, { workflow: NONE, transaction: NONE }],
@@ -80,21 +94,33 @@ export const CONSTRAINTS: readonly (readonly [Values, Values])[] = [
   [{ handler: ['claim'] }, { carry: ['none', 'position'], followUps: NONE, timeout: NONE }],
   [{ event: ['pause'], firstRun: ['pause'] }, { handler: ['single', 'batch', 'claim'] }],
   [
-    { event: ['cancel', 'worker-pause', 'deploy', 'abandon'], limit: ['cap-1'] },
+    { event: ['cancel', 'sql-cancel', 'worker-pause', 'deploy', 'abandon'], limit: ['cap-1'] },
     { handler: ['single', 'batch', 'outbox'] },
   ],
-  [{ event: ['timeout', 'hang'] }, { timeout: ['set'] }],
+  [{ event: ['timeout', 'hang'] }, { timeout: ['set', 'handler'] }],
+  [{ timeout: ['handler'] }, { handler: ['single', 'batch'] }],
   [{ event: ['ended-session'] }, { transaction: ['worker'] }],
   // Without a limit of crashes, a job that shares its process survives ten more kills.
   [{ event: ['always-kill'] }, { retry: ['crashes', 'at-most-once'] }],
   [{ firstRun: ['error'] }, { retry: ['failures', 'crashes'] }],
   // Only workers fire schedules.
   [{ beside: ['schedule'] }, { handler: ['single', 'batch', 'outbox'] }],
+  [{ handler: ['outbox'] }, { origin: ['call', 'sql'] }],
+  // Only the application's code can call a merge function.
+  [{ dedup: ['merge', 'merging-rerun'] }, { origin: ['call', 'bulk'] }],
+  // A copy has no key, and a follow-up does not report what it merged with.
+  [{ origin: ['copy', 'follow-up'] }, { dedup: NONE, enqueue: ['direct'], event: BASIC_EVENTS }],
+  // These start workers, which would recover the leases that claims must recover.
+  [{ handler: ['claim'] }, { change: NONE, ...except('origin', 'follow-up') }],
+  [{ change: ['adds-limit', 'tightens-limit'] }, except('limit', 'none', 'group', 'cap-1')],
+  // A replacement would move the job out of the group whose hold the operator ends.
+  [{ limit: ['tenant'] }, except('event', 'long-429', 'header-429', 'unreadable-429')],
   // These are slow, so they meet only the features that they depend on.
   [
     { event: ['deadlock'] },
     { ...DEFAULTS, event: ['deadlock'], transaction: ['worker'], connections: ['4'] },
   ],
+  [{ limit: ['cost'] }, { event: BASIC_EVENTS }],
   [{ beside: ['racing-claims'] }, { ...DEFAULTS, beside: ['racing-claims'] }],
   [{ beside: ['many-keys'] }, { ...DEFAULTS, beside: ['many-keys'], dedup: ['live', 'record'] }],
   [
@@ -105,6 +131,9 @@ export const CONSTRAINTS: readonly (readonly [Values, Values])[] = [
 
 /** The code paths by which a handler is called and ends. Each must keep a promise by itself. */
 const ANY_HANDLER = 'handler=single|batch|outbox,workflow=none|steps,transaction=none|worker'
+
+/** The first job needs each of these options. */
+const ALL_OPTIONS = 'event=timeout,timeout=set,retry=at-most-once,hook=set,limit=group-1'
 
 /**
  * Promises that take more than two features to break. Every run includes these, with each valid
@@ -130,4 +159,8 @@ export const PINNED: readonly string[] = [
   'event=error|kill,handler=outbox,enqueue=transaction',
   'event=always-error|always-kill,handler=batch,retry=crashes',
   'event=kill,handler=batch,retry=at-most-once',
+  `${ALL_OPTIONS},origin=bulk|sql|declared|copy|follow-up`,
+  `${ALL_OPTIONS},origin=sql,change=adds-queue|adds-limit|tightens-limit|adds-options`,
+  'change=adds-queue,limit=queue-1,workflow=child',
+  'dedup=merging-rerun,limit=tenant|cost,origin=call|bulk',
 ]

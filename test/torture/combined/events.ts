@@ -76,14 +76,8 @@ export const EVENTS: Readonly<Record<Combination['event'], TrialEvent>> = {
     },
     happened: (run) => has(run, 'survived') && !run.isLost,
   },
-  cancel: {
-    inHandler: obeySignal,
-    async during({ mill, log }, job) {
-      log.emit({ what: 'cancelling', job })
-      if ((await mill.jobs.cancel(job)).applied > 0) log.emit({ what: 'cancelled', job })
-    },
-    happened: (run) => wasAborted(run, 'CancelledError'),
-  },
+  cancel: cancelled(({ mill }, job) => mill.jobs.cancel(job)),
+  'sql-cancel': cancelled(({ pool }, job) => pool.query('select millrace.cancel_job($1)', [job])),
   retry: retried(({ mill }, job) => mill.jobs.retry(job, { force: true })),
   'bulk-retry': retried(({ mill, trial }) => mill.jobs.retry({ kind: trial.name, state: 'dead' })),
   'ended-session': {
@@ -193,6 +187,18 @@ function longHold(create: () => RateLimited): TrialEvent {
       await mill.queues.resume(trial.name, group === undefined ? {} : { group })
       await mill.jobs.reschedule(job, { delay: 0 })
     },
+  }
+}
+
+function cancelled(cancel: (operator: Operator, job: string) => Promise<unknown>): TrialEvent {
+  return {
+    inHandler: obeySignal,
+    async during(operator, job) {
+      operator.log.emit({ what: 'cancelling', job })
+      await cancel(operator, job)
+      operator.log.emit({ what: 'cancelled', job })
+    },
+    happened: (run) => wasAborted(run, 'CancelledError'),
   }
 }
 

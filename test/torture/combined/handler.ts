@@ -16,6 +16,8 @@ export async function handle(application: Application, work: Work): Promise<'don
   const { id, number, input, signal, state, batch } = work
   const emit: Attempt['emit'] = (fact) => application.log.emit({ job: id, run: number, ...fact })
   emit({ what: 'started', ...input, item: state.carry.item, batch })
+  const { queue, group, deadline, failureLimit } = work.options
+  emit({ what: 'options', queue, group, failureLimit, hasTimeout: Boolean(deadline) })
   const onAbort = (): void => emit({ what: 'aborted', ...describe(signal.reason) })
   if (signal.aborted) onAbort()
   signal.addEventListener('abort', onAbort)
@@ -61,7 +63,8 @@ async function workThroughItems(attempt: Attempt): Promise<'done' | 'pause'> {
 }
 
 function isSubject({ trial, input, log }: Attempt): boolean {
-  if (input.key !== SUBJECT || !input.revisions.includes(1)) return false
+  // No fault can hit the old release, which runs in the operator's process.
+  if (trial.isOld || input.key !== SUBJECT || !input.revisions.includes(1)) return false
   return EVENTS[trial.event].repeats === true || !log.has('exposed')
 }
 

@@ -135,6 +135,12 @@ export function isRetried({ facts, jobs }: History, run: ObservedRun): boolean {
   return isRedriven && isBefore(only(facts, 'retrying')[0], run.start)
 }
 
+/** Without the runs before a deploy changed the kind. */
+export function currentRuns({ runs, facts }: History): readonly ObservedRun[] {
+  const [deployed] = only(facts, 'deployed')
+  return runs.filter(({ start }) => !isBefore(start, deployed))
+}
+
 export function countEntries(job: ObservedJob, ...outcomes: readonly Entry['outcome'][]): number {
   return job.journal.filter(({ outcome }) => outcomes.includes(outcome)).length
 }

@@ -1,10 +1,12 @@
 import { defineJob, defineOutbox, typed } from 'millrace'
-import type { HookInput, JobKind, OutboxDefinition } from 'millrace'
+import type { HookInput, JobKind, QueueLimits, OutboxDefinition } from 'millrace'
 import type { Combination } from './dimensions.ts'
 
 /** One execution of a combination. Its name is that of its kind, its queue and its lock. */
 export interface Trial extends Combination {
   readonly name: string
+  /** The trial as the release before its `change` declares it. */
+  readonly isOld?: true
 }
 
 export interface Input {
@@ -47,6 +49,7 @@ export const TIMEOUT_MS = 2_000
 export const GRACE_MS = 1_500
 export const BACKOFF_MS = 300
 export const RATE_INTERVAL_MS = 100
+export const MERGED_COST = 20
 export const BATCH_SIZE = 8
 export const WITHIN_MS = 250
 
@@ -96,17 +99,37 @@ const DEDUP = {
   record: { dedup: { key, scope: 'record' } },
 } as const
 
-const LIMITS = {
-  none: {},
-  group: { group: key },
-  'group-1': { group: GROUP, limits: { perGroup: { concurrency: 1 } } },
-  'queue-1': { group: key, limits: { concurrency: 1 } },
-  'queue-2': { limits: { concurrency: 2 } },
-  'cap-1': {},
-  rate: { limits: { rate: { limit: 1, per: RATE_INTERVAL_MS } } },
-} as const
+/** Revision 3 alone has another tenant than revisions 2 and 3 after a merge. */
+const tenantOf = ({ revisions }: Input): string => `tenant-${Math.ceil(Math.min(...revisions) / 2)}`
+const costOf = ({ key, revisions }: Input): number =>
+  key === SUBJECT && revisions.length > 1 ? MERGED_COST : 1
+
+interface LimitOptions {
+  readonly group?: string | ((input: Input) => string)
+  readonly cost?: (input: Input) => number
+  readonly limits?: QueueLimits
+}
+
+function limitOptions({ limit, change, isOld }: Trial): LimitOptions {
+  const max = isOld && change === 'tightens-limit' ? 10 : 1
+  const rate = { limit: max, per: RATE_INTERVAL_MS }
+  const perGroup = { concurrency: max }
+  return {
+    none: {},
+    group: { group: key },
+    'group-1': { group: GROUP, limits: { perGroup } },
+    'queue-1': { group: key, limits: { concurrency: max } },
+    'queue-2': { limits: { concurrency: 2 * max } },
+    'cap-1': {},
+    rate: { limits: { rate } },
+    tenant: { group: tenantOf, limits: { perGroup } },
+    cost: { cost: costOf, limits: { rate } },
+  }[limit]
+}
 
 export function kindOf(trial: Trial): TrialKind {
+  // A stored declaration can supply only a constant timeout.
+  const hasCode = !isUntyped(trial)
   return defineJob(trial.name, {
     input: typed<Input>(),
     result: typed<number>(),
@@ -114,7 +137,9 @@ export function kindOf(trial: Trial): TrialKind {
     ...sharedOptions(trial),
     ...DEDUP[trial.dedup],
     ...(trial.hook === 'set' && { whenDead: hook, whenCancelled: hook }),
-    ...(trial.timeout === 'set' && { timeout: (input: Input) => timeoutOf(trial, input.key) }),
+    ...(trial.timeout === 'set' && {
+      timeout: hasCode ? (input: Input) => timeoutOf(trial, input.key) : timeoutOf(trial, SUBJECT),
+    }),
   })
 }
 
@@ -129,12 +154,51 @@ export function outboxOf(
   })
 }
 
-function sharedOptions({ name, retry, limit }: Trial) {
+export function beforeChange(trial: Trial): Trial {
+  const old = { ...trial, isOld: true } as const
+  if (trial.change === 'tightens-limit') return old
+  if (trial.change === 'adds-options')
+    return { ...old, hook: 'none', timeout: 'none', retry: 'failures' }
+  return { ...old, limit: trial.limit === 'cap-1' ? 'cap-1' : 'none' }
+}
+
+export function isUntyped({ origin }: Trial): boolean {
+  return origin === 'sql' || origin === 'declared'
+}
+
+export function queueOf({ name, change, isOld }: Trial): string {
+  return isOld && change === 'adds-queue' ? `${name}-old` : name
+}
+
+/** What a caller without the kind's code has to pass. */
+export function computedOptions(
+  trial: Trial,
+  input: Input,
+): { group?: string; cost?: number; dedup?: string } {
+  const { group, cost } = limitOptions(trial)
+  return {
+    ...(typeof group === 'function' && { group: group(input) }),
+    ...(cost !== undefined && { cost: cost(input) }),
+    ...(trial.dedup !== 'none' && { dedup: input.key }),
+  }
+}
+
+export function groupOf(trial: Trial, input: Input): string | undefined {
+  const { group } = limitOptions(trial)
+  return typeof group === 'function' ? group(input) : group
+}
+
+function sharedOptions(trial: Trial) {
   const backoff = { type: 'fixed', base: BACKOFF_MS, jitter: 0 } as const
-  return { queue: name, lease: LEASE_MS, retry: { ...RETRIES[retry], backoff }, ...LIMITS[limit] }
+  return {
+    queue: queueOf(trial),
+    lease: LEASE_MS,
+    retry: { ...RETRIES[trial.retry], backoff },
+    ...limitOptions(trial),
+  }
 }
 
 /** A job that waits for another event must not time out first. */
-function timeoutOf({ event }: Trial, key: string): number {
+export function timeoutOf({ event }: Trial, key: string): number {
   return key === SUBJECT && !['timeout', 'hang'].includes(event) ? 600_000 : TIMEOUT_MS
 }

@@ -15,6 +15,13 @@ export type RunFact =
       readonly what: 'working' | 'worked' | 'step-recorded' | 'checkpointed'
       readonly item: number
     }
+  | {
+      readonly what: 'options'
+      readonly queue?: string | undefined
+      readonly group?: string | undefined
+      readonly failureLimit?: number | undefined
+      readonly hasTimeout: boolean
+    }
   | { readonly what: 'followed-up'; readonly label: string }
   /** The handler ends its run on purpose, with this position in its carry. */
   | { readonly what: 'failing' | 'giving-up' | 'limited' | 'pausing'; readonly item: number }
@@ -38,6 +45,8 @@ export type OperatorFact =
     }
   | { readonly what: 'cancelling' | 'cancelled' | 'retrying'; readonly job: string }
   | { readonly what: 'proceed' | 'held' | 'event-over' | 'drained' }
+  /** The new release has replaced the old one. */
+  | { readonly what: 'deployed' }
   | { readonly what: 'process-hit'; readonly target: string }
   | { readonly what: 'children-retried'; readonly skipped: number }
   | { readonly what: 'fired'; readonly times: readonly number[] }

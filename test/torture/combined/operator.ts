@@ -1,11 +1,13 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import type { JobFilter, Mill, Producer } from 'millrace'
-import type { Pool } from 'pg'
+import type { JobFilter, Mill } from 'millrace'
+import type { Pool, PoolClient } from 'pg'
 import { collect } from '../../support/collect.ts'
-import { kindOf, outboxOf } from './kinds.ts'
+import { beforeChange, kindOf } from './kinds.ts'
 import type { Trial } from './kinds.ts'
 import { now } from './log.ts'
 import type { TrialLog } from './log.ts'
+import { ORIGINS } from './origins.ts'
+import type { Caller } from './origins.ts'
 
 export interface OperatorContext {
   readonly trial: Trial
@@ -32,7 +34,6 @@ export interface Operator extends OperatorContext {
 
 export function createOperator(context: OperatorContext): Operator {
   const { trial, mill, pool, log, signal } = context
-  const [kind, outbox] = [kindOf(trial), outboxOf(trial)]
   const revisions = new Map<string, number>()
 
   function next(key: string): number {
@@ -41,20 +42,28 @@ export function createOperator(context: OperatorContext): Operator {
     return revision
   }
 
-  async function write(producer: Producer, key: string, revision: number) {
+  async function write(key: string, revision: number, client?: PoolClient) {
     const [input, since] = [{ key, revisions: [revision] }, now()]
-    const { id, outcome } =
-      trial.handler === 'outbox'
-        ? { ...(await producer.send(outbox, input)), outcome: 'inserted' }
-        : await producer.enqueue(kind, input)
+    const { id, outcome } = await ORIGINS[trial.origin](callerOf(client), input)
     return { job: id, key, revision, outcome, since }
+  }
+
+  function callerOf(client?: PoolClient): Caller {
+    const isOld = trial.change !== 'none' && !log.has('deployed')
+    const producer = client === undefined ? mill : mill.in(client)
+    return {
+      ...context,
+      trial: isOld ? beforeChange(trial) : trial,
+      producer,
+      session: client ?? pool,
+    }
   }
 
   async function inTransaction(key: string, revision: number, end: () => Promise<string>) {
     const client = await pool.connect()
     try {
       await client.query('begin')
-      const call = await write(mill.in(client), key, revision)
+      const call = await write(key, revision, client)
       await client.query(await end())
       return call
     } finally {
@@ -64,7 +73,7 @@ export function createOperator(context: OperatorContext): Operator {
 
   async function enqueue(key: string, revision: number): Promise<string> {
     const call = await (trial.enqueue === 'direct'
-      ? write(mill, key, revision)
+      ? write(key, revision)
       : inTransaction(key, revision, () => pause(30, 'commit')))
     log.emit({ what: 'enqueued', ...call })
     return call.job
@@ -80,6 +89,13 @@ export function createOperator(context: OperatorContext): Operator {
           enqueue(key, first).then(() => 'commit'),
         )
         log.emit({ what: 'enqueued', ...call })
+      } else if (trial.origin === 'bulk' && trial.enqueue === 'direct') {
+        const since = now()
+        const inputs = [first, second].map((revision) => ({ key, revisions: [revision] }))
+        const results = await mill.enqueueMany(kindOf(callerOf().trial), inputs)
+        for (const [index, { id, outcome }] of results.entries()) {
+          log.emit({ what: 'enqueued', job: id, key, revision: first + index, outcome, since })
+        }
       } else {
         await enqueue(key, first)
         await enqueue(key, second)

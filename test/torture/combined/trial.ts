@@ -3,16 +3,20 @@ import type { JobFilter, JournalEntry } from 'millrace'
 import { collect } from '../../support/collect.ts'
 import { EVENTS } from './events.ts'
 import type { Entry, Evidence, ObservedJob } from './history.ts'
-import { child, followUp, hook, SUBJECT } from './kinds.ts'
+import { child, followUp, hook, isUntyped, SUBJECT } from './kinds.ts'
 import { only } from './log.ts'
+import { applyChange, startOldWorker } from './old-release.ts'
 import type { Operator } from './operator.ts'
 import { SIDE_WORK } from './side-work.ts'
 
 /** Enqueues the jobs of a trial around its event, and returns what the API says about them. */
-export async function runTrial(operator: Operator): Promise<Omit<Evidence, 'facts'>> {
+export async function runTrial(
+  operator: Operator,
+  oldJob?: Promise<string>,
+): Promise<Omit<Evidence, 'facts'>> {
   const { trial, mill, log, signal } = operator
   const errors: string[] = []
-  await Promise.all([drive(operator), SIDE_WORK[trial.beside](operator)]).catch(
+  await Promise.all([drive(operator, oldJob), SIDE_WORK[trial.beside](operator)]).catch(
     (error: unknown) => {
       errors.push(signal.aborted ? 'the trial stalled' : `a call threw ${String(error)}`)
     },
@@ -30,9 +34,16 @@ export async function runTrial(operator: Operator): Promise<Omit<Evidence, 'fact
   return { trial, jobs, children, errors }
 }
 
-async function drive(operator: Operator): Promise<void> {
+async function drive(operator: Operator, oldJob?: Promise<string>): Promise<void> {
   const { trial, mill, log } = operator
-  const [job] = await Promise.all([operator.call(SUBJECT), operator.call('early')])
+  // Nothing awaits the first claim of a process, which publishes the kind.
+  if (trial.handler === 'claim' && isUntyped(trial)) {
+    await operator.until(async () => (await mill.kinds.get(trial.name)) !== null)
+  }
+  const old = await oldJob
+  if (old !== undefined) log.emit({ what: 'deployed' })
+  const first = old === undefined ? operator.call(SUBJECT) : applyChange(operator).then(() => old)
+  const [job] = await Promise.all([first, operator.call('early')])
   // This call can find a job that is claimed, but has not started.
   if (trial.dedup !== 'none') await pause(60).then(() => operator.call('early'))
   await driveEvent(operator, job)
@@ -58,10 +69,13 @@ async function driveEvent(operator: Operator, job: string): Promise<void> {
   const { trial, mill, log } = operator
   const event = EVENTS[trial.event]
   await untilFact(operator, job, 'ready')
+  const stray = trial.change === 'none' ? undefined : await startOldWorker(operator)
   await Promise.all([trial.calls === 'after' || operator.callTwice(SUBJECT), operator.race('late')])
   if (trial.enqueue === 'transaction') await operator.rollBack(SUBJECT)
   // Gives jobs that must wait a chance to start.
   await pause(150)
+  // Its runs may wait for the event.
+  void stray?.stop()
   log.emit({ what: 'proceed' })
   await untilFact(operator, job, 'exposed')
   const [exposed] = only(log.facts(), 'exposed')

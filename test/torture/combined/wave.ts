@@ -19,7 +19,9 @@ import type { Evidence, History } from './history.ts'
 import type { Trial } from './kinds.ts'
 import { createSharedLog, now, only } from './log.ts'
 import type { SharedLog } from './log.ts'
+import { runOldRelease } from './old-release.ts'
 import { createOperator } from './operator.ts'
+import type { Operator } from './operator.ts'
 import { runTrial } from './trial.ts'
 import type { TrialSettings } from './worker-process.ts'
 
@@ -30,6 +32,12 @@ interface Wave {
   readonly fleet: Fleet
   readonly log: SharedLog
   readonly signal: AbortSignal
+}
+
+interface PreparedTrial {
+  readonly operator: Operator
+  /** The first job, if an old release enqueues it. */
+  readonly oldJob: Promise<string> | undefined
 }
 
 /** Without any fact. Above the longest poll of a worker, and below the longest wait of a batch. */
@@ -77,10 +85,11 @@ async function runTrials(url: string, settings: TrialSettings): Promise<readonly
   setMaxListeners(0, ending.signal)
   const wave = { trials, mill, fleet, log, signal: ending.signal }
   try {
+    const prepared = await prepare(wave, pool)
     // Under a budget, all runs compete for the connections of one client.
     await startWorkers(fleet, connections === undefined ? 2 : 1)
     const supervising = supervise(wave).finally(() => ending.abort())
-    const finishing = runPaced(wave, pool).finally(() => ending.abort())
+    const finishing = runPaced(prepared).finally(() => ending.abort())
     const [results] = await Promise.all([finishing, supervising])
     return results.map((result) => {
       const errors = [...fleet.violations, ...result.errors]
@@ -92,18 +101,31 @@ async function runTrials(url: string, settings: TrialSettings): Promise<readonly
   }
 }
 
+/** Runs the old releases. Their trials report an error or a stall. */
+async function prepare(wave: Wave, pool: Pool): Promise<readonly PreparedTrial[]> {
+  const prepared = wave.trials.map((trial) => {
+    const operator = createOperator({ ...wave, trial, pool, log: wave.log.of(trial.name) })
+    return { operator, oldJob: trial.change === 'none' ? undefined : runOldRelease(operator) }
+  })
+  const settled = Promise.allSettled(prepared.flatMap(({ oldJob }) => oldJob ?? []))
+  await Promise.race([settled, pause(STALL_MS, undefined, { ref: false })])
+  return prepared
+}
+
 /** An overloaded worker would hide overlaps, because a job that must wait would start late anyway. */
-async function runPaced(wave: Wave, pool: Pool): Promise<readonly Omit<Evidence, 'facts'>[]> {
+async function runPaced(
+  prepared: readonly PreparedTrial[],
+): Promise<readonly Omit<Evidence, 'facts'>[]> {
   const results = []
   const checks: (() => boolean)[] = []
-  for (const trial of wave.trials) {
+  for (const { operator, oldJob } of prepared) {
     await until(() => checks.filter((isActive) => isActive()).length < MAX_ACTIVE_TRIALS, {
       every: 100,
     })
-    const log = wave.log.of(trial.name)
+    const { trial, log } = operator
     let end = now() + MAX_ACTIVE_MS
     checks.push(() => now() < end && !(EVENTS[trial.event].fault && log.has('exposed')))
-    results.push(runTrial(createOperator({ ...wave, trial, pool, log })).finally(() => (end = 0)))
+    results.push(runTrial(operator, oldJob).finally(() => (end = 0)))
     await pause(100)
   }
   return Promise.all(results)
@@ -116,7 +138,7 @@ async function supervise(wave: Wave): Promise<void> {
   const start = now()
   while (!signal.aborted && now() - start < MAX_WAVE_MS && fleet.violations.length === 0) {
     await pause(100)
-    const quietMs = now() - (log.all().at(-1)?.at ?? start)
+    const quietMs = now() - Math.max(log.all().at(-1)?.at ?? 0, start)
     if (quietMs > STALL_MS) return
     const { length } = awaitingFault(wave)
     const isReady = length >= trials.length || (length > 0 && quietMs > 1_500)

@@ -1,27 +1,13 @@
-import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { setTimeout as pause } from 'node:timers/promises'
 import { GiveUp, open, shutdownSignal } from 'millrace'
-import type { JobHandle, Run } from 'millrace'
 import { createAppPool } from '../chaos/app-tables.ts'
 import type { ChaosWorkerSettings } from '../chaos/worker-process.ts'
-import type { Application } from './attempt.ts'
-import { EVENTS, PlannedError } from './events.ts'
-import { handle } from './handler.ts'
-import {
-  BACKOFF_MS,
-  BATCH_SIZE,
-  child,
-  emptyTransaction,
-  GRACE_MS,
-  hook,
-  kindOf,
-  LEASE_MS,
-  outboxOf,
-  WITHIN_MS,
-} from './kinds.ts'
-import type { Input, Trial, TrialKind } from './kinds.ts'
+import { EVENTS } from './events.ts'
+import { child, emptyTransaction, GRACE_MS, hook, LEASE_MS } from './kinds.ts'
+import type { Trial } from './kinds.ts'
 import { createSharedLog } from './log.ts'
+import { register } from './register.ts'
 import { consume } from './side-work.ts'
 
 export interface TrialSettings {
@@ -50,7 +36,11 @@ async function work(settings: ChaosWorkerSettings & TrialSettings): Promise<void
   worker.handle(child, ({ fails }) => {
     if (fails) throw new GiveUp('out of stock')
   })
-  for (const trial of trials) register({ ...shared, trial, log: log.of(trial.name) }, signal)
+  for (const trial of trials) {
+    const application = { ...shared, trial, log: log.of(trial.name) }
+    register(application, signal)
+    if (trial.beside === 'stream') void consume(application, signal)
+  }
   // Claims must recover expired leases without a worker.
   if (!trials.every(({ handler, event }) => handler === 'claim' && EVENTS[event].fault)) {
     await worker.start()
@@ -62,74 +52,6 @@ async function work(settings: ChaosWorkerSettings & TrialSettings): Promise<void
   // Abandoned handlers continue, with a client that is still open.
   await pause(500)
   await mill.close()
-}
-
-function register(application: Application, signal: AbortSignal): void {
-  const { trial, worker } = application
-  async function handleRun(input: Input, run: Run<TrialKind>, batch?: { batch: string }) {
-    const { id, number, signal } = run
-    const work = { id, number, signal, input, run, state: run, ...batch }
-    return (await handle(application, work)) === 'done' ? number : run.pause({ for: BACKOFF_MS })
-  }
-  if (trial.beside === 'stream') void consume(application, signal)
-  switch (trial.handler) {
-    case 'single':
-      worker.handle(kindOf(trial), (input, run) => handleRun(input, run))
-      break
-    case 'batch':
-      worker.handleMany(
-        kindOf(trial),
-        async (jobs) => {
-          const batch = { batch: randomUUID() }
-          const all = jobs.map(({ input, run }) => handleRun(input, run, batch))
-          const outcomes = await Promise.allSettled(all)
-          const bad = outcomes.find((outcome) => outcome.status === 'rejected')?.reason
-          if (trial.event === 'always-error' && bad instanceof PlannedError) throw bad
-          return outcomes
-        },
-        {
-          size: BATCH_SIZE,
-          perGroup: trial.limit === 'group-1',
-          // A batch that fills its limit must not wait, so a wait stalls the trial.
-          within: trial.limit.endsWith('-1') ? '1m' : WITHIN_MS,
-        },
-      )
-      break
-    case 'outbox':
-      worker.deliver(outboxOf(trial), (input, { id, number, signal }) => {
-        const state = { carry: { item: 0, attempts: 0 } }
-        return handle(application, { id, number, signal, input, state })
-      })
-      break
-    case 'claim':
-      void claimLoop(application, signal)
-  }
-}
-
-async function claimLoop(application: Application, signal: AbortSignal): Promise<void> {
-  const kinds = [kindOf(application.trial)]
-  while (!signal.aborted && !application.log.has('erased')) {
-    await application.log.waitFor('enqueued')
-    // After a broken connection, the lease of a claimed job expires.
-    const jobs = await application.mill.claim({ kinds, limit: 5 }).catch(() => [])
-    for (const job of jobs) handleClaimed(application, job).catch(() => undefined)
-    await pause(200)
-  }
-}
-
-async function handleClaimed(application: Application, job: JobHandle<TrialKind>): Promise<void> {
-  const lost = new AbortController()
-  async function renew(): Promise<void> {
-    if (!(await job.heartbeat().catch(() => true))) lost.abort()
-  }
-  const heartbeats = setInterval(() => void renew(), LEASE_MS / 4)
-  const work = { id: job.id, number: job.run, input: job.input, signal: lost.signal, state: job }
-  await handle(application, work)
-    .finally(() => clearInterval(heartbeats))
-    .then(
-      (outcome) => (outcome === 'done' ? job.complete(job.run) : job.pause({ for: BACKOFF_MS })),
-      (error: unknown) => (error instanceof GiveUp ? job.fail(error) : job.retry({ error })),
-    )
 }
 
 // Exits with its parent. The IPC channel keeps it alive, so it disconnects at the end.

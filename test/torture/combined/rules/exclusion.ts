@@ -1,6 +1,15 @@
-import { abortOf, has, isBefore, isCrash, isRetried, pairsOf, previousRun } from '../history.ts'
+import {
+  abortOf,
+  currentRuns,
+  has,
+  isBefore,
+  isCrash,
+  isRetried,
+  pairsOf,
+  previousRun,
+} from '../history.ts'
 import type { History, ObservedRun, Rule } from '../history.ts'
-import { GRACE_MS, LEASE_MS, RATE_INTERVAL_MS } from '../kinds.ts'
+import { GRACE_MS, groupOf, LEASE_MS, RATE_INTERVAL_MS } from '../kinds.ts'
 import { only } from '../log.ts'
 
 /** What must not happen at the same time. */
@@ -50,18 +59,24 @@ export const EXCLUSION_RULES: Readonly<Record<string, Rule>> = {
     }
   },
 
-  *'limits-hold'({ trial, runs, facts }) {
-    const max = Number(trial.limit.split('-')[1] ?? Infinity)
+  *'limits-hold'(history) {
+    const { trial, facts } = history
+    const runs = currentRuns(history)
+    const max = trial.limit === 'tenant' ? 1 : Number(trial.limit.split('-')[1] ?? Infinity)
     for (const run of runs) {
       const others = runs
         .filter((other) => overlaps(other, run))
         .filter((other) => trial.limit !== 'cap-1' || sharesCap(other, run))
+        .filter(
+          (other) =>
+            trial.limit !== 'tenant' || groupOf(trial, other.start) === groupOf(trial, run.start),
+        )
       if (others.length >= max) yield `${run.name} exceeded the limit, beside ${others[0]?.name}`
     }
     for (const { jobs } of only(facts, 'claimed')) {
       if (jobs > 1) yield `concurrent claims got ${jobs} jobs under a limit of 1`
     }
-    if (trial.limit !== 'rate') return
+    if (trial.limit !== 'rate' && trial.limit !== 'cost') return
     const inserts = only(facts, 'enqueued').filter(({ outcome }) => outcome === 'inserted')
     for (const { since } of inserts) {
       // Jobs that did not exist at that time were claimed after it.

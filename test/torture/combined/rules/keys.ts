@@ -27,7 +27,7 @@ export const KEY_RULES: Readonly<Record<string, Rule>> = {
       const job = jobs.find(({ id }) => id === call.job)
       const name = `revision ${call.revision} of ${call.key}`
       if (job === undefined) continue
-      if (call.outcome === 'kept') {
+      if (call.outcome === 'kept' || call.outcome === 'kept-or-replaced') {
         const isLive = !isBefore(only(facts, 'drained')[0], call)
         const keeping = ['record', 'throttle', ...(isLive ? ['keep', 'live'] : [])]
         if (!keeping.includes(trial.dedup)) yield `${name} was dropped as a duplicate`
