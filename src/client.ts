@@ -185,7 +185,6 @@ export class Client implements Mill {
       queueSettings,
       unwrapOutbox: (kind) => (isOutbox(kind) ? outboxSource(kind).kind : kind),
       stepError,
-      queueSettings,
     })
     this.jobs = this.#jobs.jobs
     const eventLane = (): Lane => lane(this.#notifier.isCreated ? 'maintenance' : 'enqueue')

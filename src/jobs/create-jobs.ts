@@ -66,7 +66,6 @@ export interface JobsOptions {
   readonly queueSettings: ApplyContext['queueSettings']
   readonly unwrapOutbox: ApplyContext['unwrapOutbox']
   readonly stepError: StepErrorFactory
-  readonly queueSettings: CopyContext['queueSettings']
 }
 
 /** `mill.jobs`, and what the client calls when it closes: then all waits reject with `ClosedError`. */

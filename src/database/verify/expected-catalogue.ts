@@ -332,6 +332,12 @@ export const EXPECTED_CATALOGUE: Readonly<Record<number, Readonly<Record<string,
   },
   52: {
     'column schedules.chosen': 'json',
+    'function add_declaration':
+      'new_id text, of_kind text, declared jsonb, at_instant timestamp with time zone returns void',
+    'function apply_declarations': 'at_instant timestamp with time zone, actor text returns void',
+    'function expire_publishers': 'at_instant timestamp with time zone returns boolean',
+    'function forget_kind':
+      'of_kind text, at_instant timestamp with time zone, actor text, reason text returns record',
     'function publish_kinds':
       'publisher text, declarations jsonb, one_off boolean, at_instant timestamp with time zone returns text',
     'function record_legacy_limits': ' returns trigger',
