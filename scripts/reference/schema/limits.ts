@@ -20,6 +20,7 @@ export const LIMIT_TABLES: RelationDescriptions = {
       version: 'The order of first appearance within the kind.',
       appeared_at: 'When it was first published.',
     },
+    indexes: { kind_versions: 'Finds the declarations of a kind.' },
   },
   kind_publishers: {
     about: 'The live workers and one-off processes, with what they declare.',

@@ -103,7 +103,7 @@ test(
       await mill.assertEnqueued(remind, { at: new Date(0), price: new Money() }),
     ).toMatchObject({
       dedupKey: '2030-01-31',
-      group: '2030',
+      group: '1970',
     })
     await mill.assertNotEnqueued(remind, { at })
     await mill.drain(
