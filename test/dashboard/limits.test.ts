@@ -84,6 +84,7 @@ test('a group is paused, limited and resumed alone, and each change is recorded'
       { what: 'resume-queue', group: 'acme', by: 'ada' },
       { what: 'set-queue', group: 'acme', by: 'ada' },
       { what: 'pause-queue', group: 'acme', by: 'ada', why: 'unpaid' },
+      { what: 'set-queue', why: 'declared limits: concurrency 50, perGroup.concurrency 1' },
     ],
   })
 })

@@ -134,7 +134,7 @@ test('the response of a claim leaves out values that equal the defaults, and has
   }
   expect(await claim('default', 5)).toEqual([
     [[again.id, 'visit', 'default', 5, 60_000, 4, 2, null, null]],
-    [[stamped.id, '{"failures":2}']],
+    [[stamped.id, '{"failures":2,"chosen":["failures"]}']],
   ])
   expect(await claim('calls', 0)).toEqual([
     [[called.id, 'call', 'calls', 0, 5_000, 1, 0, null, null]],
