@@ -57,7 +57,8 @@ test('queues limit without a limit changes nothing', slow, async () => {
   await mill.queues.limit('sync', { concurrency: 5 }, { by: 'ada' })
   expect((await json('queues limit sync')).override).toEqual({ concurrency: 5 })
   expect((await json('queues limit sync --group acme')).effective).toEqual({ concurrency: 2 })
-  expect((await mill.decisions.list().page()).items).toHaveLength(1)
+  // The declared limits and the override.
+  expect((await mill.decisions.list().page()).items).toHaveLength(2)
 })
 
 test('queues limit --group changes the override of that group only', slow, async () => {
