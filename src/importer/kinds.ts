@@ -5,6 +5,7 @@ import { definition } from '../jobs/define/definition.ts'
 import { defineJob } from '../jobs/define/kind.ts'
 import type { JobKind } from '../jobs/define/kind.ts'
 import { isOutbox, outboxSource } from '../outbox/outbox.ts'
+import { handledKindsOf } from '../worker/handlers.ts'
 import type { OldWork } from './source.ts'
 
 /** The kind that an old job gets. */
@@ -17,7 +18,7 @@ export interface NewKind {
 export type Kinds = ReadonlyMap<string, NewKind>
 
 /** The kinds and outboxes that a module exports, also in an object or an array, as CommonJS does. */
-export function exportedKinds(path: string, exported: object): Kinds {
+export function findKinds(path: string, exported: object): Kinds {
   const kinds = new Map<string, NewKind>()
   const values: readonly unknown[] = Object.values(exported)
   for (const value of values.flatMap((each) => [each, ...Object.values(each ?? {})])) {
@@ -29,12 +30,23 @@ export function exportedKinds(path: string, exported: object): Kinds {
     }
     kinds.set(value.name, found)
   }
+  return kinds
+}
+
+/** Throws if there are none. */
+export function exportedKinds(path: string, exported: object): Kinds {
+  const kinds = findKinds(path, exported)
   if (kinds.size > 0) return kinds
   throw new InvalidOptionError(
     'module',
     path,
     "it exports no kinds. Export them: export const welcome = defineJob('welcome', { … })",
   )
+}
+
+/** The kinds of what `defineHandlers` returned. */
+export function handledKinds(handlers: readonly object[]): Kinds {
+  return new Map(handlers.flatMap((each) => [...handledKindsOf(each)]))
 }
 
 export interface Naming {

@@ -58,3 +58,30 @@ test('--module computes options, and a skipped job makes the exit code 1', SLOW,
   })
   expect(await mill.jobs.get(good.id)).toMatchObject({ group: 'acme' })
 })
+
+test.for(['', '() =>'])(
+  '--module accepts the module of a worker: %s handlers',
+  SLOW,
+  async (prefix) => {
+    const { url, schema, args } = await freshNamespace()
+    await using mill = await open(url, { schema })
+    await using folder = await moduleFolder({
+      'worker.mjs': `
+      import { defineHandlers, defineJob, typed } from 'millrace'
+      const order = defineJob('order', { input: typed(), group: (tenant) => tenant })
+      export const handlers = ${prefix} defineHandlers().handle(order, () => {})`,
+    })
+    const run = (kind: string) =>
+      millraceProcess([
+        'jobs',
+        'apply-options',
+        kind,
+        '--module',
+        folder.path('worker.mjs'),
+        ...args,
+      ])
+    await mill.enqueue(once, 'acme')
+    expect(await run('order')).toMatchObject({ code: 0, out: 'updated 1 of 1 (group: 1)\n' })
+    expect((await run('other')).err).toContain('one of: order')
+  },
+)

@@ -20,8 +20,9 @@ export async function importWorkModule(path: string, mill: Mill): Promise<WorkMo
   const exported = await importModule(path, 'work')
   const { options = {} } = exported
   if (!isOptions(options)) throw moduleError(path, 'its export "options" is not an object')
-  const values = Object.values(exported).filter(isHandlers)
-  const handlers = values.length > 0 ? values : await handlersFrom(path, exported, mill)
+  const handlers = await findHandlers(exported, mill)
+  if (handlers === undefined) throw moduleError(path, 'it exports no handlers')
+  if (handlers.length === 0) throw moduleError(path, 'its function returns no handlers')
   return { handlers: [...new Set(handlers)], options }
 }
 
@@ -61,19 +62,19 @@ function importProblem(cause: unknown, url: string, command: string): string | u
     : undefined
 }
 
-async function handlersFrom(
-  path: string,
+/** Undefined if the module exports neither handlers nor a function for them. */
+export async function findHandlers(
   exported: Exports,
   mill: Mill,
-): Promise<readonly Handlers<string>[]> {
+): Promise<readonly Handlers<string>[] | undefined> {
+  const values = Object.values(exported).filter(isHandlers)
+  if (values.length > 0) return values
   const functions = Object.values(exported).filter(isFactory)
   const named = [exported['handlers'], exported['default']].find(isFactory)
   const factory = named ?? (functions.length === 1 ? functions[0] : undefined)
-  if (factory === undefined) throw moduleError(path, 'it exports no handlers')
+  if (factory === undefined) return undefined
   const result: unknown = await factory(mill)
-  const found = (Array.isArray(result) ? result : [result]).filter(isHandlers)
-  if (found.length === 0) throw moduleError(path, 'its function returns no handlers')
-  return found
+  return (Array.isArray(result) ? result : [result]).filter(isHandlers)
 }
 
 type Factory = (mill: Mill) => unknown

@@ -1,11 +1,10 @@
 import type { Command } from 'commander'
-import type { ApplyResult, JobKind } from '../../../index.ts'
+import type { ApplyResult, JobKind, Mill } from '../../../index.ts'
 import { InvalidOptionError } from '../../../errors.ts'
-import { exportedKinds } from '../../../importer/kinds.ts'
 import { EXIT_NEGATIVE, EXIT_OK } from '../../exit-code.ts'
 import { decisionFromFlags } from '../../input/decision-options.ts'
 import { addFilterOptionsExceptKind, filterFromFlags } from '../../input/job-filter.ts'
-import { exitSoon, importModule } from '../../input/work-module.ts'
+import { exitSoon, findHandlers, importModule } from '../../input/work-module.ts'
 import type { Output } from '../../output/output.ts'
 import { runWithMill } from '../../run-command.ts'
 import { createProgressReporter } from './change-jobs.ts'
@@ -22,7 +21,10 @@ export function addApplyOptionsCommand(group: Command): void {
       'give pending jobs the options that their kind declares now; exits with 1 if it skips a job',
     )
     .argument('<kind>', 'the name of a kind or an outbox')
-    .option('--module <file>', 'a module that exports the kind; required if it computes options')
+    .option(
+      '--module <file>',
+      'a module that exports the kind or its handler; required if it computes options',
+    )
     .option('--force', 'also replace the limits of at-most-once jobs')
     .option('--by <name>', 'who makes the change; it is recorded')
     .option('--why <text>', 'the reason; it is recorded')
@@ -37,8 +39,8 @@ async function applyOptions(name: string, flags: ApplyFlags, command: Command): 
   const { module, force, dryRun = false } = flags
   const filter = filterFromFlags(flags)
   const decision = decisionFromFlags(flags)
-  const kind = module === undefined ? name : await importKind(module, name)
   return runWithMill(command, async (mill, { output }) => {
+    const kind = module === undefined ? name : await importKind(module, name, mill)
     const options = { ...decision, force, dryRun, onProgress: createProgressReporter(output) }
     const apply = (): Promise<ApplyResult> => mill.jobs.applyOptions(kind, filter, options)
     const result = await (dryRun
@@ -50,11 +52,17 @@ async function applyOptions(name: string, flags: ApplyFlags, command: Command): 
   })
 }
 
-async function importKind(path: string, name: string): Promise<JobKind> {
-  const kinds = exportedKinds(path, await importModule(path, 'jobs apply-options'))
-  const found = kinds.get(name)
+async function importKind(path: string, name: string, mill: Mill): Promise<JobKind> {
+  const { findKinds, handledKinds } = await import('../../../importer/kinds.ts')
+  const exported = await importModule(path, 'jobs apply-options')
+  const kinds = findKinds(path, exported)
+  // A function of the module is called only if necessary.
+  const handlers = kinds.has(name) ? [] : ((await findHandlers(exported, mill)) ?? [])
+  const all = new Map([...kinds, ...handledKinds(handlers)])
+  const found = all.get(name)
   if (found !== undefined) return found.kind
-  const rule = `it exports no kind "${name}". Export it, or pass one of: ${[...kinds.keys()].join(', ')}`
+  const others = all.size === 0 ? '' : `, or pass one of: ${[...all.keys()].join(', ')}`
+  const rule = `it exports no kind "${name}" and no handler for it. Export either${others}.`
   throw new InvalidOptionError('--module', path, rule)
 }
 
