@@ -53,7 +53,7 @@ export interface DrainOptions {
   limits?: boolean | undefined
   /**
    * The queues that your workers serve, as names or patterns. `drain` throws `DrainError` for a due
-   * job in any other queue. Default: all queues, except a former queue of a kind with `limits`.
+   * job in any other queue. Default: all queues, with a warning for a former queue of a kind.
    */
   queues?: readonly string[] | 'all' | undefined
   /**

@@ -10,12 +10,18 @@ const limited = defineJob('order', { queue: 'shop', limits: { concurrency: 5 } }
 const handlersOf = (kind: JobKind) => defineHandlers().handle(kind, () => undefined)
 const slow = { tags: ['slow'] }
 
-test('a drain does not run a job that a new limit has left in the former queue', slow, async () => {
-  await using mill = await testMill({ database: await databaseOfFile(), logger: false })
-  await mill.enqueue(previous)
-  await expect(mill.drain(handlersOf(limited))).rejects.toThrow(/"default".*apply-options order/)
-  expect(await mill.drain(handlersOf(limited), { queues: ['shop', 'def*'] })).toHaveLength(1)
-})
+test(
+  'a drain with `queues` does not run a job that a new limit has left in the former queue',
+  slow,
+  async () => {
+    await using mill = await testMill({ database: await databaseOfFile(), logger: false })
+    await mill.enqueue(previous)
+    await expect(mill.drain(handlersOf(limited), { queues: ['shop'] })).rejects.toThrow(
+      /"default".*apply-options order/,
+    )
+    expect(await mill.drain(handlersOf(limited), { queues: ['shop', 'def*'] })).toHaveLength(1)
+  },
+)
 
 test('a job runs in a queue that its call chose, unless `queues` leaves it out', slow, async () => {
   await using mill = await testMill({ database: await databaseOfFile() })
@@ -24,11 +30,17 @@ test('a job runs in a queue that its call chose, unless `queues` leaves it out',
   expect(await mill.drain(handlersOf(limited))).toHaveLength(1)
 })
 
-test('without limits the jobs run, and a warning is printed by default', slow, async () => {
-  await using mill = await testMill({ database: await databaseOfFile() })
-  const write = vi.spyOn(process.stderr, 'write').mockReturnValue(true)
-  onTestFinished(() => write.mockRestore())
-  await mill.enqueueMany(previous, [undefined, undefined])
-  expect(await mill.drain(handlersOf(moved))).toHaveLength(2)
-  expect(write.mock.calls).toEqual([[expect.stringContaining('apply-options order')]])
-})
+test.for([moved, limited])(
+  'without `queues` the jobs run, and a warning is printed (%#)',
+  slow,
+  async (kind) => {
+    await using mill = await testMill({ database: await databaseOfFile() })
+    const write = vi.spyOn(process.stderr, 'write').mockReturnValue(true)
+    onTestFinished(() => write.mockRestore())
+    await mill.enqueueMany(previous, [undefined, undefined])
+    expect(await mill.drain(handlersOf(kind))).toHaveLength(2)
+    expect(write.mock.calls.filter(([text]) => String(text).includes('does not serve'))).toEqual([
+      [expect.stringContaining('apply-options order')],
+    ])
+  },
+)

@@ -26,6 +26,7 @@ import { createLimitWaits } from '../../worker/claim/limits/limit-waits.ts'
 interface Plan extends QueueRules {
   readonly until: number
   readonly limit: number
+  readonly keepsLimits: boolean
 }
 
 // Groups take turns also from one drain to the next.
