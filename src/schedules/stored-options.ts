@@ -1,4 +1,4 @@
-import type { KindOverrides, StoredOptions } from '../core/contracts/stored-options.ts'
+import type { StoredOptions } from '../core/contracts/stored-options.ts'
 import { optionTexts } from '../core/option-texts.ts'
 import type { OptionTexts } from '../core/option-texts.ts'
 import { typed } from '../core/schema.ts'
@@ -9,7 +9,6 @@ import { statement } from '../database/statement.ts'
 import type { Statement } from '../database/statement.ts'
 import { InvalidOptionError } from '../errors.ts'
 import { hasLiveKey } from '../jobs/dedup/key-rules.ts'
-import { SETTINGS_OF } from '../jobs/define/computed-options.ts'
 import { keyOf, ruleOf } from '../jobs/define/dedup-options.ts'
 import { definitionOf } from '../jobs/define/definition.ts'
 import { kindFrom } from '../jobs/define/kind.ts'
@@ -42,7 +41,7 @@ export function createStoredOptions(
   queues: KnownDefaults,
 ): StoredOptions<JobKind> {
   return {
-    constantKind: (name, overrides) => constantKind(runner(), name, overrides),
+    constantKind: (name, merge) => constantKind(runner(), name, merge),
     ofCall(kind, options: EnqueueOptions) {
       const stamp = stampOptions(kind, undefined, { options, queues })
       const { dedup, merge } = definitionOf(kind)
@@ -83,7 +82,7 @@ export function createStoredOptions(
 async function constantKind(
   runner: Runner,
   name: string,
-  { merge, fallback }: KindOverrides<JobKind>,
+  merge: 'replace' | 'keep' | undefined,
 ): Promise<JobKind> {
   const declaration = await readDeclaration(runner, name)
   if (declaration === null)
@@ -93,19 +92,7 @@ async function constantKind(
       'no worker has published it. Start one that handles it.',
     )
   const definition = constantDefinition(name, declaration)
-  const computed = new Set<string>(
-    declaration.computed.flatMap((option) => (option === 'dedup' ? [] : SETTINGS_OF[option])),
-  )
-  const supplied = Object.entries(fallback === undefined ? {} : definitionOf(fallback).settings)
-  return kindFrom({
-    ...definition,
-    input: typed<unknown>(),
-    merge: merge ?? definition.merge,
-    settings: {
-      ...Object.fromEntries(supplied.filter(([key]) => computed.has(key))),
-      ...definition.settings,
-    },
-  })
+  return kindFrom({ ...definition, input: typed<unknown>(), merge: merge ?? definition.merge })
 }
 
 interface StoredJob {

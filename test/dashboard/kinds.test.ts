@@ -1,6 +1,7 @@
 import { defineJob, defineOutbox, typed } from 'millrace'
 import type { Worker } from 'millrace'
 import { expect, test } from 'vitest'
+import { z } from 'zod'
 import { setup } from '../support/mill.ts'
 import { boardOf } from './board.ts'
 
@@ -13,29 +14,34 @@ async function publish(worker: Worker): Promise<void> {
   await worker.stop()
 }
 
-test('a job gets the declaration, and only omitted computed options come from the newest job', async () => {
+test('a job gets the declaration, and nothing from the newest job', async () => {
   await using t = await setup()
   const sync = defineJob('sync', {
     input,
-    queue: 'sync',
+    queue: String,
     group: String,
-    retry: () => ({ failures: 1 }),
+    retry: () => ({ failures: 3 }),
   })
-  await publish(t.mill.worker().handle(sync, noop))
+  await publish(t.mill.worker({ queues: 'all' }).handle(sync, noop))
   await t.mill.enqueue(sync, 'acme', { queue: 'odd', priority: 0 })
   const { json } = await boardOf(t.mill).post('api/jobs/enqueue', { kind: 'sync', id })
-  expect(json).toMatchObject({ warnings: [expect.stringContaining('group, retry')] })
+  expect(json).toMatchObject({
+    warnings: [expect.stringContaining('queue, group, retry'), 'The job runs at most once.'],
+  })
   const job = await t.mill.jobs.get(id)
-  expect(job).toMatchObject({ queue: 'sync', priority: 5, failureLimit: 1 })
+  expect(job).toMatchObject({ queue: 'default', priority: 5, failureLimit: 1 })
   expect(job?.group).toBeUndefined()
 })
 
-test('a message needs its key, and a repeated request sends it once', async () => {
+test('a message without its key causes a warning, and a repeated request sends it once', async () => {
   await using t = await setup()
   await publish(t.mill.worker().deliver(defineOutbox('crm', { message: input, key: String }), noop))
   const send = (more: object) =>
     boardOf(t.mill).post('api/jobs/enqueue', { kind: 'crm', input: '"a"', id, ...more })
-  expect((await send({})).status).toBe(400)
+  expect((await send({ id: undefined })).json).toMatchObject({
+    outcome: 'inserted',
+    warnings: [expect.any(String), expect.stringContaining('when a worker claims it')],
+  })
   expect((await send({ dedupKey: 'a' })).json).toEqual({ id, outcome: 'inserted' })
   expect((await send({ dedupKey: 'a' })).json).toEqual({ id, outcome: 'kept' })
   expect((await t.sql.query('select key from outbox_inbox')).rows).toEqual([{ key: 'a' }])
@@ -61,4 +67,37 @@ test('a copy with a new input gets its own group, or a warning', async () => {
   for (const board of [boardOf(t.mill), boardOf(t.mill, { payloads: 'never' })])
     await board.post('api/jobs/copy', { ...body, group: 'new' })
   expect((await t.mill.jobs.count({ group: 'new' })).value).toBe(2)
+})
+
+test.for([{}, { scope: 'live' }, { debounce: '1h' }] as const)(
+  'a request with a key does not change the waiting job: %o',
+  async (rule) => {
+    await using t = await setup()
+    const sync = defineJob('sync', { input, dedup: { key: () => 'k', ...rule } })
+    await publish(t.mill.worker().handle(sync, noop))
+    await t.mill.enqueue(sync, 'old', { id })
+    const { json } = await boardOf(t.mill).post('api/jobs/enqueue', {
+      kind: 'sync',
+      input: '"new"',
+      dedupKey: 'k',
+    })
+    expect(json).toEqual({
+      id,
+      outcome: 'kept',
+      warnings: [expect.stringContaining('not replace')],
+    })
+    expect(await t.mill.jobs.get(id)).toMatchObject({ input: 'old' })
+  },
+)
+
+test('a copy whose input the schema of the dashboard rejects is made with a warning', async () => {
+  await using t = await setup()
+  const sync = defineJob('sync', { input: z.string() })
+  await t.mill.enqueue(sync, 'old', { id })
+  const { json } = await boardOf(t.mill, { kinds: [sync] }).post('api/jobs/copy', {
+    id,
+    input: '1',
+  })
+  expect(json).toMatchObject({ warnings: [expect.stringContaining('expected string')] })
+  expect((await t.mill.jobs.count({ kind: 'sync' })).value).toBe(2)
 })

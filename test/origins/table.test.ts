@@ -67,6 +67,8 @@ async function observe(create: Origin, option: OptionCase, context: Context): Pr
     [kind.name],
   )
   expect(rows, `jobs of ${kind.name}`).not.toEqual([])
+  // The substitute for a function can have the right value by chance.
+  if (hasWarned() && warnings.some((text) => text.includes('could not call'))) return 'warns'
   if (rows.length === 1 && rows[0].is_applied === true) return 'applies'
   if (hasWarned()) return 'warns'
   await runJobs(mill, kind, () => undefined)

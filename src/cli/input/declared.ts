@@ -45,7 +45,7 @@ export async function resolveKind(mill: Mill, call: KindCall): Promise<ResolvedK
   if (call.isDeclared) {
     const record = await mill.kinds.get(name)
     checkDeclared(record, call)
-    return { kind: await stored.constantKind(name, { merge }), record, warnings: [] }
+    return { kind: await stored.constantKind(name, merge), record, warnings: [] }
   }
   const kind = defineJob(name, { input: typed<unknown>(), merge })
   const actual = stored.ofCall(kind, options)
@@ -58,7 +58,7 @@ export async function resolveKind(mill: Mill, call: KindCall): Promise<ResolvedK
     ...(typeof dedup === 'object' && { dedup: { ...dedup, due: undefined } }),
   }
   const declared = {
-    ...stored.ofCall(await stored.constantKind(name, { merge }), comparable),
+    ...stored.ofCall(await stored.constantKind(name, merge), comparable),
     ...Object.fromEntries(omittedOptions(record, options).map((option) => [option, 'computed'])),
     ...(needsMergeFunction(record, call) && { merge: 'function' }),
   }

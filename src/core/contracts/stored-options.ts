@@ -12,17 +12,11 @@ export const JOB_OPTIONS: unique symbol = Symbol.for('millrace.job-options')
  */
 export interface StoredOptions<Kind> {
   /** The constant part of a published kind. The caller has to deal with what is computed. */
-  constantKind(name: string, overrides: KindOverrides<Kind>): Promise<Kind>
+  constantKind(name: string, merge: 'replace' | 'keep' | undefined): Promise<Kind>
   /** What a job would get from this call. */
   ofCall(kind: Kind, options: object): OptionTexts
   ofJob(id: string): Promise<OptionTexts | null>
   ofSchedule(name: string): Promise<OptionTexts | null>
-}
-
-export interface KindOverrides<Kind> {
-  readonly merge?: 'replace' | 'keep' | undefined
-  /** Supplies values for the computed options. */
-  readonly fallback?: Kind | undefined
 }
 
 export function storedOptionsOf<Kind>(mill: object): StoredOptions<Kind> {

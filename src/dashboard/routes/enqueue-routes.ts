@@ -4,7 +4,7 @@ import { MAX_COUNT } from '../../core/limit-bounds.ts'
 import { checkName } from '../../core/names.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { defineJob, duration, JsonText, typed } from '../../index.ts'
-import type { EnqueueOptions, EnqueueResult, JobKind, JobSummary } from '../../index.ts'
+import type { EnqueueOptions, EnqueueResult, JobKind, JobSummary, KindRecord } from '../../index.ts'
 import type { EnqueueResponse, KindOptionsResponse, KindsResponse } from '../api-types/actions.ts'
 import { ifPermitted, omittedOptions, sendMessage, unpublishedWarnings } from '../published-kind.ts'
 import { checkMayUseKeys, decisionFromRequest } from '../route.ts'
@@ -116,19 +116,40 @@ async function planEnqueue(job: NewJob, context: RouteContext): Promise<EnqueueP
   const uncalled = [...omitted, ...(record.merge === 'function' && hasKey ? ['merge'] : [])]
   const warning = `Kind "${name}" computes these options with functions that the dashboard could not call: ${uncalled.join(', ')}.`
   const warnings = uncalled.length === 0 ? [] : [warning]
-  if (record.outbox !== null) {
-    if (!omitted.includes('dedup')) return { write: () => sendMessage(mill, record, job), warnings }
-    const fix = `"${name}" is an outbox that orders its messages by key. Pass the key of this message.`
-    throw new InvalidOptionError('dedupKey', undefined, fix)
+  if (record.outbox !== null && !omitted.includes('dedup'))
+    return { write: () => sendMessage(mill, record, job), warnings }
+  if (record.outbox !== null)
+    warnings.push('The message gets its key and its position when a worker claims it.')
+  // The function may be what keeps the job from running twice.
+  const isOnce = record.outbox === null && omitted.includes('retry')
+  if (isOnce) warnings.push('The job runs at most once.')
+  // A request with a key never changes the job that has it.
+  const key = typeof options.dedup === 'string' && replacesInput(record) ? options.dedup : undefined
+  if (key !== undefined && record.dedup !== null)
+    warnings.push(
+      `Unlike the dedup rule of "${name}", this request does not replace or postpone a waiting job. ${LIST_THE_KIND}`,
+    )
+  const keeps = key !== undefined || record.merge === 'function'
+  const kind = await storedOptionsOf<JobKind>(mill).constantKind(name, keeps ? 'keep' : undefined)
+  const overrides = {
+    ...(isOnce && { retry: { failures: 1, crashes: 1 } }),
+    ...(key !== undefined && {
+      dedup: {
+        key,
+        scope: record.dedup?.scope === 'live' ? 'live' : 'pending',
+        due: 'earlier',
+      } as const,
+    }),
   }
-  // Only a rule that the kind declares may replace the input of another job.
-  const keeps = record.merge === 'function' || (record.merge === 'replace' && record.dedup === null)
-  const kind = await storedOptionsOf<JobKind>(mill).constantKind(name, {
-    merge: keeps ? 'keep' : undefined,
-    // The defaults could put the job in a queue that no worker serves, or retry it too often.
-    fallback: omitted.length === 0 ? undefined : await kindOfNewestJob(name, context),
-  })
-  return { write: () => mill.enqueue(kind, input, options), warnings }
+  return { write: () => mill.enqueue(kind, input, { ...options, ...overrides }), warnings }
+}
+
+const LIST_THE_KIND =
+  'To apply the whole definition, list the kind in the option kinds of the dashboard.'
+
+function replacesInput({ dedup, merge }: KindRecord): boolean {
+  if (dedup?.debounce !== undefined) return true
+  return merge === 'replace' && dedup?.throttle === undefined && dedup?.scope !== 'record'
 }
 
 async function kindOfNewestJob(name: string, context: RouteContext): Promise<JobKind> {

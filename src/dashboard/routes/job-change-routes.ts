@@ -1,7 +1,7 @@
 import { createId } from '../../core/id.ts'
 import { InvalidOptionError, UnknownJobError } from '../../errors.ts'
-import { JsonText } from '../../index.ts'
-import type { ChangedStep, KindStep, Mill, StepOptions } from '../../index.ts'
+import { InvalidInputError, JsonText } from '../../index.ts'
+import type { ChangedStep, CopyOptions, KindStep, Mill, StepOptions } from '../../index.ts'
 import type { ChangeResponse } from '../api-types/jobs.ts'
 import type { CopyResponse } from '../api-types/requests.ts'
 import { checkMayDelete, checkMayUseKeys, decisionFromRequest } from '../route.ts'
@@ -148,9 +148,20 @@ async function copy(call: Call, context: RouteContext): Promise<CopyResponse> {
   }
   const { result } = await mill.decisions.record(
     { what: 'enqueue-jobs', kind, jobId, ...decision },
-    async () => ({ result: await mill.jobs.copy(id, options), applied: 1 }),
+    async () => ({ result: await copyAnyInput(mill, id, options), applied: 1 }),
   )
   return result
+}
+
+/** Workers may have a newer schema than the dashboard, so they decide whether the input is valid. */
+async function copyAnyInput(mill: Mill, id: string, options: CopyOptions): Promise<CopyResponse> {
+  try {
+    return await mill.jobs.copy(id, options)
+  } catch (error) {
+    if (!(error instanceof InvalidInputError)) throw error
+    const copied = await mill.jobs.copy(id, { ...options, kind: undefined })
+    return { id: copied.id, warnings: [error.message, ...(copied.warnings ?? [])] }
+  }
 }
 
 const HIDDEN_SECRET_MESSAGE =
