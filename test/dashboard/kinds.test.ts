@@ -2,6 +2,7 @@ import { defineJob, defineOutbox, typed } from 'millrace'
 import type { Worker } from 'millrace'
 import { expect, test } from 'vitest'
 import { z } from 'zod'
+import { entryText } from '../../src/dashboard/web/pages/job/entry-text.ts'
 import { setup } from '../support/mill.ts'
 import { boardOf } from './board.ts'
 
@@ -100,4 +101,17 @@ test('a copy whose input the schema of the dashboard rejects is made with a warn
   })
   expect(json).toMatchObject({ warnings: [expect.stringContaining('expected string')] })
   expect((await t.mill.jobs.count({ kind: 'sync' })).value).toBe(2)
+})
+
+test('the page of a job in a former queue names the cure, and then shows it in the history', async () => {
+  await using t = await setup()
+  await publish(t.mill.worker().handle(defineJob('sync', { queue: 'shop' }), noop))
+  await t.mill.enqueue(defineJob('sync'), undefined, { id })
+  const read = async () =>
+    JSON.parse((await boardOf(t.mill, { payloads: 'never' }).get(`api/jobs/${id}`)).text)
+  expect((await read()).explain.reasons[0].text).toMatch(/shop.*apply-options/)
+  await t.mill.jobs.applyOptions('sync', {}, { by: 'ada' })
+  expect(entryText((await read()).journal.items[0]).title).toBe(
+    'ada gave it the current options of its kind',
+  )
 })

@@ -188,6 +188,8 @@ export interface EntryResponse {
   readonly error: RunErrorResponse | null
   /** Only for a run that was lost because the event loop of its worker was blocked. */
   readonly wasBlocked?: true
+  /** Only for a `rescheduled` entry of `jobs.applyOptions`. */
+  readonly hasAppliedOptions?: true
 }
 
 /** A line of `run.log`: `GET api/jobs/<id>/log`. */

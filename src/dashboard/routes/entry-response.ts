@@ -1,3 +1,4 @@
+import { APPLIED_NOTE } from '../../core/contracts/applied-note.ts'
 import { STALL_NOTE } from '../../core/contracts/stall-note.ts'
 import type { JournalEntry, RecordedError } from '../../index.ts'
 import type { EntryResponse } from '../api-types/jobs.ts'
@@ -41,6 +42,8 @@ export function toEntryResponse(
     error: errorWithStack(error, { kind, redaction }),
     // The note itself is only for viewers who see payloads.
     ...(entry.note?.startsWith(STALL_NOTE) === true && { wasBlocked: true }),
+    ...(entry.outcome === 'rescheduled' &&
+      entry.note?.startsWith(APPLIED_NOTE) === true && { hasAppliedOptions: true }),
   }
 }
 

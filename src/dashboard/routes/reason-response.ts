@@ -53,7 +53,11 @@ function textOf(reason: ExplainReason, redact: RedactText): string {
     case 'no-worker': {
       const seen = reason.lastSeenAt
       const last = seen === null ? '' : ` The last one reported at ${seen.toISOString()}.`
-      return `No live worker claims ${reason.kind} from the queue ${reason.queue}.${last}`
+      const cure =
+        reason.declaredQueue === undefined
+          ? ''
+          : ` To move the job to the queue ${reason.declaredQueue} of its kind, run millrace jobs apply-options.`
+      return `No live worker claims ${reason.kind} from the queue ${reason.queue}.${last}${cure}`
     }
     case 'kind-at-cap':
       return `${reason.kind} is at its limit: ${reason.running} of ${reason.cap} are running.`

@@ -37,9 +37,6 @@ cross join lateral (select options, payload from millrace.jobs where id = x.id l
 where s.state = any ($states::text::text[])`,
 )
 
-/** The start of the note in the journal. Such an entry does not change when the job is due. */
-export const APPLIED_NOTE = 'options applied:'
-
 export interface OptionsUpdate {
   readonly row_version: string
   readonly queue: StoredQueue

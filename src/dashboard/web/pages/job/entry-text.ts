@@ -69,10 +69,12 @@ function mergedText(decision: string | null): string {
   return 'It had the same key. The two inputs were merged.'
 }
 
-function decisionTitle({ outcome, by, at, dueAt }: EntryResponse): string {
+function decisionTitle({ outcome, by, at, dueAt, hasAppliedOptions }: EntryResponse): string {
   if (outcome === 'cancelled') return by === null ? 'It was cancelled' : `${by} cancelled it`
   if (outcome === 'redriven') return by === null ? 'It was retried manually' : `${by} retried it`
   if (outcome !== 'rescheduled') return outcome
+  if (hasAppliedOptions === true)
+    return `${by === null ? 'It got' : `${by} gave it`} the current options of its kind`
   if (dueAt === null)
     return `${by === null ? 'It was rescheduled' : `${by} rescheduled it`}, but it is still waiting`
   // A worker may claim it immediately.
