@@ -1,11 +1,12 @@
 import { isDeepStrictEqual } from 'node:util'
-import { groupOf, queueFields, queueOf } from '../../core/stored-queue.ts'
+import { groupOf, queueOf } from '../../core/stored-queue.ts'
 import type { StoredQueue } from '../../core/stored-queue.ts'
 import { chosenSettings } from '../define/chosen-options.ts'
+import { pick, settingsOf, storedStamp } from '../define/computed-options.ts'
 import type { Definition } from '../define/definition.ts'
 import { HOOK_OPTIONS } from '../define/hooks.ts'
 import { kindFrom } from '../define/kind.ts'
-import { stampOptions } from '../define/options.ts'
+import { DEFAULT_PRIORITY, stampOptions } from '../define/options.ts'
 import { decodePolicy, storedFields } from '../define/policy.ts'
 import type { KnownDefaults } from '../define/queue-defaults.ts'
 import type { Settings } from '../define/stamped-options.ts'
@@ -60,7 +61,7 @@ export function planOptions(
   computed: Settings,
   { definition, queues, isForced }: PlanContext,
 ): OptionsPlan {
-  const current = settingsOf(job)
+  const current = settingsOf(storedStamp({ ...job, priority: DEFAULT_PRIORITY }))
   // Calls of release 0.2.0 and `enqueue_in_group` leave no mark, and a lost tenant could not be restored.
   const fallback = pick(
     current,
@@ -85,23 +86,6 @@ export function planOptions(
     keepsChosen: Object.keys(chosen).length > 0 && differences(wanted, stampWith({})).length > 0,
     keepsAtMostOnce,
   }
-}
-
-function settingsOf({ queue, options }: StoredOptions): Settings {
-  const { failures, crashes, backoff, timeoutMs } = decodePolicy(options)
-  const { cost } = storedFields(options)
-  return {
-    ...queueFields(queue),
-    cost: typeof cost === 'number' ? cost : 1,
-    failures,
-    backoff,
-    ...(crashes !== null && { crashes }),
-    ...(timeoutMs !== null && { timeoutMs }),
-  }
-}
-
-function pick(settings: Settings, names: readonly string[]): Settings {
-  return Object.fromEntries(Object.entries(settings).filter(([name]) => names.includes(name)))
 }
 
 function isAtMostOnce({ options }: StoredOptions): boolean {

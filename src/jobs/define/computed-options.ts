@@ -13,7 +13,7 @@ import { joinOptions } from './trace-context.ts'
 
 // Computes the options of a job again when its input changes.
 
-export const SETTINGS_OF: Readonly<Record<StampedOption, readonly Setting[]>> = {
+const SETTINGS_OF: Readonly<Record<StampedOption, readonly Setting[]>> = {
   queue: ['queue'],
   group: ['group'],
   cost: ['cost'],
@@ -122,7 +122,7 @@ function stampOf(settings: Settings, queues: NewInput['queues']): Stamp {
   return stampOptions(kindFrom({ ...PLAIN, settings }), undefined, { options: {}, queues })
 }
 
-function settingsOf(stamp: Stamp): Settings {
+export function settingsOf(stamp: Stamp): Settings {
   const { failures, crashes, backoff, leaseMs, timeoutMs, keep } = stamp.policy
   const { priority, expiresAfterMs, expiresAt } = stamp
   const { cost } = storedFields(stamp.policyText)
@@ -143,7 +143,7 @@ function settingsOf(stamp: Stamp): Settings {
   }
 }
 
-function pick(settings: Settings, names: readonly string[]): Settings {
+export function pick(settings: Settings, names: readonly string[]): Settings {
   return Object.fromEntries(Object.entries(settings).filter(([name]) => names.includes(name)))
 }
 

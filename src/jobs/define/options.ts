@@ -68,7 +68,7 @@ export interface Stamp {
 
 /** The queue of a job if neither the call nor the kind names one. */
 export const DEFAULT_QUEUE = 'default'
-const DEFAULT_PRIORITY = 5
+export const DEFAULT_PRIORITY = 5
 
 /**
  * The options of one job. Those of the call win over the kind's, the kind's over the queue's, and those
