@@ -91,6 +91,7 @@ export async function planWork(
     const lost = [
       ...lostFeatures(old),
       ...placed.losses,
+      ...(declared.hasKindsAttempts && old.hasRun === true ? [RUNS_AGAIN] : []),
       ...(holdsBack && old.serial?.isOrdered !== true ? [HOLDS_BACK] : []),
     ]
     const needed = lost.find(({ feature }) => !rules.ignored.some((each) => each === feature))
@@ -126,6 +127,12 @@ function isRetryNote(text: string | false): boolean {
 }
 
 const LATER_MESSAGE = 'due later, and later messages of its key wait for it'
+
+const RUNS_AGAIN: Loss = {
+  feature: 'attempts',
+  text: 'has already been attempted, and its kind runs at most once',
+  hint: 'If that attempt had its effect, delete the job in the old queue',
+}
 
 const HOLDS_BACK: Loss = {
   feature: 'order',

@@ -48,7 +48,15 @@ export const BATCH_SIZE = 200
  * A restriction that the old queue applies to a job and Millrace would not, or not with the job's kind. Such a job stays, unless
  * the user ignores it.
  */
-export type Feature = 'order' | 'pause' | 'limits' | 'ends' | 'flags' | 'dead-letters' | 'held'
+export type Feature =
+  | 'order'
+  | 'pause'
+  | 'limits'
+  | 'ends'
+  | 'flags'
+  | 'dead-letters'
+  | 'held'
+  | 'attempts'
 
 /** What jobs and schedules have in common. */
 export interface OldWork {
@@ -68,6 +76,8 @@ export interface OldWork {
   /** The group for which the old workers may have a limit. */
   readonly group?: string | undefined
   readonly queueLimits?: OldQueueLimits | undefined
+  /** An old worker has started it before. */
+  readonly hasRun?: boolean
   /** Why it cannot move. */
   readonly obstacle: string | undefined
   /** Those that no kind can keep, each with a description for the report. */

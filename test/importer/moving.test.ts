@@ -278,11 +278,11 @@ test('the report warns if live workers would run the jobs without the limits', s
 })
 
 test('the report says whether the attempts of the old queue or of the kind apply', async () => {
-  await add('(task_id, attempts) values (10, 1), (11, 0)')
+  await add('(task_id, attempts) values (10, 0), (11, 0)')
   const { jobs } = await run(module)
   const notes = jobs.map(({ from, notes }) => [from, notes.map(({ text }) => text).toSorted()])
   expect(Object.fromEntries(notes)).toEqual({
-    once: ['has failed', 'runs at most once in Millrace, as its kind declares'],
+    once: ['runs at most once in Millrace, as its kind declares'],
     alone: ["keeps its old retry instead of its kind's"],
   })
 })
@@ -294,4 +294,17 @@ test('imported jobs of a key with scope live run one at a time', async () => {
   const handles = [...(await mill.claim({ kinds })), ...(await mill.claim({ kinds }))]
   for (const handle of handles) await handle.complete()
   expect(handles).toHaveLength(1)
+})
+
+test('an attempted job of an at-most-once kind moves only with --ignore attempts', async () => {
+  await add('(task_id, attempts) values (10, 1)')
+  expect(await millrace([...fixture.args, module])).toMatchObject({
+    code: 1,
+    out: expect.stringContaining('--ignore attempts'),
+  })
+  expect(await payloads()).toEqual([])
+  const { out } = await millrace([...fixture.args, module, '--ignore', 'attempts'])
+  expect(out).toContain('ignored: has already been attempted')
+  expect(out).not.toContain('keeps the attempts')
+  expect(await payloads()).toHaveLength(1)
 })

@@ -32,7 +32,7 @@ export function addImportCommand(program: Command): void {
     )
     .option(
       '--ignore <feature>',
-      'move jobs even if they lose this feature: order, pause, limits, ends, flags, dead-letters, held',
+      'move jobs even if they lose this feature: order, pause, limits, ends, flags, dead-letters, held, attempts',
       collectValues,
     )
     .option('--no-schedules', 'move only jobs')

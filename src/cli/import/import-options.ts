@@ -103,6 +103,7 @@ const FEATURES: readonly Feature[] = [
   'flags',
   'dead-letters',
   'held',
+  'attempts',
 ]
 
 function parseFeature(text: string): Feature {

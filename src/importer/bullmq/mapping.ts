@@ -33,6 +33,8 @@ export function jobOf(row: JobRow, queue: QueueRow | undefined): OldJob {
     priority: row.priority,
     dedupKey: row.dedup_id ?? (jobOptions.jobId && !row.is_scheduled ? row.id : undefined),
     options: optionsOf({ ...jobOptions, attempts: row.max_attempts }, row.attempts_made),
+    // A stalled job has not used an attempt.
+    hasRun: row.attempts_made > 0 || row.has_started,
     obstacle: obstacleOf(row),
     queueLimits: limitsOf(queue),
     features: featuresOf(queue),

@@ -83,6 +83,7 @@ export interface JobRow {
   readonly added_at: number
   readonly process_at: number | null
   readonly dedup_id: string | null
+  readonly has_started: boolean
   readonly is_scheduled: boolean
   readonly is_failing: boolean
   readonly is_in_flow: boolean
@@ -96,6 +97,7 @@ select
   j.queue, j.id, j.seq::text as seq, j.name, j.state::text as state, j.data::text as payload, j.opts::text as opts,
   j.priority, j.max_attempts, j.attempts_made, j.added_at_ms::float8 as added_at,
   j.process_at_ms::float8 as process_at, j.dedup_id,
+  j.attempts_started > 0 as has_started,
   j.scheduler_id is not null as is_scheduled,
   j.deferred_failure is not null as is_failing,
   j.parent_id is not null or j.state = 'waiting-children' or (

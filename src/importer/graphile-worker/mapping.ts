@@ -23,6 +23,7 @@ export function jobOf(row: JobRow): OldJob {
     dedupKey: row.key ?? undefined,
     serial: serialOf(row.queue_name ?? undefined),
     options: { retry: remainingRetry({ runs: row.max_attempts, failed: row.attempts, curve }) },
+    hasRun: row.attempts > 0,
     obstacle: row.is_locked ? 'locked by an old worker' : undefined,
     features: { flags: row.has_flags && 'has flags, and Millrace has no forbiddenFlags' },
     notes: [row.attempts > 0 && 'has failed, and keeps the attempts that it had left'],

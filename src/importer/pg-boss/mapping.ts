@@ -38,6 +38,7 @@ export function jobOf(job: JobColumns, context: JobContext): OldJob {
       ...optionsOf(job, job.retrycount + (hasRun ? 1 : 0)),
       expires: isShort(retention) ? new Date(keepUntil) : undefined,
     },
+    hasRun,
     obstacle: obstacleOf(job, context),
     features: {
       pause: queue?.pausedon !== undefined && PAUSED,

@@ -30,6 +30,7 @@ export function jobRowOf(queue: string, job: StoredJob): JobRow {
     added_at: Number(job.timestamp ?? 0),
     process_at: dueTimeOf(job),
     dedup_id: job.dedup_id ?? null,
+    has_started: job.has_started,
     is_scheduled: job.scheduler !== undefined,
     is_failing,
     is_in_flow: job.is_in_flow || state === 'waiting-children',
