@@ -96,3 +96,15 @@ test('a job from another origin halts its key when it dies, and so does its copy
   await t.mill.jobs.wait(copy.id)
   expect(await t.mill.outboxes.halted()).toMatchObject([{ id: copy.id }])
 })
+
+test('a corrected copy of a message that halts its key says how to get it delivered', async () => {
+  await using t = await setup()
+  const delivered = await delivering(t)
+  const { id } = await t.mill.send(letters, 'ada bad')
+  await t.mill.jobs.wait(id)
+  const { warnings } = await t.mill.jobs.copy(id, { input: 'ada good' })
+  expect(warnings).toEqual([expect.stringMatching(`${id} halts.*outboxes.skip`)])
+  await t.mill.outboxes.skip(letters, 'ada')
+  await until(() => delivered.includes('ada: ada good'))
+  expect(await t.mill.jobs.copy(id, { input: 'ada again' })).not.toHaveProperty('warnings')
+})

@@ -22,6 +22,8 @@ export interface CopiedRow {
   readonly queue: StoredQueue
   /** False if there was a job with the id of the copy. Then nothing was written. */
   readonly is_new: boolean
+  /** The dead message that halts the outbox key of the original. */
+  readonly halted_by: string | null
 }
 
 // The journal of the copy begins with an entry that says who made it, and from which job. The copy of a message is
@@ -31,7 +33,7 @@ with source as materialized (
   select
     j.kind, coalesce($payload::text::json, j.payload) as payload,
     case when $payload::text is null and ${isOrderedMessage('j')} then j.dedup_key end as key,
-    ${settings}
+    j.dedup_key as old_key, ${settings}
   from millrace.jobs j
   ${RECORD_JOINS}
   where j.id = $id::text
@@ -75,7 +77,13 @@ logged as (
   from body
 ),
 ${hintsOf('place')}
-select kind, queue, (select true from body) is true as is_new
+select kind, queue, (select true from body) is true as is_new, (
+  select h.job_id
+  from millrace.outbox_heads h
+  where h.kind = source.kind and h.key = source.old_key
+    and (select f.state = 'dead' from millrace.finished f where f.job_id = h.job_id limit 1)
+    and (select l.halts and not l.is_over from millrace.outbox_line l where l.job_id = h.job_id limit 1)
+) as halted_by
 from source
 where (select sent from hints) is not null and (select sent from announced) is not null`
 

@@ -21,7 +21,7 @@ import { retryUntil } from '../enqueue/insert.ts'
 import { readDeclaration } from '../kinds/declared-kind.ts'
 import type { BulkContext } from './bulk.ts'
 import { copyJob, copyJobAs } from './copy-statements.ts'
-import type { CopySettings } from './copy-statements.ts'
+import type { CopiedRow, CopySettings } from './copy-statements.ts'
 
 /** Options for `mill.jobs.copy`. */
 export interface CopyOptions {
@@ -51,7 +51,7 @@ export interface CopyOptions {
 export interface CopyResult {
   /** The id of the new job. */
   readonly id: string
-  /** How the copy differs from what its kind declares. These are also logged. Absent if there are none. */
+  /** How the copy differs from what its kind declares, or why it waits. These are also logged. Absent if there are none. */
   readonly warnings?: readonly string[]
 }
 
@@ -118,6 +118,7 @@ export async function copy(
   const warnings = [
     ...(hasNewInput ? keptWarning(original, declaration, renewed) : []),
     ...droppedWarning(original, declaration),
+    ...haltedWarning(copied),
   ]
   for (const warning of warnings) context.warn(warning, { id: copyId })
   return { id: copyId, ...(warnings.length > 0 && { warnings }) }
@@ -171,5 +172,13 @@ function droppedWarning({ kind }: JobRow, declaration: Declaration | null): read
   if (dropped.length === 0) return []
   return [
     `these options of kind "${kind}" do not apply to a copy: ${dropped.join(', ')}. If you need them, enqueue a new job.`,
+  ]
+}
+
+// Without the key, which a viewer of the dashboard may not be allowed to see.
+function haltedWarning({ kind, halted_by: id }: CopiedRow): readonly string[] {
+  if (id === null) return []
+  return [
+    `the dead message ${id} halts its key in outbox "${kind}", so a copy with that key waits, behind the key's other messages. To deliver them, skip the dead message: call mill.outboxes.skip(outbox, key), or run millrace outboxes skip.`,
   ]
 }

@@ -39,8 +39,8 @@ const WORKER = {
 
 /** The columns of the statements for people who operate workers. */
 export const operationColumns: readonly Described[] = [
-  columnsOf(copyJobAs, { kind: 'text', queue: 'text', is_new: 'bool' }),
-  columnsOf(copyJob, { kind: 'text', queue: 'text', is_new: 'bool' }),
+  columnsOf(copyJobAs, { kind: 'text', queue: 'text', is_new: 'bool', halted_by: 'text' }),
+  columnsOf(copyJob, { kind: 'text', queue: 'text', is_new: 'bool', halted_by: 'text' }),
   columnsOf(lastFiredJobs, JOB),
   columnsOf(listWorkers, WORKER),
   columnsOf(present.tellWorker, { worker: 'text' }),

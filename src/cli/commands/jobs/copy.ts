@@ -21,7 +21,7 @@ export function addCopyCommand(group: Command): void {
           ...decisionFromFlags(flags),
         })
         // The client has printed the warnings.
-        output.document({ id: copy.id }, () => copy.id)
+        output.document(copy, () => copy.id)
         return EXIT_OK
       })
     })
