@@ -11,6 +11,8 @@ export interface JobOptionsRow {
   readonly row_version: string
   readonly queue: StoredQueue
   readonly failures: number
+  /** It waits to repeat a run that failed or was interrupted. */
+  readonly is_repeat: boolean
   readonly options: string | null
   /** Null unless `with_input` is set. */
   readonly payload: string | null
@@ -22,15 +24,16 @@ export const readJobOptions: Statement<ReadParams, JobOptionsRow> = statement(
   'read_job_options',
   `
 select
-  x.id, s.state, s.xmin::text as row_version, s.queue, s.failures, j.options::text as options,
+  x.id, s.state, s.xmin::text as row_version, s.queue, s.failures, s.is_repeat, j.options::text as options,
   case when $with_input::boolean then j.payload::text end as payload
 from unnest($ids::text::text[]) x (id)
 cross join lateral (
-  select 'pending' as state, xmin, queue, failures from millrace.ready where job_id = x.id
+  select 'pending' as state, xmin, queue, failures, (run > 0 and reason in ('retry', 'recover', 'release')) is true as is_repeat
+  from millrace.ready where job_id = x.id
   union all
-  select 'running', xmin, queue, failures from millrace.leases where job_id = x.id
+  select 'running', xmin, queue, failures, false from millrace.leases where job_id = x.id
   union all
-  select state, xmin, queue, failures from millrace.finished where job_id = x.id
+  select state, xmin, queue, failures, false from millrace.finished where job_id = x.id
   limit 1
 ) s
 cross join lateral (select options, payload from millrace.jobs where id = x.id limit 1) j

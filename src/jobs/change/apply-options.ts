@@ -2,7 +2,7 @@ import { APPLIED_NOTE } from '../../core/contracts/applied-note.ts'
 import type { OutboxDefinition } from '../../core/contracts/message-producer.ts'
 import { checkName, checkOptions } from '../../core/names.ts'
 import { recordError } from '../../core/recorded-error.ts'
-import { describeQueue } from '../../core/stored-queue.ts'
+import { describeQueue, queueOf } from '../../core/stored-queue.ts'
 import type { StoredQueue } from '../../core/stored-queue.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { InvalidOptionError, UnknownKindError } from '../../errors.ts'
@@ -27,7 +27,7 @@ import type { OptionsPlan } from './options-plan.ts'
 
 /** Options for `mill.jobs.applyOptions`. */
 export interface ApplyOptions extends StepOptions {
-  /** Also replaces the limits of at-most-once jobs, so that they can run twice. Default: `false`. */
+  /** Also replaces the limits of at-most-once jobs, and moves `attempted` ones. Both can then run twice. Default: `false`. */
   force?: boolean | undefined
 }
 
@@ -39,6 +39,11 @@ export interface ApplyResult extends ChangedStep {
   readonly changes: Readonly<Record<string, number>>
   /** Of those jobs, the pending ones that have already reached their new failure limit. Each gets one more run. */
   readonly atFailureLimit: number
+  /**
+   * Jobs that were skipped because they wait to repeat a run, and would start in a new queue although their
+   * kind is at most once. Cancel them, or pass `force`.
+   */
+  readonly attempted: number
   /** Jobs that were skipped because they are running. They may return with their old options, so call again. */
   readonly running: number
   /** Jobs that were skipped because they would leave a paused queue or group. Resume it, or pause the new one. */
@@ -77,6 +82,12 @@ export async function applyOptions(
   await context.queueSettings.readChange(context.runner())
   const review = createReviewer(definition, isForced, context)
   const report = emptyReport()
+  const repeats = new Set<string>()
+
+  function add(job: ReviewedJob): void {
+    addToReport(report, job)
+    if ('plan' in job && runsTwice(job, job.plan)) repeats.add(job.id)
+  }
 
   const change: Change = {
     // Running jobs are included, so that one that is claimed meanwhile is read again and reported.
@@ -85,20 +96,30 @@ export async function applyOptions(
         ? ['pending', 'running']
         : ['pending', 'running', 'dead', 'cancelled'],
     async preview(ids, states) {
-      for (const job of await review(ids, states)) addToReport(report, job)
+      for (const job of await review(ids, states)) add(job)
     },
     async apply(ids, states, skip) {
       const jobs = await review(ids, states)
       const written = await write(jobs, decision, context)
       for (const job of jobs) {
         if (job.status !== 'outdated') skip(job.id)
-        if (job.status !== 'outdated' || written.has(job.id)) addToReport(report, job)
+        if (job.status !== 'outdated' || written.has(job.id)) add(job)
       }
       return [...written]
     },
   }
   const step = await changeJobs({ ...filter, kind: definition.name }, change, { options, context })
+  if (repeats.size > 0) {
+    const ids = [...repeats].slice(0, MAX_ERRORS).join(', ')
+    context.warn(
+      `kind "${definition.name}" is at most once, but ${repeats.size} of its jobs already had a run and can run again, such as ${ids}. Cancel those whose run had its effect.`,
+    )
+  }
   return { ...step, ...report }
+}
+
+function runsTwice(job: Pick<JobOptionsRow, 'is_repeat'>, plan: OptionsPlan): boolean {
+  return job.is_repeat && plan.becomesAtMostOnce
 }
 
 function checkFilter(filter: JobFilter): void {
@@ -152,7 +173,10 @@ const PASS_DEFINITION =
 
 type ReviewedJob = Omit<JobOptionsRow, 'payload'> &
   (
-    | { readonly status: 'current' | 'outdated' | 'running' | 'paused'; readonly plan: OptionsPlan }
+    | {
+        readonly status: 'current' | 'outdated' | 'running' | 'paused' | 'attempted'
+        readonly plan: OptionsPlan
+      }
     | { readonly status: 'unreadable'; readonly message: string }
   )
 
@@ -185,6 +209,9 @@ function createReviewer(
     }
     if (plan.changes.length === 0) return { ...job, plan, status: 'current' }
     if (job.state === 'running') return { ...job, plan, status: 'running' }
+    // A move would cause the second run. In the same queue that run comes anyway, and the new limit prevents a third.
+    if (!isForced && runsTwice(job, plan) && queueOf(plan.queue) !== queueOf(job.queue))
+      return { ...job, plan, status: 'attempted' }
     const leavesPause = queues.isPaused(job.queue) && !queues.isPaused(plan.queue)
     return { ...job, plan, status: leavesPause ? 'paused' : 'outdated' }
   }
@@ -242,6 +269,7 @@ function emptyReport(): Report {
     outdated: 0,
     changes: {},
     atFailureLimit: 0,
+    attempted: 0,
     running: 0,
     paused: 0,
     unreadable: 0,
@@ -262,6 +290,6 @@ function addToReport(report: Report, job: ReviewedJob): void {
   if (keepsChosen) report.keptChosen += 1
   if (job.status !== 'outdated') return
   for (const option of changes) report.changes[option] = (report.changes[option] ?? 0) + 1
-  if (job.state === 'pending' && job.failures >= decodePolicy(options).failures)
-    report.atFailureLimit += 1
+  const isAtLimit = job.state === 'pending' && job.failures >= decodePolicy(options).failures
+  if (isAtLimit || runsTwice(job, job.plan)) report.atFailureLimit += 1
 }

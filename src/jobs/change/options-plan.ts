@@ -45,6 +45,7 @@ export interface OptionsPlan extends StoredOptions {
   readonly changes: readonly AppliedOption[]
   readonly keepsChosen: boolean
   readonly keepsAtMostOnce: boolean
+  readonly becomesAtMostOnce: boolean
 }
 
 interface PlanContext {
@@ -85,6 +86,7 @@ export function planOptions(
     changes: differences(job, target),
     keepsChosen: Object.keys(chosen).length > 0 && differences(wanted, stampWith({})).length > 0,
     keepsAtMostOnce,
+    becomesAtMostOnce: !isAtMostOnce(job) && isAtMostOnce(target),
   }
 }
 

@@ -231,6 +231,7 @@ export const COLUMNS: Readonly<Record<string, Readonly<Record<string, string>>>>
       row_version: 'text',
       queue: 'text',
       failures: 'int4',
+      is_repeat: 'bool',
       options: 'text',
       payload: 'text',
     }),

@@ -5,6 +5,7 @@ import type { HookInput } from '../../../src/index.ts'
 import { collect } from '../../support/collect.ts'
 import { manualSetup, NOON } from '../../support/mill.ts'
 import type { Setup } from '../../support/mill.ts'
+import { notices } from '../../support/notices.ts'
 import { watchStatements } from '../../support/statements.ts'
 import { claimWithSql, retryWithSql } from '../../support/transitions.ts'
 
@@ -144,7 +145,9 @@ test('a job that has reached its new failure limit is reported, and gets one mor
       .handle(before, () => Promise.reject(new Error('no')))
       .run(IDLE)
   await fail()
+  using log = notices(t.schema)
   expect(await t.mill.jobs.applyOptions(once)).toMatchObject({ applied: 1, atFailureLimit: 1 })
+  expect(log.messages).toEqual([expect.stringContaining(id)])
   t.clock.advance(5_000)
   await fail()
   expect(await t.mill.jobs.get(id)).toMatchObject({ state: 'dead', run: 2 })
@@ -277,4 +280,25 @@ test.each<readonly [unknown[], RegExp]>([
 ])('invalid arguments are refused: %j', async (args, message) => {
   await using t = await manualSetup()
   await expect(Reflect.apply(t.mill.jobs.applyOptions, null, args)).rejects.toThrow(message)
+})
+
+test('only force moves an attempted job to the queue of an at-most-once kind', async () => {
+  await using t = await manualSetup()
+  const { jobs } = t.mill
+  const kind = defineJob('order', { input, queue: 'shop', retry: { failures: 1, crashes: 1 } })
+  const { id } = await t.mill.enqueue(before, 'fails')
+  await t.mill.enqueue(before, 'pauses')
+  await t.mill
+    .worker()
+    .handle(before, (how, run) =>
+      how === 'fails' ? Promise.reject(new Error('no')) : run.pause({ for: '1h' }),
+    )
+    .run(IDLE)
+  expect(await jobs.applyOptions(kind)).toMatchObject({ applied: 1, attempted: 1 })
+  expect(await jobs.get(id)).toMatchObject({ queue: 'default' })
+  expect(await jobs.applyOptions(kind, {}, { force: true })).toMatchObject({
+    applied: 1,
+    attempted: 0,
+    atFailureLimit: 1,
+  })
 })

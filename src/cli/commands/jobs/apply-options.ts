@@ -25,7 +25,7 @@ export function addApplyOptionsCommand(group: Command): void {
       '--module <file>',
       'a module that exports the kind or its handler; required if it computes options',
     )
-    .option('--force', 'also replace the limits of at-most-once jobs')
+    .option('--force', 'also replace the limits of at-most-once jobs, and move attempted ones')
     .option('--by <name>', 'who makes the change; it is recorded')
     .option('--why <text>', 'the reason; it is recorded')
     .option('--dry-run', 'only report what would change')
@@ -47,7 +47,7 @@ async function applyOptions(name: string, flags: ApplyFlags, command: Command): 
       ? apply()
       : mill.decisions.record({ what: 'reschedule-jobs', kind: name, ...decision }, apply))
     printResult(result, dryRun ? 'would update' : 'updated', output)
-    const skipped = result.running + result.paused + result.unreadable
+    const skipped = result.running + result.paused + result.unreadable + result.attempted
     return dryRun || skipped === 0 ? EXIT_OK : EXIT_NEGATIVE
   })
 }
@@ -76,6 +76,10 @@ const REMARKS = [
   [
     'running',
     'skipped: running. Repeat this command, because a job can return with its old options.',
+  ],
+  [
+    'attempted',
+    'skipped: already attempted, and the kind is at most once. Cancel them, or add --force to run them again.',
   ],
   ['paused', 'skipped: in a paused queue or group. Resume it, or pause the new one too.'],
   [
