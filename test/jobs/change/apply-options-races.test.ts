@@ -169,3 +169,38 @@ test(
     await assertRunsRecordedOnce(t.sql, t.schema)
   },
 )
+
+test(
+  'a job that workers claim meanwhile runs once, with all old or all new options',
+  SLOW,
+  async () => {
+    await using t = await setup()
+    const kind = defineJob('order', { input, queue: 'shop', retry: { failures: 1 } })
+    const runs: string[] = []
+    for (const queue of ['default', 'default', 'shop']) {
+      await t.mill
+        .worker({ queues: [queue], concurrency: 2 })
+        .handle(kind, (name) => {
+          runs.push(name)
+          // With the old limit the job would be retried.
+          if (queue === 'shop') throw new Error('no')
+        })
+        .start()
+    }
+    let applied = 0
+    for (let round = 0; round < 10; round += 1) {
+      await t.mill.enqueueMany(
+        before,
+        Array.from({ length: 50 }, (_, n) => `${round} ${n}`),
+      )
+      applied += (await t.mill.jobs.applyOptions(kind)).applied
+    }
+    await until(async () => (await t.sql.query('select from finished')).rowCount === 500, {
+      ms: 20_000,
+    })
+    expect(runs).toHaveLength(500)
+    expect((await t.mill.jobs.count({ state: 'dead' })).value).toBe(applied)
+    await assertEachJobInOneTable(t.sql, t.schema)
+    await assertRunsRecordedOnce(t.sql, t.schema)
+  },
+)
