@@ -98,6 +98,7 @@ test.for(Object.entries(ORIGINS))(
       const isMoot = option.name === 'merge' && SAME_JOB.has(name)
       observed[title] = isMoot ? 'n/a' : await observe(create, option, { ...context, kind })
     }
+    expect(Object.values(observed)).not.toContain('ignores')
     expect(observed).toEqual(documented(name))
   },
 )

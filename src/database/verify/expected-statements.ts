@@ -21,6 +21,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   cancel_children: 'text, integer, text, text, text, text → text, text, text, integer, text',
   cancel_jobs: 'text, text, text, text, text → text, text, text, integer, text',
   cancelled_runs: 'text → text, integer, text, boolean',
+  check_bare_job: 'text → boolean',
   check_keys: 'text, text → text, text',
   check_suspensions: 'text, text, text, boolean, integer → integer, boolean',
   claim_handles:
@@ -40,9 +41,9 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   completed_kinds: 'text → text, text',
   confirm_starts: 'text, text → text, text',
   connection_counts: '→ integer, integer, integer, integer, integer, integer, integer',
-  copy_job: 'text, text, text, text, text, text, text → text, text, boolean',
+  copy_job: 'text, text, text, text, text, text, text → text, text, boolean, text',
   copy_job_as:
-    'text, text, integer, text, double precision, text, text, text, text, text, text → text, text, boolean',
+    'text, text, integer, text, double precision, text, text, text, text, text, text → text, text, boolean, text',
   count_crashes: 'text → text, integer',
   count_deaths: 'text, text, text, text, text, double precision → double precision',
   count_finished: 'text, integer, text, text, text → integer, integer, text',
@@ -271,7 +272,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
     'text, double precision, integer → double precision, text, text, text, double precision',
   read_events_of_key:
     'text, text, double precision, integer → double precision, text, text, text, double precision',
-  read_job_options: 'boolean, text, text → text, text, text, text, integer, text, text',
+  read_job_options: 'boolean, text, text → text, text, text, text, integer, boolean, text, text',
   read_log_newest: 'text, integer, integer, integer → double precision, integer, integer, text',
   read_log_oldest: 'text, integer, integer, integer → double precision, integer, integer, text',
   read_queues: '→ text, double precision, text, text',

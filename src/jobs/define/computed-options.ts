@@ -93,6 +93,18 @@ export function outdatedOptions(stamp: Stamp, { definition, parsed }: NewInput):
   return unmetOptions(stamp, pick(derivedFrom(definition, parsed), compared))
 }
 
+// The function may read the clock.
+const EXPIRY_TOLERANCE_MS = 1_000
+
+/** Whether the kind computes different expiries from two inputs. */
+export function hasOtherExpiry(definition: Definition, a: unknown, b: unknown): boolean {
+  const expiryOf = (input: unknown): number => {
+    const { expiresAt, expiresAfterMs } = derivedFrom(definition, input)
+    return expiresAt ?? expiresAfterMs ?? Number.MAX_VALUE
+  }
+  return Math.abs(expiryOf(a) - expiryOf(b)) >= EXPIRY_TOLERANCE_MS
+}
+
 /** The stamp of a stored job, without its times. */
 export function storedStamp(
   job: Pick<Stamp, 'queue' | 'priority'> & { readonly options: string | null },

@@ -69,7 +69,7 @@ export function createManualClaims(options: ManualClaimsOptions): ManualClaims {
   const claims = createPendingWork()
   const warn = createWarnings({ worker, origin: executor.origin, clock })
   const unreadableJobs = createUnreadableJobs({ lane: executor.lane('read'), warn: warn.of })
-  const checkOptions = createOptionCheck({ worker, origin: executor.origin, hasTimeouts: false })
+  const checkOptions = createOptionCheck({ worker, executor, hasTimeouts: false })
   const storedValues = createStoredValues(warn.of)
   const readLargeValues = createLargeValueReader(executor, warn.of)
   const holds = createHolds({

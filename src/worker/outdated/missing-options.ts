@@ -1,6 +1,6 @@
 import { notice } from '../../core/contracts/telemetry.ts'
-import type { Origin } from '../../core/contracts/telemetry.ts'
 import { hasGroup, queueOf } from '../../core/stored-queue.ts'
+import type { Executor } from '../../database/connections/executor.ts'
 import { chosenSettings } from '../../jobs/define/chosen-options.ts'
 import type { Setting } from '../../jobs/define/chosen-options.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'
@@ -10,11 +10,14 @@ import type { Policy } from '../../jobs/define/policy.ts'
 import { readOption } from '../../jobs/define/stamped-options.ts'
 import type { Settings, StampedOption } from '../../jobs/define/stamped-options.ts'
 import type { ClaimedRow } from '../claim/claim-statements.ts'
+import { createBareJobCheck } from './bare-jobs.ts'
+import type { BareJobCheck } from './bare-jobs.ts'
 import { applyOptionsCure } from './cure.ts'
+import { sampled } from './sampled.ts'
 
 /**
  * A job runs with its stored options. This warns, once per kind, if they lack a safeguard that the
- * kind declares. `input` is the parsed one.
+ * kind declares. A warning about other options (`bare-jobs.ts`) does not suppress that one. `input` is the parsed one.
  */
 export type OptionCheck = (kind: JobKind, job: CheckedJob, input: unknown) => void
 
@@ -75,40 +78,61 @@ const RULES: readonly Rule[] = [
   })),
 ]
 
-// The function of an option may leave it out for most inputs. So after this many calls, only one
-// in this many jobs is checked.
-const SAMPLE_SIZE = 100
-
 /** What the job lacks, if anything. */
 type Test = (job: CheckedJob, input: unknown) => string | undefined
 
+const CAUSE =
+  'It was enqueued without the current definition. Update its producer or schedule; in SQL use add_job(), and on the command line --declared.'
+
+interface KindChecks {
+  readonly tests: readonly Test[]
+  readonly checkBare?: BareJobCheck | undefined
+}
+
 export function createOptionCheck(options: {
   readonly worker: string
-  readonly origin: Origin
+  readonly executor: Executor
   /** False for `mill.claim`. */
   readonly hasTimeouts: boolean
 }): OptionCheck {
-  const { worker, origin, hasTimeouts } = options
+  const { worker, executor, hasTimeouts } = options
+  const { origin } = executor
   const rules = RULES.filter(({ option }) => hasTimeouts || option !== 'timeout')
-  const testsByKind = new Map<string, readonly Test[]>()
+  const checksByKind = new Map<string, KindChecks>()
 
-  return (kind, job, input) => {
-    let tests = testsByKind.get(kind.name)
-    if (tests === undefined)
-      testsByKind.set(kind.name, (tests = testsOf(definitionOf(kind), rules)))
-    let missing: string | undefined
-    for (const test of tests) {
-      const text = test(job, input)
-      if (text !== undefined) missing = missing === undefined ? text : `${missing}, ${text}`
-    }
-    if (missing === undefined) return
-    testsByKind.set(kind.name, [])
+  function warn({ name }: JobKind, job: string, details: string): void {
     notice({
       origin,
       level: 'warn',
-      message: `a job of kind "${kind.name}" runs without options that the kind declares: ${missing}. It was enqueued without the current definition. Update its producer or schedule; in SQL use add_job(), and on the command line --declared. For the jobs that still wait, ${applyOptionsCure(origin, definitionOf(kind))}`,
-      facts: { code: 'missing-options', worker, kind: kind.name, job: job.row.job_id },
+      message: `a job of kind "${name}" runs without options that the kind declares: ${details}`,
+      facts: { code: 'missing-options', worker, kind: name, job },
     })
+  }
+
+  function checksOf(kind: JobKind): KindChecks {
+    return {
+      tests: testsOf(definitionOf(kind), rules),
+      checkBare: createBareJobCheck(kind, executor, (job, names) =>
+        warn(kind, job, `${names.join(', ')}. ${CAUSE}`),
+      ),
+    }
+  }
+
+  return (kind, job, input) => {
+    let checks = checksByKind.get(kind.name)
+    if (checks === undefined) checksByKind.set(kind.name, (checks = checksOf(kind)))
+    let missing: string | undefined
+    for (const test of checks.tests) {
+      const text = test(job, input)
+      if (text !== undefined) missing = missing === undefined ? text : `${missing}, ${text}`
+    }
+    if (missing === undefined) {
+      checks.checkBare?.(job.row, input)
+      return
+    }
+    checksByKind.set(kind.name, { tests: [] })
+    const cure = `For the jobs that still wait, ${applyOptionsCure(origin, definitionOf(kind))}`
+    warn(kind, job.row.job_id, `${missing}. ${CAUSE} ${cure}`)
   }
 }
 
@@ -125,20 +149,13 @@ function testOf(definition: Definition, rule: Rule): Test | undefined {
   const compute = definition.derived.find(({ option }) => option === rule.option)?.from
   if (rule.appliesTo?.(definition) === false) return undefined
   if (compute === undefined && !rule.isDeclared(definition.settings)) return undefined
-  let count = 0
-
-  function isDeclaredFor(input: unknown): boolean {
-    if (compute === undefined) return true
-    count += 1
-    if (count > SAMPLE_SIZE && count % SAMPLE_SIZE !== 0) return false
-    try {
-      const value = compute(input)
-      return value !== undefined && rule.isDeclared(readOption(rule.option, value))
-    } catch {
-      // The function may work only in the producer. That must not fail the run.
-      return false
-    }
-  }
+  const isDeclaredFor =
+    compute === undefined
+      ? () => true
+      : sampled((input) => {
+          const value = compute(input)
+          return value !== undefined && rule.isDeclared(readOption(rule.option, value))
+        })
 
   return (job, input) =>
     rule.isAbsent(job, definition) &&

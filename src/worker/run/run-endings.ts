@@ -1,7 +1,7 @@
 import { plainValue } from '../../core/json-text.ts'
 import { sectionOf } from '../../core/run-scope.ts'
 import { InvalidOptionError } from '../../errors.ts'
-import { outdatedOptions, storedStamp } from '../../jobs/define/computed-options.ts'
+import { hasOtherExpiry, outdatedOptions, storedStamp } from '../../jobs/define/computed-options.ts'
 import { keyOf } from '../../jobs/define/dedup-options.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'
 import { encodeInput, parseInput } from '../../jobs/define/input.ts'
@@ -32,7 +32,7 @@ export function requestRestart(internals: RunInternals, state: RunState, input: 
   async function encode(): Promise<string> {
     try {
       const text = encodeInput(definition, input, services.maxPayload)
-      warnIfOptionsDiffer(internals, await parseInput(definition, plainValue(input)))
+      warnIfOptionsDiffer(internals, state.input, await parseInput(definition, plainValue(input)))
       return text
     } catch (error) {
       throw enqueueError(error)
@@ -41,11 +41,16 @@ export function requestRestart(internals: RunInternals, state: RunState, input: 
   state.restart = markAsHandled(encode())
 }
 
-function warnIfOptionsDiffer({ id, row, handled, services }: RunInternals, parsed: unknown): void {
+function warnIfOptionsDiffer(
+  { id, row, handled, services }: RunInternals,
+  old: unknown,
+  parsed: unknown,
+): void {
   const definition = definitionOf(handled.kind)
   const { dedup } = definition
   try {
     const kept = [...outdatedOptions(storedStamp(row), { definition, parsed })]
+    if (hasOtherExpiry(definition, old, parsed)) kept.push('expires')
     const hasComputedKey = typeof dedup?.key === 'function' && row.dedup_key !== null
     if (hasComputedKey && keyOf(dedup, parsed) !== row.dedup_key) kept.push('dedup')
     if (kept.length === 0) return

@@ -20,6 +20,8 @@ export class RunState {
   pausedUntil: DueTime | null = null
   /** The input for `run.restart`, as JSON, once it is validated. */
   restart: Promise<string> | undefined
+  /** The parsed input, if the kind computes options from it. */
+  input: unknown
   /** The last checkpoint. It may still be running; it ends after all earlier ones. */
   lastSave: Promise<void> | undefined
   /** Created by the first workflow method. */
@@ -89,7 +91,12 @@ export function createRunState(
 ): RunState {
   const stored = claimed?.startsWith(WITH_FOLLOW_UPS) === true ? claimed.slice(1) : claimed
   const carry = stored === null ? initialCarry(definition, input) : decodeJson(stored)
-  return new RunState(carry, definition.carry === null ? null : (stored ?? encodeJson(carry)))
+  const state = new RunState(
+    carry,
+    definition.carry === null ? null : (stored ?? encodeJson(carry)),
+  )
+  if (definition.derived.length > 0) state.input = input
+  return state
 }
 
 /** The carry cannot be stored as JSON. `cause` says where the problem is. */

@@ -31,7 +31,7 @@ export function createRuns(options: RunsOptions): Runs {
     clock,
     services,
     failures,
-    checkOptions: createOptionCheck({ worker, origin: executor.origin, hasTimeouts: true }),
+    checkOptions: createOptionCheck({ worker, executor, hasTimeouts: true }),
     onAborted,
     onEnd,
     onWritten,

@@ -1,8 +1,9 @@
 import { expect, test } from 'vitest'
 import { defineJob, defineOutbox, typed } from '../../../src/index.ts'
 import type { HookInput, JobKind, Mill } from '../../../src/index.ts'
-import { manualSetup } from '../../support/mill.ts'
+import { manualSetup, setup } from '../../support/mill.ts'
 import { notices } from '../../support/notices.ts'
+import { watchStatements } from '../../support/statements.ts'
 
 const input = typed<number>()
 const hook = defineJob('hook', { input: typed<HookInput>() })
@@ -86,3 +87,43 @@ test('batch handlers, outboxes and mill.claim warn too', async () => {
     'sync',
   ])
 })
+
+test.for([
+  ['queue', 'api'],
+  ['priority', 1],
+  ['retry', { failures: 3 }],
+  ['expires', '1h'],
+  ['dedup', String],
+] as const)(
+  'only jobs from the SQL function enqueue cause a warning about %s',
+  async ([option, value]) => {
+    await using t = await setup()
+    const kind: JobKind = defineJob('sync', { input, [option]: value })
+    const { id } = await t.mill.enqueue(kind, 1)
+    using log = notices(t.schema)
+    const warnings = () => log.messages.filter((text) => text.includes('runs without'))
+    await work(t.mill, kind)
+    const copy = await t.mill.jobs.copy(id)
+    await t.mill.jobs.reschedule(copy.id, { priority: 5 })
+    await work(t.mill, kind)
+    expect(warnings()).toEqual([])
+    await t.sql.query(`select enqueue('sync', '2'), enqueue('sync', '3')`)
+    await work(t.mill, kind)
+    expect(warnings()).toEqual([expect.stringMatching(`declares: ${option}[.].*add_job`)])
+  },
+)
+
+test.for([
+  [0, { queue: 'api', priority: 1, group: String }],
+  [1, { expires: '1h' }],
+] as const)(
+  'the check of typed jobs takes %i statements a minute with %o',
+  async ([count, options]) => {
+    await using t = await manualSetup()
+    const kind = defineJob('sync', { input, ...options })
+    await t.mill.enqueueMany(kind, [1, 2, 3])
+    using statements = watchStatements(t.schema)
+    await work(t.mill, kind)
+    expect(statements.count('check_bare_job')).toBe(count)
+  },
+)

@@ -1,0 +1,93 @@
+import { hasGroup, queueOf } from '../../core/stored-queue.ts'
+import type { Executor } from '../../database/connections/executor.ts'
+import { storedStamp, unmetOptions } from '../../jobs/define/computed-options.ts'
+import { keyOf } from '../../jobs/define/dedup-options.ts'
+import { definitionOf } from '../../jobs/define/definition.ts'
+import type { JobKind } from '../../jobs/define/kind.ts'
+import { DEFAULT_PRIORITY, DEFAULT_QUEUE, derivedFrom } from '../../jobs/define/options.ts'
+import { outboxRuleOf } from '../../outbox/outbox.ts'
+import type { ClaimedRow } from '../claim/claim-statements.ts'
+import { checkBareJob } from './bare-job-statements.ts'
+import { sampled } from './sampled.ts'
+
+// The SQL function `enqueue` writes a bare job: one without stored options, dedup key and expiry.
+// Where such a job has a default although its kind declares another value, it was enqueued without the kind.
+
+export type BareJobCheck = (row: ClaimedRow, input: unknown) => void
+
+const BARE = storedStamp({ queue: DEFAULT_QUEUE, priority: DEFAULT_PRIORITY, options: null })
+
+// A claim does not return the expiry, so every job of a kind with only that option looks bare.
+const READ_INTERVAL_MS = 60_000
+
+/** Calls `onMissing` at most once. Undefined if the kind declares only defaults. */
+export function createBareJobCheck(
+  kind: JobKind,
+  executor: Executor,
+  onMissing: (job: string, options: readonly string[]) => void,
+): BareJobCheck | undefined {
+  // The timeout is a safeguard, and the handler may have its own.
+  const declared = declaredOptions(kind).filter(({ option }) => option !== 'timeout')
+  if (declared.length === 0) return undefined
+  const nextReadAt = new Map<string, number>()
+  let hasReported = false
+
+  async function confirm(id: string, suspected: readonly string[]): Promise<void> {
+    // On this lane the read precedes the settlement, which deletes the lease. If it fails, a later job is checked.
+    const [job] = await executor
+      .lane('settle')
+      .run(checkBareJob, { id })
+      .catch(() => [])
+    if (job === undefined || hasReported) return
+    const missing = suspected.filter((option) => option !== 'expires' || job.lacks_expiry)
+    hasReported = missing.length > 0
+    if (hasReported) onMissing(id, missing)
+  }
+
+  return (row, input) => {
+    if (hasReported || row.options !== null || row.dedup_key !== null || row.run > 1) return
+    let suspected: string | undefined
+    for (const { option, appliesTo } of declared) {
+      if (hasDefault(row, option) && appliesTo(input))
+        suspected = suspected === undefined ? option : `${suspected} ${option}`
+    }
+    if (suspected === undefined) return
+    const now = executor.clock.elapsed()
+    if (now < (nextReadAt.get(suspected) ?? now)) return
+    nextReadAt.set(suspected, now + READ_INTERVAL_MS)
+    void confirm(row.job_id, suspected.split(' '))
+  }
+}
+
+interface DeclaredOption {
+  readonly option: string
+  /** Whether it differs from the default for this input. */
+  readonly appliesTo: (input: unknown) => boolean
+}
+
+function declaredOptions(kind: JobKind): readonly DeclaredOption[] {
+  const definition = definitionOf(kind)
+  const { settings, derived } = definition
+  // A worker gives a message its key.
+  const dedup = outboxRuleOf(kind) === undefined ? definition.dedup : null
+  return [
+    ...unmetOptions(BARE, settings).map((option) => ({ option, appliesTo: () => true })),
+    ...derived.map((each) => ({
+      option: each.option,
+      appliesTo: sampled(
+        (input) =>
+          unmetOptions(BARE, derivedFrom({ ...definition, derived: [each] }, input)).length > 0,
+      ),
+    })),
+    ...(dedup === null
+      ? []
+      : [{ option: 'dedup', appliesTo: sampled((input) => keyOf(dedup, input) !== null) }]),
+  ]
+}
+
+/** Another queue, group or priority was an argument of the call. */
+function hasDefault({ queue, priority }: ClaimedRow, option: string): boolean {
+  if (option === 'queue') return queueOf(queue) === DEFAULT_QUEUE
+  if (option === 'group') return !hasGroup(queue)
+  return option !== 'priority' || priority === DEFAULT_PRIORITY
+}
