@@ -1,7 +1,11 @@
 import { once } from 'node:events'
 import type { Client } from 'pg'
-import { expect, test } from 'vitest'
-import { defineOutbox, typed } from 'millrace'
+import { describe, expect, test } from 'vitest'
+import { defineJob, defineOutbox, typed } from 'millrace'
+import { createNamespace } from '../../src/database/namespace.ts'
+import { addJob, publish } from '../jobs/add-job/calls.ts'
+import { RULES } from '../jobs/add-job/random-calls.ts'
+import type { Input } from '../jobs/add-job/random-calls.ts'
 import { untilBlocked } from '../support/blocked.ts'
 import { gate } from '../support/gate.ts'
 import { assertEachJobInOneTable, assertRunsRecordedOnce, setup } from '../support/mill.ts'
@@ -121,35 +125,68 @@ test('a commit locks leases in the order of settlements', async () => {
   expect([await endOf(t, first), await endOf(t, second)]).toEqual(['cancelled', 'cancelled'])
 })
 
-test('a transaction can replace the running job of a live key', async () => {
-  await using t = await setup()
-  const id = await running(t)
-  const tx = await begin(t)
-  await cancelJob(tx, id)
-  const next = await t.mill.in(tx).enqueue(flow, undefined, { dedup: { key: KEY, scope: 'live' } })
-  await tx.query('commit')
-  expect(await t.mill.jobs.get(next.id)).toMatchObject({ state: 'pending' })
-})
+async function returnToPending({ sql }: Setup, id: string): Promise<void> {
+  await retryWithSql(sql, id)
+  await sql.query(
+    'update ready set dedup_key = (select dedup_key from jobs where id = $1), sibling = $1 where job_id = $1',
+    [id],
+  )
+}
 
-test.each(['live', 'pending'])(
-  'add_job is not merged into a job that its transaction cancels (%s)',
-  async (scope) => {
+describe.each(['running', 'pending again'])('if the cancelled job is %s', (state) => {
+  test.each(['pending', 'pending, keep', 'live', 'rerun', 'throttle', 'debounce'])(
+    'an enqueue of the same transaction creates a new job (%s)',
+    async (rule) => {
+      await using t = await setup()
+      const kind = defineJob('sync', { input: typed<Input>(), ...RULES[rule] })
+      await publish(t, [kind])
+      const tx = await t.session()
+      const producers = {
+        sql: (payload: Input) => addJob(tx, 'sync', { payload, dedup_key: payload.key }),
+        call: (input: Input) => t.mill.in(tx).enqueue(kind, input),
+        bulk: (input: Input) => t.mill.in(tx).enqueueMany(kind, [input]),
+      }
+      for (const [key, enqueue] of Object.entries(producers)) {
+        const { id } = await t.mill.enqueue(kind, { key, n: 1 })
+        await claimWithSql(t.sql, id)
+        await tx.query('begin')
+        await cancelJob(tx, id)
+        if (state !== 'running') await returnToPending(t, id)
+        await enqueue({ key, n: 2 })
+        await tx.query('commit')
+        const { rows } = await tx.query(
+          'select run, payload from ready r join jobs on id = job_id where r.dedup_key = $1',
+          [key],
+        )
+        expect(rows).toEqual([{ run: 0, payload: { key, n: 2 } }])
+      }
+    },
+  )
+
+  test('the commit fails after an enqueue that ignores the cancel, as release 0.2.0 does', async () => {
     await using t = await setup()
     const id = await running(t)
     const tx = await begin(t)
     await cancelJob(tx, id)
-    if (scope === 'pending') {
-      await retryWithSql(t.sql, id)
-      await t.sql.query('update ready set dedup_key = $1, sibling = job_id', [KEY])
-    }
-    const { rows } = await tx.query(
-      "select add_job('flow', queue => 'default', dedup_key => $1, dedup_scope => $2)",
-      [KEY, scope],
-    )
-    await tx.query('commit')
-    expect(await t.mill.jobs.get(rows[0].add_job)).toMatchObject({ state: 'pending', run: 0 })
-  },
-)
+    if (state !== 'running') await returnToPending(t, id)
+    await tx.query(`savepoint s; set local ${createNamespace(t.schema).channel}.has_cancels = off`)
+    const scope = state === 'running' ? 'live' : 'pending'
+    await t.mill.in(tx).enqueue(flow, undefined, { dedup: { key: KEY, scope } })
+    await expect(tx.query('commit')).rejects.toMatchObject({ code: '55000' })
+  })
+})
+
+test('a transaction can cancel the running job that its enqueue returned', async () => {
+  await using t = await setup()
+  await running(t)
+  const tx = await begin(t)
+  const { id } = await t.mill
+    .in(tx)
+    .enqueue(flow, undefined, { dedup: { key: KEY, scope: 'live' } })
+  await cancelJob(tx, id)
+  await tx.query('commit')
+  expect(await t.mill.jobs.get(id)).toMatchObject({ cancelRequestedAt: expect.any(Date) })
+})
 
 test('a parent wakes when two transactions cancel its last children at once', async () => {
   await using t = await setup()

@@ -143,6 +143,11 @@ export const FUNCTIONS: Readonly<Record<string, string>> = {
     'Cancels a job in the current transaction. Returns false if the job has ended or does not exist.',
   apply_cancel: 'Internal: cancels one job for `cancel_job`.',
   apply_key_cancels: 'Internal: applies the deferred cancels of a dedup key before an enqueue.',
+  cancel_if_deferred: 'Internal: keeps an enqueue from merging into a job that it cancels.',
+  free_throttle: 'Internal: ends the throttle window of a job that the transaction cancels.',
+  holds_key_lock: 'Internal: whether the transaction has locked the dedup key of a job.',
+  is_own_write: 'Internal: whether the transaction wrote a row.',
+  key_lock_id: 'Internal: the id of the lock on a kind or a dedup key.',
   finish_cancels:
     'Internal: applies the rows of `deferred_cancels` when their transaction commits.',
   enqueue_hook: 'Internal: enqueues the `whenDead` or `whenCancelled` job of a job that ends.',

@@ -195,6 +195,23 @@ $body$;
 
 comment on function millrace.expire_key is 'Internal. Ends the expired job of a dedup key.';
 
+-- A visible row whose transaction is in progress was written by this one, possibly under a savepoint.
+create or replace function millrace.is_own_write(row_xmin xid) returns boolean
+language plpgsql strict
+as $body$
+declare
+  own_id constant xid8 := pg_current_xact_id();
+  distance constant bigint := age(own_id::xid)::bigint - age(row_xmin);
+begin
+  return distance = 0 or distance > 0 and pg_xact_status((own_id::text::bigint + distance)::text::xid8) = 'in progress';
+exception
+  -- After a wraparound, the id of a frozen row can seem to be in the future.
+  when invalid_parameter_value then return false;
+end
+$body$;
+
+comment on function millrace.is_own_write is 'Internal. Whether this transaction wrote a row that it can see.';
+
 -- `before` is the result of find_key, and `pending.due_at` the time that the call asked for. Returns false if the row has
 -- changed since. A call that has waited for the row then holds its lock, so its next attempt succeeds.
 create or replace function millrace.merge_job(

@@ -21,10 +21,6 @@ begin
       json_build_object('name', array_to_json(array[job.kind, job.dedup_key])::text, 'is_shared', false)
     ));
   end if;
-  -- cancel_job defers its request for a running job. That job must not absorb a later call of the same transaction.
-  if current_setting('{{channel}}.has_cancels', true) = 'on' and mode is not null then
-    perform millrace.apply_key_cancels(hashtextextended('{{channel}} ' || array_to_json(array[job.kind, job.dedup_key])::text, 0));
-  end if;
 
   -- Each further attempt means that another call or a worker has changed a job of the key.
   for attempt in 1 .. 1000 loop
@@ -56,6 +52,9 @@ begin
       elsif mode ->> 'merge' = 'independent' then
         written.sibling := job.id;
       else
+        if current_setting('{{channel}}.has_cancels', true) = 'on' then
+          continue when millrace.cancel_if_deferred(existing.job_id);
+        end if;
         continue when not millrace.merge_job(job, pending, existing, mode, at, has_custom_id);
         return existing.job_id;
       end if;

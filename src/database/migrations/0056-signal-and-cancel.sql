@@ -119,6 +119,14 @@ comment on column millrace.deferred_cancels.decided_by is 'Who cancelled it.';
 comment on column millrace.deferred_cancels.why is 'The reason.';
 comment on index millrace.deferred_cancels_pkey is 'finish_cancels finds the rows of a transaction, and apply_key_cancels those of a key.';
 
+create function millrace.key_lock_id(variadic names text[]) returns bigint
+language sql stable
+as $body$
+  select hashtextextended('{{channel}} ' || array_to_json(names)::text, 0)
+$body$;
+
+comment on function millrace.key_lock_id(text[]) is 'Internal. The id that lock_keys uses for a kind, or for a kind and a key.';
+
 -- Writes what the statement cancel_jobs does.
 create function millrace.apply_cancel(of_id text, by_whom text, for_reason text, may_lock_lease boolean) returns text
 language plpgsql
@@ -180,6 +188,26 @@ $body$;
 
 comment on function millrace.apply_cancel(text, text, text, boolean) is 'Internal. Cancels one job, and returns its state before: pending, running or null.';
 
+-- A large call of release 0.2.0 locks the kind instead of its keys.
+create function millrace.holds_key_lock(of_id text) returns boolean
+language plpgsql
+as $body$
+declare
+  lock_ids bigint[];
+begin
+  select array[millrace.key_lock_id(j.kind, j.dedup_key), millrace.key_lock_id(j.kind)] into lock_ids
+  from millrace.jobs j
+  where j.id = of_id and (j.dedup_key is not null) is true;
+  return found and exists (
+    select from pg_locks l
+    where l.pid = pg_backend_pid() and l.locktype = 'advisory' and l.mode = 'ExclusiveLock'
+      and (l.classid::bigint << 32 | l.objid::bigint) = any (lock_ids)
+  );
+end
+$body$;
+
+comment on function millrace.holds_key_lock(text) is 'Internal. Whether this transaction has enqueued with the key of a job, in scope live or record.';
+
 create function millrace.cancel_job(id text, decided_by text default null, why text default null) returns boolean
 language plpgsql
 set enable_seqscan = off
@@ -203,14 +231,16 @@ begin
   if state is null then
     return false;
   end if;
+  -- finish_cancels could not tell this lock from that of a later enqueue.
+  if state = 'running' and millrace.holds_key_lock(of_id) then
+    perform millrace.apply_cancel(of_id, decided_by, why, true);
+  end if;
   if state = 'running'
     or (select c.outcome is null from millrace.children c where c.child_id = of_id)
     or (select true from millrace.children c where c.parent_id = of_id and c.outcome is null order by c.name, c.position limit 1)
   then
     insert into millrace.deferred_cancels (transaction_id, key_lock, job_id, decided_by, why)
-    select
-      pg_current_xact_id()::text, hashtextextended('{{channel}} ' || array_to_json(array[j.kind, j.dedup_key])::text, 0),
-      of_id, decided_by, why
+    select pg_current_xact_id()::text, millrace.key_lock_id(j.kind, j.dedup_key), of_id, decided_by, why
     from millrace.jobs j
     where j.id = of_id
     on conflict do nothing;
@@ -222,8 +252,8 @@ $body$;
 
 comment on function millrace.cancel_job(text, text, text) is 'Cancels a job in the caller''s transaction. Returns false if it has ended or does not exist.';
 
--- An enqueue must not be merged into a job that its own transaction is about to cancel. So this cancel cannot wait for
--- the commit. Callers check the setting has_cancels first, which costs less than a call.
+-- A job that a transaction is about to cancel must not absorb its later enqueues. Scope live reads the lease, so there the
+-- cancel cannot wait for the commit. Callers check the setting has_cancels first, which costs less than a call.
 create function millrace.apply_key_cancels(lock_id bigint) returns void
 language plpgsql
 set enable_seqscan = off
@@ -237,6 +267,45 @@ end
 $body$;
 
 comment on function millrace.apply_key_cancels(bigint) is 'Internal. Applies the deferred cancels of a dedup key before the transaction enqueues with it.';
+
+-- Merges and throttles need no lock on the lease.
+create function millrace.cancel_if_deferred(of_id text) returns boolean
+language plpgsql
+set enable_seqscan = off
+as $body$
+begin
+  return (
+    select millrace.apply_cancel(d.job_id, d.decided_by, d.why, false)
+    from millrace.deferred_cancels d
+    where d.transaction_id = pg_current_xact_id()::text and d.job_id = of_id
+      and d.key_lock = (select millrace.key_lock_id(j.kind, j.dedup_key) from millrace.jobs j where j.id = of_id)
+  ) is not null;
+end
+$body$;
+
+comment on function millrace.cancel_if_deferred(text) is 'Internal. Whether this transaction cancels a live job. Ends the job if it has become pending.';
+
+create function millrace.free_throttle() returns trigger
+language plpgsql
+set enable_seqscan = off
+as $body$
+declare
+  holder_id constant text collate "C" := (select t.job_id from millrace.throttles t where t.kind = new.kind and t.dedup_key = new.dedup_key);
+begin
+  if millrace.cancel_if_deferred(holder_id) then
+    delete from millrace.throttles t where t.kind = new.kind and t.dedup_key = new.dedup_key and t.job_id = holder_id;
+  end if;
+  return new;
+end
+$body$;
+
+comment on function millrace.free_throttle() is 'Internal. Lets an enqueue take the throttle window of a job that its transaction cancels.';
+
+create trigger {{throttles_free}}
+  before insert on millrace.throttles
+  for each row
+  when (current_setting('{{channel}}.has_cancels', true) = 'on')
+  execute function millrace.free_throttle();
 
 -- Security definer: before PostgreSQL 18, a deferred trigger runs as the role that commits, which may have reached
 -- cancel_job through a function of another role. Attached to another table it does nothing, so it grants no access.
@@ -268,6 +337,15 @@ begin
     with gone as (delete from millrace.deferred_cancels d where d.transaction_id = own_id returning d.job_id, d.decided_by, d.why)
     select * from gone order by job_id
   loop
+    -- Release 0.2.0 ignores deferred cancels. Its enqueue has written the job's row or locked its key.
+    if coalesce(
+      (select millrace.is_own_write(r.xmin) or millrace.holds_key_lock(r.job_id) from millrace.ready r where r.job_id = request.job_id),
+      (select l.cancel_requested_at is null and millrace.holds_key_lock(l.job_id) from millrace.leases l where l.job_id = request.job_id)
+    ) then
+      raise object_not_in_prerequisite_state using
+        message = format('millrace: this transaction cancels job %s, which may have absorbed a later enqueue with its dedup key', request.job_id),
+        hint = 'Upgrade the client, enqueue with add_job, or commit the cancel first.';
+    end if;
     perform millrace.apply_cancel(request.job_id, request.decided_by, request.why, true);
     -- The lock keeps a retry from coming in between.
     perform from millrace.finished f where f.job_id = request.job_id and (f.state = 'cancelled') is true for key share skip locked;

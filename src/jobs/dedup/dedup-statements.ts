@@ -141,6 +141,7 @@ export type MergeParams = {
 // snapshot then misses the row, and does not run the old input. Each row is locked first, in the
 // order of the keys, and only in the version that was read. If the job was merged, claimed or moved
 // in between, nothing is written, and the enqueue reads it again. Steps in backoff follow the time and the failures of the job.
+// A job that this transaction has passed to `cancel_job` ends instead.
 export const mergeIntoKeys: Statement<MergeParams, { job_id: string }> = statement(
   'merge_into_keys',
   `
@@ -150,6 +151,7 @@ with x as materialized (
     job_id text, row_place text, row_version text, payload text, queue text, priority smallint, lease_ms bigint,
     options text, expires_at timestamptz, due_at timestamptz, carry text, is_replaced boolean, starts_over boolean, entries json
   )
+  where case current_setting('{{channel}}.has_cancels', true) when 'on' then not millrace.cancel_if_deferred(job_id) else true end
 ),
 held as materialized (
   select x.*, h.tid, h.was_due_at
