@@ -218,6 +218,10 @@ begin
     of_call := millrace.read_call(passed, declared -> 'computed');
     settings := settings || of_call.settings;
     chosen_field := of_call.chosen_field;
+    -- `failures` does not replace a retry function, which may also limit crashes.
+    if options -> 'retry' is null then
+      passed := passed - 'retry';
+    end if;
   end if;
   if num_nonnulls(id, due_at, expires_at) > 0 then
     if job.id !~ '^[0-7][0-9A-HJKMNP-TV-Z]{25}$' then
@@ -243,7 +247,7 @@ begin
       when name = 'dedup' then 'dedup_key ('''' for no key)'
       when name = 'group' then 'group_name ('''' for no group)'
       when name in ('queue', 'cost', 'priority') then name
-      when name = 'retry' then 'options => ''{"retry": ...}'' (or failures, if the function sets nothing else)'
+      when name = 'retry' then 'options => ''{"retry": ...}'' with all that the function returns (failures alone is not enough)'
       else format('options => ''{"%s": ...}'' (null for the default)', name)
     end, ', ') as arguments
     into missing

@@ -51,7 +51,8 @@ describe('add_job', () => {
     [' \u00A0', { queue: 'q' }, '22023', 'invalid kind', 'white space'],
     ['tenant', {}, '22023', 'group, dedup', "group_name ('' for no group), dedup_key"],
     ['tenant', { group_name: 'a', dedup_key: null }, '22023', 'computes dedup', "'' for no key"],
-    ['timed', { failures: 1 }, '22023', 'computes timeout', '{"timeout": ...}'],
+    ['timed', { failures: 3, options: { timeout: null } }, '22023', 'computes retry', 'alone'],
+    ['timed', { options: { retry: null } }, '22023', 'computes timeout', '{"timeout": ...}'],
     ['merging', {}, '0A000', 'merge function', 'on_duplicate'],
     ['empty', { payload: '{}' }, '22023', "payload '{}'", 'takes no input'],
     ['plain', { payload: null }, '22004', 'payload', "'null'"],
@@ -94,7 +95,7 @@ describe('add_job', () => {
   })
 
   test('takes values for computed options, which do not count as chosen', async () => {
-    const id = await addJob(t.sql, 'timed', { failures: 1, options: { timeout: null } })
+    const id = await addJob(t.sql, 'timed', { options: { retry: { failures: 1 }, timeout: null } })
     expect(await stored(id)).toHaveProperty('options', { failures: 1 })
   })
 
