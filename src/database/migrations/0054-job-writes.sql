@@ -226,6 +226,8 @@ declare
   first_call_at timestamptz;
   is_rerun boolean;
   is_repeated boolean;
+  step_ms numeric;
+  rounding interval := '0';
   ignored text;
 begin
   if decision = 'keep' or has_custom_id then
@@ -243,6 +245,21 @@ begin
         and (old_options like '%"isReplacing":true%' and old_options not like '%"isExclusive":true%') is not true;
     end if;
 
+    -- The row needs a new version, so that a claim with an older snapshot does not run the old input. One per transaction
+    -- is enough. Further versions cannot be pruned before the commit, and each later call would read them all. So a repeated
+    -- call rounds the clock up, to a step that grows with the age of the transaction.
+    is_repeated := before.xmin = pg_current_xact_id()::xid or age(before.xmin) < 0 and millrace.is_own_write(before.xmin);
+    if is_repeated and (mode ->> 'type' = 'debounce' or mode -> 'hasRelativeExpiry' is not null) then
+      step_ms := least(1000, 10 ^ floor(log(greatest(1, date_part('epoch', at - now()) * 1000))));
+      rounding := (step_ms - 1 - (extract(epoch from job.created_at) * 1000)::bigint % step_ms) * interval '1 millisecond';
+      if mode -> 'hasRelativeExpiry' is not null then
+        pending.expires_at := pending.expires_at + rounding;
+      -- Rounding must not postpone a job past its expiry.
+      elsif pending.expires_at <= job.created_at + rounding + (mode ->> 'windowMs')::float8 * interval '1 millisecond' then
+        rounding := '0';
+      end if;
+    end if;
+
     after.queue := pending.queue;
     after.lease_ms := pending.lease_ms;
     after.priority := least(before.priority, pending.priority);
@@ -256,20 +273,17 @@ begin
       after.reason := null;
       after.due_at := greatest(pending.due_at, least(
         first_call_at + (mode ->> 'atMostMs')::float8 * interval '1 millisecond',
-        job.created_at + (mode ->> 'windowMs')::float8 * interval '1 millisecond'
+        job.created_at + rounding + (mode ->> 'windowMs')::float8 * interval '1 millisecond'
       ));
     elsif mode ->> 'due' = 'new' then
       after.reason := null;
-      after.due_at := greatest(at, pending.due_at);
+      after.due_at := greatest(case when is_repeated then least(at, before.due_at) else at end, pending.due_at);
     -- A job that is held until an older one has started counts as due.
     elsif before.reason is distinct from 'rerun' then
       after.reason := null;
       after.due_at := least(before.due_at, greatest(at, pending.due_at));
     end if;
 
-    -- The row needs a new version, so that a claim with an older snapshot does not run the old input. One per transaction
-    -- is enough. Further versions cannot be pruned before the commit, and each later call would read them all.
-    is_repeated := before.xmin = pg_current_xact_id()::xid;
     if not is_repeated or after is distinct from before then
       update millrace.ready r
       set queue = after.queue, priority = after.priority, lease_ms = after.lease_ms, due_at = after.due_at,
@@ -284,7 +298,7 @@ begin
       update millrace.jobs j
       set payload = job.payload, queue = after.queue, priority = after.priority, options = job.options,
         overtaken_by = null, is_retried_by_id = null
-      where (j.id = before.job_id and j.xmin = before.xmin) is true and j.ctid = (
+      where (j.id = before.job_id and (j.xmin = before.xmin or millrace.is_own_write(j.xmin))) is true and j.ctid = (
         select n.ctid from millrace.jobs n
         where n.kind = job.kind and n.dedup_key = job.dedup_key and n.input_at is not null
         order by n.input_at desc, n.id desc

@@ -297,6 +297,9 @@ begin
 
   if settings - '{queue,group,priority}'::text[] <> '{}' then
     fields := millrace.policy_fields(settings);
+    if expires_at is null and settings ->> 'expiresAfterMs' is not null then
+      mode := mode || '{"hasRelativeExpiry":true}';
+    end if;
     pending.expires_at := coalesce(
       pending.expires_at,
       to_timestamp((settings ->> 'expiresAt')::float8 / 1000),

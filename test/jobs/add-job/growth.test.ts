@@ -88,19 +88,35 @@ test.for(['no statistics', 'statistics of empty tables', 'fresh statistics'])(
   },
 )
 
-test(
-  'calls of one transaction for one key do not read the versions of all earlier calls',
+test.for([
+  ['a plain key', `'pending'`, ''],
+  ['a debounce', `'debounce'`, ''],
+  ['an expiry', `'pending', options => '{"expires": "1h"}'`, ''],
+  ['a new due time', `'pending', dedup_due => 'new'`, ''],
+  ['a savepoint each', `'pending'`, 'exception when division_by_zero then null;'],
+])(
+  'calls of one transaction for one key do not read the versions of all earlier calls, with %s',
   { tags: ['slow'] },
-  async () => {
+  async ([, args, handler]) => {
     await using t = await setup()
     await publish(t, KINDS)
-    const calls = () =>
-      t.sql.query(
-        `select add_job('pending', to_json(n), dedup_key => 'k') from generate_series(1, 300) n`,
-      )
+    const calls = (count: number) =>
+      t.sql.query(`do $$ begin for n in 1 .. ${count} loop
+        begin perform add_job(${args}, payload => to_json(n), dedup_key => 'k'); ${handler} end;
+      end loop; end $$`)
     await t.sql.query('begin')
-    await calls()
-    const { rows } = await readsOf(t.sql, calls)
-    expect(rows / 300).toBeLessThan(10)
+    await calls(2_000)
+    const { rows } = await readsOf(t.sql, () => calls(100))
+    expect(rows / 100).toBeLessThan(80)
   },
 )
+
+test('a repeated debounce is never early, and less than a second late', async () => {
+  await using t = await setup()
+  await publish(t, KINDS)
+  await t.sql.query(`select add_job('debounce', dedup_key => 'k') from generate_series(1, 200)`)
+  const { rows } = await t.sql.query(
+    `select count(*)::int from journal where due_at - at between '1h' and '1h 999ms'`,
+  )
+  expect(rows).toEqual([{ count: 199 }])
+})
