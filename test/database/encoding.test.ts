@@ -103,3 +103,23 @@ test(
     })
   },
 )
+
+test('the SQL functions work with encoding SQL_ASCII', { tags: ['slow'] }, async () => {
+  await using database = await databaseIn('SQL_ASCII')
+  await using mill = await open(database.url, { migrate: 'auto', logger: false })
+  await mill
+    .worker({ queues: ['unused'] })
+    .handle(greet, String)
+    .start()
+  const { id } = await mill.enqueue(greet, 'a', { dedup: 'ключ' })
+  await runSql(
+    database.url,
+    `select millrace.add_job('grüße 👋', '"世界"', dedup_key => 'ключ', queue => 'é', group_name => 'é');
+    select millrace.cancel_job('${id}', why => repeat('é', 600));
+    select millrace.send_signal('é', 'é👋', job_id => millrace.add_job('é', queue => 'é'), signal_id => '1')`,
+  )
+  expect(await mill.jobs.get(id)).toMatchObject({ input: '世界', state: 'cancelled' })
+  expect(
+    await runSql(database.url, 'select why, key from millrace.finished, millrace.signals'),
+  ).toEqual([{ why: `${'é'.repeat(492)}… [truncated]`, key: 'id:3:é👋:1' }])
+})

@@ -187,12 +187,34 @@ $body$;
 
 comment on function millrace.hook_fields is 'Internal. The fields of jobs.options for the hooks of a kind.';
 
+-- In a SQL_ASCII database, `left` would split a character, and a Unicode escape is an error.
+create or replace function millrace.truncate_text(value text, max_bytes integer) returns text
+language plpgsql stable strict
+as $body$
+declare
+  bytes constant bytea := convert_to(value, 'UTF8');
+  mark constant bytea := case when getdatabaseencoding() in ('UTF8', 'SQL_ASCII') then decode('e280a6', 'hex') else '...' end
+    || ' [truncated]'::bytea;
+  kept integer := max_bytes - length(mark);
+begin
+  if length(bytes) <= max_bytes then
+    return value;
+  end if;
+  while get_byte(bytes, kept) between 128 and 191 loop
+    kept := kept - 1;
+  end loop;
+  return convert_from(substr(bytes, 1, kept) || mark, 'UTF8');
+end
+$body$;
+
+comment on function millrace.truncate_text is 'Internal. Truncates text to a number of bytes, as the client does.';
+
 create or replace function millrace.reject_argument(name text, value text, fix text) returns void
 language plpgsql
 as $body$
 begin
   raise invalid_parameter_value using
-    message = format('millrace: invalid %s %s', name, quote_nullable(left(value, 200) || case when length(value) > 200 then '...' else '' end)),
+    message = format('millrace: invalid %s %s', name, quote_nullable(millrace.truncate_text(value, 200))),
     hint = fix;
 end
 $body$;

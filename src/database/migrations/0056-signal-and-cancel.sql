@@ -24,8 +24,10 @@ declare
   signal_name alias for name;
   signal_value constant json := data::text::json;
   -- The same key as that of mill.signal, which counts the name in UTF-16 code units.
-  signal_key constant text :=
-    'id:' || length(regexp_replace(name, E'[\\U00010000-\\U0010FFFF]', '..', 'g')) || ':' || name || ':' || signal_id;
+  signal_key constant text := case when signal_id is not null then 'id:' || (
+    select sum(case when byte >= 240 then 2 when byte not between 128 and 191 then 1 end)
+    from convert_to(left(signal_name, 200), 'UTF8') bytes, generate_series(0, length(bytes) - 1) n, get_byte(bytes, n) byte
+  ) || ':' || name || ':' || signal_id end;
   declared jsonb;
   live text[];
   retriable text;
@@ -214,18 +216,13 @@ set enable_seqscan = off
 as $body$
 declare
   of_id alias for id;
-  mark constant text := E'\u2026 [truncated]';
   state text;
 begin
   if id is null or id !~ '^[0-7][0-9A-HJKMNP-TV-Z]{25}$' then
     raise exception 'millrace: % is not a job id; pass the id that add_job returned', quote_nullable(id) using errcode = '22023';
   end if;
-  while octet_length(decided_by) > 1000 loop
-    decided_by := left(left(decided_by, 1001), -1 - length(mark)) || mark;
-  end loop;
-  while octet_length(why) > 1000 loop
-    why := left(left(why, 1001), -1 - length(mark)) || mark;
-  end loop;
+  decided_by := millrace.truncate_text(decided_by, 1000);
+  why := millrace.truncate_text(why, 1000);
 
   state := millrace.apply_cancel(of_id, decided_by, why, false);
   if state is null then

@@ -372,12 +372,14 @@ export const EXPECTED_CATALOGUE: Readonly<Record<number, Readonly<Record<string,
     'function read_defaults': 'defaults json returns jsonb',
     'function read_option': 'name text, value jsonb returns jsonb',
     'function reject_argument': 'name text, value text, fix text returns void',
+    'function truncate_text': 'value text, max_bytes integer returns text',
   },
   54: {
     'function announce_job':
       'queue text, due_at timestamp with time zone, reason text returns void',
     'function expire_key': 'job record, at timestamp with time zone returns void',
     'function find_key': 'job record, at timestamp with time zone, is_live boolean returns record',
+    'function is_own_write': 'row_xmin xid returns boolean',
     'function job_of_id': 'of_id text returns text',
     'function merge_job':
       'job record, pending record, before record, mode jsonb, at timestamp with time zone, has_custom_id boolean returns boolean',
@@ -395,8 +397,12 @@ export const EXPECTED_CATALOGUE: Readonly<Record<number, Readonly<Record<string,
     'function apply_cancel':
       'of_id text, by_whom text, for_reason text, may_lock_lease boolean returns text',
     'function apply_key_cancels': 'lock_id bigint returns void',
+    'function cancel_if_deferred': 'of_id text returns boolean',
     'function cancel_job': 'id text, decided_by text, why text returns boolean',
     'function finish_cancels': ' returns trigger',
+    'function free_throttle': ' returns trigger',
+    'function holds_key_lock': 'of_id text returns boolean',
+    'function key_lock_id': 'VARIADIC names text[] returns bigint',
     'function send_signal':
       'kind text, name text, data anycompatible, job_id text, dedup_key text, signal_id text returns integer',
     'index deferred_cancels_pkey':
