@@ -135,3 +135,25 @@ test(
     expect(t.received).toEqual([{ cents: 1200 }, 1])
   },
 )
+
+test('the functions that run as their owner give a role no access', slow, async () => {
+  await using t = await setup()
+  const definers = await runSql(
+    t.app.url,
+    'select proname, proconfig[1] as setting from pg_proc where prosecdef order by 1',
+  )
+  const names = ['finish_cancels', 'line_up_message']
+  expect(definers).toEqual(
+    names.map((proname) => ({ proname, setting: 'search_path=pg_catalog, pg_temp' })),
+  )
+  for (const name of names) {
+    await expect(runSql(t.app.url, `select millrace.${name}()`)).rejects.toThrow('as triggers')
+    await runSql(
+      t.app.url,
+      `create temp table own (like millrace.outbox_line);
+      create trigger own before insert on own for each row execute function millrace.${name}();
+      insert into own (job_id, kind, key, due_at, halts) values ('1', 'updates', '1', now(), false)`,
+    )
+  }
+  expect(await runSql(t.app.url, 'select from millrace.outbox_line')).toEqual([])
+})
