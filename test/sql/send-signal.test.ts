@@ -64,8 +64,8 @@ test('a signal in an open transaction is not received, and does not block anothe
 
 test.each([
   [`'flow', 'og:1', dedup_key => 'k'`, `no signal 'og:1', only ["go", "other"]; declare it`],
-  [`null, 'go', dedup_key => 'k'`, 'NULL cannot be a kind'],
-  [`'flow', ' ', dedup_key => 'k'`, 'cannot be a signal name'],
+  [`null, 'go', dedup_key => 'k'`, 'invalid kind NULL'],
+  [`'flow', ' ', dedup_key => 'k'`, 'invalid signal name'],
   [`'flow', 'go'`, 'pass exactly one'],
   [`'flow', 'go', job_id => 'i', dedup_key => 'k'`, 'pass exactly one'],
   [`'flow', 'go', job_id => '7'`, `'7' is not a job id`],

@@ -148,6 +148,7 @@ export const FUNCTIONS: Readonly<Record<string, string>> = {
   holds_key_lock: 'Internal: whether the transaction has locked the dedup key of a job.',
   is_own_write: 'Internal: whether the transaction wrote a row.',
   truncate_text: 'Internal: truncates text to a number of bytes.',
+  prune_time: 'Internal: when a finished job is deleted.',
   key_lock_id: 'Internal: the id of the lock on a kind or a dedup key.',
   finish_cancels:
     'Internal: applies the rows of `deferred_cancels` when their transaction commits.',

@@ -236,7 +236,7 @@ begin
 end
 $body$;
 
-comment on function millrace.checked_name is 'Internal. Returns the name of a kind or a queue, or raises an error.';
+comment on function millrace.checked_name is 'Internal. Returns the name of a kind, a queue or a signal, or raises an error.';
 
 -- `options` has what the call passed, under the names of defineJob. A null stands for a function that returns undefined.
 -- Values for computed options replace the function, so they do not count as chosen.

@@ -173,6 +173,21 @@ $body$;
 
 comment on function millrace.take_throttle is 'Internal. Takes the throttle window of a dedup key.';
 
+create or replace function millrace.prune_time(of_id text, state text, at timestamptz) returns timestamptz
+language plpgsql stable
+as $body$
+declare
+  keep constant text := (select j.options -> 'keep' -> state from millrace.jobs j where j.id = of_id);
+  default_ms constant float8 := case state when 'dead' then 2592000000 else 604800000 end;
+begin
+  return case when keep is distinct from 'null' then
+    at + greatest(60000, coalesce(substring(keep from '^[0-9]{1,13}$')::float8, default_ms)) * interval '1 millisecond'
+  end;
+end
+$body$;
+
+comment on function millrace.prune_time is 'Internal. When a job that ends at this time is deleted, or null for never.';
+
 -- An expired job keeps its key until a worker cleans up, so the call that finds it ends it.
 create or replace function millrace.expire_key(job record, at timestamptz) returns void
 language plpgsql
@@ -181,13 +196,10 @@ begin
   with expired as (
     delete from millrace.ready r
     where r.kind = job.kind and r.dedup_key = job.dedup_key and r.sibling = '' and (r.expires_at <= at) is true
-    returning r.*, (select (j.options #> '{keep,dead}')::text from millrace.jobs j where j.id = r.job_id) as keep
+    returning r.*
   )
   insert into millrace.finished (job_id, state, reason, kind, queue, run, failures, finished_at, prune_at)
-  select e.job_id, 'dead', 'expired', e.kind, e.queue, e.run, e.failures, at,
-    case when e.keep is distinct from 'null' then
-      at + greatest(60000, coalesce(substring(e.keep from '^[0-9]{1,13}$')::float8, 2592000000)) * interval '1 millisecond'
-    end
+  select e.job_id, 'dead', 'expired', e.kind, e.queue, e.run, e.failures, at, millrace.prune_time(e.job_id, 'dead', at)
   from expired e
   on conflict (job_id) do nothing;
 end

@@ -32,13 +32,7 @@ declare
   live text[];
   retriable text;
 begin
-  if coalesce(kind, '') !~ '[^[:space:]]' then
-    raise exception 'millrace: % cannot be a kind; pass the name from defineJob()', quote_nullable(kind) using errcode = '22023';
-  end if;
-  if coalesce(name, '') !~ '[^[:space:]]' or octet_length(name) > 200 or starts_with(name, 'millrace.') then
-    raise exception 'millrace: % cannot be a signal name: 1 to 200 bytes, not only white space, not beginning with "millrace."', quote_nullable(name)
-      using errcode = '22023';
-  end if;
+  perform millrace.checked_name('kind', kind), millrace.checked_name('signal name', name);
   if num_nonnulls(job_id, dedup_key) <> 1 then
     raise exception 'millrace: job_id is % and dedup_key is %; pass exactly one of them', quote_nullable(job_id), quote_nullable(dedup_key)
       using errcode = '22023';
@@ -138,7 +132,6 @@ declare
   now_ms constant timestamptz := date_trunc('milliseconds', clock_timestamp());
   gone record;
   due timestamptz;
-  keep text;
   lease_holder text;
 begin
   -- A claim or a settlement may move the job between two statements.
@@ -150,13 +143,9 @@ begin
         when 'suspend' then null
         else gone.due_at
       end;
-      select (j.options #> '{keep,cancelled}')::text into keep from millrace.jobs j where j.id = of_id;
       insert into millrace.finished (job_id, state, kind, queue, run, failures, finished_at, prune_at, decided_by, why, was_due_at)
       values (
-        of_id, 'cancelled', gone.kind, gone.queue, gone.run, gone.failures, now_ms,
-        case when keep is distinct from 'null' then
-          now_ms + greatest(60000, coalesce(substring(keep from '^[0-9]{1,13}$')::float8, 604800000)) * interval '1 millisecond'
-        end,
+        of_id, 'cancelled', gone.kind, gone.queue, gone.run, gone.failures, now_ms, millrace.prune_time(of_id, 'cancelled', now_ms),
         by_whom, for_reason, case when due > now_ms and due < 'infinity' then due end
       )
       on conflict (job_id) do nothing;

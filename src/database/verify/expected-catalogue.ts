@@ -385,6 +385,8 @@ export const EXPECTED_CATALOGUE: Readonly<Record<number, Readonly<Record<string,
       'job record, pending record, before record, mode jsonb, at timestamp with time zone, has_custom_id boolean returns boolean',
     'function new_job_id': 'at timestamp with time zone returns text',
     'function newest_job_of_key': 'job record returns text',
+    'function prune_time':
+      'of_id text, state text, at timestamp with time zone returns timestamp with time zone',
     'function take_throttle': 'job record, window_ms double precision returns text',
   },
   55: {
