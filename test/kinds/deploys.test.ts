@@ -178,14 +178,59 @@ test('among workers of release 0.2.0 the last to start wins', SLOW, async () => 
   }
 })
 
-test('release 0.2.0 declares limits with a role that lacks the new tables', async () => {
+test('the rule holds for a role of release 0.2.0 that lacks the new tables', SLOW, async () => {
   await using t = await setup()
+  await start(t.mill, call({ concurrency: 2 }))
   const role = `legacy_${process.pid}`
   await t.sql.query(`begin; create role ${role}; grant usage on schema ${t.schema} to ${role};
-    grant all on queue_limits to ${role}; set local role ${role};
+    grant all on queue_limits, workers to ${role}; set local role ${role};
+    insert into workers (worker, started_at, seen_at, concurrency, busy, queues, kinds, schema_version)
+    values ('legacy', now(), now(), 1, 0, '{}', '{"call":null}', 45);
     insert into queue_limits (queue, declared, declared_by, changed_at, used_at)
-    values ('api', '{"concurrency":1}', '{call}', now(), now())
-    on conflict (queue) do update set declared_by = excluded.declared_by`)
-  expect(await countOf(t.sql, `queue_limits where declared <> '{}'`)).toBe(1)
+    values ('api', '{}', '{}', now(), now()), ('mail', '{"concurrency":1}', '{mail}', now(), now())
+    on conflict (queue) do update set declared = excluded.declared, declared_by = excluded.declared_by`)
+  const { rows } = await t.sql.query('select declared from queue_limits order by queue')
   await t.sql.query('rollback')
+  expect(rows.map(({ declared }) => declared)).toEqual([{ concurrency: 2 }, { concurrency: 1 }])
 })
+
+test('heartbeats of release 0.2.0 remove the limit of a killed newer worker', SLOW, async () => {
+  await using t = await setup()
+  await using executor = await executorOn(t)
+  await startProcess(executor, [call({ concurrency: 2 })])
+  await t.sql.query('update kind_publishers set seen_at = now()')
+  await startLegacy(t, 5)
+  for (const concurrency of [2, 5]) {
+    await t.sql.query(`
+      update kind_publishers set seen_at = seen_at - interval '1 minute', missed_at = missed_at - interval '1 minute';
+      update workers set seen_at = now()`)
+    expect(await limitsOf(t.mill)).toEqual({ concurrency })
+  }
+})
+
+test.each([undefined, 9])(
+  'the former queue of a kind keeps its limit until its jobs have ended, beside a kind with limit %s',
+  SLOW,
+  async (concurrency) => {
+    await using t = await manualSetup()
+    await using executor = await executorOn(t, t.clock)
+    const moved = defineJob('call', { queue: 'moved', limits: { concurrency: 3 } })
+    const other = call({ concurrency }, 'other')
+    await (await startProcess(executor, [call({ concurrency: 1 })])).close()
+    await t.mill.enqueue(other, undefined, { delay: '1d' })
+    for (const _ of range(2))
+      await t.mill.enqueue(call(), undefined, { group: 'acme', lease: '1h' })
+    const current = await startProcess(executor, [moved, other])
+    for (const _ of range(2)) {
+      const handles = await t.mill.claim({ kinds: [moved], queues: ['api'], limit: 2 })
+      expect(handles).toHaveLength(1)
+      t.clock.advance(30_000)
+      await current.report()
+      expect(await limitsOf(t.mill)).toEqual({ concurrency: 1 })
+      await handles[0]?.complete()
+    }
+    t.clock.advance(30_000)
+    await current.report()
+    expect(await limitsOf(t.mill)).toEqual({ concurrency })
+  },
+)

@@ -139,6 +139,20 @@ $body$;
 
 comment on function millrace.expire_publishers(timestamptz) is 'Internal. Removes the processes that no longer report. True if there were any.';
 
+-- No index has the kind, so this reads the queue and its groups up to the first match.
+create function millrace.has_jobs_in(of_queue text, of_kind text)
+returns boolean
+language plpgsql stable
+set enable_seqscan = off set enable_bitmapscan = off set jit = off
+as $body$
+begin
+  return exists (select from millrace.leases where queue >= of_queue and queue < of_queue || ' ' and kind = of_kind)
+    or exists (select from millrace.ready where queue >= of_queue and queue < of_queue || ' ' and kind = of_kind);
+end
+$body$;
+
+comment on function millrace.has_jobs_in(text, text) is 'Internal. Whether a queue has unfinished jobs of a kind.';
+
 -- Without nested loops the cost is linear, also before the tables have statistics.
 create function millrace.apply_declarations(at_instant timestamptz, actor text)
 returns void
@@ -184,10 +198,20 @@ begin
     delete from millrace.legacy_limits
     where declared_at <= at_instant - interval '30 seconds' and kind not in (select kind from legacy_kinds)
   ),
+  stored as materialized (
+    select * from millrace.queue_limits where strpos(queue, E'\x1F') = 0
+  ),
+  -- Kinds that now declare their limits for another queue.
+  moved as materialized (
+    select queue, kind collate "C" as kind, s.declared as limits
+    from stored s, unnest(s.declared_by) kind
+    where kind in (select l.kind from live l where l.declaration -> 'limits' is not null)
+      and (kind, queue) not in (select l.kind, coalesce(l.declaration #>> '{settings,queue}', '') from live l)
+  ),
   declared as materialized (
     select
       queue, millrace.strictest_limits(array_agg(distinct limits)) as limits, array_agg(distinct kind order by kind) as kinds,
-      count(distinct limits) > 1 or bool_or(is_legacy) as is_disputed
+      count(distinct limits) filter (where not is_legacy) > 1 or bool_or(is_legacy) as is_disputed
     from (
       select (declaration #>> '{settings,queue}') collate "C" as queue, kind, declaration -> 'limits' as limits, false as is_legacy
       from live
@@ -196,11 +220,11 @@ begin
       select queue, kind, limits, true
       from millrace.legacy_limits
       where declared_at > at_instant - interval '30 seconds' or kind in (select kind from legacy_kinds where is_live)
+      union all
+      -- Null: no process declares these, so they are no reason to report more often.
+      select queue, kind, limits, null from moved where millrace.has_jobs_in(queue, kind)
     ) sources
     group by queue
-  ),
-  stored as materialized (
-    select * from millrace.queue_limits where strpos(queue, E'\x1F') = 0
   ),
   -- Kinds without a live worker keep the last limits of their queue.
   kept as (
@@ -298,7 +322,14 @@ begin
   end if;
 
   if millrace.expire_publishers(at_instant) then has_changed := true; end if;
-  if has_changed or exists (select from millrace.legacy_limits) then
+  -- One process also checks whether the former queue of a kind still needs its limits.
+  if has_changed or exists (select from millrace.legacy_limits) or (
+    publisher = (select worker from millrace.kind_publishers where missed_at is null order by is_one_off, worker limit 1)
+    and exists (
+      select from millrace.queue_limits l, millrace.kinds k
+      where strpos(l.queue, E'\x1F') = 0 and k.kind = any (l.declared_by) and k.declaration #>> '{settings,queue}' <> l.queue
+    )
+  ) then
     perform millrace.apply_declarations(at_instant, publisher);
   end if;
   return case when (select sees_conflict from millrace.kind_publishers where worker = publisher) then 'conflict' else 'agreed' end;
@@ -344,61 +375,3 @@ end
 $body$;
 
 comment on function millrace.forget_kind(text, timestamptz, text, text) is 'Internal. Deletes a kind, unless a live worker declares it.';
-
--- Release 0.2.0 overwrites the declared limits with its statement declare_limits. This records what it declares instead,
--- and applies the rule in the same commit, so that no claim sees a deleted limit.
-create function millrace.record_legacy_limits() returns trigger
-language plpgsql volatile
-as $body$
-begin
-  if tg_level = 'STATEMENT' and tg_when = 'BEFORE' then
-    begin
-      delete from millrace.legacy_limits where false;
-      perform pg_advisory_xact_lock(hashtextextended('{{channel}} kinds', 0));
-      perform set_config('{{channel}}.limit_writer', 'legacy', true);
-    exception when insufficient_privilege then
-      -- A role without grants for the new tables writes as it did before.
-    end;
-  elsif tg_level = 'STATEMENT' then
-    perform set_config('{{channel}}.limit_writer', '', true);
-    perform millrace.expire_publishers(now());
-    perform millrace.apply_declarations(now(), 'a worker of release 0.2.0');
-  elsif tg_op = 'UPDATE' then
-    delete from millrace.legacy_limits where queue = new.queue and kind = any (old.declared_by) and kind <> all (new.declared_by);
-    new.declared := old.declared;
-    return new;
-  elsif new.declared_by = '{}' then
-    -- A deletion, which continues as an update.
-    return new;
-  else
-    insert into millrace.legacy_limits (queue, kind, limits, declared_at)
-    select new.queue, unnest(new.declared_by), new.declared, now()
-    on conflict (queue, kind) do update set declared_at = excluded.declared_at;
-    update millrace.legacy_limits set limits = new.declared where queue = new.queue;
-  end if;
-  return null;
-end
-$body$;
-
-comment on function millrace.record_legacy_limits() is 'Internal. Keeps a worker of release 0.2.0 from overwriting the limits of newer workers.';
-
-create trigger {{legacy_limits_begin}}
-  before update of declared_by on millrace.queue_limits
-  for each statement
-  when (current_setting('{{channel}}.limit_writer', true) is distinct from 'current')
-  execute function millrace.record_legacy_limits();
-
-create trigger {{legacy_limits_row}}
-  before insert or update of declared_by on millrace.queue_limits
-  for each row
-  when (current_setting('{{channel}}.limit_writer', true) = 'legacy')
-  execute function millrace.record_legacy_limits();
-
-create trigger {{legacy_limits_end}}
-  after update of declared_by on millrace.queue_limits
-  for each statement
-  when (current_setting('{{channel}}.limit_writer', true) = 'legacy')
-  execute function millrace.record_legacy_limits();
-
-insert into millrace.legacy_limits (queue, kind, limits, declared_at)
-select queue, unnest(declared_by), declared, changed_at from millrace.queue_limits;

@@ -338,9 +338,9 @@ export const EXPECTED_CATALOGUE: Readonly<Record<number, Readonly<Record<string,
     'function expire_publishers': 'at_instant timestamp with time zone returns boolean',
     'function forget_kind':
       'of_kind text, at_instant timestamp with time zone, actor text, reason text returns record',
+    'function has_jobs_in': 'of_queue text, of_kind text returns boolean',
     'function publish_kinds':
       'publisher text, declarations jsonb, one_off boolean, at_instant timestamp with time zone returns text',
-    'function record_legacy_limits': ' returns trigger',
     'function store_declared_limits':
       'of_queue text, limits jsonb, by_kinds text[], at_instant timestamp with time zone, actor text, reason text returns void',
     'function strictest_limits': 'candidates jsonb[] returns jsonb',
@@ -411,5 +411,11 @@ export const EXPECTED_CATALOGUE: Readonly<Record<number, Readonly<Record<string,
       'primary key on deferred_cancels using btree (transaction_id, key_lock, job_id)',
     'table deferred_cancels':
       'transaction_id text collate "C" not null; key_lock bigint not null; job_id text collate "C" not null; decided_by text; why text',
+  },
+  57: {
+    'function record_legacy_limits': ' returns trigger',
+  },
+  58: {
+    'function expire_on_heartbeat': ' returns trigger',
   },
 }
