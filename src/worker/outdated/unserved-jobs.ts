@@ -52,6 +52,8 @@ type IsServed = (queue: string, kind: string) => boolean
 const INITIAL_DELAY_MS = 3_000
 const CONFIRM_DELAY_MS = 5_000
 const CHECK_INTERVAL_MS = 60_000
+// Until the end of an unserved queue was reached once.
+const FIRST_PASS_INTERVAL_MS = 5_000
 // Of one check.
 const MAX_QUEUES = 500
 const MAX_ROWS = 10_000
@@ -64,6 +66,8 @@ export function createUnservedJobs(options: UnservedJobsOptions): UnservedJobs {
   const kinds = [...setup.kinds.keys()]
   const cursors = new Map<string, string>()
   const samples = new Set<Sample>()
+  const scanned = new Set<string>()
+  let isFirstPass = false
   let firstQueue = ''
   let isStopped = false
   let swept: Promise<void> | undefined
@@ -71,8 +75,9 @@ export function createUnservedJobs(options: UnservedJobsOptions): UnservedJobs {
   async function run(): Promise<void> {
     await sleeper.sleep(INITIAL_DELAY_MS)
     while (!isStopped) {
+      isFirstPass = false
       await check(CONFIRM_DELAY_MS).catch(onFailure)
-      if (!isStopped) await sleeper.sleep(CHECK_INTERVAL_MS)
+      if (!isStopped) await sleeper.sleep(isFirstPass ? FIRST_PASS_INTERVAL_MS : CHECK_INTERVAL_MS)
     }
   }
 
@@ -115,9 +120,12 @@ export function createUnservedJobs(options: UnservedJobsOptions): UnservedJobs {
     })
     // Queues that have become empty leave their cursors behind.
     if (cursors.size > MAX_ROWS) cursors.clear()
+    if (scanned.size > MAX_ROWS) scanned.clear()
     for (const { queue, jobs, cursor } of slices) {
-      if (cursor === null) cursors.delete(queue)
-      else cursors.set(queue, cursor)
+      if (cursor !== null) {
+        cursors.set(queue, cursor)
+        isFirstPass ||= !scanned.has(queue)
+      } else if (cursors.delete(queue)) scanned.add(queue)
       for (const [kind, id] of Object.entries<string>(JSON.parse(jobs)))
         if (!isServed(queue, kind)) addSample(id, queue, kind)
     }

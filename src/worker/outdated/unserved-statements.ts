@@ -7,6 +7,7 @@ const firstQueue = (condition: string): string =>
 
 // `queues` is a JSON array of the queues with pending jobs, from `$first` on. It reads one row of
 // each, and skips its groups. `workers` has `[queues, kinds]` for each distinct other live worker.
+// It omits paused workers that declare the same as this one: they are not from before a deploy.
 export const queuesAndWorkers: Statement<
   { first: string; most: number; worker: string; alive_after: string },
   { queues: string; workers: string }
@@ -28,6 +29,11 @@ select
     select coalesce(jsonb_agg(distinct jsonb_build_array(w.queues, w.kinds)), '[]')::text
     from millrace.workers w
     where w.seen_at > $alive_after::text::timestamptz and w.worker <> $worker::text
+      and (
+        w.queues::text = '{}'
+        and (select declaration_ids from millrace.kind_publishers p where p.worker = w.worker)
+          <@ (select declaration_ids from millrace.kind_publishers p where p.worker = $worker::text)
+      ) is not true
   ) as workers`,
 )
 

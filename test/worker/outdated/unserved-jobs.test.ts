@@ -120,6 +120,31 @@ test.for([
   },
 )
 
+test('only the first pass through a long queue is fast', slow, async () => {
+  await using t = await manualSetup()
+  using statements = watchStatements(t.schema)
+  await t.sql.query(
+    `insert into ready (job_id, kind, queue, due_at, lease_ms, run, failures, priority)
+     select n, 'other', 'default', 'infinity', 1, 0, 0, 5 from generate_series(1, 25000) n`,
+  )
+  await start(t, current)
+  await pass(t, 3, 5, 5, 5)
+  expect(statements.count('kinds_in_queues')).toBe(3)
+  await pass(t, 55, 5, 5)
+  expect(statements.count('kinds_in_queues')).toBe(4)
+})
+
+test('a paused replica does not suppress the warning', slow, async () => {
+  await using t = await manualSetup()
+  using log = notices(t.schema)
+  await t.mill.enqueue(previous)
+  await (await start(t, current)).pause()
+  const active = await start(t, current)
+  await pass(t, 3, 5)
+  await until(() => log.facts.length > 1)
+  expect(log.facts).toContainEqual(expect.objectContaining({ worker: active.id, queue: 'default' }))
+})
+
 test('while all queues are served, a check is one statement a minute', slow, async () => {
   await using t = await manualSetup()
   using statements = watchStatements(t.schema)
