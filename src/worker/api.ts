@@ -101,6 +101,7 @@ export interface Worker<Names extends string = never> extends AsyncDisposable {
   /**
    * Starts claiming jobs in the background. Resolves when the worker has published its kinds, or if
    * that fails or takes three seconds; the worker then keeps trying. A second call has no effect.
+   * Rejects with `NotMigratedError` if its kinds declare limits that the role may not store.
    */
   start(): Promise<void>
   /**
@@ -230,7 +231,12 @@ class JobWorker implements Worker<string> {
     this.#warnOfOptions()
     const setup = { ...setupOf(this.#options, this.#kinds), isPaused: this.#isPaused }
     this.#runningWorker = runDetached(startWorker, this.id, setup, context)
-    await this.#runningWorker.published()
+    try {
+      await this.#runningWorker.published()
+    } catch (error) {
+      await this[Symbol.asyncDispose]()
+      throw error
+    }
   }
 
   set(changes: WorkerChanges): void {

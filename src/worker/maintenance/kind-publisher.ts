@@ -1,6 +1,9 @@
 import { createBackgroundLoop } from '../../core/async/background-loop.ts'
 import { afterRealTime } from '../../core/time/clock.ts'
 import type { Executor } from '../../database/connections/executor.ts'
+import { currentRole } from '../../database/environment/environment-statements.ts'
+import { flag, migrationCommand } from '../../database/migrate/migration-command.ts'
+import { DatabaseError, NotMigratedError } from '../../errors.ts'
 import { declarationOf } from '../../jobs/define/declaration.ts'
 import type { Declaration } from '../../jobs/define/declaration.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'
@@ -14,7 +17,7 @@ export interface KindPublisher {
   add(kinds: Iterable<JobKind>): void
   /** Reports if that is due. Rejects only if limits are not stored yet, since no job may start then. */
   report(): Promise<void>
-  /** The same, but it never rejects, and does not wait long for the database. */
+  /** The same, but it does not wait long, and rejects only if the role may not store the limits. */
   tried(): Promise<void>
   run(): Promise<void>
   /** Ends `run`, and withdraws the declarations. */
@@ -33,6 +36,7 @@ const REPORT_INTERVAL_MS = 30_000
 const CONFLICT_INTERVAL_MS = 5_000
 const RETRY_DELAY_MS = 1_000
 const START_TIMEOUT_MS = 3_000
+const INSUFFICIENT_PRIVILEGE = '42501'
 
 export function createKindPublisher(options: KindPublisherOptions): KindPublisher {
   const { worker, executor, isOneOff } = options
@@ -55,6 +59,19 @@ export function createKindPublisher(options: KindPublisherOptions): KindPublishe
     return row?.status
   }
 
+  // The start check tests only whether the role may read the tables.
+  async function withGrantCommand(cause: unknown): Promise<unknown> {
+    if (!(cause instanceof DatabaseError) || cause.sqlstate !== INSUFFICIENT_PRIVILEGE) return cause
+    const [row] = await executor
+      .lane('claim')
+      .run(currentRole, {})
+      .catch(() => [])
+    if (row === undefined) return cause
+    const what = `role "${row.role}" may not publish kinds. The owner must grant access`
+    const command = migrationCommand(executor.namespace, `grants ${flag('--role', row.role)}`)
+    return new NotMigratedError(executor.namespace.schema, [{ what, command }])
+  }
+
   async function reportNow(): Promise<void> {
     const startedAt = clock.elapsed()
     try {
@@ -64,11 +81,12 @@ export function createKindPublisher(options: KindPublisherOptions): KindPublishe
       isStored = true
       isReachable = true
       dueAt = startedAt + (status === 'conflict' ? CONFLICT_INTERVAL_MS : REPORT_INTERVAL_MS)
-    } catch (error) {
+    } catch (cause) {
+      const error = await withGrantCommand(cause)
       isReachable = false
       if (!isStored && [...declarations.values()].some(({ limits }) => limits !== undefined))
         throw error
-      dueAt = clock.elapsed() + RETRY_DELAY_MS
+      dueAt = clock.elapsed() + (error === cause ? RETRY_DELAY_MS : REPORT_INTERVAL_MS)
       onFailure(error)
     }
   }
@@ -96,9 +114,14 @@ export function createKindPublisher(options: KindPublisherOptions): KindPublishe
     },
     report,
     tried: () =>
-      new Promise((resolve) => {
+      new Promise((resolve, reject) => {
         const cancel = afterRealTime(START_TIMEOUT_MS, resolve)
-        void report().catch(onFailure).finally(cancel).then(resolve)
+        void report()
+          .catch((error: unknown) =>
+            error instanceof NotMigratedError ? reject(error) : onFailure(error),
+          )
+          .finally(cancel)
+          .then(resolve)
       }),
     run: loop.run,
     async close() {
