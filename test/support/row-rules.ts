@@ -20,10 +20,4 @@ alter table finished
   add constraint finished_state check (state in ('completed', 'dead', 'cancelled')),
   add constraint finished_reason check (
     (state = 'dead') = (reason is not null) and reason in ('failed', 'gave-up', 'expired', 'undecodable')
-  );
-alter table journal
-  add constraint journal_outcome check (
-    outcome in (
-      'completed', 'released', 'paused', 'retried', 'stale-recovered', 'dead', 'cancelled', 'merged', 'redriven', 'rescheduled'
-    )
   );`

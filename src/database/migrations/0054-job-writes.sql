@@ -4,9 +4,6 @@
 -- of `jobs`, and `pending` that of `ready`. These functions run with the planner settings of add_job. They assign to `ignored`,
 -- because `perform` would start the executor.
 
--- Each merge writes the journal. The server plans a check again for each statement, so it goes like those of migration 8.
-alter table millrace.journal drop constraint if exists {{journal_outcome}};
-
 -- A ULID. The microseconds follow the milliseconds, so that the jobs of one statement are claimed in the order of the calls.
 create or replace function millrace.new_job_id(at timestamptz) returns text
 language plpgsql

@@ -72,7 +72,7 @@ test.each(Object.keys(ROWS))('a valid row of %s is accepted', async (table) => {
   expect(rowCount).toBeGreaterThan(0)
 })
 
-// The check constraints exist only in tests: test/support/row-rules.ts.
+// Except for the journal these constraints exist only in tests: test/support/row-rules.ts.
 describe('the constraints of the tables reject', () => {
   test.each([
     ['jobs', { priority: -1 }, 'jobs_priority'],
