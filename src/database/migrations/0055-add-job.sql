@@ -222,6 +222,9 @@ begin
     if options -> 'retry' is null then
       passed := passed - 'retry';
     end if;
+    if priority = 5 and declared #> '{settings,priority}' <> '5' then
+      chosen_field := coalesce(rtrim(chosen_field, ']') || ',', '"chosen":[') || '"priority"]';
+    end if;
   end if;
   if num_nonnulls(id, due_at, expires_at) > 0 then
     if job.id !~ '^[0-7][0-9A-HJKMNP-TV-Z]{25}$' then

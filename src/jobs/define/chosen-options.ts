@@ -7,7 +7,7 @@ import { joinOptions } from './trace-context.ts'
 
 export type Setting = keyof Settings
 
-/** In the stored order. Priority and expiry are missing: jobs that pass only those need no stored options. */
+/** In the stored order. The expiry is missing: a call cannot remove it, so it needs no mark. */
 const SETTINGS: readonly Setting[] = [
   'queue',
   'group',
@@ -20,11 +20,21 @@ const SETTINGS: readonly Setting[] = [
   'keepCompleted',
   'keepCancelled',
   'keepDead',
+  'priority',
 ]
 
-/** Adds the names of the settings that a call passed to the stored options. */
-export function withChosen(options: string | null, passed: Settings): string | null {
-  const chosen = SETTINGS.filter((setting) => setting in passed)
+/**
+ * Adds the names of the settings that a call passed to the stored options. A priority counts only if it resets
+ * the kind's to the default: any other is visibly chosen, and its job needs no stored options.
+ */
+export function withChosen(
+  options: string | null,
+  passed: Settings,
+  resetsPriority: boolean,
+): string | null {
+  const chosen = SETTINGS.filter((setting) =>
+    setting === 'priority' ? resetsPriority : setting in passed,
+  )
   return chosen.length === 0 ? options : joinOptions(options, JSON.stringify({ chosen }))
 }
 

@@ -132,6 +132,9 @@ function stampFrom(
   const settings = { ...defaultsOf(queue), ...own }
   const policy = policyFrom(settings)
   const { delayMs, at } = timingFrom(raw)
+  const declaredPriority = derived.priority ?? definition.settings.priority ?? DEFAULT_PRIORITY
+  const resetsPriority =
+    passed.priority === DEFAULT_PRIORITY && declaredPriority !== DEFAULT_PRIORITY
   const text = withHooks(withCost(encodePolicy(policy), settings), definition, defaultsOf)
   return {
     queue: settings.group === undefined ? queue : checkStoredQueue(queue, settings.group),
@@ -142,7 +145,7 @@ function stampFrom(
     delayMs,
     at,
     policy,
-    policyText: withChosen(text, passed),
+    policyText: withChosen(text, passed, resetsPriority),
   }
 }
 

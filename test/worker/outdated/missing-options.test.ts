@@ -127,3 +127,14 @@ test.for([
     expect(statements.count('check_bare_job')).toBe(count)
   },
 )
+
+test('a call that passes the default priority causes no warning', async () => {
+  await using t = await setup()
+  using log = notices(t.schema)
+  const kind = defineJob('sync', { input, priority: 1 })
+  await t.mill.enqueue(kind, 1, { priority: 5 })
+  await work(t.mill, kind)
+  await t.sql.query(`select add_job('sync', '1', priority => 5)`)
+  await work(t.mill, kind)
+  expect(log.messages).toEqual([])
+})
