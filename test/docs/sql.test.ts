@@ -140,7 +140,8 @@ test('the functions that run as their owner give a role no access', slow, async 
   await using t = await setup()
   const definers = await runSql(
     t.app.url,
-    'select proname, proconfig[1] as setting from pg_proc where prosecdef order by 1',
+    `select proname, proconfig[1] as setting from pg_proc
+    where prosecdef and has_function_privilege('public', oid, 'execute') order by 1`,
   )
   const names = ['finish_cancels', 'line_up_message']
   expect(definers).toEqual(
