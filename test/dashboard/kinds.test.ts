@@ -15,7 +15,7 @@ async function publish(worker: Worker): Promise<void> {
   await worker.stop()
 }
 
-test('a job gets the declaration, and nothing from the newest job', async () => {
+test('a job gets the declaration, and only an omitted computed queue from the newest job', async () => {
   await using t = await setup()
   const sync = defineJob('sync', {
     input,
@@ -27,10 +27,14 @@ test('a job gets the declaration, and nothing from the newest job', async () => 
   await t.mill.enqueue(sync, 'acme', { queue: 'odd', priority: 0 })
   const { json } = await boardOf(t.mill).post('api/jobs/enqueue', { kind: 'sync', id })
   expect(json).toMatchObject({
-    warnings: [expect.stringContaining('queue, group, retry'), 'The job runs at most once.'],
+    warnings: [
+      expect.stringContaining('queue, group, retry'),
+      'The job runs at most once.',
+      expect.stringContaining('"odd"'),
+    ],
   })
   const job = await t.mill.jobs.get(id)
-  expect(job).toMatchObject({ queue: 'default', priority: 5, failureLimit: 1 })
+  expect(job).toMatchObject({ queue: 'odd', priority: 5, failureLimit: 1 })
   expect(job?.group).toBeUndefined()
 })
 

@@ -123,6 +123,10 @@ async function planEnqueue(job: NewJob, context: RouteContext): Promise<EnqueueP
   // The function may be what keeps the job from running twice.
   const isOnce = record.outbox === null && omitted.includes('retry')
   if (isOnce) warnings.push('The job runs at most once.')
+  // The workers of such a kind may not serve the default queue.
+  const newest = omitted.includes('queue') ? await findNewestJob(name, context) : undefined
+  if (newest !== undefined)
+    warnings.push(`The job is in queue "${newest.queue}", like the newest job.`)
   // A request with a key never changes the job that has it.
   const key = typeof options.dedup === 'string' && replacesInput(record) ? options.dedup : undefined
   if (key !== undefined && record.dedup !== null)
@@ -132,6 +136,7 @@ async function planEnqueue(job: NewJob, context: RouteContext): Promise<EnqueueP
   const keeps = key !== undefined || record.merge === 'function'
   const kind = await storedOptionsOf<JobKind>(mill).constantKind(name, keeps ? 'keep' : undefined)
   const overrides = {
+    ...(newest !== undefined && { queue: newest.queue }),
     ...(isOnce && { retry: { failures: 1, crashes: 1 } }),
     ...(key !== undefined && {
       dedup: {

@@ -192,7 +192,7 @@ begin
     if queue is null then
       raise undefined_object using
         message = format('millrace: no worker has published the kind %L', kind),
-        hint = 'Check the name with `millrace kinds`, or start a worker that handles it. To enqueue without its options, pass queue.';
+        hint = 'Check the name with `millrace kinds`, or start a worker that handles it and is newer than 0.2.0. To enqueue without its options, pass queue.';
     end if;
     -- The call had to pass the queue, so it does not count as chosen.
     declared := '{"settings":{},"computed":["queue"],"merge":"replace"}';

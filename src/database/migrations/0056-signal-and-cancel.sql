@@ -92,6 +92,10 @@ begin
   if found and pg_notification_queue_usage() < 0.5 then
     perform pg_notify('{{channel}}', 'signals');
   end if;
+  -- Not an error: the name may be right, and the job may have ended.
+  if declared is null and live[1] is null and retriable is null then
+    raise warning 'millrace: no job got the signal, and no worker has published the kind %; check its name with `millrace kinds`', quote_literal(kind);
+  end if;
   return coalesce(cardinality(live), 0);
 end
 $body$;

@@ -6,7 +6,12 @@ import { hasGroup, queueOf, storedText } from '../../core/stored-queue.ts'
 import { withRetries } from '../../database/connections/with-retries.ts'
 import { InvalidOptionError, UnknownJobError } from '../../errors.ts'
 import { chosenSettings } from '../define/chosen-options.ts'
-import { declaresExpiry, recompute, storedStamp } from '../define/computed-options.ts'
+import {
+  accidentalDifferences,
+  declaresExpiry,
+  recompute,
+  storedStamp,
+} from '../define/computed-options.ts'
 import type { NewInput } from '../define/computed-options.ts'
 import { declarationOf } from '../define/declaration.ts'
 import type { Declaration } from '../define/declaration.ts'
@@ -118,6 +123,7 @@ export async function copy(
   const warnings = [
     ...(hasNewInput ? keptWarning(original, declaration, renewed) : []),
     ...droppedWarning(original, declaration),
+    ...outdatedWarning(original, declaration, renewed),
     ...haltedWarning(copied),
   ]
   for (const warning of warnings) context.warn(warning, { id: copyId })
@@ -172,6 +178,21 @@ function droppedWarning({ kind }: JobRow, declaration: Declaration | null): read
   if (dropped.length === 0) return []
   return [
     `these options of kind "${kind}" do not apply to a copy: ${dropped.join(', ')}. If you need them, enqueue a new job.`,
+  ]
+}
+
+function outdatedWarning(
+  original: JobRow,
+  declaration: Declaration | null,
+  renewed: readonly string[],
+): readonly string[] {
+  // A job does not record that its call chose the priority.
+  const outdated = accidentalDifferences(storedStamp(original), declaration?.settings ?? {}).filter(
+    (name) => name !== 'priority' && !renewed.includes(name),
+  )
+  if (outdated.length === 0) return []
+  return [
+    `the copy has the options of its original, and these differ from what kind "${original.kind}" declares: ${outdated.join(', ')}. To get the declared ones, enqueue a new job.`,
   ]
 }
 

@@ -88,9 +88,14 @@ export function unmetOptions(stamp: Stamp, declared: Settings): readonly string[
 
 /** The computed options that another input would change, unless the job's call chose them. The expiry is not compared. */
 export function outdatedOptions(stamp: Stamp, { definition, parsed }: NewInput): readonly string[] {
+  return accidentalDifferences(stamp, derivedFrom(definition, parsed))
+}
+
+/** The same for any declared settings. */
+export function accidentalDifferences(stamp: Stamp, declared: Settings): readonly string[] {
   const ignored = new Set([...chosenSettings(stamp.policyText), ...SETTINGS_OF.expires])
   const compared = SETTINGS.filter((name) => !ignored.has(name))
-  return unmetOptions(stamp, pick(derivedFrom(definition, parsed), compared))
+  return unmetOptions(stamp, pick(declared, compared))
 }
 
 // The function may read the clock.

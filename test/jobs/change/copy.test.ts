@@ -131,3 +131,17 @@ test('a copy with a new input warns about the old group, even of an unpublished 
   expect(moved).not.toHaveProperty('warnings')
   expect(await jobs.get(moved.id)).toMatchObject({ group: 'bob' })
 })
+
+test('the copy of a job that lacks a declared option has a warning, unless its call chose that', async () => {
+  await using t = await setup()
+  const charge = defineJob('charge', { retry: { failures: 1, crashes: 1 } })
+  const worker = t.mill.worker().handle(charge, () => undefined)
+  await worker.start()
+  await worker.stop()
+  const outdated = await t.mill.enqueue(defineJob('charge'))
+  const chosen = await t.mill.enqueue(charge, undefined, { retry: { failures: 3 } })
+  expect((await t.mill.jobs.copy(outdated.id)).warnings).toEqual([
+    expect.stringContaining('declares: retry.'),
+  ])
+  expect((await t.mill.jobs.copy(chosen.id)).warnings).toBeUndefined()
+})

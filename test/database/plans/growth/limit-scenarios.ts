@@ -40,6 +40,15 @@ export const LIMIT_SCENARIOS: Scenarios = {
     await mill.jobs.cancel(id)
   },
 
+  async 'a job without the options of its kind'({ mill, drained }) {
+    await mill.enqueue(defineJob('bare'))
+    await mill
+      .worker()
+      .handle(defineJob('bare', { priority: 1 }), () => undefined)
+      .start()
+    await drained()
+  },
+
   async 'a worker that runs until a held group is all that is left'({ mill, settled }) {
     await mill.enqueue(limited, 'hold', { group: 'small' })
     await mill.enqueue(limited, 'a', { group: 'small' })
