@@ -118,3 +118,13 @@ test('signals and cancels work on PGlite, with a prefix', { tags: ['slow'] }, as
   await db.query('select "a$b".x_cancel_job($1)', [id])
   expect(await mill.jobs.wait(id)).toMatchObject({ state: 'cancelled' })
 })
+
+test('a signal that reaches no job of an unpublished kind causes a warning', async () => {
+  await using t = await setup()
+  const warnings: unknown[] = []
+  t.sql.on('notice', ({ message }) => warnings.push(message))
+  const { id } = await t.mill.enqueue(flow)
+  for (const kind of ['flow', 'flwo'])
+    await t.sql.query(`select send_signal($1, 'other', job_id => $2)`, [kind, id])
+  expect(warnings).toEqual([expect.stringContaining(`the kind 'flwo'`)])
+})

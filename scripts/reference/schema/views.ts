@@ -128,8 +128,8 @@ export const FUNCTIONS: Readonly<Record<string, string>> = {
     'Internal: stores what a process declares, by kind. Null: the same as before. An empty object: it has stopped.',
   forget_kind: 'Internal: deletes a kind, unless a live worker declares it.',
   expire_on_heartbeat:
-    'Internal. Lets the heartbeat of a 0.2.0 worker remove newer workers that were killed.',
-  has_jobs_in: 'Internal. Whether a kind has unfinished jobs in a queue.',
+    'Internal: lets the heartbeat of a 0.2.0 worker remove newer workers that were killed.',
+  has_jobs_in: 'Internal: whether a kind has unfinished jobs in a queue.',
   record_legacy_limits:
     'Internal: keeps a worker of release 0.2.0 from overwriting the limits of newer workers.',
   save_limit_usage: 'Internal: replaces a row of `limit_usage`.',
