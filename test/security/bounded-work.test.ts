@@ -33,12 +33,14 @@ const HOSTILE = [
 
 // Linear work on a million characters takes some milliseconds, quadratic work takes minutes.
 const TIME_LIMIT_MS = 2_000
+// Unlike elapsed time, it does not depend on other processes.
+const cpuMs = (): number => process.cpuUsage().user / 1_000
 
 test.each(HOSTILE)(
   'a million characters of %j are parsed or rejected quickly, wherever text is read',
   (part) => {
     const text = long(part)
-    const startedAt = performance.now()
+    const startedAt = cpuMs()
     for (const read of READERS) {
       try {
         read(text)
@@ -46,7 +48,7 @@ test.each(HOSTILE)(
         // It may be rejected. Only the time counts.
       }
     }
-    expect(performance.now() - startedAt).toBeLessThan(TIME_LIMIT_MS)
+    expect(cpuMs() - startedAt).toBeLessThan(TIME_LIMIT_MS)
   },
 )
 
@@ -81,13 +83,13 @@ test.each([
   ['the last of each month', '0 0 L * *'],
   ['as long as it may be', `${'0,'.repeat(490)}0 * * * *`],
 ])('a cron pattern is read in bounded time: %s', (_what, pattern) => {
-  const startedAt = performance.now()
+  const startedAt = cpuMs()
   try {
     checkCron(pattern)
   } catch {
     // It may be rejected. Only the time counts.
   }
-  expect(performance.now() - startedAt).toBeLessThan(TIME_LIMIT_MS)
+  expect(cpuMs() - startedAt).toBeLessThan(TIME_LIMIT_MS)
 })
 
 test('an option with a very long name is rejected with the list of options and without a suggestion', () => {
