@@ -234,3 +234,17 @@ test.each([undefined, 9])(
     expect(await limitsOf(t.mill)).toEqual({ concurrency })
   },
 )
+
+test(
+  'after a rollback to 0.2.0 a kind can be forgotten, and the limit of that release stays',
+  SLOW,
+  async () => {
+    await using t = await setup()
+    await (await start(t.mill, call({ concurrency: 2 }))).stop()
+    await startLegacy(t, 5)
+    expect(await t.mill.kinds.forget('call')).toBe(true)
+    await expect(t.sql.query(`select add_job('call')`)).rejects.toThrow('no worker has published')
+    await expect(t.mill.kinds.forget('call')).rejects.toThrow('legacy')
+    expect(await limitsOf(t.mill)).toEqual({ concurrency: 5 })
+  },
+)

@@ -103,8 +103,13 @@ test('a corrected copy of a message that halts its key says how to get it delive
   const { id } = await t.mill.send(letters, 'ada bad')
   await t.mill.jobs.wait(id)
   const { warnings } = await t.mill.jobs.copy(id, { input: 'ada good' })
-  expect(warnings).toEqual([expect.stringMatching(`${id} halts.*outboxes.skip`)])
+  expect(warnings).toEqual([
+    expect.stringMatching(`${id} halts.*outboxes.skip`),
+    expect.any(String),
+  ])
   await t.mill.outboxes.skip(letters, 'ada')
   await until(() => delivered.includes('ada: ada good'))
-  expect(await t.mill.jobs.copy(id, { input: 'ada again' })).not.toHaveProperty('warnings')
+  const again = await t.mill.jobs.copy(id, { input: 'ada again', kind: letters })
+  expect(again.warnings).toEqual([expect.stringContaining('can overtake it')])
+  await until(() => delivered.includes('ada: ada again'))
 })

@@ -345,13 +345,16 @@ set jit = off
 as $body$
 declare
   ids text[];
+  legacy_worker text;
 begin
   perform pg_advisory_xact_lock(hashtextextended('{{channel}} kinds', 0));
   ids := array(select id from millrace.kind_declarations where kind = of_kind);
+  select min(worker) into legacy_worker from millrace.workers w
+  where schema_version between 36 and 51 and w.kinds -> of_kind is not null and seen_at > at_instant - interval '75 seconds';
+  -- After a rollback to release 0.2.0 the declaration is outdated. It can be deleted, but the limits of that release stay.
   live_worker := coalesce(
     (select min(worker) from millrace.kind_publishers where declaration_ids && ids and seen_at > at_instant - interval '1 minute'),
-    (select min(worker) from millrace.workers w
-     where schema_version between 36 and 51 and w.kinds -> of_kind is not null and seen_at > at_instant - interval '75 seconds')
+    case when ids = '{}' then legacy_worker end
   );
   is_forgotten := false;
   if live_worker is null then
@@ -359,13 +362,13 @@ begin
     delete from millrace.kind_publishers where declaration_ids && ids;
     delete from millrace.kind_declarations where kind = of_kind;
     delete from millrace.kinds where kind = of_kind;
-    delete from millrace.legacy_limits where kind = of_kind;
+    delete from millrace.legacy_limits where kind = of_kind and legacy_worker is null;
     perform millrace.store_declared_limits(
       queue, case when declared_by = array[of_kind] then '{}' else declared end, array_remove(declared_by, of_kind),
       at_instant, actor, coalesce(reason, 'kind "' || of_kind || '" was forgotten')
     )
     from millrace.queue_limits
-    where strpos(queue, E'\x1F') = 0 and of_kind = any (declared_by)
+    where strpos(queue, E'\x1F') = 0 and of_kind = any (declared_by) and legacy_worker is null
     order by queue;
     is_forgotten := found or ids <> '{}';
     perform millrace.apply_declarations(at_instant, actor);

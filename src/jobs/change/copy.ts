@@ -24,6 +24,8 @@ import { getJob } from '../inspect/inspect-statements.ts'
 import type { JobRow } from '../inspect/inspect-statements.ts'
 import { retryUntil } from '../enqueue/insert.ts'
 import { readDeclaration } from '../kinds/declared-kind.ts'
+import type { OutboxDefinition } from '../../core/contracts/message-producer.ts'
+import type { ApplyContext } from './apply-options.ts'
 import type { BulkContext } from './bulk.ts'
 import { copyJob, copyJobAs } from './copy-statements.ts'
 import type { CopiedRow, CopySettings } from './copy-statements.ts'
@@ -33,10 +35,10 @@ export interface CopyOptions {
   /** A different input. Without `kind`, it is not validated until a worker runs the job. Default: the input of the original. */
   input?: unknown
   /**
-   * The job's kind. It validates `input`, and computes the options that are functions of the input,
+   * The job's kind or outbox. It validates `input`, and computes the options that are functions of the input,
    * such as the group. Default: the copy keeps those of the original, with a warning.
    */
-  kind?: JobKind | undefined
+  kind?: JobKind | OutboxDefinition | undefined
   /** The group of the copy. Default: the one that `kind` computes, or that of the original. */
   group?: string | undefined
   /** Who makes the copy, recorded in the new job's journal. At most 1 000 bytes. Default: none. */
@@ -60,7 +62,7 @@ export interface CopyResult {
   readonly warnings?: readonly string[]
 }
 
-export interface CopyContext extends BulkContext {
+export interface CopyContext extends BulkContext, Pick<ApplyContext, 'unwrapOutbox'> {
   readonly queueSettings: KnownDefaults
   /** The maximum size of an input, in bytes. */
   readonly maxPayload: number
@@ -78,7 +80,8 @@ export async function copy(
   checkOptions('copy()', options, ['input', 'kind', 'group', 'by', 'why', 'id'])
   const { clock, runner, events, hintUntil, maxPayload } = context
   const { input } = options
-  const definition = options.kind === undefined ? undefined : definitionOf(options.kind)
+  const definition =
+    options.kind === undefined ? undefined : definitionOf(context.unwrapOutbox(options.kind))
   const group = options.group === undefined ? undefined : checkGroup(options.group)
   const decision = { by: decisionText('by', options.by), why: decisionText('why', options.why) }
   const payload =
@@ -125,10 +128,14 @@ export async function copy(
     ...droppedWarning(original, declaration),
     ...outdatedWarning(original, declaration, renewed),
     ...haltedWarning(copied),
+    ...(hasNewInput && declaration?.outbox !== undefined ? [LATE_POSITION] : []),
   ]
   for (const warning of warnings) context.warn(warning, { id: copyId })
   return { id: copyId, ...(warnings.length > 0 && { warnings }) }
 }
+
+const LATE_POSITION =
+  'the copy of a message with a new input gets its position when a worker claims it, so later messages of its key can overtake it. To fix its position now, use mill.send().'
 
 /** These describe the input, so the values that the original's call chose do not suit another input. */
 const OF_INPUT: ReadonlySet<string> = new Set(['queue', 'group', 'cost'])

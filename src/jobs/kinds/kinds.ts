@@ -51,7 +51,7 @@ export function createKinds({ runner }: { readonly runner: () => Runner }): Kind
       const params = { kind: checkName('kind', name), ...decisionParams('kinds.forget()', rest) }
       const [row] = await runner().run(forgetKind, params)
       if (typeof row?.worker !== 'string') return row?.is_forgotten === true
-      const fix = `the live worker ${row.worker} declares it. Stop the workers that handle it first.`
+      const fix = `the live worker ${row.worker} declares it. Stop the workers that handle it first. A killed worker counts as live for a minute.`
       throw new InvalidOptionError('kind', name, fix)
     },
   }
