@@ -3,7 +3,7 @@
 -- Release 0.2.0 overwrites the declared limits with its statement declare_limits. This records what it declares instead,
 -- and applies the rule in the same commit, so that no claim sees a deleted limit.
 -- It runs as the owner, because the role of such a worker may have no grants for the tables of kinds.
-create function millrace.record_legacy_limits() returns trigger
+create or replace function millrace.record_legacy_limits() returns trigger
 language plpgsql volatile security definer
 set search_path = pg_catalog, pg_temp
 as $body$
@@ -37,23 +37,26 @@ revoke execute on function millrace.record_legacy_limits() from public;
 
 comment on function millrace.record_legacy_limits() is 'Internal. Keeps a worker of release 0.2.0 from overwriting the limits of newer workers.';
 
-create trigger {{legacy_limits_begin}}
+create or replace trigger {{legacy_limits_begin}}
   before update of declared_by on millrace.queue_limits
   for each statement
   when (current_setting('{{channel}}.limit_writer', true) is distinct from 'current')
   execute function millrace.record_legacy_limits();
 
-create trigger {{legacy_limits_row}}
+create or replace trigger {{legacy_limits_row}}
   before insert or update of declared_by on millrace.queue_limits
   for each row
   when (current_setting('{{channel}}.limit_writer', true) = 'legacy')
   execute function millrace.record_legacy_limits();
 
-create trigger {{legacy_limits_end}}
+create or replace trigger {{legacy_limits_end}}
   after update of declared_by on millrace.queue_limits
   for each statement
   when (current_setting('{{channel}}.limit_writer', true) = 'legacy')
   execute function millrace.record_legacy_limits();
 
 insert into millrace.legacy_limits (queue, kind, limits, declared_at)
-select queue, unnest(declared_by), declared, changed_at from millrace.queue_limits;
+select queue, unnest(declared_by), declared, changed_at from millrace.queue_limits
+-- This migration runs again if its row in the history is lost. By then the limits may be those of newer workers.
+where not exists (select from millrace.kinds)
+on conflict do nothing;

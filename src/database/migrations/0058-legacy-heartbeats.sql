@@ -2,7 +2,7 @@
 --
 -- After a rollback to release 0.2.0 nobody sends publish_kinds, so its heartbeats remove the newer workers that were killed.
 -- It runs as the owner for the same reason as record_legacy_limits.
-create function millrace.expire_on_heartbeat() returns trigger
+create or replace function millrace.expire_on_heartbeat() returns trigger
 language plpgsql volatile security definer
 set search_path = pg_catalog, pg_temp set lock_timeout = '500ms'
 as $body$
@@ -22,7 +22,7 @@ revoke execute on function millrace.expire_on_heartbeat() from public;
 
 comment on function millrace.expire_on_heartbeat() is 'Internal. Lets a worker of release 0.2.0 remove the limits of killed newer workers.';
 
-create trigger {{legacy_heartbeat}}
+create or replace trigger {{legacy_heartbeat}}
   after insert or update of seen_at on millrace.workers
   for each row
   when (new.schema_version between 36 and 51)
