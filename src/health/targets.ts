@@ -1,7 +1,7 @@
 import { checkDuration } from '../core/time/duration.ts'
 import type { Duration } from '../core/time/duration.ts'
 import { InvalidOptionError } from '../errors.ts'
-import { queueCapsOf } from '../worker/claim/queues/served-queues.ts'
+import { queueCapsOf } from '../worker/claim/discovery/served-queues.ts'
 
 export const DEFAULT_TARGET_MS = 300_000
 

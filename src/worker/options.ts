@@ -11,8 +11,8 @@ import type { AbortMode, HandledKind } from './handlers.ts'
 import { checkMiddleware } from './middleware.ts'
 import type { Middleware } from './middleware.ts'
 import { escapeQueueName } from '../core/queue-patterns.ts'
-import { queueCapsOf, servedQueues } from './claim/queues/served-queues.ts'
-import type { QueueCaps, ServedQueues } from './claim/queues/served-queues.ts'
+import { queueCapsOf, servedQueues } from './claim/discovery/served-queues.ts'
+import type { QueueCaps, ServedQueues } from './claim/discovery/served-queues.ts'
 
 /** Options for `mill.worker()`. */
 export interface WorkerOptions {

@@ -7,7 +7,7 @@ import {
   createQueueMatcher,
   escapeQueueName,
 } from '../../src/core/queue-patterns.ts'
-import { queueCapsOf, servedQueues } from '../../src/worker/claim/queues/served-queues.ts'
+import { queueCapsOf, servedQueues } from '../../src/worker/claim/discovery/served-queues.ts'
 import { setup } from '../support/mill.ts'
 
 const MATCHES: readonly (readonly [text: string, served: string, others: string])[] = [

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { joinQueue } from '../../src/core/stored-queue.ts'
 import { createManualClock } from '../../src/core/time/manual-clock.ts'
 import { defineJob, RateLimited, typed } from '../../src/index.ts'
-import { createDueQueues } from '../../src/worker/claim/queues/due-queues.ts'
+import { createDueQueues } from '../../src/worker/claim/discovery/due-queues.ts'
 import { NOON } from '../support/mill.ts'
 import { until } from '../support/until.ts'
 import {

@@ -1,5 +1,5 @@
-import { judgeLapse, lossesOf } from '../../src/worker/maintenance/expired-leases.ts'
-import type { Lapse } from '../../src/worker/maintenance/expired-leases.ts'
+import { judgeLapse, lossesOf } from '../../src/worker/settle/expired-leases.ts'
+import type { Lapse } from '../../src/worker/settle/expired-leases.ts'
 import type { LostRow } from '../../src/worker/lease/lease-statements.ts'
 import { MAX_FAILURES } from './lifecycle-kinds.ts'
 import { isRunning, jobsOf, settle } from './lifecycle-model.ts'

@@ -1,5 +1,5 @@
-import { ALONE } from '../../src/worker/maintenance/expired-leases.ts'
-import type { Lapse } from '../../src/worker/maintenance/expired-leases.ts'
+import { ALONE } from '../../src/worker/settle/expired-leases.ts'
+import type { Lapse } from '../../src/worker/settle/expired-leases.ts'
 import { BACKOFF_BASE, KEEP, MAX_FAILURES } from './lifecycle-kinds.ts'
 import type { KindName } from './lifecycle-kinds.ts'
 

@@ -2,10 +2,10 @@ import type { Executor } from '../../src/database/connections/executor.ts'
 import { createClaimer } from '../../src/worker/claim/claimer.ts'
 import type { Claimer } from '../../src/worker/claim/claimer-types.ts'
 import type { ClaimerOptions } from '../../src/worker/claim/claimer.ts'
-import { createScanPositions } from '../../src/worker/claim/scan-positions.ts'
-import { lanesOf } from '../../src/worker/claim/probes.ts'
-import { createSlots } from '../../src/worker/claim/slots.ts'
-import { createLostClaims } from '../../src/worker/maintenance/lost-claims.ts'
+import { createScanPositions } from '../../src/worker/claim/plan/scan-positions.ts'
+import { lanesOf } from '../../src/worker/claim/plan/probes.ts'
+import { createSlots } from '../../src/worker/claim/capacity/slots.ts'
+import { createLostClaims } from '../../src/worker/claim/send/lost-claims.ts'
 
 /** The claimer of a polling worker `ada` with five slots, without the worker, for jobs of one kind. */
 export function claimerOn(

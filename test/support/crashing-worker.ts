@@ -1,6 +1,6 @@
 import { DEFAULT_POLICY } from '../../src/jobs/define/policy.ts'
 import { afterLeaseExpiry } from '../../src/worker/settle/interruptions.ts'
-import { judgeLapse, lossesOf } from '../../src/worker/maintenance/expired-leases.ts'
+import { judgeLapse, lossesOf } from '../../src/worker/settle/expired-leases.ts'
 import { between, seededRandom } from '../torture/random.ts'
 
 /**

@@ -1,5 +1,5 @@
 import { sum } from '../../core/numbers.ts'
-import { queueCapsOf, servedQueues } from '../../worker/claim/queues/served-queues.ts'
+import { queueCapsOf, servedQueues } from '../../worker/claim/discovery/served-queues.ts'
 import type { RunningRow, WorkerRow } from './facts-statements.ts'
 
 /** The workers that reported, and which of them claim a kind from a queue. */

@@ -1,6 +1,6 @@
 import { queueOf } from '../../core/stored-queue.ts'
 import type { StoredQueue } from '../../core/stored-queue.ts'
-import type { Caps } from '../claim/caps.ts'
+import type { Caps } from '../claim/capacity/caps.ts'
 import type { LimitReport } from '../claim/limits/limit-waits.ts'
 
 /**

@@ -1,6 +1,6 @@
 import type { Clock } from '../../core/time/clock.ts'
 import type { Claim, QueueClaimer } from './claimer-types.ts'
-import type { ClaimSlots } from './slots.ts'
+import type { ClaimSlots } from './capacity/slots.ts'
 
 /** A claimer for some kinds of a worker, and the slots as they count for those kinds. */
 export interface KindClaimer {

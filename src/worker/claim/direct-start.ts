@@ -1,12 +1,12 @@
 import { setImmediate } from 'node:timers'
 import type { NewJob } from '../../jobs/enqueue/new-job.ts'
 import type { OfferDirectStart, DirectStart } from '../../jobs/enqueue/direct-start.ts'
-import { NO_CLAIM } from './claim-statements.ts'
-import type { ClaimedRow } from './claim-statements.ts'
-import type { ServedQueues } from './queues/served-queues.ts'
-import type { Slots } from './slots.ts'
-import type { Wakeup } from './wakeup.ts'
-import type { LostClaims } from '../maintenance/lost-claims.ts'
+import { NO_CLAIM } from './send/claim-statements.ts'
+import type { ClaimedRow } from './send/claim-statements.ts'
+import type { ServedQueues } from './discovery/served-queues.ts'
+import type { Slots } from './capacity/slots.ts'
+import type { Wakeup } from './loop/wakeup.ts'
+import type { LostClaims } from './send/lost-claims.ts'
 import type { StoredQueue } from '../../core/stored-queue.ts'
 
 /**

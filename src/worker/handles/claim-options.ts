@@ -5,8 +5,8 @@ import { InvalidOptionError, UnknownKindError } from '../../errors.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'
 import type { JobKind } from '../../jobs/define/kind.ts'
 import { namesOf, queuesOf } from '../options.ts'
-import { servedQueues } from '../claim/queues/served-queues.ts'
-import type { ServedQueues } from '../claim/queues/served-queues.ts'
+import { servedQueues } from '../claim/discovery/served-queues.ts'
+import type { ServedQueues } from '../claim/discovery/served-queues.ts'
 
 /** Options for `mill.claim`: which jobs to claim, and for how long. */
 export interface ClaimOptions<Kinds extends readonly JobKind[]> {

@@ -1,7 +1,7 @@
 import type { Executor } from '../../database/connections/executor.ts'
 import { RELEASE_BATCH_SIZE, releaseReruns } from '../../jobs/dedup/rerun-statements.ts'
 import { createCleaner } from '../maintenance/cleaner.ts'
-import type { LostClaims } from '../maintenance/lost-claims.ts'
+import type { LostClaims } from '../claim/send/lost-claims.ts'
 import { createRecovery, RECOVERY_INTERVAL_MS } from '../maintenance/recovery.ts'
 import type { Recovery } from '../maintenance/recovery.ts'
 import type { Warnings } from '../warnings.ts'

@@ -1,10 +1,10 @@
 import { instantText } from '../../core/time/instant-text.ts'
 import { DatabaseError } from '../../errors.ts'
-import { createClaimSender } from '../claim/claim-sender.ts'
-import type { ClaimSender, ClaimSenderOptions } from '../claim/claim-sender.ts'
-import { claimHandles } from '../claim/claim-statements.ts'
-import { probeParams } from '../claim/probe-params.ts'
-import { inOrder } from '../claim/queue-turns.ts'
+import { createClaimSender } from '../claim/send/claim-sender.ts'
+import type { ClaimSender, ClaimSenderOptions } from '../claim/send/claim-sender.ts'
+import { claimHandles } from '../claim/send/claim-statements.ts'
+import { probeParams } from '../claim/send/probe-params.ts'
+import { inOrder } from '../claim/plan/queue-turns.ts'
 
 export interface HandleSenderOptions extends ClaimSenderOptions {
   /** Null: the lease of each job. */

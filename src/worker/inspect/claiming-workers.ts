@@ -1,4 +1,4 @@
-import { servedQueues } from '../claim/queues/served-queues.ts'
+import { servedQueues } from '../claim/discovery/served-queues.ts'
 import type { WorkerRecord } from './workers.ts'
 
 /**

@@ -6,7 +6,7 @@ import { MAX_INT4 } from '../../database/statement.ts'
 import type { WorkerSetup } from '../options.ts'
 import { forgetWorker, tellWorker } from './heartbeat-statements.ts'
 import { unescapeQueueName } from '../../core/queue-patterns.ts'
-import type { Slots } from '../claim/slots.ts'
+import type { Slots } from '../claim/capacity/slots.ts'
 import { releasedMigrations } from '../../database/migration-files.ts'
 import type { StallReports } from './stall-reports.ts'
 

@@ -2,7 +2,7 @@ import type { Executor } from '../../database/connections/executor.ts'
 import type { Notifier } from '../../database/notifier/notifier.ts'
 import { createFireLoop } from '../../schedules/fire/fire-loop.ts'
 import type { FireLoop } from '../../schedules/fire/fire-loop.ts'
-import type { Slots } from '../claim/slots.ts'
+import type { Slots } from '../claim/capacity/slots.ts'
 import type { TrackedRuns } from '../lease/tracked-runs.ts'
 import type { WorkerSetup } from '../options.ts'
 import { createUnservedJobs } from '../outdated/unserved-jobs.ts'
@@ -10,7 +10,7 @@ import { createReread } from '../unreadable/reread.ts'
 import type { WorkerContext } from '../worker-context.ts'
 import { createCleaner } from './cleaner.ts'
 import { createHeartbeat } from './heartbeat.ts'
-import type { LostClaims } from './lost-claims.ts'
+import type { LostClaims } from '../claim/send/lost-claims.ts'
 import {
   createRecovery,
   RECOVERY_INTERVAL_MS,

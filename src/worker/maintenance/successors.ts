@@ -4,12 +4,12 @@ import type { Notifier } from '../../database/notifier/notifier.ts'
 import type { JobKind } from '../../jobs/define/kind.ts'
 import { isOutboxKind } from '../../outbox/outbox.ts'
 import { createOutboxTurns } from '../../outbox/turns.ts'
-import type { Wakeup } from '../claim/wakeup.ts'
+import type { Wakeup } from '../claim/loop/wakeup.ts'
 import type { SettledRow } from '../settle/settle-statements.ts'
 import { giveAllTurns } from './all-turns.ts'
 import { createReruns } from './reruns.ts'
-import { createAdmission } from '../claim/admission.ts'
-import type { Admit } from '../claim/admission.ts'
+import { createAdmission } from '../claim/send/admission.ts'
+import type { Admit } from '../claim/send/admission.ts'
 
 /**
  * Jobs that may start only when another one has ended: the rerun of a dedup key, and the next message

@@ -1,5 +1,5 @@
-import type { Cap } from '../claim/caps.ts'
-import type { Slots } from '../claim/slots.ts'
+import type { Cap } from '../claim/capacity/caps.ts'
+import type { Slots } from '../claim/capacity/slots.ts'
 import { createWaitingRuns } from './waiting-runs.ts'
 import type { WaitingRun, WaitingRuns, WaitingRunsOptions } from './waiting-runs.ts'
 import type { StoredQueue } from '../../core/stored-queue.ts'

@@ -1,7 +1,7 @@
 import type { RunScope } from '../../core/run-scope.ts'
 import type { NewJob } from '../../jobs/enqueue/new-job.ts'
 import type { JournalEntry, Progress } from '../../jobs/job.ts'
-import type { ClaimedRow } from '../claim/claim-statements.ts'
+import type { ClaimedRow } from '../claim/send/claim-statements.ts'
 import type { JobRun, Remarks } from '../settle/outcome.ts'
 import type { HandledKind } from '../handlers.ts'
 import type { StoredValues } from './stored-values.ts'

@@ -1,7 +1,7 @@
 import { decodeJson, encodeJson } from '../../core/json.ts'
 import { initialCarry } from '../../jobs/define/definition.ts'
 import type { Definition } from '../../jobs/define/definition.ts'
-import { WITH_FOLLOW_UPS } from '../claim/claim-statements.ts'
+import { WITH_FOLLOW_UPS } from '../claim/send/claim-statements.ts'
 import { asFinal } from '../final-errors.ts'
 import type { DueTime } from '../settle/outcome.ts'
 import type { Abandonment } from '../steps/workflow-host.ts'

@@ -1,5 +1,5 @@
-import type { Slots } from '../claim/slots.ts'
-import type { Wakeup } from '../claim/wakeup.ts'
+import type { Slots } from '../claim/capacity/slots.ts'
+import type { Wakeup } from '../claim/loop/wakeup.ts'
 import type { HandledKind } from '../handlers.ts'
 
 /**

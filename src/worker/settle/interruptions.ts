@@ -1,7 +1,7 @@
 import { LeaseLostError, ShutdownError } from '../../errors.ts'
 import { diesIfInterrupted } from '../../jobs/define/policy.ts'
-import { ALONE } from '../maintenance/expired-leases.ts'
-import type { Lapse } from '../maintenance/expired-leases.ts'
+import { ALONE } from './expired-leases.ts'
+import type { Lapse } from './expired-leases.ts'
 import { controlErrorOf } from './control-errors.ts'
 import {
   afterRelease,

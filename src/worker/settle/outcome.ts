@@ -8,7 +8,7 @@ import type { Policy } from '../../jobs/define/policy.ts'
 import { MAX_UNREADABLE_RUNS, NOT_CALLED } from '../unreadable/unreadable-statements.ts'
 import type { JobUpdate, Restart } from './settle-statements.ts'
 import { controlErrorOf, GiveUp, retryDelayOf } from './control-errors.ts'
-import type { ClaimedRow } from '../claim/claim-statements.ts'
+import type { ClaimedRow } from '../claim/send/claim-statements.ts'
 import { describeQueue } from '../../core/stored-queue.ts'
 import type { Hold } from './control-errors.ts'
 

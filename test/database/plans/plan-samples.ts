@@ -46,12 +46,12 @@ import {
   claimHandles,
   claimJobs,
   claimJobsWithinCaps,
-} from '../../../src/worker/claim/claim-statements.ts'
+} from '../../../src/worker/claim/send/claim-statements.ts'
 import {
   lookBeforeMarks,
   nextDue,
   waitingLevels,
-} from '../../../src/worker/claim/peek-statements.ts'
+} from '../../../src/worker/claim/discovery/peek-statements.ts'
 import { extendLease, lockLivingLease } from '../../../src/worker/handles/handle-statements.ts'
 import {
   heldLeases,
@@ -71,7 +71,7 @@ import type { PlanSample } from './plan-sample.ts'
 import { SCHEDULE_SAMPLES } from './schedule-plan-samples.ts'
 import { SEEK_SAMPLES } from './seek-plan-samples.ts'
 import { SEEDED_AT, seededId } from '../../support/seed.ts'
-import { probeParams } from '../../../src/worker/claim/probe-params.ts'
+import { probeParams } from '../../../src/worker/claim/send/probe-params.ts'
 
 const now = SEEDED_AT
 const LEVELS = [0, 1, 2, 3, 4, 5, 6, 7, 8, 9]

@@ -3,13 +3,13 @@ import type { Schema } from '../../../src/core/schema.ts'
 import { createNamespace } from '../../../src/database/namespace.ts'
 import { bind } from '../../../src/database/statement.ts'
 import { defineJob } from '../../../src/jobs/define/kind.ts'
-import { claimJobs } from '../../../src/worker/claim/claim-statements.ts'
+import { claimJobs } from '../../../src/worker/claim/send/claim-statements.ts'
 import { untilBlocked } from '../../support/blocked.ts'
 import { manualSetup, setup } from '../../support/mill.ts'
 import { failedOnce, replaced } from '../../support/sums.ts'
 import type { Sum } from '../../support/sums.ts'
 import { until } from '../../support/until.ts'
-import { probeParams } from '../../../src/worker/claim/probe-params.ts'
+import { probeParams } from '../../../src/worker/claim/send/probe-params.ts'
 
 test('a job that is claimed during its merge decision runs as it was, and the new job is inserted', async () => {
   await using t = await manualSetup()

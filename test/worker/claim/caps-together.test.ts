@@ -2,10 +2,10 @@ import { expect, test } from 'vitest'
 import { instantText } from '../../../src/core/time/instant-text.ts'
 import { defineJob, typed } from '../../../src/index.ts'
 import type { Priority } from '../../../src/index.ts'
-import { claimJobsWithinCaps } from '../../../src/worker/claim/claim-statements.ts'
-import { createScanPositions } from '../../../src/worker/claim/scan-positions.ts'
-import { lanesOf, planClaim } from '../../../src/worker/claim/probes.ts'
-import type { ProbeSpace, Room } from '../../../src/worker/claim/probes.ts'
+import { claimJobsWithinCaps } from '../../../src/worker/claim/send/claim-statements.ts'
+import { createScanPositions } from '../../../src/worker/claim/plan/scan-positions.ts'
+import { lanesOf, planClaim } from '../../../src/worker/claim/plan/probes.ts'
+import type { ProbeSpace, Room } from '../../../src/worker/claim/plan/probes.ts'
 import { executorOn } from '../../support/executor.ts'
 import { manualSetup, NOON } from '../../support/mill.ts'
 import type { ManualSetup } from '../../support/mill.ts'
@@ -13,10 +13,10 @@ import {
   claimedRows,
   defaultParams,
   initialDefaults,
-} from '../../../src/worker/claim/claim-response.ts'
-import { inOrder } from '../../../src/worker/claim/queue-turns.ts'
-import { recordScan } from '../../../src/worker/claim/scan-progress.ts'
-import { probeParams } from '../../../src/worker/claim/probe-params.ts'
+} from '../../../src/worker/claim/send/claim-response.ts'
+import { inOrder } from '../../../src/worker/claim/plan/queue-turns.ts'
+import { recordScan } from '../../../src/worker/claim/plan/scan-progress.ts'
+import { probeParams } from '../../../src/worker/claim/send/probe-params.ts'
 
 const light = defineJob('light', { input: typed<string>() })
 const heavy = defineJob('heavy', { input: typed<string>() })

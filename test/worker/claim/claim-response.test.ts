@@ -1,17 +1,17 @@
 import { expect, test } from 'vitest'
 import { defineJob, typed } from '../../../src/index.ts'
 import { RECORD_SEPARATOR } from '../../../src/core/json.ts'
-import { claimJobs } from '../../../src/worker/claim/claim-statements.ts'
-import type { ClaimedRow } from '../../../src/worker/claim/claim-statements.ts'
+import { claimJobs } from '../../../src/worker/claim/send/claim-statements.ts'
+import type { ClaimedRow } from '../../../src/worker/claim/send/claim-statements.ts'
 import {
   claimedRows,
   defaultParams,
   defaultsFrom,
   initialDefaults,
-} from '../../../src/worker/claim/claim-response.ts'
+} from '../../../src/worker/claim/send/claim-response.ts'
 import { executorOn } from '../../support/executor.ts'
 import { NOON, setup } from '../../support/mill.ts'
-import { probeParams } from '../../../src/worker/claim/probe-params.ts'
+import { probeParams } from '../../../src/worker/claim/send/probe-params.ts'
 
 const visit = defineJob('visit', { input: typed<number>() })
 const call = defineJob('call', { input: typed<number>(), queue: 'calls', lease: '5s' })

@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest'
 import { createManualClock } from '../../../src/core/time/manual-clock.ts'
 import type { ManualClock } from '../../../src/core/time/manual-clock.ts'
-import { createPrefetch } from '../../../src/worker/claim/prefetch.ts'
-import type { Prefetch } from '../../../src/worker/claim/prefetch.ts'
+import { createPrefetch } from '../../../src/worker/claim/capacity/prefetch.ts'
+import type { Prefetch } from '../../../src/worker/claim/capacity/prefetch.ts'
 import { RECORD_SEPARATOR } from '../../../src/core/json.ts'
-import { claimedRows } from '../../../src/worker/claim/claim-response.ts'
+import { claimedRows } from '../../../src/worker/claim/send/claim-response.ts'
 import { CLAIMED } from '../../support/claimed-row.ts'
 import { NOON } from '../../support/mill.ts'
-import { isLastChance } from '../../../src/worker/claim/last-chance.ts'
+import { isLastChance } from '../../../src/worker/claim/capacity/last-chance.ts'
 
 test('a worker claims nothing ahead until as many runs have ended as it has slots', () => {
   const { prefetch, clock } = createFixture(10)

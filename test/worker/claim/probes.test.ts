@@ -1,13 +1,17 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
-import type { ClaimedRow } from '../../../src/worker/claim/claim-statements.ts'
-import { createPriorities, withRotation } from '../../../src/worker/claim/fairness.ts'
-import type { Priorities } from '../../../src/worker/claim/fairness.ts'
-import { createScanPositions } from '../../../src/worker/claim/scan-positions.ts'
-import { lanesOf, planClaim, PRIORITIES } from '../../../src/worker/claim/probes.ts'
-import type { ClaimPlan, ProbeSpace, Room } from '../../../src/worker/claim/probes.ts'
-import { inOrder } from '../../../src/worker/claim/queue-turns.ts'
-import { lowerPositions, recordPeek, recordScan } from '../../../src/worker/claim/scan-progress.ts'
+import type { ClaimedRow } from '../../../src/worker/claim/send/claim-statements.ts'
+import { createPriorities, withRotation } from '../../../src/worker/claim/plan/fairness.ts'
+import type { Priorities } from '../../../src/worker/claim/plan/fairness.ts'
+import { createScanPositions } from '../../../src/worker/claim/plan/scan-positions.ts'
+import { lanesOf, planClaim, PRIORITIES } from '../../../src/worker/claim/plan/probes.ts'
+import type { ClaimPlan, ProbeSpace, Room } from '../../../src/worker/claim/plan/probes.ts'
+import { inOrder } from '../../../src/worker/claim/plan/queue-turns.ts'
+import {
+  lowerPositions,
+  recordPeek,
+  recordScan,
+} from '../../../src/worker/claim/plan/scan-progress.ts'
 
 const NOW = 1_000_000
 const AMPLE: Room = { freeOfKind: () => 99, freeOfQueue: () => 99 }

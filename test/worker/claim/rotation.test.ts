@@ -1,6 +1,6 @@
 import { array, assert, integer, property, record } from 'fast-check'
 import { expect, test } from 'vitest'
-import { reserveSlots } from '../../../src/worker/claim/fairness.ts'
+import { reserveSlots } from '../../../src/worker/claim/plan/fairness.ts'
 
 test('three priorities that always have jobs share sixteen slots 12 : 3 : 1', () => {
   expect(reserveSlots({ filled: 0, free: 16, ratio: 4, ranks: 3 })).toEqual([

@@ -1,11 +1,11 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { createScanPositions, positionText } from '../../../src/worker/claim/scan-positions.ts'
+import { createScanPositions, positionText } from '../../../src/worker/claim/plan/scan-positions.ts'
 import type {
   ScanPosition,
   ScanPositions,
   Probe,
-} from '../../../src/worker/claim/scan-positions.ts'
+} from '../../../src/worker/claim/plan/scan-positions.ts'
 
 const probe: Probe = { queue: 'mail', level: 5, lane: 'a' }
 const START: ScanPosition = { due: Number.NEGATIVE_INFINITY, id: '' }

@@ -2,8 +2,8 @@ import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { defineJob } from '../../../src/index.ts'
 import { handledKind } from '../../../src/worker/handlers.ts'
-import { createSlots } from '../../../src/worker/claim/slots.ts'
-import type { Slots } from '../../../src/worker/claim/slots.ts'
+import { createSlots } from '../../../src/worker/claim/capacity/slots.ts'
+import type { Slots } from '../../../src/worker/claim/capacity/slots.ts'
 
 const heavy = defineJob('heavy')
 const light = defineJob('light')

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { ALONE, judgeLapse, lossesOf } from '../../../src/worker/maintenance/expired-leases.ts'
+import { ALONE, judgeLapse, lossesOf } from '../../../src/worker/settle/expired-leases.ts'
 import type { ExpiredLeaseRow, LostRow } from '../../../src/worker/lease/lease-statements.ts'
 import { simulateCrashes } from '../../support/crashing-worker.ts'
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { createId } from '../../../src/core/id.ts'
 import { defineJob, typed } from '../../../src/index.ts'
-import { createLostClaims } from '../../../src/worker/maintenance/lost-claims.ts'
+import { createLostClaims } from '../../../src/worker/claim/send/lost-claims.ts'
 import { collect } from '../../support/collect.ts'
 import { executorOn } from '../../support/executor.ts'
 import { gate } from '../../support/gate.ts'

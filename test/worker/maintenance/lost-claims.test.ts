@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
 import { createManualClock } from '../../../src/core/time/manual-clock.ts'
 import type { Lane } from '../../../src/database/connections/executor.ts'
-import { createLostClaims } from '../../../src/worker/maintenance/lost-claims.ts'
-import type { LostClaims } from '../../../src/worker/maintenance/lost-claims.ts'
+import { createLostClaims } from '../../../src/worker/claim/send/lost-claims.ts'
+import type { LostClaims } from '../../../src/worker/claim/send/lost-claims.ts'
 
 const SEARCH_TIMEOUT_MS = 60_000
 const clock = createManualClock(1_000_000)

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
 import type { Lane } from '../../../src/database/connections/executor.ts'
 import { defineJob } from '../../../src/index.ts'
-import type { ClaimedRow } from '../../../src/worker/claim/claim-statements.ts'
-import { createScanPositions } from '../../../src/worker/claim/scan-positions.ts'
+import type { ClaimedRow } from '../../../src/worker/claim/send/claim-statements.ts'
+import { createScanPositions } from '../../../src/worker/claim/plan/scan-positions.ts'
 import { afterUnstarted } from '../../../src/worker/settle/outcome.ts'
 import {
   recoverRuns,

@@ -1,5 +1,5 @@
 import { hasGroup } from '../../../core/stored-queue.ts'
-import type { ClaimedRow } from '../claim-statements.ts'
+import type { ClaimedRow } from '../send/claim-statements.ts'
 import type { LimitReport } from './limit-waits.ts'
 
 /**

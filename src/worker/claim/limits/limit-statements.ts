@@ -7,10 +7,10 @@ import {
   TOKEN_TOLERANCE,
   untilStart,
 } from '../../../jobs/inspect/capacity-statements.ts'
-import { bodiesOf, LEASE, responseFrom, take, RESPONSE_COLUMNS } from '../claim-statements.ts'
-import type { ClaimDefaultParams, ClaimResponse } from '../claim-statements.ts'
-import { probesOfRanges, RANGES, RANKED_UNDER_LOCK } from '../due-rows.ts'
-import type { ProbeParams } from '../due-rows.ts'
+import { bodiesOf, LEASE, responseFrom, take, RESPONSE_COLUMNS } from '../send/claim-statements.ts'
+import type { ClaimDefaultParams, ClaimResponse } from '../send/claim-statements.ts'
+import { probesOfRanges, RANGES, RANKED_UNDER_LOCK } from '../send/due-rows.ts'
+import type { ProbeParams } from '../send/due-rows.ts'
 
 /** A queue or a group after a claim. */
 export type LimitState = readonly [

@@ -4,7 +4,7 @@ import type { StoredQueue } from '../../../core/stored-queue.ts'
 import type { Clock } from '../../../core/time/clock.ts'
 import type { Runner } from '../../../database/connections/executor.ts'
 import type { WakeHint } from '../../../database/notifier/hint.ts'
-import { announceWorker } from '../replica-statements.ts'
+import { announceWorker } from '../loop/replica-statements.ts'
 import type { LimitedQueues } from './limited-queues.ts'
 
 /**

@@ -1,9 +1,9 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { createManualClock } from '../../../../src/core/time/manual-clock.ts'
-import { createDueQueues } from '../../../../src/worker/claim/queues/due-queues.ts'
-import type { DueQueues, QueueResult } from '../../../../src/worker/claim/queues/due-queues.ts'
-import { createDueTimes } from '../../../../src/worker/claim/queues/due-times.ts'
+import { createDueQueues } from '../../../../src/worker/claim/discovery/due-queues.ts'
+import type { DueQueues, QueueResult } from '../../../../src/worker/claim/discovery/due-queues.ts'
+import { createDueTimes } from '../../../../src/worker/claim/discovery/due-times.ts'
 import { NOON } from '../../../support/mill.ts'
 import { storedText } from '../../../../src/core/stored-queue.ts'
 

@@ -1,9 +1,9 @@
-import { MAX_INT4, NOW, statement } from '../../database/statement.ts'
-import type { Statement } from '../../database/statement.ts'
+import { MAX_INT4, NOW, statement } from '../../../database/statement.ts'
+import type { Statement } from '../../../database/statement.ts'
 import { FIRST_DUE, PROBES, WITHIN_CAPS, HAS_GROUPS } from './due-rows.ts'
 import type { ProbeParams } from './due-rows.ts'
-import { CUTOFF } from './last-chance.ts'
-import type { StoredQueue } from '../../core/stored-queue.ts'
+import { CUTOFF } from '../capacity/last-chance.ts'
+import type { StoredQueue } from '../../../core/stored-queue.ts'
 
 /** The claim number of a lease that was created by an enqueue. The column is null then. */
 export const NO_CLAIM = 0

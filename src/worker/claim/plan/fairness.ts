@@ -1,8 +1,8 @@
-import type { ClaimedRow } from './claim-statements.ts'
-import type { ProbeRow } from './due-rows.ts'
-import type { WaitingRow } from './peek-statements.ts'
+import type { ClaimedRow } from '../send/claim-statements.ts'
+import type { ProbeRow } from '../send/due-rows.ts'
+import type { WaitingRow } from '../discovery/peek-statements.ts'
 import type { ClaimPlan, RotatedQueue } from './probes.ts'
-import type { StoredQueue } from '../../core/stored-queue.ts'
+import type { StoredQueue } from '../../../core/stored-queue.ts'
 
 /**
  * Keeps less urgent jobs from starving (`fairness: 'rotate'`). Urgent jobs come first. But of the

@@ -1,8 +1,8 @@
-import type { HandledKind } from '../handlers.ts'
-import type { QueueCaps } from './queues/served-queues.ts'
+import type { HandledKind } from '../../handlers.ts'
+import type { QueueCaps } from '../discovery/served-queues.ts'
 import { RunRate } from './run-rate.ts'
-import type { StoredQueue } from '../../core/stored-queue.ts'
-import { queueOf } from '../../core/stored-queue.ts'
+import type { StoredQueue } from '../../../core/stored-queue.ts'
+import { queueOf } from '../../../core/stored-queue.ts'
 
 /** The concurrency limit of one kind or one queue in this worker. */
 export interface Cap {

@@ -1,5 +1,5 @@
-import type { Clock } from '../../core/time/clock.ts'
-import type { ScanResult } from './queues/queue-finder.ts'
+import type { Clock } from '../../../core/time/clock.ts'
+import type { ScanResult } from './queue-finder.ts'
 
 /** Paces the scans for jobs that no notification has announced, so that they use a small share of the server's time. */
 export interface Rescans {

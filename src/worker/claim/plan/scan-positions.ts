@@ -1,6 +1,6 @@
-import { instantText } from '../../core/time/instant-text.ts'
-import type { StoredQueue } from '../../core/stored-queue.ts'
-import { storedText } from '../../core/stored-queue.ts'
+import { instantText } from '../../../core/time/instant-text.ts'
+import type { StoredQueue } from '../../../core/stored-queue.ts'
+import { storedText } from '../../../core/stored-queue.ts'
 
 /** A position in the index that claims read, which is ordered by due time and id. */
 export interface ScanPosition {

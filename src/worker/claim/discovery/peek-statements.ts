@@ -1,9 +1,9 @@
-import { statement, ELAPSED_MS } from '../../database/statement.ts'
-import type { Statement } from '../../database/statement.ts'
-import { QUEUE_ROWS } from '../../queues/statements.ts'
-import { MAY_FIRE } from '../../schedules/statements.ts'
-import { probesDueBy, probesWhere, HAS_GROUPS } from './due-rows.ts'
-import type { StoredQueue } from '../../core/stored-queue.ts'
+import { statement, ELAPSED_MS } from '../../../database/statement.ts'
+import type { Statement } from '../../../database/statement.ts'
+import { QUEUE_ROWS } from '../../../queues/statements.ts'
+import { MAY_FIRE } from '../../../schedules/statements.ts'
+import { probesDueBy, probesWhere, HAS_GROUPS } from '../send/due-rows.ts'
+import type { StoredQueue } from '../../../core/stored-queue.ts'
 
 export type PeekParams = { readonly probes: string; readonly lanes: string }
 

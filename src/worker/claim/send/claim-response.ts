@@ -1,4 +1,4 @@
-import { decodeJson, RECORD_SEPARATOR } from '../../core/json.ts'
+import { decodeJson, RECORD_SEPARATOR } from '../../../core/json.ts'
 import { OMITTED, SAME_IDS } from './claim-statements.ts'
 import type {
   ClaimResponse,
@@ -7,8 +7,8 @@ import type {
   Stamp,
   UnusualJob,
 } from './claim-statements.ts'
-import type { ProbeSpace } from './probes.ts'
-import type { StoredQueue } from '../../core/stored-queue.ts'
+import type { ProbeSpace } from '../plan/probes.ts'
+import type { StoredQueue } from '../../../core/stored-queue.ts'
 
 /**
  * What most jobs of a claim have in common. The worker sends it with the claim, and the response has only

@@ -1,4 +1,4 @@
-import { DEFAULT_POLICY, decodePolicy } from '../../jobs/define/policy.ts'
+import { DEFAULT_POLICY, decodePolicy } from '../../../jobs/define/policy.ts'
 
 /**
  * Whether one crash could make the job dead. Recovery cannot tell whether a handler had started, so

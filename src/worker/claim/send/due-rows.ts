@@ -1,5 +1,5 @@
-import type { StoredQueue } from '../../core/stored-queue.ts'
-import { hasGroups } from '../../jobs/inspect/group-statements.ts'
+import type { StoredQueue } from '../../../core/stored-queue.ts'
+import { hasGroups } from '../../../jobs/inspect/group-statements.ts'
 
 /**
  * The SQL that finds the due jobs of a claim. A claim is made of probes: each reads the due jobs of one

@@ -1,8 +1,8 @@
-import type { ClaimedRow } from './claim-statements.ts'
+import type { ClaimedRow } from '../send/claim-statements.ts'
 import { orderByReservedSlots } from './fairness.ts'
 import type { ClaimPlan } from './probes.ts'
-import type { StoredQueue } from '../../core/stored-queue.ts'
-import { storedText } from '../../core/stored-queue.ts'
+import type { StoredQueue } from '../../../core/stored-queue.ts'
+import { storedText } from '../../../core/stored-queue.ts'
 
 /**
  * The queues of a worker take turns, so that a queue with many jobs does not keep the others

@@ -1,12 +1,12 @@
-import type { WorkerSetup } from '../options.ts'
-import type { Cap, Caps } from './caps.ts'
-import type { ProbeRow } from './due-rows.ts'
-import type { QueueCaps } from './queues/served-queues.ts'
+import type { WorkerSetup } from '../../options.ts'
+import type { Cap, Caps } from '../capacity/caps.ts'
+import type { ProbeRow } from '../send/due-rows.ts'
+import type { QueueCaps } from '../discovery/served-queues.ts'
 import { positionText } from './scan-positions.ts'
 import type { ScanPositions } from './scan-positions.ts'
-import type { Slots } from './slots.ts'
-import type { StoredQueue } from '../../core/stored-queue.ts'
-import type { HandledKind } from '../handlers.ts'
+import type { Slots } from '../capacity/slots.ts'
+import type { StoredQueue } from '../../../core/stored-queue.ts'
+import type { HandledKind } from '../../handlers.ts'
 
 /**
  * Kinds that are counted together. All kinds without a concurrency limit are one lane, and each kind with a

@@ -1,5 +1,5 @@
 import type { ProbeRow } from './due-rows.ts'
-import type { PeekParams } from './peek-statements.ts'
+import type { PeekParams } from '../discovery/peek-statements.ts'
 
 /** Probes of one queue that differ only in priority and lane. */
 interface ProbeRange extends Pick<

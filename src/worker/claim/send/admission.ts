@@ -1,18 +1,18 @@
-import { toPlainArrayLiteral } from '../../core/array-literal.ts'
-import type { Executor } from '../../database/connections/executor.ts'
+import { toPlainArrayLiteral } from '../../../core/array-literal.ts'
+import type { Executor } from '../../../database/connections/executor.ts'
 import {
   checkKeys,
   confirmStarts,
   markOvertaken,
   supersedeJobs,
-} from '../../jobs/dedup/admission-statements.ts'
-import type { KeyConflict } from '../../jobs/dedup/admission-statements.ts'
-import { allowsOverlap, hasKeyRules } from '../../jobs/dedup/key-rules.ts'
-import { announceRerun, releaseRerunsOf } from '../../jobs/dedup/rerun-statements.ts'
-import { emitCancelled } from '../../jobs/workflow/relatives.ts'
-import { afterUnstarted } from '../settle/outcome.ts'
-import { emitSettled } from '../settle/run-events.ts'
-import { recoverRuns } from '../settle/settle-statements.ts'
+} from '../../../jobs/dedup/admission-statements.ts'
+import type { KeyConflict } from '../../../jobs/dedup/admission-statements.ts'
+import { allowsOverlap, hasKeyRules } from '../../../jobs/dedup/key-rules.ts'
+import { announceRerun, releaseRerunsOf } from '../../../jobs/dedup/rerun-statements.ts'
+import { emitCancelled } from '../../../jobs/workflow/relatives.ts'
+import { afterUnstarted } from '../../settle/outcome.ts'
+import { emitSettled } from '../../settle/run-events.ts'
+import { recoverRuns } from '../../settle/settle-statements.ts'
 import type { ClaimedRow } from './claim-statements.ts'
 
 /**

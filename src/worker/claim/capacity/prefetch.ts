@@ -1,6 +1,6 @@
-import type { Clock } from '../../core/time/clock.ts'
+import type { Clock } from '../../../core/time/clock.ts'
 import { Average } from './average.ts'
-import type { ClaimedRow } from './claim-statements.ts'
+import type { ClaimedRow } from '../send/claim-statements.ts'
 import { isLastChance } from './last-chance.ts'
 import { RunRate } from './run-rate.ts'
 

@@ -1,13 +1,13 @@
-import type { ClaimedRow } from './claim-statements.ts'
-import type { ProbeRow } from './due-rows.ts'
-import type { HiddenRow, NothingHidden, WaitingRow } from './peek-statements.ts'
+import type { ClaimedRow } from '../send/claim-statements.ts'
+import type { ProbeRow } from '../send/due-rows.ts'
+import type { HiddenRow, NothingHidden, WaitingRow } from '../discovery/peek-statements.ts'
 import { NO_CAP, PRIORITIES } from './probes.ts'
 import type { ClaimPlan, KindLane, ProbeSpace } from './probes.ts'
 import { queuesServed } from './queue-turns.ts'
 import type { ScanPositions } from './scan-positions.ts'
-import type { StoredQueue } from '../../core/stored-queue.ts'
-import { storedText } from '../../core/stored-queue.ts'
-import type { JobsLeft } from './limits/limit-statements.ts'
+import type { StoredQueue } from '../../../core/stored-queue.ts'
+import { storedText } from '../../../core/stored-queue.ts'
+import type { JobsLeft } from '../limits/limit-statements.ts'
 
 /**
  * Moves the scan positions as far as a claim has read. `claimed` must be in order. `now` is the

@@ -1,7 +1,7 @@
-import type { Clock } from '../../core/time/clock.ts'
-import { createSleeper } from '../../core/async/wait.ts'
-import type { Slots } from './slots.ts'
-import type { StoredQueue } from '../../core/stored-queue.ts'
+import type { Clock } from '../../../core/time/clock.ts'
+import { createSleeper } from '../../../core/async/wait.ts'
+import type { Slots } from '../capacity/slots.ts'
+import type { StoredQueue } from '../../../core/stored-queue.ts'
 
 /**
  * What the claim loop sleeps on. Every part of the worker may have it, since it calls none of them:

@@ -1,6 +1,6 @@
-import { HINTS_FIT } from '../../database/notifier/notification-queue.ts'
-import { statement } from '../../database/statement.ts'
-import type { Statement } from '../../database/statement.ts'
+import { HINTS_FIT } from '../../../database/notifier/notification-queue.ts'
+import { statement } from '../../../database/statement.ts'
+import type { Statement } from '../../../database/statement.ts'
 
 // The other live workers with the same queues and kinds.
 export const workerReplicas: Statement<

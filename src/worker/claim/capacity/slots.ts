@@ -1,6 +1,6 @@
 import { createCaps, roomOf } from './caps.ts'
 import type { Cap, Caps, CapsOptions } from './caps.ts'
-import type { StoredQueue } from '../../core/stored-queue.ts'
+import type { StoredQueue } from '../../../core/stored-queue.ts'
 
 /**
  * How many more jobs a worker can take. It has a number of slots (`concurrency`), and queues and

@@ -1,7 +1,7 @@
 import { statement, ELAPSED_MS } from '../../../database/statement.ts'
 import type { Statement } from '../../../database/statement.ts'
-import { SOONEST } from '../peek-statements.ts'
-import type { PeekParams } from '../peek-statements.ts'
+import { SOONEST } from './peek-statements.ts'
+import type { PeekParams } from './peek-statements.ts'
 import type { StoredQueue } from '../../../core/stored-queue.ts'
 
 /** Where a search for queues starts: after this priority of this queue. */
