@@ -1,4 +1,4 @@
-// Packs the initial contents of a new embedded database (src/database/drivers/new-database.ts): the
+// Packs the initial contents of a new embedded database (src/database/drivers/pglite/new-database.ts): the
 // data directory after PGlite's `initdb`, and after the migrations. Most files are identical in
 // both, and in each of PostgreSQL's three initial databases, so each content is stored once.
 import { createHash } from 'node:crypto'

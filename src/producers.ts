@@ -1,5 +1,5 @@
 import type { Queryable } from './database/database.ts'
-import { createBorrowedTransaction } from './database/drivers/borrowed.ts'
+import { createBorrowedTransaction } from './database/drivers/borrowed/borrowed.ts'
 import type { Executor, Runner } from './database/connections/executor.ts'
 import { runSerially } from './database/connections/run-serially.ts'
 import { createNotify } from './channels/notify.ts'

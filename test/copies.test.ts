@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, test, vi } from 'vitest'
 import { runSerially } from '../src/database/connections/run-serially.ts'
-import { lockDirectory } from '../src/database/drivers/directory-lock.ts'
+import { lockDirectory } from '../src/database/drivers/pglite/directory-lock.ts'
 import * as here from '../src/index.ts'
 import { collect } from './support/collect.ts'
 import { setup } from './support/mill.ts'
@@ -13,7 +13,7 @@ import { until } from './support/until.ts'
 vi.resetModules()
 const there = await import('../src/index.ts')
 const turnsThere = await import('../src/database/connections/run-serially.ts')
-const locksThere = await import('../src/database/drivers/directory-lock.ts')
+const locksThere = await import('../src/database/drivers/pglite/directory-lock.ts')
 vi.resetModules()
 const define = await import('../src/define.ts')
 

@@ -3,12 +3,12 @@ import { fileURLToPath } from 'node:url'
 import { hasMistypedColon, withoutPassword } from '../core/passwords.ts'
 import { InvalidOptionError } from '../errors.ts'
 import type { Engine } from './database.ts'
-import { createNodePostgresEngine } from './drivers/node-postgres.ts'
-import { createPgliteEngine } from './drivers/pglite.ts'
-import type { Pglite } from './drivers/pglite-connection.ts'
-import { createPostgresJsEngine } from './drivers/postgres-js.ts'
+import { createNodePostgresEngine } from './drivers/node-postgres/node-postgres.ts'
+import { createPgliteEngine } from './drivers/pglite/pglite.ts'
+import type { Pglite } from './drivers/pglite/pglite-connection.ts'
+import { createPostgresJsEngine } from './drivers/postgres-js/postgres-js.ts'
 import { hasMethod, nameOf, property } from './drivers/property.ts'
-import { isWholeDatabase } from './drivers/whole-database.ts'
+import { isWholeDatabase } from './drivers/borrowed/whole-database.ts'
 
 /** A `pg.Pool`. Millrace reads its configuration and opens its own connections. */
 export interface PgPool {

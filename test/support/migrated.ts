@@ -1,4 +1,4 @@
-import { createNodePostgresEngine } from '../../src/database/drivers/node-postgres.ts'
+import { createNodePostgresEngine } from '../../src/database/drivers/node-postgres/node-postgres.ts'
 import type { Session } from '../../src/database/database.ts'
 
 /** A session on a database, as the migrations and the start check use it. */

@@ -1,5 +1,5 @@
 import type { PGlite } from '@electric-sql/pglite'
-import { startPglite as start } from '../../src/database/drivers/start-pglite.ts'
+import { startPglite as start } from '../../src/database/drivers/pglite/start-pglite.ts'
 
 /** A PGlite of the test's own, in memory and without anything of Millrace. */
 export async function startPglite(): Promise<PGlite> {

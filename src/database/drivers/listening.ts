@@ -3,7 +3,7 @@ import { quoted } from '../namespace.ts'
 import { parseNotifyQueue, QUEUE_COLUMNS } from '../notifier/notification-queue.ts'
 import { withTimeout } from './deadline.ts'
 import { NO_STATEMENT_TIMEOUT } from './session-settings.ts'
-import { disconnectedError, translateError } from './translate-error.ts'
+import { disconnectedError, translateError } from './errors/translate-error.ts'
 import { createMutex } from './mutex.ts'
 import { CONNECT_TIMEOUT_MS, type OpenWire, type Wire } from './wire.ts'
 

@@ -1,4 +1,4 @@
-import { tlsProblemOf } from '../../database/drivers/tls-error.ts'
+import { tlsProblemOf } from '../../database/drivers/errors/tls-error.ts'
 import type { DatabaseError } from '../../errors.ts'
 import type { Finding } from '../finding.ts'
 

@@ -11,7 +11,7 @@ import type {
   ConsumerReaderParts,
 } from './consumer-reader.ts'
 import { InvalidEventError } from '../stream-errors.ts'
-import { translateError } from '../../database/drivers/translate-error.ts'
+import { translateError } from '../../database/drivers/errors/translate-error.ts'
 
 /**
  * Consumes events in batches, each in a transaction, so that their effects are applied exactly

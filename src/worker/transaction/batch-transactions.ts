@@ -1,5 +1,5 @@
 import { untilAborted } from '../../core/async/wait.ts'
-import { createBorrowedTransaction } from '../../database/drivers/borrowed.ts'
+import { createBorrowedTransaction } from '../../database/drivers/borrowed/borrowed.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { transactionOn } from './run-transaction.ts'
 import type { TransactionServices } from './settle-in-transaction.ts'

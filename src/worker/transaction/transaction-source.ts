@@ -1,6 +1,6 @@
 import { libraryOf } from '../../database/drivers/libraries/libraries.ts'
 import { isTransactionHost } from '../../database/drivers/libraries/nestjs-cls.ts'
-import { inPoolTransaction, isPgPool } from '../../database/drivers/pool-transaction.ts'
+import { inPoolTransaction, isPgPool } from '../../database/drivers/borrowed/pool-transaction.ts'
 import { callMethod, hasMethod, nameOf, property } from '../../database/drivers/property.ts'
 import type { TransactionHost } from '../../database/transaction-types.ts'
 import { InvalidOptionError } from '../../errors.ts'

@@ -4,14 +4,14 @@ import { join } from 'node:path'
 import { PGlite } from '@electric-sql/pglite'
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { migrations, open } from 'millrace'
-import type { NewDatabase } from '../../../src/database/drivers/new-database.ts'
-import { readNewDatabase } from '../../../src/database/drivers/new-database.ts'
-import { startPglite } from '../../../src/database/drivers/start-pglite.ts'
+import type { NewDatabase } from '../../../src/database/drivers/pglite/new-database.ts'
+import { readNewDatabase } from '../../../src/database/drivers/pglite/new-database.ts'
+import { startPglite } from '../../../src/database/drivers/pglite/start-pglite.ts'
 
 // Files before this one may have loaded what imports the module; this one's shall import the mock.
 vi.hoisted(() => vi.resetModules())
 // What the build packed, unless a test has something else in its place.
-vi.mock('../../../src/database/drivers/new-database.ts', { spy: true })
+vi.mock('../../../src/database/drivers/pglite/new-database.ts', { spy: true })
 
 type Rows = readonly Readonly<Record<string, unknown>>[]
 

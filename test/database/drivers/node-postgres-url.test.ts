@@ -2,7 +2,10 @@ import { Socket } from 'node:net'
 import { Client, Pool } from 'pg'
 import { afterEach, expect, test, vi } from 'vitest'
 import { createEngine } from '../../../src/database/connect.ts'
-import { baseClientOf, expandUrl } from '../../../src/database/drivers/node-postgres-url.ts'
+import {
+  baseClientOf,
+  expandUrl,
+} from '../../../src/database/drivers/node-postgres/node-postgres-url.ts'
 import { freshDatabase } from '../../support/database.ts'
 
 const SESSION = { purpose: 'test', timeoutMs: 5_000 }

@@ -1,7 +1,7 @@
 import { Client } from 'pg'
 import type { ClientConfig } from 'pg'
 import { describe, expect, test } from 'vitest'
-import { createNodePostgresEngine } from '../../../src/database/drivers/node-postgres.ts'
+import { createNodePostgresEngine } from '../../../src/database/drivers/node-postgres/node-postgres.ts'
 import { freshDatabase } from '../../support/database.ts'
 import { until } from '../../support/until.ts'
 import { failure, OPTIONS, query } from './fixture.ts'

@@ -1,5 +1,5 @@
 import { describe } from 'vitest'
-import { createPgliteEngine } from '../../../src/database/drivers/pglite.ts'
+import { createPgliteEngine } from '../../../src/database/drivers/pglite/pglite.ts'
 import { conformance } from './conformance.ts'
 
 describe('PGlite in memory', () => {

@@ -1,5 +1,5 @@
 import { describe, expect, test, vi } from 'vitest'
-import { createPostgresJsEngine } from '../../../src/database/drivers/postgres-js.ts'
+import { createPostgresJsEngine } from '../../../src/database/drivers/postgres-js/postgres-js.ts'
 import { freshDatabase } from '../../support/database.ts'
 import { postgres4 } from '../../support/postgres-4.ts'
 import { conformance } from './conformance.ts'

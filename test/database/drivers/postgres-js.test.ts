@@ -1,6 +1,6 @@
 import postgres from 'postgres'
 import { describe } from 'vitest'
-import { createPostgresJsEngine } from '../../../src/database/drivers/postgres-js.ts'
+import { createPostgresJsEngine } from '../../../src/database/drivers/postgres-js/postgres-js.ts'
 import { freshDatabase } from '../../support/database.ts'
 import { conformance } from './conformance.ts'
 import { serverConformance } from './server-conformance.ts'

@@ -1,6 +1,6 @@
 import { inspect } from 'node:util'
 import { expect, test } from 'vitest'
-import { translateError } from '../../../src/database/drivers/translate-error.ts'
+import { translateError } from '../../../src/database/drivers/errors/translate-error.ts'
 import { isCausedByOneRow } from '../../../src/database/connections/bisect-batch.ts'
 import { DatabaseError } from '../../../src/errors.ts'
 import { isTransient } from '../../../src/worker/settle/batch-settler.ts'

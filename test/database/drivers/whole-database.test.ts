@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { createBorrowedTransaction } from '../../../src/database/drivers/borrowed.ts'
+import { createBorrowedTransaction } from '../../../src/database/drivers/borrowed/borrowed.ts'
 import { createNamespace } from '../../../src/database/namespace.ts'
 import { InvalidOptionError } from '../../../src/errors.ts'
 import { openOn } from '../../../src/worker/transaction/transaction-source.ts'

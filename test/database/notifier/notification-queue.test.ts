@@ -1,6 +1,6 @@
 import { Client } from 'pg'
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest'
-import { createNodePostgresEngine } from '../../../src/database/drivers/node-postgres.ts'
+import { createNodePostgresEngine } from '../../../src/database/drivers/node-postgres/node-postgres.ts'
 import { HINTS_FIT } from '../../../src/database/notifier/notification-queue.ts'
 import { defineJob, defineOutbox, defineStream, open, typed } from '../../../src/index.ts'
 import type { Mill } from '../../../src/index.ts'

@@ -1,7 +1,7 @@
 import { afterEach, expect, test } from 'vitest'
 import { createManualClock, type ManualClock } from '../../../src/core/time/manual-clock.ts'
-import { createNodePostgresEngine } from '../../../src/database/drivers/node-postgres.ts'
-import { createPgliteEngine } from '../../../src/database/drivers/pglite.ts'
+import { createNodePostgresEngine } from '../../../src/database/drivers/node-postgres/node-postgres.ts'
+import { createPgliteEngine } from '../../../src/database/drivers/pglite/pglite.ts'
 import type { WakeHint } from '../../../src/database/notifier/hint.ts'
 import {
   PING_INTERVAL_MS,

@@ -1,6 +1,6 @@
 import { sampleClock } from '../../../src/database/connections/clock-sample.ts'
 import { describedStatement } from '../../../src/database/verify/describe.ts'
-import { requireTransaction } from '../../../src/database/drivers/borrowed.ts'
+import { requireTransaction } from '../../../src/database/drivers/borrowed/borrowed.ts'
 import { cancelJobs, forceCancelJobs } from '../../../src/jobs/change/cancel-statements.ts'
 import { cleanUpFinished, countFinished } from '../../../src/jobs/change/cleanup-statements.ts'
 import * as admission from '../../../src/jobs/dedup/admission-statements.ts'

@@ -1,5 +1,5 @@
 import { has, hasMethod, property } from '../property.ts'
-import { driverSenderOf } from '../sender.ts'
+import { driverSenderOf } from '../borrowed/sender.ts'
 import type { Library } from './library.ts'
 
 export const drizzle: Library = {

@@ -1,4 +1,4 @@
-import type { Sender } from '../sender.ts'
+import type { Sender } from '../borrowed/sender.ts'
 
 /**
  * A query builder or ORM whose transactions have no `query(text, values)`. Millrace imports none of

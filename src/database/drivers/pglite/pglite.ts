@@ -1,12 +1,12 @@
-import { DatabaseError } from '../../errors.ts'
-import type { Engine, ListenHandlers, Listening, Session, SessionOptions } from '../database.ts'
+import { DatabaseError } from '../../../errors.ts'
+import type { Engine, ListenHandlers, Listening, Session, SessionOptions } from '../../database.ts'
 import {
   openPgliteConnection,
   type PgliteConnection,
   type PgliteTarget,
 } from './pglite-connection.ts'
 import { listenOnPglite } from './pglite-listening.ts'
-import { createSession } from './session.ts'
+import { createSession } from '../session.ts'
 
 /**
  * The engine for PGlite, PostgreSQL in this process. All sessions share one connection, with the

@@ -1,5 +1,5 @@
-import { DatabaseError } from '../../errors.ts'
-import { fullQueueError } from '../notifier/notification-queue.ts'
+import { DatabaseError } from '../../../errors.ts'
+import { fullQueueError } from '../../notifier/notification-queue.ts'
 import { conditionOf, cureOf, endsSession, isTransientRefusal, isRetryable } from './sqlstates.ts'
 
 /** What the library's error does not say about a failure. */

@@ -1,13 +1,13 @@
-import { InvalidOptionError } from '../../errors.ts'
-import type { Engine, Query, Row, Value } from '../database.ts'
-import { isBunSql } from './bun-sql.ts'
-import { requireWritable } from './connection-url.ts'
-import { closeOrDestroy, withTimeout } from './deadline.ts'
+import { InvalidOptionError } from '../../../errors.ts'
+import type { Engine, Query, Row, Value } from '../../database.ts'
+import { isBunSql } from '../borrowed/bun-sql.ts'
+import { requireWritable } from '../connection-url.ts'
+import { closeOrDestroy, withTimeout } from '../deadline.ts'
 import { type Host, SingleUseSocket } from './single-use-socket.ts'
-import { property, textProperty } from './property.ts'
-import { createServerEngine } from './server-engine.ts'
-import { connectionError } from './tls-error.ts'
-import { CONNECT_TIMEOUT_MS, type OpenWire, type Wire, type WireOptions } from './wire.ts'
+import { property, textProperty } from '../property.ts'
+import { createServerEngine } from '../server-engine.ts'
+import { connectionError } from '../errors/tls-error.ts'
+import { CONNECT_TIMEOUT_MS, type OpenWire, type Wire, type WireOptions } from '../wire.ts'
 
 /** The part of a postgres.js `sql` that Millrace uses: its configuration, never its connections. */
 export interface PostgresJs {

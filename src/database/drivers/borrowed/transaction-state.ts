@@ -1,4 +1,4 @@
-import { callMethod, hasMethod, property } from './property.ts'
+import { callMethod, hasMethod, property } from '../property.ts'
 
 /**
  * Returns whether a transaction is open, as far as its library knows it without a round trip.

@@ -1,4 +1,4 @@
-import { property, textProperty } from './property.ts'
+import { property, textProperty } from '../property.ts'
 
 /** The TLS configuration of a connection that could not be opened. */
 export interface TlsContext {

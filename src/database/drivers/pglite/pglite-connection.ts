@@ -1,12 +1,12 @@
-import { DatabaseError } from '../../errors.ts'
-import { PLAN_SETTINGS, type Row, type Value } from '../database.ts'
+import { DatabaseError } from '../../../errors.ts'
+import { PLAN_SETTINGS, type Row, type Value } from '../../database.ts'
 import { lockDirectory } from './directory-lock.ts'
-import { NO_IDLE_TIMEOUT, settingsSql, NO_TRANSACTION_TIMEOUT } from './session-settings.ts'
+import { NO_IDLE_TIMEOUT, settingsSql, NO_TRANSACTION_TIMEOUT } from '../session-settings.ts'
 import { startPglite } from './start-pglite.ts'
 import type { StartOptions } from './start-pglite.ts'
-import { translateError } from './translate-error.ts'
-import { withYielding, withWaitTimeout, type RunExclusive, createMutex } from './mutex.ts'
-import type { Wire } from './wire.ts'
+import { translateError } from '../errors/translate-error.ts'
+import { withYielding, withWaitTimeout, type RunExclusive, createMutex } from '../mutex.ts'
+import type { Wire } from '../wire.ts'
 
 /** The part of a PGlite, or of a PGliteWorker, that Millrace uses. */
 export interface Pglite extends PgliteQueryable {

@@ -1,4 +1,4 @@
-import { definedStatements } from '../statement.ts'
+import { definedStatements } from '../../statement.ts'
 
 /**
  * What PostgreSQL's error codes mean for a caller: whether to retry, whether the connection is

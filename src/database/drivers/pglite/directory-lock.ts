@@ -1,9 +1,9 @@
 import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { join, resolve } from 'node:path'
-import { shareWithAllCopies } from '../../core/copies.ts'
-import { InvalidOptionError } from '../../errors.ts'
-import { property } from './property.ts'
+import { shareWithAllCopies } from '../../../core/copies.ts'
+import { InvalidOptionError } from '../../../errors.ts'
+import { property } from '../property.ts'
 
 /**
  * Locks a data directory, so that only one process uses it. The embedded database does not check

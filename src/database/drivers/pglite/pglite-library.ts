@@ -1,5 +1,5 @@
 import type * as pglite from '@electric-sql/pglite'
-import { DatabaseError } from '../../errors.ts'
+import { DatabaseError } from '../../../errors.ts'
 import { importUnbundled } from './unbundled.ts'
 
 export type PgliteLibrary = typeof pglite

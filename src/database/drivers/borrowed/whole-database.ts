@@ -1,5 +1,5 @@
-import { libraryOf } from './libraries/libraries.ts'
-import { has, hasMethod } from './property.ts'
+import { libraryOf } from '../libraries/libraries.ts'
+import { has, hasMethod } from '../property.ts'
 
 /**
  * True for a pool or a whole database, where each statement may use another connection. For other

@@ -1,7 +1,7 @@
-import type { Query } from '../database.ts'
+import type { Query } from '../../database.ts'
 import { isBunSql, isOnPostgres, queryBunSql } from './bun-sql.ts'
-import { type PostgresJsQueryable, queryPostgresJs } from './postgres-js.ts'
-import { callMethod, hasMethod } from './property.ts'
+import { type PostgresJsQueryable, queryPostgresJs } from '../postgres-js/postgres-js.ts'
+import { callMethod, hasMethod } from '../property.ts'
 import { stateOf } from './transaction-state.ts'
 import type { TransactionState } from './transaction-state.ts'
 

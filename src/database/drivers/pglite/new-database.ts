@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises'
 import { promisify } from 'node:util'
 import { brotliDecompress } from 'node:zlib'
-import { releasedMigrations } from '../migration-files.ts'
+import { releasedMigrations } from '../../migration-files.ts'
 import { importUnbundled } from './unbundled.ts'
 
 /**

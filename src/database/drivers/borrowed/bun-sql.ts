@@ -1,5 +1,5 @@
-import type { Query } from '../database.ts'
-import { callMethod, hasMethod, property } from './property.ts'
+import type { Query } from '../../database.ts'
+import { callMethod, hasMethod, property } from '../property.ts'
 
 /** Bun's built-in `SQL`, or a transaction of it. Its other methods are those of postgres.js. */
 export function isBunSql(value: unknown): value is (...values: unknown[]) => unknown {

@@ -1,5 +1,5 @@
-import { DatabaseError } from '../../errors.ts'
-import { textProperty } from './property.ts'
+import { DatabaseError } from '../../../errors.ts'
+import { textProperty } from '../property.ts'
 import { type TlsContext, tlsAdvice } from './tls-advice.ts'
 import { translateError } from './translate-error.ts'
 

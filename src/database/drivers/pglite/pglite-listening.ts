@@ -1,6 +1,6 @@
-import type { ListenHandlers, Listening } from '../database.ts'
-import { quoted } from '../namespace.ts'
-import { EMPTY_QUEUE } from '../notifier/notification-queue.ts'
+import type { ListenHandlers, Listening } from '../../database.ts'
+import { quoted } from '../../namespace.ts'
+import { EMPTY_QUEUE } from '../../notifier/notification-queue.ts'
 import type { PgliteConnection } from './pglite-connection.ts'
 
 /**

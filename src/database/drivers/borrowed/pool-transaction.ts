@@ -1,6 +1,6 @@
 import type { Pool } from 'pg'
-import type { Work } from './libraries/library.ts'
-import { has, hasMethod } from './property.ts'
+import type { Work } from '../libraries/library.ts'
+import { has, hasMethod } from '../property.ts'
 
 export function isPgPool(db: unknown): db is Pool {
   return has(db, 'totalCount') && hasMethod(db, 'connect')

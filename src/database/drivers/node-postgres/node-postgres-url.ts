@@ -1,5 +1,5 @@
-import { hasPassword } from './connection-url.ts'
-import { hasMethod, property } from './property.ts'
+import { hasPassword } from '../connection-url.ts'
+import { hasMethod, property } from '../property.ts'
 
 type ClientClass = new (config: object) => object
 

@@ -1,6 +1,6 @@
 import { connect, type Socket } from 'node:net'
-import { callMethod, hasMethod, property, textProperty } from './property.ts'
-import { CONNECT_TIMEOUT_MS } from './wire.ts'
+import { callMethod, hasMethod, property, textProperty } from '../property.ts'
+import { CONNECT_TIMEOUT_MS } from '../wire.ts'
 
 export interface Host {
   readonly name: string
