@@ -88,7 +88,7 @@ Behind a pooler in **transaction mode**, such as PgBouncer with \`pool_mode = tr
 - Poolers drop or reject connection settings (\`ignore_startup_parameters\`), so Millrace applies them in each transaction. If
   the role has unusual defaults, such as a different isolation level or \`DateStyle\`, or a short \`statement_timeout\`, every
   statement is wrapped in a transaction and takes three round trips. An enqueue with a dedup key always is.
-- Query plans are not [pinned](../adr/0005-plans-are-pinned-by-two-settings.md). If that causes a deadlock, Millrace retries
+- Query plans are not [pinned](../adr/0005-two-settings-pin-the-query-plans.md). If that causes a deadlock, Millrace retries
   the statement.
 
 In **session mode** everything works, and each client connection occupies a server connection. Set \`default_pool_size\` to the
