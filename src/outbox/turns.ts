@@ -161,7 +161,6 @@ export function createOutboxTurns(options: TurnsOptions): OutboxTurns {
       if (type === 'outbox' || type === 'resync') loop.wake()
     },
     ended(runs) {
-      if (outboxes.size === 0) return
       const keys = runs.flatMap(({ kind, dedup_key: key, outcome }) =>
         key !== null && outboxes.has(kind) && FINAL_OUTCOMES.has(outcome) ? [{ kind, key }] : [],
       )

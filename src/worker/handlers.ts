@@ -6,6 +6,7 @@ import { InvalidOptionError, UnknownKindError } from '../errors.ts'
 import { shareWithAllCopies } from '../core/copies.ts'
 import type { OutboxDefinition } from '../core/contracts/message-producer.ts'
 import { checkOptions } from '../core/names.ts'
+import { outboxRuleOf } from '../outbox/outbox.ts'
 import { createDelivery } from './deliver.ts'
 import type { Deliver } from './deliver.ts'
 import { checkMiddleware, compose } from './middleware.ts'
@@ -135,6 +136,8 @@ export interface HandledKind {
   readonly timeoutMs?: number | undefined
   /** Only for `handleMany`. */
   readonly batch?: BatchSettings
+  /** Only for `deliver`. */
+  readonly outbox?: { readonly halts: boolean } | undefined
 }
 
 /**
@@ -209,6 +212,7 @@ export function handledKind(
     concurrency: concurrency ?? null,
     abort: checkAbortMode(options.abort),
     timeoutMs: readOptions({ timeout: options.timeout }).timeoutMs,
+    outbox: outboxRuleOf(kind),
   }
   return withMiddleware(handled, checkMiddleware(options.middleware))
 }

@@ -53,26 +53,29 @@ export function createSuccessors(options: SuccessorsOptions): Successors {
     onFailure: warn('jobs that wait for the end of a run could not be checked'),
   })
   const outboxes = new Set(kinds.filter(isOutboxKind).map(({ name }) => name))
-  const turns = createOutboxTurns({
-    ...shared,
-    lane: executor.lane('turns'),
-    outboxes,
-    pollMs,
-    onDue: wakeup.wake,
-    onFailure: warn('the next messages of an outbox could not be released'),
-  })
+  const turns =
+    outboxes.size === 0
+      ? undefined
+      : createOutboxTurns({
+          ...shared,
+          lane: executor.lane('turns'),
+          outboxes,
+          pollMs,
+          onDue: wakeup.wake,
+          onFailure: warn('the next messages of an outbox could not be released'),
+        })
   return {
     admit: createAdmission({ ...options, onHeld: reruns.onWaiting }),
     async run() {
-      await Promise.all([reruns.run(), outboxes.size > 0 ? turns.run() : undefined])
+      await Promise.all([reruns.run(), turns?.run()])
     },
     onHint(hint) {
       reruns.onHint(hint)
-      turns.onHint(hint)
+      turns?.onHint(hint)
     },
     settled(rows) {
       reruns.ended(rows)
-      turns.ended(rows)
+      turns?.ended(rows)
     },
     completed: reruns.endedOf,
     async sweep() {
@@ -81,7 +84,7 @@ export function createSuccessors(options: SuccessorsOptions): Successors {
     },
     stop() {
       reruns.stop()
-      turns.stop()
+      turns?.stop()
     },
   }
 }

@@ -27,7 +27,7 @@ import {
   SelfSettlement,
   RELEASE_TIMEOUT_MS,
 } from '../transaction/self-settlement.ts'
-import { orderIfMessage } from './unordered-messages.ts'
+import { orderIfUnordered } from './unordered-messages.ts'
 import { callHandler } from './handler-run.ts'
 import { callDeferred } from './deferred.ts'
 import { createOverruns, excludesOthers } from './overruns.ts'
@@ -194,7 +194,8 @@ class Execution extends RunData implements RunInternals {
     this.services.reportStart(this)
     let end: HandlerEnd
     try {
-      const update = orderIfMessage(this, input)
+      const { outbox } = this.handled
+      const update = outbox && orderIfUnordered(this, input, outbox.halts)
       if (update !== undefined) {
         this.#handlerEnded(state)
         this.decide(ended(update))

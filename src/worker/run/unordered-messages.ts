@@ -2,7 +2,6 @@ import { keyOf } from '../../jobs/define/dedup-options.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'
 import { storedFields } from '../../jobs/define/policy.ts'
 import { STAMPED_KEY } from '../../outbox/message.ts'
-import { outboxRuleOf } from '../../outbox/outbox.ts'
 import { orderMessage } from '../../outbox/send-statements.ts'
 import { afterPause } from '../settle/outcome.ts'
 import type { JobUpdate } from '../settle/settle-statements.ts'
@@ -12,10 +11,12 @@ import type { RunInternals } from './run-internals.ts'
  * A job that was enqueued under the name of an outbox has no position among the messages of its key, and only
  * a worker can compute that key. Returns the update that puts the job behind them. Undefined: it may run.
  */
-export function orderIfMessage(run: RunInternals, message: unknown): JobUpdate | undefined {
+export function orderIfUnordered(
+  run: RunInternals,
+  message: unknown,
+  halts: boolean,
+): JobUpdate | undefined {
   const { id, row, handled, services } = run
-  const outbox = outboxRuleOf(handled.kind)
-  if (outbox === undefined) return undefined
   // The rules of a dedup key would let one message supersede another.
   const { isReplacing: _replacing, isExclusive: _exclusive, ...stored } = storedFields(row.options)
   const stamped = stored[STAMPED_KEY]
@@ -35,7 +36,6 @@ export function orderIfMessage(run: RunInternals, message: unknown): JobUpdate |
     ...afterPause(run, { until: { delay_ms: 0 }, carry: undefined }),
     note: 'waits for the earlier messages of its key',
     async resolveFollowUps(runner) {
-      const { halts } = outbox
       await runner.run(orderMessage, { id, key, halts, options, hint_until: services.hintUntil() })
       return []
     },
