@@ -71,14 +71,14 @@ export const ELAPSED_MS =
 export const OPAQUE_LIMIT = '(select $most::int)'
 
 /**
- * The first `$most` rows of an ordered query, for statements that run subqueries for each row. With `OPAQUE_LIMIT` alone
+ * The first `limit` rows of an ordered query, for statements that run subqueries for each row. With `OPAQUE_LIMIT` alone
  * their estimated cost grows with the table. Behind a pooler JIT is on, and would then compile them for each call.
  */
-export const firstRows = (ordered: string): string => `select * from (
+export const firstRows = (ordered: string, limit: string = '$most'): string => `select * from (
     ${ordered.trim()}
-    limit ${OPAQUE_LIMIT}
+    limit (select ${limit}::int)
   ) first_rows
-  limit $most::int`
+  limit ${limit}::int`
 
 /** The largest value of an `integer` column: run numbers, failures, counts. */
 export const MAX_INT4 = 2_147_483_647

@@ -106,9 +106,9 @@ export const BLOCKS_CHILDREN = 'hook_id is not null or is_obsolete is true as bl
  * A child may have completed after it was reported as dead or cancelled. Its link keeps that, or a retry of the parent
  * would start it again. Children that a hook blocks are marked, because nothing leads to that hook afterwards.
  */
-export const removedWith = (gone: string): string => `
+export const removedWith = (deleted: string): string => `
 ids as materialized (
-  select ${idColumns('job_id')} from ${gone}
+  select ${idColumns('job_id')} from ${deleted}
 ),
 entries as (
   delete from millrace.journal
@@ -128,18 +128,18 @@ completed_late as (
 ),
 orphans as materialized (
   select f.tid
-  from ${gone} g
+  from ${deleted} d
   cross join lateral (
     select c.child_id
     from millrace.children c
-    where c.parent_id between g.job_id and g.job_id and c.outcome is distinct from 'completed'
+    where c.parent_id between d.job_id and d.job_id and c.outcome is distinct from 'completed'
     offset 0
   ) c
   cross join lateral (
     select ctid as tid from millrace.finished f where f.job_id = c.child_id and (f.state <> 'completed') is true
     for update skip locked
   ) f
-  where g.blocks_children and c.child_id not in (select job_id from ${gone})
+  where d.blocks_children and c.child_id not in (select job_id from ${deleted})
 ),
 blocked as (
   update millrace.finished set is_obsolete = true where ctid = any (array(select tid from orphans))
@@ -162,12 +162,12 @@ with due as materialized (
     order by prune_at
     for update skip locked`)}
 ),
-gone as (
+deleted as (
   delete from millrace.finished
   where ctid = any (array(select tid from due))
   returning job_id, ${BLOCKS_CHILDREN}
 ),
-${removedWith('gone')}
+${removedWith('deleted')}
 select cardinality(a)::int4 as pruned
 from ids`,
 )
@@ -212,17 +212,17 @@ due as materialized (
   order by r.job_id
   for update skip locked
 ),
-gone as (
+deleted as (
   delete from millrace.ready
   where ctid = any (array(select tid from due))
   returning job_id, kind, queue, run, failures
 )
 insert into millrace.finished (job_id, state, reason, kind, queue, run, failures, finished_at, prune_at)
 select
-  g.job_id, 'dead', 'expired', g.kind, g.queue, g.run, g.failures, $now::text::timestamptz,
+  d.job_id, 'dead', 'expired', d.kind, d.queue, d.run, d.failures, $now::text::timestamptz,
   $now::text::timestamptz + x.keep_ms * interval '1 millisecond'
-from gone g
-join x on x.id = g.job_id
+from deleted d
+join x on x.id = d.job_id
 on conflict (job_id) do nothing
 returning job_id, kind, queue, run`,
 )
@@ -257,11 +257,11 @@ old as materialized (
   ) o
   limit $most::int
 ),
-gone as (
+deleted as (
   delete from millrace.journal
   where id = any (array(select id from old order by id))
   returning id
 )
-select (select count(*) from gone)::int4 as trimmed, latest.top::text as top
+select (select count(*) from deleted)::int4 as trimmed, latest.top::text as top
 from latest`,
   )

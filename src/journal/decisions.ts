@@ -124,11 +124,11 @@ with old as materialized (
   limit ${OPAQUE_LIMIT}
   for update skip locked
 ),
-gone as (
+deleted as (
   delete from millrace.decisions
   where ctid = any (array(select tid from old))
   returning id
 )
 select count(*)::int4 as pruned
-from gone`,
+from deleted`,
 )

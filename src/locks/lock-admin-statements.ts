@@ -112,13 +112,13 @@ with due as materialized (
   limit ${OPAQUE_LIMIT}
   for update skip locked
 ),
-gone as (
+deleted as (
   delete from millrace.locks
   where ctid = any (array(select tid from due))
   returning name
 )
 select count(*)::int4 as pruned
-from gone`,
+from deleted`,
 )
 
 // Rows of clients that died while they waited, for locks that no client has taken since.
@@ -133,11 +133,11 @@ with due as materialized (
   limit ${OPAQUE_LIMIT}
   for update skip locked
 ),
-gone as (
+deleted as (
   delete from millrace.lock_waiters
   where ctid = any (array(select tid from due))
   returning name
 )
 select count(*)::int4 as pruned
-from gone`,
+from deleted`,
 )

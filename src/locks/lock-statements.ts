@@ -35,7 +35,7 @@ export type TakeParams = {
 //   a waiter may take the lock n half seconds after it became free, so a dead waiter delays the
 //   others by no more than that.
 // - If the same holder retries, because the response was lost, it gets the lock that it has.
-// - `joined` writes waiters in the order of their ids, to avoid deadlocks. `gone` leaves out those
+// - `joined` writes waiters in the order of their ids, to avoid deadlocks. `deleted` leaves out those
 //   of this client, because one statement must not write a row twice.
 export const takeLock: Statement<TakeParams, TakeRow> = statement(
   'take_lock',
@@ -105,7 +105,7 @@ joined as (
   order by x.holder
   on conflict (name, holder) do update set seen_at = excluded.seen_at
 ),
-gone as (
+deleted as (
   delete from millrace.lock_waiters w
   where w.name = $name::text
     and exists (select 1 from taken)

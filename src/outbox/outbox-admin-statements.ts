@@ -111,7 +111,7 @@ due as materialized (
   ))
   for update skip locked
 ),
-gone as (
+deleted as (
   delete from millrace.outbox_line
   where ctid = any (array(select tid from due))
 )

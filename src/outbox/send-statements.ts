@@ -40,7 +40,7 @@ body as (
   on conflict (id) do nothing
   returning id
 ),
-place as (
+queued as (
   insert into millrace.ready (
     job_id, queue, kind, priority, due_at, expires_at, lease_ms, run, failures, reason, dedup_key, sibling
   )

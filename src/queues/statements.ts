@@ -139,16 +139,16 @@ due as (
   select r.* from groups g cross join lateral ${firstDue('g.queue', 'g.priority')} r
 ),
 next as materialized (
-  select job_id, due_at, row_number() over (partition by queue order by priority, due_at, job_id) as place
+  select job_id, due_at, row_number() over (partition by queue order by priority, due_at, job_id) as ordinal
   from due
-  order by place, due_at, job_id
+  order by ordinal, due_at, job_id
   limit $most::int
 )
 select ${LIVE_COLUMNS}
 from next
 cross join lateral (select * from millrace.jobs j where j.id = next.job_id limit 1) j
 ${RECORD_JOINS}
-order by next.place, next.due_at, next.job_id`,
+order by next.ordinal, next.due_at, next.job_id`,
 )
 
 // Pausing a paused queue keeps the time of the first pause.

@@ -127,11 +127,11 @@ export const listGroups: Statement<
   'list_groups',
   `
 with recursive pending as (
-  select (select r.queue from millrace.ready r where r.queue >= $from::text and r.queue < ${END} order by r.queue limit 1) as queue, 1 as place
+  select (select r.queue from millrace.ready r where r.queue >= $from::text and r.queue < ${END} order by r.queue limit 1) as queue, 1 as ordinal
   union all
-  select (select r.queue from millrace.ready r where r.queue > p.queue and r.queue < ${END} order by r.queue limit 1), p.place + 1
+  select (select r.queue from millrace.ready r where r.queue > p.queue and r.queue < ${END} order by r.queue limit 1), p.ordinal + 1
   from pending p
-  where p.queue is not null and p.place < $most::int
+  where p.queue is not null and p.ordinal < $most::int
 ),
 running as materialized (
   select queue, count(*) as jobs from millrace.leases where queue >= $from::text and queue < ${END} group by queue

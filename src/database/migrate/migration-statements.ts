@@ -70,16 +70,16 @@ export const liveCatalogue: Statement<
 > = statement(
   'live_catalogue',
   `
-with place as (
+with namespace as (
   select n.oid, n.nspname
   from pg_catalog.pg_namespace n
   where n.nspname = $schema::text
 ),
 relation as (
-  select c.oid, c.relname, c.relkind, wanted.name, place.nspname
+  select c.oid, c.relname, c.relkind, wanted.name, namespace.nspname
   from json_array_elements_text($names::json) wanted(name)
-  cross join place
-  join pg_catalog.pg_class c on c.relnamespace = place.oid and c.relname = $prefix::text || wanted.name
+  cross join namespace
+  join pg_catalog.pg_class c on c.relnamespace = namespace.oid and c.relname = $prefix::text || wanted.name
   where c.relkind in ('r', 'p', 'v')
 )
 select
@@ -92,8 +92,8 @@ select
   'schema',
   current_user::text,
   '',
-  has_schema_privilege(place.oid, 'usage')
-from place
+  has_schema_privilege(namespace.oid, 'usage')
+from namespace
 union all
 select
   case relation.relkind when 'v' then 'view' else 'table' end,
@@ -104,8 +104,8 @@ from relation
 union all
 select 'sequence', wanted.name, '', has_sequence_privilege(c.oid, 'select')
 from json_array_elements_text($names::json) wanted(name)
-cross join place
-join pg_catalog.pg_class c on c.relnamespace = place.oid and c.relname = ($prefix::text || wanted.name)::name
+cross join namespace
+join pg_catalog.pg_class c on c.relnamespace = namespace.oid and c.relname = ($prefix::text || wanted.name)::name
 where c.relkind = 'S'
 union all
 select
@@ -155,8 +155,8 @@ select
   pg_get_function_identity_arguments(p.oid) || ' returns ' || format_type(p.prorettype, null),
   true
 from json_array_elements_text($names::json) wanted(name)
-cross join place
-join pg_catalog.pg_proc p on p.pronamespace = place.oid and p.proname = $prefix::text || wanted.name
+cross join namespace
+join pg_catalog.pg_proc p on p.pronamespace = namespace.oid and p.proname = $prefix::text || wanted.name
 `,
 )
 

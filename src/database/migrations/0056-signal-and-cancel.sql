@@ -134,22 +134,22 @@ set enable_seqscan = off
 as $body$
 declare
   now_ms constant timestamptz := date_trunc('milliseconds', clock_timestamp());
-  gone record;
+  deleted record;
   due timestamptz;
   lease_holder text;
 begin
   -- A claim or a settlement may move the job between two statements.
   for attempt in 1 .. 1000 loop
-    delete from millrace.ready r where r.job_id = of_id returning r.kind, r.queue, r.run, r.failures, r.reason, r.due_at into gone;
+    delete from millrace.ready r where r.job_id = of_id returning r.kind, r.queue, r.run, r.failures, r.reason, r.due_at into deleted;
     if found then
-      due := case gone.reason
+      due := case deleted.reason
         when 'line' then (select l.due_at from millrace.outbox_line l where l.job_id = of_id)
         when 'suspend' then null
-        else gone.due_at
+        else deleted.due_at
       end;
       insert into millrace.finished (job_id, state, kind, queue, run, failures, finished_at, prune_at, decided_by, why, was_due_at)
       values (
-        of_id, 'cancelled', gone.kind, gone.queue, gone.run, gone.failures, now_ms, millrace.prune_time(of_id, 'cancelled', now_ms),
+        of_id, 'cancelled', deleted.kind, deleted.queue, deleted.run, deleted.failures, now_ms, millrace.prune_time(of_id, 'cancelled', now_ms),
         by_whom, for_reason, case when due > now_ms and due < 'infinity' then due end
       )
       on conflict (job_id) do nothing;
@@ -324,8 +324,8 @@ begin
     return null;
   end if;
   for request in
-    with gone as (delete from millrace.deferred_cancels d where d.transaction_id = own_id returning d.job_id, d.decided_by, d.why)
-    select * from gone order by job_id
+    with deleted as (delete from millrace.deferred_cancels d where d.transaction_id = own_id returning d.job_id, d.decided_by, d.why)
+    select * from deleted order by job_id
   loop
     -- Release 0.2.0 ignores deferred cancels. Its enqueue has written the job's row or locked its key.
     if coalesce(

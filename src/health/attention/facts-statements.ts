@@ -245,14 +245,14 @@ share as materialized (
 )
 select
   q.name as queue, w.kind, count(*)::float8 as due,
-  bool_or(bool_or(w.place > s.jobs or s.is_cut)) over (partition by q.name) as has_more,
+  bool_or(bool_or(w.ordinal > s.jobs or s.is_cut)) over (partition by q.name) as has_more,
   (extract(epoch from min(w.due_at)) * 1000)::float8 as oldest_due_at
 from levels q
 cross join lateral (
   select case when q.queue = q.name then of_queue else of_group end as jobs, q.name = any (with_more_groups) as is_cut from share
 ) s
 cross join lateral (
-  select r.kind, r.due_at, row_number() over () as place
+  select r.kind, r.due_at, row_number() over () as ordinal
   from (
     select r.kind, r.due_at
     from millrace.ready r

@@ -34,7 +34,7 @@ export const listJobs: OldQuery<Batch> = {
   name: 'list_bullmq_jobs',
   text: `
 with unfinished as (
-  select j.queue, j.id, row_number() over (partition by j.queue order by j.seq) - 1 as place
+  select j.queue, j.id, row_number() over (partition by j.queue order by j.seq) - 1 as ordinal
   from bullmq.job j
   where j.state not in ('completed', 'failed')
     and ($1::text = '[]' or j.queue = any (${arrayOf('$1')}))
@@ -43,10 +43,10 @@ with unfinished as (
       where s.scheduler_id = j.scheduler_id and ${IS_NEXT_JOB} and ${IS_UNSTARTED}
     )
 )
-select queue, json_agg(id order by place)::text as ids
+select queue, json_agg(id order by ordinal)::text as ids
 from unfinished
-group by queue, place / ${BATCH_SIZE}
-order by queue, min(place)`,
+group by queue, ordinal / ${BATCH_SIZE}
+order by queue, min(ordinal)`,
 }
 
 const ITS_KEY =
@@ -104,22 +104,22 @@ select
     select true from bullmq.job_dependency d where d.parent_queue = j.queue and d.parent_id = j.id limit 1
   ) is not null as is_in_flow,
   (select true from bullmq.dedup_next n where n.queue = j.queue and n.dedup_id = j.dedup_id) is not null as has_successor
-from json_array_elements_text($2::text::json) with ordinality as x(id, place)
+from json_array_elements_text($2::text::json) with ordinality as x(id, ordinal)
 cross join lateral (select * from bullmq.job where queue = $1::text and id = x.id limit 1) j
 where j.state not in ('completed', 'failed')
-order by x.place`,
+order by x.ordinal`,
 }
 
 export const removeJobs: OldQuery<never> = {
   name: 'remove_bullmq_jobs',
   text: `
-with gone as (
+with deleted as (
   delete from bullmq.job where queue = $1::text and id = any (${arrayOf('$2')})
   returning id, dedup_id
 )
 delete from bullmq.dedup
-where queue = $1::text and dedup_id = any (array(select dedup_id from gone))
-  and ((dedup_id, job_id) in (select dedup_id, id from gone)) is true`,
+where queue = $1::text and dedup_id = any (array(select dedup_id from deleted))
+  and ((dedup_id, job_id) in (select dedup_id, id from deleted)) is true`,
 }
 
 // A scheduler advances when a worker takes its next job, so the lock of that job stops it.

@@ -15,7 +15,7 @@ with unfinished as (
     j.id, j.job_queue_id, t.is_selected,
     row_number() over (
       partition by j.job_queue_id order by greatest(j.run_at, now()), j.priority, j.run_at, j.id
-    ) - 1 as place
+    ) - 1 as ordinal
   from graphile_worker._private_jobs j
   join (
     select id, $1::text = '[]' or identifier = any (${arrayOf('$1')}) as is_selected
@@ -23,11 +23,11 @@ with unfinished as (
   ) t on t.id = j.task_id
   where ${UNFINISHED} and (t.is_selected or j.job_queue_id is not null)
 )
-select coalesce(job_queue_id::text, '') as queue, json_agg(id::text order by place)::text as ids
+select coalesce(job_queue_id::text, '') as queue, json_agg(id::text order by ordinal)::text as ids
 from unfinished
-group by job_queue_id, case when job_queue_id is null then place / ${BATCH_SIZE} end
+group by job_queue_id, case when job_queue_id is null then ordinal / ${BATCH_SIZE} end
 having bool_or(is_selected)
-order by min(place), job_queue_id`,
+order by min(ordinal), job_queue_id`,
 }
 
 // Without this lock a worker could pass the locked first job of the queue and take the second.
@@ -75,10 +75,10 @@ select
   (extract(epoch from j.created_at) * 1000)::float8 as created_at,
   j.locked_at is not null as is_locked,
   coalesce(j.flags <> '{}', false) as has_flags
-from json_array_elements_text($1::text::json) with ordinality as x(id, place)
+from json_array_elements_text($1::text::json) with ordinality as x(id, ordinal)
 cross join lateral (select * from graphile_worker._private_jobs where id = x.id::bigint limit 1) j
 where ${UNFINISHED}
-order by x.place`,
+order by x.ordinal`,
 }
 
 export const removeJobs: OldQuery<never> = {

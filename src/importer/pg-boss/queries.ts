@@ -39,30 +39,30 @@ with unfinished as (
         case when policy in ('singleton', 'key_strict_fifo') then greatest(start_after, now()) end,
         case when policy = 'singleton' then priority end desc,
         created_on, id
-    ) - 1 as place
+    ) - 1 as ordinal
   from pgboss.job
   where (state <= 'active' or (state = 'failed' and policy = 'key_strict_fifo'))
     and ${SELECTED}
 )
-select name as queue, json_agg(id order by place)::text as ids
+select name as queue, json_agg(id order by ordinal)::text as ids
 from unfinished
-group by name, line, case when line is null then place / ${BATCH_SIZE} end
-order by name, min(place)`,
+group by name, line, case when line is null then ordinal / ${BATCH_SIZE} end
+order by name, min(ordinal)`,
 }
 
 export const listJobsOfRelease9: OldQuery<Batch> = {
   name: 'list_pg_boss_9_jobs',
   text: `
 with unfinished as (
-  select name, id, row_number() over (partition by name order by createdon, id) - 1 as place
+  select name, id, row_number() over (partition by name order by createdon, id) - 1 as ordinal
   from pgboss.job
   where state <= 'active'
     and ${SELECTED}
 )
-select name as queue, json_agg(id order by place)::text as ids
+select name as queue, json_agg(id order by ordinal)::text as ids
 from unfinished
-group by name, place / ${BATCH_SIZE}
-order by name, min(place)`,
+group by name, ordinal / ${BATCH_SIZE}
+order by name, min(ordinal)`,
 }
 
 // Each job is looked up by itself. With `= any`, old statistics may make the planner read the whole queue.
@@ -92,7 +92,7 @@ select
   extract(epoch from coalesce(
     r.columns ->> 'expire_seconds', r.columns ->> 'expire_in', r.columns ->> 'expirein'
   )::interval)::float8 as timeout_seconds
-from json_array_elements_text($2::text::json) with ordinality as x(id, place)
+from json_array_elements_text($2::text::json) with ordinality as x(id, ordinal)
 cross join lateral (
   select j.state, to_jsonb(j) - 'data' - 'output' - 'source_output' as columns, coalesce(j.data::text, 'null') as payload
   from pgboss.job j
@@ -100,7 +100,7 @@ cross join lateral (
   limit 1
 ) r
 where r.state <= 'active' or (r.state = 'failed' and r.columns ->> 'policy' = 'key_strict_fifo')
-order by x.place`,
+order by x.ordinal`,
 }
 
 export const removeJobs: OldQuery<never> = {

@@ -35,8 +35,8 @@ const matching = (name: string, found: string): Statement<MatchParams, MatchRow>
     name,
     `
 with ${found}
-select looked.looked_until, found.job_id as id
-from looked
+select scanned.looked_until, found.job_id as id
+from scanned
 left join found on true
 order by found.job_id`,
   )

@@ -33,7 +33,7 @@ waiting as materialized (
   order by job_id
   for update skip locked
 ),
-gone as (
+deleted as (
   delete from millrace.ready r
   where job_id = any (array(select job_id from waiting))
   returning job_id, kind, queue, run, failures, (
@@ -67,9 +67,9 @@ ended as (
     job_id, state, kind, queue, run, failures, finished_at, prune_at, decided_by, why, was_due_at
   )
   select
-    g.job_id, 'cancelled', g.kind, g.queue, g.run, g.failures, $now::text::timestamptz,
-    ${pruneAt('g.job_id', 'cancelled')}, $by::text, $why::text, g.was_due_at
-  from gone g
+    d.job_id, 'cancelled', d.kind, d.queue, d.run, d.failures, $now::text::timestamptz,
+    ${pruneAt('d.job_id', 'cancelled')}, $by::text, $why::text, d.was_due_at
+  from deleted d
   on conflict (job_id) do nothing
 ),
 running as materialized (
@@ -80,7 +80,7 @@ running as materialized (
   order by job_id
   for no key update skip locked
 ),
-asked as (
+requested as (
   update millrace.leases
   set
     cancel_requested_at = coalesce(cancel_requested_at, $now::text::timestamptz),
@@ -89,14 +89,14 @@ asked as (
   where job_id = any (array(select job_id from running))
   returning job_id, worker
 ),
-${notifyWorkers('asked')}`
+${notifyWorkers('requested')}`
 
 /** The result of a statement with `cancelling`. */
 export const CANCELLED = `select done.job_id, done.kind, done.queue, done.run, null::text as dedup_key
 from (
-  select job_id, kind, queue, run from gone
+  select job_id, kind, queue, run from deleted
   union all
-  select job_id, null::text, null::text, null::int4 from asked
+  select job_id, null::text, null::text, null::int4 from requested
 ) done
 where (select sent from hints) is not null`
 
@@ -148,7 +148,7 @@ marked as (
 done as (
   select job_id, kind, queue, run, failures, null::text as worker, null::timestamptz as started_at, null::text as dedup_key,
     was_due_at
-  from gone
+  from deleted
   union all
   select job_id, kind, queue, run, failures, worker, started_at, dedup_key, null
   from taken

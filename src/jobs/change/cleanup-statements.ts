@@ -30,7 +30,7 @@ seen as materialized (
   order by job_id
   limit $bound::int
 ),
-looked as (
+scanned as (
   select count(*)::int4 as looked_at, max(job_id) as looked_until
   from seen
 ),
@@ -54,20 +54,20 @@ due as materialized (
   where f.ctid = any (array(select tid from matching))
   for update skip locked
 ),
-gone as (
+deleted as (
   delete from millrace.finished
   where ctid = any (array(select tid from due))
   returning job_id, ${BLOCKS_CHILDREN}
 ),
-${removedWith('gone')}
-select cardinality(ids.a)::int4 as matched, looked.looked_at, looked.looked_until
-from ids, looked`,
+${removedWith('deleted')}
+select cardinality(ids.a)::int4 as matched, scanned.looked_at, scanned.looked_until
+from ids, scanned`,
 )
 
 export const countFinished: Statement<CleanupParams, CleanupRow> = statement(
   'count_finished',
   `
 with ${SEEN}
-select (select count(*) from matching)::int4 as matched, looked.looked_at, looked.looked_until
-from looked`,
+select (select count(*) from matching)::int4 as matched, scanned.looked_at, scanned.looked_until
+from scanned`,
 )

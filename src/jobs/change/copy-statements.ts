@@ -45,7 +45,7 @@ body as (
   on conflict (id) do nothing
   returning id
 ),
-place as (
+queued as (
   insert into millrace.ready (job_id, queue, kind, priority, due_at, lease_ms, run, failures, reason, dedup_key, sibling)
   select
     body.id, queue, kind, priority, case when key is null then $now::text::timestamptz else 'infinity' end, lease_ms, 0, 0,
@@ -76,7 +76,7 @@ logged as (
   select id, $now::text::timestamptz, 'rescheduled', 0, 0, $now::text::timestamptz, $by::text, $why::text, 'copy of ' || $id::text
   from body
 ),
-${hintsOf('place')}
+${hintsOf('queued')}
 select kind, queue, (select true from body) is true as is_new, (
   select h.job_id
   from millrace.outbox_heads h

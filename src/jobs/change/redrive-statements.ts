@@ -158,7 +158,7 @@ chosen as materialized (
   cross join lateral (
     select ctid, * from millrace.steps s where s.job_id = p.id and s.name = n.name limit 1
   ) s
-  where p.id in (select job_id from gone)
+  where p.id in (select job_id from deleted)
 ),
 forgotten as (
   delete from millrace.steps
@@ -175,13 +175,13 @@ rekeyed as (
     outcome = 'waiting', start_order = 0, end_order = null, finished_at = null, is_handled = null,
     until = null, is_last_attempt = null, value = case when outcome <> 'completed' then value end,
     failures = case when outcome <> 'completed' and generation is null then 0 end,
-    generation = case when outcome = 'completed' then (select g.run from gone g where g.job_id = s.job_id) else generation end
+    generation = case when outcome = 'completed' then (select d.run from deleted d where d.job_id = s.job_id) else generation end
   where s.ctid = any (array(select tid from chosen where type = 'step'))
 ),
 renewed as (
   insert into millrace.steps (job_id, name, type, outcome, started_at, start_order, run, is_starting, generation)
   select job_id, '', 'step', 'waiting', $now::text::timestamptz, 0, run, false, run
-  from gone
+  from deleted
   where job_id in (select id from plans where renews_keys)
   on conflict (job_id, name) do update set generation = excluded.generation
 ),
@@ -189,7 +189,7 @@ recalled as (
   update millrace.steps s
   set
     outcome = 'waiting', end_order = null, finished_at = null, value = null, is_starting = true, is_handled = null,
-    retried_after = (select g.run from gone g where g.job_id = s.job_id)
+    retried_after = (select d.run from deleted d where d.job_id = s.job_id)
   where s.ctid = any (array(select tid from chosen where type in ('call', 'call-many')))
 ),
 unlinked as (
@@ -210,7 +210,7 @@ ${keepFormerChildren('unlinked', { isCaught: 'false' })},
 reopened as (
   update millrace.children c
   set outcome = null, finished_at = null, value = null
-  where c.child_id = any (array(select job_id from gone))
+  where c.child_id = any (array(select job_id from deleted))
     and (select true from millrace.finished f where f.job_id = c.parent_id limit 1) is null
     and (select s.outcome = 'waiting' from millrace.steps s where s.job_id = c.parent_id and s.name = c.name)
 )`
@@ -266,7 +266,7 @@ unchanged as materialized (
       or p.parent_run = (select r.run from millrace.ready r where r.job_id = p.parent_id for key share skip locked)
     )
 ),
-gone as (
+deleted as (
   delete from millrace.finished
   where job_id = any (array(
     select job_id
@@ -284,36 +284,36 @@ gone as (
 obsolete as (
   update millrace.finished
   set is_obsolete = true
-  where job_id = any (array(select hook_id from gone where hook_id is not null))
+  where job_id = any (array(select hook_id from deleted where hook_id is not null))
 ),
 exempted as (
   update millrace.jobs
   set is_retried_by_id = id in (select id from plans where is_by_id)
-  where id = any (array(select job_id from gone where job_id in (select id from plans)))
+  where id = any (array(select job_id from deleted where job_id in (select id from plans)))
     and (input_at is not null) is true
 ),
-lined as (
+in_line as (
   update millrace.outbox_line l
-  set is_over = false, due_at = (select g.due_at from gone g where g.job_id = l.job_id)
-  where job_id = any (array(select job_id from gone))
+  set is_over = false, due_at = (select d.due_at from deleted d where d.job_id = l.job_id)
+  where job_id = any (array(select job_id from deleted))
   returning job_id, kind, key, due_at, halts
 ),
 arrived as (
   insert into millrace.outbox_inbox (job_id, kind, key, due_at, halts)
   select job_id, kind, key, due_at, halts
-  from lined
+  from in_line
 ),
 again as (
   insert into millrace.ready (job_id, queue, kind, priority, due_at, lease_ms, run, failures, reason, dedup_key, sibling)
   select
-    g.job_id, g.queue, g.kind, coalesce(j.priority, 5),
-    case when l.job_id is null then g.due_at else 'infinity' end,
-    case when j.options ->> 'leaseMs' ~ '^\\d{1,10}$' then (j.options ->> 'leaseMs')::bigint else 60000 end, g.run, 0,
+    d.job_id, d.queue, d.kind, coalesce(j.priority, 5),
+    case when l.job_id is null then d.due_at else 'infinity' end,
+    case when j.options ->> 'leaseMs' ~ '^\\d{1,10}$' then (j.options ->> 'leaseMs')::bigint else 60000 end, d.run, 0,
     case when l.job_id is null then 'redrive' else 'line' end,
-    j.dedup_key, case when j.dedup_key is null then '' else g.job_id end
-  from gone g
-  left join lined l on l.job_id = g.job_id
-  left join lateral (select * from millrace.jobs j where j.id = g.job_id limit 1) j on true
+    j.dedup_key, case when j.dedup_key is null then '' else d.job_id end
+  from deleted d
+  left join in_line l on l.job_id = d.job_id
+  left join lateral (select * from millrace.jobs j where j.id = d.job_id limit 1) j on true
   on conflict (job_id) do nothing
   returning queue, due_at
 ),
@@ -323,24 +323,24 @@ logged as (
     job_id, at, outcome, run, failures, worker, started_at, due_at, reason, recovered_by, decided_by, why, note, attachment, error
   )
   select
-    g.job_id,
-    case step when 1 then g.finished_at else $now::text::timestamptz end,
-    case step when 1 then g.state else 'redriven' end,
-    g.run,
-    case step when 1 then g.failures else 0 end,
-    case step when 1 then g.worker end,
-    case step when 1 then g.started_at end,
-    case step when 1 then g.was_due_at else g.due_at end,
-    case step when 1 then g.reason end,
-    case step when 1 then g.recovered_by end,
-    case step when 1 then g.decided_by else $by::text end,
-    case step when 1 then g.why else $why::text end,
-    case step when 1 then g.note end,
-    case step when 1 then g.attachment end,
-    case step when 1 then g.error end
-  from gone g
+    d.job_id,
+    case step when 1 then d.finished_at else $now::text::timestamptz end,
+    case step when 1 then d.state else 'redriven' end,
+    d.run,
+    case step when 1 then d.failures else 0 end,
+    case step when 1 then d.worker end,
+    case step when 1 then d.started_at end,
+    case step when 1 then d.was_due_at else d.due_at end,
+    case step when 1 then d.reason end,
+    case step when 1 then d.recovered_by end,
+    case step when 1 then d.decided_by else $by::text end,
+    case step when 1 then d.why else $why::text end,
+    case step when 1 then d.note end,
+    case step when 1 then d.attachment end,
+    case step when 1 then d.error end
+  from deleted d
   cross join (values (1), (2)) steps (step)
-  order by g.job_id, step
+  order by d.job_id, step
 ),
 hints as (
   select count(pg_notify('{{channel}}', h.hint)) as sent
@@ -355,7 +355,7 @@ hints as (
   ) h
   where ${HINTS_FIT}
 )
-select gone.job_id
-from gone
+select deleted.job_id
+from deleted
 where (select sent from hints) is not null`,
 )

@@ -72,34 +72,34 @@ hooks as materialized (
   order by f.job_id
   for update skip locked
 ),
-gone_pending as (
+deleted_pending as (
   delete from millrace.ready
   where job_id = any (array(select job_id from waiting))
   returning job_id, kind, case when run > 0 then dedup_key end as dedup_key
 ),
-gone_ended as (
+deleted_ended as (
   delete from millrace.finished
   where job_id = any (array(select job_id from ended union all select job_id from hooks))
   returning job_id, kind, hook_id, ${BLOCKS_CHILDREN}
 ),
-gone as materialized (
-  select job_id, kind, dedup_key, null::text as hook_id, false as blocks_children from gone_pending
+deleted as materialized (
+  select job_id, kind, dedup_key, null::text as hook_id, false as blocks_children from deleted_pending
   union all
-  select job_id, kind, null, hook_id, blocks_children from gone_ended
+  select job_id, kind, null, hook_id, blocks_children from deleted_ended
 ),
-${removedWith('gone').trim()},
-unlined as (
+${removedWith('deleted').trim()},
+deleted_messages as (
   delete from millrace.outbox_line
   where job_id = any ((select a from ids)::text[])
   returning job_id, key
 ),
 windows as materialized (
   select t.tid
-  from gone g
-  cross join lateral (select dedup_key from millrace.jobs j where j.id = g.job_id limit 1) j
+  from deleted d
+  cross join lateral (select dedup_key from millrace.jobs j where j.id = d.job_id limit 1) j
   cross join lateral (
     select ctid as tid from millrace.throttles t
-    where t.kind = g.kind and t.dedup_key = j.dedup_key and t.job_id = g.job_id
+    where t.kind = d.kind and t.dedup_key = j.dedup_key and t.job_id = d.job_id
     for update skip locked
   ) t
   where j.dedup_key is not null
@@ -108,7 +108,7 @@ unthrottled as (
   delete from millrace.throttles where ctid = any (array(select tid from windows))
 ),
 selected as materialized (
-  select count(*) as jobs from gone where job_id in (select unnest($ids::text::text[]))
+  select count(*) as jobs from deleted where job_id in (select unnest($ids::text::text[]))
 ),
 decided as (
   insert into millrace.decisions (at, what, name, decided_by, why, job_count)
@@ -123,13 +123,13 @@ counted as (
   where id = $decision::text::bigint
 )
 select
-  g.job_id, g.kind, g.dedup_key, m.key as message_key,
-  (select h.job_id from millrace.finished h where h.job_id = g.hook_id and (h.state = 'completed') is true
+  d.job_id, d.kind, d.dedup_key, m.key as message_key,
+  (select h.job_id from millrace.finished h where h.job_id = d.hook_id and (h.state = 'completed') is true
     and h.job_id not in (select job_id from hooks)) as hook_id,
-  ${hasOpenChild('g.job_id')} as has_open_child,
+  ${hasOpenChild('d.job_id')} as has_open_child,
   coalesce($decision::text, (select id::text from decided)) as decision
-from gone g
-left join unlined m on m.job_id = g.job_id`,
+from deleted d
+left join deleted_messages m on m.job_id = d.job_id`,
 )
 
 // Deletes the links of removed workflows to the children that were cancelled since.

@@ -66,7 +66,7 @@ changed as (
   where job_id = any (array(select job_id from waiting))
   returning job_id, queue, due_at, run, failures, priority, reason, expires_at
 ),
-lined as (
+in_line as (
   update millrace.outbox_line
   set due_at = (select due_at from moment)
   where job_id = any (array(select job_id from changed where reason = 'line' and exists (select from moment)))

@@ -72,7 +72,7 @@ locked as materialized (
   where ctid = any (array(select tid from pending where successor is not null))
   for update skip locked
 ),
-gone as (
+deleted as (
   delete from millrace.ready
   where ctid = any (array(select tid from locked))
   returning job_id, kind, queue, run, failures, dedup_key
@@ -80,13 +80,13 @@ gone as (
 ended as (
   insert into millrace.finished (job_id, state, kind, queue, run, failures, finished_at, prune_at, why, superseded_by)
   select
-    g.job_id, 'cancelled', g.kind, g.queue, g.run, g.failures, $now::text::timestamptz,
-    ${pruneAt('g.job_id', 'cancelled')}, 'superseded by job ' || p.successor, p.successor
-  from gone g
-  join pending p on p.job_id = g.job_id
+    d.job_id, 'cancelled', d.kind, d.queue, d.run, d.failures, $now::text::timestamptz,
+    ${pruneAt('d.job_id', 'cancelled')}, 'superseded by job ' || p.successor, p.successor
+  from deleted d
+  join pending p on p.job_id = d.job_id
   on conflict (job_id) do nothing
 )
-select job_id, kind, queue, run, dedup_key from gone`,
+select job_id, kind, queue, run, dedup_key from deleted`,
 )
 
 // Records that the handlers of these runs were called. It does not write the lease, because that would fail a

@@ -87,7 +87,7 @@ export type KeyedInsertParams = {
 const insertIfKeyFree = (holdsKey: string): string => `
 with ${KEYED},
 ${EXPIRED},
-place as (
+queued as (
   insert into millrace.ready (
     job_id, queue, kind, priority, due_at, expires_at, lease_ms, run, failures, reason, dedup_key, sibling
   )
@@ -120,11 +120,11 @@ body as (
   select
     x.id, x.kind, x.queue, x.payload::json, x.priority, $asked_at::text::timestamptz, x.options::json, x.dedup_key,
     ${nextInputTime('x')}
-  from place
-  join x on x.id = place.job_id
+  from queued
+  join x on x.id = queued.job_id
   returning id
 ),
-${hintsOf('place')}
+${hintsOf('queued')}
 select body.id
 from body
 where (select sent from hints) is not null`
@@ -154,7 +154,7 @@ body as (
   on conflict (id) do nothing
   returning id
 ),
-place as (
+queued as (
   insert into millrace.ready (
     job_id, queue, kind, priority, due_at, expires_at, lease_ms, run, failures, reason, dedup_key, sibling
   )
@@ -164,7 +164,7 @@ place as (
   on conflict (job_id) do nothing
   returning queue, due_at
 ),
-${hintsOf('place')}
+${hintsOf('queued')}
 select body.id
 from body
 where (select sent from hints) is not null`,

@@ -87,7 +87,7 @@ body as (
   where x.id in (select job_id from won)
   returning id
 ),
-place as (
+queued as (
   insert into millrace.ready (
     job_id, queue, kind, priority, due_at, expires_at, lease_ms, run, failures, reason, dedup_key, sibling
   )
@@ -96,7 +96,7 @@ place as (
   where x.id in (select id from body)
   returning queue, due_at
 ),
-${hintsOf('place')}
+${hintsOf('queued')}
 select
   x.id as asked,
   coalesce(body.id, own.id, held.job_id) as job_id,
@@ -122,11 +122,11 @@ with due as materialized (
   limit ${OPAQUE_LIMIT}
   for update skip locked
 ),
-gone as (
+deleted as (
   delete from millrace.throttles
   where ctid = any (array(select tid from due))
   returning kind
 )
 select count(*)::int4 as pruned
-from gone`,
+from deleted`,
 )

@@ -32,7 +32,7 @@ found as materialized (
     limit 1
   ) newest on true
 ),
-place as (
+queued as (
   insert into millrace.ready (
     job_id, queue, kind, priority, due_at, expires_at, lease_ms, run, failures, reason, dedup_key, sibling
   )
@@ -47,7 +47,7 @@ body as (
   insert into millrace.jobs (id, kind, queue, payload, priority, created_at, options, dedup_key)
   select x.id, x.kind, x.queue, x.payload::json, x.priority, $asked_at::text::timestamptz, x.options::json, x.dedup_key
   from x
-  where x.id in (select job_id from place)
+  where x.id in (select job_id from queued)
   returning id
 ),
 marked as (
@@ -58,7 +58,7 @@ marked as (
   order by kind collate "C", dedup_key collate "C"
   on conflict (kind, dedup_key) do update set until = excluded.until, job_id = excluded.job_id
 ),
-${hintsOf('place')}
+${hintsOf('queued')}
 select
   found.id as asked,
   coalesce(body.id, found.job_id) as job_id,

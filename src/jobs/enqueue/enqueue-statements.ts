@@ -57,7 +57,7 @@ body as (
   on conflict (id) do nothing
   returning id
 ),
-place as (
+queued as (
   insert into millrace.ready (${READY_COLUMNS})
   select ${READY_VALUES}
   from body
@@ -97,7 +97,7 @@ body as (
 
 /** Inserts the jobs of a CTE, whose ids are certainly new. */
 export const insertJobs = (source: string): string => `${newBodies(source)},
-place as (
+queued as (
   insert into millrace.ready (${READY_COLUMNS})
   select ${READY_VALUES}
   from ${source} a
@@ -111,7 +111,7 @@ export const enqueueJobs: Statement<EnqueueParams, { hinted: number }> = stateme
   `
 with ${NEW_JOBS},
 ${insertJobs('x')},
-${hintsOf('place')}
+${hintsOf('queued')}
 select sent::int4 as hinted
 from hints`,
 )
@@ -154,7 +154,7 @@ with body as (
   select id, $kind::text, $queue::text, payload::json, $priority::smallint, ${NOW}, $options::text::json
   from rows from (unnest($ids::text[]), string_to_table($payloads::text, E'\\x1E')) as a(id, payload)
 ),
-place as (
+queued as (
   insert into millrace.ready (${READY_COLUMNS})
   select
     id, $queue::text, $kind::text, $priority::smallint, (select $due_at::text::timestamptz),
@@ -203,7 +203,7 @@ with x as materialized (
   )
 ),
 ${newBodies('x')},
-place as (
+queued as (
   insert into millrace.ready (${READY_COLUMNS})
   select ${READY_VALUES}
   from x a
@@ -220,7 +220,7 @@ leased as (
   from x
   where worker is not null
 ),
-${hintsOf('place')}
+${hintsOf('queued')}
 select sent::int4 as hinted
 from hints`,
 )
@@ -230,7 +230,7 @@ export const enqueueMissingJobs: Statement<EnqueueParams, { id: string }> = stat
   `
 with ${NEW_JOBS},
 ${insertNewJobs('x')},
-${hintsOf('place')}
+${hintsOf('queued')}
 select body.id
 from body
 where (select sent from hints) is not null`,

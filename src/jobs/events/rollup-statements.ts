@@ -98,7 +98,7 @@ closed as materialized (
   limit ${OPAQUE_LIMIT}
   for update skip locked
 ),
-gone as (
+deleted as (
   delete from millrace.rollups
   where ctid = any (array(select tid from closed))
   returning at, queue, kind, ${COUNTED}, ${FINE}
@@ -108,7 +108,7 @@ minutes as materialized (
     date_trunc('minute', at, 'UTC') as at, queue, kind,
     ${SUMS},
     ${FINE_SUMS}
-  from gone
+  from deleted
   group by 1, 2, 3
 ),
 by_minute as (
@@ -145,7 +145,7 @@ in_total as (
     ${ADDED}
 )
 select count(*)::int4 as summed
-from gone`,
+from deleted`,
   )
 
 const pruned = (table: string): string => `
@@ -157,13 +157,13 @@ with old as materialized (
   limit ${OPAQUE_LIMIT}
   for update skip locked
 ),
-gone as (
+deleted as (
   delete from millrace.${table}
   where ctid = any (array(select tid from old))
   returning at
 )
 select count(*)::int4 as pruned
-from gone`
+from deleted`
 
 export const pruneRollupMinutes: Statement<{ before: string; most: number }, { pruned: number }> =
   statement('prune_rollup_minutes', pruned('rollup_minutes'))

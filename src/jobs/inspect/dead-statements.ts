@@ -62,9 +62,9 @@ found as materialized (
   limit $most::int
 )
 select
-  looked.job_id as last_id, ${microseconds('looked.finished_at')} as last_died_at, coalesce(looked.nth, 0) as looked, m.*
+  last_scanned.job_id as last_id, ${microseconds('last_scanned.finished_at')} as last_died_at, coalesce(last_scanned.nth, 0) as looked, m.*
 from (select) one
-left join (select * from walked order by nth desc limit 1) looked on true
+left join (select * from walked order by nth desc limit 1) last_scanned on true
 left join (
   select ${microseconds('found.finished_at')} as died_at, found.nth, ${recordColumns(NO_BODIES)}
   from found

@@ -105,7 +105,7 @@ with job as materialized (
   where j.id = $id::text
     and coalesce(r.job_id, l.job_id, f.job_id) is not null
 ),
-able as materialized (
+eligible as materialized (
   select
     w.worker, w.seen_at, w.is_stopped, w.kinds, w.concurrency, w.busy, w.concurrency as cap,
     q.cap as queue_cap,
@@ -114,9 +114,9 @@ able as materialized (
   join ${KNOWN_WORKERS} w on (w.kinds -> job.kind) is not null
   cross join lateral (
     select (served.cap #>> '{}')::int4 as cap
-    from json_each(w.queues) with ordinality served (name, cap, place)
+    from json_each(w.queues) with ordinality served (name, cap, ordinal)
     where served.name = job.queue or ${servesQueue('served.name', 'job.queue_name')}
-    order by ${isPattern('served.name')}, served.place
+    order by ${isPattern('served.name')}, served.ordinal
     limit 1
   ) q
   where job.state = 'pending'
@@ -128,12 +128,12 @@ used as materialized (
     count(*) filter (where l.kind = job.kind) as of_kind
   from millrace.leases l
   cross join job
-  where l.worker in (select worker from able)
+  where l.worker in (select worker from eligible)
   group by l.worker
 ),
 alive as materialized (
   select a.*, ${usedSlots('a', 'u.running')} as running, coalesce(u.of_queue, 0) as of_queue, coalesce(u.of_kind, 0) as of_kind
-  from able a
+  from eligible a
   left join used u on u.worker = a.worker
   where a.seen_at > $alive_after::text::timestamptz and not a.is_stopped
 ),
@@ -251,7 +251,7 @@ select
     where job.state = 'pending' and l.queue = job.queue_name
   ) as capacity,
   slots.alive::float8 as alive,
-  (select (extract(epoch from max(seen_at)) * 1000)::float8 from able) as last_seen_at,
+  (select (extract(epoch from max(seen_at)) * 1000)::float8 from eligible) as last_seen_at,
   job.state = 'pending' and slots.alive = 0 and exists (
     select from millrace.leases l
     where ${sqlQueueOf('l.queue')} = job.queue_name and l.kind = job.kind and l.lease_ends_at > $now::text::timestamptz

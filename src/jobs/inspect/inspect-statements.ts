@@ -176,9 +176,9 @@ const listJobs = (
     name,
     `
 with ${found}
-select looked.looked_until, counted.looked_count, counted.looked_last,
+select scanned.looked_until, counted.looked_count, counted.looked_last,
   least((select count(*) from found), $skip::int)::int4 as skipped, m.*
-from looked
+from scanned
 cross join counted
 left join (
   select ${recordColumns(BODIES_IF_REQUESTED)}

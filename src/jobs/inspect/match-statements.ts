@@ -198,7 +198,7 @@ ${name}_end as materialized (
 }
 
 /**
- * The next ids that match a filter (`found`), and the id up to which all matches are among them (`looked`; null:
+ * The next ids that match a filter (`found`), and the id up to which all matches are among them (`scanned`; null:
  * there are no more). Each table is read along an index in the order of ids, at most $bound rows of each. So a
  * filter that matches little costs no more than one that matches everything.
  */
@@ -207,7 +207,7 @@ export const foundJobs = (order: Order, sources: JobSources = SOURCES): string =
 )
   .map(([name, source]) => scanSource(name, source, order))
   .join(',\n')},
-looked as materialized (
+scanned as materialized (
   select ${order === 'asc' ? 'min' : 'max'}(job_id) as looked_until
   from (
     ${Object.keys(sources)
@@ -222,8 +222,8 @@ found as materialized (
       .map((name) => `select job_id from ${name}`)
       .join('\n    union all ')}
   ) m
-  cross join looked
-  where looked.looked_until is null or m.job_id ${order === 'asc' ? '<=' : '>='} looked.looked_until
+  cross join scanned
+  where scanned.looked_until is null or m.job_id ${order === 'asc' ? '<=' : '>='} scanned.looked_until
   order by m.job_id ${order}
   limit $most::int
 )`
@@ -262,7 +262,7 @@ export const counted = (order: Order, jobs: string): string => {
       order by job_id ${order === 'asc' ? 'desc' : 'asc'}
       limit 1 offset 1
     ),
-    (select looked_until from looked),
+    (select looked_until from scanned),
     ${order === 'asc' ? '$before::text' : '$after::text'}
   ) as job_id
 ),

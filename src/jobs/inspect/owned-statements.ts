@@ -9,7 +9,7 @@ export const foundAmong = (order: Order, owned: string): string => `
 owned as materialized (${owned}
   limit $bound::int
 ),
-looked as materialized (
+scanned as materialized (
   select case when count(*) = $bound::int then ${order === 'asc' ? 'max' : 'min'}(job_id) end as looked_until
   from owned
 ),

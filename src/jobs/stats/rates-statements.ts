@@ -116,7 +116,7 @@ with counts as (
   ) counted
   group by queue, kind
 ),
-named as (
+labelled as (
   select
     case when number <= $most::int then queue else $other::text end as queue,
     case when number <= $most::int then kind else $other::text end as kind,
@@ -138,7 +138,7 @@ select
   sum(wait_ms)::float8 as wait_ms,
   array_to_string(${histogramSum('run_times')}, ',') as run_times,
   array_to_string(${histogramSum('waits')}, ',') as waits
-from named
+from labelled
 group by queue, kind
 order by queue, kind`,
 )

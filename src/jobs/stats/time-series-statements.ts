@@ -160,13 +160,13 @@ with old as materialized (
   ) o
   limit $max_rows::int
 ),
-gone as (
+deleted as (
   delete from millrace.time_series t
   where t.ctid = any (array(select tid from old))
   returning t.at
 )
 select count(*)::int4 as pruned
-from gone`,
+from deleted`,
 )
 
 export interface TimeStepRow {

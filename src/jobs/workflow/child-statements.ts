@@ -147,7 +147,7 @@ ${cancelling('array(select child_id from orphans)')},
 closed as (
   update millrace.children
   set outcome = 'cancelled', finished_at = ${NOW}
-  where child_id = any (array(select job_id from gone union all select job_id from asked))
+  where child_id = any (array(select job_id from deleted union all select job_id from requested))
 )
 ${CANCELLED}`,
 )

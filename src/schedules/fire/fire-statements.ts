@@ -58,7 +58,7 @@ due as materialized (
     for update skip locked
   ) s
 ),
-asked as materialized (
+requested as materialized (
   select d.schedule, a.id, a.boundary
   from due d
   cross join lateral json_to_recordset(d.asks) as a(id text, boundary timestamptz)
@@ -92,9 +92,9 @@ moved as (
   update millrace.schedules s
   set
     next_fire_at = case when x.is_manual then s.next_fire_at else x.next end,
-    last_fire_at = coalesce((select max(a.boundary) from asked a where a.schedule = s.schedule), s.last_fire_at),
+    last_fire_at = coalesce((select max(a.boundary) from requested a where a.schedule = s.schedule), s.last_fire_at),
     last_job_id = coalesce(
-      (select a.id from asked a where a.schedule = s.schedule order by a.boundary desc limit 1),
+      (select a.id from requested a where a.schedule = s.schedule order by a.boundary desc limit 1),
       s.last_job_id
     ),
     revision = case when x.is_manual then s.revision + 1 else s.revision end
@@ -107,11 +107,11 @@ body as (
   insert into millrace.jobs (id, kind, queue, payload, priority, created_at, options, schedule, boundary)
   select a.id, m.kind, m.queue, m.payload, m.priority, $now::text::timestamptz, m.options, m.schedule, a.boundary
   from moved m
-  join asked a on a.schedule = m.schedule
+  join requested a on a.schedule = m.schedule
   on conflict (schedule, boundary) where schedule is not null do nothing
   returning id, schedule
 ),
-place as (
+queued as (
   insert into millrace.ready (job_id, queue, kind, priority, due_at, expires_at, lease_ms, run, failures)
   select
     body.id, m.queue, m.kind, m.priority, $now::text::timestamptz,
@@ -127,7 +127,7 @@ decided as (
   join due d on d.schedule = body.schedule
   where d.is_manual
 ),
-${hintsOf('place')}
+${hintsOf('queued')}
 select m.schedule, body.id, m.kind, m.queue
 from moved m
 left join body on body.schedule = m.schedule
@@ -176,7 +176,7 @@ moved as (
 )
 select m.*, a.id, (extract(epoch from a.boundary) * 1000)::float8 as boundary
 from moved m
-left join asked a on a.schedule = m.schedule`,
+left join requested a on a.schedule = m.schedule`,
 )
 
 /** A job that a schedule with a dedup key has enqueued. */

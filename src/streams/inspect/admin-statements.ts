@@ -103,7 +103,7 @@ with piece as materialized (
   order by e.event_offset
   limit $most::int
 ),
-doomed as materialized (
+to_delete as materialized (
   select event_offset
   from piece
   where $since::text is null
@@ -112,15 +112,15 @@ doomed as materialized (
       9223372036854775807
     )
 ),
-gone as (
+deleted as (
   delete from millrace.events e
   where e.stream = $stream::text
-    and e.event_offset = any (array(select event_offset from doomed))
+    and e.event_offset = any (array(select event_offset from to_delete))
   returning 1
 )
 select
-  (select count(*) from gone)::int4 as removed,
-  (select max(event_offset) from doomed)::float8 as looked_until`,
+  (select count(*) from deleted)::int4 as removed,
+  (select max(event_offset) from to_delete)::float8 as looked_until`,
 )
 
 // A locked row is skipped: a batch is being committed, so the consumer is in use.

@@ -26,7 +26,7 @@ with x as materialized (
   select *
   from json_to_recordset($events::text::json) as x(stream text, id text, key text, data text)
 ),
-placed as (
+inserted as (
   insert into millrace.event_inbox (stream, id, key, data, published_at)
   select stream, id, key, data::json, ${NOW}
   from x
@@ -34,10 +34,10 @@ placed as (
 ),
 hints as (
   select count(pg_notify('{{channel}}', 'stream ' || h.stream)) as sent
-  from (select distinct stream from placed) h
+  from (select distinct stream from inserted) h
   where $is_announced::boolean and ${HINTS_FIT}
 )
-select (select count(*) from placed)::int4 as published
+select (select count(*) from inserted)::int4 as published
 from hints
 where sent is not null`,
 )

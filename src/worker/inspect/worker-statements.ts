@@ -57,7 +57,7 @@ busy as (
   from held
   group by worker
 ),
-lapsed as (
+expired as (
   select worker, max(at) as at
   from (
     (
@@ -83,11 +83,11 @@ lapsed as (
 listed as materialized (
   select *
   from (
-    select *, row_number() over (partition by worker order by started_at, job_id) as place
+    select *, row_number() over (partition by worker order by started_at, job_id) as ordinal
     from held
-  ) places
-  where place <= 100
-  order by place
+  ) numbered
+  where ordinal <= 100
+  order by ordinal
   limit 1000
 ),
 known as (
@@ -108,7 +108,7 @@ known as (
     s.stall::text as stall
   from seen s
   full join busy b on b.worker = s.worker
-  left join lapsed l on l.worker = s.worker
+  left join expired l on l.worker = s.worker
 )
 select
   k.holder, k.began_at, k.seen_at, k.is_alive, k.is_stopped, k.has_lapsed, k.concurrency, k.busy, k.queues, k.kinds, k.stall,

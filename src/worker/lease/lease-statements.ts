@@ -123,11 +123,11 @@ const lapsesOf = (entries: string): string => `cross join lateral (
   from (
     select
       outcome, id, run, error is null as is_spared,
-      max(id) filter (where outcome = 'redriven' or decision = 'replace') over () as forgiven
+      max(id) filter (where outcome = 'redriven' or decision = 'replace') over () as reset_id
     from millrace.journal
     where ${entries}
   ) e
-  where e.outcome = 'stale-recovered' and e.id > coalesce(e.forgiven, 0)
+  where e.outcome = 'stale-recovered' and e.id > coalesce(e.reset_id, 0)
     and e.run > coalesce((select s.generation from millrace.steps s where s.job_id = l.job_id and s.name = ''), 0)
 ) p`
 

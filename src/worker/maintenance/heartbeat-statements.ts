@@ -20,7 +20,7 @@ export type HeartbeatParams = {
 export const tellWorker: Statement<HeartbeatParams, { worker: string }> = statement(
   'tell_worker',
   `
-with gone as materialized (
+with stale as materialized (
   select w.ctid as tid
   from millrace.workers w
   where w.seen_at < $gone_before::text::timestamptz
@@ -29,7 +29,7 @@ with gone as materialized (
 ),
 removed as (
   delete from millrace.workers
-  where ctid = any (array(select tid from gone))
+  where ctid = any (array(select tid from stale))
 )
 insert into millrace.workers as w (worker, started_at, seen_at, concurrency, busy, queues, kinds, schema_version, stall, connections)
 values (

@@ -50,19 +50,19 @@ with due as materialized (
     order by check_at
     for update skip locked`)}
 ),
-gone as (
+deleted as (
   delete from millrace.suspensions
   where ctid = any (array(select tid from due))
   returning job_id, run, worker
 ),
 stored as (
   insert into millrace.signals (job_id, name, sent_at, is_of_child, is_new)
-  select g.job_id, '', ${NOW}, true, true
-  from gone g
-  where g.worker <> $worker::text and ${isStillSuspended('g')}
+  select d.job_id, '', ${NOW}, true, true
+  from deleted d
+  where d.worker <> $worker::text and ${isStillSuspended('d')}
 )
 select
-  (select count(*) from gone)::int4 as deleted,
+  (select count(*) from deleted)::int4 as deleted,
   (
     select true from millrace.suspensions where $is_thorough::boolean and ${IS_HANDLED} order by check_at desc limit 1
   ) is true as has_any`,

@@ -92,9 +92,14 @@ export function createUnservedJobs(options: UnservedJobsOptions): UnservedJobs {
     if (!isStopped) await confirm((await read(1)).isServed)
   }
 
-  async function read(most: number): Promise<{ queues: readonly string[]; isServed: IsServed }> {
+  async function read(max: number): Promise<{ queues: readonly string[]; isServed: IsServed }> {
     const alive_after = instantText(clock.now() - WORKER_ALIVE_TTL_MS)
-    const [row] = await lane.run(queuesAndWorkers, { first: firstQueue, most, worker, alive_after })
+    const [row] = await lane.run(queuesAndWorkers, {
+      first: firstQueue,
+      max_rows: max,
+      worker,
+      alive_after,
+    })
     const reports: readonly (readonly [object, object])[] = JSON.parse(row?.workers ?? '[]')
     const others = reports.map(([queues, handled]) => {
       const names = Object.keys(queues)
@@ -116,7 +121,7 @@ export function createUnservedJobs(options: UnservedJobsOptions): UnservedJobs {
     const slices = await lane.run(kindsInQueues, {
       cursors: JSON.stringify(unserved.map((queue) => ({ queue, cursor: cursors.get(queue) }))),
       queue_count: unserved.length,
-      most: Math.floor(MAX_ROWS / unserved.length),
+      max_rows: Math.floor(MAX_ROWS / unserved.length),
     })
     // Queues that have become empty leave their cursors behind.
     if (cursors.size > MAX_ROWS) cursors.clear()

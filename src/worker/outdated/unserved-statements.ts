@@ -9,22 +9,22 @@ const firstQueue = (condition: string): string =>
 // each, and skips its groups. `workers` has `[queues, kinds]` for each distinct other live worker.
 // It omits paused workers that declare the same as this one: they are not from before a deploy.
 export const queuesAndWorkers: Statement<
-  { first: string; most: number; worker: string; alive_after: string },
+  { first: string; max_rows: number; worker: string; alive_after: string },
   { queues: string; workers: string }
 > = statement(
   'queues_and_workers',
   `
 with recursive names as (
-  select n.queue, 1 as place
+  select n.queue, 1 as ordinal
   from (${firstQueue('r.queue >= $first::text')}) n
   union all
-  select n.queue, q.place + 1
+  select n.queue, q.ordinal + 1
   from names q
   cross join lateral (${firstQueue(`r.queue >= ${sqlGroupsEnd('q.queue')}`)}) n
-  where q.place < $most::int
+  where q.ordinal < $max_rows::int
 )
 select
-  (select coalesce(json_agg(queue order by place), '[]')::text from names) as queues,
+  (select coalesce(json_agg(queue order by ordinal), '[]')::text from names) as queues,
   (
     select coalesce(jsonb_agg(distinct jsonb_build_array(w.queues, w.kinds)), '[]')::text
     from millrace.workers w
@@ -45,10 +45,10 @@ export interface SliceRow {
   readonly cursor: string | null
 }
 
-// No index has the jobs of a kind, so this reads the next `$most` jobs of each queue and its groups.
+// No index has the jobs of a kind, so this reads the next `$max_rows` jobs of each queue and its groups.
 // `$cursors` is a JSON array of `{ queue, cursor }`. `$queue_count` tells the planner its length.
 export const kindsInQueues: Statement<
-  { cursors: string; queue_count: number; most: number },
+  { cursors: string; queue_count: number; max_rows: number },
   SliceRow
 > = statement(
   'kinds_in_queues',
@@ -61,7 +61,8 @@ from (
 ) q
 cross join lateral (
   with slice as materialized (
-    ${firstRows(`
+    ${firstRows(
+      `
     select r.queue, r.priority, r.due_at, r.job_id, r.kind
     from millrace.ready r
     where (r.queue, r.priority, r.due_at, r.job_id) > (
@@ -69,7 +70,9 @@ cross join lateral (
         coalesce(q.c ->> 2, '-infinity')::timestamptz, coalesce(q.c ->> 3, '')
       )
       and r.queue < ${sqlGroupsEnd('q.queue')}
-    order by r.queue, r.priority, r.due_at, r.job_id`)}
+    order by r.queue, r.priority, r.due_at, r.job_id`,
+      '$max_rows',
+    )}
   )
   select
     (
@@ -78,7 +81,7 @@ cross join lateral (
     ) as jobs,
     (
       select json_build_array(l.queue, l.priority, l.due_at, l.job_id)::text
-      from (select * from slice offset $most::int - 1) l
+      from (select * from slice offset $max_rows::int - 1) l
     ) as cursor
 ) s`,
 )

@@ -25,7 +25,7 @@ const GONE_COLUMNS = 'job_id, run, worker, queue, kind, started_at, failures, de
 // did not apply, those that did.
 const selectResult = (updateCount: string): string => `
 counted as materialized (
-  select count(*) as applied, count(dedup_key) as keyed from gone
+  select count(*) as applied, count(dedup_key) as keyed from deleted
 )
 select
   counted.applied::int4 as applied,
@@ -33,17 +33,17 @@ select
     when counted.keyed > 0
     then (
       select json_agg(json_build_array(job_id, run, false, dedup_key))::text
-      from gone
+      from deleted
       where dedup_key is not null
     )
   end as told,
   case
     when counted.applied < ${updateCount}
-    then (select json_agg(json_build_array(job_id, run, false, null))::text from gone)
+    then (select json_agg(json_build_array(job_id, run, false, null))::text from deleted)
   end as named
 from counted`
 
-/** Moves completed jobs from `leases` to `finished`. `gone` has those whose update applied. */
+/** Moves completed jobs from `leases` to `finished`. `deleted` has those whose update applied. */
 export const COMPLETE_RUNS: string = `
 with x as materialized (
   select *
@@ -51,7 +51,7 @@ with x as materialized (
     id text, run int, keep_ms float8, note text, attachment text, result text
   )
 ),
-gone as (
+deleted as (
   delete from millrace.leases
   where job_id = any (array(select id from x))
     and ((job_id, run) in (select id, run from x)) is true
@@ -63,10 +63,10 @@ ended as (
     job_id, state, kind, queue, run, failures, worker, started_at, finished_at, prune_at, note, attachment, result
   )
   select
-    g.job_id, 'completed', g.kind, g.queue, g.run, g.failures, g.worker, g.started_at, ${NOW},
+    d.job_id, 'completed', d.kind, d.queue, d.run, d.failures, d.worker, d.started_at, ${NOW},
     ${NOW} + x.keep_ms * interval '1 millisecond', x.note, x.attachment::json, x.result::json
-  from gone g
-  join x on x.id = g.job_id and x.run = g.run
+  from deleted d
+  join x on x.id = d.job_id and x.run = d.run
 )`
 
 // Like `settle_runs`, for a batch in which every run completed and no job is enqueued. That is the
@@ -84,7 +84,7 @@ ${selectResult('(select count(*) from x)').trim()}`,
 export const completeAlikeRuns: Statement<CompleteAlikeParams, SettleResult> = statement(
   'complete_alike_runs',
   `
-with gone as (
+with deleted as (
   delete from millrace.leases
   where job_id = any ($ids::text[]) and run = $run::int and worker = $worker::text
   returning ${GONE_COLUMNS}
@@ -96,7 +96,7 @@ ended as (
   select
     job_id, 'completed', kind, queue, run, failures, worker, started_at, ${NOW},
     (select $now::text::timestamptz + $keep_ms::float8 * interval '1 millisecond')
-  from gone
+  from deleted
 ),
 ${selectResult('cardinality($ids::text[])').trim()}`,
 )

@@ -36,37 +36,37 @@ export const moveJobs = (
   recoveredBy: string,
   { unlessEnded, ifEnded, ifWaiting }: ConflictClauses,
 ): string => `
-fate as materialized (
+settled as materialized (
   select
-    g.job_id, g.run, g.worker, g.queue, g.kind, g.priority, g.started_at, g.expires_at, g.lease_ms, g.dedup_key,
+    d.job_id, d.run, d.worker, d.queue, d.kind, d.priority, d.started_at, d.expires_at, d.lease_ms, d.dedup_key,
     case when c.is_cancelled then 'cancelled' else x.outcome end as outcome,
     case when not c.is_cancelled then x.reason end as reason,
     case when not c.is_cancelled then x.error end as error,
-    case when c.is_cancelled then g.cancel_by end as decided_by,
-    case when c.is_cancelled then g.cancel_why end as why,
+    case when c.is_cancelled then d.cancel_by end as decided_by,
+    case when c.is_cancelled then d.cancel_why end as why,
     x.unstarted_claim is null as has_run,
-    case when x.unstarted_claim is null then g.run else g.run - 1 end as last_run,
+    case when x.unstarted_claim is null then d.run else d.run - 1 end as last_run,
     x.carry, x.note, x.attachment, x.result,
-    case when c.is_cancelled then g.failures else coalesce(x.failures, g.failures) end as failures,
-    coalesce(${NOW} + x.delay_ms * interval '1 millisecond', case when x.reason in ('suspend', 'rerun') then 'infinity' else g.due_at end) as due_at,
+    case when c.is_cancelled then d.failures else coalesce(x.failures, d.failures) end as failures,
+    coalesce(${NOW} + x.delay_ms * interval '1 millisecond', case when x.reason in ('suspend', 'rerun') then 'infinity' else d.due_at end) as due_at,
     ${NOW}
       + case when c.is_cancelled then x.cancelled_keep_ms else x.keep_ms end * interval '1 millisecond' as prune_at,
     ${NOW} + x.check_ms * interval '1 millisecond' as check_at,
     not c.is_cancelled
-      and x.outcome in ('paused', 'retried', 'released', 'stale-recovered')${unlessEnded} as goes_on
-  from gone g
-  join x on x.id = g.job_id and x.run = g.run and (x.unstarted_claim = g.claim) is not false
-  cross join lateral (select g.cancel_requested_at is not null and x.outcome <> 'completed' as is_cancelled) c
+      and x.outcome in ('paused', 'retried', 'released', 'stale-recovered')${unlessEnded} as is_requeued
+  from deleted d
+  join x on x.id = d.job_id and x.run = d.run and (x.unstarted_claim = d.claim) is not false
+  cross join lateral (select d.cancel_requested_at is not null and x.outcome <> 'completed' as is_cancelled) c
 ),
 again as (
-  insert into millrace.ready as place (
+  insert into millrace.ready as existing (
     job_id, queue, kind, priority, due_at, expires_at, lease_ms, run, failures, reason, dedup_key, sibling
   )
   select
     job_id, queue, kind, priority, due_at, expires_at, lease_ms, last_run, failures, reason, dedup_key,
     case when dedup_key is null then '' else job_id end
-  from fate
-  where goes_on
+  from settled
+  where is_requeued
   on conflict (job_id) ${ifWaiting}
   returning queue, due_at
 ),
@@ -79,7 +79,7 @@ ended as (
     job_id, outcome, reason, kind, queue, last_run, failures, case when has_run then worker end, ${recoveredBy},
     case when has_run then started_at end, ${NOW}, prune_at,
     decided_by, why, note, attachment::json, result::json, error::json
-  from fate
+  from settled
   where outcome in ('completed', 'dead', 'cancelled')${ifEnded}
 ),
 logged as (
@@ -89,14 +89,14 @@ logged as (
   select
     job_id, ${NOW}, outcome, run, failures, worker, ${recoveredBy}, started_at, due_at,
     note, attachment::json, error::json
-  from fate
-  where goes_on and has_run
+  from settled
+  where is_requeued and has_run
 ),
 carried as (
   insert into millrace.carries (job_id, carry)
   select job_id, carry::json
-  from fate
-  where carry is not null and goes_on and outcome in ('paused', 'retried')
+  from settled
+  where carry is not null and is_requeued and outcome in ('paused', 'retried')
   on conflict (job_id) do update set carry = excluded.carry
 )`
 
@@ -123,8 +123,8 @@ export const SETTLEMENT_CONFLICTS: ConflictClauses = {
 // an older snapshot would still see the lease: now it skips the row.
 export const RECOVERY_CONFLICTS: ConflictClauses = {
   unlessEnded: `
-      and (select true from millrace.finished f where f.job_id = g.job_id limit 1) is not true`,
+      and (select true from millrace.finished f where f.job_id = d.job_id limit 1) is not true`,
   ifEnded: `
   on conflict (job_id) do nothing`,
-  ifWaiting: 'do update set due_at = place.due_at',
+  ifWaiting: 'do update set due_at = existing.due_at',
 }

@@ -72,8 +72,8 @@ export interface FollowUpRow extends NewJobRow {
 }
 
 const SETTLED = `
-select fate.job_id as id, fate.run, fate.outcome, fate.kind, fate.queue, fate.worker, fate.dedup_key
-from fate
+select settled.job_id as id, settled.run, settled.outcome, settled.kind, settled.queue, settled.worker, settled.dedup_key
+from settled
 where (select sent from hints) is not null`
 
 export interface MovedRow {
@@ -114,7 +114,7 @@ export type SettleParams = {
 // would miss a lease that was renewed in between.
 const SETTLE = `
 with ${UPDATES},
-gone as (
+deleted as (
   delete from millrace.leases
   where job_id = any (array(select id from x))
     and ${IS_SAME_RUN}
@@ -124,39 +124,39 @@ gone as (
 ${moveJobs('null::text', SETTLEMENT_CONFLICTS)},
 watched as (
   insert into millrace.suspensions (check_at, job_id, run, worker, kind)
-  select check_at, job_id, run, worker, kind from fate where goes_on and check_at < due_at
+  select check_at, job_id, run, worker, kind from settled where is_requeued and check_at < due_at
 ),
 follow as materialized (
   select a.*
   from json_to_recordset($follow_ups::text::json) as a(after_id text, after_run int, ${NEW_JOB_COLUMNS}
   )
-  join fate f on f.job_id = a.after_id and f.run = a.after_run and f.outcome in ('completed', 'paused')
+  join settled f on f.job_id = a.after_id and f.run = a.after_run and f.outcome in ('completed', 'paused')
 ),
 ${insertNewJobs('follow')},
-placed as (
+all_queued as (
   select queue, due_at from again
   union all
-  select queue, due_at from place
+  select queue, due_at from queued
 ),
-${hintsOf('placed')}`
+${hintsOf('all_queued')}`
 
 // For a batch. The worker knows its settlements, so the result has only the exceptions.
 export const settleRuns: Statement<SettleParams, SettleResult> = statement(
   'settle_runs',
   `${SETTLE},
 counted as materialized (
-  select count(*) as applied from fate
+  select count(*) as applied from settled
 )
 select
   counted.applied::int4 as applied,
   (
     select json_agg(json_build_array(job_id, run, outcome = 'cancelled', dedup_key))::text
-    from fate
+    from settled
     where outcome = 'cancelled' or dedup_key is not null
   ) as told,
   case
     when counted.applied < (select count(*) from x)
-    then (select json_agg(json_build_array(job_id, run, false, null))::text from fate)
+    then (select json_agg(json_build_array(job_id, run, false, null))::text from settled)
   end as named
 from counted
 where (select sent from hints) is not null`,
@@ -215,7 +215,7 @@ due as materialized (
   order by l.job_id
   for update skip locked
 ),
-gone as (
+deleted as (
   delete from millrace.leases
   where ctid = any (array(select tid from due))
   returning ${GONE_COLUMNS}

@@ -271,7 +271,7 @@ export const callJobs: Statement<
   'call_jobs',
   `
 with ${SAVE},
-asked as materialized (
+requested as materialized (
   select *
   from json_to_recordset($children::text::json) as a(parent_id text, run int, name text, position int, ${NEW_JOB_COLUMNS}
   )
@@ -280,15 +280,15 @@ asked as materialized (
 linked as (
   insert into millrace.children (child_id, parent_id, name, position, run)
   select id, parent_id, name, position, run
-  from asked
+  from requested
   on conflict do nothing
   returning child_id
 ),
 started as materialized (
-  select * from asked where (id in (select child_id from linked)) is true
+  select * from requested where (id in (select child_id from linked)) is true
 ),
 ${insertJobs('started')},
-${hintsOf('place')},
+${hintsOf('queued')},
 ${announced('children', 'linked')}
 select job_id, run, name
 from saved

@@ -84,7 +84,7 @@ export const waitingQueues: Statement<
   'waiting_queues',
   `
 with recursive queues as (
-  select first.queue, 1 as place
+  select first.queue, 1 as ordinal
   from (
     select r.queue
     from millrace.ready r
@@ -93,7 +93,7 @@ with recursive queues as (
     limit 1
   ) first
   union all
-  select next.queue, q.place + 1
+  select next.queue, q.ordinal + 1
   from queues q
   cross join lateral (
     select r.queue
@@ -102,7 +102,7 @@ with recursive queues as (
     order by r.queue
     limit 1
   ) next
-  where q.place < $most::int
+  where q.ordinal < $most::int
     and starts_with(q.queue, $beginning::text)
 )
 select queue
@@ -119,11 +119,11 @@ export const refusedInputs: Statement<UnreadableParams, { kind: string; payload:
 with ${REFUSED}
 select s.kind, j.payload::text as payload
 from (
-  select job_id, kind, row_number() over (partition by kind order by due_at) as place
+  select job_id, kind, row_number() over (partition by kind order by due_at) as ordinal
   from refused
 ) s
 cross join lateral (select payload from millrace.jobs j where j.id = s.job_id limit 1) j
-where s.place <= 10`,
+where s.ordinal <= 10`,
   )
 
 /** The maximum number of jobs that one statement makes due. If it is reached, there may be more. */
