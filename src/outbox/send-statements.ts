@@ -1,7 +1,11 @@
 import { HINTS_FIT } from '../database/notifier/notification-queue.ts'
 import { NOW, statement } from '../database/statement.ts'
 import type { Statement } from '../database/statement.ts'
-import { NEW_JOB_COLUMNS } from '../jobs/enqueue/enqueue-statements.ts'
+import {
+  BODY_COLUMNS,
+  KEYED_READY_COLUMNS,
+  NEW_JOB_COLUMNS,
+} from '../jobs/enqueue/enqueue-statements.ts'
 import type { NewJobRow } from '../jobs/enqueue/enqueue-statements.ts'
 
 /** One message with a key, as `send_messages` reads it from `$messages`. */
@@ -33,7 +37,7 @@ with x as materialized (
   )
 ),
 body as (
-  insert into millrace.jobs (id, kind, queue, payload, priority, created_at, options, dedup_key)
+  insert into millrace.jobs (${BODY_COLUMNS}, dedup_key)
   select id, kind, queue, payload::json, priority, ${NOW}, options::json, key
   from x
   order by id
@@ -41,9 +45,7 @@ body as (
   returning id
 ),
 queued as (
-  insert into millrace.ready (
-    job_id, queue, kind, priority, due_at, expires_at, lease_ms, run, failures, reason, dedup_key, sibling
-  )
+  insert into millrace.ready (${KEYED_READY_COLUMNS})
   select
     x.id, x.queue, x.kind, x.priority, 'infinity',
     coalesce(x.expires_at, ${NOW} + x.expires_after_ms * interval '1 millisecond'),

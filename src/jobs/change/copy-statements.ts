@@ -2,7 +2,7 @@ import { HINTS_FIT } from '../../database/notifier/notification-queue.ts'
 import { isOrderedMessage } from '../dedup/key-rules.ts'
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
-import { hintsOf } from '../enqueue/enqueue-statements.ts'
+import { BODY_COLUMNS, hintsOf } from '../enqueue/enqueue-statements.ts'
 import { RECORD_JOINS } from '../inspect/inspect-statements.ts'
 import type { StoredQueue } from '../../core/stored-queue.ts'
 
@@ -39,7 +39,7 @@ with source as materialized (
   where j.id = $id::text
 ),
 body as (
-  insert into millrace.jobs (id, kind, queue, payload, priority, created_at, options, dedup_key)
+  insert into millrace.jobs (${BODY_COLUMNS}, dedup_key)
   select $copy::text, kind, queue, payload, priority, $now::text::timestamptz, options, key
   from source
   on conflict (id) do nothing

@@ -1,6 +1,11 @@
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
-import { NEW_JOB_COLUMNS, hintsOf } from '../enqueue/enqueue-statements.ts'
+import {
+  BODY_COLUMNS,
+  KEYED_READY_COLUMNS,
+  NEW_JOB_COLUMNS,
+  hintsOf,
+} from '../enqueue/enqueue-statements.ts'
 import type { NewJobRow } from '../enqueue/enqueue-statements.ts'
 import { pruneAt } from '../retention-statements.ts'
 import { hasSteps } from './started-workflows.ts'
@@ -57,12 +62,23 @@ swept as (
   on conflict (job_id) do nothing
 )`
 
-export const DUE: string = `
+const BODY_VALUES = `x.id, x.kind, x.queue, x.payload::json, x.priority, $asked_at::text::timestamptz, x.options::json, x.dedup_key`
+
+export const INSERT_KEYED_BODY: string = `insert into millrace.jobs (${BODY_COLUMNS}, dedup_key)
+  select ${BODY_VALUES}
+  from x`
+
+/** Inserts the jobs of `x` into `ready`. The caller adds the `from` clause. */
+export const insertKeyedReady = (
+  sibling: "''" | 'x.id',
+): string => `insert into millrace.ready (${KEYED_READY_COLUMNS})
+  select
+    x.id, x.queue, x.kind, x.priority,
     case when x.is_rerun then 'infinity'::timestamptz
       else greatest($now::text::timestamptz, x.due_at, $asked_at::text::timestamptz + x.delay_ms * interval '1 millisecond')
     end,
     coalesce(x.expires_at, $asked_at::text::timestamptz + x.expires_after_ms * interval '1 millisecond'),
-    x.lease_ms, 0, 0, case when x.is_rerun then 'rerun' end, x.dedup_key`
+    x.lease_ms, 0, 0, case when x.is_rerun then 'rerun' end, x.dedup_key, ${sibling}`
 
 /**
  * `asked_at` is the time of the call. A retry passes the same time again, and finds by it what an
@@ -88,10 +104,7 @@ const insertIfKeyFree = (holdsKey: string): string => `
 with ${KEYED},
 ${EXPIRED},
 queued as (
-  insert into millrace.ready (
-    job_id, queue, kind, priority, due_at, expires_at, lease_ms, run, failures, reason, dedup_key, sibling
-  )
-  select x.id, x.queue, x.kind, x.priority, ${DUE}, ''
+  ${insertKeyedReady("''")}
   from x
   left join (select count(*) as swept from expired) e on true
   where (
@@ -116,10 +129,8 @@ queued as (
   returning job_id, queue, due_at
 ),
 body as (
-  insert into millrace.jobs (id, kind, queue, payload, priority, created_at, options, dedup_key, input_at)
-  select
-    x.id, x.kind, x.queue, x.payload::json, x.priority, $asked_at::text::timestamptz, x.options::json, x.dedup_key,
-    ${nextInputTime('x')}
+  insert into millrace.jobs (${BODY_COLUMNS}, dedup_key, input_at)
+  select ${BODY_VALUES}, ${nextInputTime('x')}
   from queued
   join x on x.id = queued.job_id
   returning id
@@ -147,18 +158,13 @@ export const insertIndependentJobs: Statement<KeyedInsertParams, InsertedRow> = 
   `
 with ${KEYED},
 body as (
-  insert into millrace.jobs (id, kind, queue, payload, priority, created_at, options, dedup_key)
-  select id, kind, queue, payload::json, priority, $asked_at::text::timestamptz, options::json, dedup_key
-  from x
+  ${INSERT_KEYED_BODY}
   order by id
   on conflict (id) do nothing
   returning id
 ),
 queued as (
-  insert into millrace.ready (
-    job_id, queue, kind, priority, due_at, expires_at, lease_ms, run, failures, reason, dedup_key, sibling
-  )
-  select x.id, x.queue, x.kind, x.priority, ${DUE}, x.id
+  ${insertKeyedReady('x.id')}
   from body
   join x on x.id = body.id
   on conflict (job_id) do nothing

@@ -1,6 +1,6 @@
 import { OPAQUE_LIMIT, statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
-import { DUE, KEYED } from './insert-statements.ts'
+import { INSERT_KEYED_BODY, KEYED, insertKeyedReady } from './insert-statements.ts'
 import { hintsOf } from '../enqueue/enqueue-statements.ts'
 
 /** A lock on a kind, or on a key of a kind. */
@@ -81,17 +81,12 @@ won as (
   returning t.job_id
 ),
 body as (
-  insert into millrace.jobs (id, kind, queue, payload, priority, created_at, options, dedup_key)
-  select x.id, x.kind, x.queue, x.payload::json, x.priority, $asked_at::text::timestamptz, x.options::json, x.dedup_key
-  from x
+  ${INSERT_KEYED_BODY}
   where x.id in (select job_id from won)
   returning id
 ),
 queued as (
-  insert into millrace.ready (
-    job_id, queue, kind, priority, due_at, expires_at, lease_ms, run, failures, reason, dedup_key, sibling
-  )
-  select x.id, x.queue, x.kind, x.priority, ${DUE}, x.id
+  ${insertKeyedReady('x.id')}
   from x
   where x.id in (select id from body)
   returning queue, due_at

@@ -2,7 +2,7 @@ import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { hintsOf } from '../enqueue/enqueue-statements.ts'
 import type { ThrottleRow } from './key-statements.ts'
-import { DUE, KEYED } from './insert-statements.ts'
+import { INSERT_KEYED_BODY, KEYED, insertKeyedReady } from './insert-statements.ts'
 import type { KeyedInsertParams } from './insert-statements.ts'
 
 // For different keys with scope `record`, after `lock_keys`. It inserts the jobs whose keys have no row in `jobs`,
@@ -33,10 +33,7 @@ found as materialized (
   ) newest on true
 ),
 queued as (
-  insert into millrace.ready (
-    job_id, queue, kind, priority, due_at, expires_at, lease_ms, run, failures, reason, dedup_key, sibling
-  )
-  select x.id, x.queue, x.kind, x.priority, ${DUE}, ''
+  ${insertKeyedReady("''")}
   from x
   where x.id in (select id from found where job_id is null)
   order by x.kind collate "C", x.dedup_key collate "C"
@@ -44,9 +41,7 @@ queued as (
   returning job_id, queue, due_at
 ),
 body as (
-  insert into millrace.jobs (id, kind, queue, payload, priority, created_at, options, dedup_key)
-  select x.id, x.kind, x.queue, x.payload::json, x.priority, $asked_at::text::timestamptz, x.options::json, x.dedup_key
-  from x
+  ${INSERT_KEYED_BODY}
   where x.id in (select job_id from queued)
   returning id
 ),

@@ -30,11 +30,14 @@ export const NEW_JOB_COLUMNS = `
     id text, kind text, queue text, payload text, priority smallint, options text, lease_ms bigint,
     delay_ms float8, due_at timestamptz, expires_after_ms float8, expires_at timestamptz`
 
-const BODY_COLUMNS = 'id, kind, queue, payload, priority, created_at, options'
+export const BODY_COLUMNS = 'id, kind, queue, payload, priority, created_at, options'
 
 const BODY_VALUES = `id, kind, queue, payload::json, priority, ${NOW}, options::json`
 
-const READY_COLUMNS = 'job_id, queue, kind, priority, due_at, expires_at, lease_ms, run, failures'
+export const READY_COLUMNS =
+  'job_id, queue, kind, priority, due_at, expires_at, lease_ms, run, failures'
+
+export const KEYED_READY_COLUMNS: string = `${READY_COLUMNS}, reason, dedup_key, sibling`
 
 const READY_VALUES = `
     a.id, a.queue, a.kind, a.priority,

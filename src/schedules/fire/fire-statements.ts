@@ -1,7 +1,7 @@
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { decided } from '../../journal/decisions.ts'
-import { hintsOf } from '../../jobs/enqueue/enqueue-statements.ts'
+import { BODY_COLUMNS, READY_COLUMNS, hintsOf } from '../../jobs/enqueue/enqueue-statements.ts'
 import type { StoredQueue } from '../../core/stored-queue.ts'
 
 /** One schedule to fire, planned from its row as the worker read it. */
@@ -104,7 +104,7 @@ moved as (
     s.priority, s.lease_ms, s.expires_after_ms
 ),
 body as (
-  insert into millrace.jobs (id, kind, queue, payload, priority, created_at, options, schedule, boundary)
+  insert into millrace.jobs (${BODY_COLUMNS}, schedule, boundary)
   select a.id, m.kind, m.queue, m.payload, m.priority, $now::text::timestamptz, m.options, m.schedule, a.boundary
   from moved m
   join requested a on a.schedule = m.schedule
@@ -112,7 +112,7 @@ body as (
   returning id, schedule
 ),
 queued as (
-  insert into millrace.ready (job_id, queue, kind, priority, due_at, expires_at, lease_ms, run, failures)
+  insert into millrace.ready (${READY_COLUMNS})
   select
     body.id, m.queue, m.kind, m.priority, $now::text::timestamptz,
     $now::text::timestamptz + m.expires_after_ms * interval '1 millisecond', m.lease_ms, 0, 0

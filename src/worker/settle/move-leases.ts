@@ -1,3 +1,4 @@
+import { KEYED_READY_COLUMNS } from '../../jobs/enqueue/enqueue-statements.ts'
 import { NOW } from '../../database/statement.ts'
 
 // The SQL that settlement and recovery share.
@@ -59,9 +60,7 @@ settled as materialized (
   cross join lateral (select d.cancel_requested_at is not null and x.outcome <> 'completed' as is_cancelled) c
 ),
 again as (
-  insert into millrace.ready as existing (
-    job_id, queue, kind, priority, due_at, expires_at, lease_ms, run, failures, reason, dedup_key, sibling
-  )
+  insert into millrace.ready as existing (${KEYED_READY_COLUMNS})
   select
     job_id, queue, kind, priority, due_at, expires_at, lease_ms, last_run, failures, reason, dedup_key,
     case when dedup_key is null then '' else job_id end
