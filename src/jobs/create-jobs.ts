@@ -25,7 +25,7 @@ import type {
   SearchListing,
   SummaryListOptions,
 } from './inspect/list-options.ts'
-import { redrive } from './change/redrive.ts'
+import { retry } from './change/retry.ts'
 import { reschedule } from './change/reschedule.ts'
 import { readRates } from './stats/rates.ts'
 import { readTimeSeries } from './stats/time-series.ts'
@@ -150,7 +150,7 @@ export function createJobs(options: JobsOptions): JobsParts {
     signals: (id, settings = {}) => listJobSignals(id, settings, options.runner),
     steps: (id, settings = {}) => listJobSteps(id, settings, options),
     cancel: async (which, settings = {}) => cancel(which, settings, options),
-    retry: async (which, settings = {}) => redrive(which, settings, options),
+    retry: async (which, settings = {}) => retry(which, settings, options),
     reschedule: async (which, to, settings = {}) =>
       reschedule(which, to, { options: settings, context: options }),
     applyOptions: async (kind, filter = {}, settings = {}) =>

@@ -19,7 +19,7 @@ import type {
   SummaryListOptions,
 } from './inspect/list-options.ts'
 import type { JournalEntry } from './job.ts'
-import type { RetryOptions, RetryResult } from './change/redrive.ts'
+import type { RetryOptions, RetryResult } from './change/retry.ts'
 import type { OutboxDefinition } from '../core/contracts/message-producer.ts'
 import type { ApplyOptions, ApplyResult } from './change/apply-options.ts'
 import type { Reschedule, RescheduleOptions } from './change/reschedule.ts'

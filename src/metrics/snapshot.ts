@@ -10,7 +10,7 @@ import type {
   ScheduleRecord,
   Stats,
 } from '../index.ts'
-import { createWorkerCounter, keyOf } from './worker-counts.ts'
+import { createWorkerCounter, queueKindKey } from './worker-counts.ts'
 import type { WorkerCounter } from './worker-counts.ts'
 
 /** The data behind the metrics. Each statement is bounded, even with millions of jobs. */
@@ -78,15 +78,21 @@ function kindsOf(
   for (const each of totals) {
     const { queue, kind } = each
     const workers = countWorkers(queue, kind)
-    kinds.set(keyOf(queue, kind), { queue, kind, jobs: [], totals: each, workers })
+    kinds.set(queueKindKey(queue, kind), { queue, kind, jobs: [], totals: each, workers })
   }
   for (const each of stats.queues) {
-    const isNamed = kinds.has(keyOf(each.queue, each.kind)) || kinds.size < MAX_KINDS
+    const isNamed = kinds.has(queueKindKey(each.queue, each.kind)) || kinds.size < MAX_KINDS
     const [queue, kind] = isNamed ? [each.queue, each.kind] : [OTHER, OTHER]
     const workers = countWorkers(each.queue, each.kind)
-    const known = kinds.get(keyOf(queue, kind))
+    const known = kinds.get(queueKindKey(queue, kind))
     if (known === undefined) {
-      kinds.set(keyOf(queue, kind), { queue, kind, jobs: [each], totals: undefined, workers })
+      kinds.set(queueKindKey(queue, kind), {
+        queue,
+        kind,
+        jobs: [each],
+        totals: undefined,
+        workers,
+      })
     } else {
       // A merged series reports the minimum, so that a kind without a worker stays visible.
       known.workers = known.jobs.length === 0 ? workers : Math.min(known.workers, workers)

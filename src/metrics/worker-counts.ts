@@ -16,11 +16,12 @@ export function createWorkerCounter(workers: readonly WorkerRecord[], stats: Sta
   const held = isIncomplete
     ? stats.queues.filter(({ running }) => running > 0)
     : manual.flatMap(({ running }) => running).filter(({ leaseEndsAt }) => leaseEndsAt > stats.at)
-  const claimed = new Set(held.map(({ queue, kind }) => keyOf(queue, kind)))
-  return (queue, kind) => countReporting(queue, kind) || Number(claimed.has(keyOf(queue, kind)))
+  const claimed = new Set(held.map(({ queue, kind }) => queueKindKey(queue, kind)))
+  return (queue, kind) =>
+    countReporting(queue, kind) || Number(claimed.has(queueKindKey(queue, kind)))
 }
 
 /** The key of a queue and kind in a map. */
-export function keyOf(queue: string, kind: string): string {
+export function queueKindKey(queue: string, kind: string): string {
   return JSON.stringify([queue, kind])
 }

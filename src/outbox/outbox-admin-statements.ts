@@ -41,7 +41,7 @@ limit $most::int`,
 )
 
 // Marks the dead message as skipped and announces its key; only `take_turns` then gives the turn to
-// the next message. The row is found by ctid: if the message was redriven since the snapshot, its
+// the next message. The row is found by ctid: if the message was retried since the snapshot, its
 // row has changed, and it must not be skipped.
 export const skipHalted: Statement<
   { outbox: string; key: string; by: string | null; why: string | null; hint_until: string },
@@ -89,7 +89,7 @@ where (select sent from hints) is not null`,
 )
 
 // Deletes the `outbox_line` rows of dead and cancelled messages whose record is gone. Until then
-// they keep their position, for a redrive.
+// they keep their position, for a manual retry.
 export const pruneMessages: Statement<
   { after: string; most: number },
   { looked_at: number; last: string | null }

@@ -214,7 +214,7 @@ export function createQueues({
     },
     async next(queue, options = {}) {
       checkOptions('next()', options, ['limit', 'group'])
-      const limit = limitOf(options.limit)
+      const limit = pageSizeOf(options.limit)
       const stored = checkStoredQueue(queue, options.group)
       await checkWildcard('next', queue)
       const rows = await runner().run(nextJobs, { queue: stored, most: limit })
@@ -274,7 +274,7 @@ function readTarget(
 
 const MAX_NEXT_LIMIT = 1_000
 
-function limitOf(limit: unknown = 50): number {
+function pageSizeOf(limit: unknown = 50): number {
   if (
     typeof limit === 'number' &&
     Number.isInteger(limit) &&

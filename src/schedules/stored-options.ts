@@ -9,7 +9,7 @@ import { statement } from '../database/statement.ts'
 import type { Statement } from '../database/statement.ts'
 import { InvalidOptionError } from '../errors.ts'
 import { hasLiveKey } from '../jobs/dedup/key-rules.ts'
-import { keyOf, ruleOf } from '../jobs/define/dedup-options.ts'
+import { dedupKeyOf, ruleOf } from '../jobs/define/dedup-options.ts'
 import { definitionOf } from '../jobs/define/definition.ts'
 import { kindFrom } from '../jobs/define/kind.ts'
 import type { JobKind } from '../jobs/define/kind.ts'
@@ -46,7 +46,7 @@ export function createStoredOptions(
       const stamp = stampOptions(kind, undefined, { options, queues })
       const { dedup, merge } = definitionOf(kind)
       const rule = ruleOf(dedup, options.dedup)
-      const key = rule && keyOf(rule, undefined)
+      const key = rule && dedupKeyOf(rule, undefined)
       return textsOf(
         { ...stamp, options: stamp.policyText },
         {

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { instantText } from '../../src/core/time/instant-text.ts'
 import type { Runner } from '../../src/database/connections/executor.ts'
 import { typed } from '../../src/core/schema.ts'
-import { redriveJobs } from '../../src/jobs/change/redrive-statements.ts'
+import { retryJobs } from '../../src/jobs/change/retry-statements.ts'
 import { defineJob } from '../../src/jobs/define/kind.ts'
 import { expiredJobs, expireJobs, pruneJobs } from '../../src/jobs/retention-statements.ts'
 import { createCleaner } from '../../src/worker/maintenance/cleaner.ts'
@@ -20,7 +20,7 @@ async function prune(runner: Runner, batchSize = 1_000): Promise<number> {
 }
 
 async function redrive(runner: Runner, id: string): Promise<number> {
-  const rows = await runner.run(redriveJobs, {
+  const rows = await runner.run(retryJobs, {
     ids: `{${id}}`,
     states: '{dead,cancelled}',
     plans: '[]',

@@ -7,7 +7,7 @@ import { defineOutbox } from '../../src/outbox/outbox.ts'
 import { skipHalted } from '../../src/outbox/outbox-admin-statements.ts'
 import { takeTurns } from '../../src/outbox/turn-statements.ts'
 import type { TurnRow } from '../../src/outbox/turn-statements.ts'
-import { redriveJobs } from '../../src/jobs/change/redrive-statements.ts'
+import { retryJobs } from '../../src/jobs/change/retry-statements.ts'
 import { untilBlocked } from '../support/blocked.ts'
 import { assertEachJobInOneTable, setup } from '../support/mill.ts'
 import type { Setup } from '../support/mill.ts'
@@ -180,7 +180,7 @@ test('a dead message that is retried just as it is skipped is not lost', async (
     at,
   )
   const redrive = bind(
-    redriveJobs,
+    retryJobs,
     {
       ids: `{${a}}`,
       states: '{dead}',

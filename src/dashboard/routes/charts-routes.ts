@@ -1,6 +1,6 @@
 import { checkName } from '../../core/names.ts'
 import { RANGE_STEPS, TIME_RANGES } from '../../core/time/time-ranges.ts'
-import { keyOf } from '../../metrics/worker-counts.ts'
+import { queueKindKey } from '../../metrics/worker-counts.ts'
 import type { ChartKindsResponse, ChartsResponse } from '../api-types/charts.ts'
 import type { PolledResponse } from '../api-types/values.ts'
 import type { RouteContext, Routes } from '../route.ts'
@@ -50,7 +50,7 @@ async function readKinds({
   // The totals sum the pairs beyond their limit under this name.
   const named = totals.filter(({ queue, kind }) => queue !== 'other' || kind !== 'other')
   const pairs = new Map(
-    [...named, ...queues].map(({ queue, kind }) => [keyOf(queue, kind), { queue, kind }]),
+    [...named, ...queues].map(({ queue, kind }) => [queueKindKey(queue, kind), { queue, kind }]),
   )
   return { kinds: [...pairs.values()] }
 }

@@ -1,6 +1,6 @@
 import { sum } from '../../core/numbers.ts'
 import type { QueueStats, Rates, Stats } from '../../index.ts'
-import { createWorkerCounter, keyOf } from '../../metrics/worker-counts.ts'
+import { createWorkerCounter, queueKindKey } from '../../metrics/worker-counts.ts'
 import type { KindResponse, StatsResponse } from '../api-types/overview.ts'
 import type { StatsCache } from '../stats-cache.ts'
 import { timeOrNull } from './job-response.ts'
@@ -19,11 +19,11 @@ export async function readKindStats(statsCache: StatsCache): Promise<readonly Ki
     findings.flatMap(({ rule, subject }) => (rule === 'runs-fail' ? [subject] : [])),
   )
   const countWorkers = createWorkerCounter(workers, stats)
-  const ratesOf = new Map(rates.kinds.map((each) => [keyOf(each.queue, each.kind), each]))
-  const known = new Set(stats.queues.map((each) => keyOf(each.queue, each.kind)))
+  const ratesOf = new Map(rates.kinds.map((each) => [queueKindKey(each.queue, each.kind), each]))
+  const known = new Set(stats.queues.map((each) => queueKindKey(each.queue, each.kind)))
   // A kind may have run within the hour and have no jobs left that wait or are dead.
   const idle = rates.kinds
-    .filter((each) => !known.has(keyOf(each.queue, each.kind)))
+    .filter((each) => !known.has(queueKindKey(each.queue, each.kind)))
     .map((each) => idleKind(each))
   const sorted = [...stats.queues, ...idle].toSorted(
     (one, other) => compare(one.queue, other.queue) || compare(one.kind, other.kind),
@@ -33,7 +33,7 @@ export async function readKindStats(statsCache: StatsCache): Promise<readonly Ki
     queue: each.queue,
     kind: each.kind,
     workers: countWorkers(each.queue, each.kind),
-    ...lastHour(ratesOf.get(keyOf(each.queue, each.kind)), failing.has(each.kind)),
+    ...lastHour(ratesOf.get(queueKindKey(each.queue, each.kind)), failing.has(each.kind)),
   }))
 }
 

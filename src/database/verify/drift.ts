@@ -16,22 +16,22 @@ export function findDrift(
   live: readonly CatalogueObject[],
   namespace: Namespace,
 ): readonly DatabaseProblem[] {
-  const existing = new Map(live.map((object) => [keyOf(object), object]))
-  const known = new Set(expected.map(keyOf))
+  const existing = new Map(live.map((object) => [objectKey(object), object]))
+  const known = new Set(expected.map(objectKey))
   const uniqueKeys = new Set(expected.map(uniqueColumnsOf).filter((rows) => rows !== ''))
   const isMissing = (table: string): boolean =>
     !existing.has(`table ${table}`) && !existing.has(`view ${table}`)
   return [
     ...expected
       .filter((object) => !belongsToMissing(object, isMissing))
-      .flatMap((object) => changed(object, existing.get(keyOf(object)), namespace)),
+      .flatMap((object) => changed(object, existing.get(objectKey(object)), namespace)),
     ...live
-      .filter((object) => !known.has(keyOf(object)) && !uniqueKeys.has(uniqueColumnsOf(object)))
+      .filter((object) => !known.has(objectKey(object)) && !uniqueKeys.has(uniqueColumnsOf(object)))
       .flatMap((object) => blockingAddition(object, namespace)),
   ]
 }
 
-function keyOf({ what, name }: CatalogueObject): string {
+function objectKey({ what, name }: CatalogueObject): string {
   return `${what} ${name}`
 }
 

@@ -25,9 +25,11 @@ export async function openBullmq(
     },
     removeJobs: (tables, { queue, ids }) => tables.query(queries.removeJobs, queue, ids),
     async readSchedules(tables, locks) {
-      const locked = new Set(locks ? (await tables.query(queries.lockSchedulers)).map(keyOf) : [])
+      const locked = new Set(
+        locks ? (await tables.query(queries.lockSchedulers)).map(schedulerKey) : [],
+      )
       return (await tables.query(queries.readSchedulers)).map((row) => {
-        const isWaiting = row.is_waiting && (!locks || locked.has(keyOf(row)))
+        const isWaiting = row.is_waiting && (!locks || locked.has(schedulerKey(row)))
         return {
           ...scheduleOf({ ...row, is_waiting: isWaiting }, queues.get(row.queue), timezone),
           remove: () => tables.query(queries.removeScheduler, row.queue, row.id),
@@ -37,6 +39,6 @@ export async function openBullmq(
   }
 }
 
-function keyOf({ queue, id }: { readonly queue: string; readonly id: string }): string {
+function schedulerKey({ queue, id }: { readonly queue: string; readonly id: string }): string {
   return JSON.stringify([queue, id])
 }

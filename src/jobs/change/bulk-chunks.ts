@@ -16,7 +16,7 @@ import {
   searchOf,
 } from '../inspect/filter.ts'
 import type { JobFilter } from '../inspect/list-options.ts'
-import { keyOf } from '../inspect/listing.ts'
+import { decodeCursor } from '../inspect/listing.ts'
 import type { JobState } from '../job.ts'
 import { scanJobs } from '../search/scan.ts'
 
@@ -47,7 +47,7 @@ export interface BulkPosition {
 export function parseBulkCursor(cursor: string | null | undefined, clock: Clock): BulkPosition {
   const now = clock.now()
   if (cursor === null || cursor === undefined) return { after: ALL_IDS.after, startedAt: null, now }
-  const [after = '', startedAt = ''] = keyOf(cursor, isCursorKey).split(' ')
+  const [after = '', startedAt = ''] = decodeCursor(cursor, isCursorKey).split(' ')
   return { after, startedAt: Number(startedAt), now }
 }
 

@@ -3,8 +3,8 @@ import { documentOf, errorOf } from '../inspect/records.ts'
 import { planRetry, repeatsCaughtCall } from '../workflow/retry-plan.ts'
 import type { HookState, RetryPlan, StepFacts } from '../workflow/retry-plan.ts'
 import { idsText } from './bulk-chunks.ts'
-import { redriveJobs, retriableJobs } from './redrive-statements.ts'
-import type { Caller, EndedAncestor, EndedRow, RedriveParams } from './redrive-statements.ts'
+import { retryJobs, retriableJobs } from './retry-statements.ts'
+import type { Caller, EndedAncestor, EndedRow, RetryParams } from './retry-statements.ts'
 
 /** A job that `retry` has skipped because a hook or a workflow may have compensated for its failure. */
 export interface BlockedJob {
@@ -180,7 +180,7 @@ function blockReasonOf(
 export async function retryPlanned(
   runner: Runner,
   jobs: readonly PlannedJob[],
-  { is_by_id, ...params }: Omit<RedriveParams, 'ids' | 'plans'> & { readonly is_by_id?: boolean },
+  { is_by_id, ...params }: Omit<RetryParams, 'ids' | 'plans'> & { readonly is_by_id?: boolean },
 ): Promise<readonly string[]> {
   const chosen = jobs.filter(isRetriable)
   if (chosen.length === 0) return []
@@ -201,7 +201,7 @@ export async function retryPlanned(
             renews_keys: plan?.renewsKeys,
           },
   )
-  const rows = await runner.run(redriveJobs, {
+  const rows = await runner.run(retryJobs, {
     ...params,
     ids: idsText(chosen.map(({ row }) => row.job_id)),
     plans: JSON.stringify(plans),

@@ -13,7 +13,7 @@ import { MAX_MERGE_BATCH_SIZE } from './keyed-bulk.ts'
 import type { KeyedAttempt } from './keyed-bulk.ts'
 import type { KeyedContext, Outcomes } from './keyed-context.ts'
 import { enqueueOneKeyed, writeKeyed } from './keyed-enqueue.ts'
-import { byKey, keyOf, needsKeyLock } from './keyed-job.ts'
+import { byKey, kindAndKey, needsKeyLock } from './keyed-job.ts'
 import type { KeyedJob } from './keyed-job.ts'
 import { hasMergeFunction } from './merge-decision.ts'
 
@@ -114,13 +114,13 @@ export function createKeyedBatches({
 
   async function writeBatch(calls: readonly Call[], isLocking: boolean): Promise<void> {
     // A key with more calls goes to the end, so that it does not keep others waiting.
-    for (const key of new Set(calls.map(({ job }) => keyOf(job)))) {
+    for (const key of new Set(calls.map(({ job }) => kindAndKey(job)))) {
       const rest = waiting.get(key) ?? []
       waiting.delete(key)
       if (rest.length > 0) waiting.set(key, rest)
     }
     const requestedAt = instantText(Math.max(...calls.map(({ at }) => at)))
-    const areKeysTaken = calls.every(({ job }) => taken.has(keyOf(job)))
+    const areKeysTaken = calls.every(({ job }) => taken.has(kindAndKey(job)))
     const context = { ...contextFor({ requestedAt, isUncertain: false }), areKeysTaken }
     const jobs = calls.map(({ job }) => job).toSorted(byKey)
     const outcomes: Outcomes = new Map()
@@ -141,8 +141,8 @@ export function createKeyedBatches({
         continue
       }
       if (taken.size >= MAX_TAKEN_KEYS) taken.clear()
-      if (outcome.outcome === 'inserted') taken.delete(keyOf(job))
-      else taken.add(keyOf(job))
+      if (outcome.outcome === 'inserted') taken.delete(kindAndKey(job))
+      else taken.add(kindAndKey(job))
       resolve(outcome)
     }
     if (failure !== undefined)
@@ -212,7 +212,7 @@ export function createKeyedBatches({
 }
 
 function append(calls: Map<string, Call[]>, call: Call): void {
-  const key = keyOf(call.job)
+  const key = kindAndKey(call.job)
   const ofKey = calls.get(key)
   if (ofKey === undefined) calls.set(key, [call])
   else ofKey.push(call)

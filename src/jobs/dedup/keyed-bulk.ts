@@ -5,7 +5,7 @@ import { DatabaseError } from '../../errors.ts'
 import { bytesOf } from '../enqueue/insert.ts'
 import type { EnqueueResult } from '../job.ts'
 import { lockDedupKeys } from './key-locks.ts'
-import { byKey, insertedResult, keyOf, neverMerges } from './keyed-job.ts'
+import { byKey, insertedResult, kindAndKey, neverMerges } from './keyed-job.ts'
 import type { KeyedJob } from './keyed-job.ts'
 import { insertKeyed } from './keyed-enqueue.ts'
 import type { KeyedContext } from './keyed-context.ts'
@@ -132,7 +132,7 @@ function roundsOf(
   let count = 0
   for (const numbered of jobs) {
     const { id } = numbered.job
-    const key = keyOf(numbered.job)
+    const key = kindAndKey(numbered.job)
     const round = Math.max(nextOfKey.get(key) ?? 0, nextOfId.get(id) ?? 0)
     roundOf.set(numbered, round)
     nextOfKey.set(key, round + 1)

@@ -8,7 +8,7 @@ import { lockDedupKeys } from './key-locks.ts'
 import { insertThrottled } from './key-statements.ts'
 import { timingParams } from './keyed-context.ts'
 import type { KeyedContext, KeyedWrite, KeyGroup, Outcomes } from './keyed-context.ts'
-import { existingResult, insertedResult, keyedRows, keyOf, neverMerges } from './keyed-job.ts'
+import { existingResult, insertedResult, keyedRows, kindAndKey, neverMerges } from './keyed-job.ts'
 import type { KeyedJob } from './keyed-job.ts'
 import { insertKeyedJobs } from './insert-statements.ts'
 import { insertUnlessRecorded } from './record-statements.ts'
@@ -93,7 +93,7 @@ function groupsOf(jobs: readonly KeyedJob[]): readonly KeyGroup[] {
   const groups = new Map<string, [KeyedJob, ...KeyedJob[]]>()
   const closed = new Set<string>()
   for (const job of jobs) {
-    const key = keyOf(job)
+    const key = kindAndKey(job)
     const group = groups.get(key)
     if (group === undefined) groups.set(key, [job])
     else if (closed.has(key) || group[0].keyed.mode.type !== job.keyed.mode.type) closed.add(key)

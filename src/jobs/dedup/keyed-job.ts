@@ -26,7 +26,7 @@ export function neverMerges({ keyed: { mode } }: KeyedJob): boolean {
 }
 
 /** The same string for jobs that are duplicates of each other. The name of a kind cannot contain U+0000. */
-export function keyOf({ kind, keyed }: KeyedJob): string {
+export function kindAndKey({ kind, keyed }: KeyedJob): string {
   return `${kind}\u0000${keyed.key}`
 }
 

@@ -163,7 +163,7 @@ export function dueOf(mode: DedupMode): DedupDue | undefined {
 }
 
 /** The key of one job. Null: it has none. */
-export function keyOf(rule: DedupRule, input: unknown): string | null {
+export function dedupKeyOf(rule: DedupRule, input: unknown): string | null {
   if (typeof rule.key === 'string') return rule.key
   const key = rule.key(input)
   return key === undefined ? null : checkKey('dedup key', key)

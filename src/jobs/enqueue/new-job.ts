@@ -7,7 +7,7 @@ import { settingNames } from '../define/computed-options.ts'
 import { readOptions } from '../define/stamped-options.ts'
 import { encodeInput, parsePassed } from '../define/input.ts'
 import type { JobKind } from '../define/kind.ts'
-import { keyOf, ruleOf } from '../define/dedup-options.ts'
+import { dedupKeyOf, ruleOf } from '../define/dedup-options.ts'
 import type { DedupMode } from '../define/dedup-options.ts'
 import type { Definition } from '../define/definition.ts'
 import { definitionOf } from '../define/definition.ts'
@@ -137,7 +137,7 @@ function dedupSettingsFrom(
 ): DedupSettings | null {
   const rule = ruleOf(definition.dedup, options.dedup)
   if (rule === null) return null
-  const key = keyOf(rule, parsed)
+  const key = dedupKeyOf(rule, parsed)
   if (key === null) return null
   const mayRecompute = typeof definition.merge === 'function' && definition.derived.length > 0
   const passed = mayRecompute ? settingNames(readOptions({ ...options })) : undefined

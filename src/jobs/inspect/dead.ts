@@ -61,7 +61,7 @@ export function listDeadJobs<K extends JobKind>(
       const ended = !isFull && (last?.nth ?? 0) < bound
       if (isFull || ended || remaining === taken.length || time.isOver()) {
         const until = cursor === NEWEST ? null : dateFrom(Number(cursor.died_at) / 1_000)
-        return { items, last: ended ? null : keyOf(cursor), looked: { count, until, ended } }
+        return { items, last: ended ? null : cursorKey(cursor), looked: { count, until, ended } }
       }
     }
   }
@@ -92,7 +92,7 @@ function lastRead([row]: readonly DeadRow[]): (DeadCursor & { readonly nth: numb
   return { died_at: row.last_died_at ?? '', before: row.last_id, nth: row.looked }
 }
 
-function keyOf({ died_at, before }: DeadCursor): string {
+function cursorKey({ died_at, before }: DeadCursor): string {
   return `${died_at} ${before}`
 }
 
@@ -103,7 +103,7 @@ function parseKey(key: string): DeadCursor {
 
 function isKey(key: string): boolean {
   const { died_at, before } = parseKey(key)
-  return /^\d{1,18}$/.test(died_at) && isId(before) && key === keyOf({ died_at, before })
+  return /^\d{1,18}$/.test(died_at) && isId(before) && key === cursorKey({ died_at, before })
 }
 
 function isDeadRow(row: DeadRow): row is DeadRow & JobRow {

@@ -28,13 +28,13 @@ export function limitReasons(capacity: string | null, now: number): readonly Lim
   const all: readonly Capacity[] = JSON.parse(capacity ?? '[]')
   return [
     ...all.flatMap((each) =>
-      each.heldUntil === null ? [] : waitUntil(each.heldUntil, limitOf('hold', each)),
+      each.heldUntil === null ? [] : waitUntil(each.heldUntil, reachedLimit('hold', each)),
     ),
     ...all.flatMap(atConcurrency),
     ...all.flatMap((each) =>
       each.untilToken === null || each.untilToken <= 0
         ? []
-        : waitUntil(now + each.untilToken, limitOf('rate', each)),
+        : waitUntil(now + each.untilToken, reachedLimit('rate', each)),
     ),
   ]
 }
@@ -46,10 +46,10 @@ function waitUntil(time: number, limit: ReachedLimit): LimitReason {
 function atConcurrency(capacity: Capacity): readonly LimitReason[] {
   const { running, concurrency: cap } = capacity
   if (cap === null || running < cap) return []
-  return [{ code: 'queue-at-cap', running, cap, limit: limitOf('concurrency', capacity) }]
+  return [{ code: 'queue-at-cap', running, cap, limit: reachedLimit('concurrency', capacity) }]
 }
 
-function limitOf(type: ReachedLimit['type'], { queue }: Capacity): ReachedLimit {
+function reachedLimit(type: ReachedLimit['type'], { queue }: Capacity): ReachedLimit {
   const group = groupOf(queue)
   return group === undefined ? { type } : { type, group }
 }

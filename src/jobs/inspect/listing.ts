@@ -75,8 +75,8 @@ function pages<P extends KeyedPage<unknown>>(
   options: ListingOptions,
   read: (query: PageQuery) => Promise<P>,
 ): Pages<P> {
-  const limit = limitOf(options.limit)
-  const start = options.cursor === undefined ? null : keyOf(options.cursor, options.isKey)
+  const limit = pageSizeOf(options.limit)
+  const start = options.cursor === undefined ? null : decodeCursor(options.cursor, options.isKey)
 
   async function pageAfter(after: string | null, size: number): Promise<P> {
     if (options.signal?.aborted === true) await pauseBriefly()
@@ -105,7 +105,7 @@ function pageOf<T>({ items, last }: KeyedPage<T>): Page<T> {
 }
 
 // With a limit of 0 or less a page is empty.
-function limitOf(limit: number | undefined): number | undefined {
+function pageSizeOf(limit: number | undefined): number | undefined {
   if (limit === undefined) return undefined
   if (!Number.isInteger(limit) || limit > MAX_PAGE_SIZE) {
     throw new InvalidOptionError('limit', limit, `pass an integer up to ${MAX_PAGE_SIZE}`)
@@ -117,7 +117,7 @@ export function cursorOf(key: string): Cursor {
   return asCursor(Buffer.from(key).toString('base64url'))
 }
 
-export function keyOf(cursor: string, isKey: (key: string) => boolean): string {
+export function decodeCursor(cursor: string, isKey: (key: string) => boolean): string {
   const key = typeof cursor === 'string' ? Buffer.from(cursor, 'base64url').toString() : ''
   if (key !== '' && isKey(key)) return key
   throw new InvalidOptionError('cursor', cursor, 'pass the `next` of a page of the same listing')

@@ -40,14 +40,14 @@ export function listLogLines(
         at: dateOf(row.at),
         run: row.run,
         text: row.message,
-        cursor: cursorOf(keyOf(row)),
+        cursor: cursorOf(cursorKey(row)),
       })),
-      last: last === undefined ? null : keyOf(last),
+      last: last === undefined ? null : cursorKey(last),
     }
   })
 }
 
-function keyOf({ run, line }: LogRow): string {
+function cursorKey({ run, line }: LogRow): string {
   return `${run} ${line}`
 }
 

@@ -74,7 +74,7 @@ export function createSendSignal(options: SendSignalOptions): SendSignal {
     })
   }
 
-  function keyOf(name: string, callOptions: unknown): string | null {
+  function signalKey(name: string, callOptions: unknown): string | null {
     const { id } = checkOptions('signal()', callOptions, ['id'])
     if (id !== undefined) return `id:${name.length}:${name}:${checkKey('signal id', id)}`
     return isOwn ? createId(clock.now()) : null
@@ -90,7 +90,7 @@ export function createSendSignal(options: SendSignalOptions): SendSignal {
     const label = signalLabel(kind.name, String(name))
     const value =
       data === undefined ? null : encodeInput({ name: label, input: schema }, data, maxPayload)
-    const key = keyOf(String(name), callOptions)
+    const key = signalKey(String(name), callOptions)
     const chunks = chunksOf(kind.name, which)
     const parsed = validate(schema, label, plainValue(data))
     // Awaited only if it is a promise, so that calls on one transaction keep their order.

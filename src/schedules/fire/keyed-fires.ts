@@ -59,7 +59,7 @@ export function createKeyedFires(options: KeyedFiresOptions): KeyedFires {
 
   async function fireAll(due: readonly ScheduleRow[], now: number): Promise<void> {
     const batch = await fireTogether(
-      due.filter((row) => !suspects.has(keyOf(row))),
+      due.filter((row) => !suspects.has(kindAndKey(row))),
       now,
     )
     const blocked = new Set<string>()
@@ -67,15 +67,15 @@ export function createKeyedFires(options: KeyedFiresOptions): KeyedFires {
     let { held } = batch
     for (const row of due) {
       if (stopped) break
-      if (batch.tried.has(row) || blocked.has(keyOf(row))) continue
+      if (batch.tried.has(row) || blocked.has(kindAndKey(row))) continue
       try {
         // The fires before this one may have taken long.
         const fire = dueFire(row, Math.max(now, certainNow(executor)))
         const results = await fireKeyed(fire, options)
         if (results === undefined) held += 1
       } catch (error) {
-        failed.add(keyOf(row))
-        if (isBlocked(error)) blocked.add(keyOf(row))
+        failed.add(kindAndKey(row))
+        if (isBlocked(error)) blocked.add(kindAndKey(row))
         onFailure(row.schedule, error)
       }
     }
@@ -122,7 +122,7 @@ export function createKeyedFires(options: KeyedFiresOptions): KeyedFires {
   }
 }
 
-function keyOf({ kind, dedup_key: key }: ScheduleRow): string {
+function kindAndKey({ kind, dedup_key: key }: ScheduleRow): string {
   return JSON.stringify([kind, key])
 }
 

@@ -60,7 +60,7 @@ export async function readStream(
 ): Promise<readonly StreamEvent[]> {
   const { name } = sourceOf(stream)
   const { after, key, sequence = true } = options
-  const limit = limitOf(options.limit)
+  const limit = pageSizeOf(options.limit)
   const from = after === undefined ? null : checkOffset('after', after, 0)
   const onTrimmed = onTrimmedOption(options.onTrimmed)
   const onInvalid = onInvalidOption(options.onInvalid)
@@ -114,7 +114,7 @@ async function firstOf(
   return first === null ? [] : [{ event_offset: first }]
 }
 
-function limitOf(limit: unknown = DEFAULT_LIMIT): number {
+function pageSizeOf(limit: unknown = DEFAULT_LIMIT): number {
   if (typeof limit === 'number' && Number.isInteger(limit) && limit <= MAX_LIMIT) {
     return Math.max(0, limit)
   }

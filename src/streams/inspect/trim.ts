@@ -32,7 +32,7 @@ export async function trimStream(
   options: TrimOptions,
   { runner, now }: { readonly runner: Runner; readonly now: number },
 ): Promise<Trimmed> {
-  const limit = limitOf(options, now)
+  const limit = cutoffOf(options, now)
   if (limit.before !== null) await checkBefore(stream, limit.before, runner)
   let removed = 0
   let after = 0
@@ -44,12 +44,12 @@ export async function trimStream(
   }
 }
 
-interface Limit {
+interface Cutoff {
   readonly before: number | null
   readonly since: string | null
 }
 
-function limitOf(options: TrimOptions, now: number): Limit {
+function cutoffOf(options: TrimOptions, now: number): Cutoff {
   const { before } = checkOptions('trim()', options, ['before'])
   if (typeof before === 'number') return { before: checkOffset('before', before, 1), since: null }
   const since =

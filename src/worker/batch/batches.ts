@@ -88,7 +88,7 @@ export function createBatches(options: BatchesOptions): Batches {
   let expectedSize = size
   let expectsSuspect = false
 
-  const keyOf = (queue: StoredQueue, maxSize: number): string =>
+  const batchKey = (queue: StoredQueue, maxSize: number): string =>
     perGroup ? `${maxSize} ${storedText(queue)}` : String(maxSize)
 
   const roomIn = (batch: OpenBatch): number => batch.maxSize - batch.runs.size
@@ -129,7 +129,7 @@ export function createBatches(options: BatchesOptions): Batches {
     expectsSuspect = !isStepped && crashes > 0 && crashes + 1 >= crashLimit
     if (expectsSuspect) suspects.add(run.row)
     if (expectsSuspect && suspects.size > 1) return release(run, false)
-    const key = keyOf(run.queue, expectedSize)
+    const key = batchKey(run.queue, expectedSize)
     const known = forming.get(key)
     if (known === undefined && !isStepped && freeSlots() === 0) {
       lacksSlot = true
@@ -246,7 +246,7 @@ export function createBatches(options: BatchesOptions): Batches {
     const maxJobs = names.some(options.isLimited) ? MAX_LIMITED_CLAIM_SIZE : MAX_CLAIM_SIZE
     let left = Math.min(freeSlots(), Math.max(1, Math.floor(maxJobs / expectedSize)))
     for (const name of names) {
-      const batch = forming.get(keyOf(name, expectedSize))
+      const batch = forming.get(batchKey(name, expectedSize))
       if (batch !== undefined) shares.set(name, roomIn(batch))
       else if (left > 0) {
         shares.set(name, expectedSize)

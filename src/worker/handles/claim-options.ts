@@ -55,7 +55,7 @@ export function checkClaim(options: ClaimOptions<readonly JobKind[]>): CheckedCl
     kinds,
     queues: patterns,
     served: servedQueues(patterns),
-    limit: limitOf(raw['limit']),
+    limit: claimSizeOf(raw['limit']),
     leaseMs: lease === undefined ? null : checkLeaseDuration('lease', lease, { max: MAX_LEASE_MS }),
     isStrict: strictOf(raw['strict']),
   }
@@ -81,7 +81,7 @@ function checkArray<T>(option: string, raw: unknown): readonly T[] {
   throw new InvalidOptionError(option, raw, 'pass an array.')
 }
 
-function limitOf(limit: unknown = 1): number {
+function claimSizeOf(limit: unknown = 1): number {
   if (typeof limit === 'number' && Number.isInteger(limit) && limit <= MAX_LIMIT) return limit
   throw new InvalidOptionError('limit', limit, `pass an integer of at most ${MAX_LIMIT}.`)
 }

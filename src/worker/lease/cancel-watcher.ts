@@ -81,7 +81,7 @@ export function createCancelWatcher(options: CancelWatcherOptions): CancelWatche
     const rows = await lane.run(cancelledRuns, { worker })
     for (const { job_id: id, run, is_forced } of rows) if (is_forced) endByForce(id, run)
     cancelled = new Map(
-      rows.map((row) => [keyOf(row.job_id, row.run), new CancelledError(row.job_id, row.by)]),
+      rows.map((row) => [runKey(row.job_id, row.run), new CancelledError(row.job_id, row.by)]),
     )
     for (const each of tracked.all()) abortIfCancelled(each)
     if (tracked.size > 0) await options.checkLeases()
@@ -109,11 +109,11 @@ export function createCancelWatcher(options: CancelWatcherOptions): CancelWatche
       ids: toArrayLiteral(orphans.map(({ id }) => id)),
       worker,
     })
-    const forced = new Set(rows.map((row) => keyOf(row.job_id, row.run)))
+    const forced = new Set(rows.map((row) => runKey(row.job_id, row.run)))
     const now = clock.elapsed()
     for (const each of orphans) {
       const isOverdue = now - (each.leaseGoneAt ?? now) >= each.leaseMs
-      if (isOverdue || forced.has(keyOf(each.id, each.run))) each.abandon()
+      if (isOverdue || forced.has(runKey(each.id, each.run))) each.abandon()
     }
   }
 
@@ -121,7 +121,7 @@ export function createCancelWatcher(options: CancelWatcherOptions): CancelWatche
     // Called for each run that starts. Nearly always there are no cancels, and no key has to be
     // built.
     if (cancelled.size === 0) return
-    const reason = cancelled.get(keyOf(each.id, each.run))
+    const reason = cancelled.get(runKey(each.id, each.run))
     if (reason !== undefined && !each.isEnded) each.abort(reason)
   }
 
@@ -145,6 +145,6 @@ export function createCancelWatcher(options: CancelWatcherOptions): CancelWatche
   }
 }
 
-function keyOf(id: string, run: number): string {
+function runKey(id: string, run: number): string {
   return `${id} ${run}`
 }

@@ -1,7 +1,7 @@
 import { hasGroup, queueOf } from '../../core/stored-queue.ts'
 import type { Executor } from '../../database/connections/executor.ts'
 import { storedStamp, unmetOptions } from '../../jobs/define/computed-options.ts'
-import { keyOf } from '../../jobs/define/dedup-options.ts'
+import { dedupKeyOf } from '../../jobs/define/dedup-options.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'
 import type { JobKind } from '../../jobs/define/kind.ts'
 import { DEFAULT_PRIORITY, DEFAULT_QUEUE, derivedFrom } from '../../jobs/define/options.ts'
@@ -81,7 +81,7 @@ function declaredOptions(kind: JobKind): readonly DeclaredOption[] {
     })),
     ...(dedup === null
       ? []
-      : [{ option: 'dedup', appliesTo: sampled((input) => keyOf(dedup, input) !== null) }]),
+      : [{ option: 'dedup', appliesTo: sampled((input) => dedupKeyOf(dedup, input) !== null) }]),
   ]
 }
 

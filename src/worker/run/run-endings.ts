@@ -2,7 +2,7 @@ import { plainValue } from '../../core/json-text.ts'
 import { sectionOf } from '../../core/run-scope.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { hasOtherExpiry, outdatedOptions, storedStamp } from '../../jobs/define/computed-options.ts'
-import { keyOf } from '../../jobs/define/dedup-options.ts'
+import { dedupKeyOf } from '../../jobs/define/dedup-options.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'
 import { encodeInput, parseInput } from '../../jobs/define/input.ts'
 import { afterReturn } from '../settle/outcome.ts'
@@ -52,7 +52,7 @@ function warnIfOptionsDiffer(
     const kept = [...outdatedOptions(storedStamp(row), { definition, parsed })]
     if (hasOtherExpiry(definition, old, parsed)) kept.push('expires')
     const hasComputedKey = typeof dedup?.key === 'function' && row.dedup_key !== null
-    if (hasComputedKey && keyOf(dedup, parsed) !== row.dedup_key) kept.push('dedup')
+    if (hasComputedKey && dedupKeyOf(dedup, parsed) !== row.dedup_key) kept.push('dedup')
     if (kept.length === 0) return
     services.warn(
       `run.restart() keeps these options of a job of kind "${row.kind}", although the new input has others: ${kept.join(', ')}. To apply them, start a new job with run.enqueue().`,

@@ -1,4 +1,4 @@
-import { keyOf } from '../../jobs/define/dedup-options.ts'
+import { dedupKeyOf } from '../../jobs/define/dedup-options.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'
 import { storedFields } from '../../jobs/define/policy.ts'
 import { STAMPED_KEY } from '../../outbox/message.ts'
@@ -23,7 +23,7 @@ export function orderIfUnordered(
   if (stamped !== undefined && row.dedup_key !== null) return undefined
   const isCopy = typeof stamped === 'string'
   const { dedup } = definitionOf(handled.kind)
-  const key = (dedup && keyOf(dedup, message)) ?? (isCopy ? stamped : row.dedup_key)
+  const key = (dedup && dedupKeyOf(dedup, message)) ?? (isCopy ? stamped : row.dedup_key)
   if (key === null) return undefined
   if (!isCopy) {
     services.warn(

@@ -33,11 +33,11 @@ function appliedOf(
   settlements: readonly Settlement[],
 ): readonly Settlement[] {
   if (applied === settlements.length) return settlements
-  const runs = new Set(parseRuns(named).map(keyOf))
-  return settlements.filter((each) => runs.has(keyOf(each)))
+  const runs = new Set(parseRuns(named).map(runKey))
+  return settlements.filter((each) => runs.has(runKey(each)))
 }
 
-function keyOf({ id, run }: { readonly id: string; readonly run: number }): string {
+function runKey({ id, run }: { readonly id: string; readonly run: number }): string {
   return `${run} ${id}`
 }
 

@@ -67,7 +67,7 @@ async function resumeAttempts(attempts: Attempts, startRow: StepRow): Promise<vo
   const afterLoss = afterLostRuns(attempts, known, earlier)
   if (earlier === undefined && afterLoss === undefined) return attempt(attempts, startRow)
   const row = afterLoss ?? known
-  if ((row.failures ?? 0) >= limitOf(attempts))
+  if ((row.failures ?? 0) >= maxFailuresOf(attempts))
     return recorder.record(step, { ...row, until: null }, { outcome: 'failed', value: row.value })
   if (afterLoss !== undefined) await recorder.save(row)
   // Also without a backoff it waits for the replay, in which it may lose a race that the handler has
@@ -86,7 +86,7 @@ function afterLostRuns(
   if (earlier === undefined && recorder.isPastLog) return undefined
   const lost = recorder.log.lostRunsOf(earlier)
   if (lost.length === 0) return undefined
-  const limit = limitOf(attempts)
+  const limit = maxFailuresOf(attempts)
   const isMarked = row.is_last_attempt === true
   // A job with `retry.crashes` has a limit of its own for them, and a step that may fail only once must
   // not start twice.
@@ -98,7 +98,7 @@ function afterLostRuns(
   return { ...row, failures, is_last_attempt: null, value: errorText(error, !isTransaction) }
 }
 
-function limitOf({ settings, workflow }: Attempts): number {
+function maxFailuresOf({ settings, workflow }: Attempts): number {
   return settings.failures ?? workflow.host.policy.failures
 }
 
@@ -107,7 +107,7 @@ async function attempt(attempts: Attempts, previous: StepRow): Promise<void> {
   const { host, recorder } = workflow
   recorder.throwIfStopped()
   const number = (previous.failures ?? 0) + 1
-  const isLast = number >= limitOf(attempts)
+  const isLast = number >= maxFailuresOf(attempts)
   const row = {
     ...previous,
     started_at: host.services.clock.now(),

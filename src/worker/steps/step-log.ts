@@ -115,7 +115,7 @@ export class StepLog {
   }
 
   /** The idempotency key of a step. It changes at a restart, and when a manual retry repeats a completed step. */
-  keyOf(jobId: string, { name, renamedFrom = name }: StepRef): string {
+  idempotencyKey(jobId: string, { name, renamedFrom = name }: StepRef): string {
     const generation = Math.max(
       this.#generations.get(RESTART_ROW) ?? 0,
       this.#generations.get(name) ?? 0,

@@ -25,7 +25,7 @@ export function prepareStep(workflow: Workflow, [name, fn, options]: readonly un
   const hasOptions = settings.isInPlace === true || settings.timeoutMs !== undefined
 
   async function perform(step: Step, attempt: Attempt): Promise<Thrown> {
-    const key = recorder.log.keyOf(host.id, step)
+    const key = recorder.log.idempotencyKey(host.id, step)
     let result: unknown
     try {
       result = await call(

@@ -12,7 +12,7 @@ export const NOT_CALLED = 'the handler was not called: this worker cannot read t
 /** After this many unreadable runs in a row a job is dead. That takes about a week. */
 export const MAX_UNREADABLE_RUNS = 100
 
-// Counts them back to the last run that was something else: a pause, a failure or a redrive. Runs that were
+// Counts them back to the last run that was something else: a pause, a failure or a manual retry. Runs that were
 // released, as at a shutdown, are left out, because that worker did not try to read the job.
 export const refusalsBefore: Statement<
   { ids: string; note: string },

@@ -2,7 +2,7 @@ import { RECORD_SEPARATOR } from '../../../src/core/json.ts'
 import { matchingJobs, statesOfJobs } from '../../../src/jobs/change/bulk-statements.ts'
 import { cancelJobs, forceCancelJobs } from '../../../src/jobs/change/cancel-statements.ts'
 import { cleanUpFinished, countFinished } from '../../../src/jobs/change/cleanup-statements.ts'
-import { redriveJobs } from '../../../src/jobs/change/redrive-statements.ts'
+import { retryJobs } from '../../../src/jobs/change/retry-statements.ts'
 import {
   readJobOptions,
   writeJobOptions,
@@ -295,7 +295,7 @@ export const SAMPLES: readonly PlanSample[] = [
   rare(settledRuns, { runs, worker }, ['finished_pkey', 'journal_job']),
   rare(statesOfJobs, { ids: ids('F') }, ['ready_pkey', 'leases_pkey', 'finished_pkey']),
   rare(
-    redriveJobs,
+    retryJobs,
     {
       ids: ids('F'),
       states: '{dead,cancelled}',

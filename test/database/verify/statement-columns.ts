@@ -7,7 +7,7 @@ import * as admission from '../../../src/jobs/dedup/admission-statements.ts'
 import { insertUnlessRecorded } from '../../../src/jobs/dedup/record-statements.ts'
 import { explainJob } from '../../../src/jobs/inspect/explain-statements.ts'
 import { failureGroups } from '../../../src/jobs/stats/failures-statements.ts'
-import { redriveJobs } from '../../../src/jobs/change/redrive-statements.ts'
+import { retryJobs } from '../../../src/jobs/change/retry-statements.ts'
 import {
   readJobOptions,
   writeJobOptions,
@@ -224,7 +224,7 @@ export const COLUMNS: Readonly<Record<string, Readonly<Record<string, string>>>>
     }),
     columnsOf(cancelJobs, CANCELLED),
     columnsOf(forceCancelJobs, CANCELLED),
-    columnsOf(redriveJobs, { job_id: 'text' }),
+    columnsOf(retryJobs, { job_id: 'text' }),
     columnsOf(readJobOptions, {
       id: 'text',
       state: 'text',

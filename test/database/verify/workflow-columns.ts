@@ -1,7 +1,7 @@
 import { hooksAmong } from '../../../src/jobs/change/cancel-statements.ts'
 import { relatedJobs } from '../../../src/jobs/change/related-jobs.ts'
 import { matchingFollowUps } from '../../../src/jobs/change/saved-follow-ups.ts'
-import { retriableJobs } from '../../../src/jobs/change/redrive-statements.ts'
+import { retriableJobs } from '../../../src/jobs/change/retry-statements.ts'
 import { awaitedSteps } from '../../../src/jobs/inspect/wait-statements.ts'
 import { markHandled } from '../../../src/worker/steps/handled-failures.ts'
 import * as followUps from '../../../src/worker/follow-ups/follow-up-statements.ts'

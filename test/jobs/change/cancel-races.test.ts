@@ -65,7 +65,7 @@ test.each<readonly [how: string, which: (id: string) => string | JobFilter, forc
 })
 
 test.each([false, true])(
-  'when a cancel and a redrive run at once, their results match the state of the job (force %s)',
+  'when a cancel and a retry run at once, their results match the state of the job (force %s)',
   { tags: ['slow'] },
   async (force) => {
     await using bench = await setup()

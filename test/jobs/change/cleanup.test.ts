@@ -95,7 +95,7 @@ test('many records are removed in batches with progress, the oldest first, and a
   expect(await mill.jobs.cleanup({ finishedBefore })).toEqual({ matched: 750, applied: 750 })
 })
 
-test('a cleanup leaves a record that is being redriven, with its body', async () => {
+test('a cleanup leaves a record that is being retried, with its body', async () => {
   await using t = await setup()
   const { mill, sql } = t
   const id = await insertFinished(sql)

@@ -46,7 +46,7 @@ test('a reschedule wakes a sleeping worker', async () => {
   await until(() => started.length === 1, { ms: 10_000 })
 })
 
-test('the new priority stays when the job ends and is redriven', async () => {
+test('the new priority stays when the job ends and is retried', async () => {
   await using t = await manualSetup()
   const { id } = await t.mill.enqueue(visit, 'x')
   await t.mill.jobs.reschedule(id, { priority: 1 })

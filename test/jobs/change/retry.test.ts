@@ -18,7 +18,7 @@ import {
 import { watchStatements } from '../../support/statements.ts'
 import { until } from '../../support/until.ts'
 
-test('a redriven job is pending again with the same id, its failures are forgotten and its run numbers continue', async () => {
+test('a retried job is pending again with the same id, its failures are forgotten and its run numbers continue', async () => {
   await using t = await setup()
   const kind = defineJob('second-try', { input: typed<{ n: number }>(), retry: { failures: 1 } })
   const worker = t.mill.worker().handle(kind, (_input, run) => {
@@ -43,7 +43,7 @@ test('a redriven job is pending again with the same id, its failures are forgott
 })
 
 test.each(['dead', 'cancelled'] as const)(
-  'a redriven %s job is due now with its options, without expiry, and its earlier end is kept in full',
+  'a retried %s job is due now with its options, without expiry, and its earlier end is kept in full',
   async (state) => {
     await using t = await manualSetup()
     const options = { leaseMs: 7_000, failures: 3 }
@@ -95,7 +95,7 @@ test.each(['dead', 'cancelled'] as const)(
   },
 )
 
-test('a redriven job with a key is pending beside another job with the same key', async () => {
+test('a retried job with a key is pending beside another job with the same key', async () => {
   await using t = await manualSetup()
   const id = await insertFinished(t.sql, { dedupKey: 'k' })
   await t.sql.query(
@@ -108,7 +108,7 @@ test('a redriven job with a key is pending beside another job with the same key'
   expect(rows).toEqual([{ sibling: id }])
 })
 
-test('a redrive matches pending, running and completed jobs but leaves them alone; jobs without a record do not match', async () => {
+test('a retry matches pending, running and completed jobs but leaves them alone; jobs without a record do not match', async () => {
   await using t = await manualSetup()
   const kind = defineJob('plain', { input: typed<{ n: number }>() })
   const waiting = (await t.mill.enqueue(kind, { n: 1 })).id
@@ -119,7 +119,7 @@ test('a redrive matches pending, running and completed jobs but leaves them alon
   expect(await t.mill.jobs.get(waiting)).toMatchObject({ state: 'pending', waiting: 'due' })
 })
 
-test('many ids are redriven in chunks, and an id passed twice counts once', async () => {
+test('many ids are retried in chunks, and an id passed twice counts once', async () => {
   await using t = await manualSetup()
   const ids: string[] = []
   for (let n = 0; n < 1_100; n += 1) ids.push(createId(NOON))
@@ -145,7 +145,7 @@ test('many ids are redriven in chunks, and an id passed twice counts once', asyn
   })
 })
 
-test('a redrive sends one notification for each queue', async () => {
+test('a retry sends one notification for each queue', async () => {
   await using t = await manualSetup()
   const ids = [await insertFinished(t.sql), await insertFinished(t.sql)]
   const received: string[] = []
@@ -160,7 +160,7 @@ test('a redrive sends one notification for each queue', async () => {
   ])
 })
 
-test('two clients that redrive one job at once move it once', async () => {
+test('two clients that retry one job at once move it once', async () => {
   await using t = await manualSetup()
   await using other = await manualSetup({ schema: t.schema })
   const ids = []
@@ -188,7 +188,7 @@ test('the name of the caller is kept as far as the server can store it: U+0000 b
   expect((await collect(t.mill.jobs.journal(id))).at(-1)).toMatchObject({ by: 'a\ufffdb' })
 })
 
-test('a redrive rejects an invalid id, an invalid option and an aborted signal', async () => {
+test('a retry rejects an invalid id, an invalid option and an aborted signal', async () => {
   await using t = await manualSetup()
   await expect(t.mill.jobs.retry('nonsense')).rejects.toMatchObject({ option: 'id' })
   // @ts-expect-error there is no such option

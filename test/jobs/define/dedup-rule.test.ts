@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { InvalidNameError, InvalidOptionError } from '../../../src/errors.ts'
-import { keyOf, readDedup, ruleOf } from '../../../src/jobs/define/dedup-options.ts'
+import { dedupKeyOf, readDedup, ruleOf } from '../../../src/jobs/define/dedup-options.ts'
 import type { DedupRule } from '../../../src/jobs/define/dedup-options.ts'
 import { defineJob } from '../../../src/jobs/define/kind.ts'
 
@@ -8,7 +8,7 @@ const key = (input: unknown): unknown => input
 
 function keyFor(ofKind: DedupRule | null, input: unknown, call: unknown): string | null {
   const rule = ruleOf(ofKind, call)
-  return rule === null ? null : keyOf(rule, input)
+  return rule === null ? null : dedupKeyOf(rule, input)
 }
 
 test.each<readonly [what: string, given: unknown, mode: object]>([

@@ -21,10 +21,10 @@ export function History({ job, journal, isWorkflow }: HistoryProps): VNode {
   const [older, setOlder] = useState<PageResponse<EntryResponse> | null>(null)
   const newest = journal.items
   // New entries move the others down, so an older page may start with some that are already shown.
-  const known = new Set(newest.map(keyOf))
+  const known = new Set(newest.map(entryKey))
   const entries = [
     ...newest.map((entry) => withLastRun(entry, job)),
-    ...(older?.items ?? []).filter((entry) => !known.has(keyOf(entry))),
+    ...(older?.items ?? []).filter((entry) => !known.has(entryKey(entry))),
   ]
   const next = older === null ? journal.next : older.next
   const opened = entries.findIndex(({ error }) => error !== null)
@@ -46,7 +46,12 @@ export function History({ job, journal, isWorkflow }: HistoryProps): VNode {
       {isWorkflow ? null : <RunStrip job={job} journal={{ ...journal, items: entries, next }} />}
       <ol class="log">
         {entries.map((entry, at) => (
-          <Entry key={keyOf(entry)} entry={entry} isOpen={at === opened} isWorkflow={isWorkflow} />
+          <Entry
+            key={entryKey(entry)}
+            entry={entry}
+            isOpen={at === opened}
+            isWorkflow={isWorkflow}
+          />
         ))}
         {next === null ? (
           <li>
@@ -79,7 +84,7 @@ function withLastRun(
   return { ...entry, startedAt, worker, durationMs: Date.parse(finishedAt) - Date.parse(startedAt) }
 }
 
-function keyOf({ at, outcome, run }: EntryResponse): string {
+function entryKey({ at, outcome, run }: EntryResponse): string {
   return `${at} ${outcome} ${run}`
 }
 

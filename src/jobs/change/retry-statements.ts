@@ -215,7 +215,7 @@ reopened as (
     and (select s.outcome = 'waiting' from millrace.steps s where s.job_id = c.parent_id and s.name = c.name)
 )`
 
-export type RedriveParams = {
+export type RetryParams = {
   readonly ids: string
   readonly states: string
   /**
@@ -238,7 +238,7 @@ export type RedriveParams = {
 // workflow that has run again since its plan was made is left out too, and so is a job whose hook has. The record of
 // the hook is locked and marked, so that a job and its hook are never both retried. A waiting parent must not have
 // run since either. Its lock keeps it from reading the failure of a child that is being retried.
-export const redriveJobs: Statement<RedriveParams, { job_id: string }> = statement(
+export const retryJobs: Statement<RetryParams, { job_id: string }> = statement(
   'redrive_jobs',
   `
 with plans as materialized (

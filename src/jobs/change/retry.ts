@@ -63,7 +63,7 @@ const MAX_LISTED = 100
 const MAX_NAMED = 30
 
 /** Makes dead and cancelled jobs pending again, with no failures and the same id. How they ended stays in the journal. */
-export function redrive(
+export function retry(
   which: Ids | JobFilter,
   options: RetryOptions,
   context: BulkContext,

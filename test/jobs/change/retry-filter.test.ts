@@ -6,7 +6,7 @@ import { typed } from '../../../src/core/schema.ts'
 import { defineJob } from '../../../src/jobs/define/kind.ts'
 
 test(
-  'a filter redrives the dead and cancelled jobs among its matches, in chunks, with progress',
+  'a filter retries the dead and cancelled jobs among its matches, in chunks, with progress',
   { tags: ['slow'] },
   async () => {
     await using t = await manualSetup()
@@ -39,7 +39,7 @@ test(
   },
 )
 
-test('a filter with a state redrives jobs in that state only, and none if it is another state', async () => {
+test('a filter with a state retries jobs in that state only, and none if it is another state', async () => {
   await using t = await manualSetup()
   const dead = await insertFinished(t.sql, { state: 'dead' })
   const cancelled = await insertFinished(t.sql, { state: 'cancelled' })
@@ -55,7 +55,7 @@ test('a filter with a state redrives jobs in that state only, and none if it is 
   expect(await t.mill.jobs.get(cancelled)).toMatchObject({ state: 'cancelled' })
 })
 
-test('a cancelled job is pending again after a redrive, and its cancel stays in the journal', async () => {
+test('a cancelled job is pending again after a retry, and its cancel stays in the journal', async () => {
   await using t = await manualSetup()
   const kind = defineJob('visit', { expires: '1h' })
   const { id } = await t.mill.enqueue(kind)
