@@ -41,7 +41,7 @@ test('a record past its retention is deleted with its body and its journal, but 
   await insertFinished(t.sql, { pruneAt: NOON })
   await insertFinished(t.sql, { pruneAt: NOON + 1 })
   await insertFinished(t.sql, { pruneAt: null })
-  expect(await prune(executor.lane('prune'))).toBe(1)
+  expect(await prune(executor.lane('maintenance'))).toBe(1)
   expect(await t.mill.jobs.get(gone)).toBeNull()
   expect(await countRows(t.sql, t.schema)).toEqual({ jobs: 3, ready: 0, leases: 0, finished: 3 })
   const { rowCount } = await t.sql.query('select from journal')
@@ -54,7 +54,7 @@ test('records are pruned in bounded batches, the oldest first, and never those o
   await t.mill.enqueue(plain, { n: 1 }, { expires: new Date(NOON - 1) })
   const ids: string[] = []
   for (let n = 0; n < 5; n += 1) ids.push(await insertFinished(t.sql, { pruneAt: NOON - 100 + n }))
-  const lane = executor.lane('prune')
+  const lane = executor.lane('maintenance')
   expect(await prune(lane, 2)).toBe(2)
   expect(await Promise.all(ids.map(async (id) => (await t.mill.jobs.get(id)) === null))).toEqual([
     true,
@@ -72,15 +72,15 @@ test('a redrive before the prune keeps the body, and the prune leaves the job', 
   await using executor = await executorOn(t)
   const id = await insertFinished(t.sql, { pruneAt: NOON - 1 })
   const other = await insertFinished(t.sql, { pruneAt: NOON - 1 })
-  const pruned = await executor.lane('redrive').transaction(async (redriving) => {
+  const pruned = await executor.lane('read').transaction(async (redriving) => {
     expect(await redrive(redriving, id)).toBe(1)
     // The row is gone for the one, and locked for the other.
-    return prune(executor.lane('prune'))
+    return prune(executor.lane('maintenance'))
   })
   expect(pruned).toBe(1)
   expect(await t.mill.jobs.get(id)).toMatchObject({ state: 'pending', input: { n: 1 } })
   expect(await t.mill.jobs.get(other)).toBeNull()
-  expect(await prune(executor.lane('prune'))).toBe(0)
+  expect(await prune(executor.lane('maintenance'))).toBe(0)
   await assertEachJobInOneTable(t.sql, t.schema)
 })
 
@@ -88,9 +88,9 @@ test('a prune before the redrive makes that wait, and then there is nothing to r
   await using t = await manualSetup()
   await using executor = await executorOn(t)
   const id = await insertFinished(t.sql, { pruneAt: NOON - 1 })
-  const redriving = await executor.lane('prune').transaction(async (pruning) => {
+  const redriving = await executor.lane('maintenance').transaction(async (pruning) => {
     expect(await prune(pruning)).toBe(1)
-    const redriven = redrive(executor.lane('redrive'), id)
+    const redriven = redrive(executor.lane('read'), id)
     await until(async () => {
       const { rows } = await t.sql.query(
         `select from pg_stat_activity
@@ -111,9 +111,9 @@ test('a prune that is rolled back leaves everything to the redrive that waited',
   await using executor = await executorOn(t)
   const id = await insertFinished(t.sql, { pruneAt: NOON - 1 })
   let redriven: Promise<number> = Promise.resolve(0)
-  const pruning = executor.lane('prune').transaction(async (runner) => {
+  const pruning = executor.lane('maintenance').transaction(async (runner) => {
     await prune(runner)
-    redriven = redrive(executor.lane('redrive'), id)
+    redriven = redrive(executor.lane('read'), id)
     throw new Error('rolled back')
   })
   await expect(pruning).rejects.toThrow('rolled back')
@@ -126,7 +126,7 @@ test('a job that is claimed after it was read as expired is left to its run', as
   await using t = await manualSetup()
   await using executor = await executorOn(t)
   const { id } = await t.mill.enqueue(plain, { n: 1 }, { expires: new Date(NOON) })
-  const lane = executor.lane('expire')
+  const lane = executor.lane('maintenance')
   const [row] = await lane.run(expiredJobs, { most: 10, now })
   expect(row).toEqual({ job_id: id, options: null })
   await t.sql.query('begin')
@@ -146,7 +146,7 @@ test('an expiry that is changed after it was read does not end the job', async (
   const { id } = await t.mill.enqueue(plain, { n: 1 }, { expires: new Date(NOON) })
   await t.sql.query(`update ready set expires_at = null`)
   const jobs = JSON.stringify([{ id, keep_ms: 1_000 }])
-  expect(await executor.lane('expire').run(expireJobs, { jobs, now })).toEqual([])
+  expect(await executor.lane('maintenance').run(expireJobs, { jobs, now })).toEqual([])
   expect(await t.mill.jobs.get(id)).toMatchObject({ state: 'pending' })
 })
 
@@ -162,7 +162,7 @@ test.each([
     await createCleaner({
       clock: executor.clock,
       aheadMs: () => 499.5,
-      lane: executor.lane('expire'),
+      lane: executor.lane('maintenance'),
       intervalMs: 1_000,
       onFailure: (error) => {
         throw error

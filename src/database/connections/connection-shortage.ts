@@ -3,7 +3,7 @@ import { notice } from '../../core/contracts/telemetry.ts'
 import type { Origin } from '../../core/contracts/telemetry.ts'
 import type { DatabaseError } from '../../errors.ts'
 import type { Connection, LaneConnection } from './lane-connection.ts'
-import { traitsOf } from './lane-traits.ts'
+import type { LaneTraits } from './lane-traits.ts'
 
 /**
  * What happens when the server allows a client fewer connections than it has lanes. A lane without
@@ -13,7 +13,7 @@ import { traitsOf } from './lane-traits.ts'
  */
 export interface ConnectionShortage {
   /** Returns the least busy connection that the lane may use. */
-  borrowFor(purpose: string): Connection | undefined
+  borrowFor(traits: LaneTraits): Connection | undefined
   /** Closes a nonessential connection, so that this lane gets one. False: there is none. */
   makeRoom(purpose: string): boolean
   /**
@@ -28,21 +28,16 @@ export interface ConnectionShortage {
 export interface ConnectionShortageOptions {
   readonly origin: Origin
   readonly clock: Pick<Clock, 'elapsed'>
-  readonly lanes: ReadonlyMap<string, { readonly connection: LaneConnection }>
+  readonly lanes: ReadonlyMap<
+    string,
+    { readonly traits: LaneTraits; readonly connection: LaneConnection }
+  >
 }
 
 interface OpenLane {
   readonly connection: Connection
   readonly giveUp: () => void
 }
-
-// Lanes for large records. One record may take longer than a short lease has left, so they do not
-// use the connection that renews leases, if there is another.
-const LARGE_LANE = / large$/
-
-// Lists and statistics may take seconds. They share the connection of other reads, if there is one, so that no job waits
-// for them.
-const LONG_READS_LANE = 'look'
 
 // The shortage is over when no lane has borrowed a connection for this long.
 const SHORTAGE_RESET_MS = 600_000
@@ -56,31 +51,31 @@ export function createConnectionShortage({
   let sharedAt = Number.NEGATIVE_INFINITY
 
   function lenders(): readonly OpenLane[] {
-    return lanesWhere((purpose) => traitsOf(purpose).isLender)
+    return lanesWhere((_name, { isLender }) => isLender === true)
   }
 
-  function lendersFor(purpose: string): readonly OpenLane[] {
-    const reading = purpose === LONG_READS_LANE ? lanesWhere((each) => each === 'read') : []
-    if (reading.length > 0) return reading
-    const others = LARGE_LANE.test(purpose)
-      ? lanesWhere((each) => traitsOf(each).isLender && each !== 'renew')
-      : []
+  function lendersFor({ prefers, avoids }: LaneTraits): readonly OpenLane[] {
+    const preferred = lanesWhere((name) => name === prefers)
+    if (preferred.length > 0) return preferred
+    const others = lanesWhere((name, { isLender }) => isLender === true && name !== avoids)
     return others.length > 0 ? others : lenders()
   }
 
-  function lanesWhere(isIncluded: (purpose: string) => boolean): readonly OpenLane[] {
-    return [...lanes].flatMap(([purpose, { connection }]) =>
-      isIncluded(purpose) && connection.own !== undefined
+  function lanesWhere(
+    isIncluded: (name: string, traits: LaneTraits) => boolean,
+  ): readonly OpenLane[] {
+    return [...lanes].flatMap(([name, { traits, connection }]) =>
+      isIncluded(name, traits) && connection.own !== undefined
         ? [{ connection: connection.own, giveUp: connection.giveUp }]
         : [],
     )
   }
 
   return {
-    borrowFor(purpose) {
-      if (traitsOf(purpose).runsCallerCode) return undefined
+    borrowFor(traits) {
+      if (traits.runsCallerCode === true) return undefined
       let leastBusy: Connection | undefined
-      for (const { connection } of lendersFor(purpose)) {
+      for (const { connection } of lendersFor(traits)) {
         const minRunning = leastBusy?.health.running ?? Number.POSITIVE_INFINITY
         if (connection.health.running < minRunning) leastBusy = connection
       }

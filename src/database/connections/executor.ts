@@ -15,6 +15,8 @@ import type { ConnectionBudget } from './connection-budget.ts'
 import { createConnectionShortage } from './connection-shortage.ts'
 import { createDeadConnections } from './dead-connections.ts'
 import { createIdleLaneSweep, SWEEP_INTERVAL_MS } from './idle-lanes.ts'
+import { LANES } from './lane-traits.ts'
+import type { Purpose } from './lane-traits.ts'
 import { openLane } from './lane.ts'
 import type { Lane, LaneOptions, OpenLane } from './lane.ts'
 import { runnerOn } from './runner.ts'
@@ -47,10 +49,10 @@ export interface Executor {
   /** The work that `close()` waits for. */
   readonly closing: Closing
   readonly engine: Engine
-  /** Returns the lane of a purpose. Each purpose has one. */
-  lane(purpose: string): Lane
+  /** Returns the lane of a purpose. A pool has several, and passes the `index`. */
+  lane(purpose: Purpose, index?: number): Lane
   /** Closes the connection of a lane that is not in use. */
-  disconnect(purpose: string): Promise<void>
+  disconnect(purpose: Purpose, index?: number): Promise<void>
   readonly budget: ConnectionBudget
   readonly sharedSessions: SharedSessions
   /** Closes connections that have been idle for several sweeps. A timer calls it. */
@@ -98,13 +100,15 @@ export function createExecutor(options: ExecutorOptions): Executor {
     sharedSessions.sweep()
   }
 
-  function lane(purpose: string): OpenLane {
-    const existing = lanes.get(purpose)
+  function lane(purpose: Purpose, index = 0): OpenLane {
+    const name = index === 0 ? purpose : `${purpose} ${index + 1}`
+    const existing = lanes.get(name)
     if (existing !== undefined) return existing
-    const created = openLane(purpose, { options, deadConnections, shortage, budget, laneOf: lane })
+    const dependencies = { options, deadConnections, shortage, budget, laneOf: lane }
+    const created = openLane(name, LANES[purpose], dependencies)
     // A lane that is requested after `close` is closed too, so its statements reject.
     if (isClosed) void created.close()
-    else lanes.set(purpose, created)
+    else lanes.set(name, created)
     return created
   }
 
@@ -129,7 +133,7 @@ export function createExecutor(options: ExecutorOptions): Executor {
     onStarved: shortage.onStarved,
     makeRoom: shortage.makeRoom,
     lane,
-    disconnect: (purpose) => lane(purpose).connection.closeIdle(),
+    disconnect: (purpose, index) => lane(purpose, index).connection.closeIdle(),
     budget,
     sharedSessions,
     sweep,

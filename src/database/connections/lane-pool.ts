@@ -1,5 +1,6 @@
 import { DatabaseError } from '../../errors.ts'
 import type { Executor, Lane } from './executor.ts'
+import type { Purpose } from './lane-traits.ts'
 
 /**
  * Several connections of one purpose, for work that may wait for a transaction of the application.
@@ -12,29 +13,27 @@ export interface LanePool {
 }
 
 interface Waiter {
-  readonly resolve: (name: string) => void
+  readonly resolve: (index: number) => void
   readonly reject: (error: unknown) => void
 }
 
 const MAX_LANES = 4
 
-export function createLanePool(executor: Executor, purpose: string): LanePool {
+export function createLanePool(executor: Executor, purpose: Purpose): LanePool {
   // The embedded database has one connection, and its driver limits how long statements wait for
   // it.
   if (executor.engine.isSingleConnection) return { run: (work) => work(executor.lane(purpose)) }
-  const free = Array.from({ length: MAX_LANES }, (_, index) =>
-    index === 0 ? purpose : `${purpose} ${index + 1}`,
-  )
+  const free = Array.from({ length: MAX_LANES }, (_, index) => index)
   const waiting: Waiter[] = []
 
   // How many times in a row no connection could be opened.
   let refusals = 0
 
-  function release(name: string, isWorking: boolean): void {
+  function release(index: number, isWorking: boolean): void {
     const next = waiting.shift()
-    if (next !== undefined) next.resolve(name)
-    else if (isWorking) free.unshift(name)
-    else free.push(name)
+    if (next !== undefined) next.resolve(index)
+    else if (isWorking) free.unshift(index)
+    else free.push(index)
   }
 
   /**
@@ -48,12 +47,12 @@ export function createLanePool(executor: Executor, purpose: string): LanePool {
 
   return {
     async run(work) {
-      const name =
+      const index =
         free.shift() ??
-        (await new Promise<string>((resolve, reject) => waiting.push({ resolve, reject })))
+        (await new Promise<number>((resolve, reject) => waiting.push({ resolve, reject })))
       let isWorking = true
       try {
-        const result = await work(executor.lane(name))
+        const result = await work(executor.lane(purpose, index))
         refusals = 0
         return result
       } catch (error) {
@@ -62,7 +61,7 @@ export function createLanePool(executor: Executor, purpose: string): LanePool {
         if (hadNoConnection(error) && refusals >= MAX_LANES) rejectAll(error)
         throw error
       } finally {
-        release(name, isWorking)
+        release(index, isWorking)
       }
     },
   }

@@ -1,66 +1,99 @@
-/** How the lanes differ, by their purpose. */
 export interface LaneTraits {
-  /** A statement timeout in milliseconds, if it is shorter than the usual one. */
-  readonly timeoutMs: number
-  /** How long a statement waits for a lock, in milliseconds. Undefined: until its timeout. */
-  readonly lockTimeoutMs: number | undefined
-  readonly isPrepared: boolean
-  /** Its statements never wait for a transaction of the application, so other lanes may use its connection. */
-  readonly isLender: boolean
+  /** A statement timeout, if it is shorter than the usual one. */
+  readonly timeoutMs?: number
   /**
-   * The caller's own code runs inside its transactions, and may use this client again. Sharing a connection
-   * could make it wait for itself.
+   * For statements that may wait for a transaction of the application. They give up after this time and are
+   * retried, so that others get the connection in between.
    */
-  readonly runsCallerCode: boolean
+  readonly lockTimeoutMs?: number
+  /** On a borrowed connection, a lock timeout is reported at once instead of being retried. */
+  readonly reportsLockTimeouts?: boolean
+  /**
+   * Only for lanes that are busy all the time. Elsewhere a prepared statement could keep a plan from when its
+   * table had one page, and look up an id by reading a whole index that has grown since.
+   */
+  readonly isPrepared?: boolean
+  readonly genericPlans?: 'always' | 'under a budget'
+  readonly keepsMemory?: boolean
+  /** Its statements never wait for a transaction of the application, so other lanes may use its connection. */
+  readonly isLender?: boolean
+  /** If the server refuses a connection, it borrows this lane's rather than a lender's. */
+  readonly prefers?: Purpose
+  /** It borrows this lender's connection only if there is no other. */
+  readonly avoids?: Purpose
+  /** Code inside its transactions may use this client again. It never borrows, or it could wait for itself. */
+  readonly runsCallerCode?: boolean
   /** After its idle connection was closed, it uses another idle one before it connects again. */
-  readonly borrowsWhenIdle: boolean
-  /** The lane that runs its statements if the budget has no connection for it. Null: it needs no permit. */
-  readonly host: string | null
+  readonly borrowsWhenIdle?: boolean
+  /** An idle worker uses it at least once a minute, so its idle connection stays open longer. */
+  readonly isPolling?: boolean
+  /**
+   * The lane that runs its statements if the budget has no connection for it. Default: `enqueue`. Null: it needs
+   * no permit. Only short statements may use `renew`, so that a budget never costs a lease.
+   */
+  readonly host?: Purpose | null
 }
 
-/** The lane for batches of enqueues with different dedup keys. */
-export const KEYED_BATCHES = 'enqueue keys'
+/** One row per purpose. The keys are public: they appear in `application_name` and in traces. */
+export const LANES = {
+  enqueue: { isPrepared: true, isLender: true, borrowsWhenIdle: true, host: null },
+  claim: {
+    isPrepared: true,
+    genericPlans: 'always',
+    keepsMemory: true,
+    isLender: true,
+    isPolling: true,
+    host: 'renew',
+  },
+  settle: { isPrepared: true, isLender: true, borrowsWhenIdle: true },
+  maintenance: { isLender: true, isPolling: true },
 
-export function traitsOf(purpose: string): LaneTraits {
-  const runsCallerCode = /^(?:enqueue|publish) many apart\b/.test(purpose)
-  return {
-    // With the usual timeout, a renewal on a dead connection would be retried only after a short lease has ended.
-    timeoutMs: purpose === 'renew' || purpose === 'consumers' ? 5_000 : Number.POSITIVE_INFINITY,
-    lockTimeoutMs: lockTimeoutOf(purpose),
-    isPrepared: PREPARED.has(purpose),
-    isLender: ['enqueue', 'claim', 'settle', 'renew', 'maintenance'].includes(purpose),
-    runsCallerCode,
-    borrowsWhenIdle: ['enqueue', 'settle', 'turns'].includes(purpose),
-    // The user of a lane that runs the caller's code already holds a permit for it.
-    host: runsCallerCode ? null : hostOf(purpose),
-  }
-}
+  // With the usual timeout, a renewal on a dead connection would be retried only after a short lease has ended.
+  renew: {
+    timeoutMs: 5_000,
+    isPrepared: true,
+    genericPlans: 'under a budget', // for the claims that it hosts
+    isLender: true,
+    host: null,
+  },
+  consumers: { timeoutMs: 5_000, host: 'renew' },
 
-// Statements of these lanes may have to wait for a transaction of the application. They give up and try
-// again, so that others get the connection in between. In a batch one locked key would delay all others.
-function lockTimeoutOf(purpose: string): number | undefined {
-  if (purpose === KEYED_BATCHES) return 100
-  return /^(enqueue keyed|enqueue by id|enqueue many keyed|save offset)\b/.test(purpose)
-    ? 1_000
-    : undefined
-}
+  // Batches with different dedup keys. One locked key would delay all others, so the caller retries each by itself.
+  'enqueue keys': { lockTimeoutMs: 100, reportsLockTimeouts: true, isPrepared: true },
+  'enqueue keyed': { lockTimeoutMs: 1_000 },
+  'enqueue by id': { lockTimeoutMs: 1_000 },
+  'enqueue many keyed': { lockTimeoutMs: 1_000 },
+  'save offset': { lockTimeoutMs: 1_000 },
 
-// Only short statements share the connection of the renewals, so that a budget never costs a lease.
-function hostOf(purpose: string): string | null {
-  if (purpose === 'renew' || purpose === 'enqueue') return null
-  return purpose === 'claim' || purpose === 'consumers' ? 'renew' : 'enqueue'
-}
+  // `createDedicatedLanes` already holds a permit for these.
+  'enqueue many apart': { runsCallerCode: true, host: null },
+  'publish many apart': { runsCallerCode: true, host: null },
 
-// The lanes that are busy all the time. The other lanes plan their statements each time. A prepared
-// statement could keep a plan from when its table had one page, and such a plan may look up an id
-// by reading a whole index that has grown since.
-const PREPARED: ReadonlySet<string> = new Set([
-  'enqueue',
-  KEYED_BATCHES,
-  'publish',
-  'claim',
-  'settle',
-  'renew',
-  'lock',
-  'steps',
-])
+  // One large record may take longer than a short lease has left.
+  'enqueue large': { avoids: 'renew' },
+  'settle large': { avoids: 'renew' },
+  'carry large': { avoids: 'renew' },
+  'read large': { avoids: 'renew' },
+
+  // Lists and statistics may take seconds, and no job should wait for them.
+  look: { prefers: 'read' },
+
+  lock: { isPrepared: true },
+  publish: { isPrepared: true },
+  steps: { isPrepared: true },
+  turns: { borrowsWhenIdle: true },
+  announce: {},
+  carry: {},
+  'enqueue many': {},
+  'fire keyed': {},
+  'publish many': {},
+  read: {},
+  'read events': {},
+  send: {},
+  sequence: {},
+  'settle alone': {},
+  'settle handle': {},
+  'settle keyed': {},
+} as const
+
+export type Purpose = keyof typeof LANES

@@ -9,7 +9,7 @@ import type { ConnectionShortage } from './connection-shortage.ts'
 import type { DeadConnections } from './dead-connections.ts'
 import { createLaneConnection } from './lane-connection.ts'
 import type { Connection, LaneConnection } from './lane-connection.ts'
-import { KEYED_BATCHES, traitsOf } from './lane-traits.ts'
+import type { LaneTraits, Purpose } from './lane-traits.ts'
 import { withBriefLocks } from './lock-timeout.ts'
 import type { Sender } from './lock-timeout.ts'
 import { runnerOn, withTracing } from './runner.ts'
@@ -34,6 +34,7 @@ export interface LaneOptions extends RunnerOptions {
 }
 
 export interface OpenLane extends Lane, Queryable {
+  readonly traits: LaneTraits
   readonly connection: LaneConnection
 }
 
@@ -42,15 +43,18 @@ interface LaneDependencies {
   readonly deadConnections: DeadConnections
   readonly shortage: ConnectionShortage
   readonly budget: ConnectionBudget
-  readonly laneOf: (purpose: string) => OpenLane
+  readonly laneOf: (purpose: Purpose) => OpenLane
 }
 
-export function openLane(purpose: string, dependencies: LaneDependencies): OpenLane {
+export function openLane(
+  name: string,
+  traits: LaneTraits,
+  dependencies: LaneDependencies,
+): OpenLane {
   const { options, deadConnections, shortage, budget } = dependencies
-  const traits = traitsOf(purpose)
-  const { host, isPrepared } = traits
+  const { host = 'enqueue', isPrepared = false, genericPlans } = traits
   const { engine, prepare, databaseClock, clock, origin } = options
-  const timeoutMs = Math.min(options.timeoutMs, traits.timeoutMs)
+  const timeoutMs = Math.min(options.timeoutMs, traits.timeoutMs ?? options.timeoutMs)
   const check = createConnectionCheck({
     clock: databaseClock,
     deadConnections,
@@ -70,14 +74,15 @@ export function openLane(purpose: string, dependencies: LaneDependencies): OpenL
     connect: () =>
       runDetached(() =>
         engine.connect({
-          purpose,
+          purpose: name,
           timeoutMs,
           prepare: prepare && isPrepared,
           lockTimeoutMs: traits.lockTimeoutMs,
-          keepsMemory: purpose === 'claim',
-          // Under a budget claims may share the connection of the renewals.
+          keepsMemory: traits.keepsMemory === true,
           hasGenericPlans:
-            prepare && (purpose === 'claim' || (purpose === 'renew' && budget.max !== null)),
+            prepare &&
+            (genericPlans === 'always' ||
+              (genericPlans === 'under a budget' && budget.max !== null)),
         }),
       ),
     connected(session, isReconnect) {
@@ -86,11 +91,11 @@ export function openLane(purpose: string, dependencies: LaneDependencies): OpenL
       if (isReconnect) databaseClock?.invalidate()
       return check.connected(session)
     },
-    borrow: () => shortage.borrowFor(purpose),
-    makeRoom: () => shortage.makeRoom(purpose),
-    onShared: (error) => shortage.warn(purpose, error),
+    borrow: () => shortage.borrowFor(traits),
+    makeRoom: () => shortage.makeRoom(name),
+    onShared: (error) => shortage.warn(name, error),
     // Under a budget it runs long statements of other lanes too, which must not delay the renewals.
-    borrowsWhenIdle: traits.borrowsWhenIdle && budget.max === null,
+    borrowsWhenIdle: traits.borrowsWhenIdle === true && budget.max === null,
     budget:
       budget.max === null || host === null
         ? undefined
@@ -102,7 +107,7 @@ export function openLane(purpose: string, dependencies: LaneDependencies): OpenL
     for (;;) {
       if (isClosed) return rejectClosed()
       const found = await connection.get()
-      if (!check.mustCheck(found) || (await check.isAlive(found, purpose))) return found
+      if (!check.mustCheck(found) || (await check.isAlive(found, name))) return found
     }
   }
 
@@ -112,15 +117,14 @@ export function openLane(purpose: string, dependencies: LaneDependencies): OpenL
    */
   function senderOn({ session }: Connection): Sender {
     if (session === connection.own?.session) return session
-    // The caller of a batch retries each key by itself.
-    const retryMs = purpose === KEYED_BATCHES ? 0 : timeoutMs
-    const sender = traits.isLender
-      ? session
-      : withBriefLocks(session, { clock, timeoutMs: retryMs })
+    const retryMs = traits.reportsLockTimeouts === true ? 0 : timeoutMs
+    const sender =
+      traits.isLender === true ? session : withBriefLocks(session, { clock, timeoutMs: retryMs })
     return isPrepared ? sender : withoutPreparing(sender)
   }
 
   return {
+    traits,
     connection,
     async ready() {
       await liveConnection()
@@ -131,13 +135,13 @@ export function openLane(purpose: string, dependencies: LaneDependencies): OpenL
     },
     async run(statement, params) {
       const found = await liveConnection()
-      const runner = runnerOn(senderOn(found), purpose, options)
+      const runner = runnerOn(senderOn(found), name, options)
       return check.track(found, () => runner.run(statement, params))
     },
     async transaction(work) {
       const found = await liveConnection()
       return check.track(found, () =>
-        senderOn(found).transaction((transaction) => work(runnerOn(transaction, purpose, options))),
+        senderOn(found).transaction((transaction) => work(runnerOn(transaction, name, options))),
       )
     },
     async close() {

@@ -6,7 +6,10 @@ import type { Executor, Lane } from './executor.ts'
  * seconds, and everything else on that connection would wait. The connection opens with the first
  * large record. If the server has none left, large records go with the others.
  */
-export function createLargeLane(executor: Executor, purpose: string): WritingLane {
+export function createLargeLane(
+  executor: Executor,
+  purpose: 'enqueue' | 'settle' | 'carry' | 'read',
+): WritingLane {
   const [shared, own] = [executor.lane(purpose), executor.lane(`${purpose} large`)]
 
   async function open(): Promise<Lane> {

@@ -1,4 +1,5 @@
 import type { Executor, Lane } from './executor.ts'
+import type { Purpose } from './lane-traits.ts'
 
 /**
  * Several connections of one purpose, for work that runs the caller's own code in between. New work
@@ -20,33 +21,36 @@ export interface DedicatedLanes {
   run<T>(work: (lane: Lane, isShared: boolean) => Promise<T>): Promise<T>
 }
 
-export function createDedicatedLanes(executor: Executor, purpose: string): DedicatedLanes {
+export function createDedicatedLanes(
+  executor: Executor,
+  purpose: 'enqueue many' | 'publish many',
+): DedicatedLanes {
   const { budget, closing } = executor
-  const dedicated = `${purpose} apart`
+  const dedicated: Purpose = `${purpose} apart`
   if (budget.max === null) {
     const leastBusy = createLeastBusyLane(executor, dedicated)
     return { run: (work) => leastBusy.run((lane) => work(lane, false)) }
   }
-  const busy = new Set<string>()
+  const busy = new Set<number>()
   return {
     async run(work) {
       if (!budget.isAvailable) return work(executor.lane(purpose), true)
       const permit = await budget.acquire(closing.cutOff)
-      let name = dedicated
-      for (let number = 2; busy.has(name); number += 1) name = `${dedicated} ${number}`
-      busy.add(name)
+      let index = 0
+      while (busy.has(index)) index += 1
+      busy.add(index)
       try {
-        return await work(executor.lane(name), false)
+        return await work(executor.lane(dedicated, index), false)
       } finally {
-        await executor.disconnect(name)
-        busy.delete(name)
+        await executor.disconnect(dedicated, index)
+        busy.delete(index)
         permit.release()
       }
     },
   }
 }
 
-export function createLeastBusyLane(executor: Executor, purpose: string): LeastBusyLane {
+export function createLeastBusyLane(executor: Executor, purpose: Purpose): LeastBusyLane {
   const count = executor.engine.isSingleConnection ? 1 : MAX_LANES
   const busy: number[] = Array.from({ length: count }, () => 0)
   return {
@@ -54,7 +58,7 @@ export function createLeastBusyLane(executor: Executor, purpose: string): LeastB
       const index = busy.indexOf(Math.min(...busy))
       busy[index] = (busy[index] ?? 0) + 1
       try {
-        return await work(executor.lane(index === 0 ? purpose : `${purpose} ${index + 1}`))
+        return await work(executor.lane(purpose, index))
       } finally {
         busy[index] = (busy[index] ?? 1) - 1
       }

@@ -4,7 +4,6 @@ import { runDetached } from '../../core/async/run-detached.ts'
 import { MAX_BATCH_BYTES } from '../../database/connections/batcher.ts'
 import type { Executor, Lane, Runner } from '../../database/connections/executor.ts'
 import type { LanePool } from '../../database/connections/lane-pool.ts'
-import { KEYED_BATCHES } from '../../database/connections/lane-traits.ts'
 import { forever, withRetries } from '../../database/connections/with-retries.ts'
 import { DatabaseError } from '../../errors.ts'
 import { bytesOf, transientForKeyed } from '../enqueue/insert.ts'
@@ -126,7 +125,7 @@ export function createKeyedBatches({
     const outcomes: Outcomes = new Map()
     let failure: Failure | undefined
     try {
-      await inTransactionIf(isLocking, executor.lane(KEYED_BATCHES), (runner) =>
+      await inTransactionIf(isLocking, executor.lane('enqueue keys'), (runner) =>
         writeKeyed(jobs, { ...context, runner, outcomes }),
       )
     } catch (error) {

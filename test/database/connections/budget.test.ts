@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { createConnectionBudget } from '../../../src/database/connections/connection-budget.ts'
 import { IDLE_SWEEPS } from '../../../src/database/connections/idle-lanes.ts'
+import type { Purpose } from '../../../src/database/connections/lane-traits.ts'
 import { defineJob, defineStream, diagnose, open, typed } from '../../../src/index.ts'
 import { boundTransaction } from '../../../src/worker/transaction/transaction-statements.ts'
 import { executorOn } from '../../support/executor.ts'
@@ -140,12 +141,12 @@ test('a waiter evicts one holder, gets its permit in turn, and can give up', asy
 test.each([
   ['a producer', ['enqueue', 'read', 'enqueue many'], 1],
   ['a worker', ['enqueue', 'claim', 'maintenance', 'settle', 'renew', 'steps'], 2],
-])(
+] as const)(
   '%s closes its idle connections, and the next enqueue needs no new one',
   async (_who, purposes, kept) => {
     await using fixture = await setup()
     await using executor = await executorOn(fixture)
-    const pidOf = async (purpose: string) =>
+    const pidOf = async (purpose: Purpose) =>
       (await executor.lane(purpose).run(boundTransaction, { idle_ms: '0' }))[0]?.pid
     const pids: unknown[] = []
     for (const purpose of purposes) pids.push(await pidOf(purpose))
@@ -160,6 +161,6 @@ test.each([
 
     await until(async () => session.isLost && (await alive()).length === kept)
     expect(await alive()).toContain(await pidOf('enqueue'))
-    expect(await pidOf(purposes.at(-1) ?? '')).toBeGreaterThan(0)
+    expect(await pidOf(purposes.at(-1) ?? 'enqueue')).toBeGreaterThan(0)
   },
 )

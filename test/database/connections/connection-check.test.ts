@@ -4,6 +4,7 @@ import type { DatabaseClock } from '../../../src/core/time/clock.ts'
 import { createEngine } from '../../../src/database/connect.ts'
 import { createExecutor } from '../../../src/database/connections/executor.ts'
 import type { Lane } from '../../../src/database/connections/executor.ts'
+import type { Purpose } from '../../../src/database/connections/lane-traits.ts'
 import { createNamespace } from '../../../src/database/namespace.ts'
 import type { Statement } from '../../../src/database/statement.ts'
 import { databaseOfFile } from '../../support/file-database.ts'
@@ -19,7 +20,7 @@ const selectOne: Statement<Record<string, never>, { one: number }> = {
 
 interface Fixture extends AsyncDisposable {
   readonly proxy: Proxy
-  readonly lane: (purpose: string) => Lane
+  readonly lane: (purpose: Purpose) => Lane
   /** Advances monotonic time by this much at once. */
   advance(ms: number): void
 }

@@ -3,6 +3,7 @@ import { createDatabaseClock } from '../../../src/core/time/clock.ts'
 import type { Lane } from '../../../src/database/connections/executor.ts'
 import { createDeadConnections } from '../../../src/database/connections/dead-connections.ts'
 import type { ConnectionHealth } from '../../../src/database/connections/dead-connections.ts'
+import type { Purpose } from '../../../src/database/connections/lane-traits.ts'
 import type { Statement } from '../../../src/database/statement.ts'
 import { executorOn } from '../../support/executor.ts'
 import { databaseOfFile } from '../../support/file-database.ts'
@@ -24,7 +25,7 @@ const sleep: Statement<Record<string, never>, { slept: string }> = {
 
 interface SilentLanes extends AsyncDisposable {
   readonly proxy: Proxy
-  readonly lane: (purpose: string) => Lane
+  readonly lane: (purpose: Purpose) => Lane
   close(): Promise<void>
 }
 
@@ -47,7 +48,7 @@ test(
   async () => {
     await using fixture = await silentLanes(3_000)
     const first = fixture.lane('claim')
-    const others = ['settle', 'maintenance'].map(fixture.lane)
+    const others = [fixture.lane('settle'), fixture.lane('maintenance')]
     for (const lane of [first, ...others]) await lane.run(selectOne, {})
     fixture.proxy.killSilently()
     await expect(first.run(selectOne, {})).rejects.toMatchObject({ statement: 'selectOne' })

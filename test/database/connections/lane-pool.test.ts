@@ -9,7 +9,7 @@ const REFUSED = { sqlstate: null, statement: null, retryable: true, outcomeUnkno
 test('if no connection can be opened, all waiting statements fail together, and later ones are served', async () => {
   await using t = await manualSetup()
   await using executor = await executorOn(t, t.clock)
-  const pool = createLanePool(executor, 'tried')
+  const pool = createLanePool(executor, 'settle keyed')
   let tries = 0
   const calls = Array.from({ length: 50 }, () =>
     pool.run(async () => {

@@ -65,7 +65,7 @@ test('two workers at once trim the same entries once', async () => {
   await using statements = await executorOn(t)
   const id = createId(NOON)
   await write(t, [id], 1_400)
-  const lanes = ['one', 'two'].map((purpose) => createJournalTrim(statements.lane(purpose)))
+  const lanes = [0, 1].map((index) => createJournalTrim(statements.lane('maintenance', index)))
   const gone = await Promise.all(lanes.map((each) => each.batch(1_000)))
   expect(gone.reduce((sum, each) => sum + each)).toBe(400)
   expect(await runsOf(t)).toMatchObject([{ entries: 1_000, first: 401 }])

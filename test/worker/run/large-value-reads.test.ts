@@ -3,6 +3,7 @@ import { expect, test } from 'vitest'
 import * as z from 'zod'
 import { createManualClock } from '../../../src/core/time/manual-clock.ts'
 import type { Lane } from '../../../src/database/connections/executor.ts'
+import type { Purpose } from '../../../src/database/connections/lane-traits.ts'
 import { DatabaseError, defineJob, LeaseLostError, typed } from '../../../src/index.ts'
 import type { ActiveRun } from '../../../src/worker/run/active-run.ts'
 import { OMITTED } from '../../../src/worker/claim/send/claim-statements.ts'
@@ -39,7 +40,7 @@ test('a job whose large value the server cannot read comes back after growing de
     retryable: false,
     outcomeUnknown: false,
   })
-  const broken = (purpose: string): Lane => ({
+  const broken = (purpose: Purpose): Lane => ({
     ...executor.lane(purpose),
     run: () => Promise.reject(corrupt),
   })
