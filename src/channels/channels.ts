@@ -1,11 +1,9 @@
 import { checkOptions } from '../core/names.ts'
 import { throwClosed } from '../core/async/closed.ts'
 import type { Executor } from '../database/connections/executor.ts'
-import { isFullQueue } from '../database/notifier/notification-queue.ts'
-import { withRetries } from '../database/connections/with-retries.ts'
+import { isRetryableUnlessQueueFull, withRetries } from '../database/connections/with-retries.ts'
 import type { Notifier } from '../database/notifier/notifier.ts'
 import { InvalidOptionError } from '../errors.ts'
-import type { DatabaseError } from '../errors.ts'
 import { channelName } from './channel-name.ts'
 import { createListener } from './listener.ts'
 import type { Listener } from './listener.ts'
@@ -45,7 +43,7 @@ export function createChannels({ executor, wake, notifier }: ChannelsOptions): C
   return {
     notify: createNotify(namespace, (work) => {
       const end = clock.now() + RETRY_TIMEOUT_MS
-      return withRetries({ clock, until: () => end, isTransient }, () =>
+      return withRetries({ clock, until: () => end, isTransient: isRetryableUnlessQueueFull }, () =>
         work(executor.lane('enqueue')),
       )
     }),
@@ -68,11 +66,6 @@ export function createChannels({ executor, wake, notifier }: ChannelsOptions): C
       for (const each of listeners) void each.close()
     },
   }
-}
-
-// A full notification queue stays full until an operator ends the session that blocks it.
-function isTransient(error: DatabaseError): boolean {
-  return error.retryable && !isFullQueue(error)
 }
 
 const NEEDS_LISTENING =

@@ -4,7 +4,7 @@ import { createSleeper } from '../core/async/wait.ts'
 import type { Warn } from '../core/warn.ts'
 import { ClosedError, DatabaseError } from '../errors.ts'
 import type { TakeRow } from './lock-statements.ts'
-import { isOutage } from '../database/connections/with-retries.ts'
+import { isOutage, isRetryableOrClientError } from '../database/connections/with-retries.ts'
 
 /**
  * The callers of this client that wait for one lock, in the order of their calls. Each has a row in
@@ -112,7 +112,7 @@ export function createLockWaiters(options: LockWaitersOptions): LockWaiters {
     } catch (error) {
       onLostResponse(first, error)
       // A login that is refused at the first attempt is reported at once, as for any other call.
-      if (isTransient(error) || (hasConnected && isOutage(error))) {
+      if (isRetryableOrClientError(error) || (hasConnected && isOutage(error))) {
         options.warn('a lock could not be requested. Millrace tries again.', {
           error: String(error),
         })
@@ -181,9 +181,4 @@ export function createLockWaiters(options: LockWaitersOptions): LockWaiters {
 
 function isTaken(row: TakeRow): row is TakeRow & TakenRow {
   return row.token !== null && row.expires_at !== null
-}
-
-// These errors are retried.
-function isTransient(error: unknown): boolean {
-  return error instanceof DatabaseError && (error.retryable || error.sqlstate === null)
 }

@@ -10,7 +10,7 @@ import type { DeadConnections } from './dead-connections.ts'
 import { createLaneConnection } from './lane-connection.ts'
 import type { Connection, LaneConnection } from './lane-connection.ts'
 import type { LaneTraits, Purpose } from './lane-traits.ts'
-import { withBriefLocks } from './lock-timeout.ts'
+import { createBorrowedSender } from './lock-timeout.ts'
 import type { Sender } from './lock-timeout.ts'
 import { runnerOn, withTracing } from './runner.ts'
 import type { Runner, RunnerOptions } from './runner.ts'
@@ -119,7 +119,9 @@ export function openLane(
     if (session === connection.own?.session) return session
     const retryMs = traits.reportsLockTimeouts === true ? 0 : timeoutMs
     const sender =
-      traits.isLender === true ? session : withBriefLocks(session, { clock, timeoutMs: retryMs })
+      traits.isLender === true
+        ? session
+        : createBorrowedSender(session, { clock, timeoutMs: retryMs })
     return isPrepared ? sender : withoutPreparing(sender)
   }
 

@@ -1,9 +1,9 @@
 import type { Clock } from '../../core/time/clock.ts'
-import type { DatabaseError } from '../../errors.ts'
 import type { Queryable, Session } from '../database.ts'
 import { statement } from '../statement.ts'
 import type { Statement } from '../statement.ts'
-import { withRetries } from './with-retries.ts'
+import type { Runner } from './runner.ts'
+import { isLockTimeout, withRetries } from './with-retries.ts'
 
 /**
  * Limits how long the current transaction waits for a lock. An application may hold that lock for
@@ -15,6 +15,30 @@ export const limitLockWait: Statement<Record<string, never>, { bound: string }> 
   `select set_config('lock_timeout', '1s', true) as bound`,
 )
 
+/**
+ * For a transaction in which the caller's code runs between the statements. It may idle for an
+ * hour. Our other transactions are ended by the server after 30 seconds
+ * (`drivers/session-settings.ts`).
+ */
+export const allowIdling: Statement<Record<string, never>, { bound: string }> = statement(
+  'allow_idling',
+  `select set_config('idle_in_transaction_session_timeout', '1h', true) as bound`,
+)
+
+/**
+ * Runs `work` in a transaction that waits at most a second for a lock. If it does not get the lock
+ * it rejects with an error that can be retried.
+ */
+export function withLockTimeout<T>(
+  lane: { transaction<R>(work: (runner: Runner) => Promise<R>): Promise<R> },
+  work: (runner: Runner) => Promise<T>,
+): Promise<T> {
+  return lane.transaction(async (runner) => {
+    await runner.run(limitLockWait, {})
+    return work(runner)
+  })
+}
+
 export interface Sender extends Queryable {
   transaction<T>(work: (transaction: Queryable) => Promise<T>): Promise<T>
 }
@@ -24,7 +48,7 @@ export interface Sender extends Queryable {
  * after a tenth of a second and is retried, so that it does not hold up that lane. A transaction is
  * not retried here: it rejects, and its caller repeats it.
  */
-export function withBriefLocks(
+export function createBorrowedSender(
   session: Session,
   { clock, timeoutMs }: { readonly clock: Clock; readonly timeoutMs: number },
 ): Sender {
@@ -49,7 +73,3 @@ export function withBriefLocks(
 }
 
 const LOCK_TIMEOUT_MS = 100
-
-function isLockTimeout({ sqlstate }: DatabaseError): boolean {
-  return sqlstate === '55P03'
-}

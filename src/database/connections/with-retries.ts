@@ -1,6 +1,8 @@
 import type { Clock } from '../../core/time/clock.ts'
 import { wait } from '../../core/async/wait.ts'
 import { DatabaseError } from '../../errors.ts'
+import { LOCK_NOT_AVAILABLE } from '../drivers/errors/sqlstates.ts'
+import { isFullQueue } from '../notifier/notification-queue.ts'
 
 /**
  * Retries work after temporary failures: a lost connection, a restart, a deadlock. The work must be
@@ -38,6 +40,36 @@ export function isOutage(error: unknown): boolean {
   // use.
   if (error.sqlstate === null) return error.unsent && error.cause !== undefined
   return error.unsent || error.outcomeUnknown
+}
+
+/** Whether a statement gave up because another transaction holds the lock it needs. */
+export function isLockTimeout(error: unknown): boolean {
+  return error instanceof DatabaseError && error.sqlstate === LOCK_NOT_AVAILABLE
+}
+
+/**
+ * Whether the same statement may succeed later. Without an SQLSTATE the statement is not the cause:
+ * the connection was lost, or an application's transaction held the only connection of an embedded
+ * database for too long. An error before the statement was sent, such as a wrong password, or one
+ * of a pooler may be fixed while the run still has its lease.
+ */
+export function isRetryableWhileLeased(error: DatabaseError): boolean {
+  return error.retryable || error.sqlstate === null || error.unsent || error.outcomeUnknown
+}
+
+/** For polls that wait for a job. An error without an SQLSTATE comes from the client or its connection. */
+export function isOutageOrClientError(error: unknown): boolean {
+  return error instanceof DatabaseError && (isOutage(error) || error.sqlstate === null)
+}
+
+/** For lock waiters. Unlike `isOutageOrClientError`, it excludes a refused login. */
+export function isRetryableOrClientError(error: unknown): boolean {
+  return error instanceof DatabaseError && (error.retryable || error.sqlstate === null)
+}
+
+/** A full notification queue stays full until an operator ends the session that blocks it. */
+export function isRetryableUnlessQueueFull(error: DatabaseError): boolean {
+  return error.retryable && !isFullQueue(error)
 }
 
 const INITIAL_BACKOFF_MS = 50

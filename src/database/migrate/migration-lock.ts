@@ -3,6 +3,7 @@ import { createDatabaseClock } from '../../core/time/clock.ts'
 import { wait } from '../../core/async/wait.ts'
 import { DatabaseError, MigrationError } from '../../errors.ts'
 import type { Session, TransactionSession } from '../database.ts'
+import { LOCK_NOT_AVAILABLE } from '../drivers/errors/sqlstates.ts'
 import type { Namespace } from '../namespace.ts'
 import { bind } from '../statement.ts'
 import { limitMigration, lockMigrations } from './migration-statements.ts'
@@ -13,7 +14,7 @@ import { limitMigration, lockMigrations } from './migration-statements.ts'
 const LOCK_TIMEOUT = '1s'
 const RETRY_DELAY_MS = 1_000
 const MAX_ATTEMPTS = 60
-const BLOCKED = new Set(['55P03', '40P01'])
+const BLOCKED = new Set([LOCK_NOT_AVAILABLE, '40P01'])
 
 /**
  * Runs `work` in a transaction while no other process migrates the namespace. Retries it after a

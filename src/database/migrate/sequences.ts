@@ -1,4 +1,5 @@
 import { DatabaseError, NotMigratedError } from '../../errors.ts'
+import { isLockTimeout } from '../connections/with-retries.ts'
 import type { Queryable, Session } from '../database.ts'
 import type { Namespace } from '../namespace.ts'
 import { bind } from '../statement.ts'
@@ -21,7 +22,6 @@ interface LaggingSequence {
 }
 
 const INSUFFICIENT_PRIVILEGE = '42501'
-const LOCK_NOT_AVAILABLE = '55P03'
 
 /** Null: the sequences cannot be read, so they were not checked. */
 export async function sequenceProblems(
@@ -34,7 +34,7 @@ export async function sequenceProblems(
     const lagging = await findLagging(queryable, namespace, { is_exact: false })
     return lagging.length === 0 ? [] : [problemOf(lagging, namespace)]
   } catch (error) {
-    if (error instanceof DatabaseError && error.sqlstate === LOCK_NOT_AVAILABLE) return null
+    if (isLockTimeout(error)) return null
     throw error
   }
 }

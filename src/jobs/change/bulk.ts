@@ -7,6 +7,7 @@ import { createTimeBudget } from '../../core/time/time-budget.ts'
 import { wait } from '../../core/async/wait.ts'
 import type { Warn } from '../../core/warn.ts'
 import type { Runner } from '../../database/connections/executor.ts'
+import { LOCK_NOT_AVAILABLE } from '../../database/drivers/errors/sqlstates.ts'
 import { DatabaseError, InvalidOptionError } from '../../errors.ts'
 import {
   CHUNK_SIZE,
@@ -265,7 +266,12 @@ function lockedError(ids: ReadonlySet<string>): DatabaseError {
   const [first = ''] = ids
   return new DatabaseError(
     `${ids.size === 1 ? `job ${first} is` : `${ids.size} jobs, starting with ${first}, are`} locked by an open transaction. End that transaction (pg_stat_activity lists it) and call again. Jobs changed so far stay changed.`,
-    { sqlstate: '55P03', statement: statesOfJobs.name, retryable: true, outcomeUnknown: false },
+    {
+      sqlstate: LOCK_NOT_AVAILABLE,
+      statement: statesOfJobs.name,
+      retryable: true,
+      outcomeUnknown: false,
+    },
   )
 }
 

@@ -7,7 +7,7 @@ import {
   createLeastBusyLane,
 } from '../../database/connections/least-busy-lane.ts'
 import { createLanePool } from '../../database/connections/lane-pool.ts'
-import { allowIdling } from '../../database/connections/lock-wait.ts'
+import { allowIdling } from '../../database/connections/lock-timeout.ts'
 import { forever, withRetries } from '../../database/connections/with-retries.ts'
 import { withSavepoint } from '../../database/connections/savepoint.ts'
 import { DatabaseError } from '../../errors.ts'

@@ -8,12 +8,12 @@ import type { Executor } from '../../database/connections/executor.ts'
 import { createLanePool } from '../../database/connections/lane-pool.ts'
 import { LARGE_RECORD_LENGTH, createLargeLane } from '../../database/connections/large-lane.ts'
 import type { WritingLane } from '../../database/connections/large-lane.ts'
-import { forever, withRetries } from '../../database/connections/with-retries.ts'
+import { forever, isLockTimeout, withRetries } from '../../database/connections/with-retries.ts'
 import type { DatabaseError } from '../../errors.ts'
 import type { NewJob } from './new-job.ts'
 import { createBulkEnqueue } from './bulk-enqueue.ts'
 import { enqueuedJobs } from './enqueue-statements.ts'
-import { bytesOf, insertFor, isLocked, resultsOf, retryUntil, transientForKeyed } from './insert.ts'
+import { bytesOf, insertFor, resultsOf, retryUntil, transientForKeyed } from './insert.ts'
 import type { EnqueueResult } from '../job.ts'
 import { isKeyed } from '../dedup/keyed-job.ts'
 import { enqueueKeyed, enqueueOneKeyed } from '../dedup/keyed-enqueue.ts'
@@ -54,7 +54,7 @@ interface FlushOptions {
 }
 
 // A job that waits for a lock is retried on another connection, so that the others of its batch need not wait.
-const BY_ID: FlushOptions = { isTransient: (error) => error.retryable && !isLocked(error) }
+const BY_ID: FlushOptions = { isTransient: (error) => error.retryable && !isLockTimeout(error) }
 
 export function createEnqueuer(options: EnqueuerOptions): Enqueuer {
   const { executor, hintUntil } = options
@@ -147,7 +147,7 @@ export function createEnqueuer(options: EnqueuerOptions): Enqueuer {
     try {
       return await byIdBatches.add(job)
     } catch (error) {
-      if (!isLocked(error)) throw error
+      if (!isLockTimeout(error)) throw error
     }
     const [result] = await serializeById(job.id, () =>
       withRetries({ clock, until: forever, isTransient }, () =>

@@ -3,8 +3,9 @@ import type { Clock } from '../../core/time/clock.ts'
 import { instantText } from '../../core/time/instant-text.ts'
 import { RECORD_SEPARATOR } from '../../core/json.ts'
 import type { Runner } from '../../database/connections/executor.ts'
+import { isLockTimeout } from '../../database/connections/with-retries.ts'
 import { dueHint } from '../../database/notifier/hint.ts'
-import { DatabaseError } from '../../errors.ts'
+import type { DatabaseError } from '../../errors.ts'
 import type { Stamp } from '../define/options.ts'
 import {
   enqueueAlikeJobs,
@@ -144,13 +145,7 @@ export function retryUntil(clock: Clock): () => number {
 
 // How long an enqueue waits in total for transactions of the application. Each attempt waits a second.
 const LOCK_WAIT_TIMEOUT_MS = 30_000
-const LOCK_NOT_AVAILABLE = '55P03'
 const UNIQUE_VIOLATION = '23505'
-
-/** Whether a statement gave up because a transaction of the application holds the lock it needs. */
-export function isLocked(error: unknown): boolean {
-  return error instanceof DatabaseError && error.sqlstate === LOCK_NOT_AVAILABLE
-}
 
 /**
  * Which errors are retried, for a job with a dedup key or a custom id that is
@@ -160,7 +155,7 @@ export function isLocked(error: unknown): boolean {
 export function transientForKeyed(clock: Clock): (error: DatabaseError) => boolean {
   const startedAt = clock.now()
   return (error) => {
-    const timeoutMs = isLocked(error) ? LOCK_WAIT_TIMEOUT_MS : RETRY_TIMEOUT_MS
+    const timeoutMs = isLockTimeout(error) ? LOCK_WAIT_TIMEOUT_MS : RETRY_TIMEOUT_MS
     const isTransient = error.retryable || error.sqlstate === UNIQUE_VIOLATION
     return isTransient && clock.now() < startedAt + timeoutMs
   }

@@ -9,14 +9,13 @@ import { runDetached } from '../../core/async/run-detached.ts'
 import { createSleeper } from '../../core/async/wait.ts'
 import type { Warn } from '../../core/warn.ts'
 import type { Runner } from '../../database/connections/executor.ts'
-import { isOutage } from '../../database/connections/with-retries.ts'
+import { isOutageOrClientError } from '../../database/connections/with-retries.ts'
 import type { Notifier } from '../../database/notifier/notifier.ts'
 import {
   InvalidOptionError,
   UnknownJobError,
   WaitTimeoutError,
   ClosedError,
-  DatabaseError,
   describeValue,
 } from '../../errors.ts'
 import { readAwaitedSteps } from './awaited-steps.ts'
@@ -158,7 +157,7 @@ export function createEndWatcher(options: EndWatcherOptions): EndWatcher {
       try {
         await pollOnce()
       } catch (error) {
-        if (isTransient(error)) options.warn(POLL_FAILED, { error: String(error) })
+        if (isOutageOrClientError(error)) options.warn(POLL_FAILED, { error: String(error) })
         else rejectAll(error)
       }
       if (waiters.size > 0) await sleeper.sleep(intervalMs)
@@ -264,9 +263,4 @@ function createWaiter(
     }
   })
   return { promise, waiter }
-}
-
-// After a transient error the next poll retries. A permanent error rejects all waiting calls.
-function isTransient(error: unknown): boolean {
-  return error instanceof DatabaseError && (isOutage(error) || error.sqlstate === null)
 }

@@ -1,7 +1,7 @@
 import { instantText } from '../../core/time/instant-text.ts'
 import { createId } from '../../core/id.ts'
 import type { Executor, Lane, Runner } from '../../database/connections/executor.ts'
-import { withShortLocks } from '../../database/connections/lock-wait.ts'
+import { withLockTimeout } from '../../database/connections/lock-timeout.ts'
 import { DatabaseError } from '../../errors.ts'
 import type { NewJob } from '../../jobs/enqueue/new-job.ts'
 import type { EnqueueResult } from '../../jobs/job.ts'
@@ -79,7 +79,7 @@ export function fireKeyed(
   fire: FireRow,
   context: FireContext,
 ): Promise<readonly EnqueueResult[] | undefined> {
-  return withShortLocks(context.executor.lane('fire keyed'), async (runner) => {
+  return withLockTimeout(context.executor.lane('fire keyed'), async (runner) => {
     const rows = await runner.run(beginFire, { fires: JSON.stringify([fire]) })
     if (rows.length === 0) return undefined
     const jobs = jobsOf(rows)
@@ -105,7 +105,7 @@ export function fireKeyedBatch(
   fires: readonly FireRow[],
   context: BatchFireContext,
 ): Promise<number> {
-  return withShortLocks(context.executor.lane('fire keyed'), async (runner) => {
+  return withLockTimeout(context.executor.lane('fire keyed'), async (runner) => {
     const rows = await runner.run(beginFire, { fires: JSON.stringify(fires) })
     const jobs = jobsOf(rows)
     if (jobs.length > 0) {

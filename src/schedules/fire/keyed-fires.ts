@@ -1,4 +1,4 @@
-import { DatabaseError } from '../../errors.ts'
+import { isLockTimeout } from '../../database/connections/with-retries.ts'
 import { certainNow, dueFire, fireKeyed, fireKeyedBatch } from './fire.ts'
 import type { BatchFireContext } from './fire.ts'
 import type { FireRow } from './fire-statements.ts'
@@ -75,7 +75,7 @@ export function createKeyedFires(options: KeyedFiresOptions): KeyedFires {
         if (results === undefined) held += 1
       } catch (error) {
         failed.add(kindAndKey(row))
-        if (isBlocked(error)) blocked.add(kindAndKey(row))
+        if (isLockTimeout(error)) blocked.add(kindAndKey(row))
         onFailure(row.schedule, error)
       }
     }
@@ -125,9 +125,3 @@ export function createKeyedFires(options: KeyedFiresOptions): KeyedFires {
 function kindAndKey({ kind, dedup_key: key }: ScheduleRow): string {
   return JSON.stringify([kind, key])
 }
-
-function isBlocked(error: unknown): boolean {
-  return error instanceof DatabaseError && error.sqlstate === LOCK_NOT_AVAILABLE
-}
-
-const LOCK_NOT_AVAILABLE = '55P03'

@@ -2,7 +2,7 @@ import type { Clock } from '../../core/time/clock.ts'
 import { runDetached } from '../../core/async/run-detached.ts'
 import { createSleeper, wait } from '../../core/async/wait.ts'
 import type { Lane } from '../../database/connections/executor.ts'
-import { withShortLocks } from '../../database/connections/lock-wait.ts'
+import { withLockTimeout } from '../../database/connections/lock-timeout.ts'
 import { forever, isOutage, withRetries } from '../../database/connections/with-retries.ts'
 import { LeaseLostError } from '../../errors.ts'
 import type { StreamWakeups } from './stream-wakeups.ts'
@@ -118,7 +118,7 @@ export async function takeWhenFree(
  * waits for it, up to a second at a time.
  */
 async function createConsumer({ consumerKey, blockingLane }: ConsumerOptions): Promise<void> {
-  await withShortLocks(blockingLane(), (runner) => runner.run(insertConsumer, consumerKey))
+  await withLockTimeout(blockingLane(), (runner) => runner.run(insertConsumer, consumerKey))
 }
 
 function untilFree(row: ConsumerRow, now: number): number {

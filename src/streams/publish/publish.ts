@@ -15,7 +15,7 @@ import {
 } from '../../database/connections/batcher.ts'
 import type { Executor, Lane, Runner } from '../../database/connections/executor.ts'
 import { createDedicatedLanes } from '../../database/connections/least-busy-lane.ts'
-import { allowIdling } from '../../database/connections/lock-wait.ts'
+import { allowIdling } from '../../database/connections/lock-timeout.ts'
 import { withRetries } from '../../database/connections/with-retries.ts'
 import { withSavepoint } from '../../database/connections/savepoint.ts'
 import { InvalidOptionError } from '../../errors.ts'

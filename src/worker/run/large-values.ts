@@ -1,10 +1,9 @@
 import type { Executor } from '../../database/connections/executor.ts'
 import { createLargeLane } from '../../database/connections/large-lane.ts'
-import { withRetries } from '../../database/connections/with-retries.ts'
+import { isRetryableWhileLeased, withRetries } from '../../database/connections/with-retries.ts'
 import { DatabaseError } from '../../errors.ts'
 import { claimedTexts } from '../claim/send/claim-statements.ts'
 import type { ClaimedRow } from '../claim/send/claim-statements.ts'
-import { isTransient } from '../settle/batch-settler.ts'
 import type { Warnings } from '../warnings.ts'
 
 /**
@@ -25,14 +24,15 @@ export function createLargeValueReader(executor: Executor, warn: Warnings['of'])
   return async (row) => {
     const end = clock.now() + RETRY_TIMEOUT_MS
     try {
-      const [values] = await withRetries({ clock, until: () => end, isTransient }, () =>
-        lane.run(claimedTexts, { id: row.job_id }),
+      const [values] = await withRetries(
+        { clock, until: () => end, isTransient: isRetryableWhileLeased },
+        () => lane.run(claimedTexts, { id: row.job_id }),
       )
       row.payload = values?.payload ?? null
       row.carry = values?.carry ?? null
       return true
     } catch (error) {
-      if (error instanceof DatabaseError && !isTransient(error)) throw error
+      if (error instanceof DatabaseError && !isRetryableWhileLeased(error)) throw error
       warnNotRead(error)
       return false
     }

@@ -5,7 +5,7 @@ import { createBatcher } from '../../database/connections/batcher.ts'
 import type { Batcher, BatchEntry } from '../../database/connections/batcher.ts'
 import { LARGE_RECORD_LENGTH } from '../../database/connections/large-lane.ts'
 import type { WritingLane } from '../../database/connections/large-lane.ts'
-import { withRetries } from '../../database/connections/with-retries.ts'
+import { isRetryableWhileLeased, withRetries } from '../../database/connections/with-retries.ts'
 import { DatabaseError } from '../../errors.ts'
 import { completeAlikeRuns, completeRuns } from './complete-statements.ts'
 import { settledRuns, settleRuns } from './settle-statements.ts'
@@ -142,21 +142,11 @@ export function createBatchSettler(options: BatchSettlerOptions): BatchSettler {
   }
 }
 
-/**
- * Whether the same statement may succeed later. Without an SQLSTATE the statement is not the cause:
- * the connection was lost, or an application's transaction held the only connection of an embedded
- * database for too long. An error before the statement was sent, such as a wrong password, or one
- * of a pooler may be fixed while the run still has its lease.
- */
-export function isTransient(error: DatabaseError): boolean {
-  return error.retryable || error.sqlstate === null || error.unsent || error.outcomeUnknown
-}
-
-/** The same check for one record. It also allows one retry after an internal error of the server (class XX). */
+/** `isRetryableWhileLeased` for one record. It also allows one retry after an internal error of the server (class XX). */
 export function createTransientCheck(): (error: DatabaseError) => boolean {
   let hasFailedBefore = false
   return (error) => {
-    if (isTransient(error)) return true
+    if (isRetryableWhileLeased(error)) return true
     const isFirst = !hasFailedBefore && error.sqlstate?.startsWith('XX') === true
     hasFailedBefore = true
     return isFirst
@@ -174,7 +164,11 @@ export function isRecordRejected(error: unknown): boolean {
 
 /** Whether the record may be written once an operator has repaired the tables. */
 export function needsRepair(error: unknown): boolean {
-  if (!(error instanceof DatabaseError) || isTransient(error) || isAlreadyFinished(error))
+  if (
+    !(error instanceof DatabaseError) ||
+    isRetryableWhileLeased(error) ||
+    isAlreadyFinished(error)
+  )
     return false
   return !mayBeDataError(error) || isAmbiguousError(error)
 }

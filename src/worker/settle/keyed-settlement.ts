@@ -1,7 +1,7 @@
 import type { Executor, Lane, Runner } from '../../database/connections/executor.ts'
 import type { LanePool } from '../../database/connections/lane-pool.ts'
-import { withShortLocks } from '../../database/connections/lock-wait.ts'
-import { withRetries } from '../../database/connections/with-retries.ts'
+import { withLockTimeout } from '../../database/connections/lock-timeout.ts'
+import { isLockTimeout, withRetries } from '../../database/connections/with-retries.ts'
 import type { CancelledRow } from '../../jobs/change/cancel-statements.ts'
 import type { NewJob } from '../../jobs/enqueue/new-job.ts'
 import { emitCancelled } from '../../jobs/workflow/relatives.ts'
@@ -51,7 +51,7 @@ export function settleKeyed(
 
   function inTransaction<T>(lane: Lane, work: (runner: Runner) => Promise<T>): Promise<T> {
     const mayWait = mayWriteJobs(settlement) || update.restart !== undefined
-    return mayWait ? withShortLocks(lane, work) : lane.transaction(work)
+    return mayWait ? withLockTimeout(lane, work) : lane.transaction(work)
   }
 
   async function settle(lane: Lane): Promise<boolean> {
@@ -86,7 +86,7 @@ export function settleKeyed(
       until: options.isAwaited === true ? leaseEndsAt : whileHeld(leaseEndsAt),
       isTransient: createTransientCheck(),
       onFailure: (error) => {
-        if (error.sqlstate === '55P03') options.onLocked?.(settlement.kind, error)
+        if (isLockTimeout(error)) options.onLocked?.(settlement.kind, error)
       },
       signal,
     },

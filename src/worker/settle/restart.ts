@@ -1,5 +1,6 @@
 import { toArrayLiteral } from '../../core/array-literal.ts'
 import type { Runner } from '../../database/connections/executor.ts'
+import { LOCK_NOT_AVAILABLE } from '../../database/drivers/errors/sqlstates.ts'
 import { NOW, statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { DatabaseError } from '../../errors.ts'
@@ -49,7 +50,7 @@ async function cancelChildren(
   throw new DatabaseError(
     `the child job ${locked.id} is locked, so its parent cannot restart yet.`,
     {
-      sqlstate: '55P03',
+      sqlstate: LOCK_NOT_AVAILABLE,
       statement: cancelJobs.name,
       retryable: true,
       outcomeUnknown: false,

@@ -2,8 +2,8 @@ import { inspect } from 'node:util'
 import { expect, test } from 'vitest'
 import { translateError } from '../../../src/database/drivers/errors/translate-error.ts'
 import { isCausedByOneRow } from '../../../src/database/connections/bisect-batch.ts'
+import { isRetryableWhileLeased } from '../../../src/database/connections/with-retries.ts'
 import { DatabaseError } from '../../../src/errors.ts'
-import { isTransient } from '../../../src/worker/settle/batch-settler.ts'
 
 const sent = { statement: 'claim', mayHaveApplied: true }
 
@@ -70,7 +70,7 @@ test.each([
   expect(alone).toMatchObject({ outcomeUnknown: true, unsent: false })
   const inTransaction = translateError(refused(), { statement: 'begin', mayHaveApplied: false })
   expect(inTransaction).toMatchObject({ outcomeUnknown: false, unsent: true })
-  expect([alone, inTransaction].map(isTransient)).toEqual([true, true])
+  expect([alone, inTransaction].map(isRetryableWhileLeased)).toEqual([true, true])
 })
 
 test('if a pooler ends the session without a response, the outcome of the statement is unknown', () => {

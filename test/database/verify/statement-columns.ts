@@ -36,7 +36,7 @@ import {
   newestJournals,
 } from '../../../src/journal/statements.ts'
 import { limitLockWait } from '../../../src/database/connections/lock-timeout.ts'
-import { allowIdling } from '../../../src/database/connections/lock-wait.ts'
+import { allowIdling } from '../../../src/database/connections/lock-timeout.ts'
 import { publishEvents } from '../../../src/streams/publish/publish-statements.ts'
 import { listOutboxes } from '../../../src/outbox/list-statements.ts'
 import { orderMessage, sendMessages } from '../../../src/outbox/send-statements.ts'

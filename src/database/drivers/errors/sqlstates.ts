@@ -5,6 +5,8 @@ import { definedStatements } from '../../statement.ts'
  * lost, and what to do. From appendix A of its manual.
  */
 
+export const LOCK_NOT_AVAILABLE = '55P03'
+
 /** True when the same call may succeed later, unchanged. */
 export function isRetryable(sqlstate: string): boolean {
   return RETRYABLE.some((prefix) => sqlstate.startsWith(prefix))
@@ -69,7 +71,7 @@ const RETRYABLE: readonly string[] = [
   '40', // serialization failure, deadlock
   '42P05', // there is such a prepared statement: likewise
   '53', // out of connections, memory, disk
-  '55P03', // lock not available
+  LOCK_NOT_AVAILABLE,
   '57014', // cancelled: by a person, or by a statement_timeout
   '57P01', // shutdown
   '57P02', // crash of another backend
