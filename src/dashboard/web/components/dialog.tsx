@@ -25,3 +25,45 @@ export function Dialog({ title, close, children }: DialogProps): VNode {
     </dialog>
   )
 }
+
+interface FormDialogProps extends DialogProps {
+  readonly submit: () => void
+  /** The text of the submit button. Null: there is none. */
+  readonly action: string | null
+  readonly isDisabled?: boolean
+  /** Marks the button as unavailable, but lets it keep the focus. */
+  readonly isBusy?: boolean
+  readonly isDangerous?: boolean
+  readonly extraButton?: VNode | null
+}
+
+export function FormDialog(props: FormDialogProps): VNode {
+  const { title, close, action, isDisabled, isBusy, isDangerous = false } = props
+  const onSubmit = (event: Event): void => {
+    event.preventDefault()
+    props.submit()
+  }
+  return (
+    <Dialog title={title} close={close}>
+      <form onSubmit={onSubmit}>
+        {props.children}
+        <div class="actions">
+          {action === null ? null : (
+            <button
+              type="submit"
+              class={isDangerous ? 'main danger' : 'main'}
+              aria-disabled={isBusy}
+              disabled={isDisabled}
+            >
+              {action}
+            </button>
+          )}
+          {props.extraButton}
+          <button type="button" onClick={close}>
+            Close
+          </button>
+        </div>
+      </form>
+    </Dialog>
+  )
+}

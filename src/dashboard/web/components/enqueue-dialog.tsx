@@ -14,7 +14,7 @@ import { navigate } from '../store/route.ts'
 import { session, useMayOperate } from '../store/session.ts'
 import { useQuery } from '../store/use-query.ts'
 import { showDialog } from './dialog-host.tsx'
-import { Dialog } from './dialog.tsx'
+import { FormDialog } from './dialog.tsx'
 import { Checkbox, ErrorMessage, filledFields, ReasonField, TextField } from './fields.tsx'
 import { JsonEditor, validateOptionalJson } from './json-editor.tsx'
 import { Select } from './select.tsx'
@@ -90,8 +90,7 @@ function EnqueueDialog({ kind, close }: { kind: string; close: () => void }): VN
     set: (value) => setFields((old) => ({ ...old, [key]: value })),
   })
 
-  async function send(event: Event): Promise<void> {
-    event.preventDefault()
+  async function send(): Promise<void> {
     if (request.isSending) return
     request.isSending = true
     setSending(true)
@@ -133,72 +132,57 @@ function EnqueueDialog({ kind, close }: { kind: string; close: () => void }): VN
       : (declared?.options[option] ?? otherwise)
   const priority = declared?.options['priority'] ?? like?.priority
   return (
-    <Dialog title="Enqueue a job" close={close}>
-      <form onSubmit={(event) => void send(event)}>
-        <TextField label="Kind" suggestions={known?.kinds ?? []} {...field('kind')} />
-        <p role="status" class="dim kind-source">
-          {options === null ? null : <KindSource {...options} />}
-        </p>
-        <JsonEditor label="Input as JSON" rows={5} error={inputError} {...field('input')} />
-        <div class="field-grid">
-          <TextField
-            label="Queue"
-            placeholder={hint('queue', like?.queue ?? 'Default')}
-            suggestions={known?.queues ?? []}
-            {...field('queue')}
-          />
-          <Select
-            label="Priority"
-            of={[
-              ['', priority === undefined ? hint('priority', 'Default') : `Default (${priority})`],
-              ...PRIORITIES,
-            ]}
-            {...field('priority')}
-          />
-          <TextField label="Delay" placeholder="Such as 5m" {...field('delay')} />
-          {session.get()?.seesPayloads === true ? (
-            <>
-              <TextField
-                label={declared?.isOutbox === true ? 'Ordering key' : 'Dedup key'}
-                placeholder={hint('dedup', hint('dedup.key', 'Optional'))}
-                {...field('dedupKey')}
-              />
-              <TextField
-                label="Group"
-                placeholder={hint('group', 'Optional')}
-                {...field('group')}
-              />
-            </>
-          ) : null}
-          {declared?.computed.includes('cost') === true || fields.cost !== '' ? (
-            <TextField label="Cost" placeholder="Required" {...field('cost')} />
-          ) : null}
-        </div>
-        {omitted.length === 0 ? null : (
-          <Checkbox
-            isChecked={waivedKind === name}
-            set={(isSet) => setWaivedKind(isSet ? name : '')}
-          >
-            Enqueue without computing {omitted.join(', ')}
-          </Checkbox>
-        )}
-        <ReasonField {...field('why')} />
-        <ErrorMessage>{error}</ErrorMessage>
-        <div class="actions">
-          <button
-            type="submit"
-            class="main"
-            aria-disabled={isSending}
-            disabled={name === '' || inputError !== null}
-          >
-            Enqueue
-          </button>
-          <button type="button" onClick={close}>
-            Close
-          </button>
-        </div>
-      </form>
-    </Dialog>
+    <FormDialog
+      title="Enqueue a job"
+      close={close}
+      submit={() => void send()}
+      action="Enqueue"
+      isBusy={isSending}
+      isDisabled={name === '' || inputError !== null}
+    >
+      <TextField label="Kind" suggestions={known?.kinds ?? []} {...field('kind')} />
+      <p role="status" class="dim kind-source">
+        {options === null ? null : <KindSource {...options} />}
+      </p>
+      <JsonEditor label="Input as JSON" rows={5} error={inputError} {...field('input')} />
+      <div class="field-grid">
+        <TextField
+          label="Queue"
+          placeholder={hint('queue', like?.queue ?? 'Default')}
+          suggestions={known?.queues ?? []}
+          {...field('queue')}
+        />
+        <Select
+          label="Priority"
+          of={[
+            ['', priority === undefined ? hint('priority', 'Default') : `Default (${priority})`],
+            ...PRIORITIES,
+          ]}
+          {...field('priority')}
+        />
+        <TextField label="Delay" placeholder="Such as 5m" {...field('delay')} />
+        {session.get()?.seesPayloads === true ? (
+          <>
+            <TextField
+              label={declared?.isOutbox === true ? 'Ordering key' : 'Dedup key'}
+              placeholder={hint('dedup', hint('dedup.key', 'Optional'))}
+              {...field('dedupKey')}
+            />
+            <TextField label="Group" placeholder={hint('group', 'Optional')} {...field('group')} />
+          </>
+        ) : null}
+        {declared?.computed.includes('cost') === true || fields.cost !== '' ? (
+          <TextField label="Cost" placeholder="Required" {...field('cost')} />
+        ) : null}
+      </div>
+      {omitted.length === 0 ? null : (
+        <Checkbox isChecked={waivedKind === name} set={(isSet) => setWaivedKind(isSet ? name : '')}>
+          Enqueue without computing {omitted.join(', ')}
+        </Checkbox>
+      )}
+      <ReasonField {...field('why')} />
+      <ErrorMessage>{error}</ErrorMessage>
+    </FormDialog>
   )
 }
 

@@ -1,7 +1,7 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import type { JobResponse } from '../../../api-types/jobs.ts'
-import { Dialog } from '../../components/dialog.tsx'
+import { FormDialog } from '../../components/dialog.tsx'
 import { MomentInput } from '../../components/moment-input.tsx'
 import { useTimeContext } from '../../components/time.tsx'
 import { setTime } from './job-actions.ts'
@@ -17,36 +17,31 @@ export function RescheduleDialog({ job, close }: { job: JobResponse; close: () =
   const { now } = useTimeContext()
   const [at, setAt] = useState<number | null>(job.dueAt === null ? now : Date.parse(job.dueAt))
   const [why, setWhy] = useState('')
-  const send = (event: Event): void => {
-    event.preventDefault()
+  const send = (): void => {
     if (at === null) return
     close()
     void setTime(job, new Date(at).toISOString(), why)
   }
   return (
-    <Dialog title={`Reschedule ${job.kind}`} close={close}>
-      <form onSubmit={send}>
-        <MomentInput label="Runs at" at={at} set={setAt} />
-        <div class="actions">
-          {DELAYS.map(([text, minutes]) => (
-            <button key={text} type="button" onClick={() => setAt(now + minutes * 60_000)}>
-              {text}
-            </button>
-          ))}
-        </div>
-        <label>
-          Reason, kept in its history
-          <input value={why} onInput={(event) => setWhy(event.currentTarget.value)} />
-        </label>
-        <div class="actions">
-          <button type="submit" class="main" disabled={at === null}>
-            Reschedule
+    <FormDialog
+      title={`Reschedule ${job.kind}`}
+      close={close}
+      submit={send}
+      action="Reschedule"
+      isDisabled={at === null}
+    >
+      <MomentInput label="Runs at" at={at} set={setAt} />
+      <div class="actions">
+        {DELAYS.map(([text, minutes]) => (
+          <button key={text} type="button" onClick={() => setAt(now + minutes * 60_000)}>
+            {text}
           </button>
-          <button type="button" onClick={close}>
-            Close
-          </button>
-        </div>
-      </form>
-    </Dialog>
+        ))}
+      </div>
+      <label>
+        Reason, kept in its history
+        <input value={why} onInput={(event) => setWhy(event.currentTarget.value)} />
+      </label>
+    </FormDialog>
   )
 }

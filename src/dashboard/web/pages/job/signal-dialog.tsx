@@ -2,7 +2,7 @@ import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import type { ChangeResponse, JobResponse, StepResponse } from '../../../api-types/jobs.ts'
 import type { SignalRequest } from '../../../api-types/requests.ts'
-import { Dialog } from '../../components/dialog.tsx'
+import { FormDialog } from '../../components/dialog.tsx'
 import { JsonEditor, validateOptionalJson } from '../../components/json-editor.tsx'
 import { mutate } from '../../store/mutate.ts'
 import { filledFields, ReasonField, TextField } from '../../components/fields.tsx'
@@ -47,8 +47,7 @@ function SignalDialog({ job, steps, close }: SignalProps & { close: () => void }
   const isEnded =
     !isAwaited &&
     steps.some((step) => step.type === 'signal' && step.signals === undefined && step.name === name)
-  const send = (event: Event): void => {
-    event.preventDefault()
+  const send = (): void => {
     close()
     const body: SignalRequest = { id: job.id, name, ...filledFields({ data, why }) }
     void mutate<ChangeResponse>('jobs/signal', body, {
@@ -61,40 +60,31 @@ function SignalDialog({ job, steps, close }: SignalProps & { close: () => void }
     })
   }
   return (
-    <Dialog title={`Send a signal to ${job.kind}`} close={close}>
-      <form onSubmit={send}>
-        <p class="dim">
-          A signal cannot be undone. This page cannot check that the data is what the handler
-          expects.
-        </p>
-        <TextField label="Name" value={name} set={setName} suggestions={awaited} />
-        <p role="status" class="retrying">
-          {isEnded ? 'This wait has ended, so the job would ignore the signal.' : null}
-          {!isAwaited && !isEnded && name !== ''
-            ? 'No recent step waits for this name. The signal is kept until one does.'
-            : null}
-        </p>
-        <JsonEditor
-          rows={4}
-          label="Data as JSON (optional)"
-          value={data}
-          set={setData}
-          error={error}
-        />
-        <ReasonField value={why} set={setWhy} />
-        <div class="actions">
-          <button
-            type="submit"
-            class="main"
-            disabled={name.trim() === '' || isEnded || error !== null}
-          >
-            Send
-          </button>
-          <button type="button" onClick={close}>
-            Close
-          </button>
-        </div>
-      </form>
-    </Dialog>
+    <FormDialog
+      title={`Send a signal to ${job.kind}`}
+      close={close}
+      submit={send}
+      action="Send"
+      isDisabled={name.trim() === '' || isEnded || error !== null}
+    >
+      <p class="dim">
+        A signal cannot be undone. This page cannot check that the data is what the handler expects.
+      </p>
+      <TextField label="Name" value={name} set={setName} suggestions={awaited} />
+      <p role="status" class="retrying">
+        {isEnded ? 'This wait has ended, so the job would ignore the signal.' : null}
+        {!isAwaited && !isEnded && name !== ''
+          ? 'No recent step waits for this name. The signal is kept until one does.'
+          : null}
+      </p>
+      <JsonEditor
+        rows={4}
+        label="Data as JSON (optional)"
+        value={data}
+        set={setData}
+        error={error}
+      />
+      <ReasonField value={why} set={setWhy} />
+    </FormDialog>
   )
 }

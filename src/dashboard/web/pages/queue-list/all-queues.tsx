@@ -5,7 +5,7 @@ import type { AllQueuesResponse } from '../../../api-types/actions.ts'
 import type { QueuesResponse } from '../../../api-types/operations.ts'
 import { isPausedWithAll } from '../../../pause-all.ts'
 import { showDialog } from '../../components/dialog-host.tsx'
-import { Dialog } from '../../components/dialog.tsx'
+import { FormDialog } from '../../components/dialog.tsx'
 import { ErrorMessage, filledFields, ReasonField } from '../../components/fields.tsx'
 import { pluralize } from '../../format/numbers.ts'
 import { fetchApi } from '../../store/fetch-api.ts'
@@ -56,11 +56,11 @@ function AllQueuesDialog({ verb, of, close }: DialogProps): VNode {
       (cause: unknown) => setError(formatError(cause)),
     )
   }, [verb])
-  const send = (event: Event): void => {
-    event.preventDefault()
+  const send = (): void => {
     close()
     void changeAll(verb, why)
   }
+  const subject = queues === null ? 'queues' : pluralize(queues.length, 'queue')
   const affected = new Set(queues)
   const held = of.queues.flatMap(({ queue, limits }) =>
     verb === 'Resume' && affected.has(queue) && limits?.heldUntil ? queue : [],
@@ -73,52 +73,46 @@ function AllQueuesDialog({ verb, of, close }: DialogProps): VNode {
   const running = sum(kinds.map((kind) => kind.running))
   const others = of.queues.filter((each) => each.pausedSince !== null && !isPausedWithAll(each))
   return (
-    <Dialog title={`${verb} all queues`} close={close}>
-      <form onSubmit={send}>
-        <p>
-          {verb === 'Pause'
-            ? 'Workers take no more jobs. Jobs can still be enqueued, and a queue that is first used later is not paused.'
-            : 'Workers take jobs again from the queues that were paused together.'}
-        </p>
-        <p role="status">
-          {queues === null ? (
-            'Counting…'
-          ) : queues.length === 0 ? (
-            'There is no such queue.'
-          ) : (
-            <>
-              <Names of={queues} />: {pluralize(due, 'due job')}
-              {verb === 'Pause'
-                ? ` will wait, ${pluralize(running, 'running job')} will continue.`
-                : ' will start.'}
-            </>
-          )}
-        </p>
-        {held.length === 0 ? null : (
-          <p class="dim">
-            These stay on hold after a rate limit error: <Names of={held} />.
-          </p>
+    <FormDialog
+      title={`${verb} all queues`}
+      close={close}
+      submit={send}
+      action={queues?.length === 0 ? null : `${verb} ${subject}`}
+      isDisabled={queues === null}
+    >
+      <p>
+        {verb === 'Pause'
+          ? 'Workers take no more jobs. Jobs can still be enqueued, and a queue that is first used later is not paused.'
+          : 'Workers take jobs again from the queues that were paused together.'}
+      </p>
+      <p role="status">
+        {queues === null ? (
+          'Counting…'
+        ) : queues.length === 0 ? (
+          'There is no such queue.'
+        ) : (
+          <>
+            <Names of={queues} />: {pluralize(due, 'due job')}
+            {verb === 'Pause'
+              ? ` will wait, ${pluralize(running, 'running job')} will continue.`
+              : ' will start.'}
+          </>
         )}
-        {others.length === 0 ? null : (
-          <p class="dim">
-            Paused for another reason, and not resumed with the others:{' '}
-            <Names of={others.map(({ queue }) => queue)} />.
-          </p>
-        )}
-        <ReasonField value={why} set={setWhy} />
-        <ErrorMessage>{error}</ErrorMessage>
-        <div class="actions">
-          {queues?.length === 0 ? null : (
-            <button type="submit" class="main" disabled={queues === null}>
-              {verb} {queues === null ? 'queues' : pluralize(queues.length, 'queue')}
-            </button>
-          )}
-          <button type="button" onClick={close}>
-            Close
-          </button>
-        </div>
-      </form>
-    </Dialog>
+      </p>
+      {held.length === 0 ? null : (
+        <p class="dim">
+          These stay on hold after a rate limit error: <Names of={held} />.
+        </p>
+      )}
+      {others.length === 0 ? null : (
+        <p class="dim">
+          Paused for another reason, and not resumed with the others:{' '}
+          <Names of={others.map(({ queue }) => queue)} />.
+        </p>
+      )}
+      <ReasonField value={why} set={setWhy} />
+      <ErrorMessage>{error}</ErrorMessage>
+    </FormDialog>
   )
 }
 

@@ -1,7 +1,7 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import type { QueueResponse } from '../../../api-types/operations.ts'
-import { Dialog } from '../../components/dialog.tsx'
+import { FormDialog } from '../../components/dialog.tsx'
 import { JsonEditor, validateJson } from '../../components/json-editor.tsx'
 import { mutate } from '../../store/mutate.ts'
 
@@ -25,28 +25,23 @@ export function DefaultsDialog({ queue, defaults, close }: DefaultsDialogProps):
       },
     )
   }
-  const send = (event: Event): void => {
-    event.preventDefault()
+  const send = (): void => {
     close()
     void save(JSON.parse(text))
   }
   return (
-    <Dialog title={`Defaults for new jobs of ${queue}`} close={close}>
-      <form onSubmit={send}>
-        <p class="dim">
-          They apply where neither the kind nor the call sets the option: <code>priority</code>,{' '}
-          <code>retry</code>, <code>timeout</code> and others of <code>defineJob</code>.
-        </p>
-        <JsonEditor label="Defaults" value={text} set={setText} error={error} />
-        <div class="actions">
-          <button type="submit" class="main" disabled={error !== null}>
-            Save
-          </button>
-          <button type="button" onClick={close}>
-            Close
-          </button>
-        </div>
-      </form>
-    </Dialog>
+    <FormDialog
+      title={`Defaults for new jobs of ${queue}`}
+      close={close}
+      submit={send}
+      action="Save"
+      isDisabled={error !== null}
+    >
+      <p class="dim">
+        They apply where neither the kind nor the call sets the option: <code>priority</code>,{' '}
+        <code>retry</code>, <code>timeout</code> and others of <code>defineJob</code>.
+      </p>
+      <JsonEditor label="Defaults" value={text} set={setText} error={error} />
+    </FormDialog>
   )
 }

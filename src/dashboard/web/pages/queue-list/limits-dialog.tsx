@@ -1,7 +1,8 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import type { QueueLimitsResponse } from '../../../api-types/values.ts'
-import { Dialog } from '../../components/dialog.tsx'
+import { FormDialog } from '../../components/dialog.tsx'
+import { ErrorMessage } from '../../components/fields.tsx'
 import { parseLimitFields, toLimitFields } from '../../format/limits.ts'
 import type { LimitFields } from '../../format/limits.ts'
 import { sentence } from '../../format/states.ts'
@@ -50,8 +51,7 @@ export function LimitsDialog({ target, override, inherited, close }: LimitsDialo
     queryCache.refetch()
   }
 
-  const send = (event: Event): void => {
-    event.preventDefault()
+  const send = (): void => {
     try {
       void save({
         ...parseLimitFields(own, legend),
@@ -62,46 +62,39 @@ export function LimitsDialog({ target, override, inherited, close }: LimitsDialo
     }
   }
   return (
-    <Dialog title={`Limits of ${targetText(target)}`} close={close}>
-      <form onSubmit={send}>
-        <p class="dim">
-          They apply to all workers together, and a deploy does not change them. An empty field
-          keeps {isGroup ? 'the limit for each group' : 'the declared limit'}, and <code>none</code>{' '}
-          lifts it. Write a rate as <code>100 per min</code> or <code>100/1m</code>.
-        </p>
-        <Fields legend={legend} value={own} inherited={toLimitFields(inherited)} set={setOwn} />
-        {isGroup ? null : (
-          <Fields
-            legend="Each group"
-            value={perGroup}
-            inherited={toLimitFields(inherited.perGroup)}
-            set={setPerGroup}
-          />
-        )}
-        <label>
-          Reason
-          <input value={why} onInput={(event) => setWhy(event.currentTarget.value)} />
-        </label>
-        {errorText === null ? null : (
-          <p role="alert" class="dead">
-            {errorText}
-          </p>
-        )}
-        <div class="actions">
-          <button type="submit" class="main">
-            Save
+    <FormDialog
+      title={`Limits of ${targetText(target)}`}
+      close={close}
+      submit={send}
+      action="Save"
+      extraButton={
+        Object.keys(override).length === 0 ? null : (
+          <button type="button" onClick={() => void save({})}>
+            Remove override
           </button>
-          {Object.keys(override).length === 0 ? null : (
-            <button type="button" onClick={() => void save({})}>
-              Remove override
-            </button>
-          )}
-          <button type="button" onClick={close}>
-            Close
-          </button>
-        </div>
-      </form>
-    </Dialog>
+        )
+      }
+    >
+      <p class="dim">
+        They apply to all workers together, and a deploy does not change them. An empty field keeps{' '}
+        {isGroup ? 'the limit for each group' : 'the declared limit'}, and <code>none</code> lifts
+        it. Write a rate as <code>100 per min</code> or <code>100/1m</code>.
+      </p>
+      <Fields legend={legend} value={own} inherited={toLimitFields(inherited)} set={setOwn} />
+      {isGroup ? null : (
+        <Fields
+          legend="Each group"
+          value={perGroup}
+          inherited={toLimitFields(inherited.perGroup)}
+          set={setPerGroup}
+        />
+      )}
+      <label>
+        Reason
+        <input value={why} onInput={(event) => setWhy(event.currentTarget.value)} />
+      </label>
+      <ErrorMessage>{errorText}</ErrorMessage>
+    </FormDialog>
   )
 }
 

@@ -1,7 +1,7 @@
 import type { VNode } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import type { RemoveScheduleResponse } from '../../../api-types/actions.ts'
-import { Dialog } from '../../components/dialog.tsx'
+import { FormDialog } from '../../components/dialog.tsx'
 import { Checkbox, ErrorMessage, filledFields, ReasonField } from '../../components/fields.tsx'
 import { Moment } from '../../components/time.tsx'
 import { pluralize } from '../../format/numbers.ts'
@@ -27,45 +27,35 @@ export function RemoveDialog({ name, close }: { name: string; close: () => void 
       (cause: unknown) => setError(formatError(cause)),
     )
   }, [name])
-  const send = (event: Event): void => {
-    event.preventDefault()
+  const send = (): void => {
     close()
     void remove(name, cancels ? filter : null, filledFields({ why }))
   }
   return (
-    <Dialog title={`Remove the schedule ${name}`} close={close}>
-      <form onSubmit={send}>
-        {error === null ? (
-          <>
-            <p>
-              It enqueues no more jobs. If your code still declares it with{' '}
-              <code>mill.schedule()</code>, it comes back at the next start. A pause would last.
-            </p>
-            <p role="status">{signs === null ? '\u00A0' : <Signs {...signs} />}</p>
-            <Checkbox isChecked={cancels} set={setCancels}>
-              Cancel its waiting jobs (
-              {count === undefined ? 'counting…' : `now ${pluralize(count, 'job')}`})
-            </Checkbox>
-            <ReasonField value={why} set={setWhy} />
-          </>
-        ) : null}
-        <ErrorMessage>{error ?? waiting.error}</ErrorMessage>
-        <div class="actions">
-          {error === null ? (
-            <button
-              type="submit"
-              class="main danger"
-              disabled={signs === null || (cancels && count === undefined)}
-            >
-              Remove schedule
-            </button>
-          ) : null}
-          <button type="button" onClick={close}>
-            Close
-          </button>
-        </div>
-      </form>
-    </Dialog>
+    <FormDialog
+      title={`Remove the schedule ${name}`}
+      close={close}
+      submit={send}
+      action={error === null ? 'Remove schedule' : null}
+      isDangerous
+      isDisabled={signs === null || (cancels && count === undefined)}
+    >
+      {error === null ? (
+        <>
+          <p>
+            It enqueues no more jobs. If your code still declares it with{' '}
+            <code>mill.schedule()</code>, it comes back at the next start. A pause would last.
+          </p>
+          <p role="status">{signs === null ? '\u00A0' : <Signs {...signs} />}</p>
+          <Checkbox isChecked={cancels} set={setCancels}>
+            Cancel its waiting jobs (
+            {count === undefined ? 'counting…' : `now ${pluralize(count, 'job')}`})
+          </Checkbox>
+          <ReasonField value={why} set={setWhy} />
+        </>
+      ) : null}
+      <ErrorMessage>{error ?? waiting.error}</ErrorMessage>
+    </FormDialog>
   )
 }
 

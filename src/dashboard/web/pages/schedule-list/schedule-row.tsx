@@ -12,7 +12,7 @@ import { cronText } from '../../format/cron-text.ts'
 import { durationText } from '../../format/duration.ts'
 import { statusOf } from '../../format/states.ts'
 import { showDialog } from '../../components/dialog-host.tsx'
-import { Dialog } from '../../components/dialog.tsx'
+import { FormDialog } from '../../components/dialog.tsx'
 import { filledFields, ReasonField } from '../../components/fields.tsx'
 import { RemoveDialog } from './remove-dialog.tsx'
 
@@ -156,29 +156,23 @@ function Detail({
 
 function PauseDialog({ name, close }: { name: string; close: () => void }): VNode {
   const [why, setWhy] = useState('')
-  const send = (event: Event): void => {
-    event.preventDefault()
+  const send = (): void => {
     close()
     void setPaused(name, true, why)
   }
   return (
-    <Dialog title={`Pause the schedule ${name}`} close={close}>
-      <form onSubmit={send}>
-        <p>
-          It enqueues no jobs until it is resumed, also after a deploy. Missed times are not caught
-          up.
-        </p>
-        <ReasonField value={why} set={setWhy} />
-        <div class="actions">
-          <button type="submit" class="main">
-            Pause schedule
-          </button>
-          <button type="button" onClick={close}>
-            Close
-          </button>
-        </div>
-      </form>
-    </Dialog>
+    <FormDialog
+      title={`Pause the schedule ${name}`}
+      close={close}
+      submit={send}
+      action="Pause schedule"
+    >
+      <p>
+        It enqueues no jobs until it is resumed, also after a deploy. Missed times are not caught
+        up.
+      </p>
+      <ReasonField value={why} set={setWhy} />
+    </FormDialog>
   )
 }
 
