@@ -100,8 +100,8 @@ export function createDirectStarts(options: DirectStartsOptions): DirectStarts {
     if (slots.idle === 0) {
       options.onDeclined(queue)
       // Later jobs must not start before this one.
-      wakeup.isIdle = false
-      wakeup.isFull = true
+      wakeup.markActive()
+      wakeup.watchIfFull(slots.idle)
     }
     const isWithinCaps = slots.caps.of({ kind, queue }).every(({ taken, max }) => taken < max)
     // The end of a run then wakes the claim loop.

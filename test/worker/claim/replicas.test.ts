@@ -213,8 +213,7 @@ test('further notifications postpone a check, but not beyond its max delay', () 
   })
   const checkedAfter = (maxMs: number): number => {
     const start = clock.now()
-    for (wakeup.isIdle = true; wakeup.isIdle; clock.advance(100))
-      wakeup.checkAfter({ ms: 500, maxMs })
+    for (wakeup.markIdle(); wakeup.isIdle; clock.advance(100)) wakeup.checkAfter({ ms: 500, maxMs })
     return clock.now() - start
   }
   expect([checkedAfter(4_000), checkedAfter(500)]).toEqual([4_000, 500])

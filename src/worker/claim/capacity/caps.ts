@@ -1,6 +1,6 @@
 import type { HandledKind } from '../../handlers.ts'
 import type { QueueCaps } from '../discovery/served-queues.ts'
-import { RunRate } from './run-rate.ts'
+import { RunRate } from './prefetch.ts'
 import type { StoredQueue } from '../../../core/stored-queue.ts'
 import { queueOf } from '../../../core/stored-queue.ts'
 
@@ -78,11 +78,8 @@ export function createCaps(options: CapsOptions): Caps {
   }
 
   function room({ max, taken, rate }: Cap): number {
-    return roomOf(
-      max,
-      taken,
-      hasBatches && queueCaps.size > 0 ? 0 : (ahead?.(taken >= max, rate) ?? 0),
-    )
+    const mayPrefetch = ahead !== undefined && !(hasBatches && queueCaps.size > 0)
+    return roomOf(max, taken, mayPrefetch ? ahead(taken >= max, rate) : 0)
   }
 
   const caps: Caps & { exist: boolean } = {

@@ -15,7 +15,7 @@ export function isLastChance(row: {
 }
 
 // Read from the text: a JSON operator fails on U+0000 anywhere in the options, and so would the claim.
-const limitOf = (name: string): string =>
+const integerOption = (name: string): string =>
   `substring(j.options::text from '"${name}": ?([0-9]{1,9})')::int`
 
 const isOne = (name: string): string =>
@@ -29,10 +29,10 @@ const isOne = (name: string): string =>
  */
 export const CUTOFF: string = `
 cutoff as materialized (
-  select c.place - 1 as size
-  from (select job_id, run, failures, row_number() over () as place from chosen) c
+  select c.ordinal - 1 as size
+  from (select job_id, run, failures, row_number() over () as ordinal from chosen) c
   where case
-    when c.place > $idle::int and (c.run > 0 or c.failures > 0 or c.job_id in (
+    when c.ordinal > $idle::int and (c.run > 0 or c.failures > 0 or c.job_id in (
       select b.id
       from bodies b
       where ${isOne('crashes')}
@@ -40,8 +40,8 @@ cutoff as materialized (
     ))
     then (
       select coalesce(
-        c.run >= ${limitOf('crashes')} - 1,
-        c.failures >= coalesce(${limitOf('failures')}, ${DEFAULT_POLICY.failures}) - 1
+        c.run >= ${integerOption('crashes')} - 1,
+        c.failures >= coalesce(${integerOption('failures')}, ${DEFAULT_POLICY.failures}) - 1
       )
       from millrace.jobs j
       where j.id = c.job_id

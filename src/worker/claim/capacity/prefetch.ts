@@ -1,8 +1,6 @@
 import type { Clock } from '../../../core/time/clock.ts'
-import { Average } from './average.ts'
 import type { ClaimedRow } from '../send/claim-statements.ts'
 import { isLastChance } from './last-chance.ts'
-import { RunRate } from './run-rate.ts'
 
 /**
  * How many jobs to claim before there are slots for them (the option `ahead`). A claim takes the server
@@ -60,12 +58,8 @@ export function createPrefetch({ clock, concurrency, limit }: PrefetchOptions): 
       if ((isFull && nextNeedsSlot) || limit === 0 || lastChances.value > MAX_LAST_CHANCE_SHARE)
         return 0
       const horizon = Math.min(MAX_HORIZON_MS, Math.max(MIN_HORIZON_MS, ROUND_TRIPS * roundTripMs))
-      const expectedStarts = rate.endsWithin(horizon, clock.now())
-      return Math.min(
-        window,
-        expectedStarts,
-        Math.floor(MAX_WAITING_BYTES / Math.max(1, bytes.value)),
-      )
+      const maxByMemory = Math.floor(MAX_WAITING_BYTES / Math.max(1, bytes.value))
+      return Math.min(window, rate.endsWithin(horizon, clock.now()), maxByMemory)
     },
     onClaimed(rows, truncatedAfter) {
       nextNeedsSlot = truncatedAfter !== undefined
@@ -79,5 +73,78 @@ export function createPrefetch({ clock, concurrency, limit }: PrefetchOptions): 
     onClaimDuration(ms) {
       roundTripMs = Math.min(ms, roundTripMs + 2)
     },
+  }
+}
+
+// The averages cover roughly this many recent runs.
+const RUN_WINDOW = 64
+// The clock counts whole milliseconds, so the duration of a short run is mostly 0.
+const MIN_RUN_MS = 0.02
+
+/**
+ * How often runs end in a number of slots. It measures the time between two ends, not the duration
+ * of runs: a few long runs then say nothing about the short ones that run concurrently.
+ */
+export class RunRate {
+  #slots = 0
+  #interval = new Average(RUN_WINDOW)
+  // How many handlers run at once. With handlers that block the event loop it is one, however many slots there are.
+  readonly #concurrent = new Average(RUN_WINDOW)
+  #running = 0
+  // The last end, or the start of a run when none was running.
+  #since = 0
+
+  constructor(slots: number) {
+    this.resize(slots)
+  }
+
+  /** What was measured with another number of slots says nothing. */
+  resize(slots: number): void {
+    this.#slots = slots
+    this.#interval = new Average(Math.max(RUN_WINDOW, 4 * slots))
+  }
+
+  get running(): number {
+    return this.#running
+  }
+
+  started(now: number): void {
+    if (this.#running === 0) this.#since = now
+    this.#running += 1
+  }
+
+  ended(now: number): void {
+    this.#concurrent.add(this.#running)
+    this.#interval.add(Math.max(0, now - this.#since))
+    this.#running -= 1
+    this.#since = now
+  }
+
+  /** How many runs will end within `ms`. 0 until as many have ended as there are slots. */
+  endsWithin(ms: number, now: number): number {
+    if (this.#interval.count < this.#slots) return 0
+    // If no run has ended for a while, all current ones are longer than the earlier ones.
+    const silence = this.#running === 0 ? 0 : now - this.#since
+    const interval = Math.max(silence, MIN_RUN_MS) / this.#concurrent.value
+    return Math.floor(ms / Math.max(this.#interval.value, interval))
+  }
+}
+
+/**
+ * The mean of the first values, then a moving average. The numbers are fields and not variables of
+ * a closure, because V8 allocates a new object each time such a variable changes.
+ */
+class Average {
+  value = 0
+  count = 0
+  readonly #windowSize: number
+
+  constructor(windowSize: number) {
+    this.#windowSize = windowSize
+  }
+
+  add(next: number): void {
+    this.count += 1
+    this.value += (next - this.value) / Math.min(this.count, this.#windowSize)
   }
 }

@@ -3,6 +3,8 @@ import type { Clock } from '../../../core/time/clock.ts'
 import type { WakeHint } from '../../../database/notifier/hint.ts'
 import type { ClaimedRow } from '../send/claim-statements.ts'
 import type { Claim, Claimer } from '../claimer-types.ts'
+import { isPoll, nextAction } from './next-action.ts'
+import type { Action, Facts, LoopState } from './next-action.ts'
 import type { Replicas } from './replicas.ts'
 import type { ScanPositions } from '../plan/scan-positions.ts'
 import type { ServedQueues } from '../discovery/served-queues.ts'
@@ -14,11 +16,7 @@ import type { Wakeup } from './wakeup.ts'
  * `leases`. When none are left it sleeps until the next job is due, a notification arrives, a slot is
  * freed, or the poll interval is over. Notifications may get lost; the poll finds those jobs.
  *
- * After a notification it claims only from the queue that is named, and only if that is not left to another
- * worker (`replicas.ts`). When nothing has announced a job, a cheaper statement first checks whether one is due.
- *
- * Several things decide which jobs: priorities and fairness, caps of queues and kinds, paused queues.
- * `scan-positions.ts` keeps each scan from starting at dead index entries.
+ * `next-action.ts` decides each step, and this file performs it. See docs/contributing/claims.md.
  */
 export interface ClaimLoop {
   run(): Promise<void>
@@ -55,143 +53,133 @@ export interface ClaimLoopOptions {
   readonly onFailure: (error: unknown) => void
 }
 
-interface NextDue {
-  readonly dueAt: number
-  readonly readAt: number
-  readonly isCapped: boolean
-}
-
 // If a job is due but another session has locked it, the worker tries again soon, and then less and
 // less often.
 const MIN_RETRY_DELAY_MS = 5
 const MAX_RETRY_DELAY_MS = 1_000
-const INITIAL_FAILURE_DELAY_MS = 100
-// The loop sleeps longer than this only if a rescan started after the last claim.
-const MAX_SLEEP_WITHOUT_RESCAN_MS = 1_000
-// How long the next due time stays cached, if claims take the announced jobs meanwhile.
-const NEXT_DUE_TTL_MS = 1_000
-// Only a claim moves the scan positions of a queue past the jobs that other workers have taken.
-const CLAIM_ALL_INTERVAL_MS = 10_000
+const MIN_FAILURE_DELAY_MS = 200
 // A job that is due within this time counts as due. The clocks of two clients differ a little.
 const DUE_TOLERANCE_MS = 50
 
 export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
   const { clock, slots, wakeup, positions, replicas } = options
+  const state: LoopState = {
+    phase: { name: 'awake', announced: 'all' },
+    wokenBy: 'event',
+    next: null,
+    claimedAllAt: Number.NEGATIVE_INFINITY,
+    isRescanned: false,
+  }
   let stopped = false
-  let isQuiet = false
-  // Nothing woke the loop from its last sleep.
-  let isTimeUp = false
   let isClaiming = false
-  let failure: { readonly error: unknown } | undefined
+  let failure: { readonly error: unknown; readonly delayMs: number } | undefined
   let retryDelayMs = MIN_RETRY_DELAY_MS
-  let failureDelayMs = INITIAL_FAILURE_DELAY_MS
   let rescan: Promise<void> | undefined
   let notStarted: Claim | undefined
-  /** When the next job is due in any queue, as last read. Undefined: one may be due now. */
-  let next: NextDue | undefined
-  let claimedAllAt = Number.NEGATIVE_INFINITY
-  // A rescan started after the last claim. Only a claim moves the scan positions past a job.
-  let isRescanned = false
+
+  const facts = (): Facts => ({
+    now: clock.now(),
+    elapsed: clock.elapsed(),
+    pollMs: options.pollMs(),
+    isSearching: options.served.names === null,
+    mayRescan: options.claimer.mayRescan(),
+    untilRescan: options.claimer.untilRescan(),
+  })
 
   async function run(): Promise<void> {
     while (!stopped) {
-      wakeup.isIdle = false
-      wakeup.isFull = slots.free() === 0
-      const mustWait = wakeup.isFull || options.isBehind()
-      const pause = await (mustWait ? whileFull() : claimOnce().catch(delayAfterFailure))
-      isQuiet = false
-      isTimeUp = pause > 0 && !stopped && !(await wakeup.sleep(pause))
-      if (!isTimeUp) continue
-      isQuiet =
-        pause > MAX_SLEEP_WITHOUT_RESCAN_MS || (pause >= options.pollMs() && mayCheckFirst())
+      wakeup.markActive()
+      const isFull = wakeup.watchIfFull(slots.free()) || options.isBehind()
+      state.phase = isFull ? { name: 'full' } : { name: 'awake', announced: wakeup.takeReasons() }
+      if (!isFull && state.wokenBy === 'poll') options.claimer.scanFromStart()
+      const ms = await runCycle().catch(delayAfterFailure)
+      if (ms <= 0 || stopped || (await wakeup.sleep(ms))) state.wokenBy = 'event'
+      else state.wokenBy = isPoll(ms, state, facts()) ? 'poll' : 'timer'
     }
     startJobs()
     wakeup.close()
     await rescan
   }
 
-  /** Each claim first catches up. While the worker makes no claims, this does. */
-  async function whileFull(): Promise<number> {
-    next = undefined
-    replicas.handled({ isFull: true })
-    await options.claimer.catchUp().catch(options.onFailure)
-    return MAX_RETRY_DELAY_MS
-  }
-
-  /** Whether no job is known to be due. A worker that searches for its queues knows too little for that. */
-  function mayCheckFirst(): boolean {
-    const isRecent = clock.elapsed() - claimedAllAt < CLAIM_ALL_INTERVAL_MS
-    return (
-      isRecent && options.served.names !== null && next !== undefined && clock.now() < next.dueAt
-    )
-  }
-
-  /** Claims once. Returns how long to sleep after it; 0 means: claim again at once. */
-  async function claimOnce(): Promise<number> {
-    const reasons = wakeup.takeReasons()
-    const isAnnounced = reasons === 'all' || reasons.size > 0
-    const only = reasons !== 'all' && mayCheckFirst() ? reasons : undefined
-    if (isQuiet) options.claimer.scanFromStart()
-    if (!isAnnounced && (isQuiet || only !== undefined)) {
-      // A sleep that ended early, to start a rescan, is no reason to read the next due time again.
-      const cached = isTimeUp && !isQuiet ? cachedUntilDue(next) : null
-      const untilDue = cached ?? (await untilNextDue())
-      if (untilDue > 0) return sleepTime(untilDue)
+  /** Returns how long to sleep before the next cycle. */
+  async function runCycle(): Promise<number> {
+    for (;;) {
+      const action = nextAction(state, facts())
+      if ('rescan' in action && action.rescan) rescanInBackground()
+      switch (action.type) {
+        case 'check':
+          state.phase = {
+            name: 'checked',
+            untilDue: await readNextDue(),
+            isByCheck: action.isByCheck,
+          }
+          break
+        case 'claim-all':
+        case 'claim-some': {
+          const startedAt = clock.elapsed()
+          const only = action.type === 'claim-some' ? action.queues : undefined
+          state.isRescanned = false
+          isClaiming = true
+          const hasMore = recordClaim(await options.claimer.claim(only), action, startedAt)
+          if (stopped && !hasMore) return 0
+          state.phase = { name: 'claimed', hasMore }
+          break
+        }
+        case 'read-next-due':
+          state.phase = { name: 'drained', untilDue: await readNextDue() }
+          break
+        // Each claim first catches up. While the worker makes no claims, this does.
+        case 'catch-up':
+          state.next = null
+          replicas.handled({ isFull: true })
+          await options.claimer.catchUp().catch(options.onFailure)
+          return MAX_RETRY_DELAY_MS
+        case 'repeat':
+          return 0
+        case 'back-off': {
+          const ms = retryDelayMs
+          retryDelayMs = Math.min(MAX_RETRY_DELAY_MS, ms * 2)
+          return ms
+        }
+        case 'sleep':
+          wakeup.markIdle()
+          return action.ms
+      }
     }
-    isRescanned = false
-    const isAllQueues = only === undefined || !isAnnounced
-    const known = isAllQueues ? undefined : next
-    next = undefined
-    const startedAt = clock.elapsed()
-    isClaiming = true
-    const claim = await options.claimer.claim(isAllQueues ? undefined : only)
+  }
+
+  /** Returns whether to claim again at once. */
+  function recordClaim(claim: Claim, action: Action, startedAt: number): boolean {
+    const { jobs, hasMore, isCapped = false } = claim
+    const isAll = action.type === 'claim-all'
+    const isFull = hasMore || isCapped
     isClaiming = false
     failure = undefined
     options.onDuration?.(clock.elapsed() - startedAt)
-    if (isAllQueues) claimedAllAt = startedAt
-    failureDelayMs = INITIAL_FAILURE_DELAY_MS
-    if (claim.jobs.length > 0) retryDelayMs = MIN_RETRY_DELAY_MS
+    if (isAll) state.claimedAllAt = startedAt
+    if (jobs.length > 0) retryDelayMs = MIN_RETRY_DELAY_MS
     take(claim)
-    const isCapped = claim.isCapped === true
-    replicas.handled({
-      jobs: claim.jobs.length,
-      isFull: claim.hasMore || isCapped,
-      isByCheck: isAllQueues && only !== undefined,
-    })
+    replicas.handled({ jobs: jobs.length, isFull, isByCheck: isAll && action.isByCheck })
+    // The next due time stays valid only if the claim took the announced jobs, and left none.
+    if (isAll || isFull || jobs.length === 0) state.next = null
+    else wakeup.watchIfFull(slots.free())
     // A run may have ended during the claim, so that its limit has room again.
-    if (claim.hasMore || (isCapped && claim.jobs.length > 0 && !slots.caps.watchFull())) {
-      rescanInBackground()
-      return 0
-    }
-    if (stopped) return 0
-    const cached = isCapped || claim.jobs.length === 0 ? null : cachedUntilDue(known)
-    if (cached === null) return sleepTime(await untilNextDue())
-    next = known
-    wakeup.isFull = slots.free() === 0
-    return sleepTime(cached)
-  }
-
-  /** How long the loop may sleep without reading the next due time again. Null: it has to read. */
-  function cachedUntilDue(known: NextDue | undefined): number | null {
-    if (known === undefined || known.isCapped) return null
-    const ttl = known.readAt + Math.min(NEXT_DUE_TTL_MS, options.pollMs()) - clock.elapsed()
-    return ttl > 0 ? Math.min(ttl, known.dueAt - clock.now()) : null
+    return hasMore || (isCapped && jobs.length > 0 && !slots.caps.watchFull())
   }
 
   function delayAfterFailure(error: unknown): number {
+    const delayMs = failure === undefined ? MIN_FAILURE_DELAY_MS : failure.delayMs * 2
+    failure = { error, delayMs: Math.min(MAX_RETRY_DELAY_MS, delayMs) }
     isClaiming = false
-    failure = { error }
-    next = undefined
+    state.next = null
     options.onFailure(error)
     replicas.handled({ isFull: true })
-    failureDelayMs = Math.min(MAX_RETRY_DELAY_MS, failureDelayMs * 2)
-    return failureDelayMs
+    return failure.delayMs
   }
 
   /**
    * Takes the slots of the jobs and starts them. If another claim follows at once, the jobs start only after
    * it was sent, in a `setImmediate`. So the server is working while the runs are created.
-   *
    */
   function take(claim: Claim): void {
     const { jobs, hasMore, truncatedAfter } = claim
@@ -214,16 +202,17 @@ export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
     }
   }
 
-  async function untilNextDue(): Promise<number> {
+  /** Returns the time until the next job or poll is due. */
+  async function readNextDue(): Promise<number> {
     // Checked again, because the room for jobs that wait for a slot may be gone since the claim.
     // Without room no queue is queried, and the loop must wake when a slot is freed.
-    wakeup.isFull = slots.free() === 0
-    const isCapped = slots.caps.watchFull() || wakeup.isFull
+    const isFull = wakeup.watchIfFull(slots.free())
+    const isCapped = slots.caps.watchFull() || isFull
     const readAt = clock.elapsed()
     const found = await options.claimer.nextDue()
     const isLeft = leaveToReplica(replicas.checkTimeForNext(found))
     const dueAt = found === null || isLeft ? Number.POSITIVE_INFINITY : found
-    next = { dueAt, readAt, isCapped }
+    state.next = { dueAt, readAt, isCapped }
     return Math.min(options.pollMs(), dueAt - clock.now())
   }
 
@@ -233,40 +222,23 @@ export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
     return checkAt !== null
   }
 
-  function sleepTime(untilDue: number): number {
-    const isRescanning = (isRescanned && !isQuiet) || rescanInBackground()
-    if (untilDue <= 0) return nextRetryDelay()
-    wakeup.isIdle = true
-    return isRescanning
-      ? untilDue
-      : Math.min(untilDue, options.claimer.untilRescan(), MAX_SLEEP_WITHOUT_RESCAN_MS)
-  }
-
-  function nextRetryDelay(): number {
-    const pause = retryDelayMs
-    retryDelayMs = Math.min(MAX_RETRY_DELAY_MS, retryDelayMs * 2)
-    return pause
-  }
-
   /**
-   * Searches for jobs that were committed late, if it is time for that. The loop does not wait for it,
+   * Searches for jobs that were committed late. The loop does not wait for it,
    * because the scan may be long, and its connection busy or dead. If it finds jobs, the loop wakes. It
    * also wakes if the scan fails, so that it is tried again.
    */
-  function rescanInBackground(): boolean {
-    if (!options.claimer.mayRescan()) return false
-    isRescanned = true
+  function rescanInBackground(): void {
+    state.isRescanned = true
     rescan = options.claimer.rescan().then(
       (found) => {
         if (found) wakeup.wake()
       },
       (error: unknown) => {
-        isRescanned = false
+        state.isRescanned = false
         options.onFailure(error)
         wakeup.wake()
       },
     )
-    return true
   }
 
   return {

@@ -26,7 +26,6 @@ export interface Replicas {
   /**
    * The loop has claimed this many jobs, or cannot claim. `isFull`: it may have left jobs that others could run.
    * `isByCheck`: only a check has found them.
-   *
    */
   handled(result: {
     readonly isFull: boolean
@@ -77,14 +76,8 @@ interface Replica {
   excludedUntil: number
 }
 
-export function createReplicas({
-  worker,
-  clock,
-  lane,
-  isListening,
-  random,
-  onFailure,
-}: ReplicasOptions): Replicas {
+export function createReplicas(options: ReplicasOptions): Replicas {
+  const { worker, clock, lane, isListening, random, onFailure } = options
   const ownSeed = seedOf(worker)
   const sending = createPendingWork()
   let others: ReadonlyMap<string, Replica> = new Map()
@@ -197,13 +190,8 @@ export function createReplicas({
       // Another worker may have been faster. A worker that wins every job never reads the list.
       if (isResponsible && jobs === 0) readIfOlder(readAfterMs)
       const waited = now - leftAt
-      if (
-        isByCheck === true &&
-        jobs !== 0 &&
-        waited > MISSED_THRESHOLD_MS &&
-        waited < 2 * CHECK_DELAY_MS.max
-      )
-        eagerUntil = now + EAGER_DURATION_MS
+      const wasMissed = waited > MISSED_THRESHOLD_MS && waited < 2 * CHECK_DELAY_MS.max
+      if (isByCheck === true && jobs !== 0 && wasMissed) eagerUntil = now + EAGER_DURATION_MS
       isResponsible = false
     },
     exclude({ type, worker: name }) {

@@ -9,9 +9,12 @@ import type { StoredQueue } from '../../../core/stored-queue.ts'
  */
 export interface Wakeup {
   /** The loop sleeps and knows of no due job, so that a new one may start at once. */
-  isIdle: boolean
-  /** The loop found no free slot when it last checked. */
-  isFull: boolean
+  readonly isIdle: boolean
+  markIdle(): void
+  /** A job may be waiting. Waking the loop implies this. */
+  markActive(): void
+  /** Returns whether `free` is 0. If so, `slotFreed` wakes the loop, until a later call reports free slots. */
+  watchIfFull(free: number): boolean
   wake(): void
   /** A job is due in this queue. */
   wakeFor(queue: StoredQueue): void
@@ -49,12 +52,11 @@ export function createWakeup({ clock, slots }: WakeupOptions): Wakeup {
   const checkTimer = createEarliestTimer(clock, wakeLoop)
   const queueTimer = createEarliestTimer(clock, wakeForDueQueues)
   const queuesByTime = new Map<number, Set<StoredQueue>>()
-  let checkAt = 0
-  let checkBy = Number.POSITIVE_INFINITY
-  let cancelCheck: (() => void) | undefined
+  let isFull = false
+  let delayed: { at: number; latest: number; cancel: () => void } | undefined
 
   function wakeLoop(): void {
-    wakeup.isIdle = false
+    wakeup.markActive()
     sleeper.wake()
   }
 
@@ -70,16 +72,20 @@ export function createWakeup({ clock, slots }: WakeupOptions): Wakeup {
   }
 
   function check(): void {
-    const rest = checkAt - clock.elapsed()
-    cancelCheck = rest > 0 ? clock.after(rest, check) : undefined
-    if (rest > 0) return
-    checkBy = Number.POSITIVE_INFINITY
-    wakeLoop()
+    const now = clock.elapsed()
+    if (delayed !== undefined && delayed.at > now)
+      delayed.cancel = clock.after(delayed.at - now, check)
+    else {
+      delayed = undefined
+      wakeLoop()
+    }
   }
 
-  const wakeup: Wakeup = {
+  const wakeup: Wakeup & { isIdle: boolean } = {
     isIdle: false,
-    isFull: false,
+    markIdle: () => void (wakeup.isIdle = true),
+    markActive: () => void (wakeup.isIdle = false),
+    watchIfFull: (free) => (isFull = free === 0),
     wake() {
       reasons = 'all'
       wakeLoop()
@@ -96,12 +102,12 @@ export function createWakeup({ clock, slots }: WakeupOptions): Wakeup {
     checkAt: checkTimer.set,
     checkAfter({ ms, maxMs }) {
       const now = clock.elapsed()
-      checkBy = Math.min(checkBy, now + maxMs)
-      checkAt = Math.min(checkBy, now + ms)
-      cancelCheck ??= clock.after(ms, check)
+      const latest = Math.min(delayed?.latest ?? Number.POSITIVE_INFINITY, now + maxMs)
+      const cancel = delayed?.cancel ?? clock.after(ms, check)
+      delayed = { at: Math.min(latest, now + ms), latest, cancel }
     },
     slotFreed() {
-      if ((wakeup.isFull && slots.free() > 0) || slots.caps.hasReopened() || slots.hasBecomeIdle())
+      if ((isFull && slots.free() > 0) || slots.caps.hasReopened() || slots.hasBecomeIdle())
         wakeup.wake()
     },
     takeReasons() {
@@ -111,10 +117,7 @@ export function createWakeup({ clock, slots }: WakeupOptions): Wakeup {
     },
     sleep: sleeper.sleep,
     close() {
-      wakeTimer.cancel()
-      checkTimer.cancel()
-      queueTimer.cancel()
-      cancelCheck?.()
+      for (const timer of [wakeTimer, checkTimer, queueTimer, delayed]) timer?.cancel()
     },
   }
   return wakeup
