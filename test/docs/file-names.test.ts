@@ -9,12 +9,14 @@ test.each([
   'CONTRIBUTING.md',
   'docs/contributing/writing-statements.md',
   'docs/contributing/long-tests.md',
+  'docs/contributing/claims.md',
 ])('every file that %s names by its path exists', (page) => {
   const text = readFileSync(`${root}${page}`, 'utf8')
   const paths = [...text.matchAll(/`((?:[\w-]+\/)+[\w.-]+\.(?:ts|mjs))`/g)].map(
     ([, path = '']) => path,
   )
   expect(paths).not.toEqual([])
-  const exists = (path: string) => ['', 'src/'].some((from) => existsSync(`${root}${from}${path}`))
+  const exists = (path: string) =>
+    ['', 'src/', 'src/worker/claim/'].some((from) => existsSync(`${root}${from}${path}`))
   expect(paths.filter((path) => !exists(path))).toEqual([])
 })
