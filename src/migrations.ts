@@ -1,4 +1,5 @@
 import { checkName } from './core/names.ts'
+import { coerceBoolean } from './core/options.ts'
 import { createEngine } from './database/connect.ts'
 import type { Database } from './database/connect.ts'
 import type { Engine, Session } from './database/database.ts'
@@ -114,7 +115,9 @@ class DefaultMigrations implements Migrations {
   }
 
   async up(options: UpOptions = {}): Promise<Migrated> {
-    return migrateUp(await this.#connected(), this.#namespace, { late: options.late })
+    return migrateUp(await this.#connected(), this.#namespace, {
+      late: coerceBoolean(options.late),
+    })
   }
 
   async status(): Promise<MigrationStatus> {
@@ -126,11 +129,12 @@ class DefaultMigrations implements Migrations {
   }
 
   async grants(role: string, options: GrantOptions = {}): Promise<readonly string[]> {
-    if (options.dryRun === true) return grantStatements(this.#namespace, role)
+    if (coerceBoolean(options.dryRun)) return grantStatements(this.#namespace, role)
     return grantRole(await this.#connected(), this.#namespace, role)
   }
 
-  async label(environment: string, { dryRun = false }: LabelOptions = {}): Promise<Labelled> {
+  async label(environment: string, options: LabelOptions = {}): Promise<Labelled> {
+    const dryRun = coerceBoolean(options.dryRun)
     checkName('environment', environment)
     const session = await this.#connected()
     const labels = dryRun ? await readEnvironments(session, this.#namespace) : []

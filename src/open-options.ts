@@ -1,6 +1,7 @@
 import type { Documents } from './core/json-text.ts'
 import { checkName, checkOptions } from './core/names.ts'
 import type { Tracing } from './core/contracts/tracing.ts'
+import { coerceBoolean } from './core/options.ts'
 import { InvalidOptionError } from './errors.ts'
 import { stderrLogger } from './telemetry/logger.ts'
 import type { Logger } from './telemetry/logger.ts'
@@ -128,7 +129,7 @@ export function openSettings(options: OpenOptions, isEmbedded: boolean): OpenSet
     connections: connectionLimit(options.connections),
     shareEvents: shareEvents(options),
     maxPayload: payloadLimit(options.maxPayload ?? DEFAULT_MAX_PAYLOAD),
-    prepare: options.prepare ?? true,
+    prepare: coerceBoolean(options.prepare ?? true),
     documents: oneOf('documents', options.documents ?? 'values', ['values', 'text']),
     logger: loggerFrom(options.logger ?? stderrLogger),
     tracing: tracingFrom(options.tracing),

@@ -1,5 +1,6 @@
 import { toArrayLiteral } from '../core/array-literal.ts'
 import { checkName, checkOptions } from '../core/names.ts'
+import { coerceBoolean } from '../core/options.ts'
 import { createWarn } from '../core/warn.ts'
 import { decisionParams } from '../journal/decisions.ts'
 import type { DecisionOptions } from '../journal/decisions.ts'
@@ -247,7 +248,8 @@ function readPrune(
   options: PruneOptions,
 ): { readonly declared: string; readonly prefix: string; readonly dryRun: boolean } {
   checkOptions('prune()', options, ['prefix', 'dryRun'])
-  const { prefix = '', dryRun = false } = options
+  const { prefix = '' } = options
+  const dryRun = coerceBoolean(options.dryRun)
   if (typeof prefix !== 'string' || prefix.includes('\u0000')) {
     throw new InvalidOptionError('prefix', prefix, 'expected the string that the names begin with.')
   }

@@ -1,3 +1,4 @@
+import { coerceBoolean } from '../../core/options.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import type { JobEvents } from '../../core/contracts/job-events.ts'
 import { checkDuration } from '../../core/time/duration.ts'
@@ -145,7 +146,8 @@ export async function changeJobs(
   change: Change,
   { options, context }: { readonly options: StepOptions; readonly context: BulkContext },
 ): Promise<ChangedStep> {
-  const { dryRun = false, onProgress, signal, within, limit = Infinity } = options
+  const { onProgress, signal, within, limit = Infinity } = options
+  const dryRun = coerceBoolean(options.dryRun)
   if (limit !== Infinity && !(Number.isInteger(limit) && limit > 0)) {
     throw new InvalidOptionError('limit', limit, 'pass a positive integer, or leave it out.')
   }

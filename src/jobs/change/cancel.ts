@@ -1,4 +1,5 @@
 import { checkOptions } from '../../core/names.ts'
+import { coerceBoolean } from '../../core/options.ts'
 import { changeJobs, isIds, decisionFromOptions, STEP_OPTIONS, withoutSkipped } from './bulk.ts'
 import type { BulkContext, ChangedStep, Ids, StepOptions } from './bulk.ts'
 import { cancelJobs, forceCancelJobs, hooksAmong } from './cancel-statements.ts'
@@ -26,7 +27,7 @@ export function cancel(
   context: BulkContext,
 ): Promise<ChangedStep> {
   checkOptions('cancel()', options, ['force', ...STEP_OPTIONS])
-  const { force = false } = options
+  const force = coerceBoolean(options.force)
   const decision = decisionFromOptions(options)
 
   // The hooks of one cancel match the filter of the next, and their refunds must not get lost.

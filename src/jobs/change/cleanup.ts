@@ -1,4 +1,5 @@
 import { toArrayLiteral } from '../../core/array-literal.ts'
+import { coerceBoolean } from '../../core/options.ts'
 import type { Duration } from '../../core/time/duration.ts'
 import { checkDuration } from '../../core/time/duration.ts'
 import { instantText } from '../../core/time/instant-text.ts'
@@ -43,7 +44,8 @@ export async function cleanUp(
   const params = cleanupParams(filter, confirmedTime(context.clock.now(), context.aheadMs()))
   warnAboutFilter({ kind: filter.kind }, context.warn)
   warnAboutUndefined(filter, context.warn)
-  const { dryRun = false, onProgress, signal } = options
+  const { onProgress, signal } = options
+  const dryRun = coerceBoolean(options.dryRun)
   const statement = dryRun ? countFinished : cleanUpFinished
   const bound = dryRun ? DRY_RUN_BATCH_SIZE : BATCH_SIZE
   let matched = 0

@@ -1,6 +1,7 @@
 import type { StreamDefinition } from '../../core/contracts/event-producer.ts'
 import { JsonText } from '../../core/json-text.ts'
 import type { Documents } from '../../core/json-text.ts'
+import { coerceBoolean } from '../../core/options.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { readOrSkip } from '../consume/consumer-reader.ts'
@@ -69,7 +70,7 @@ export async function readStream(
   let stored = await readOnce(runner, params, key)
   // If there are as many events as requested, new ones cannot change the result: they come later in
   // the stream.
-  if (sequence && stored.length < limit) {
+  if (coerceBoolean(sequence) && stored.length < limit) {
     await sequencers.of(name).scanForLate(false)
     await sequencers.of(name).catchUp()
     stored = await readOnce(runner, params, key)
