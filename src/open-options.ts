@@ -1,7 +1,7 @@
 import type { Documents } from './core/json-text.ts'
-import { checkName, checkOptions } from './core/names.ts'
+import { checkName } from './core/names.ts'
 import type { Tracing } from './core/contracts/tracing.ts'
-import { coerceBoolean } from './core/options.ts'
+import { checkBoolean, checkInteger, checkOptions, coerceBoolean } from './core/options.ts'
 import { InvalidOptionError } from './errors.ts'
 import { stderrLogger } from './telemetry/logger.ts'
 import type { Logger } from './telemetry/logger.ts'
@@ -142,8 +142,7 @@ export function environmentName(name: string | undefined): string | undefined {
 }
 
 function shareEvents({ events = false, wake }: OpenOptions): boolean {
-  if (typeof events !== 'boolean')
-    throw new InvalidOptionError('events', events, 'expected true or false.')
+  checkBoolean('events', events, 'expected true or false.')
   if (events && wake === 'poll') {
     throw new InvalidOptionError(
       'events',
@@ -195,10 +194,6 @@ function connectionLimit(value: number | undefined): number | undefined {
 }
 
 function payloadLimit(value: number): number {
-  if (Number.isInteger(value) && value > 0) return value
-  throw new InvalidOptionError(
-    'maxPayload',
-    value,
-    'expected an integer number of bytes, at least 1.',
-  )
+  const advice = 'expected an integer number of bytes, at least 1.'
+  return checkInteger('maxPayload', value, { min: 1, advice })
 }

@@ -1,5 +1,5 @@
-import { checkOptions } from '../core/names.ts'
 import { throwClosed } from '../core/async/closed.ts'
+import { checkOptions } from '../core/options.ts'
 import type { Executor } from '../database/connections/executor.ts'
 import { isRetryableUnlessQueueFull, withRetries } from '../database/connections/with-retries.ts'
 import type { Notifier } from '../database/notifier/notifier.ts'

@@ -1,8 +1,8 @@
 import { InvalidOptionError } from '../errors.ts'
+import { checkOptions } from './options.ts'
 import type { Duration } from './time/duration.ts'
 import { checkDuration } from './time/duration.ts'
 import { halvesOf } from './id-halves.ts'
-import { checkOptions } from './names.ts'
 
 /**
  * The delay before a retry. After the n-th failure it is:

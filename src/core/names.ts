@@ -1,13 +1,10 @@
-import { closest, distance } from 'fastest-levenshtein'
-import { InvalidNameError, InvalidOptionError, describeValue } from '../errors.ts'
-import { findEquivalentOption } from './other-queues-options.ts'
+import { InvalidNameError, describeValue } from '../errors.ts'
 import { byteLength } from './text.ts'
 import { hasGroup, joinQueue } from './stored-queue.ts'
 import type { StoredQueue } from './stored-queue.ts'
 
 const MAX_NAME_BYTES = 200
 const MAX_KEY_BYTES = 1_000
-const MAX_OPTION_LENGTH = 100
 
 /** Names with this prefix are reserved for Millrace. */
 const RESERVED_PREFIX = 'millrace.'
@@ -76,37 +73,6 @@ export function checkKey(what: string, value: unknown): string {
   return key
 }
 
-/**
- * Checks that `options` is an object with known options only, and returns it. For an unknown option
- * the error suggests the right one.
- */
-export function checkOptions(
-  where: string,
-  options: unknown,
-  known: readonly string[],
-): RawOptions {
-  if (!isObject(options)) {
-    throw new InvalidOptionError(
-      where,
-      options,
-      `expected an object with the options: ${known.join(', ')}.`,
-    )
-  }
-  for (const option of Object.keys(options)) {
-    if (known.includes(option)) continue
-    const suggestion = suggestionFor(option, known)
-    throw new InvalidOptionError(
-      truncate(option),
-      options[option],
-      `${where} has no such option. ${suggestion}`,
-    )
-  }
-  return options
-}
-
-/** Options whose names are checked, but not their values. */
-export type RawOptions = Readonly<Record<string, unknown>>
-
 function checkString(what: string, value: unknown, limit: number): string {
   if (typeof value !== 'string') {
     throw new InvalidNameError(
@@ -139,25 +105,4 @@ function checkString(what: string, value: unknown, limit: number): string {
 
 function typeNameOf(value: unknown): string {
   return value === null ? 'null' : typeof value
-}
-
-function isObject(value: unknown): value is RawOptions {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
-}
-
-function truncate(option: string): string {
-  return option.length > MAX_OPTION_LENGTH ? `${option.slice(0, MAX_OPTION_LENGTH)}...` : option
-}
-
-function suggestionFor(option: string, known: readonly string[]): string {
-  const equivalent = findEquivalentOption(option, known)
-  if (equivalent !== undefined) return `Use ${equivalent}.`
-  // A comparison takes time in proportion to the length, and the name may come from a request.
-  if (option.length > MAX_OPTION_LENGTH) return `Valid options: ${known.join(', ')}.`
-  const nearest = closest(option, known)
-  // If the names differ by more than a typo, a suggestion would mislead.
-  if (distance(option, nearest) <= Math.max(2, option.length / 4)) {
-    return `Did you mean ${nearest}?`
-  }
-  return `Valid options: ${known.join(', ')}.`
 }

@@ -1,3 +1,4 @@
+import { checkBoolean } from '../core/options.ts'
 import { InvalidOptionError } from '../errors.ts'
 import { duration } from '../index.ts'
 import type { Duration, JobKind } from '../index.ts'
@@ -95,9 +96,7 @@ export function dashboardSettings<Context>(
   checkFields('targets', targets, undefined)
   for (const [queue, target] of Object.entries(targets)) checkTarget(queue, target)
   const { allowDelete = false } = options
-  if (typeof allowDelete !== 'boolean') {
-    throw new InvalidOptionError('allowDelete', allowDelete, 'expected true or false.')
-  }
+  checkBoolean('allowDelete', allowDelete, 'expected true or false.')
   const kinds = kindsByName(options.kinds ?? [])
   const links = linksOf(options.links ?? {})
   return { access, title, allowDelete, kinds, payloads, redact, targets, links }

@@ -1,3 +1,4 @@
+import { isRecord } from '../core/objects.ts'
 import { InvalidOptionError } from '../errors.ts'
 import { HttpError } from './http-error.ts'
 
@@ -45,7 +46,7 @@ export function bodyParameters(text: string): Parameters {
     const why = error instanceof Error ? error.message : 'it cannot be parsed'
     throw new HttpError(400, 'NOT_JSON', `the body is not valid JSON: ${why}. Send an object.`)
   }
-  if (isObject(body)) return createParameters(new Map(Object.entries(body)))
+  if (isRecord(body)) return createParameters(new Map(Object.entries(body)))
   throw new HttpError(400, 'NOT_JSON', 'the body is not a JSON object. Send {"name": value, …}.')
 }
 
@@ -61,7 +62,7 @@ function createParameters(values: ReadonlyMap<string, unknown>): Parameters {
 
   function object(name: string): Readonly<Record<string, unknown>> | undefined {
     const value = get(name)
-    if (value === undefined || isObject(value)) return value
+    if (value === undefined || isRecord(value)) return value
     throw new InvalidOptionError(name, value, 'expected an object in a JSON body.')
   }
 
@@ -131,10 +132,6 @@ function createParameters(values: ReadonlyMap<string, unknown>): Parameters {
       return value === undefined ? undefined : createParameters(new Map(Object.entries(value)))
     },
   }
-}
-
-function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 
 // The zone is required, or the same string would mean different times on different machines.

@@ -1,6 +1,6 @@
+import { checkOptions } from '../core/options.ts'
 import { machineTime } from '../core/time/clock.ts'
 import type { Duration } from '../core/time/duration.ts'
-import { checkOptions } from '../core/names.ts'
 import { createEngine } from '../database/connect.ts'
 import type { Database } from '../database/connect.ts'
 import { createExecutor } from '../database/connections/executor.ts'

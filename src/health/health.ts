@@ -1,6 +1,6 @@
+import { checkOptions } from '../core/options.ts'
 import { machineTime } from '../core/time/clock.ts'
 import type { Duration } from '../core/time/duration.ts'
-import { checkOptions } from '../core/names.ts'
 import type { Executor, Runner } from '../database/connections/executor.ts'
 import { attention } from './attention/attention.ts'
 import { readFacts } from './attention/facts.ts'

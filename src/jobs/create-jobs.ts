@@ -1,7 +1,7 @@
+import { checkBoolean, checkOptions } from '../core/options.ts'
 import type { Clock } from '../core/time/clock.ts'
 import type { Documents } from '../core/json-text.ts'
 import type { JobEvents } from '../core/contracts/job-events.ts'
-import { checkOptions } from '../core/names.ts'
 import type { Warn } from '../core/warn.ts'
 import type { Runner } from '../database/connections/executor.ts'
 import type { Notifier } from '../database/notifier/notifier.ts'
@@ -198,8 +198,7 @@ function isPlainObject(value: unknown): value is object {
 function isTextRequested(settings: unknown): boolean {
   if (typeof settings !== 'object') return false
   const { text = false } = checkOptions('get()', settings, ['text'])
-  if (typeof text === 'boolean') return text
-  throw new InvalidOptionError('text', text, 'pass true or false')
+  return checkBoolean('text', text, 'pass true or false')
 }
 
 const NO_EVENTS = "events are notifications. Open the client with wake: 'listen' to get them"

@@ -1,9 +1,9 @@
-import { checkOptions } from '../core/names.ts'
 import { decisionText } from '../core/decision-text.ts'
+import { checkOptions } from '../core/options.ts'
+import type { RawOptions } from '../core/options.ts'
 import { OPAQUE_LIMIT, statement } from '../database/statement.ts'
 import type { Statement } from '../database/statement.ts'
 import { sqlQueueOf } from '../core/stored-queue.ts'
-import type { RawOptions } from '../core/names.ts'
 
 /** Who made a manual change and why, as recorded in `mill.decisions`. */
 export interface DecisionOptions {

@@ -1,7 +1,7 @@
+import { checkBoolean, checkOptions } from '../core/options.ts'
 import type { Duration } from '../core/time/duration.ts'
 import { checkLeaseDuration, checkDuration } from '../core/time/duration.ts'
-import { checkName, checkOptions } from '../core/names.ts'
-import { InvalidOptionError } from '../errors.ts'
+import { checkName } from '../core/names.ts'
 
 /** Options for `mill.tryLock`. */
 export interface LockOptions {
@@ -61,9 +61,7 @@ export function lockWaitSettings(
 }
 
 function settingsOf(name: string, { ttl, renew = true }: LockOptions): LockSettings {
-  if (typeof renew !== 'boolean') {
-    throw new InvalidOptionError('renew', renew, 'expected true or false')
-  }
+  checkBoolean('renew', renew, 'expected true or false')
   // A lock that is not renewed may be as short as the caller likes: some need only its token.
   const ttlMs = renew ? checkLeaseDuration('ttl', ttl) : checkDuration('ttl', ttl)
   return { name: checkName('lock', name), ttlMs, renews: renew }

@@ -1,9 +1,9 @@
+import { checkInteger, checkOptions } from '../core/options.ts'
 import { dateFrom } from '../core/time/instant-text.ts'
-import { checkName, checkOptions } from '../core/names.ts'
+import { checkName } from '../core/names.ts'
 import type { Runner } from '../database/connections/executor.ts'
 import { decisionParams } from '../journal/decisions.ts'
 import type { DecisionOptions } from '../journal/decisions.ts'
-import { InvalidOptionError } from '../errors.ts'
 import { breakLock, listLocks } from './lock-admin-statements.ts'
 
 /** A lock that a process holds, as listed by `mill.locks.list`. */
@@ -84,8 +84,6 @@ function checkAfter(after: unknown): string {
 }
 
 function checkLimit(limit: unknown): number {
-  if (typeof limit === 'number' && Number.isInteger(limit) && limit <= MAX_LIMIT) {
-    return Math.max(0, limit)
-  }
-  throw new InvalidOptionError('limit', limit, `expected an integer up to ${MAX_LIMIT}`)
+  const advice = `expected an integer up to ${MAX_LIMIT}`
+  return Math.max(0, checkInteger('limit', limit, { max: MAX_LIMIT, advice }))
 }

@@ -1,6 +1,7 @@
 import type { OutboxDefinition, SendOptions } from '../core/contracts/message-producer.ts'
 import { JOB_OPTIONS } from '../core/contracts/stored-options.ts'
-import { checkKey, checkOptions } from '../core/names.ts'
+import { checkKey } from '../core/names.ts'
+import { checkOptions } from '../core/options.ts'
 import type { Warn } from '../core/warn.ts'
 import type { NewJob } from '../jobs/enqueue/new-job.ts'
 import { prepareJob, newJobRow } from '../jobs/enqueue/new-job.ts'

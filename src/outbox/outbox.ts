@@ -1,6 +1,7 @@
 import { shareWithAllCopies } from '../core/copies.ts'
 import type { OutboxDefinition } from '../core/contracts/message-producer.ts'
-import { checkName, checkOptions } from '../core/names.ts'
+import { checkName } from '../core/names.ts'
+import { checkOptions } from '../core/options.ts'
 import { isSchema } from '../core/schema.ts'
 import type { MustStoreJson, Schema, SchemaIn, SchemaOut, SchemaStored } from '../core/schema.ts'
 import { InvalidOptionError } from '../errors.ts'

@@ -1,4 +1,5 @@
-import { checkName, checkOptions, checkGroup } from '../core/names.ts'
+import { checkName, checkGroup } from '../core/names.ts'
+import { checkOptions } from '../core/options.ts'
 import { groupOf, joinQueue } from '../core/stored-queue.ts'
 import type { Runner } from '../database/connections/executor.ts'
 import { limitsFrom } from '../jobs/define/limits.ts'

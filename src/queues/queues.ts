@@ -1,4 +1,5 @@
-import { checkName, checkOptions, checkStoredQueue } from '../core/names.ts'
+import { checkName, checkStoredQueue } from '../core/names.ts'
+import { checkBoolean, checkInteger, checkOptions } from '../core/options.ts'
 import type { Warn } from '../core/warn.ts'
 import type { Runner } from '../database/connections/executor.ts'
 import { decisionParams, decisionOptions, readDecision } from '../journal/decisions.ts'
@@ -232,10 +233,9 @@ export function createQueues({
         'keepHold',
       ])
       const target = readTarget('resume()', queue, [options])
-      if (typeof keepHold !== 'boolean')
-        throw new InvalidOptionError('keepHold', keepHold, 'expected true or false')
+      const keepsHold = checkBoolean('keepHold', keepHold, 'expected true or false')
       await checkWildcard('resume', queue)
-      await runner().run(resumeQueue, { ...target, keeps_hold: keepHold })
+      await runner().run(resumeQueue, { ...target, keeps_hold: keepsHold })
       await queueSettings.readChange(runner())
     },
     async limit(queue: string, limits: QueueLimits, ...rest: unknown[]) {
@@ -275,15 +275,8 @@ function readTarget(
 const MAX_NEXT_LIMIT = 1_000
 
 function pageSizeOf(limit: unknown = 50): number {
-  if (
-    typeof limit === 'number' &&
-    Number.isInteger(limit) &&
-    limit >= 1 &&
-    limit <= MAX_NEXT_LIMIT
-  ) {
-    return limit
-  }
-  throw new InvalidOptionError('limit', limit, `expected an integer from 1 to ${MAX_NEXT_LIMIT}`)
+  const advice = `expected an integer from 1 to ${MAX_NEXT_LIMIT}`
+  return checkInteger('limit', limit, { min: 1, max: MAX_NEXT_LIMIT, advice })
 }
 
 function isPending(job: JobSummary): job is NextJob {

@@ -1,6 +1,6 @@
+import { checkInteger, checkOptions } from '../core/options.ts'
+import type { RawOptions } from '../core/options.ts'
 import type { Duration } from '../core/time/duration.ts'
-import { checkOptions } from '../core/names.ts'
-import type { RawOptions } from '../core/names.ts'
 import type { OneOf } from '../core/one-of.ts'
 import { InvalidOptionError } from '../errors.ts'
 import type { EnqueueDedup } from '../jobs/define/dedup-options.ts'
@@ -117,14 +117,8 @@ function readCatchUp(catchUp: unknown): number {
 }
 
 function readAll(all: unknown): number {
-  if (typeof all === 'number' && Number.isInteger(all) && all >= 1 && all <= MAX_CATCH_UP) {
-    return all
-  }
-  throw new InvalidOptionError(
-    'catchUp.all',
-    all,
-    `expected an integer from 1 to ${MAX_CATCH_UP}, or 'skip' for none.`,
-  )
+  const advice = `expected an integer from 1 to ${MAX_CATCH_UP}, or 'skip' for none.`
+  return checkInteger('catchUp.all', all, { min: 1, max: MAX_CATCH_UP, advice })
 }
 
 function readOverlap(overlap: unknown): boolean {

@@ -1,4 +1,4 @@
-import { dateFrom } from '../core/time/instant-text.ts'
+import { dateOrNull } from '../jobs/inspect/records.ts'
 import type { ScheduleRow } from './statements.ts'
 import { UTC } from './time/timing.ts'
 import type { Timing } from './time/timing.ts'
@@ -62,8 +62,4 @@ export function timingOf({ cron, timezone, every_ms: everyMs }: ScheduleRow): Ti
 function catchUpOf(count: number): CatchUp {
   if (count === 0) return 'skip'
   return count === 1 ? 'last' : { all: count }
-}
-
-function dateOrNull(at: number | null): Date | null {
-  return at === null ? null : dateFrom(at)
 }

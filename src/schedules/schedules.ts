@@ -1,6 +1,6 @@
 import { toArrayLiteral } from '../core/array-literal.ts'
-import { checkName, checkOptions } from '../core/names.ts'
-import { coerceBoolean } from '../core/options.ts'
+import { checkName } from '../core/names.ts'
+import { checkInteger, checkOptions, coerceBoolean } from '../core/options.ts'
 import { createWarn } from '../core/warn.ts'
 import { decisionParams } from '../journal/decisions.ts'
 import type { DecisionOptions } from '../journal/decisions.ts'
@@ -237,10 +237,8 @@ const DEFAULT_NEXT_COUNT = 5
 const MAX_NEXT_COUNT = 1_000
 
 function readCount(count: unknown): number {
-  if (typeof count === 'number' && Number.isInteger(count) && count <= MAX_NEXT_COUNT) {
-    return Math.max(0, count)
-  }
-  throw new InvalidOptionError('count', count, `expected an integer up to ${MAX_NEXT_COUNT}.`)
+  const advice = `expected an integer up to ${MAX_NEXT_COUNT}.`
+  return Math.max(0, checkInteger('count', count, { max: MAX_NEXT_COUNT, advice }))
 }
 
 function readPrune(

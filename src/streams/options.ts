@@ -1,7 +1,8 @@
+import { checkInteger, checkOptions } from '../core/options.ts'
 import { checkLeaseDuration } from '../core/time/duration.ts'
 import type { Duration } from '../core/time/duration.ts'
 import type { StreamDefinition } from '../core/contracts/event-producer.ts'
-import { checkName, checkOptions } from '../core/names.ts'
+import { checkName } from '../core/names.ts'
 import { InvalidOptionError } from '../errors.ts'
 import { checkFrom } from './consume/position.ts'
 import type { From } from './consume/position.ts'
@@ -106,7 +107,6 @@ function throwOrSkip(option: string, value: unknown = 'throw'): 'throw' | 'skip'
 }
 
 function limitOption(limit: unknown = DEFAULT_LIMIT): number {
-  const isCount = typeof limit === 'number' && Number.isInteger(limit)
-  if (isCount && limit > 0 && limit <= MAX_LIMIT) return limit
-  throw new InvalidOptionError('limit', limit, `expected an integer from 1 to ${MAX_LIMIT}`)
+  const advice = `expected an integer from 1 to ${MAX_LIMIT}`
+  return checkInteger('limit', limit, { min: 1, max: MAX_LIMIT, advice })
 }

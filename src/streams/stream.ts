@@ -1,5 +1,6 @@
 import type { StreamDefinition, StreamSource } from '../core/contracts/event-producer.ts'
-import { checkName, checkOptions } from '../core/names.ts'
+import { checkName } from '../core/names.ts'
+import { checkOptions } from '../core/options.ts'
 import { isSchema } from '../core/schema.ts'
 import type { MustStoreJson, Schema, SchemaIn, SchemaOut } from '../core/schema.ts'
 import { InvalidOptionError } from '../errors.ts'

@@ -1,5 +1,5 @@
 import { AssertionError } from 'node:assert'
-import { checkOptions } from '../core/names.ts'
+import { checkOptions } from '../core/options.ts'
 import { unlistedStatement } from '../database/statement.ts'
 import type { Statement } from '../database/statement.ts'
 import { InvalidOptionError } from '../errors.ts'

@@ -1,6 +1,6 @@
+import { checkInteger, checkOptions } from '../core/options.ts'
 import { createDatabaseClock, machineTime } from '../core/time/clock.ts'
 import { checkInstant } from '../core/time/instant.ts'
-import { checkOptions } from '../core/names.ts'
 import { InvalidOptionError, LeaseLostError, UnknownKindError } from '../errors.ts'
 import { definitionOf } from '../jobs/define/definition.ts'
 import { encodeCarry } from '../jobs/define/input.ts'
@@ -99,8 +99,8 @@ export async function runHandler<K extends JobKind>(
   if (signal !== undefined && typeof signal?.addEventListener !== 'function') {
     throw new InvalidOptionError('signal', signal, 'pass an AbortSignal.')
   }
-  const failures = checkInteger(0, 'failures', options.failures)
-  const run = checkInteger(failures + 1, 'number', options.number)
+  const failures = checkAtLeast(0, 'failures', options.failures)
+  const run = checkAtLeast(failures + 1, 'number', options.number)
   const now = options.now === undefined ? machineTime() : checkInstant('now', options.now)
   const { maxPayload } = openSettings({ maxPayload: options.maxPayload }, false)
   const prepare: RunEnvironment['prepare'] = (ofKind, value, enqueueOptions) =>
@@ -199,9 +199,9 @@ function execute(
   }).finally(timers.close)
 }
 
-function checkInteger(min: number, option: string, value: number = min): number {
-  if (Number.isInteger(value) && value >= min) return value
-  throw new InvalidOptionError(option, value, `pass an integer of at least ${min}.`)
+function checkAtLeast(min: number, option: string, value: number = min): number {
+  const advice = `pass an integer of at least ${min}.`
+  return checkInteger(option, value, { min, advice })
 }
 
 function noop(): void {}

@@ -1,3 +1,5 @@
+import { isObject } from '../core/objects.ts'
+import { checkInteger, checkOptions } from '../core/options.ts'
 import { definitionOf } from '../jobs/define/definition.ts'
 import { readOptions } from '../jobs/define/stamped-options.ts'
 import type { Duration } from '../core/time/duration.ts'
@@ -5,7 +7,6 @@ import type { JobKind, NameOf, ParsedOf, ResultOf } from '../jobs/define/kind.ts
 import { InvalidOptionError, UnknownKindError } from '../errors.ts'
 import { shareWithAllCopies } from '../core/copies.ts'
 import type { OutboxDefinition } from '../core/contracts/message-producer.ts'
-import { checkOptions } from '../core/names.ts'
 import { outboxRuleOf } from '../outbox/outbox.ts'
 import { createDelivery } from './deliver.ts'
 import type { Deliver } from './deliver.ts'
@@ -203,9 +204,8 @@ export function handledKind(
   }
   checkOptions('handle()', options, ['concurrency', 'middleware', 'abort', 'timeout'])
   const { concurrency } = options
-  if (concurrency !== undefined && !(Number.isInteger(concurrency) && concurrency > 0)) {
-    throw new InvalidOptionError('concurrency', concurrency, 'pass an integer of at least 1')
-  }
+  if (concurrency !== undefined)
+    checkInteger('concurrency', concurrency, { min: 1, advice: 'pass an integer of at least 1' })
   const handled = {
     kind,
     handler,
@@ -281,8 +281,4 @@ function isHandler(value: unknown): value is Handler<JobKind> {
 
 function isBatchHandler(value: unknown): value is AnyBatchHandler {
   return typeof value === 'function'
-}
-
-function isObject(value: unknown): value is object {
-  return typeof value === 'object' && value !== null
 }

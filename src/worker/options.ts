@@ -1,7 +1,8 @@
 import { SHUTDOWN_GRACE_MS } from '../core/async/closing.ts'
+import { checkInteger, checkOptions } from '../core/options.ts'
 import type { Duration } from '../core/time/duration.ts'
 import { checkDuration } from '../core/time/duration.ts'
-import { checkName, checkOptions } from '../core/names.ts'
+import { checkName } from '../core/names.ts'
 import { InvalidOptionError } from '../errors.ts'
 import { definitionOf } from '../jobs/define/definition.ts'
 import type { JobKind } from '../jobs/define/kind.ts'
@@ -225,18 +226,13 @@ function ratioOf(fairness: WorkerOptions['fairness'] = 'rotate'): number | null 
     throw new InvalidOptionError('fairness', fairness, "pass 'rotate', 'strict' or { rotate: 4 }")
   }
   const { rotate } = checkOptions('fairness', fairness, ['rotate'])
-  const isRatio = typeof rotate === 'number' && Number.isInteger(rotate)
-  if (isRatio && rotate >= 2 && rotate <= MAX_RATIO) return rotate
-  throw new InvalidOptionError(
-    'fairness.rotate',
-    rotate,
-    `one slot in this many is for a lower priority. Pass an integer from 2 to ${MAX_RATIO}.`,
-  )
+  const advice = `one slot in this many is for a lower priority. Pass an integer from 2 to ${MAX_RATIO}.`
+  return checkInteger('fairness.rotate', rotate, { min: 2, max: MAX_RATIO, advice })
 }
 
 function checkPositiveInteger(option: string, value: unknown): number {
-  if (typeof value === 'number' && Number.isInteger(value) && value > 0) return value
-  throw new InvalidOptionError(option, value, 'pass an integer of at least 1')
+  const advice = 'pass an integer of at least 1'
+  return checkInteger(option, value, { min: 1, advice })
 }
 
 function isArray(queues: NonNullable<WorkerOptions['queues']>): queues is readonly string[] {

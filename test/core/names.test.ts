@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { checkKey, checkName, checkOptions } from '../../src/core/names.ts'
+import { checkKey, checkName } from '../../src/core/names.ts'
+import { checkOptions } from '../../src/core/options.ts'
 import { InvalidNameError, InvalidOptionError } from '../../src/errors.ts'
 
 test.each([

@@ -1,3 +1,4 @@
+import { isRecord } from '../../core/objects.ts'
 import type { Json } from '../../index.ts'
 
 /** Reads a field of an untrusted JSON document. Undefined if it is missing or has another type. */
@@ -20,12 +21,8 @@ export function lengthAt(json: Json, ...path: readonly string[]): number {
 export function jsonAt(json: Json, path: readonly string[]): Json {
   let found = json
   for (const name of path) {
-    if (!isObject(found)) return undefined
+    if (!isRecord(found)) return undefined
     found = found[name]
   }
   return found
-}
-
-function isObject(json: Json): json is { readonly [key: string]: Json } {
-  return typeof json === 'object' && json !== null && !Array.isArray(json)
 }

@@ -75,7 +75,7 @@ export interface DatabaseClock extends Clock {
 }
 
 // setTimeout fires at once if the delay is longer than this.
-const MAX_TIMER_MS = 2 ** 31 - 1
+export const MAX_TIMER_MS: number = 2 ** 31 - 1
 
 /**
  * Where the time comes from. Tests of this clock pass `globalThis`, whose properties they replace.

@@ -1,4 +1,5 @@
 import { clearImmediate, clearTimeout, setImmediate, setTimeout } from 'node:timers'
+import { MAX_TIMER_MS } from '../../core/time/clock.ts'
 
 /**
  * Settles as `work` does. If that takes longer than `ms`, rejects with the error that `createError`
@@ -16,7 +17,8 @@ export async function withTimeout<T>(
   let timer: NodeJS.Timeout | undefined
   let immediate: NodeJS.Immediate | undefined
   const deadline = new Promise<never>((_resolve, reject) => {
-    if (ms > MAX_TIMER_DELAY_MS) return
+    // A delay that no timer can hold means no limit.
+    if (ms > MAX_TIMER_MS) return
     timer = setTimeout(() => {
       immediate = setImmediate(() => reject(createError()))
     }, ms)
@@ -28,9 +30,6 @@ export async function withTimeout<T>(
     clearImmediate(immediate)
   }
 }
-
-// setTimeout fires at once if the time is longer than this. Here such a time means no limit.
-const MAX_TIMER_DELAY_MS = 2 ** 31 - 1
 
 /** How long closing a connection may take. */
 const CLOSE_TIMEOUT_MS = 2_000

@@ -1,4 +1,4 @@
-import { checkOptions } from '../../core/names.ts'
+import { checkOptions } from '../../core/options.ts'
 import { inspectDatabase } from './check.ts'
 import { createEngine } from '../connect.ts'
 import type { Database } from '../connect.ts'

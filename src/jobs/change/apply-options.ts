@@ -1,6 +1,7 @@
 import { APPLIED_NOTE } from '../../core/contracts/applied-note.ts'
 import type { OutboxDefinition } from '../../core/contracts/message-producer.ts'
-import { checkName, checkOptions } from '../../core/names.ts'
+import { checkName } from '../../core/names.ts'
+import { checkBoolean, checkOptions } from '../../core/options.ts'
 import { recordError } from '../../core/recorded-error.ts'
 import { describeQueue, queueOf } from '../../core/stored-queue.ts'
 import type { StoredQueue } from '../../core/stored-queue.ts'
@@ -20,7 +21,7 @@ import { constantDefinition, readDeclaration } from '../kinds/declared-kind.ts'
 import { readJobOptions, writeJobOptions } from './apply-options-statements.ts'
 import type { JobOptionsRow, OptionsUpdate } from './apply-options-statements.ts'
 import { CHUNK_SIZE, idsOf, idsText } from './bulk-chunks.ts'
-import { changeJobs, checkFlag, decisionFromOptions, STEP_OPTIONS } from './bulk.ts'
+import { changeJobs, decisionFromOptions, STEP_OPTIONS } from './bulk.ts'
 import type { BulkContext, Change, ChangedStep, StepOptions } from './bulk.ts'
 import { APPLIED_OPTIONS, planOptions } from './options-plan.ts'
 import type { OptionsPlan } from './options-plan.ts'
@@ -75,8 +76,8 @@ export async function applyOptions(
 ): Promise<ApplyResult> {
   checkOptions('applyOptions()', options, [...STEP_OPTIONS, 'force'])
   checkFilter(filter)
-  checkFlag('dryRun', options.dryRun)
-  const isForced = checkFlag('force', options.force)
+  checkBoolean('dryRun', options.dryRun)
+  const isForced = checkBoolean('force', options.force)
   const decision = decisionFromOptions(options)
   const definition = await resolveKind(kind, context)
   await context.queueSettings.readChange(context.runner())

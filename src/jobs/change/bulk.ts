@@ -1,4 +1,4 @@
-import { coerceBoolean } from '../../core/options.ts'
+import { checkInteger, coerceBoolean } from '../../core/options.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import type { JobEvents } from '../../core/contracts/job-events.ts'
 import { checkDuration } from '../../core/time/duration.ts'
@@ -9,7 +9,7 @@ import { wait } from '../../core/async/wait.ts'
 import type { Warn } from '../../core/warn.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { LOCK_NOT_AVAILABLE } from '../../database/drivers/errors/sqlstates.ts'
-import { DatabaseError, InvalidOptionError } from '../../errors.ts'
+import { DatabaseError } from '../../errors.ts'
 import {
   CHUNK_SIZE,
   idChunks,
@@ -148,9 +148,8 @@ export async function changeJobs(
 ): Promise<ChangedStep> {
   const { onProgress, signal, within, limit = Infinity } = options
   const dryRun = coerceBoolean(options.dryRun)
-  if (limit !== Infinity && !(Number.isInteger(limit) && limit > 0)) {
-    throw new InvalidOptionError('limit', limit, 'pass a positive integer, or leave it out.')
-  }
+  if (limit !== Infinity)
+    checkInteger('limit', limit, { min: 1, advice: 'pass a positive integer, or leave it out.' })
   const { clock } = context
   const { states } = change
   const time = createTimeBudget(
@@ -194,11 +193,6 @@ function firstOfChunk(chunk: Chunk, count: number): Chunk {
   if (chunk.ids.length <= count) return chunk
   const ids = chunk.ids.slice(0, count)
   return { ...chunk, ids, last: ids.at(-1) ?? null }
-}
-
-export function checkFlag(option: string, value: unknown = false): boolean {
-  if (typeof value === 'boolean') return value
-  throw new InvalidOptionError(option, value, 'pass true or false.')
 }
 
 export function isIds(which: Ids | JobFilter): which is Ids {

@@ -1,5 +1,4 @@
-import { checkOptions } from '../../core/names.ts'
-import { coerceBoolean } from '../../core/options.ts'
+import { checkOptions, coerceBoolean } from '../../core/options.ts'
 import { changeJobs, isIds, decisionFromOptions, STEP_OPTIONS, withoutSkipped } from './bulk.ts'
 import type { BulkContext, ChangedStep, Ids, StepOptions } from './bulk.ts'
 import { cancelJobs, forceCancelJobs, hooksAmong } from './cancel-statements.ts'

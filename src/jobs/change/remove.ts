@@ -1,18 +1,11 @@
-import { checkOptions } from '../../core/names.ts'
+import { checkBoolean, checkOptions } from '../../core/options.ts'
 import { releaseRerunsOf } from '../dedup/rerun-statements.ts'
 import { ANY_KIND, closeDecision } from '../../journal/job-decisions.ts'
 import { kindOption, rejectUndefined, STATES } from '../inspect/filter.ts'
 import type { JobFilter } from '../inspect/list-options.ts'
 import { createRelatives } from '../workflow/relatives.ts'
 import { idsOf, idsText, parseBulkCursor } from './bulk-chunks.ts'
-import {
-  changeJobs,
-  checkFlag,
-  decisionFromOptions,
-  isIds,
-  STEP_OPTIONS,
-  withoutSkipped,
-} from './bulk.ts'
+import { changeJobs, decisionFromOptions, isIds, STEP_OPTIONS, withoutSkipped } from './bulk.ts'
 import type { BulkContext, ChangedStep, Ids, StepOptions } from './bulk.ts'
 import { pendingHooksAmong } from './cancel-statements.ts'
 import { planTrees, relatedJobs } from './related-jobs.ts'
@@ -72,7 +65,7 @@ export async function remove(
   context: RemoveContext,
 ): Promise<RemoveResult> {
   checkOptions('remove()', options, [...STEP_OPTIONS, 'descendants'])
-  const withDescendants = checkFlag('descendants', options.descendants)
+  const withDescendants = checkBoolean('descendants', options.descendants)
   if (!isIds(which)) rejectUndefined(which)
   const { runner, warn } = context
   const byAndWhy = decisionFromOptions(options)

@@ -1,6 +1,7 @@
-import { checkName, checkOptions } from '../../core/names.ts'
+import { checkName } from '../../core/names.ts'
+import { checkBoolean, checkOptions } from '../../core/options.ts'
 import { InvalidOptionError, describeValue } from '../../errors.ts'
-import { changeJobs, checkFlag, decisionFromOptions, isIds, STEP_OPTIONS } from './bulk.ts'
+import { changeJobs, decisionFromOptions, isIds, STEP_OPTIONS } from './bulk.ts'
 import type { BulkContext, Change, ChangedStep, Ids, StepOptions } from './bulk.ts'
 import { declaresExpiry } from '../define/computed-options.ts'
 import type { JobFilter } from '../inspect/list-options.ts'
@@ -77,8 +78,8 @@ export function retry(
       "pass 'now' or 'as-before'. For another time, call reschedule() afterwards.",
     )
   }
-  const force = checkFlag('force', options.force)
-  const discardSignals = checkFlag('discardSignals', options.discardSignals)
+  const force = checkBoolean('force', options.force)
+  const discardSignals = checkBoolean('discardSignals', options.discardSignals)
   const decision = decisionFromOptions(options)
   const from = options.from === undefined ? undefined : checkName('step name', options.from)
   const planOptions = { from, force, isFiltered: !isIds(which) }

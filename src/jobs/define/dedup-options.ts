@@ -1,7 +1,8 @@
+import { checkBoolean, checkOptions } from '../../core/options.ts'
+import type { RawOptions } from '../../core/options.ts'
 import { checkDuration } from '../../core/time/duration.ts'
 import type { Duration } from '../../core/time/duration.ts'
-import { checkKey, checkOptions } from '../../core/names.ts'
-import type { RawOptions } from '../../core/names.ts'
+import { checkKey } from '../../core/names.ts'
 import type { OneOf } from '../../core/one-of.ts'
 import { InvalidOptionError } from '../../errors.ts'
 
@@ -221,9 +222,7 @@ function readScope(scope: unknown, rerun: unknown): DedupMode {
   if (scope !== 'live') {
     throw new InvalidOptionError('dedup.scope', scope, "pass 'pending', 'live' or 'record'")
   }
-  if (rerun !== undefined && typeof rerun !== 'boolean') {
-    throw new InvalidOptionError('dedup.rerun', rerun, 'pass true or false')
-  }
+  checkBoolean('dedup.rerun', rerun, 'pass true or false')
   return { type: 'live', rerun: rerun === true }
 }
 

@@ -1,6 +1,6 @@
 import { decodeJson, encodeJson } from '../../core/json.ts'
-import type { RawOptions } from '../../core/names.ts'
-import { checkOptions } from '../../core/names.ts'
+import { checkOptions } from '../../core/options.ts'
+import type { RawOptions } from '../../core/options.ts'
 import type { Schema } from '../../core/schema.ts'
 import { isSchema } from '../../core/schema.ts'
 import { InvalidOptionError } from '../../errors.ts'

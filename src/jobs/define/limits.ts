@@ -1,6 +1,6 @@
-import { checkOptions } from '../../core/names.ts'
-import type { RawOptions } from '../../core/names.ts'
 import { formatNumber } from '../../core/numbers.ts'
+import { checkOptions } from '../../core/options.ts'
+import type { RawOptions } from '../../core/options.ts'
 import { checkDuration } from '../../core/time/duration.ts'
 import type { Duration } from '../../core/time/duration.ts'
 import { InvalidOptionError } from '../../errors.ts'

@@ -1,3 +1,4 @@
+import { isObject } from '../../core/objects.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import type { JournalEntry } from '../job.ts'
 import type { DedupRule } from './dedup-options.ts'
@@ -94,10 +95,10 @@ export function decisionFrom(returned: unknown, hasCarry: boolean): Decision {
   // The error is thrown below. If the promise rejects later, that must not end the process as an unhandled rejection.
   if (returned instanceof Promise) returned.catch(() => undefined)
   if (isObject(returned) && 'input' in returned && !('then' in returned)) {
-    const carry = 'carry' in returned ? returned.carry : undefined
+    const carry = 'carry' in returned ? returned['carry'] : undefined
     // A carry is an error if the kind has none: it would be dropped silently.
     if (hasCarry ? 'carry' in returned : carry === undefined)
-      return { input: returned.input, carry }
+      return { input: returned['input'], carry }
   }
   const shape = hasCarry ? '{ input, carry }' : '{ input }'
   throw new InvalidOptionError(
@@ -113,8 +114,4 @@ function isStrategy(value: unknown): value is MergeStrategy {
 
 function isFunction(value: unknown): value is (existing: unknown, incoming: unknown) => unknown {
   return typeof value === 'function'
-}
-
-function isObject(value: unknown): value is object {
-  return typeof value === 'object' && value !== null
 }

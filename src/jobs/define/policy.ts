@@ -1,5 +1,6 @@
 import type { Curve } from '../../core/backoff.ts'
 import { BACKOFF_TYPES, DEFAULT_CURVE } from '../../core/backoff.ts'
+import { isObject } from '../../core/objects.ts'
 import { MAX_DURATION_MS } from '../../core/time/duration.ts'
 import { decodeJson } from '../../core/json.ts'
 
@@ -148,10 +149,6 @@ function tryParse(text: string): unknown {
 
 function fieldsOf(value: unknown): Fields {
   return isObject(value) ? value : {}
-}
-
-function isObject(value: unknown): value is Fields {
-  return typeof value === 'object' && value !== null
 }
 
 function curveFrom(backoff: unknown): Curve {

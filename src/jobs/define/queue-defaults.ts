@@ -1,5 +1,6 @@
 import { decodeJson, encodeJson } from '../../core/json.ts'
-import { checkOptions } from '../../core/names.ts'
+import { isObject } from '../../core/objects.ts'
+import { checkOptions } from '../../core/options.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { readOption, STAMPED_OPTIONS } from './stamped-options.ts'
 import type { Settings, StampedOptions } from './stamped-options.ts'
@@ -68,10 +69,6 @@ export function defaultsFrom(text: string): QueueDefaults {
 function parseObject(text: string): Readonly<Record<string, unknown>> {
   const value = tryRead((): unknown => decodeJson(text))
   return isObject(value) ? value : {}
-}
-
-function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === 'object' && value !== null
 }
 
 function tryRead<T>(read: () => T): T | undefined {

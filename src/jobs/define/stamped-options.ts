@@ -1,11 +1,11 @@
 import type { Backoff, Curve } from '../../core/backoff.ts'
 import { resolveBackoff } from '../../core/backoff.ts'
+import { checkInteger, checkOptions } from '../../core/options.ts'
+import type { RawOptions } from '../../core/options.ts'
 import { checkLeaseDuration, checkDuration } from '../../core/time/duration.ts'
 import type { Duration } from '../../core/time/duration.ts'
 import { checkInstant } from '../../core/time/instant.ts'
-import type { RawOptions } from '../../core/names.ts'
-import { checkName, checkOptions, checkGroup } from '../../core/names.ts'
-import { InvalidOptionError } from '../../errors.ts'
+import { checkName, checkGroup } from '../../core/names.ts'
 import { checkCount } from './limits.ts'
 
 /** A job's priority, from 0 (runs first) to 9 (last). `'high'` is 2, `'normal'` 5 and `'low'` 8. */
@@ -168,14 +168,8 @@ const PRIORITIES: ReadonlyMap<unknown, number> = new Map([
 function readPriority(value: unknown): number {
   const named = PRIORITIES.get(value)
   if (named !== undefined) return named
-  if (typeof value === 'number' && Number.isInteger(value) && value >= 0 && value <= 9) {
-    return value
-  }
-  throw new InvalidOptionError(
-    'priority',
-    value,
-    "pass 'high', 'normal' or 'low', or an integer from 0 (first) to 9 (last).",
-  )
+  const advice = "pass 'high', 'normal' or 'low', or an integer from 0 (first) to 9 (last)."
+  return checkInteger('priority', value, { min: 0, max: 9, advice })
 }
 
 function readRetry(value: unknown): Settings {
@@ -199,13 +193,8 @@ const LIMITS = {
 
 function readLimit(name: keyof typeof LIMITS, value: unknown): number {
   const { max, event, one } = LIMITS[name]
-  if (typeof value === 'number' && Number.isInteger(value) && value >= 1 && value <= max)
-    return value
-  throw new InvalidOptionError(
-    `retry.${name}`,
-    value,
-    `no retry follows this ${event}. Pass an integer from 1 (${one}) to ${max}.`,
-  )
+  const advice = `no retry follows this ${event}. Pass an integer from 1 (${one}) to ${max}.`
+  return checkInteger(`retry.${name}`, value, { min: 1, max, advice })
 }
 
 function readExpires(value: unknown): Settings {

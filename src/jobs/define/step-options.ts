@@ -1,8 +1,8 @@
 import { DEFAULT_CURVE } from '../../core/backoff.ts'
 import type { Curve } from '../../core/backoff.ts'
+import { checkOptions } from '../../core/options.ts'
+import type { RawOptions } from '../../core/options.ts'
 import type { Duration } from '../../core/time/duration.ts'
-import { checkOptions } from '../../core/names.ts'
-import type { RawOptions } from '../../core/names.ts'
 import { readOption } from './stamped-options.ts'
 import type { Retry } from './stamped-options.ts'
 

@@ -1,5 +1,5 @@
+import { checkOptions } from '../../core/options.ts'
 import type { Clock } from '../../core/time/clock.ts'
-import { checkOptions } from '../../core/names.ts'
 import { pauseBriefly } from '../../core/async/closed.ts'
 import { createSleeper } from '../../core/async/wait.ts'
 import type { Notifier } from '../../database/notifier/notifier.ts'

@@ -1,5 +1,6 @@
+import { checkOptions } from '../../core/options.ts'
 import { dateFrom } from '../../core/time/instant-text.ts'
-import { checkOptions, checkName } from '../../core/names.ts'
+import { checkName } from '../../core/names.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { InvalidOptionError, MillraceError } from '../../errors.ts'
 import { listDecisions, readDecision } from '../../journal/decisions.ts'

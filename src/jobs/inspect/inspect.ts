@@ -1,9 +1,9 @@
+import { checkBoolean, checkInteger, checkOptions } from '../../core/options.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import { checkDuration } from '../../core/time/duration.ts'
 import { idPrefixAt, isId, timeOfId } from '../../core/id.ts'
 import { checkInstant } from '../../core/time/instant.ts'
 import type { Documents } from '../../core/json-text.ts'
-import { checkOptions } from '../../core/names.ts'
 import { createTimeBudget } from '../../core/time/time-budget.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { InvalidOptionError } from '../../errors.ts'
@@ -253,13 +253,11 @@ function offsetOf({
   cursor,
   within,
 }: Pick<JobListOptions, 'offset' | 'cursor' | 'within'>): number {
-  if (!Number.isInteger(offset) || offset < 0 || offset > MAX_OFFSET) {
-    throw new InvalidOptionError(
-      'offset',
-      offset,
-      `pass an integer from 0 to ${MAX_OFFSET}. Beyond that, use cursor.`,
-    )
-  }
+  checkInteger('offset', offset, {
+    min: 0,
+    max: MAX_OFFSET,
+    advice: `pass an integer from 0 to ${MAX_OFFSET}. Beyond that, use cursor.`,
+  })
   if (offset === 0 || (cursor ?? within) === undefined) return offset
   const other = cursor === undefined ? 'within' : 'cursor'
   throw new InvalidOptionError('offset', offset, `\`${other}\` is also set. Pass only one of them.`)
@@ -290,17 +288,11 @@ function withinOf({ within }: Pick<JobListOptions, 'within'>): number {
 }
 
 function hasBodies({ bodies = true }: { readonly bodies?: unknown }): boolean {
-  if (typeof bodies === 'boolean') return bodies
-  throw new InvalidOptionError('bodies', bodies, 'pass false to leave them out')
+  return checkBoolean('bodies', bodies, 'pass false to leave them out')
 }
 
 function trustsIds({ trustIds = false }: { readonly trustIds?: unknown }): boolean {
-  if (typeof trustIds === 'boolean') return trustIds
-  throw new InvalidOptionError(
-    'trustIds',
-    trustIds,
-    'pass true to search by the timestamps in the ids',
-  )
+  return checkBoolean('trustIds', trustIds, 'pass true to search by the timestamps in the ids')
 }
 
 const LIST_OPTIONS = ['order', 'limit', 'cursor', 'signal']

@@ -1,4 +1,5 @@
 import { pauseBriefly } from '../../core/async/closed.ts'
+import { checkInteger } from '../../core/options.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import type { Cursor, Listing, Looked, Page, SearchListing } from './list-options.ts'
 
@@ -107,9 +108,10 @@ function pageOf<T>({ items, last }: KeyedPage<T>): Page<T> {
 // With a limit of 0 or less a page is empty.
 function pageSizeOf(limit: number | undefined): number | undefined {
   if (limit === undefined) return undefined
-  if (!Number.isInteger(limit) || limit > MAX_PAGE_SIZE) {
-    throw new InvalidOptionError('limit', limit, `pass an integer up to ${MAX_PAGE_SIZE}`)
-  }
+  checkInteger('limit', limit, {
+    max: MAX_PAGE_SIZE,
+    advice: `pass an integer up to ${MAX_PAGE_SIZE}`,
+  })
   return Math.max(0, limit)
 }
 

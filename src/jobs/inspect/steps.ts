@@ -1,9 +1,9 @@
 import { isId } from '../../core/id.ts'
 import { JsonText } from '../../core/json-text.ts'
 import type { Documents } from '../../core/json-text.ts'
+import { checkBoolean } from '../../core/options.ts'
 import type { RecordedError } from '../../core/recorded-error.ts'
 import type { Runner } from '../../database/connections/executor.ts'
-import { InvalidOptionError } from '../../errors.ts'
 import { checkListOptions } from './inspect.ts'
 import type { Listing, ListOptions } from './list-options.ts'
 import { listing } from './listing.ts'
@@ -62,7 +62,7 @@ export function listJobSteps(
 ): Listing<JobStep> {
   checkListOptions(options, ['text'])
   const { order, text = documents === 'text' } = options
-  if (typeof text !== 'boolean') throw new InvalidOptionError('text', text, 'pass true or false')
+  checkBoolean('text', text, 'pass true or false')
   return listing(
     { ...options, isKey: (key) => /^\d{1,9}$/.test(key) },
     async ({ after, limit }) => {

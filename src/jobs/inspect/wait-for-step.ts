@@ -1,6 +1,7 @@
 import { JsonText } from '../../core/json-text.ts'
 import type { Documents } from '../../core/json-text.ts'
-import { checkName, checkOptions } from '../../core/names.ts'
+import { checkName } from '../../core/names.ts'
+import { checkOptions } from '../../core/options.ts'
 import { createBatcher } from '../../database/connections/batcher.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { UnknownJobError } from '../../errors.ts'

@@ -1,4 +1,4 @@
-import type { RawOptions } from '../../core/names.ts'
+import type { RawOptions } from '../../core/options.ts'
 import { typed } from '../../core/schema.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { InvalidOptionError } from '../../errors.ts'

@@ -1,5 +1,4 @@
-import { checkOptions } from '../../core/names.ts'
-import { InvalidOptionError } from '../../errors.ts'
+import { checkInteger, checkOptions } from '../../core/options.ts'
 import { parseBulkCursor, searchChunks } from '../change/bulk-chunks.ts'
 import type { BulkContext } from '../change/bulk.ts'
 import { filterParams, statesOf, warnAboutFilter } from '../inspect/filter.ts'
@@ -37,9 +36,8 @@ export async function countJobs(
 ): Promise<Count> {
   checkOptions('count()', options, ['upTo', 'signal'])
   const { upTo = COUNT_LIMIT, signal } = options
-  if (upTo !== Infinity && !(Number.isInteger(upTo) && upTo > 0)) {
-    throw new InvalidOptionError('upTo', upTo, 'pass a positive integer, or Infinity.')
-  }
+  if (upTo !== Infinity)
+    checkInteger('upTo', upTo, { min: 1, advice: 'pass a positive integer, or Infinity.' })
   const params = filterParams(filter)
   warnAboutFilter(filter, warn)
   signal?.throwIfAborted()

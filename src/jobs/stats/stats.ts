@@ -1,8 +1,8 @@
+import { checkOptions } from '../../core/options.ts'
 import { dateFrom, instantText } from '../../core/time/instant-text.ts'
 import { dateOrNull } from '../inspect/records.ts'
 import { jobStats, queueStats } from './stats-statements.ts'
 import type { StatsRow } from './stats-statements.ts'
-import { checkOptions } from '../../core/names.ts'
 import { namesOrNull, warnAboutFilter } from '../inspect/filter.ts'
 import type { BulkContext } from '../change/bulk.ts'
 

@@ -1,4 +1,5 @@
-import { checkName, checkOptions } from '../../core/names.ts'
+import { checkName } from '../../core/names.ts'
+import { checkOptions } from '../../core/options.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import { readHistogram } from '../../core/time/duration-buckets.ts'
 import { dateFrom, instantText } from '../../core/time/instant-text.ts'

@@ -1,5 +1,5 @@
+import type { RawOptions } from '../../core/options.ts'
 import { duration, checkDuration } from '../../core/time/duration.ts'
-import type { RawOptions } from '../../core/names.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { checkCron, cronPattern } from './cron.ts'
 import { intervalIn } from './cron-names.ts'

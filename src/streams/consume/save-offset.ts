@@ -1,3 +1,4 @@
+import { checkInteger } from '../../core/options.ts'
 import type { Executor, Runner } from '../../database/connections/executor.ts'
 import { withRetries } from '../../database/connections/with-retries.ts'
 import { InvalidOptionError } from '../../errors.ts'
@@ -40,8 +41,8 @@ export function createSaveRunner(
 
 /** Checks an offset that a caller passed. Throws `InvalidOptionError`. */
 export function checkOffset(option: string, value: unknown, min: 0 | 1): number {
-  if (typeof value === 'number' && Number.isSafeInteger(value) && value >= min) return value
-  throw new InvalidOptionError(option, value, `an offset is an integer from ${min} up`)
+  const advice = `an offset is an integer from ${min} up`
+  return checkInteger(option, value, { min, max: Number.MAX_SAFE_INTEGER, advice })
 }
 
 /**

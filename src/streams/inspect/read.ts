@@ -1,9 +1,8 @@
 import type { StreamDefinition } from '../../core/contracts/event-producer.ts'
 import { JsonText } from '../../core/json-text.ts'
 import type { Documents } from '../../core/json-text.ts'
-import { coerceBoolean } from '../../core/options.ts'
+import { checkInteger, coerceBoolean } from '../../core/options.ts'
 import type { Runner } from '../../database/connections/executor.ts'
-import { InvalidOptionError } from '../../errors.ts'
 import { readOrSkip } from '../consume/consumer-reader.ts'
 import type { StreamEvent } from '../event.ts'
 import { onInvalidOption, onTrimmedOption } from '../options.ts'
@@ -116,8 +115,6 @@ async function firstOf(
 }
 
 function pageSizeOf(limit: unknown = DEFAULT_LIMIT): number {
-  if (typeof limit === 'number' && Number.isInteger(limit) && limit <= MAX_LIMIT) {
-    return Math.max(0, limit)
-  }
-  throw new InvalidOptionError('limit', limit, `expected an integer up to ${MAX_LIMIT}`)
+  const advice = `expected an integer up to ${MAX_LIMIT}`
+  return Math.max(0, checkInteger('limit', limit, { max: MAX_LIMIT, advice }))
 }

@@ -5,9 +5,10 @@ import type {
   PublishOptions,
   StreamDefinition,
 } from '../../core/contracts/event-producer.ts'
-import { checkName, checkOptions } from '../../core/names.ts'
+import { checkName } from '../../core/names.ts'
 import { createPendingWork } from '../../core/async/pending-work.ts'
 import type { PendingWork } from '../../core/async/pending-work.ts'
+import { checkOptions } from '../../core/options.ts'
 import {
   createBatcher,
   MAX_BATCH_BYTES,

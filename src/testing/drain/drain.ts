@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
+import { checkBoolean, checkInteger, checkOptions } from '../../core/options.ts'
 import { checkDuration } from '../../core/time/duration.ts'
-import { checkOptions } from '../../core/names.ts'
 import { runDetached } from '../../core/async/run-detached.ts'
 import { untilAborted } from '../../core/async/wait.ts'
 import { InvalidOptionError } from '../../errors.ts'
@@ -49,11 +49,8 @@ export async function drain(
   checkOptions('drain()', options, ['for', 'limit', 'limits', 'middleware', 'queues', 'stubs'])
   const { for: duration = 0, limit = DEFAULT_LIMIT, limits: keepsLimits = true, queues } = options
   const until = test.clock.now() + checkDuration('for', duration, { zero: true })
-  if (!Number.isInteger(limit) || limit < 1) {
-    throw new InvalidOptionError('limit', limit, 'pass an integer of at least 1.')
-  }
-  if (typeof keepsLimits !== 'boolean')
-    throw new InvalidOptionError('limits', keepsLimits, 'pass true or false.')
+  checkInteger('limit', limit, { min: 1, advice: 'pass an integer of at least 1.' })
+  checkBoolean('limits', keepsLimits)
   const kinds = new Map([
     ...resolveHandlers(handlers, options.middleware),
     ...resolveHandlers(options.stubs ?? [], options.middleware),

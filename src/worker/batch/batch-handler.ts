@@ -1,3 +1,4 @@
+import { checkBoolean } from '../../core/options.ts'
 import { checkDuration } from '../../core/time/duration.ts'
 import type { Duration } from '../../core/time/duration.ts'
 import { InvalidOptionError } from '../../errors.ts'
@@ -91,8 +92,7 @@ export function checkBatching({
   within = 0,
   perGroup = false,
 }: Batching): Omit<BatchSettings, 'concurrency'> {
-  if (typeof perGroup !== 'boolean')
-    throw new InvalidOptionError('perGroup', perGroup, 'pass true or false.')
+  checkBoolean('perGroup', perGroup)
   return {
     size: checkCount('size', size, MAX_SIZE),
     withinMs: checkDuration('within', within, { zero: true, max: MAX_WITHIN_MS }),

@@ -1,6 +1,6 @@
+import { checkBoolean, checkInteger, checkOptions } from '../../core/options.ts'
 import type { Duration } from '../../core/time/duration.ts'
 import { checkLeaseDuration } from '../../core/time/duration.ts'
-import { checkOptions } from '../../core/names.ts'
 import { InvalidOptionError, UnknownKindError } from '../../errors.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'
 import type { JobKind } from '../../jobs/define/kind.ts'
@@ -82,11 +82,10 @@ function checkArray<T>(option: string, raw: unknown): readonly T[] {
 }
 
 function claimSizeOf(limit: unknown = 1): number {
-  if (typeof limit === 'number' && Number.isInteger(limit) && limit <= MAX_LIMIT) return limit
-  throw new InvalidOptionError('limit', limit, `pass an integer of at most ${MAX_LIMIT}.`)
+  const advice = `pass an integer of at most ${MAX_LIMIT}.`
+  return checkInteger('limit', limit, { max: MAX_LIMIT, advice })
 }
 
 function strictOf(strict: unknown = false): boolean {
-  if (typeof strict === 'boolean') return strict
-  throw new InvalidOptionError('strict', strict, 'pass true or false.')
+  return checkBoolean('strict', strict)
 }

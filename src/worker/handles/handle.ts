@@ -1,6 +1,6 @@
+import { checkOptions } from '../../core/options.ts'
 import type { Duration } from '../../core/time/duration.ts'
 import { checkLeaseDuration, checkDuration } from '../../core/time/duration.ts'
-import { checkOptions } from '../../core/names.ts'
 import type { TraceContext } from '../../core/contracts/tracing.ts'
 import type { CarryOf, JobKind, NameOf, ParsedOf, ResultOf } from '../../jobs/define/kind.ts'
 import type { Definition } from '../../jobs/define/definition.ts'

@@ -1,6 +1,7 @@
 import { toArrayLiteral } from '../../core/array-literal.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import { createSleeper } from '../../core/async/wait.ts'
+import { MAX_TIMER_MS } from '../../core/time/clock.ts'
 import type { Lane } from '../../database/connections/executor.ts'
 import type { WakeHint } from '../../database/notifier/hint.ts'
 import { CancelledError, LeaseLostError } from '../../errors.ts'
@@ -41,8 +42,6 @@ const POLL_WITHOUT_HINTS_MS = 1_000
 const POLL_WITH_HINTS_MS = 10_000
 // The claim of the cancelled run may still be in flight when the notification arrives.
 const SECOND_POLL_DELAY_MS = 500
-// The longest time that a timer of Node can wait.
-const MAX_TIMER_MS = 2 ** 31 - 1
 
 export function createCancelWatcher(options: CancelWatcherOptions): CancelWatcher {
   const { worker, clock, lane, tracked } = options

@@ -1,5 +1,6 @@
 import type { Clock } from '../../core/time/clock.ts'
 import { createSleeper } from '../../core/async/wait.ts'
+import { MAX_TIMER_MS } from '../../core/time/clock.ts'
 import type { Lane } from '../../database/connections/executor.ts'
 import { LeaseLostError } from '../../errors.ts'
 import { heldLeases, renewLeases } from './lease-statements.ts'
@@ -59,8 +60,6 @@ const CHECK_INTERVAL_MS = 1_000
 const SUSPEND_THRESHOLD_MS = 1_000
 // Time for the first renewal of a run whose lease ended while the process was suspended.
 const MIN_EXTENSION_MS = 500
-// The longest time that a timer of Node can wait.
-const MAX_TIMER_MS = 2 ** 31 - 1
 
 export function createLeaseRenewal(options: LeaseRenewalOptions): LeaseRenewal {
   const { worker, clock, lane, tracked } = options

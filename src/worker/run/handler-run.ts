@@ -1,4 +1,4 @@
-import { checkOptions } from '../../core/names.ts'
+import { checkInteger, checkOptions } from '../../core/options.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import type { JobKind } from '../../jobs/define/kind.ts'
 import { callDeferred } from './deferred.ts'
@@ -296,10 +296,8 @@ function notInBatch(method: string): Promise<never> {
 }
 
 function checkLimit(limit: unknown): number {
-  if (typeof limit === 'number' && Number.isInteger(limit) && limit <= MAX_HISTORY_LIMIT) {
-    return Math.max(0, limit)
-  }
-  throw new InvalidOptionError('limit', limit, `pass an integer up to ${MAX_HISTORY_LIMIT}.`)
+  const advice = `pass an integer up to ${MAX_HISTORY_LIMIT}.`
+  return Math.max(0, checkInteger('limit', limit, { max: MAX_HISTORY_LIMIT, advice }))
 }
 
 function isFiniteCount(value: unknown): boolean {

@@ -1,9 +1,9 @@
 import { recogniseInAllCopies } from '../../core/copies.ts'
+import { checkOptions } from '../../core/options.ts'
 import type { Duration } from '../../core/time/duration.ts'
 import { MAX_DURATION_MS } from '../../core/time/duration.ts'
 import { queueOf } from '../../core/stored-queue.ts'
 import type { StoredQueue } from '../../core/stored-queue.ts'
-import { checkOptions } from '../../core/names.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { MAX_HOLD_MS, parseRetryAfter, readDelay } from './retry-after.ts'
 

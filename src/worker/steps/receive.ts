@@ -1,6 +1,7 @@
+import { checkOptions } from '../../core/options.ts'
 import { checkDuration } from '../../core/time/duration.ts'
 import { encodeJson } from '../../core/json.ts'
-import { checkName, checkOptions } from '../../core/names.ts'
+import { checkName } from '../../core/names.ts'
 import { recordError } from '../../core/recorded-error.ts'
 import type { RecordedError } from '../../core/recorded-error.ts'
 import { validate } from '../../core/schema.ts'

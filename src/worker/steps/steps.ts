@@ -1,4 +1,5 @@
-import { checkName, checkOptions } from '../../core/names.ts'
+import { checkName } from '../../core/names.ts'
+import { checkOptions } from '../../core/options.ts'
 import { inSection, trackCall } from '../../core/run-scope.ts'
 import { InvalidOptionError, describeValue } from '../../errors.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'

@@ -1,3 +1,4 @@
+import { isObject } from '../../../core/objects.ts'
 import { DatabaseError } from '../../../errors.ts'
 import { fullQueueError } from '../../notifier/notification-queue.ts'
 import { conditionOf, cureOf, endsSession, isTransientRefusal, isRetryable } from './sqlstates.ts'
@@ -189,9 +190,5 @@ function messageOf(error: unknown): string {
   if (!isObject(error)) return String(error)
   const message: unknown = Reflect.get(error, 'message')
   if (typeof message === 'string' && message !== '') return message
-  return String(Reflect.get(error, 'code') ?? 'no reason given')
-}
-
-function isObject(value: unknown): value is object {
-  return typeof value === 'object' && value !== null
+  return String(Reflect.get<object, 'code'>(error, 'code') ?? 'no reason given')
 }
