@@ -1,6 +1,6 @@
 import type { StoredOptions } from '../core/contracts/stored-options.ts'
-import { optionTexts } from '../core/option-texts.ts'
-import type { OptionTexts } from '../core/option-texts.ts'
+import { optionTexts } from '../core/format/option-texts.ts'
+import type { OptionTexts } from '../core/format/option-texts.ts'
 import { typed } from '../core/schema.ts'
 import { queueFields } from '../core/stored-queue.ts'
 import type { StoredQueue } from '../core/stored-queue.ts'

@@ -1,6 +1,6 @@
 import { storedOptionsOf } from '../../core/contracts/stored-options.ts'
-import { optionTexts } from '../../core/option-texts.ts'
-import type { OptionTexts } from '../../core/option-texts.ts'
+import { optionTexts } from '../../core/format/option-texts.ts'
+import type { OptionTexts } from '../../core/format/option-texts.ts'
 import { ifPermitted, omittedOptions, unpublishedWarnings } from '../../dashboard/published-kind.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { defineJob, typed } from '../../index.ts'

@@ -1,6 +1,6 @@
 import type { Finding } from '../../index.ts'
 import { bold, printable } from './output.ts'
-import { cureParts } from '../../core/cure-parts.ts'
+import { cureParts } from '../../core/format/cure-parts.ts'
 
 /** A line for what is wrong, and its cure below it. */
 export function findingsText(findings: readonly Finding[]): string {

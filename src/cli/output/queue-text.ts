@@ -1,4 +1,4 @@
-import { intervalText } from '../../core/time/interval-text.ts'
+import { intervalText } from '../../core/format/interval-text.ts'
 import type { GroupRecord, Limits, QueueDefaults, QueueLimits, QueueRecord } from '../../index.ts'
 import { groupCell, table } from './output.ts'
 import type { Cell } from './output.ts'

@@ -1,4 +1,4 @@
-import type { OptionTexts } from '../option-texts.ts'
+import type { OptionTexts } from '../format/option-texts.ts'
 
 /** The property of a client that has its `StoredOptions`. Registered, like `CLIENT_CONTEXT`. */
 export const STORED_OPTIONS: unique symbol = Symbol.for('millrace.stored-options')

@@ -1,4 +1,4 @@
-import { STEP_LABELS } from '../../core/step-labels.ts'
+import { STEP_LABELS } from '../../core/format/step-labels.ts'
 import type { ExplainReason, ExplainReport, SuspendedReason } from '../../index.ts'
 import type { ReasonResponse } from '../api-types/jobs.ts'
 

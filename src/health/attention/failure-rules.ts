@@ -1,7 +1,7 @@
 import { formatNumber, sum } from '../../core/numbers.ts'
 import { flag } from '../../database/migrate/migration-command.ts'
 import type { Finding } from '../finding.ts'
-import { formatAge, formatCount } from '../format.ts'
+import { formatAge, formatCount } from '../../core/format/quantities.ts'
 import { ofRule } from '../rules.ts'
 import type { Facts } from './facts.ts'
 import { failsOften, isQuietAfterFailures, MIN_FAILURE_RATE } from './failure-rate.ts'

@@ -1,5 +1,5 @@
 import type { Finding } from '../finding.ts'
-import { formatAge, formatCount } from '../format.ts'
+import { formatAge, formatCount } from '../../core/format/quantities.ts'
 import { ofRule } from '../rules.ts'
 import type { Facts } from './facts.ts'
 

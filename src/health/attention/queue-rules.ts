@@ -1,6 +1,6 @@
 import { formatNumber, sum } from '../../core/numbers.ts'
 import { flag } from '../../database/migrate/migration-command.ts'
-import { formatAge, formatCount, formatNames } from '../format.ts'
+import { formatAge, formatCount, formatNames } from '../../core/format/quantities.ts'
 import type { Finding } from '../finding.ts'
 import type { Claims } from './claimers.ts'
 import type { DueRow } from './facts-statements.ts'

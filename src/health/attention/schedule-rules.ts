@@ -1,6 +1,6 @@
 import { flag } from '../../database/migrate/migration-command.ts'
 import type { Finding } from '../finding.ts'
-import { formatAge, formatCount } from '../format.ts'
+import { formatAge, formatCount } from '../../core/format/quantities.ts'
 import { ofRule } from '../rules.ts'
 import type { Facts } from './facts.ts'
 import { hasNoWorker, jobsText, lastWorkerText } from './queue-rules.ts'

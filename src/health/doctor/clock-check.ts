@@ -1,5 +1,5 @@
 import { millraceCommand } from '../../database/migrate/migration-command.ts'
-import { formatAge } from '../format.ts'
+import { formatAge } from '../../core/format/quantities.ts'
 import type { Finding } from '../finding.ts'
 import type { CheckResult, CheckContext } from './check.ts'
 import { writtenTimes } from './table-statements.ts'

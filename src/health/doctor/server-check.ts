@@ -1,7 +1,7 @@
 import { formatNumber } from '../../core/numbers.ts'
 import type { Query } from '../../database/database.ts'
 import { quoted } from '../../database/namespace.ts'
-import { formatAge } from '../format.ts'
+import { formatAge } from '../../core/format/quantities.ts'
 import type { Finding } from '../finding.ts'
 import type { CheckResult, CheckContext } from './check.ts'
 

@@ -1,7 +1,7 @@
 import { flag, migrationCommand } from '../../database/migrate/migration-command.ts'
 import { ENVIRONMENTS, expectedCatalogue, HISTORY } from '../../database/verify/catalogue.ts'
 import { inspectDatabase } from '../../database/verify/check.ts'
-import { formatNames } from '../format.ts'
+import { formatNames } from '../../core/format/quantities.ts'
 import type { Finding, FindingCode } from '../finding.ts'
 import type { CheckResult, CheckContext } from './check.ts'
 import { missingRights } from './table-statements.ts'

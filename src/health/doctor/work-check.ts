@@ -1,7 +1,7 @@
 import { instantText } from '../../core/time/instant-text.ts'
 import { formatNumber } from '../../core/numbers.ts'
 import { flag, millraceCommand } from '../../database/migrate/migration-command.ts'
-import { formatAge, formatCount } from '../format.ts'
+import { formatAge, formatCount } from '../../core/format/quantities.ts'
 import { moveCure } from '../attention/queue-rules.ts'
 import type { Finding } from '../finding.ts'
 import type { Facts } from '../attention/facts.ts'

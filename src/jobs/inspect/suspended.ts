@@ -1,4 +1,4 @@
-import { STEP_LABELS } from '../../core/step-labels.ts'
+import { STEP_LABELS } from '../../core/format/step-labels.ts'
 import type { ExplainRow } from './explain-statements.ts'
 import { dateOrNull, documentOf } from './records.ts'
 import type { JobStep } from './steps.ts'

@@ -4,7 +4,7 @@ import {
   durationText,
   percentileText,
 } from '../../../src/dashboard/web/format/duration.ts'
-import { cureParts } from '../../../src/core/cure-parts.ts'
+import { cureParts } from '../../../src/core/format/cure-parts.ts'
 import { foldFrames } from '../../../src/dashboard/web/format/fold-frames.ts'
 import { indentJson } from '../../../src/dashboard/web/format/indent-json.ts'
 import {

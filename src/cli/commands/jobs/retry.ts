@@ -1,7 +1,7 @@
 import { Option } from 'commander'
 import type { Command } from 'commander'
 import type { BlockedJob, KindStep, RetryResult } from '../../../index.ts'
-import { blockedJobText } from '../../../core/blocked-job-text.ts'
+import { blockedJobText } from '../../../core/format/blocked-job-text.ts'
 import { addChangeOptions, runChange } from './change-jobs.ts'
 import type { ChangeFlags, JobChange } from './change-jobs.ts'
 import { printable } from '../../output/output.ts'

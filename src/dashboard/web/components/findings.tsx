@@ -1,6 +1,6 @@
 import type { VNode } from 'preact'
 import type { FindingResponse, PageName, LinkResponse } from '../../api-types/overview.ts'
-import { cureParts } from '../../../core/cure-parts.ts'
+import { cureParts } from '../../../core/format/cure-parts.ts'
 import { sentence } from '../format/states.ts'
 import type { GlyphName } from '../format/states.ts'
 import { Glyph } from './glyph.tsx'

@@ -1,5 +1,5 @@
 import type { VNode } from 'preact'
-import { blockedJobText } from '../../../core/blocked-job-text.ts'
+import { blockedJobText } from '../../../core/format/blocked-job-text.ts'
 import type { BulkProgress } from '../store/run-batches.ts'
 import { Checkbox } from './fields.tsx'
 

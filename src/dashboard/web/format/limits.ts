@@ -6,7 +6,7 @@ import {
   MAX_PERIOD_MS,
   MIN_PERIOD_MS,
 } from '../../../core/limit-bounds.ts'
-import { intervalText } from '../../../core/time/interval-text.ts'
+import { intervalText } from '../../../core/format/interval-text.ts'
 
 type Rate = NonNullable<LimitsResponse['rate']>
 

@@ -1,5 +1,5 @@
 import type { VNode } from 'preact'
-import { STEP_LABELS } from '../../../../core/step-labels.ts'
+import { STEP_LABELS } from '../../../../core/format/step-labels.ts'
 import type { JobRowResponse } from '../../../api-types/jobs.ts'
 import { Moment } from '../../components/time.tsx'
 

@@ -1,4 +1,4 @@
-import { intervalText } from './time/interval-text.ts'
+import { intervalText } from './interval-text.ts'
 
 /** Options for people to read, by their path: `{ 'retry.failures': '1', timeout: '30s' }`. */
 export type OptionTexts = Readonly<Record<string, string>>

@@ -1,6 +1,6 @@
-import { formatNumber } from '../core/numbers.ts'
+import { formatNumber } from '../numbers.ts'
 
-/** Formats numbers and durations for the messages of findings. */
+/** Formats numbers and durations for messages. */
 
 /** `1 job`, `2,704 jobs`. */
 export function formatCount(value: number, singular: string, plural = `${singular}s`): string {
