@@ -45,6 +45,9 @@ async function bundle(sources, { dir, format, extension }) {
     chunkFileNames: `parts/[name].${extension}`,
     codeSplitting: sources.length > 1,
     comments: format === 'es',
+    // Enough for stack traces. The bundles are readable, so the sources are not shipped again.
+    sourcemap: true,
+    sourcemapExcludeSources: true,
     dynamicImportInCjs: false,
     minifyInternalExports: false,
   })
@@ -58,9 +61,12 @@ async function bundle(sources, { dir, format, extension }) {
  */
 const ignoreInAllBundlers = {
   name: 'ignored-by-all',
-  renderChunk: (code) =>
-    code.replaceAll(
+  renderChunk: (code) => ({
+    // No line moves, so the source map is kept.
+    map: null,
+    code: code.replaceAll(
       '/* @vite-ignore */',
       '/* webpackIgnore: true */ /* turbopackIgnore: true */ /* @vite-ignore */',
     ),
+  }),
 }

@@ -1,12 +1,21 @@
 // Builds the site into build/site, and fails on a dead link or a page that docs/index.md lacks.
 //   --serve  serves the last build, and builds only if there is none
 //   --check  only checks the Markdown, which is much faster than a build
-import { existsSync, rmSync } from 'node:fs'
-import { join, relative } from 'node:path'
+import { cpSync, existsSync, rmSync, writeFileSync } from 'node:fs'
+import { join, posix, relative } from 'node:path'
 import { parseArgs } from 'node:util'
 import { build, createMarkdownRenderer, serve } from 'vitepress'
 import { writeApi } from './api/index.mjs'
-import { base, list, outputFolder, pagesFolder, read, repository, siteFolder } from './files.mjs'
+import {
+  base,
+  list,
+  manifest,
+  outputFolder,
+  pagesFolder,
+  read,
+  repository,
+  siteFolder,
+} from './files.mjs'
 import { findDeadLinks } from './links.mjs'
 import { markdown } from './markdown.mjs'
 import { unlistedPages } from './navigation.mjs'
@@ -45,12 +54,23 @@ async function generate() {
 
 async function buildPages() {
   await build(siteFolder)
+  writeLlmsText()
   return new Map(
     list(outputFolder).map((path) => [
       path,
       path.endsWith('.html') ? read(path, outputFolder) : '',
     ]),
   )
+}
+
+/** Writes `llms.txt`, the index for language models, and copies the Markdown that it links to. */
+function writeLlmsText() {
+  for (const path of ['docs', 'README.md', 'ARCHITECTURE.md', 'CHANGELOG.md', 'CONTRIBUTING.md'])
+    cpSync(join(repository, path), join(outputFolder, 'markdown', path), { recursive: true })
+  const index = read('docs/index.md')
+    .replace(/^# .*/, `# Millrace\n\n> ${manifest.description}`)
+    .replaceAll(/(?<=\]\()[^):]+(?=\))/g, (path) => posix.join(base, 'markdown/docs', path))
+  writeFileSync(join(outputFolder, 'llms.txt'), index)
 }
 
 async function renderPages() {
