@@ -32,7 +32,7 @@ export interface NotifyQueue {
 
 export const EMPTY_QUEUE: NotifyQueue = { usage: 0, pages: 1_048_576 }
 
-/** The columns from which `notifyQueueIn` reads the state. */
+/** The columns from which `parseNotifyQueue` reads the state. */
 export const QUEUE_COLUMNS: string = `
   pg_notification_queue_usage() as usage,
   coalesce(current_setting('max_notify_queue_pages', true)::int4, ${EMPTY_QUEUE.pages}) as pages`
