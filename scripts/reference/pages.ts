@@ -10,6 +10,8 @@ import { dashboardApiPage } from './dashboard-api-page.ts'
 import { errorsPage } from './errors-page.ts'
 import type { ErrorSources } from './errors-page.ts'
 import { schemaPage } from './schema-page.ts'
+import type { RunQuery } from './schema-page.ts'
+import { schemaSql } from './schema-sql.ts'
 import { supportPage } from './support-page.ts'
 
 export const referenceFolder: string = fileURLToPath(
@@ -21,7 +23,7 @@ const sourceFolder = fileURLToPath(new URL('../../src/', import.meta.url))
 export async function referencePages(): Promise<ReadonlyMap<string, string>> {
   return new Map([
     ['errors.md', errorsPage(exportedErrors())],
-    ['schema.md', await migratedSchemaPage()],
+    ...(await schemaFiles()),
     ['clock-changes.md', clockChangesPage()],
     ['support.md', supportPage()],
     ['dashboard-api.md', dashboardApiPage()],
@@ -46,17 +48,21 @@ function read(path: string): string {
   return readFileSync(join(sourceFolder, path), 'utf8')
 }
 
-async function migratedSchemaPage(): Promise<string> {
+async function schemaFiles(): Promise<readonly (readonly [string, string])[]> {
   // In a built clone it starts with the tables, and there is nothing to migrate.
   const { database: instance } = await startPglite({ withTables: true })
   try {
     await using engine = createPgliteEngine({ instance })
     await using session = await engine.connect({ purpose: 'reference', timeoutMs: 60_000 })
     await migrateUp(session, createNamespace())
-    return await schemaPage(async (text) => {
+    const runQuery: RunQuery = async (text) => {
       const { rows } = await instance.query<Readonly<Record<string, unknown>>>(text)
       return rows
-    })
+    }
+    return [
+      ['schema.md', await schemaPage(runQuery)],
+      ['schema.sql', await schemaSql(runQuery)],
+    ]
   } finally {
     await instance.close()
   }

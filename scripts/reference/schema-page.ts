@@ -1,68 +1,39 @@
-import { JOB_TABLES } from './schema/jobs.ts'
-import { OTHER_TABLES } from './schema/other-tables.ts'
-import type { RelationDescriptions } from './schema/text.ts'
-import { ADD_JOB_PARTS, FUNCTIONS, VIEWS } from './schema/views.ts'
-import { WORKFLOW_TABLES } from './schema/workflows.ts'
-import { LIMIT_TABLES } from './schema/limits.ts'
-
 /** Runs a query without values and returns its rows; every column of the queries here is text. */
 export type RunQuery = (text: string) => Promise<readonly Readonly<Record<string, unknown>>[]>
 
-const DESCRIPTIONS: RelationDescriptions = {
-  ...VIEWS,
-  ...JOB_TABLES,
-  ...WORKFLOW_TABLES,
-  ...LIMIT_TABLES,
-  ...OTHER_TABLES,
-}
+const PUBLIC_FUNCTIONS = ['add_job', 'send_signal', 'cancel_job', 'enqueue']
 
-/**
- * `docs/reference/schema.md`: names and types come from a migrated database, the descriptions from
- * the files in `schema/`. Throws if one of them has something that the other lacks.
- */
+/** `docs/reference/schema.md`, from a migrated database. Throws if an object has no comment. */
 export async function schemaPage(runQuery: RunQuery): Promise<string> {
   const columns = await queryStrings(runQuery, COLUMNS)
   const indexes = await queryStrings(runQuery, INDEXES)
   const checks = await queryStrings(runQuery, CHECKS)
   const functions = await queryStrings(runQuery, FUNCTION_SIGNATURES)
-  const described = [
-    ...Object.entries(DESCRIPTIONS).flatMap(([relation, text]) =>
-      Object.keys({ ...text.columns, ...text.indexes }).map((name) => `${relation}.${name}`),
-    ),
-    ...Object.keys(FUNCTIONS),
-    ...ADD_JOB_PARTS,
-  ]
-  const present = [
-    ...[...columns, ...indexes.filter(isSecondaryIndex)].map(
-      (row) => `${row['relation']}.${row['name']}`,
-    ),
-    ...functions.map((row) => `${row['name']}`),
-  ]
-  assertAllDescribed(described, present)
+  const relations = await queryStrings(runQuery, RELATIONS)
+  assertAllDescribed([...relations, ...columns, ...indexes, ...functions])
 
-  const section = (relation: string): string => {
-    const own = (row: StringRow): boolean => row['relation'] === relation
+  const section = ({ name, description }: StringRow): string => {
+    const own = (row: StringRow): boolean => row['relation'] === name
     return [
-      `### ${relation}`,
-      DESCRIPTIONS[relation]?.about ?? '',
-      columnTable(relation, columns.filter(own)),
-      ...indexList(relation, indexes.filter(own)),
+      `### ${name}`,
+      description,
+      columnTable(columns.filter(own)),
+      ...indexList(indexes.filter(own)),
       ...checkList(checks.filter(own)),
     ].join('\n\n')
   }
   return [
     HEAD,
-    ...Object.keys(VIEWS).map(section),
+    ...relations.filter(({ kind }) => kind === 'v').map(section),
     '## Functions',
-    ...Object.keys(FUNCTIONS).flatMap((name) =>
+    ...PUBLIC_FUNCTIONS.flatMap((name) =>
       functions.filter((row) => row['name'] === name).map(functionSection),
     ),
-    '### Parts of add_job',
-    `Internal: ${ADD_JOB_PARTS.map((name) => `\`${name}\``).join(', ')}.`,
     TABLES_HEAD,
-    ...Object.keys({ ...JOB_TABLES, ...WORKFLOW_TABLES, ...LIMIT_TABLES, ...OTHER_TABLES }).map(
-      section,
-    ),
+    ...relations.filter(({ kind }) => kind === 'r').map(section),
+    '## Other functions',
+    'Millrace calls these from its own statements, views and triggers.',
+    ...functions.filter(({ name = '' }) => !PUBLIC_FUNCTIONS.includes(name)).map(functionSection),
   ]
     .join('\n\n')
     .concat('\n')
@@ -71,7 +42,7 @@ export async function schemaPage(runQuery: RunQuery): Promise<string> {
 const HEAD = `# Schema
 
 This page lists what \`millrace migrate up\` creates, with the default schema \`millrace\` and no prefix. \`npm run reference\`
-generates it from a migrated database.
+generates it from the comments in a migrated database. \`docs/reference/schema.sql\` has the full definitions.
 
 ## Views
 
@@ -97,30 +68,26 @@ async function queryStrings(runQuery: RunQuery, query: string): Promise<readonly
   )
 }
 
-function assertAllDescribed(described: readonly string[], present: readonly string[]): void {
-  const missing = present.filter((name) => !described.includes(name))
-  const obsolete = described.filter((name) => !present.includes(name))
-  if (missing.length + obsolete.length === 0) return
-  throw new Error(
-    `scripts/reference/schema lacks a text for [${missing.join(', ')}], and describes what is not there: [${obsolete.join(', ')}]`,
-  )
+function assertAllDescribed(objects: readonly StringRow[]): void {
+  const missing = objects
+    .filter(({ description }) => !description)
+    .map(({ relation, name }) => (relation === undefined ? name : `${relation}.${name}`))
+  if (missing.length > 0)
+    throw new Error(`Add a "comment on" to the migration for [${missing.join(', ')}]`)
 }
 
-function columnTable(relation: string, columns: readonly StringRow[]): string {
-  const rows = columns.map(({ name = '', type, nullable }) => {
-    const text = DESCRIPTIONS[relation]?.columns[name] ?? ''
-    return `| \`${name}\` | ${type}${nullable} | ${text.replaceAll('|', '\\|')} |`
+function columnTable(columns: readonly StringRow[]): string {
+  const rows = columns.map(({ name, type, nullable, description = '' }) => {
+    return `| \`${name}\` | ${type}${nullable} | ${description.replaceAll('|', '\\|')} |`
   })
   return ['| Column | Type | Description |', '| --- | --- | --- |', ...rows].join('\n')
 }
 
-function indexList(relation: string, indexes: readonly StringRow[]): readonly string[] {
+function indexList(indexes: readonly StringRow[]): readonly string[] {
   if (indexes.length === 0) return []
   const lines = indexes.map((row) => {
     const { name = '', definition } = row
-    const text = isSecondaryIndex(row)
-      ? ` ${DESCRIPTIONS[relation]?.indexes?.[name]}`
-      : ' Primary key.'
+    const text = isSecondaryIndex(row) ? ` ${row['description']}` : ' Primary key.'
     return `- \`${name}\`: \`${definition}\`.${text}`
   })
   return ['Indexes:', lines.join('\n')]
@@ -134,9 +101,9 @@ function checkList(checks: readonly StringRow[]): readonly string[] {
   ]
 }
 
-function functionSection({ name = '', parameters = '', returns }: StringRow): string {
+function functionSection({ name = '', parameters = '', returns, description }: StringRow): string {
   const list = parameters === '' ? '' : `\n  ${parameters.replaceAll(', ', ',\n  ')}\n`
-  return `### ${name}\n\n${FUNCTIONS[name]}\n\n\`\`\`sql\n${name}(${list}) returns ${returns}\n\`\`\``
+  return `### ${name}\n\n${description}\n\n\`\`\`sql\n${name}(${list}) returns ${returns}\n\`\`\``
 }
 
 function isSecondaryIndex(index: StringRow): boolean {
@@ -146,16 +113,23 @@ function isSecondaryIndex(index: StringRow): boolean {
 const SHORT_TYPE = (type: string): string =>
   `replace(${type}, 'timestamp with time zone', 'timestamptz')`
 
+const RELATIONS = `
+select relname as name, relkind::text as kind, obj_description(oid, 'pg_class') as description
+from pg_class
+where relnamespace = 'millrace'::regnamespace and relkind in ('r', 'v')
+order by relname`
+
 const COLUMNS = `
 select c.relname as relation, a.attname as name, ${SHORT_TYPE('format_type(a.atttypid, a.atttypmod)')} as type,
-  case when c.relkind = 'r' and not a.attnotnull then ', nullable' else '' end as nullable
+  case when c.relkind = 'r' and not a.attnotnull then ', nullable' else '' end as nullable,
+  col_description(c.oid, a.attnum) as description
 from pg_attribute a
 join pg_class c on c.oid = a.attrelid
 where c.relnamespace = 'millrace'::regnamespace and c.relkind in ('r', 'v') and a.attnum > 0 and not a.attisdropped
 order by c.oid, a.attnum`
 
 const INDEXES = `
-select t.relname as relation, i.relname as name, x.indisprimary::text as is_key,
+select t.relname as relation, i.relname as name, x.indisprimary::text as is_key, obj_description(i.oid, 'pg_class') as description,
   regexp_replace(pg_get_indexdef(i.oid), '^CREATE (UNIQUE )?INDEX \\S+ ON \\S+ USING btree ', '\\1') as definition
 from pg_index x
 join pg_class i on i.oid = x.indexrelid
@@ -172,7 +146,7 @@ order by t.oid, c.oid`
 
 const FUNCTION_SIGNATURES = `
 select p.proname as name, ${SHORT_TYPE('pg_get_function_arguments(p.oid)')} as parameters,
-  pg_get_function_result(p.oid) as returns
+  pg_get_function_result(p.oid) as returns, obj_description(p.oid, 'pg_proc') as description
 from pg_proc p
 where p.pronamespace = 'millrace'::regnamespace
 order by p.proname, p.oid`

@@ -3,6 +3,10 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { referenceFolder, referencePages } from '../../scripts/reference/pages.ts'
 import { schemaPage } from '../../scripts/reference/schema-page.ts'
+import { migrateUp } from '../../src/database/migrate/migrate.ts'
+import { createNamespace } from '../../src/database/namespace.ts'
+import { freshDatabase } from '../support/database.ts'
+import { sessionOn } from '../support/migrated.ts'
 
 const pages = await referencePages()
 
@@ -23,5 +27,19 @@ test('every page of the reference lists its tables and errors', () => {
 test('a new column needs a description on the page about the schema', async () => {
   const column = { relation: 'jobs', name: 'colour', type: 'text' }
   const page = schemaPage(async (query) => (query.includes('pg_attribute') ? [column] : []))
-  await expect(page).rejects.toThrow('lacks a text for [jobs.colour]')
+  await expect(page).rejects.toThrow('"comment on" to the migration for [jobs.colour]')
 })
+
+test(
+  'schema.sql loads, and migrate up recognises all its objects',
+  { tags: ['slow'] },
+  async () => {
+    await using database = await freshDatabase()
+    await using session = await sessionOn(database.url)
+    await session.execute(pages.get('schema.sql') ?? '')
+
+    const { restored } = await migrateUp(session, createNamespace())
+
+    expect(restored).toBeGreaterThanOrEqual(58)
+  },
+)

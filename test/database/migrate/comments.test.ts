@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { migrateUp } from '../../../src/database/migrate/migrate.ts'
+import { releasedMigrations } from '../../../src/database/migration-files.ts'
 import { createNamespace } from '../../../src/database/namespace.ts'
 import { freshDatabase } from '../../support/database.ts'
 import { sessionOn } from '../../support/migrated.ts'
@@ -31,5 +32,28 @@ test(
     )
 
     expect(uncommented).toEqual([])
+  },
+)
+
+test(
+  'comments are rewritten under a prefix, and missing objects are skipped',
+  { tags: ['slow'] },
+  async () => {
+    await using database = await freshDatabase()
+    await using session = await sessionOn(database.url)
+    const namespace = createNamespace('app', 'q_')
+    const migrations = (await releasedMigrations()).filter(({ id }) => id < 59)
+    await migrateUp(session, namespace, { migrations })
+    await session.execute(
+      'drop view app.q_all_jobs cascade; drop index app.q_ready_claim; drop function app.q_cancel_job',
+    )
+
+    await migrateUp(session, namespace)
+
+    const rows = await runSql(
+      database.url,
+      `select col_description('app.q_jobs'::regclass, 2) as text`,
+    )
+    expect(rows).toEqual([{ text: 'The name given to `defineJob`.' }])
   },
 )
