@@ -1,7 +1,7 @@
 import { queueOf, storedText } from '../../core/stored-queue.ts'
 import type { StoredQueue } from '../../core/stored-queue.ts'
 import type { Clock } from '../../core/time/clock.ts'
-import { MAX_CLAIM_SIZE } from '../claim/claimer.ts'
+import { MAX_CLAIM_SIZE } from '../claim/plan/probes.ts'
 import type { ClaimedRow } from '../claim/send/claim-statements.ts'
 import { isLastChance } from '../claim/capacity/last-chance.ts'
 import type { ClaimSlots, Slots } from '../claim/capacity/slots.ts'
@@ -12,7 +12,7 @@ import { sizeAfter } from './batch-handler.ts'
 import type { BatchSettings } from './batch-handler.ts'
 import { createFormingJobs } from './forming-jobs.ts'
 import type { FormingJobs } from './forming-jobs.ts'
-import { MAX_LIMITED_CLAIM_SIZE } from '../claim/limits/group-shares.ts'
+import { MAX_LIMITED_CLAIM_SIZE } from '../claim/limits/limited-claims.ts'
 
 /**
  * The batches of one kind. A batch takes one slot from its first job on, and its jobs take none. It is `forming` until it

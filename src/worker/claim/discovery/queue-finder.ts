@@ -4,7 +4,7 @@ import type { Lane } from '../../../database/connections/executor.ts'
 import type { ClaimedRow } from '../send/claim-statements.ts'
 import type { ProbeRow } from '../send/due-rows.ts'
 import { peekParams } from '../send/probe-params.ts'
-import { planClaim, PRIORITIES } from '../plan/probes.ts'
+import { planClaim, PRIORITIES, ROOM_FOR_ALL } from '../plan/probes.ts'
 import type { ClaimPlan, ProbeSpace, Room } from '../plan/probes.ts'
 import type { ScanPositions } from '../plan/scan-positions.ts'
 import { createDueQueues, firstOf } from './due-queues.ts'
@@ -16,58 +16,51 @@ import type { StoredQueue } from '../../../core/stored-queue.ts'
 import { hasGroup } from '../../../core/stored-queue.ts'
 
 /**
- * Finds the queues that have due jobs, so that claims probe only those. It is used by workers that
- * serve all queues, those of a pattern, very many, or any with groups or limits. Mostly notifications name the queues. Those
- * without a notification are found by a search through all queues, which runs concurrently with the
- * claims.
+ * Tells a claimer which queues to probe. A worker with a few named queues probes them all (`createNamedQueues`). One that
+ * serves a pattern, very many queues, groups or limits searches (`createQueueFinder`), which costs a statement more per job.
  */
-export interface QueueFinder {
+export interface QueueDiscovery {
+  readonly isSearching: boolean
   /** The queue has a job that is due then. Lowers its scan positions, too. */
   markQueueDue(queue: StoredQueue, due: number): void
   /** Whether it knows anything. A worker that names its queues need not wait for the first search. */
-  readonly hasSearched: boolean
+  readonly isReady: boolean
   /**
    * Queries when the next jobs are due in queues that were emptied, at most once a second. A worker calls
    * it before each claim, because it may never have time to sleep.
-   *
    */
-  refreshDueTimes(): Promise<void>
-  /** The queues to probe in a claim of `limit` jobs, in the order of their turns. */
-  next(
-    limit: number,
-    room: Room,
-    limitedGroups?: ClaimBudget['limitedGroups'],
-  ): readonly StoredQueue[]
+  refreshDueTimes?(): Promise<void>
+  /** The queues to probe in a claim of `limit` jobs. A search returns them in the order of their turns. */
+  next(limit: number, room: Room, hints: ClaimHints): readonly StoredQueue[]
   /** How many queues may have due jobs. Groups do not count. */
   readonly queueCount: number
   /** Whether there may be due jobs. */
-  mayHave(queue: StoredQueue, priority: number, lane: number): boolean
-  /**
-   * The queues whose priorities may have to take turns: the next few, and all that may have more than they
-   * returned.
-   *
-   */
+  mayHave?(queue: StoredQueue, priority: number, lane: number): boolean
+  /** The queues whose priorities may have to take turns: the next few, and all that may have more than they returned. */
   busy(room: Room): readonly StoredQueue[]
-  /** Whether any queue may have due jobs that the worker can run now. */
+  /** Whether it knows of a queue that may have due jobs that the worker can run now. */
   hasNext(room: Room): boolean
-  beginScan(): void
+  beginScan?(): void
   /** A claim has returned; `left` are the probes that may have more due jobs. */
-  scanned(plan: ClaimPlan, claimed: readonly ClaimedRow[], left: readonly ProbeRow[]): void
+  scanned?(plan: ClaimPlan, claimed: readonly ClaimedRow[], left: readonly ProbeRow[]): void
   /** When the next job is due that the worker can run; null if none is known. */
   nextDue(room: Room): Promise<number | null>
-  /**
-   * So many queues were emptied that a search is faster than querying the next due time of each.
-   */
+  /** So many queues were emptied that a search is faster than querying the next due time of each. */
   readonly needsSearch: boolean
-  /** Searches all queues. */
-  search(): Promise<ScanResult>
+  /** Scans for due jobs that no notification has announced. */
+  rescan(): Promise<ScanResult>
+}
+
+interface ClaimHints extends Pick<ClaimBudget, 'limitedGroups'> {
+  /** The other named queues are known to have no due jobs. */
+  readonly only: ReadonlySet<StoredQueue> | undefined
 }
 
 /** The result of a scan from the start that claims nothing. */
 export interface ScanResult {
   readonly found: boolean
   /** How long the server worked on it, in milliseconds. */
-  readonly worked: number
+  readonly serverMs: number
 }
 
 export interface QueueFinderOptions {
@@ -93,12 +86,9 @@ const POLL_INTERVAL_MS = 900
 const HORIZON_MS = 60_000
 // In one statement. Reading a larger response would block the event loop noticeably.
 const PRIORITIES_PER_SEARCH = 2_000
-const ROOM_FOR_ALL: Room = {
-  freeOfKind: () => Number.POSITIVE_INFINITY,
-  freeOfQueue: () => Number.POSITIVE_INFINITY,
-}
 
-export function createQueueFinder(options: QueueFinderOptions): QueueFinder {
+/** Mostly notifications name the queues. A search through all queues, concurrent with the claims, finds the rest. */
+export function createQueueFinder(options: QueueFinderOptions): QueueDiscovery {
   const { clock, served, space, positions, limits } = options
   const due = createDueQueues(clock, PRIORITIES.length * space.lanes.length, limits)
   const lanes = JSON.stringify(space.lanes.map(({ kinds }, lane) => ({ lane, kinds })))
@@ -160,7 +150,7 @@ export function createQueueFinder(options: QueueFinderOptions): QueueFinder {
       level: -1,
     }))
     let found = false
-    let worked = 0
+    let serverMs = 0
     while (starts.length > 0) {
       const rows = await options.scanLane.run(seekQueues, {
         starts: JSON.stringify(starts),
@@ -168,7 +158,7 @@ export function createQueueFinder(options: QueueFinderOptions): QueueFinder {
         until,
         most: PRIORITIES_PER_SEARCH,
       })
-      worked += rows[0]?.worked ?? 0
+      serverMs += rows[0]?.worked ?? 0
       const jobs = rows.filter((row) => row.queue !== null)
       for (const job of jobs) found = addJob(job) || found
       const stops = jobs.filter((job) => job.is_last === true)
@@ -176,7 +166,7 @@ export function createQueueFinder(options: QueueFinderOptions): QueueFinder {
         ({ beginning, queue, level }) => ({ beginning, queue, level }),
       )
     }
-    return { found, worked }
+    return { found, serverMs }
   }
 
   function addJob({ queue, level, lane, due_at: dueAt, job_id: id }: FoundJob): boolean {
@@ -208,14 +198,15 @@ export function createQueueFinder(options: QueueFinderOptions): QueueFinder {
       positions.markQueueDue(queue, dueAt)
       due.add(queue, dueAt)
     },
-    get hasSearched() {
+    isSearching: true,
+    get isReady() {
       return hasSearched
     },
     async refreshDueTimes() {
       await pollNamed()
       if (clock.elapsed() >= nextRefreshAt && due.emptied.size <= maxQueues) await queryEmptied()
     },
-    next(limit, room, limitedGroups) {
+    next(limit, room, { limitedGroups }) {
       const isOpen = createProbeFilter(room)
       const queues = Math.max(MIN_QUEUES, limit)
       const found = due.next({ queues, probes: MAX_PROBES, limitedGroups }, isOpen)
@@ -247,7 +238,7 @@ export function createQueueFinder(options: QueueFinderOptions): QueueFinder {
     get needsSearch() {
       return due.emptied.size > MAX_QUERIED_QUEUES
     },
-    search,
+    rescan: search,
   }
 }
 

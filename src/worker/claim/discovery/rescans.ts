@@ -49,9 +49,9 @@ export function createRescans(clock: Clock, isListening: () => boolean): Rescans
       isRequested = false
       let delayMs = INTERVAL_MS
       try {
-        const { found, worked } = await scan()
+        const { found, serverMs } = await scan()
         // The server's measurement is wrong if its clock was set meanwhile.
-        const durationMs = Math.min(clock.elapsed() - startedAt, worked)
+        const durationMs = Math.min(clock.elapsed() - startedAt, serverMs)
         durations = [durationMs, ...durations].slice(0, MAX_DURATIONS)
         delayMs = delayAfter(isSearch)
         return found

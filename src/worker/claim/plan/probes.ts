@@ -48,6 +48,14 @@ export interface RotatedQueue {
   readonly reservedSlots: ReadonlyMap<number, readonly number[]>
 }
 
+// If the response is lost, all jobs of the claim have to be returned.
+export const MAX_CLAIM_SIZE = 1_000
+/** For scans that also find jobs for which there is no free slot at the moment. */
+export const ROOM_FOR_ALL: Room = {
+  freeOfKind: () => MAX_CLAIM_SIZE,
+  freeOfQueue: () => MAX_CLAIM_SIZE,
+}
+
 // For lanes without a limit: far more than a claim can take. With the size of the claim as the limit, jobs
 // that their queue may not run would be counted too, and slots would stay empty.
 export const NO_CAP = 1_000_000

@@ -50,7 +50,7 @@ interface ClaimResult {
   readonly isTruncated: boolean
 }
 
-interface LimitedResult {
+export interface LimitedResult {
   readonly jobs: readonly ClaimedRow[]
   /** Empty: another session holds the lock of the queue. */
   readonly reports: readonly LimitReport[]
@@ -66,45 +66,69 @@ export interface ClaimSenderOptions {
   readonly leaseMs?: number | null
 }
 
-type Params = ProbeParams & ClaimDefaultParams
+/** Calls `onCommitted` if it goes on after leases exist. A later failure then makes it a lost claim. */
+type ClaimRequest<Params, Response> = (params: Params, onCommitted: () => void) => Promise<Response>
+type Sent<Response> = { readonly jobs: readonly ClaimedRow[]; readonly response: Response }
+
+interface PlannedClaim<Response> {
+  readonly plan: ClaimPlan
+  readonly bounds: ClaimBounds
+  readonly request: ClaimRequest<ProbeParams, Response>
+  readonly decode: (response: Response, claim: ProbeParams['claim']) => readonly ClaimedRow[]
+}
+
+/** Every claim of a worker or of `mill.claim` is sent here. */
+export async function sendClaim<Response>(
+  { worker, lostClaims, admit }: ClaimSenderOptions,
+  { plan, bounds: { max, now, dueBefore }, request, decode }: PlannedClaim<Response>,
+): Promise<Sent<Response>> {
+  const claim = lostClaims.markSent(now)
+  let isCommitted = false
+  try {
+    const params = {
+      ...probeParams(plan.rows),
+      most: max,
+      worker,
+      claim,
+      due_before: instantText(dueBefore),
+      now: instantText(now),
+    }
+    const response = await request(params, () => (isCommitted = true))
+    isCommitted = true
+    const jobs = decode(response, claim)
+    await admit(jobs)
+    lostClaims.markResolved(now)
+    return { jobs: inOrder(jobs, plan), response }
+  } catch (error) {
+    const isUncertain = error instanceof DatabaseError && error.outcomeUnknown
+    if (isCommitted || isUncertain) lostClaims.markLost(now, claim)
+    else lostClaims.markResolved(now)
+    throw error
+  }
+}
 
 export function createClaimSender(options: ClaimSenderOptions): ClaimSender {
-  const { worker, lostClaims, claimLane, leaseMs = null } = options
+  const { worker, claimLane, leaseMs = null } = options
   let defaults = initialDefaults(options.space)
   let isPrepared = false
 
-  /** `request` calls `onCommitted` as soon as leases exist. A later failure then makes it a lost claim. */
-  async function claimWith<Response extends Omit<ClaimResponse, 'is_truncated'>>(
+  /** For statements whose response omits the values that equal the defaults. */
+  function claimWith<Response extends Omit<ClaimResponse, 'is_truncated'>>(
     plan: ClaimPlan,
-    { max, now, dueBefore }: ClaimBounds,
-    request: (params: Params, onCommitted: () => void) => Promise<Response | undefined>,
-  ): Promise<{ readonly jobs: readonly ClaimedRow[]; readonly response: Response | undefined }> {
+    bounds: ClaimBounds,
+    request: ClaimRequest<ProbeParams & ClaimDefaultParams, Response | undefined>,
+  ): Promise<Sent<Response | undefined>> {
     const sent = defaults
-    const claim = lostClaims.markSent(now)
-    let isCommitted = false
-    try {
-      const params = {
-        ...probeParams(plan.rows),
-        most: max,
-        worker,
-        claim,
-        due_before: instantText(dueBefore),
-        now: instantText(now),
-        ...defaultParams(sent),
-      }
-      const response = await request(params, () => (isCommitted = true))
-      isCommitted = true
-      const jobs = claimedRows(response, { defaults: sent, now, claim, leaseMs })
-      await options.admit(jobs)
-      lostClaims.markResolved(now)
-      defaults = defaultsFrom(jobs, sent)
-      return { jobs: inOrder(jobs, plan), response }
-    } catch (error) {
-      const isUncertain = error instanceof DatabaseError && error.outcomeUnknown
-      if (isCommitted || isUncertain) lostClaims.markLost(now, claim)
-      else lostClaims.markResolved(now)
-      throw error
-    }
+    return sendClaim(options, {
+      plan,
+      bounds,
+      request: (params, onCommitted) => request({ ...params, ...defaultParams(sent) }, onCommitted),
+      decode(response, claim) {
+        const jobs = claimedRows(response, { defaults: sent, now: bounds.now, claim, leaseMs })
+        defaults = defaultsFrom(jobs, sent)
+        return jobs
+      },
+    })
   }
 
   return {

@@ -4,8 +4,48 @@ import type { Runner } from '../../../database/connections/executor.ts'
 import type { QueueSettings } from '../../../queues/queue-settings.ts'
 import type { QueueRow } from '../../../queues/statements.ts'
 import type { PolledFire } from '../../../schedules/fire/fire-loop.ts'
-import { nextDue, pollAll } from './peek-statements.ts'
+import { ROOM_FOR_ALL } from '../plan/probes.ts'
+import type { ClaimPlan, Room } from '../plan/probes.ts'
+import { lowerPositions } from '../plan/scan-progress.ts'
+import { peekParams } from '../send/probe-params.ts'
+import type { QueueDiscovery, QueueFinderOptions } from './queue-finder.ts'
+import { lookBeforeMarks, nextDue, pollAll } from './peek-statements.ts'
 import type { PeekParams, NextDueRow } from './peek-statements.ts'
+
+interface NamedQueuesOptions extends Omit<QueueFinderOptions, 'served'> {
+  readonly slots: Room
+  readonly allProbes: (room: Room) => ClaimPlan
+  readonly nextDueReader?: NextDueReader
+  /** Called when a queue has groups. Returns whether the claimer searches from now on. */
+  readonly startSearching: () => boolean
+}
+
+/** Each claim probes all queues, so only the scan positions are remembered between claims. */
+export function createNamedQueues(options: NamedQueuesOptions): QueueDiscovery {
+  const { clock, space, positions, allProbes, startSearching } = options
+  return {
+    isSearching: false,
+    isReady: true,
+    needsSearch: false,
+    queueCount: 1,
+    markQueueDue: positions.markQueueDue,
+    next: (_limit, _room, { only }) => space.queues.filter((queue) => only?.has(queue) !== false),
+    busy: () => space.queues,
+    hasNext: () => false,
+    async nextDue() {
+      const params = peekParams(allProbes(options.slots).rows)
+      const row = await (options.nextDueReader?.(params) ?? readNextDue(options.claimLane, params))
+      return row?.has_groups === true && startSearching() ? clock.now() : (row?.due_at ?? null)
+    },
+    async rescan() {
+      const params = peekParams(allProbes(ROOM_FOR_ALL).rows)
+      const rows = await options.scanLane.run(lookBeforeMarks, params)
+      const hasGroups = rows[0]?.has_groups === true && startSearching()
+      const found = lowerPositions(rows, space, positions) || hasGroups
+      return { found, serverMs: rows[0]?.worked ?? 0 }
+    },
+  }
+}
 
 /**
  * Reads when the next job is due. Without notifications a worker also has to poll for pauses and schedules. The
