@@ -1,17 +1,12 @@
 import type { Executor } from '../../database/connections/executor.ts'
 import type { JobKind } from '../../jobs/define/kind.ts'
-import type { QueueSettings } from '../../queues/queue-settings.ts'
-import type { LostClaims } from './send/lost-claims.ts'
 import { createCaps } from './capacity/caps.ts'
-import type { ClaimSender } from './send/claim-sender.ts'
 import type { ClaimedRow } from './send/claim-statements.ts'
 import { createClaimer } from './claimer.ts'
-import type { LimitedQueues } from './limits/limited-queues.ts'
+import type { ClaimerOptions } from './claimer.ts'
 import { lanesOf } from './plan/probes.ts'
 import type { ProbeSpace } from './plan/probes.ts'
-import type { ServedQueues } from './discovery/served-queues.ts'
 import { createScanPositions } from './plan/scan-positions.ts'
-import type { Admit } from './send/admission.ts'
 
 /**
  * A claimer for callers without a claim loop and without notifications: `mill.claim` and `drain`. Each call looks at the
@@ -24,17 +19,11 @@ export interface OnDemandClaimer {
   startSearching(): void
 }
 
-export interface OnDemandOptions {
-  readonly worker: string
+type SharedOption = 'worker' | 'lostClaims' | 'admit' | 'space' | 'served' | 'limits' | 'sender'
+
+export interface OnDemandOptions extends Pick<ClaimerOptions, SharedOption> {
   readonly executor: Executor
-  readonly queueSettings: Pick<QueueSettings, 'isPaused' | 'ready'>
-  readonly lostClaims: LostClaims
-  readonly admit: Admit
-  readonly space: ProbeSpace
-  /** As for `createClaimer`. */
-  readonly served?: ServedQueues
-  readonly limits?: LimitedQueues | undefined
-  readonly sender?: ClaimSender
+  readonly queueSettings: ClaimerOptions['queues']
 }
 
 // After a slower search, the next calls first use what it has found.

@@ -133,7 +133,7 @@ test('when a claim found fewer jobs than its limit, every probe has scanned to t
     now: NOW,
     limit: 10,
   })
-  const lane = plain.lanes[0]?.key ?? ''
+  const lane = 0
   expect(positions.of({ queue: 'a', level: 5, lane })).toEqual({ due: NOW - 100, id: 'Z' })
   expect(positions.of({ queue: 'b', level: 0, lane })).toEqual({ due: NOW - 250, id: '' })
 })
@@ -143,7 +143,7 @@ test('when a claim reaches its limit, it says nothing about the probes that come
   const claimPlan = plan(plain, { limit: 2 })
   const claimed = [row({ due_at: 7, job_id: 'A' }), row({ due_at: 8, job_id: 'B' })]
   recordScan(claimPlan, claimed, { space: plain, positions, now: NOW, limit: 2 })
-  const lane = plain.lanes[0]?.key ?? ''
+  const lane = 0
   const dueOf = (queue: string, level: number): number => positions.of({ queue, level, lane }).due
   expect(dueOf('a', 4)).toBe(NOW - 250)
   expect(dueOf('a', 5)).toBe(8)
@@ -157,7 +157,7 @@ test('when priorities take turns and a claim reaches its limit, the probes of hi
   expect(claimPlan.rotated?.queue).toBe('a')
   const claimed = [5, 8, 5, 8].map((priority, index) => row({ priority, due_at: index }))
   recordScan(claimPlan, claimed, { space: plain, positions, now: NOW, limit: 4 })
-  const lane = plain.lanes[0]?.key ?? ''
+  const lane = 0
   const dueOf = (level: number): number => positions.of({ queue: 'a', level, lane }).due
   // Higher priorities than those that take turns are probed first, without a share.
   expect([0, 4].map(dueOf)).toEqual([NOW - 250, NOW - 250])
@@ -170,7 +170,7 @@ test('a scan that found no job in a probe has reached the end of it', () => {
   const positions = createScanPositions()
   const claimPlan = plan(plain)
   recordPeek(claimPlan, [{ queue: 'a', level: 5, lane: 0 }], { space: plain, positions, now: NOW })
-  const lane = plain.lanes[0]?.key ?? ''
+  const lane = 0
   expect(positions.of({ queue: 'a', level: 5, lane }).due).toBe(Number.NEGATIVE_INFINITY)
   expect(positions.of({ queue: 'a', level: 8, lane })).toEqual({ due: NOW - 250, id: '' })
   expect(positions.of({ queue: 'b', level: 5, lane })).toEqual({ due: NOW - 250, id: '' })
@@ -184,15 +184,15 @@ test('a lane that took as many jobs as it may keeps its position at the last one
     row({ kind: 'h', due_at: 8, job_id: 'B' }),
   ]
   recordScan(claimPlan, claimed, { space: capped, positions, now: NOW, limit: 10 })
-  expect(positions.of({ queue: 'a', level: 5, lane: 'h' }).due).toBe(8)
-  expect(positions.of({ queue: 'a', level: 6, lane: 'h' }).due).toBe(Number.NEGATIVE_INFINITY)
-  expect(positions.of({ queue: 'a', level: 5, lane: '' }).due).toBe(NOW - 250)
+  expect(positions.of({ queue: 'a', level: 5, lane: 1 }).due).toBe(8)
+  expect(positions.of({ queue: 'a', level: 6, lane: 1 }).due).toBe(Number.NEGATIVE_INFINITY)
+  expect(positions.of({ queue: 'a', level: 5, lane: 0 }).due).toBe(NOW - 250)
 })
 
 test('a row that a scan missed lowers the position of its probe alone', () => {
   const positions = createScanPositions()
   recordScan(plan(plain), [], { space: plain, positions, now: NOW, limit: 10 })
-  const lane = plain.lanes[0]?.key ?? ''
+  const lane = 0
   const hidden = {
     queue: 'a',
     level: 3,
@@ -202,12 +202,10 @@ test('a row that a scan missed lowers the position of its probe alone', () => {
     worked: 1,
     has_groups: false,
   }
-  expect(lowerPositions([hidden], plain, positions)).toBe(true)
+  expect(lowerPositions([hidden], positions)).toBe(true)
   expect(positions.of({ queue: 'a', level: 3, lane })).toEqual({ due: 11, id: 'Q' })
   expect(positions.of({ queue: 'a', level: 4, lane }).due).toBe(NOW - 250)
-  expect(lowerPositions([{ queue: null, worked: 1, has_groups: false }], plain, positions)).toBe(
-    false,
-  )
+  expect(lowerPositions([{ queue: null, worked: 1, has_groups: false }], positions)).toBe(false)
 })
 
 test('no scan position ever passes a due job that could have been claimed and was not', () => {
@@ -234,7 +232,7 @@ test('no scan position ever passes a due job that could have been claimed and wa
         const claimed = inOrder(claimBy(claimPlan, waiting, limit), claimPlan)
         recordScan(claimPlan, claimed, { space, positions, now: NOW, limit })
         for (const left of waiting.filter((each) => !claimed.includes(each))) {
-          const lane = space.lanes.find(({ kinds }) => kinds.includes(left.kind))?.key ?? ''
+          const lane = space.lanes.findIndex(({ kinds }) => kinds.includes(left.kind))
           const mark = positions.of({ queue: left.queue, level: left.priority, lane })
           const isHidden =
             left.due_at < mark.due || (left.due_at === mark.due && left.job_id < mark.id)

@@ -41,7 +41,7 @@ export function createNamedQueues(options: NamedQueuesOptions): QueueDiscovery {
       const params = peekParams(allProbes(ROOM_FOR_ALL).rows)
       const rows = await options.scanLane.run(lookBeforeMarks, params)
       const hasGroups = rows[0]?.has_groups === true && startSearching()
-      const found = lowerPositions(rows, space, positions) || hasGroups
+      const found = lowerPositions(rows, positions) || hasGroups
       return { found, serverMs: rows[0]?.worked ?? 0 }
     },
   }

@@ -170,10 +170,9 @@ export function createQueueFinder(options: QueueFinderOptions): QueueDiscovery {
   }
 
   function addJob({ queue, level, lane, due_at: dueAt, job_id: id }: FoundJob): boolean {
-    const key = space.lanes[lane ?? -1]?.key
-    if (key === undefined || lane === null || dueAt === null || !served.has(queue)) return false
+    if (lane === null || dueAt === null || !served.has(queue)) return false
     // A job that was committed late lies before the scan position.
-    positions.lower({ queue, level, lane: key }, { due: dueAt, id: id ?? '' })
+    positions.lower({ queue, level, lane }, { due: dueAt, id: id ?? '' })
     return due.add(queue, dueAt, [probeOf(level, lane)])
   }
 

@@ -16,8 +16,6 @@ export interface KindLane {
   readonly kinds: readonly string[]
   /** Whether its one kind has a concurrency limit. */
   readonly capped: boolean
-  /** The name of its one kind, or empty. */
-  readonly key: string
 }
 
 /** What a worker may claim at all. */
@@ -69,11 +67,11 @@ export function lanesOf(
   const lanes: KindLane[] = []
   for (const kind of kinds) {
     if (kind.concurrency === null) uncapped.push(kind.name)
-    else lanes.push({ kinds: [kind.name], capped: true, key: kind.name })
+    else lanes.push({ kinds: [kind.name], capped: true })
   }
   if (uncapped.length > 0) {
     uncapped.sort()
-    lanes.unshift({ kinds: uncapped, capped: false, key: '' })
+    lanes.unshift({ kinds: uncapped, capped: false })
   }
   return lanes
 }
@@ -82,10 +80,7 @@ export function probeSpaceOf(
   { served, queueCaps }: WorkerSetup,
   kinds: readonly HandledKind[],
 ): ProbeSpace {
-  const named = kinds.map(({ kind, concurrency }) => ({
-    name: kind.name,
-    concurrency,
-  }))
+  const named = kinds.map(({ kind, concurrency }) => ({ name: kind.name, concurrency }))
   return { queues: served.names ?? [], queueCaps, lanes: lanesOf(named) }
 }
 
@@ -124,7 +119,7 @@ export function planClaim(
     if (queueLimit === 0) continue
     for (const { level, lane } of probes) {
       if (mayHave?.(queue, level, lane.index) === false) continue
-      const position = state.positions.of({ queue, level, lane: lane.key })
+      const position = state.positions.of({ queue, level, lane: lane.index })
       rows.push({
         turn,
         queue,

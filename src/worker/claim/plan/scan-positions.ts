@@ -44,11 +44,13 @@ export interface ScanPositions {
   readonly areSet: boolean
 }
 
+/** The fields have the names of released result columns, so a row of a statement is a probe. */
 export interface Probe {
   readonly queue: StoredQueue
+  /** The priority. */
   readonly level: number
-  /** The key of the kinds that are claimed together. */
-  readonly lane: string
+  /** The index of its `KindSet`. */
+  readonly lane: number
 }
 
 const START: ScanPosition = { due: Number.NEGATIVE_INFINITY, id: '' }
@@ -69,7 +71,7 @@ export function createScanPositions(): ScanPositions {
   let floors = new Map<StoredQueue, ScanPosition>()
 
   function of(probe: Probe): ScanPosition {
-    return byQueue.get(probe.queue)?.get(keyOf(probe)) ?? START
+    return byQueue.get(probe.queue)?.get(keyInQueue(probe)) ?? START
   }
 
   function set(probe: Probe, position: ScanPosition): void {
@@ -78,7 +80,7 @@ export function createScanPositions(): ScanPositions {
       if (byQueue.size >= MAX_QUEUES) byQueue.clear()
       byQueue.set(probe.queue, (probes = new Map()))
     }
-    probes.set(keyOf(probe), position)
+    probes.set(keyInQueue(probe), position)
   }
 
   function addFloor(key: StoredQueue, to: ScanPosition): void {
@@ -88,7 +90,7 @@ export function createScanPositions(): ScanPositions {
 
   function downToFloors(probe: Probe, position: ScanPosition): ScanPosition {
     const ofQueue = floors.get(probe.queue) ?? position
-    return earlier(position, earlier(ofQueue, floors.get(floorKeyOf(probe)) ?? position))
+    return earlier(position, earlier(ofQueue, floors.get(probeKey(probe)) ?? position))
   }
 
   return {
@@ -103,7 +105,7 @@ export function createScanPositions(): ScanPositions {
       set(probe, floors.size === 0 ? position : downToFloors(probe, position))
     },
     lower(probe, to) {
-      addFloor(floorKeyOf(probe), to)
+      addFloor(probeKey(probe), to)
       if (isBefore(to, of(probe))) set(probe, to)
     },
     markQueueDue(queue, due) {
@@ -136,13 +138,13 @@ export function positionText(due: number): string {
 // Most probes of a claim have the same position.
 let latest = { due: Number.NaN, text: '' }
 
-function keyOf(probe: Probe): string {
+function keyInQueue(probe: Probe): string {
   return `${probe.level} ${probe.lane}`
 }
 
 /** No name of a queue contains U+0000, so this is never the key of a queue. */
-function floorKeyOf(probe: Probe): string {
-  return `${storedText(probe.queue)}\0${keyOf(probe)}`
+export function probeKey(probe: Probe): string {
+  return `${storedText(probe.queue)}\0${keyInQueue(probe)}`
 }
 
 function isBefore(a: ScanPosition, b: ScanPosition): boolean {

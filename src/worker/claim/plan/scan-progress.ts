@@ -4,10 +4,17 @@ import type { HiddenRow, NothingHidden, WaitingRow } from '../discovery/peek-sta
 import { NO_CAP, PRIORITIES } from './probes.ts'
 import type { ClaimPlan, KindLane, ProbeSpace } from './probes.ts'
 import { queuesServed } from './queue-turns.ts'
-import type { ScanPositions } from './scan-positions.ts'
+import { probeKey } from './scan-positions.ts'
+import type { ScanPosition, ScanPositions } from './scan-positions.ts'
 import type { StoredQueue } from '../../../core/stored-queue.ts'
 import { storedText } from '../../../core/stored-queue.ts'
 import type { JobsLeft } from '../limits/limit-statements.ts'
+
+interface ScanState {
+  readonly space: ProbeSpace
+  readonly positions: ScanPositions
+  readonly now: number
+}
 
 /**
  * Moves the scan positions as far as a claim has read. `claimed` must be in order. `now` is the
@@ -20,10 +27,7 @@ import type { JobsLeft } from '../limits/limit-statements.ts'
 export function recordScan(
   plan: ClaimPlan,
   claimed: readonly ClaimedRow[],
-  state: {
-    readonly space: ProbeSpace
-    readonly positions: ScanPositions
-    readonly now: number
+  state: ScanState & {
     readonly limit: number
     /** Collects the probes that may have more due jobs, if the caller needs them. */
     readonly left?: ProbeRow[] | null
@@ -38,25 +42,15 @@ export function recordScan(
   const cutFromTurn = isFull ? queuesServed(plan, claimed) - 1 : Number.POSITIVE_INFINITY
   let pulled = 0
   for (const row of plan.rows) {
-    const lane = state.space.lanes[row.lane]
-    if (lane === undefined) continue
-    const rows = taken.get(probeKey(row.queue, row.level, row.lane)) ?? []
+    const rows = taken.get(probeKey(row)) ?? []
     pulled += rows.length
-    const last = rows.at(-1)
     // Once a claim is full, the probes that follow are not made. In a claim that counts all probes are
     // made, but the lanes of a priority take turns, so being full tells nothing about any of them.
     const exhausted = plan.mustCount
       ? rows.length < row.most && (isPassed(row) || (row.turn < cutFromTurn && !isCut(row)))
       : pulled < state.limit && rows.length < row.most
     if (!exhausted) state.left?.push(row)
-    state.positions.scanned(
-      { queue: row.queue, level: row.level, lane: lane.key },
-      {
-        last: last === undefined ? undefined : { due: last.due_at, id: last.job_id },
-        exhausted,
-        now: state.now,
-      },
-    )
+    state.positions.scanned(row, { last: positionOf(rows.at(-1)), exhausted, now: state.now })
   }
 }
 
@@ -64,34 +58,26 @@ export function recordScan(
 export function recordLimitedScan(
   plan: ClaimPlan,
   claimed: readonly ClaimedRow[],
-  state: {
-    readonly space: ProbeSpace
-    readonly positions: ScanPositions
-    readonly now: number
-    readonly leftIn: (queue: StoredQueue) => JobsLeft
-  },
+  state: ScanState & { readonly leftIn: (queue: StoredQueue) => JobsLeft },
 ): readonly ProbeRow[] {
   const taken = groupByProbe(claimed, state.space.lanes)
   // Only needed for a group with several probes.
   let isPassed: ReturnType<typeof passedBy> | undefined
   return plan.rows.filter((row) => {
-    const rows = taken.get(probeKey(row.queue, row.level, row.lane)) ?? []
+    const rows = taken.get(probeKey(row)) ?? []
     const last = rows.at(-1)
     const left = state.leftIn(row.queue)
     const exhausted =
       last === undefined
         ? left !== 'any' || (isPassed ??= passedBy(plan, taken))(row)
         : left === 'none' && rows.length < row.most
-    state.positions.scanned(
-      { queue: row.queue, level: row.level, lane: state.space.lanes[row.lane]?.key ?? '' },
-      {
-        last: last === undefined ? undefined : { due: last.due_at, id: last.job_id },
-        exhausted,
-        now: state.now,
-      },
-    )
+    state.positions.scanned(row, { last: positionOf(last), exhausted, now: state.now })
     return !exhausted
   })
+}
+
+function positionOf(job: ClaimedRow | undefined): ScanPosition | undefined {
+  return job && { due: job.due_at, id: job.job_id }
 }
 
 function never(): boolean {
@@ -99,35 +85,19 @@ function never(): boolean {
 }
 
 /** The same after the worker has read only the first job of each probe. Probes without one are exhausted. */
-export function recordPeek(
-  plan: ClaimPlan,
-  found: readonly WaitingRow[],
-  state: { readonly space: ProbeSpace; readonly positions: ScanPositions; readonly now: number },
-): void {
-  const waiting = new Set(found.map((row) => probeKey(row.queue, row.level, row.lane)))
-  for (const { queue, level, lane } of plan.rows) {
-    const key = state.space.lanes[lane]?.key
-    if (key === undefined || waiting.has(probeKey(queue, level, lane))) continue
-    const scan = { last: undefined, exhausted: true, now: state.now }
-    state.positions.scanned({ queue, level, lane: key }, scan)
-  }
+export function recordPeek(plan: ClaimPlan, found: readonly WaitingRow[], state: ScanState): void {
+  const waiting = new Set(found.map(probeKey))
+  const scan = { last: undefined, exhausted: true, now: state.now }
+  for (const row of plan.rows) if (!waiting.has(probeKey(row))) state.positions.scanned(row, scan)
 }
 
 /** Moves positions back to due jobs that were found before them. Returns whether there were any. */
 export function lowerPositions(
   rows: readonly (HiddenRow | NothingHidden)[],
-  space: ProbeSpace,
   positions: ScanPositions,
 ): boolean {
   const hidden = rows.filter((row) => row.queue !== null)
-  for (const row of hidden) {
-    const lane = space.lanes[row.lane]
-    if (lane === undefined) continue
-    positions.lower(
-      { queue: row.queue, level: row.level, lane: lane.key },
-      { due: row.due_at, id: row.job_id },
-    )
-  }
+  for (const row of hidden) positions.lower(row, { due: row.due_at, id: row.job_id })
   return hidden.length > 0
 }
 
@@ -167,7 +137,7 @@ function passedBy(
 ): (row: ProbeRow) => boolean {
   const furthest = new Map<string, number>()
   for (const row of plan.rows) {
-    if (!taken.has(probeKey(row.queue, row.level, row.lane))) continue
+    if (!taken.has(probeKey(row))) continue
     const key = `${row.lane} ${storedText(row.queue)}`
     furthest.set(key, Math.max(furthest.get(key) ?? -1, orderOf(row)))
   }
@@ -194,7 +164,11 @@ function groupByProbe(
   for (const row of claimed) {
     // The jobs are in order, so most belong to the group of the one before, and need no key.
     if (last === undefined || !isOfOneProbe(row, last)) {
-      const key = probeKey(row.queue, row.priority, laneOfKind.get(row.kind) ?? -1)
+      const key = probeKey({
+        queue: row.queue,
+        level: row.priority,
+        lane: laneOfKind.get(row.kind) ?? -1,
+      })
       group = groups.get(key) ?? []
       groups.set(key, group)
     }
@@ -206,8 +180,4 @@ function groupByProbe(
 
 function isOfOneProbe(one: ClaimedRow, other: ClaimedRow): boolean {
   return one.priority === other.priority && one.queue === other.queue && one.kind === other.kind
-}
-
-function probeKey(queue: StoredQueue, priority: number, lane: number): string {
-  return `${priority} ${lane} ${storedText(queue)}`
 }
