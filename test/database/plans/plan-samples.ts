@@ -71,7 +71,7 @@ import type { PlanSample } from './plan-sample.ts'
 import { SCHEDULE_SAMPLES } from './schedule-plan-samples.ts'
 import { SEEK_SAMPLES } from './seek-plan-samples.ts'
 import { SEEDED_AT, seededId } from '../../support/seed.ts'
-import { probeParams } from '../../../src/worker/claim/send/probe-params.ts'
+import { probeParams } from '../../../src/worker/claim/send/due-rows.ts'
 
 const now = SEEDED_AT
 const LEVELS = [0, 1, 2, 3, 4, 5, 6, 7, 8, 9]

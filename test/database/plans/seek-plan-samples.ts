@@ -1,10 +1,10 @@
 import { createScanPositions } from '../../../src/worker/claim/plan/scan-positions.ts'
 import { lanesOf, planClaim } from '../../../src/worker/claim/plan/probes.ts'
-import { nextDueByQueue, seekQueues } from '../../../src/worker/claim/discovery/queue-statements.ts'
+import { nextDueByQueue, seekQueues } from '../../../src/worker/claim/discovery/peek-statements.ts'
 import { SEEDED_AT } from '../../support/seed.ts'
 import { hot } from './plan-sample.ts'
 import type { PlanSample } from './plan-sample.ts'
-import { probeParams } from '../../../src/worker/claim/send/probe-params.ts'
+import { probeParams } from '../../../src/worker/claim/send/due-rows.ts'
 
 const now = SEEDED_AT
 const lanes = lanesOf([{ name: 'greet', concurrency: null }])

@@ -35,8 +35,7 @@ import {
   jobJournalOldest,
   newestJournals,
 } from '../../../src/journal/statements.ts'
-import { limitLockWait } from '../../../src/database/connections/lock-timeout.ts'
-import { allowIdling } from '../../../src/database/connections/lock-timeout.ts'
+import { limitLockWait, allowIdling } from '../../../src/database/connections/lock-timeout.ts'
 import { publishEvents } from '../../../src/streams/publish/publish-statements.ts'
 import { listOutboxes } from '../../../src/outbox/list-statements.ts'
 import { orderMessage, sendMessages } from '../../../src/outbox/send-statements.ts'
@@ -104,7 +103,7 @@ import * as handles from '../../../src/worker/handles/handle-statements.ts'
 import * as leases from '../../../src/worker/lease/lease-statements.ts'
 import * as refusing from '../../../src/worker/unreadable/unreadable-statements.ts'
 import * as unserved from '../../../src/worker/outdated/unserved-statements.ts'
-import * as seeking from '../../../src/worker/claim/discovery/queue-statements.ts'
+import * as seeking from '../../../src/worker/claim/discovery/peek-statements.ts'
 import * as settling from '../../../src/worker/settle/settle-statements.ts'
 import { kindColumns } from './kind-columns.ts'
 import { limitColumns } from './limit-columns.ts'

@@ -9,7 +9,7 @@ import { manualSetup, setup } from '../../support/mill.ts'
 import { failedOnce, replaced } from '../../support/sums.ts'
 import type { Sum } from '../../support/sums.ts'
 import { until } from '../../support/until.ts'
-import { probeParams } from '../../../src/worker/claim/send/probe-params.ts'
+import { probeParams } from '../../../src/worker/claim/send/due-rows.ts'
 
 test('a job that is claimed during its merge decision runs as it was, and the new job is inserted', async () => {
   await using t = await manualSetup()

@@ -16,7 +16,7 @@ import {
 } from '../../../src/worker/claim/send/claim-response.ts'
 import { inOrder } from '../../../src/worker/claim/plan/queue-turns.ts'
 import { recordScan } from '../../../src/worker/claim/plan/scan-progress.ts'
-import { probeParams } from '../../../src/worker/claim/send/probe-params.ts'
+import { probeParams } from '../../../src/worker/claim/send/due-rows.ts'
 
 const light = defineJob('light', { input: typed<string>() })
 const heavy = defineJob('heavy', { input: typed<string>() })

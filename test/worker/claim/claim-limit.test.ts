@@ -11,7 +11,7 @@ import { countRows, setup } from '../../support/mill.ts'
 import type { Setup } from '../../support/mill.ts'
 import { nodesOf, planOf } from '../../support/plan.ts'
 import type { PlanMode } from '../../support/plan.ts'
-import { probeParams } from '../../../src/worker/claim/send/probe-params.ts'
+import { probeParams } from '../../../src/worker/claim/send/due-rows.ts'
 import { seed, SEEDED_AT } from '../../support/seed.ts'
 
 // A selection with a limit on the inner side of a nested loop runs once for each outer row, and

@@ -11,7 +11,7 @@ import {
 } from '../../../src/worker/claim/send/claim-response.ts'
 import { executorOn } from '../../support/executor.ts'
 import { NOON, setup } from '../../support/mill.ts'
-import { probeParams } from '../../../src/worker/claim/send/probe-params.ts'
+import { probeParams } from '../../../src/worker/claim/send/due-rows.ts'
 
 const visit = defineJob('visit', { input: typed<number>() })
 const call = defineJob('call', { input: typed<number>(), queue: 'calls', lease: '5s' })

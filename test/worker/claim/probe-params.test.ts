@@ -1,6 +1,6 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { peekParams, probeParams } from '../../../src/worker/claim/send/probe-params.ts'
+import { peekParams, probeParams } from '../../../src/worker/claim/send/due-rows.ts'
 import { lanesOf, planClaim } from '../../../src/worker/claim/plan/probes.ts'
 import { createScanPositions } from '../../../src/worker/claim/plan/scan-positions.ts'
 import { defineJob } from '../../../src/index.ts'

@@ -3,7 +3,7 @@ import { createDueTimes } from './due-times.ts'
 import { hasGroup, queueOf } from '../../../core/stored-queue.ts'
 import type { StoredQueue } from '../../../core/stored-queue.ts'
 import { createQueueRotation } from './queue-rotation.ts'
-import type { Groups } from './group-ring.ts'
+import type { Groups } from './queue-rotation.ts'
 import type { LimitedQueues } from '../limits/limited-queues.ts'
 import type { LimitWaits } from '../limits/limit-waits.ts'
 

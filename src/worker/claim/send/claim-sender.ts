@@ -12,7 +12,7 @@ import type { ProbeParams } from './due-rows.ts'
 import { claimLimitedJobs, readClaimedJobs } from '../limits/limit-statements.ts'
 import type { LimitState } from '../limits/limit-statements.ts'
 import type { LimitReport } from '../limits/limit-waits.ts'
-import { probeParams } from './probe-params.ts'
+import { probeParams } from './due-rows.ts'
 import type { ClaimPlan, ProbeSpace } from '../plan/probes.ts'
 import { inOrder } from '../plan/queue-turns.ts'
 import { isAdmitted } from './admission.ts'
@@ -183,4 +183,14 @@ export function createClaimSender(options: ClaimSenderOptions): ClaimSender {
       return { jobs, reports }
     },
   }
+}
+
+const CLOCK_TOLERANCE_MS = 50
+
+/**
+ * Jobs due by this time may be claimed. Normally that is now. If our clock may be ahead of the database's,
+ * the possible error is subtracted, so that no job starts early.
+ */
+export function latestDueTime(now: number, aheadMs: number): number {
+  return aheadMs > CLOCK_TOLERANCE_MS ? now - Math.ceil(aheadMs) : now
 }
