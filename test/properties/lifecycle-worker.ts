@@ -20,7 +20,7 @@ import type { FreedKeys } from '../../src/worker/maintenance/freed-keys.ts'
 import { renewLeases, saveCarry } from '../../src/worker/lease/lease-statements.ts'
 import { createScanPositions } from '../../src/worker/claim/plan/scan-positions.ts'
 import { createCaps } from '../../src/worker/claim/capacity/caps.ts'
-import { lanesOf } from '../../src/worker/claim/plan/probes.ts'
+import { kindSetsOf } from '../../src/worker/claim/plan/probes.ts'
 import { createRecovery } from '../../src/worker/maintenance/recovery.ts'
 import type { JobUpdate as WrittenFate } from '../../src/worker/settle/settle-statements.ts'
 import { createBatchSettler } from '../../src/worker/settle/batch-settler.ts'
@@ -102,7 +102,7 @@ export async function workerParts(executor: Executor): Promise<WorkerParts> {
         aheadMs: () => 0,
         space: {
           queues: plan.queues,
-          lanes: lanesOf(names),
+          kindSets: kindSetsOf(names),
           queueCaps: new Map(Object.entries(plan.queueCaps)),
         },
         slots: {

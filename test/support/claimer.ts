@@ -3,7 +3,7 @@ import { createClaimer } from '../../src/worker/claim/claimer.ts'
 import type { Claimer } from '../../src/worker/claim/claimer-types.ts'
 import type { ClaimerOptions } from '../../src/worker/claim/claimer.ts'
 import { createScanPositions } from '../../src/worker/claim/plan/scan-positions.ts'
-import { lanesOf } from '../../src/worker/claim/plan/probes.ts'
+import { kindSetsOf } from '../../src/worker/claim/plan/probes.ts'
 import { createSlots } from '../../src/worker/claim/capacity/slots.ts'
 import { createLostClaims } from '../../src/worker/claim/send/lost-claims.ts'
 
@@ -22,7 +22,7 @@ export function claimerOn(
     aheadMs: () => 0,
     space: {
       queues: ['default'],
-      lanes: lanesOf([{ name: kind, concurrency: null }]),
+      kindSets: kindSetsOf([{ name: kind, concurrency: null }]),
       queueCaps: new Map(),
     },
     slots: createSlots({ concurrency: 5, kinds: new Map(), queueCaps: new Map() }),

@@ -13,7 +13,7 @@ import { createPriorities, forgetEmpty, withRotation } from './plan/fairness.ts'
 import type { LimitedQueues } from './limits/limited-queues.ts'
 import { createNamedQueues, readNextDue } from './discovery/named-queues.ts'
 import type { NextDueReader } from './discovery/named-queues.ts'
-import { waitingLevels } from './discovery/peek-statements.ts'
+import { waitingPriorities } from './discovery/peek-statements.ts'
 import { peekParams, probeParams } from './send/due-rows.ts'
 import {
   hasSeveralPriorities,
@@ -23,13 +23,19 @@ import {
   ROOM_FOR_ALL,
 } from './plan/probes.ts'
 import type { ClaimPlan, Room } from './plan/probes.ts'
-import { interleave, isCut, queuesServed, shareOfFound, shareOfQueue } from './plan/queue-turns.ts'
+import {
+  interleave,
+  hasUsedShare,
+  queuesServed,
+  shareOfFound,
+  shareOfQueue,
+} from './plan/queue-turns.ts'
 import { createQueueFinder } from './discovery/queue-finder.ts'
 import type { QueueDiscovery } from './discovery/queue-finder.ts'
 import type { ServedQueues } from './discovery/served-queues.ts'
 import { createRescans } from './discovery/rescans.ts'
 import type { ScanPositions } from './plan/scan-positions.ts'
-import { isCutByCaps, recordPeek, recordScan } from './plan/scan-progress.ts'
+import { hasReachedCap, recordPeek, recordScan } from './plan/scan-progress.ts'
 import type { ClaimSlots } from './capacity/slots.ts'
 import { createLimitedClaims } from './limits/limited-claims.ts'
 import { isAdmitted } from './send/admission.ts'
@@ -162,10 +168,10 @@ export function createClaimer(options: ClaimerOptions): ProbingClaimer {
     }
     record(plan, jobs, limit)
     hadMore ||= discovery.hasNext(room)
-    const isCapped = wasCapped || (slots.caps.exist && isCutByCaps(plan, jobs))
+    const isCapped = wasCapped || (slots.caps.exist && hasReachedCap(plan, jobs))
     if (share === limit) return { jobs, hasMore: hadMore, isCapped }
     // A queue that returned its whole share may have more jobs, like a claim that was full.
-    hadMore ||= isCut(plan, jobs)
+    hadMore ||= hasUsedShare(plan, jobs)
     return { jobs: interleave(jobs), hasMore: hadMore, isCapped }
   }
 
@@ -227,7 +233,7 @@ export function createClaimer(options: ClaimerOptions): ProbingClaimer {
     nextPeek = clock.elapsed() + PEEK_INTERVAL_MS
     positions.beginScan()
     const now = latestDueTime(clock.now(), options.aheadMs())
-    const found = await options.claimLane.run(waitingLevels, {
+    const found = await options.claimLane.run(waitingPriorities, {
       ...probeParams(plan.rows),
       now: instantText(now),
     })

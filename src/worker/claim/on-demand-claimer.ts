@@ -4,7 +4,7 @@ import { createCaps } from './capacity/caps.ts'
 import type { ClaimedRow } from './send/claim-statements.ts'
 import { createClaimer } from './claimer.ts'
 import type { ClaimerOptions } from './claimer.ts'
-import { lanesOf } from './plan/probes.ts'
+import { kindSetsOf } from './plan/probes.ts'
 import type { ProbeSpace } from './plan/probes.ts'
 import { createScanPositions } from './plan/scan-positions.ts'
 
@@ -33,7 +33,7 @@ export function spaceOf(queues: ProbeSpace['queues'], kinds: Iterable<JobKind>):
   return {
     queues,
     queueCaps: new Map(),
-    lanes: lanesOf([...kinds].map(({ name }) => ({ name, concurrency: null }))),
+    kindSets: kindSetsOf([...kinds].map(({ name }) => ({ name, concurrency: null }))),
   }
 }
 

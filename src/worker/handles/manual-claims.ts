@@ -31,7 +31,7 @@ import type { KeyedSettlementOptions } from '../settle/keyed-settlement.ts'
 import { takeSavedCalls } from '../follow-ups/saved-calls.ts'
 import { withoutRepeated, withoutWritten } from '../follow-ups/repeated-calls.ts'
 import { createWarnings } from '../warnings.ts'
-import { isCutShort } from '../claim/send/claim-response.ts'
+import { hasOmittedValues } from '../claim/send/claim-response.ts'
 import { createHolds } from '../claim/limits/holds.ts'
 import { createLargeValueReader } from '../run/large-values.ts'
 import { holdOf } from '../settle/control-errors.ts'
@@ -150,7 +150,7 @@ export function createManualClaims(options: ManualClaimsOptions): ManualClaims {
     let isInputParsed = false
     try {
       // The claim of a limited queue leaves out large values.
-      if (isCutShort(row) && !(await readLargeValues(row))) {
+      if (hasOmittedValues(row) && !(await readLargeValues(row))) {
         await settleUnstarted(row, afterUnstarted(row))
         return null
       }

@@ -7,7 +7,7 @@ import { RunData } from './active-run.ts'
 import type { ActiveRun, ExecuteContext } from './active-run.ts'
 import { hasSavedFollowUps } from '../claim/send/claim-statements.ts'
 import type { ClaimedRow } from '../claim/send/claim-statements.ts'
-import { isCutShort } from '../claim/send/claim-response.ts'
+import { hasOmittedValues } from '../claim/send/claim-response.ts'
 import { afterShutdown } from '../settle/interruptions.ts'
 import { afterUndecodable, afterUnstarted } from '../settle/outcome.ts'
 import type { AbortMode, HandledKind } from '../handlers.ts'
@@ -94,7 +94,7 @@ class Execution extends RunData implements RunInternals {
 
   start(now: number): void {
     this.startedAt = now
-    if (isCutShort(this.row)) void this.#loadAndStart()
+    if (hasOmittedValues(this.row)) void this.#loadAndStart()
     else this.#read()
   }
 

@@ -48,9 +48,9 @@ import {
   claimJobsWithinCaps,
 } from '../../../src/worker/claim/send/claim-statements.ts'
 import {
-  lookBeforeMarks,
+  scanBeforePositions,
   nextDue,
-  waitingLevels,
+  waitingPriorities,
 } from '../../../src/worker/claim/discovery/peek-statements.ts'
 import { extendLease, lockLivingLease } from '../../../src/worker/handles/handle-statements.ts'
 import {
@@ -224,10 +224,10 @@ export const SAMPLES: readonly PlanSample[] = [
   hot(claimJobsWithinCaps, claim, CLAIM),
   hot(claimJobsWithinCaps, { ...claim, ...sharedProbes }, CLAIM),
   hot(claimHandles, { ...claim, lease_ms: null }, CLAIM),
-  hot(waitingLevels, { ...probes, now }, ['ready_claim']),
+  hot(waitingPriorities, { ...probes, now }, ['ready_claim']),
   hot(extendLease, { ...runOf, worker, extend_ms: 60_000, now }, ['leases_pkey']),
   hot(nextDue, { ...probes, now }, ['ready_claim']),
-  hot(lookBeforeMarks, { ...probes, now }, ['ready_claim']),
+  hot(scanBeforePositions, { ...probes, now }, ['ready_claim']),
   hot(completeRuns, settle, ['leases_pkey']),
   hot(completeAlikeRuns, { ids: ids('H'), run: 1, keep_ms: 1_000, worker, now }, ['leases_pkey']),
   hot(settleRuns, settle, ['leases_pkey']),

@@ -1,5 +1,5 @@
 import { createScanPositions } from '../../../src/worker/claim/plan/scan-positions.ts'
-import { lanesOf, planClaim } from '../../../src/worker/claim/plan/probes.ts'
+import { kindSetsOf, planClaim } from '../../../src/worker/claim/plan/probes.ts'
 import { nextDueByQueue, seekQueues } from '../../../src/worker/claim/discovery/peek-statements.ts'
 import { SEEDED_AT } from '../../support/seed.ts'
 import { hot } from './plan-sample.ts'
@@ -7,9 +7,9 @@ import type { PlanSample } from './plan-sample.ts'
 import { probeParams } from '../../../src/worker/claim/send/due-rows.ts'
 
 const now = SEEDED_AT
-const lanes = lanesOf([{ name: 'greet', concurrency: null }])
+const lanes = kindSetsOf([{ name: 'greet', concurrency: null }])
 const { rows } = planClaim(
-  { queues: ['default'], lanes, queueCaps: new Map() },
+  { queues: ['default'], kindSets: lanes, queueCaps: new Map() },
   {
     slots: { freeOfKind: () => 9, freeOfQueue: () => 9 },
     positions: createScanPositions(),

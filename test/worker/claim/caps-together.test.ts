@@ -4,7 +4,7 @@ import { defineJob, typed } from '../../../src/index.ts'
 import type { Priority } from '../../../src/index.ts'
 import { claimJobsWithinCaps } from '../../../src/worker/claim/send/claim-statements.ts'
 import { createScanPositions } from '../../../src/worker/claim/plan/scan-positions.ts'
-import { lanesOf, planClaim } from '../../../src/worker/claim/plan/probes.ts'
+import { kindSetsOf, planClaim } from '../../../src/worker/claim/plan/probes.ts'
 import type { ProbeSpace, Room } from '../../../src/worker/claim/plan/probes.ts'
 import { executorOn } from '../../support/executor.ts'
 import { manualSetup, NOON } from '../../support/mill.ts'
@@ -34,7 +34,7 @@ async function claims(
   const space: ProbeSpace = {
     queues: ['two', 'one'],
     queueCaps: new Map([['two', 1]]),
-    lanes: lanesOf([
+    kindSets: kindSetsOf([
       { name: 'light', concurrency: null },
       { name: 'heavy', concurrency: 1 },
     ]),

@@ -17,7 +17,7 @@ const visit = defineJob('visit', { input: typed<number>() })
 const call = defineJob('call', { input: typed<number>(), queue: 'calls', lease: '5s' })
 const space = {
   queues: ['default', 'calls'],
-  lanes: [{ kinds: ['visit', 'call'], capped: false }],
+  kindSets: [{ kinds: ['visit', 'call'], capped: false }],
   queueCaps: new Map<string, number>(),
 }
 const DEFAULTS = {

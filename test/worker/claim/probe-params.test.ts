@@ -1,7 +1,7 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { peekParams, probeParams } from '../../../src/worker/claim/send/due-rows.ts'
-import { lanesOf, planClaim } from '../../../src/worker/claim/plan/probes.ts'
+import { kindSetsOf, planClaim } from '../../../src/worker/claim/plan/probes.ts'
 import { createScanPositions } from '../../../src/worker/claim/plan/scan-positions.ts'
 import { defineJob } from '../../../src/index.ts'
 import { manualSetup, NOON } from '../../support/mill.ts'
@@ -15,7 +15,7 @@ function rowsOf(
   caps: number,
   moved: readonly (readonly [queue: number, level: number, lane: number])[],
 ) {
-  const lanes = lanesOf(
+  const lanes = kindSetsOf(
     range(50).map((n) => ({ name: `kind ${n}`, concurrency: n < caps ? 5 : null })),
   )
   const positions = createScanPositions()
@@ -27,7 +27,7 @@ function rowsOf(
     }
     positions.scanned(probe, { last: undefined, exhausted: true, now: NOON })
   }
-  const space = { queues: range(10).map((n) => `q${n}`), lanes, queueCaps: new Map() }
+  const space = { queues: range(10).map((n) => `q${n}`), kindSets: lanes, queueCaps: new Map() }
   return planClaim(space, {
     slots: { freeOfKind: () => 5, freeOfQueue: () => 10 },
     positions,

@@ -4,7 +4,7 @@ import type { ClaimedRow } from '../../../src/worker/claim/send/claim-statements
 import { createPriorities, withRotation } from '../../../src/worker/claim/plan/fairness.ts'
 import type { Priorities } from '../../../src/worker/claim/plan/fairness.ts'
 import { createScanPositions } from '../../../src/worker/claim/plan/scan-positions.ts'
-import { lanesOf, planClaim, PRIORITIES } from '../../../src/worker/claim/plan/probes.ts'
+import { kindSetsOf, planClaim, PRIORITIES } from '../../../src/worker/claim/plan/probes.ts'
 import type { ClaimPlan, ProbeSpace, Room } from '../../../src/worker/claim/plan/probes.ts'
 import { inOrder } from '../../../src/worker/claim/plan/queue-turns.ts'
 import {
@@ -18,7 +18,7 @@ const AMPLE: Room = { freeOfKind: () => 99, freeOfQueue: () => 99 }
 
 const plain: ProbeSpace = {
   queues: ['a', 'b'],
-  lanes: lanesOf([
+  kindSets: kindSetsOf([
     { name: 'y', concurrency: null },
     { name: 'x', concurrency: null },
   ]),
@@ -26,7 +26,7 @@ const plain: ProbeSpace = {
 }
 const capped: ProbeSpace = {
   queues: ['a'],
-  lanes: lanesOf([
+  kindSets: kindSetsOf([
     { name: 'x', concurrency: null },
     { name: 'h', concurrency: 2 },
   ]),
@@ -71,7 +71,7 @@ function row(change: Partial<ClaimedRow> = {}): ClaimedRow {
 }
 
 test('kinds without a cap share a lane, each capped kind has one of its own', () => {
-  const lanes = lanesOf([
+  const lanes = kindSetsOf([
     { name: 'z', concurrency: null },
     { name: 'h', concurrency: 2 },
     { name: 'a', concurrency: null },
@@ -232,7 +232,7 @@ test('no scan position ever passes a due job that could have been claimed and wa
         const claimed = inOrder(claimBy(claimPlan, waiting, limit), claimPlan)
         recordScan(claimPlan, claimed, { space, positions, now: NOW, limit })
         for (const left of waiting.filter((each) => !claimed.includes(each))) {
-          const lane = space.lanes.findIndex(({ kinds }) => kinds.includes(left.kind))
+          const lane = space.kindSets.findIndex(({ kinds }) => kinds.includes(left.kind))
           const mark = positions.of({ queue: left.queue, level: left.priority, lane })
           const isHidden =
             left.due_at < mark.due || (left.due_at === mark.due && left.job_id < mark.id)

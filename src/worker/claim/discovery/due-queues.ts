@@ -15,7 +15,7 @@ import type { LimitWaits } from '../limits/limit-waits.ts'
  * The queues take turns. One that returned jobs and may have more goes to the end, so that a busy
  * queue does not keep the others waiting. One that has no more jobs is removed.
  *
- * Here a probe, which is a lane of kinds in a priority of a queue, is a number.
+ * Here a probe, which is a kind set in a priority of a queue, is a number.
  */
 export interface DueQueues {
   /**
@@ -34,7 +34,6 @@ export interface DueQueues {
   probesOf(queue: StoredQueue): readonly number[]
   /**
    * A claim starts. What is added until it returns is kept, because the claim may not have seen those jobs.
-   *
    */
   beginScan(): void
   /** A claim has returned, with this result for each queue that it probed. */

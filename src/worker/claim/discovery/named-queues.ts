@@ -9,7 +9,7 @@ import type { ClaimPlan, Room } from '../plan/probes.ts'
 import { lowerPositions } from '../plan/scan-progress.ts'
 import { peekParams } from '../send/due-rows.ts'
 import type { QueueDiscovery, QueueFinderOptions } from './queue-finder.ts'
-import { lookBeforeMarks, nextDue, pollAll } from './peek-statements.ts'
+import { scanBeforePositions, nextDue, pollAll } from './peek-statements.ts'
 import type { PeekParams, NextDueRow } from './peek-statements.ts'
 
 interface NamedQueuesOptions extends Omit<QueueFinderOptions, 'served'> {
@@ -39,7 +39,7 @@ export function createNamedQueues(options: NamedQueuesOptions): QueueDiscovery {
     },
     async rescan() {
       const params = peekParams(allProbes(ROOM_FOR_ALL).rows)
-      const rows = await options.scanLane.run(lookBeforeMarks, params)
+      const rows = await options.scanLane.run(scanBeforePositions, params)
       const hasGroups = rows[0]?.has_groups === true && startSearching()
       const found = lowerPositions(rows, positions) || hasGroups
       return { found, serverMs: rows[0]?.worked ?? 0 }

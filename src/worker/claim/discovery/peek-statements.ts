@@ -7,7 +7,7 @@ import type { StoredQueue } from '../../../core/stored-queue.ts'
 
 export type PeekParams = { readonly probes: string; readonly lanes: string }
 
-/** A priority of a queue that has due jobs of a lane. */
+/** A priority of a queue that has due jobs of a kind set. */
 export interface WaitingRow {
   readonly queue: StoredQueue
   readonly level: number
@@ -31,7 +31,7 @@ cross join lateral (
 // Finds the priorities that have due jobs, before a claim reserves slots for them. A probe stops at its
 // first row, also if another claim has locked it. A probe that finds none has read everything up to the
 // present, as a claim would.
-export const waitingLevels: Statement<PeekParams & { now: string }, WaitingRow> = statement(
+export const waitingPriorities: Statement<PeekParams & { now: string }, WaitingRow> = statement(
   'waiting_levels',
   `
 with ${probesDueBy('$now')}
@@ -59,7 +59,7 @@ soonest as (
   cross join lateral (
     select r.due_at
     from (
-      select *, row_number() over () as place
+      select *, row_number() over () as ordinal
       from (
         select r.due_at, r.kind, r.expires_at
         from millrace.ready r
@@ -69,7 +69,7 @@ soonest as (
         limit ${MAX_SKIPPED}
       ) later
     ) r
-    where r.place = ${MAX_SKIPPED}
+    where r.ordinal = ${MAX_SKIPPED}
       or r.kind = any (array(select unnest(kinds) from lanes))
         and (r.expires_at is null or r.expires_at > $now::text::timestamptz)
     limit 1
@@ -137,7 +137,7 @@ interface ScanFacts {
 // entries there, so it may be slow, and is never sent on the connection that claims. The count is
 // needed to measure the time: it makes the server finish all probes before it returns the first
 // row.
-export const lookBeforeMarks: Statement<PeekParams, HiddenRow | NothingHidden> = statement(
+export const scanBeforePositions: Statement<PeekParams, HiddenRow | NothingHidden> = statement(
   'look_before_marks',
   `
 with ${probesWhere('(r.due_at, r.job_id) < (g.mark_due, g.mark_id)')},
@@ -172,7 +172,7 @@ export interface SearchStart {
 export type SeekParams = {
   /** A JSON array of `SearchStart`. */
   readonly starts: string
-  /** A JSON array of the lanes of kinds, each with its number. */
+  /** A JSON array of the kind sets, each with its number. */
   readonly lanes: string
   /** Finds jobs that are due by this time. */
   readonly until: string
@@ -181,7 +181,7 @@ export type SeekParams = {
 }
 
 /**
- * The first job of a lane in a priority of a queue. Without a job: the priority at which the search
+ * The first job of a kind set in a priority of a queue. Without a job: the priority at which the search
  * stopped.
  */
 export interface FoundJob extends SearchStart, Stopped {
@@ -212,7 +212,7 @@ with recursive lanes as materialized (
   from json_to_recordset($lanes::text::json) as l(lane int, kinds text[])
 ),
 levels as (
-  select s.beginning, first.queue, first.priority, first.due_at, 1 as place
+  select s.beginning, first.queue, first.priority, first.due_at, 1 as ordinal
   from json_to_recordset($starts::text::json) as s(beginning text, queue text, level smallint)
   cross join lateral (
     select r.queue, r.priority, r.due_at
@@ -223,7 +223,7 @@ levels as (
   ) first
   where starts_with(first.queue, s.beginning)
   union all
-  select l.beginning, next.queue, next.priority, next.due_at, l.place + 1
+  select l.beginning, next.queue, next.priority, next.due_at, l.ordinal + 1
   from levels l
   cross join lateral (
     select r.queue, r.priority, r.due_at
@@ -232,18 +232,18 @@ levels as (
     order by r.queue, r.priority, r.due_at, r.job_id
     limit 1
   ) next
-  where l.place < $most::int
+  where l.ordinal < $most::int
     and starts_with(next.queue, l.beginning)
 ),
 found as materialized (
   select
-    l.beginning, l.queue, l.priority::int4 as level, l.place = $most::int as is_last,
+    l.beginning, l.queue, l.priority::int4 as level, l.ordinal = $most::int as is_last,
     d.lane, (extract(epoch from d.due_at) * 1000)::float8 as due_at, d.job_id
   from (
     select *
     from levels
     where due_at <= $until::text::timestamptz
-      or place = $most::int
+      or ordinal = $most::int
   ) l
   left join lateral (
     select k.lane, r.due_at, r.job_id
@@ -260,7 +260,7 @@ found as materialized (
       limit 1
     ) r
   ) d on true
-  where d.job_id is not null or l.place = $most::int
+  where d.job_id is not null or l.ordinal = $most::int
 )
 select f.beginning, f.queue, f.level, f.is_last, f.lane, f.due_at, f.job_id, ${ELAPSED_MS} as worked
 from (select count(*) as found from found) all_walked

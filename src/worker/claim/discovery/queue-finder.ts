@@ -35,7 +35,7 @@ export interface QueueDiscovery {
   /** How many queues may have due jobs. Groups do not count. */
   readonly queueCount: number
   /** Whether there may be due jobs. */
-  mayHave?(queue: StoredQueue, priority: number, lane: number): boolean
+  mayHave?(queue: StoredQueue, priority: number, kindSet: number): boolean
   /** The queues whose priorities may have to take turns: the next few, and all that may have more than they returned. */
   busy(room: Room): readonly StoredQueue[]
   /** Whether it knows of a queue that may have due jobs that the worker can run now. */
@@ -90,10 +90,10 @@ const PRIORITIES_PER_SEARCH = 2_000
 /** Mostly notifications name the queues. A search through all queues, concurrent with the claims, finds the rest. */
 export function createQueueFinder(options: QueueFinderOptions): QueueDiscovery {
   const { clock, served, space, positions, limits } = options
-  const due = createDueQueues(clock, PRIORITIES.length * space.lanes.length, limits)
-  const lanes = JSON.stringify(space.lanes.map(({ kinds }, lane) => ({ lane, kinds })))
-  /** How many queues can be probed for all priorities and lanes. */
-  const maxQueues = Math.ceil(MAX_PROBES / PRIORITIES.length / space.lanes.length)
+  const due = createDueQueues(clock, PRIORITIES.length * space.kindSets.length, limits)
+  const lanes = JSON.stringify(space.kindSets.map(({ kinds }, lane) => ({ lane, kinds })))
+  /** How many queues can be probed for all priorities and kind sets. */
+  const maxQueues = Math.ceil(MAX_PROBES / PRIORITIES.length / space.kindSets.length)
   let hasSearched = served.names !== null
   let nextRefreshAt = 0
   let nextPollAt = 0
@@ -176,12 +176,12 @@ export function createQueueFinder(options: QueueFinderOptions): QueueDiscovery {
     return due.add(queue, dueAt, [probeOf(level, lane)])
   }
 
-  function probeOf(priority: number, lane: number): number {
-    return priority * space.lanes.length + lane
+  function probeOf(priority: number, kindSet: number): number {
+    return priority * space.kindSets.length + kindSet
   }
 
   function createProbeFilter(room: Room): MayProbe {
-    const open = space.lanes.map(
+    const open = space.kindSets.map(
       ({ capped, kinds }) => !capped || room.freeOfKind(kinds[0] ?? '') > 0,
     )
     return (queue, probes) =>
@@ -244,7 +244,7 @@ export function createQueueFinder(options: QueueFinderOptions): QueueDiscovery {
 interface Scan {
   readonly claimed: readonly ClaimedRow[]
   readonly left: readonly ProbeRow[]
-  readonly probeOf: (priority: number, lane: number) => number
+  readonly probeOf: (priority: number, kindSet: number) => number
 }
 
 function resultsOf(

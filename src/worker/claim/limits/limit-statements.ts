@@ -87,21 +87,21 @@ capacity as materialized (
   select c.*, least(c.most, (select most from of_queue)) as allowed from counted c
 ),${probesOfRanges(ALLOWED_RANGES)},${RANKED_UNDER_LOCK},
 with_cost as materialized (
-  select f.tid, f.job_id, f.queue, f.turn, f.place_in_queue, c.tokens, ${COST} as cost
+  select f.tid, f.job_id, f.queue, f.turn, f.rank_in_queue, c.tokens, ${COST} as cost
   from in_queues f
   join capacity c on c.queue = f.queue
-  where f.place_in_queue <= f.queue_most
+  where f.rank_in_queue <= f.queue_most
 ),
 within_group_rate as (
-  select w.*, sum(cost) over (order by place_in_queue, turn) - cost as spent_in_queue
-  from (select *, sum(cost) over (partition by turn order by place_in_queue) - cost as spent from with_cost) w
+  select w.*, sum(cost) over (order by rank_in_queue, turn) - cost as spent_in_queue
+  from (select *, sum(cost) over (partition by turn order by rank_in_queue) - cost as spent from with_cost) w
   where tokens - spent + ${TOKEN_TOLERANCE} >= 1
 ),
 chosen as materialized (
   select tid, job_id, queue, cost
   from within_group_rate
   where (select tokens from of_queue) - spent_in_queue + ${TOKEN_TOLERANCE} >= 1
-  order by place_in_queue, turn
+  order by rank_in_queue, turn
   limit least($most::int, (select most from of_queue))
 ),${take(`coalesce($lease_ms::float8, ${LEASE})`, { isLimited: true })},${bodiesOf('leased')},
 sums as materialized (

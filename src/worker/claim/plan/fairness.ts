@@ -115,12 +115,12 @@ export function orderByReservedSlots(
   const countByPriority = new Map<number, number>()
   const ranked = rows.map((row) => {
     const reserved = row.queue === queue ? slotsByPriority.get(row.priority) : undefined
-    if (reserved === undefined) return { row, place: 0 }
+    if (reserved === undefined) return { row, slot: 0 }
     const index = countByPriority.get(row.priority) ?? 0
     countByPriority.set(row.priority, index + 1)
-    return { row, place: reserved[index] ?? Number.POSITIVE_INFINITY }
+    return { row, slot: reserved[index] ?? Number.POSITIVE_INFINITY }
   })
-  return ranked.toSorted((a, b) => compare(a.place, b.place)).map(({ row }) => row)
+  return ranked.toSorted((a, b) => compare(a.slot, b.slot)).map(({ row }) => row)
 }
 
 /** Infinity minus Infinity is NaN. */

@@ -9,10 +9,10 @@ import type { StoredQueue } from '../../../core/stored-queue.ts'
 import type { HandledKind } from '../../handlers.ts'
 
 /**
- * Kinds that are counted together. All kinds without a concurrency limit are one lane, and each kind with a
- * limit is a lane of its own.
+ * Kinds that are counted together. All kinds without a concurrency limit are one kind set, and each kind with a
+ * limit is a kind set of its own.
  */
-export interface KindLane {
+export interface KindSet {
   readonly kinds: readonly string[]
   /** Whether its one kind has a concurrency limit. */
   readonly capped: boolean
@@ -25,7 +25,7 @@ export interface ProbeSpace {
    * jobs.
    */
   readonly queues: readonly StoredQueue[]
-  readonly lanes: readonly KindLane[]
+  readonly kindSets: readonly KindSet[]
   readonly queueCaps: Pick<QueueCaps, 'size'>
 }
 
@@ -54,26 +54,26 @@ export const ROOM_FOR_ALL: Room = {
   freeOfQueue: () => MAX_CLAIM_SIZE,
 }
 
-// For lanes without a limit: far more than a claim can take. With the size of the claim as the limit, jobs
+// For kind sets without a limit: far more than a claim can take. With the size of the claim as the limit, jobs
 // that their queue may not run would be counted too, and slots would stay empty.
 export const NO_CAP = 1_000_000
 
 export const PRIORITIES: readonly number[] = [0, 1, 2, 3, 4, 5, 6, 7, 8, 9]
 
-export function lanesOf(
+export function kindSetsOf(
   kinds: Iterable<{ readonly name: string; readonly concurrency: number | null }>,
-): readonly KindLane[] {
+): readonly KindSet[] {
   const uncapped: string[] = []
-  const lanes: KindLane[] = []
+  const kindSets: KindSet[] = []
   for (const kind of kinds) {
     if (kind.concurrency === null) uncapped.push(kind.name)
-    else lanes.push({ kinds: [kind.name], capped: true })
+    else kindSets.push({ kinds: [kind.name], capped: true })
   }
   if (uncapped.length > 0) {
     uncapped.sort()
-    lanes.unshift({ kinds: uncapped, capped: false })
+    kindSets.unshift({ kinds: uncapped, capped: false })
   }
-  return lanes
+  return kindSets
 }
 
 export function probeSpaceOf(
@@ -81,11 +81,11 @@ export function probeSpaceOf(
   kinds: readonly HandledKind[],
 ): ProbeSpace {
   const named = kinds.map(({ kind, concurrency }) => ({ name: kind.name, concurrency }))
-  return { queues: served.names ?? [], queueCaps, lanes: lanesOf(named) }
+  return { queues: served.names ?? [], queueCaps, kindSets: kindSetsOf(named) }
 }
 
 /**
- * Plans a claim of at most `limit` jobs: one probe for each priority of each queue and each lane,
+ * Plans a claim of at most `limit` jobs: one probe for each priority of each queue and each kind set,
  * without those that have no free slots. Computes only; nothing is sent.
  */
 export function planClaim(
@@ -99,42 +99,44 @@ export function planClaim(
     /** At most this many jobs of one queue, so that jobs of other queues need not wait behind them. */
     readonly share?: number
     /** Whether a probe may find anything. Default: all may. */
-    readonly mayHave?: ((queue: StoredQueue, priority: number, lane: number) => boolean) | undefined
+    readonly mayHave?:
+      | ((queue: StoredQueue, priority: number, kindSet: number) => boolean)
+      | undefined
   },
   queues: readonly StoredQueue[] = space.queues,
 ): ClaimPlan {
   const { slots, limit, share = limit } = state
-  const lanes = space.lanes.map((lane, index) => ({
-    ...lane,
+  const kindSets = space.kindSets.map((kindSet, index) => ({
+    ...kindSet,
     index,
-    limit: lane.capped ? Math.min(limit, slots.freeOfKind(lane.kinds[0] ?? '')) : limit,
+    limit: kindSet.capped ? Math.min(limit, slots.freeOfKind(kindSet.kinds[0] ?? '')) : limit,
   }))
-  const open = lanes.filter((lane) => lane.limit > 0)
+  const open = kindSets.filter((kindSet) => kindSet.limit > 0)
   const { mayHave } = state
-  const probes = PRIORITIES.flatMap((level) => open.map((lane) => ({ level, lane })))
+  const probes = PRIORITIES.flatMap((priority) => open.map((kindSet) => ({ priority, kindSet })))
   const rows: ProbeRow[] = []
   // Plain loops, because a claim may have hundreds of groups.
   for (const [turn, queue] of rotate(queues, state.turn).entries()) {
     const queueLimit = Math.min(share, slots.freeOfQueue(queue))
     if (queueLimit === 0) continue
-    for (const { level, lane } of probes) {
-      if (mayHave?.(queue, level, lane.index) === false) continue
-      const position = state.positions.of({ queue, level, lane: lane.index })
+    for (const { priority, kindSet } of probes) {
+      if (mayHave?.(queue, priority, kindSet.index) === false) continue
+      const position = state.positions.of({ queue, level: priority, lane: kindSet.index })
       rows.push({
         turn,
         queue,
-        level,
-        lane: lane.index,
-        kinds: lane.kinds,
+        level: priority,
+        lane: kindSet.index,
+        kinds: kindSet.kinds,
         mark_due: positionText(position.due),
         mark_id: position.id,
-        most: Math.min(lane.limit, queueLimit),
-        lane_most: lane.capped ? lane.limit : NO_CAP,
+        most: Math.min(kindSet.limit, queueLimit),
+        lane_most: kindSet.capped ? kindSet.limit : NO_CAP,
         queue_most: queueLimit,
       })
     }
   }
-  const mustCount = space.queueCaps.size > 0 || space.lanes.some((lane) => lane.capped)
+  const mustCount = space.queueCaps.size > 0 || space.kindSets.some((kindSet) => kindSet.capped)
   return { rows, mustCount, rotated: null }
 }
 

@@ -47,17 +47,20 @@ export function interleave(jobs: readonly ClaimedRow[]): readonly ClaimedRow[] {
   const ranked = jobs.map((job) => {
     const rank = countByQueue.get(job.queue) ?? 0
     countByQueue.set(job.queue, rank + 1)
-    return { job, place: rank }
+    return { job, rank }
   })
   if (countByQueue.size < 2) return jobs
-  return ranked.toSorted((a, b) => a.place - b.place).map(({ job }) => job)
+  return ranked.toSorted((a, b) => a.rank - b.rank).map(({ job }) => job)
 }
 
 /**
  * Whether a probe returned as many jobs as it was allowed, so that there may be more behind them. If the
  * claim counts jobs by queue, whether a queue did.
  */
-export function isCut({ rows, mustCount }: ClaimPlan, claimed: readonly ClaimedRow[]): boolean {
+export function hasUsedShare(
+  { rows, mustCount }: ClaimPlan,
+  claimed: readonly ClaimedRow[],
+): boolean {
   const ofQueue = new Map<StoredQueue, number>()
   const ofPriority = new Map<string, number>()
   for (const { queue, priority } of claimed) {

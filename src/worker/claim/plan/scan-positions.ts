@@ -23,7 +23,6 @@ export interface ScanPositions {
   /**
    * A scan starts. Positions that are lowered until it returns stay low, because it may not have seen those
    * jobs.
-   *
    */
   beginScan(): void
   /**

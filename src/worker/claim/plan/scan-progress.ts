@@ -2,7 +2,7 @@ import type { ClaimedRow } from '../send/claim-statements.ts'
 import type { ProbeRow } from '../send/due-rows.ts'
 import type { HiddenRow, NothingHidden, WaitingRow } from '../discovery/peek-statements.ts'
 import { NO_CAP, PRIORITIES } from './probes.ts'
-import type { ClaimPlan, KindLane, ProbeSpace } from './probes.ts'
+import type { ClaimPlan, KindSet, ProbeSpace } from './probes.ts'
 import { queuesServed } from './queue-turns.ts'
 import { probeKey } from './scan-positions.ts'
 import type { ScanPosition, ScanPositions } from './scan-positions.ts'
@@ -33,9 +33,9 @@ export function recordScan(
     readonly left?: ProbeRow[] | null
   },
 ): void {
-  const taken = groupByProbe(claimed, state.space.lanes)
+  const taken = groupByProbe(claimed, state.space.kindSets)
   // Needed only if the claim had to count.
-  const isCut = plan.mustCount ? cutByCaps(plan, claimed) : never
+  const isCapped = plan.mustCount ? cappedProbes(plan, claimed) : never
   const isPassed = plan.mustCount ? passedBy(plan, taken) : never
   // A claim that counts serves the queues in turn. If it was full, that cut off only the last one and those after it.
   const isFull = plan.mustCount && claimed.length >= state.limit
@@ -45,9 +45,9 @@ export function recordScan(
     const rows = taken.get(probeKey(row)) ?? []
     pulled += rows.length
     // Once a claim is full, the probes that follow are not made. In a claim that counts all probes are
-    // made, but the lanes of a priority take turns, so being full tells nothing about any of them.
+    // made, but the kind sets of a priority take turns, so being full tells nothing about any of them.
     const exhausted = plan.mustCount
-      ? rows.length < row.most && (isPassed(row) || (row.turn < cutFromTurn && !isCut(row)))
+      ? rows.length < row.most && (isPassed(row) || (row.turn < cutFromTurn && !isCapped(row)))
       : pulled < state.limit && rows.length < row.most
     if (!exhausted) state.left?.push(row)
     state.positions.scanned(row, { last: positionOf(rows.at(-1)), exhausted, now: state.now })
@@ -60,7 +60,7 @@ export function recordLimitedScan(
   claimed: readonly ClaimedRow[],
   state: ScanState & { readonly leftIn: (queue: StoredQueue) => JobsLeft },
 ): readonly ProbeRow[] {
-  const taken = groupByProbe(claimed, state.space.lanes)
+  const taken = groupByProbe(claimed, state.space.kindSets)
   // Only needed for a group with several probes.
   let isPassed: ReturnType<typeof passedBy> | undefined
   return plan.rows.filter((row) => {
@@ -101,17 +101,17 @@ export function lowerPositions(
   return hidden.length > 0
 }
 
-/** Whether a lane or a queue took as many jobs as it was allowed. */
-export function isCutByCaps(plan: ClaimPlan, claimed: readonly ClaimedRow[]): boolean {
-  return claimed.length > 0 && plan.rows.some(cutByCaps(plan, claimed))
+/** Whether a kind set or a queue took as many jobs as it was allowed. */
+export function hasReachedCap(plan: ClaimPlan, claimed: readonly ClaimedRow[]): boolean {
+  return claimed.length > 0 && plan.rows.some(cappedProbes(plan, claimed))
 }
 
 /**
- * Tells which probes may have found more jobs than their lane or queue could take. If any queue reached its
- * limit, that is true of all lanes with a limit: jobs that this queue could not run were counted before
+ * Tells which probes may have found more jobs than their kind set or queue could take. If any queue reached its
+ * limit, that is true of all kind sets with a limit: jobs that this queue could not run were counted before
  * those of other queues.
  */
-function cutByCaps(plan: ClaimPlan, claimed: readonly ClaimedRow[]): (row: ProbeRow) => boolean {
+function cappedProbes(plan: ClaimPlan, claimed: readonly ClaimedRow[]): (row: ProbeRow) => boolean {
   const ofQueue = new Map<StoredQueue, number>()
   const ofKind = new Map<string, number>()
   for (const { queue, kind } of claimed) {
@@ -128,7 +128,7 @@ function cutByCaps(plan: ClaimPlan, claimed: readonly ClaimedRow[]): (row: Probe
 
 /**
  * Tells which probes are known to be exhausted although the claim was full. Within a queue and a
- * lane jobs are taken in order. So if a later probe returned a job, the earlier ones returned all
+ * kind set jobs are taken in order. So if a later probe returned a job, the earlier ones returned all
  * they had found.
  */
 function passedBy(
@@ -153,10 +153,10 @@ function orderOf(row: ProbeRow): number {
 
 function groupByProbe(
   claimed: readonly ClaimedRow[],
-  lanes: readonly KindLane[],
+  kindSets: readonly KindSet[],
 ): ReadonlyMap<string, readonly ClaimedRow[]> {
-  const laneOfKind = new Map(
-    lanes.flatMap((lane, index) => lane.kinds.map((kind) => [kind, index] as const)),
+  const indexOfKind = new Map(
+    kindSets.flatMap((kindSet, index) => kindSet.kinds.map((kind) => [kind, index] as const)),
   )
   const groups = new Map<string, ClaimedRow[]>()
   let last: ClaimedRow | undefined
@@ -167,7 +167,7 @@ function groupByProbe(
       const key = probeKey({
         queue: row.queue,
         level: row.priority,
-        lane: laneOfKind.get(row.kind) ?? -1,
+        lane: indexOfKind.get(row.kind) ?? -1,
       })
       group = groups.get(key) ?? []
       groups.set(key, group)

@@ -32,9 +32,9 @@ const INITIAL_PRIORITY = 5
 const INITIAL_LEASE_MS = 60_000
 
 /** The defaults of a worker's first claim. */
-export function initialDefaults({ queues, lanes }: ProbeSpace): ClaimDefaults {
+export function initialDefaults({ queues, kindSets }: ProbeSpace): ClaimDefaults {
   return {
-    kind: lanes[0]?.kinds[0] ?? '',
+    kind: kindSets[0]?.kinds[0] ?? '',
     queue: queues[0] ?? '',
     priority: INITIAL_PRIORITY,
     lease_ms: INITIAL_LEASE_MS,
@@ -191,7 +191,7 @@ class LazyTimes {
 }
 
 /** Whether the payload or the carry was too long for the claim. It is read when the run starts. */
-export function isCutShort({ payload, carry }: ClaimedRow): boolean {
+export function hasOmittedValues({ payload, carry }: ClaimedRow): boolean {
   return payload === OMITTED || carry === OMITTED
 }
 

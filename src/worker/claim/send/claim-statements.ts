@@ -129,7 +129,7 @@ export const take = (
   leaseMs: string,
   { limit = 'all', isLimited = false }: { limit?: string; isLimited?: boolean } = {},
 ): string => `
-gone as (
+deleted as (
   delete from millrace.ready
   where ctid = any (array(select tid from chosen limit ${limit}))
   returning
@@ -145,9 +145,9 @@ leased as (
     job_id, $worker::text, queue, kind, priority, ${NOW}, ${NOW} + ${leaseMs} * interval '1 millisecond',
     due_at, expires_at, ${LEASE}, case when run < ${MAX_INT4} then run + 1 else 2 end, failures, dedup_key,
     $claim::int${isLimited ? ', $queue::text' : ''}
-  from gone
+  from deleted
   where (job_id = any (array(
-    select l.job_id from millrace.leases l where l.job_id = any (array(select g.job_id from gone g))
+    select l.job_id from millrace.leases l where l.job_id = any (array(select g.job_id from deleted g))
   ))) is not true
   returning job_id, run, kind, queue, priority, failures, due_at, lease_ms, lease_ends_at, dedup_key
 )`
@@ -182,8 +182,8 @@ bodies as materialized (
 )`
 
 /** The columns of a `ClaimResponse`. */
-export const RESPONSE_COLUMNS: string = `places.*,
-  case when texts.body_ids = places.ids then '${SAME_IDS}' else texts.body_ids end as body_ids,
+export const RESPONSE_COLUMNS: string = `lists.*,
+  case when texts.body_ids = lists.ids then '${SAME_IDS}' else texts.body_ids end as body_ids,
   texts.created, texts.payloads, texts.stamps`
 
 /**
@@ -208,7 +208,7 @@ from (
       and l.dedup_key is null
     ) is not true)::text as unusual
   from leased l
-) places
+) lists
 cross join (
   select
     string_agg(j.id, ',') as body_ids,

@@ -4,7 +4,7 @@ import type { PeekParams } from '../discovery/peek-statements.ts'
 
 /**
  * The SQL that finds the due jobs of a claim. A claim is made of probes: each reads the due jobs of one
- * queue, one priority and one lane in the order of an index. A lane is a set of kinds: all kinds without a
+ * queue, one priority and one kind set in the order of an index. A kind set (`lane` in SQL) is all kinds without a
  * concurrency limit together, or one kind that has a limit.
  */
 export interface ProbeRow {
@@ -20,7 +20,7 @@ export interface ProbeRow {
   readonly mark_id: string
   /** At most this many jobs of this probe. */
   readonly most: number
-  /** At most this many jobs of the lane, in all queues. */
+  /** At most this many jobs of the kind set, in all queues. */
   readonly lane_most: number
   /** At most this many jobs of the queue, of all priorities. */
   readonly queue_most: number
@@ -64,8 +64,8 @@ interface ProbeVariant {
 
 /**
  * Reads the parameters of `probe-params.ts`. `p` has a row for each probe, but only in the priorities that have
- * a job `r` of any kind with the condition. So an empty priority costs one index lookup, however many lanes
- * there are. The order is that of the probes if there is one lane.
+ * a job `r` of any kind with the condition. So an empty priority costs one index lookup, however many kind sets
+ * there are. The order is that of the probes if there is one kind set.
  */
 export const probesWhere = (
   condition: string,
@@ -94,14 +94,14 @@ p as materialized (
   ) = 1
 )`
 
-/** For probes that read from their marks up to this parameter. */
+/** For probes that read from their positions up to this parameter. */
 export const probesDueBy = (time: string, variant?: ProbeVariant): string =>
   probesWhere(
     `(r.due_at, r.job_id) >= (g.mark_due, g.mark_id) and r.due_at <= ${time}::text::timestamptz`,
     variant,
   )
 
-/** For claims of many groups. With one lane the lookup would only repeat the probe, for each group. */
+/** For claims of many groups. With one kind set the lookup would only repeat the probe, for each group. */
 export const probesOfRanges = (ranges: string): string =>
   probesDueBy('$due_before', { ranges, unless: '(select count(*) from lanes) = 1 or ' })
 
@@ -125,7 +125,7 @@ const UNTOUCHED = `
       ))`
 
 // The scan stops at $due_before, so it does not read future jobs. The comparison of (due_at, job_id) is an
-// index condition, so it does not read the dead index entries before the mark either.
+// index condition, so it does not read the dead index entries before the position either.
 const dueRows = (condition: string): string => `
   from p
   cross join lateral (
@@ -150,33 +150,33 @@ chosen as materialized (
   limit $most::int
 )`
 
-// With concurrency limits a lane or a queue may find more jobs than it may run. Their rows are
-// unlocked when the statement ends. The limit of a lane counts over all queues, that of a queue
-// over all lanes. With rotation a job takes a slot that is reserved for its priority. A priority
+// With concurrency limits a kind set or a queue may find more jobs than it may run. Their rows are
+// unlocked when the statement ends. The limit of a kind set counts over all queues, that of a queue
+// over all kind sets. With rotation a job takes a slot that is reserved for its priority. A priority
 // without reserved slots comes first: it is more urgent than all that were known to have jobs.
 const ranked = (columns: string, condition: string): string => `
 found as materialized (
   select
     d.tid, d.due_at, d.job_id, d.run, d.failures, p.turn, p.level, p.lane, p.lane_most, p.queue_most, p.places,${columns}
-    row_number() over (partition by p.turn, p.level order by d.due_at, d.job_id) as place_in_level
+    row_number() over (partition by p.turn, p.level order by d.due_at, d.job_id) as rank_in_priority
   ${dueRows(condition)}
 ),
 in_turns as (
-  select f.*, case when f.places is null then 0 else coalesce(f.places[f.place_in_level], ${LAST_POSITION}) end as place
+  select f.*, case when f.places is null then 0 else coalesce(f.places[f.rank_in_priority], ${LAST_POSITION}) end as slot
   from found f
 ),
 in_lanes as (
   select
     t.*,
-    row_number() over (partition by t.lane order by t.turn, t.place, t.level, t.due_at, t.job_id) as place_in_lane
+    row_number() over (partition by t.lane order by t.turn, t.slot, t.level, t.due_at, t.job_id) as rank_in_kind_set
   from in_turns t
 ),
 in_queues as (
   select
     l.*,
-    row_number() over (partition by l.turn order by l.place, l.level, l.due_at, l.job_id) as place_in_queue
+    row_number() over (partition by l.turn order by l.slot, l.level, l.due_at, l.job_id) as rank_in_queue
   from in_lanes l
-  where l.place_in_lane <= l.lane_most
+  where l.rank_in_kind_set <= l.lane_most
 )`
 
 // Claims of a limited queue run one after another. The rows that the previous one locked and left are free by now, though
@@ -187,12 +187,12 @@ export const WITHIN_CAPS: string = `${ranked('', UNTOUCHED)},
 chosen as materialized (
   select q.tid, q.job_id, q.run, q.failures
   from in_queues q
-  where q.place_in_queue <= q.queue_most
-  order by q.turn, q.place, q.level, q.due_at, q.job_id
+  where q.rank_in_queue <= q.queue_most
+  order by q.turn, q.slot, q.level, q.due_at, q.job_id
   limit $most::int
 )`
 
-/** Probes of one queue that differ only in priority and lane. */
+/** Probes of one queue that differ only in priority and kind set. */
 interface ProbeRange extends Pick<
   ProbeRow,
   'turn' | 'queue' | 'mark_due' | 'mark_id' | 'queue_most'
@@ -205,8 +205,8 @@ interface ProbeRange extends Pick<
 type SentRange = Omit<ProbeRange, 'lanes'> & { readonly lanes: number[] | undefined }
 
 /**
- * Probes as the statements take them. A worker has one for each queue, priority and lane, and most are alike. So
- * the kinds of a lane are sent once, and neighboring probes are joined into ranges. A range without
+ * Probes as the statements take them. A worker has one for each queue, priority and kind set, and most are alike. So
+ * the kinds of a kind set are sent once, and neighboring probes are joined into ranges. A range without
  * `lanes` stands for all.
  */
 export function probeParams(rows: readonly ProbeRow[]): PeekParams {
@@ -238,14 +238,14 @@ function rangesOf(rows: readonly ProbeRow[]): {
   readonly lanes: string
 } {
   const lanes = new Map<number, Pick<ProbeRow, 'lane' | 'kinds'> & { max: number }>()
-  const ofLevels: ProbeRange[] = []
-  let ofLevel: ProbeRange[] = []
+  const ofPriorities: ProbeRange[] = []
+  let ofPriority: ProbeRange[] = []
   for (const row of rows) {
     const { turn, queue, level, lane, kinds, mark_due, mark_id, lane_most, queue_most, places } =
       row
     if (!lanes.has(lane)) lanes.set(lane, { lane, kinds, max: lane_most })
-    if (ofLevel[0]?.turn !== turn || ofLevel[0].levels[0] !== level) ofLevel = []
-    const alike = ofLevel.find((range) => areAlike(range, row))
+    if (ofPriority[0]?.turn !== turn || ofPriority[0].levels[0] !== level) ofPriority = []
+    const alike = ofPriority.find((range) => areAlike(range, row))
     if (alike === undefined) {
       const range = {
         turn,
@@ -257,18 +257,18 @@ function rangesOf(rows: readonly ProbeRow[]): {
         queue_most,
         places,
       }
-      ofLevel.push(range)
-      ofLevels.push(range)
+      ofPriority.push(range)
+      ofPriorities.push(range)
     } else alike.lanes.push(lane)
   }
-  const ranges = joinLevels(ofLevels).map((range) =>
+  const ranges = joinPriorities(ofPriorities).map((range) =>
     lanes.size > 1 && range.lanes.length === lanes.size ? { ...range, lanes: undefined } : range,
   )
   return { ranges, lanes: JSON.stringify([...lanes.values()]) }
 }
 
 /** Joins only neighbors, so that the order stays. */
-function joinLevels(ranges: readonly ProbeRange[]): readonly ProbeRange[] {
+function joinPriorities(ranges: readonly ProbeRange[]): readonly ProbeRange[] {
   const joined: ProbeRange[] = []
   for (const range of ranges) {
     const last = joined.at(-1)
