@@ -103,7 +103,6 @@ import * as handles from '../../../src/worker/handles/handle-statements.ts'
 import * as leases from '../../../src/worker/lease/lease-statements.ts'
 import * as refusing from '../../../src/worker/unreadable/unreadable-statements.ts'
 import * as unserved from '../../../src/worker/outdated/unserved-statements.ts'
-import * as seeking from '../../../src/worker/claim/discovery/peek-statements.ts'
 import * as settling from '../../../src/worker/settle/settle-statements.ts'
 import { kindColumns } from './kind-columns.ts'
 import { limitColumns } from './limit-columns.ts'
@@ -303,8 +302,8 @@ export const COLUMNS: Readonly<Record<string, Readonly<Record<string, string>>>>
       queues: 'text',
       fire_at: 'float8',
     }),
-    columnsOf(seeking.seekQueues, SEEK_RESULT),
-    columnsOf(seeking.nextDueByQueue, { queue: 'text', due_at: 'float8' }),
+    columnsOf(looking.seekQueues, SEEK_RESULT),
+    columnsOf(looking.nextDueByQueue, { queue: 'text', due_at: 'float8' }),
     columnsOf(looking.scanBeforePositions, HIDDEN),
     columnsOf(leases.renewLeases, HELD),
     columnsOf(leases.heldLeases, HELD),

@@ -23,7 +23,7 @@ function rowsOf(
     const probe = {
       queue: `q${queue}`,
       level,
-      lane: lanes[lane % lanes.length]?.key ?? '',
+      lane: lane % lanes.length,
     }
     positions.scanned(probe, { last: undefined, exhausted: true, now: NOON })
   }

@@ -48,7 +48,7 @@ const MAX_SKIPPED = 100
  * another session has locked it. Of later jobs only the first few of each priority are read: if all
  * of them are of other kinds, the time of the last one counts.
  */
-export const SOONEST: string = `${probesDueBy('$now')},
+const SOONEST = `${probesDueBy('$now')},
 soonest as (
   select p.queue, d.due_at
   ${FIRST_DUE_NOW}
@@ -273,7 +273,7 @@ export const nextDueByQueue: Statement<PeekParams, { queue: StoredQueue; due_at:
     'next_due_by_queue',
     `
 with ${SOONEST}
-select queue, (extract(epoch from min(due_at)) * 1000)::float8 as due_at
+select queue, ${DUE_AT}
 from soonest
 group by queue`,
   )

@@ -102,7 +102,7 @@ interface Cohort {
 // cohorts take turns instead, so that planning a claim does not read them all.
 const MAX_PASSED_OVER = 1_000
 
-export class GroupRing implements Groups {
+class GroupRing implements Groups {
   /** Those that have returned no job since they became due. */
   readonly unserved: Set<StoredQueue> = new Set()
   areUnservedFirst = true
