@@ -8,9 +8,10 @@ import { ROOM_FOR_ALL } from '../plan/probes.ts'
 import type { ClaimPlan, Room } from '../plan/probes.ts'
 import { lowerPositions } from '../plan/scan-progress.ts'
 import { peekParams } from '../send/due-rows.ts'
+import type { PeekParams } from '../send/due-rows.ts'
 import type { QueueDiscovery, QueueFinderOptions } from './queue-finder.ts'
 import { scanBeforePositions, nextDue, pollAll } from './peek-statements.ts'
-import type { PeekParams, NextDueRow } from './peek-statements.ts'
+import type { NextDueRow } from './peek-statements.ts'
 
 interface NamedQueuesOptions extends Omit<QueueFinderOptions, 'served'> {
   readonly slots: Room

@@ -3,9 +3,8 @@ import type { Statement } from '../../../database/statement.ts'
 import { QUEUE_ROWS } from '../../../queues/statements.ts'
 import { MAY_FIRE } from '../../../schedules/statements.ts'
 import { probesDueBy, probesWhere, HAS_GROUPS } from '../send/due-rows.ts'
+import type { PeekParams } from '../send/due-rows.ts'
 import type { StoredQueue } from '../../../core/stored-queue.ts'
-
-export type PeekParams = { readonly probes: string; readonly lanes: string }
 
 /** A priority of a queue that has due jobs of a kind set. */
 export interface WaitingRow {

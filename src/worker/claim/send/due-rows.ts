@@ -1,6 +1,7 @@
 import type { StoredQueue } from '../../../core/stored-queue.ts'
 import { hasGroups } from '../../../jobs/inspect/group-statements.ts'
-import type { PeekParams } from '../discovery/peek-statements.ts'
+
+export type PeekParams = { readonly probes: string; readonly lanes: string }
 
 /**
  * The SQL that finds the due jobs of a claim. A claim is made of probes: each reads the due jobs of one
@@ -63,7 +64,7 @@ interface ProbeVariant {
 }
 
 /**
- * Reads the parameters of `probe-params.ts`. `p` has a row for each probe, but only in the priorities that have
+ * Reads the parameters of `probeParams`. `p` has a row for each probe, but only in the priorities that have
  * a job `r` of any kind with the condition. So an empty priority costs one index lookup, however many kind sets
  * there are. The order is that of the probes if there is one kind set.
  */
