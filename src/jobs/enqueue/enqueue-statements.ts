@@ -138,7 +138,7 @@ export type CommonParams = {
 export type AlikeParams = CommonParams & {
   /** As an array literal. */
   readonly ids: string
-  /** In the same order, with `SEPARATOR` between them. */
+  /** In the same order, with `RECORD_SEPARATOR` between them. */
   readonly payloads: string
 }
 

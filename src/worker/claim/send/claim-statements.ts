@@ -56,7 +56,7 @@ export interface ClaimResponse {
   readonly body_ids: string | null
   /** When each job was enqueued, in milliseconds since the epoch, separated by commas. */
   readonly created: string | null
-  /** Separated by `SEPARATOR`. A long payload is `OMITTED`. */
+  /** Separated by `RECORD_SEPARATOR`. A long payload is `OMITTED`. */
   readonly payloads: string | null
   /** A JSON array of `Stamp`: the jobs whose options differ from the defaults. */
   readonly stamps: string | null
