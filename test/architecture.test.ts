@@ -1,5 +1,5 @@
 import { readdirSync, readFileSync } from 'node:fs'
-import { join, sep } from 'node:path'
+import { join, posix, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 import { architectureViolations, layerOf, type LayerTable } from './support/architecture.ts'
@@ -81,6 +81,45 @@ test('the source keeps to the layers, and has no misplaced file', () => {
   const files = sourceFiles()
   expect(files.map((file) => file.path)).toContain('database/database.ts')
   expect(architectureViolations(files, LAYERS)).toEqual([])
+})
+
+/** Each imports only from those before it. The files directly in `worker` define or assemble a worker. */
+const WORKER_FOLDERS = [
+  'presence',
+  'follow-ups',
+  'lease',
+  'settle',
+  'transaction',
+  'steps',
+  'unreadable',
+  'claim',
+  'outdated',
+  'batch',
+  'run',
+  'maintenance',
+  'control',
+  'handles',
+  'inspect',
+]
+
+test('the folders of the worker import in one direction', () => {
+  const position = (path: string): number =>
+    WORKER_FOLDERS.indexOf(/^worker\/(.+?)\//.exec(path)?.[1] ?? '')
+  const files = sourceFiles().filter(({ path }) => /^worker\/.+\//.test(path))
+  expect(files.map(({ path }) => path).filter((path) => position(path) < 0)).toEqual([])
+  const backwards = files.flatMap(({ path, imports }) =>
+    imports
+      .map(({ specifier }) => posix.join(path, '..', specifier))
+      .filter((target) => position(target) > position(path))
+      .map((target) => `${path} → ${target}`),
+  )
+  // A batch consists of runs, and a run joins its batch.
+  expect(backwards.toSorted()).toEqual([
+    'worker/batch/batch-call.ts → worker/run/run.ts',
+    'worker/batch/batch-handler.ts → worker/run/run.ts',
+    'worker/batch/batches.ts → worker/run/active-run.ts',
+    'worker/batch/batches.ts → worker/run/waiting-runs.ts',
+  ])
 })
 
 const LIBRARIES = new Set(['pg', 'postgres', '@electric-sql/pglite'])

@@ -10,6 +10,9 @@ import type { Producer } from '../jobs/enqueue/producer.ts'
 import type { EnqueueResult } from '../jobs/job.ts'
 import type { QueueSettings } from '../queues/queue-settings.ts'
 
+/** A worker that has not reported for twice as long counts as dead. */
+export const HEARTBEAT_INTERVAL_MS = 60_000
+
 /** What a worker needs from the client that it belongs to. */
 export interface WorkerContext {
   readonly executor: Executor

@@ -2,8 +2,8 @@ import { wait } from '../core/async/wait.ts'
 import { createLargeLane } from '../database/connections/large-lane.ts'
 import { readCrashes } from './batch/batch-claim.ts'
 import { createPrefetch } from './claim/capacity/prefetch.ts'
-import type { ClaimedRow } from './claim/send/claim-statements.ts'
-import { createJobSources } from './claim/job-sources.ts'
+import type { ClaimedRow } from './claimed-row.ts'
+import { createJobSources } from './job-sources.ts'
 import { createSlots } from './claim/capacity/slots.ts'
 import { createWakeup } from './claim/loop/wakeup.ts'
 import { createCancelWatcher } from './lease/cancel-watcher.ts'
@@ -11,7 +11,7 @@ import { createLeaseRenewal } from './lease/lease-renewal.ts'
 import { createTrackedRuns } from './lease/tracked-runs.ts'
 import { createLostClaims } from './claim/send/lost-claims.ts'
 import { createMaintenance } from './maintenance/maintenance.ts'
-import { createStallReports } from './maintenance/stall-reports.ts'
+import { createStallReports } from './run/stall-reports.ts'
 import { createSuccessors } from './maintenance/successors.ts'
 import type { WorkerSetup } from './options.ts'
 import type { JobAtWork } from './run/active-run.ts'
@@ -20,7 +20,7 @@ import { createRunServices } from './run/run-services.ts'
 import { createRuns } from './run/runs.ts'
 import { createBatchSettler } from './settle/batch-settler.ts'
 import { createEndNotices } from './settle/end-notices.ts'
-import { createBackpressure } from './settle/backpressure.ts'
+import { createBackpressure } from './run/backpressure.ts'
 import { createSettler } from './settle/settler.ts'
 import { createConnectionHolds } from './transaction/connection-holds.ts'
 import { createTransactionPool } from './transaction/transaction-pool.ts'
@@ -203,7 +203,7 @@ export function startWorker(
       endNotices.settled(run.id)
       if (context.isStepped !== true) workflows.settled(run)
     },
-    successors,
+    onCompleted: successors.completed,
     stallReports,
     limits,
     isStepped: context.isStepped === true,

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { splitMix64 } from '../../src/core/backoff.ts'
 import { defineJob } from '../../src/index.ts'
-import type { KindPublisher } from '../../src/worker/maintenance/kind-publisher.ts'
+import type { KindPublisher } from '../../src/worker/presence/kind-publisher.ts'
 import { range, SLOW } from '../limits/fleet.ts'
 import { executorOn } from '../support/executor.ts'
 import { manualSetup } from '../support/mill.ts'

@@ -1,5 +1,5 @@
-import { createKindPublisher } from '../../src/worker/maintenance/kind-publisher.ts'
-import type { KindPublisher } from '../../src/worker/maintenance/kind-publisher.ts'
+import { createKindPublisher } from '../../src/worker/presence/kind-publisher.ts'
+import type { KindPublisher } from '../../src/worker/presence/kind-publisher.ts'
 import type { Executor } from '../../src/database/connections/executor.ts'
 import type { JobKind, Mill, QueueLimits } from '../../src/index.ts'
 

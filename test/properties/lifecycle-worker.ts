@@ -6,7 +6,7 @@ import { decodePolicy } from '../../src/jobs/define/policy.ts'
 import { createQueueSettings } from '../../src/queues/queue-settings.ts'
 import { createClaimer } from '../../src/worker/claim/claimer.ts'
 import type { Claimer } from '../../src/worker/claim/claimer-types.ts'
-import type { ClaimedRow } from '../../src/worker/claim/send/claim-statements.ts'
+import type { ClaimedRow } from '../../src/worker/claimed-row.ts'
 import {
   afterPause,
   afterRelease,

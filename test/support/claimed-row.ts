@@ -1,4 +1,4 @@
-import type { ClaimedRow } from '../../src/worker/claim/send/claim-statements.ts'
+import type { ClaimedRow } from '../../src/worker/claimed-row.ts'
 import { NOON } from './mill.ts'
 
 /** A job as a claim at noon returns it. */

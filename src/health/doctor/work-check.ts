@@ -11,7 +11,7 @@ import type { CheckResult, CheckContext } from './check.ts'
 import { deadRows, expiredLeases } from './table-statements.ts'
 import { releasedMigrations } from '../../database/migration-files.ts'
 import { WORKER_ALIVE_TTL_MS } from '../../jobs/stats/stats.ts'
-import { olderWorkers } from '../../worker/maintenance/heartbeat-statements.ts'
+import { olderWorkers } from '../../worker/presence/heartbeat-statements.ts'
 import { lapsedLeases } from '../attention/failure-rules.ts'
 import { createCommand } from '../command.ts'
 

@@ -4,7 +4,7 @@ import type { Runner } from '../../database/connections/executor.ts'
 import { unlistedStatement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { errorOf } from '../../jobs/inspect/records.ts'
-import type { ClaimedRow } from '../../worker/claim/send/claim-statements.ts'
+import type { ClaimedRow } from '../../worker/claimed-row.ts'
 import type { RunReport } from '../reports.ts'
 import { queueFields } from '../../core/stored-queue.ts'
 

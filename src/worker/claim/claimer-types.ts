@@ -1,5 +1,5 @@
 import type { StoredQueue } from '../../core/stored-queue.ts'
-import type { ClaimedRow } from './send/claim-statements.ts'
+import type { ClaimedRow } from '../claimed-row.ts'
 import type { LimitReport } from './limits/limit-waits.ts'
 
 /**

@@ -1,7 +1,7 @@
 import type { Executor } from '../../database/connections/executor.ts'
 import type { JobKind } from '../../jobs/define/kind.ts'
 import { createCaps } from './capacity/caps.ts'
-import type { ClaimedRow } from './send/claim-statements.ts'
+import type { ClaimedRow } from '../claimed-row.ts'
 import { createClaimer } from './claimer.ts'
 import type { ClaimerOptions } from './claimer.ts'
 import { kindSetsOf } from './plan/probes.ts'

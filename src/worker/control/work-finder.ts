@@ -1,5 +1,5 @@
 import { describeQueue } from '../../core/stored-queue.ts'
-import type { JobSources } from '../claim/job-sources.ts'
+import type { JobSources } from '../job-sources.ts'
 import type { Maintenance } from '../maintenance/maintenance.ts'
 import type { WorkerSetup } from '../options.ts'
 import type { WorkerContext } from '../worker-context.ts'

@@ -1,5 +1,5 @@
 import { createWarn } from '../../core/warn.ts'
-import type { JobSources } from '../claim/job-sources.ts'
+import type { JobSources } from '../job-sources.ts'
 import type { Prefetch } from '../claim/capacity/prefetch.ts'
 import type { Slots } from '../claim/capacity/slots.ts'
 import type { Wakeup } from '../claim/loop/wakeup.ts'

@@ -5,7 +5,7 @@ import type { TraceContext } from '../../core/contracts/tracing.ts'
 import type { CarryOf, JobKind, NameOf, ParsedOf, ResultOf } from '../../jobs/define/kind.ts'
 import type { Definition } from '../../jobs/define/definition.ts'
 import { traceContextOf } from '../../jobs/define/trace-context.ts'
-import type { ClaimedRow } from '../claim/send/claim-statements.ts'
+import type { ClaimedRow } from '../claimed-row.ts'
 import type { StoredValues } from '../run/stored-values.ts'
 import {
   afterGiveUp,

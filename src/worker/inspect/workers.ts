@@ -8,7 +8,7 @@ import { WORKER_ALIVE_TTL_MS } from '../../jobs/stats/stats.ts'
 import { WORKER_ROW_TTL_MS } from '../maintenance/heartbeat.ts'
 import { listWorkers } from './worker-statements.ts'
 import type { WorkerRow } from './worker-statements.ts'
-import type { StoredStall } from '../maintenance/stall-reports.ts'
+import type { StoredStall } from '../run/stall-reports.ts'
 import type { JobAtWork } from '../run/active-run.ts'
 
 /** Inspects the workers of all processes. Available as `mill.workers`. */

@@ -4,11 +4,12 @@ import { instantText } from '../../core/time/instant-text.ts'
 import type { Lane } from '../../database/connections/executor.ts'
 import { MAX_INT4 } from '../../database/statement.ts'
 import type { WorkerSetup } from '../options.ts'
-import { forgetWorker, tellWorker } from './heartbeat-statements.ts'
+import { forgetWorker, tellWorker } from '../presence/heartbeat-statements.ts'
 import { unescapeQueueName } from '../../core/queue-patterns.ts'
 import type { Slots } from '../claim/capacity/slots.ts'
 import { releasedMigrations } from '../../database/migration-files.ts'
-import type { StallReports } from './stall-reports.ts'
+import type { StallReports } from '../run/stall-reports.ts'
+import { HEARTBEAT_INTERVAL_MS } from '../worker-context.ts'
 
 /**
  * Reports that the worker is alive, once a minute, and that it has stopped. People and
@@ -37,8 +38,6 @@ export interface HeartbeatOptions {
   readonly onFailure: (error: unknown) => void
 }
 
-/** A worker that has not reported for twice as long counts as dead. */
-export const HEARTBEAT_INTERVAL_MS = 60_000
 /** The row of a worker that was not seen for this long is deleted. */
 export const WORKER_ROW_TTL_MS = 86_400_000
 const RETRY_DELAY_MS = 1_000

@@ -6,7 +6,7 @@ import type { Slots } from '../claim/capacity/slots.ts'
 import type { TrackedRuns } from '../lease/tracked-runs.ts'
 import type { WorkerSetup } from '../options.ts'
 import { createUnservedJobs } from '../outdated/unserved-jobs.ts'
-import { createReread } from '../unreadable/reread.ts'
+import { createReread } from './reread.ts'
 import type { WorkerContext } from '../worker-context.ts'
 import { createCleaner } from './cleaner.ts'
 import { createHeartbeat } from './heartbeat.ts'
@@ -17,7 +17,7 @@ import {
   recoveryInterval,
   shortestLease,
 } from './recovery.ts'
-import type { StallReports } from './stall-reports.ts'
+import type { StallReports } from '../run/stall-reports.ts'
 
 /**
  * Work that any worker does for all of them: it recovers the jobs of dead workers, expires and

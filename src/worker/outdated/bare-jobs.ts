@@ -6,7 +6,7 @@ import { definitionOf } from '../../jobs/define/definition.ts'
 import type { JobKind } from '../../jobs/define/kind.ts'
 import { DEFAULT_PRIORITY, DEFAULT_QUEUE, derivedFrom } from '../../jobs/define/options.ts'
 import { outboxRuleOf } from '../../outbox/outbox.ts'
-import type { ClaimedRow } from '../claim/send/claim-statements.ts'
+import type { ClaimedRow } from '../claimed-row.ts'
 import { checkBareJob } from './bare-job-statements.ts'
 import { sampled } from './sampled.ts'
 

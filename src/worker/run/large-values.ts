@@ -3,7 +3,7 @@ import { createLargeLane } from '../../database/connections/large-lane.ts'
 import { isRetryableWhileLeased, withRetries } from '../../database/connections/with-retries.ts'
 import { DatabaseError } from '../../errors.ts'
 import { claimedTexts } from '../claim/send/claim-statements.ts'
-import type { ClaimedRow } from '../claim/send/claim-statements.ts'
+import type { ClaimedRow } from '../claimed-row.ts'
 import type { Warnings } from '../warnings.ts'
 
 /**

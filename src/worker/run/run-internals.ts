@@ -1,7 +1,7 @@
 import type { RunScope } from '../../core/run-scope.ts'
 import type { NewJob } from '../../jobs/enqueue/new-job.ts'
 import type { JournalEntry, Progress } from '../../jobs/job.ts'
-import type { ClaimedRow } from '../claim/send/claim-statements.ts'
+import type { ClaimedRow } from '../claimed-row.ts'
 import type { JobRun, Remarks } from '../settle/outcome.ts'
 import type { HandledKind } from '../handlers.ts'
 import type { StoredValues } from './stored-values.ts'
@@ -18,7 +18,7 @@ import type { BatchCall } from '../batch/batch-call.ts'
 import type { SaveParams } from '../follow-ups/follow-up-statements.ts'
 import type { KindFinder } from '../follow-ups/saved-calls.ts'
 import type { LogWriter } from './log-writer.ts'
-import type { ReportStart } from '../maintenance/start-reports.ts'
+import type { ReportStart } from './start-reports.ts'
 
 /** What a run needs from its worker. */
 export interface RunServices extends WorkflowServices {

@@ -19,7 +19,7 @@ import { forEachKind } from '../warnings.ts'
 import type { Warnings } from '../warnings.ts'
 import type { WorkerContext } from '../worker-context.ts'
 import { createLateHandlers } from '../steps/late-handlers.ts'
-import { createStartReporter } from '../maintenance/start-reports.ts'
+import { createStartReporter } from './start-reports.ts'
 
 export interface ServicesOptions {
   readonly worker: string

@@ -1,7 +1,7 @@
 import { definitionOf } from '../../jobs/define/definition.ts'
 import { inputFrom, readInput } from '../../jobs/define/input.ts'
 import type { JobKind } from '../../jobs/define/kind.ts'
-import type { ClaimedRow } from '../claim/send/claim-statements.ts'
+import type { ClaimedRow } from '../claimed-row.ts'
 
 /**
  * Values of the application: the input of a handler, and what the handler returns or throws. They

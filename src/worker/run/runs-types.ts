@@ -2,19 +2,18 @@ import type { StoredQueue } from '../../core/stored-queue.ts'
 import type { JobTracing } from '../../core/contracts/tracing.ts'
 import type { Executor } from '../../database/connections/executor.ts'
 import type { Prefetch } from '../claim/capacity/prefetch.ts'
-import type { ClaimedRow } from '../claim/send/claim-statements.ts'
+import type { ClaimedRow } from '../claimed-row.ts'
 import type { Settler } from '../settle/settler.ts'
 import type { ActiveRun } from './active-run.ts'
 import type { RunServices } from './run-internals.ts'
 import type { LeaseRenewal } from '../lease/lease-renewal.ts'
 import type { CancelWatcher } from '../lease/cancel-watcher.ts'
-import type { Successors } from '../maintenance/successors.ts'
-import type { Backpressure } from '../settle/backpressure.ts'
+import type { Backpressure } from './backpressure.ts'
 import type { Wakeup } from '../claim/loop/wakeup.ts'
 import type { WorkerSetup } from '../options.ts'
 import type { TrackedRuns } from '../lease/tracked-runs.ts'
 import type { Slots } from '../claim/capacity/slots.ts'
-import type { StallReports } from '../maintenance/stall-reports.ts'
+import type { StallReports } from './stall-reports.ts'
 import type { WorkerLimits } from '../claim/limits/worker-limits.ts'
 import type { Batches } from '../batch/batches.ts'
 
@@ -73,7 +72,8 @@ export interface RunsOptions {
   readonly settler: Settler
   /** Called for each run whose outcome is stored. */
   readonly onRecorded: (run: ActiveRun) => void
-  readonly successors: Pick<Successors, 'completed'>
+  /** A run of this kind completed in a transaction of its own. */
+  readonly onCompleted: (kind: string) => void
   readonly stallReports: Pick<StallReports, 'report' | 'lost'>
   readonly limits: WorkerLimits
   readonly isStepped: boolean

@@ -2,7 +2,7 @@ import { runDetached } from '../../core/async/run-detached.ts'
 import { isTraced, runChannel } from '../../core/contracts/telemetry.ts'
 import { LeaseLostError, ShutdownError } from '../../errors.ts'
 import { isLastChance } from '../claim/capacity/last-chance.ts'
-import type { ClaimedRow } from '../claim/send/claim-statements.ts'
+import type { ClaimedRow } from '../claimed-row.ts'
 import { createOptionCheck } from '../outdated/missing-options.ts'
 import { createRun } from './execution.ts'
 import type { ActiveRun, ExecuteContext } from './active-run.ts'
@@ -239,7 +239,7 @@ export function createRuns(options: RunsOptions): Runs {
     if (end.type === 'update') settler.write(run)
     else onWritten(run, end.type === 'settled')
     if (end.type === 'settled') {
-      options.successors.completed(run.kind)
+      options.onCompleted(run.kind)
       events.emit('completed', run)
     }
     if (end.type === 'left') tracked.leave(run)

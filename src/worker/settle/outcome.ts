@@ -5,12 +5,20 @@ import { MAX_INT4 } from '../../database/statement.ts'
 import { storableText } from '../../core/text.ts'
 import { decodePolicy } from '../../jobs/define/policy.ts'
 import type { Policy } from '../../jobs/define/policy.ts'
-import { MAX_UNREADABLE_RUNS, NOT_CALLED } from '../unreadable/unreadable-statements.ts'
 import type { JobUpdate, Restart } from './settle-statements.ts'
 import { controlErrorOf, GiveUp, retryDelayOf } from './control-errors.ts'
-import type { ClaimedRow } from '../claim/send/claim-statements.ts'
+import type { ClaimedRow } from '../claimed-row.ts'
 import { describeQueue } from '../../core/stored-queue.ts'
 import type { Hold } from './control-errors.ts'
+
+/**
+ * The note of a run whose handler was not called. Statements tell such runs from failures by this text,
+ * also in journals that other releases wrote. So it must not change.
+ */
+export const NOT_CALLED = 'the handler was not called: this worker cannot read the job'
+
+/** After this many unreadable runs in a row a job is dead. That takes about a week. */
+export const MAX_UNREADABLE_RUNS = 100
 
 /**
  * Decides what becomes of a job after a run. Each function is pure, and returns the update that a

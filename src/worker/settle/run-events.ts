@@ -1,6 +1,6 @@
 import type { JobEventName, JobEvents } from '../../core/contracts/job-events.ts'
 import type { NewJob } from '../../jobs/enqueue/new-job.ts'
-import type { ClaimedRow } from '../claim/send/claim-statements.ts'
+import type { ClaimedRow } from '../claimed-row.ts'
 import type { JobUpdate, SettledRow } from './settle-statements.ts'
 
 /** Emits an event for each run that started. */

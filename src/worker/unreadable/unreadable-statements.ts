@@ -2,15 +2,7 @@ import { APPLIED_NOTE } from '../../core/contracts/applied-note.ts'
 import { hintsOf } from '../../jobs/enqueue/enqueue-statements.ts'
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
-
-/**
- * The note of a run whose handler was not called. Statements tell such runs from failures by this text,
- * also in journals that other releases wrote. So it must not change.
- */
-export const NOT_CALLED = 'the handler was not called: this worker cannot read the job'
-
-/** After this many unreadable runs in a row a job is dead. That takes about a week. */
-export const MAX_UNREADABLE_RUNS = 100
+import { MAX_UNREADABLE_RUNS } from '../settle/outcome.ts'
 
 // Counts them back to the last run that was something else: a pause, a failure or a manual retry. Runs that were
 // released, as at a shutdown, are left out, because that worker did not try to read the job.

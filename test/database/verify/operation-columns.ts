@@ -20,7 +20,7 @@ import type { Described } from './columns-of.ts'
 import { lastFiredJobs } from '../../../src/schedules/statements.ts'
 import * as queueing from '../../../src/queues/statements.ts'
 import * as replicas from '../../../src/worker/claim/loop/replica-statements.ts'
-import * as present from '../../../src/worker/maintenance/heartbeat-statements.ts'
+import * as present from '../../../src/worker/presence/heartbeat-statements.ts'
 
 const WORKER = {
   ...JOB,

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { defineJob, typed } from '../../../src/index.ts'
 import { RECORD_SEPARATOR } from '../../../src/core/json.ts'
 import { claimJobs } from '../../../src/worker/claim/send/claim-statements.ts'
-import type { ClaimedRow } from '../../../src/worker/claim/send/claim-statements.ts'
+import type { ClaimedRow } from '../../../src/worker/claimed-row.ts'
 import {
   claimedRows,
   defaultParams,

@@ -1,6 +1,6 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
-import type { ClaimedRow } from '../../../src/worker/claim/send/claim-statements.ts'
+import type { ClaimedRow } from '../../../src/worker/claimed-row.ts'
 import { createPriorities, withRotation } from '../../../src/worker/claim/plan/fairness.ts'
 import type { Priorities } from '../../../src/worker/claim/plan/fairness.ts'
 import { createScanPositions } from '../../../src/worker/claim/plan/scan-positions.ts'

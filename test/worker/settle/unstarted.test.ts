@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import type { Lane } from '../../../src/database/connections/executor.ts'
 import { defineJob } from '../../../src/index.ts'
-import type { ClaimedRow } from '../../../src/worker/claim/send/claim-statements.ts'
+import type { ClaimedRow } from '../../../src/worker/claimed-row.ts'
 import { createScanPositions } from '../../../src/worker/claim/plan/scan-positions.ts'
 import { afterUnstarted } from '../../../src/worker/settle/outcome.ts'
 import {

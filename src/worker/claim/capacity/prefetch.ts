@@ -1,5 +1,5 @@
 import type { Clock } from '../../../core/time/clock.ts'
-import type { ClaimedRow } from '../send/claim-statements.ts'
+import type { ClaimedRow } from '../../claimed-row.ts'
 import { isLastChance } from './last-chance.ts'
 
 /**

@@ -1,7 +1,7 @@
 import type { Clock } from '../../../core/time/clock.ts'
 import { instantText } from '../../../core/time/instant-text.ts'
 import type { Lane } from '../../../database/connections/executor.ts'
-import type { ClaimedRow } from '../send/claim-statements.ts'
+import type { ClaimedRow } from '../../claimed-row.ts'
 import type { ProbeRow } from '../send/due-rows.ts'
 import { peekParams } from '../send/due-rows.ts'
 import { planClaim, PRIORITIES, ROOM_FOR_ALL } from '../plan/probes.ts'

@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers'
 import type { Clock } from '../../../core/time/clock.ts'
 import type { WakeHint } from '../../../database/notifier/hint.ts'
-import type { ClaimedRow } from '../send/claim-statements.ts'
+import type { ClaimedRow } from '../../claimed-row.ts'
 import type { Claim, Claimer } from '../claimer-types.ts'
 import { isPoll, nextAction } from './next-action.ts'
 import type { Action, Facts, LoopState } from './next-action.ts'

@@ -4,7 +4,7 @@ import { instantText } from '../../../core/time/instant-text.ts'
 import { createPendingWork } from '../../../core/async/pending-work.ts'
 import type { Runner } from '../../../database/connections/executor.ts'
 import type { DueHint, WorkerHint } from '../../../database/notifier/hint.ts'
-import { HEARTBEAT_INTERVAL_MS } from '../../maintenance/heartbeat.ts'
+import { HEARTBEAT_INTERVAL_MS } from '../../worker-context.ts'
 import { announceWorker, workerReplicas } from './replica-statements.ts'
 import type { CheckDelay } from './wakeup.ts'
 

@@ -1,4 +1,4 @@
-import type { ClaimedRow } from '../send/claim-statements.ts'
+import type { ClaimedRow } from '../../claimed-row.ts'
 import type { ProbeRow } from '../send/due-rows.ts'
 import type { WaitingRow } from '../discovery/peek-statements.ts'
 import type { ClaimPlan, RotatedQueue } from './probes.ts'

@@ -1,4 +1,4 @@
-import type { ClaimedRow } from '../send/claim-statements.ts'
+import type { ClaimedRow } from '../../claimed-row.ts'
 import { orderByReservedSlots } from './fairness.ts'
 import type { ClaimPlan } from './probes.ts'
 import type { StoredQueue } from '../../../core/stored-queue.ts'

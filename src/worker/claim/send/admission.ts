@@ -13,7 +13,7 @@ import { emitCancelled } from '../../../jobs/workflow/relatives.ts'
 import { afterUnstarted } from '../../settle/outcome.ts'
 import { emitSettled } from '../../settle/run-events.ts'
 import { recoverRuns } from '../../settle/settle-statements.ts'
-import type { ClaimedRow } from './claim-statements.ts'
+import type { ClaimedRow } from '../../claimed-row.ts'
 
 /**
  * Checks the jobs of a claim against the other jobs of their dedup keys. Every run of such a job passes here, however the

@@ -1,12 +1,7 @@
 import { decodeJson, RECORD_SEPARATOR } from '../../../core/json.ts'
 import { OMITTED, SAME_IDS } from './claim-statements.ts'
-import type {
-  ClaimResponse,
-  ClaimDefaultParams,
-  ClaimedRow,
-  Stamp,
-  UnusualJob,
-} from './claim-statements.ts'
+import type { ClaimResponse, ClaimDefaultParams, Stamp, UnusualJob } from './claim-statements.ts'
+import type { ClaimedRow } from '../../claimed-row.ts'
 import type { ProbeSpace } from '../plan/probes.ts'
 import type { StoredQueue } from '../../../core/stored-queue.ts'
 

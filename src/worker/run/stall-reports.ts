@@ -1,7 +1,7 @@
 import { notice } from '../../core/contracts/telemetry.ts'
 import type { Executor } from '../../database/connections/executor.ts'
-import type { ActiveRun, JobAtWork } from '../run/active-run.ts'
-import { noteStall } from './heartbeat-statements.ts'
+import type { ActiveRun, JobAtWork } from './active-run.ts'
+import { noteStall } from '../presence/heartbeat-statements.ts'
 import { STALL_NOTE } from '../../core/contracts/stall-note.ts'
 
 /** Reports a blocked event loop: in the log, in the worker's heartbeat, and in the journal of each run that it cost. */

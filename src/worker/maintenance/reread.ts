@@ -8,10 +8,10 @@ import type { WorkerSetup } from '../options.ts'
 import {
   freeRefused,
   MAX_FREED,
-  NOT_CALLED,
   refusedInputs,
   waitingQueues,
-} from './unreadable-statements.ts'
+} from '../unreadable/unreadable-statements.ts'
+import { NOT_CALLED } from '../settle/outcome.ts'
 import { createRunState } from '../run/run-state.ts'
 
 /**

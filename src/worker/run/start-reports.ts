@@ -4,7 +4,7 @@ import type { Lane } from '../../database/connections/executor.ts'
 import { confirmStarts } from '../../jobs/dedup/admission-statements.ts'
 import { allowsOverlap } from '../../jobs/dedup/key-rules.ts'
 import { releaseRerunsOf } from '../../jobs/dedup/rerun-statements.ts'
-import type { ClaimedRow } from '../claim/send/claim-statements.ts'
+import type { ClaimedRow } from '../claimed-row.ts'
 
 /**
  * To be called with the handler. A lease does not show whether its job has started or is only prefetched, so a newer job of

@@ -1,0 +1,30 @@
+import type { StoredQueue } from '../core/stored-queue.ts'
+
+export interface ClaimedRow {
+  readonly job_id: string
+  readonly run: number
+  /** Which claim of the worker created the lease. */
+  readonly claim: number
+  readonly kind: string
+  readonly queue: StoredQueue
+  readonly priority: number
+  readonly failures: number
+  /** How many crashes count towards `retry.crashes`. Read after the claim, and only for batches. */
+  crashes?: number
+  readonly due_at: number
+  readonly created_at: number
+  readonly dedup_key: string | null
+  readonly lease_ms: number
+  readonly lease_ends_at: number
+  /** Removed once it was read, to free memory while the outcome waits to be written. */
+  payload: string | null
+  /** The decoded payload, if the worker decoded all payloads of the claim together. */
+  decoded?: unknown
+  /** The mean length of those payloads, in characters. */
+  readonly meanLength?: number
+  readonly options: string | null
+  /** Left by an earlier run; null: the kind's default. It may start with `WITH_FOLLOW_UPS`. */
+  carry: string | null
+  /** Its dedup key does not let it start, and its lease is gone (`admission.ts`). */
+  isRefused?: boolean
+}
