@@ -16,9 +16,11 @@ import { findKind } from './kinds.ts'
 import type { Naming, NewKind } from './kinds.ts'
 import { placeWork } from './limits.ts'
 import type { Loss } from './limits.ts'
-import { movedId } from './moved-id.ts'
 import { HAS_FAILED, TOO_LARGE } from './source.ts'
 import type { OldJob, OldWork, SourceOptions } from './source.ts'
+import { createHash } from 'node:crypto'
+import { BASE32_DIGITS } from '../core/id-halves.ts'
+import { idPrefixAt } from '../core/id.ts'
 
 // Decides what becomes of an old job, without the database. A dry run and an import both use it.
 
@@ -202,4 +204,23 @@ function withKey(job: NewJob, kind: JobKind, oldKey: string | undefined): NewJob
   if (job.keyed !== null || oldKey === undefined) return job
   const key = checkKey('key', oldKey)
   return { ...job, keyed: { key, mode: PENDING, definition: definitionOf(kind), parsed: null } }
+}
+
+/**
+ * The id of a moved job: a ULID of the time at which the old job was created, and a hash of its
+ * identity. So a job that comes back with a restored backup is not enqueued again.
+ *
+ * Jobs that are due at the same time start in the order of their ids. If the old queue numbers its
+ * jobs, that number therefore takes the first 30 bits of the hash.
+ */
+function movedId(schema: string, old: OldJob): string {
+  const { from, id, createdAt, sequence } = old
+  const hash = createHash('sha256').update(JSON.stringify([schema, from, id]))
+  if (old.isIdAmbiguous === true) hash.update(JSON.stringify([old.jobName, old.payload]))
+  const digits = Array.from(hash.digest().subarray(0, 16), (byte) => BASE32_DIGITS[byte % 32]).join(
+    '',
+  )
+  const position =
+    sequence === undefined ? '' : idPrefixAt(Number(BigInt(sequence) % 2n ** 30n)).slice(-6)
+  return idPrefixAt(createdAt) + position + digits.slice(position.length)
 }

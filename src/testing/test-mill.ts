@@ -12,7 +12,6 @@ import type { Logger } from '../telemetry/logger.ts'
 import type { TestMill, TestMillOptions } from './api.ts'
 import { drain } from './drain/drain.ts'
 import { createEnqueuedChecks } from './enqueued.ts'
-import { withForwarding } from './forwarding.ts'
 import { assertNoLeaks, findLeaks } from './leaks.ts'
 import { acquireEmbedded } from './namespace/embedded.ts'
 import { acquireSchema } from './namespace/schemas.ts'
@@ -102,4 +101,25 @@ function timeAfter(now: number, by: Duration | Date): number {
   if (time >= now) return time
   const rule = `the clock shows ${new Date(now).toISOString()} and cannot go back. Start earlier with testMill({ now }).`
   throw new InvalidOptionError('advance', by, rule)
+}
+
+/**
+ * Forwards each property that `own` lacks to whichever object `current` returns at the time of use.
+ * So an application keeps one client while `reset()` replaces the client behind it. Methods are
+ * plain properties, which the spies of test runners can replace.
+ */
+function withForwarding<Own extends object, Target extends object>(
+  own: Own,
+  current: () => Target,
+): Own & Target {
+  const first = current()
+  for (const key of [...Reflect.ownKeys(first), ...Reflect.ownKeys(Object.getPrototypeOf(first))]) {
+    if (key in own) continue
+    const get = (): unknown => Reflect.get(current(), key)
+    const value = (...args: unknown[]): unknown => Reflect.apply(Object(get()), current(), args)
+    const descriptor = typeof get() === 'function' ? { value, writable: true } : { get }
+    Object.defineProperty(own, key, { ...descriptor, configurable: true, enumerable: true })
+  }
+  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the loop has added the properties
+  return own as Own & Target
 }

@@ -3,15 +3,19 @@ import { EXIT_OK, EXIT_NEGATIVE } from '../exit-code.ts'
 import type { ExitCode } from '../exit-code.ts'
 import type { Output } from '../output/output.ts'
 import { checkServer, serverUrl, redactUrl } from '../input/server-url.ts'
-import { drain } from './drain-phase.ts'
 import { enqueueConcurrently, enqueueInBulk, enqueueOneByOne } from './enqueue-phases.ts'
 import type { Bench } from './enqueue-phases.ts'
 import { phaseSizes } from './results.ts'
-import type { BenchResults } from './results.ts'
-import { measureLatency } from './latency-phase.ts'
+import type { BenchResults, Phase, Latency } from './results.ts'
 import { createTempSchema, withConnection } from './temp-schema.ts'
 import { reportDocument, reportText } from './report.ts'
 import { measureServer } from './server-times.ts'
+import type { WorkerOptions } from '../../index.ts'
+import { NOOP } from './noop.ts'
+import { startStopwatch, elapsedSince } from './stopwatch.ts'
+import type { Stopwatch } from './stopwatch.ts'
+import { setTimeout as pause } from 'node:timers/promises'
+import { percentile } from '../../core/numbers.ts'
 
 export interface BenchOptions {
   readonly database: string
@@ -82,4 +86,67 @@ async function measurePhases(
   drained.push(await drain(bench, { name: 'drain', title, jobs }, { concurrency }))
   output.info('  measuring latency')
   return { phases: [...enqueued, ...drained], latency: await measureLatency(bench, sizes.latency) }
+}
+
+/**
+ * Runs jobs that were enqueued before the worker starts. The time is from the start of the first
+ * handler until the last job is recorded, including what the worker still writes after the last
+ * handler.
+ */
+async function drain(
+  bench: Bench,
+  phase: Pick<Phase, 'name' | 'title' | 'jobs'>,
+  options: WorkerOptions = {},
+): Promise<Phase> {
+  bench.signal.throwIfAborted()
+  const worker = bench.mill.worker(options)
+  let stopwatch: Stopwatch | undefined
+  let remaining = phase.jobs
+  const drained = new Promise<void>((resolve) => {
+    bench.signal.addEventListener('abort', () => resolve(), { once: true })
+    worker.handle(NOOP, () => {
+      stopwatch ??= startStopwatch()
+      remaining -= 1
+      if (remaining === 0) resolve()
+    })
+  })
+  await worker.start()
+  await drained
+  await worker.stop()
+  bench.signal.throwIfAborted()
+  return { ...phase, ...(stopwatch ?? startStopwatch()).stop() }
+}
+
+/** Enqueues one job at a time, so that the worker is idle each time. */
+async function measureLatency(bench: Bench, jobs: number): Promise<Latency> {
+  const waits = (await measureWaits(bench, jobs + WARM_UP_JOBS)).slice(WARM_UP_JOBS)
+  return { jobs, p50: percentile(waits, 0.5), p99: percentile(waits, 0.99) }
+}
+
+const ENQUEUE_INTERVAL_MS = 20
+// Jobs that are not counted: at first the worker checks its listening connection and prepares
+// statements.
+const WARM_UP_JOBS = 25
+
+async function measureWaits({ mill, signal }: Bench, jobs: number): Promise<readonly number[]> {
+  const enqueuedAt = new Map<number, bigint>()
+  const waits: number[] = []
+  const worker = mill.worker().handle(NOOP, ({ number }) => {
+    const start = enqueuedAt.get(number)
+    if (start !== undefined) waits.push(elapsedSince(start))
+  })
+  await worker.start()
+  try {
+    for (let number = 0; number < jobs; number += 1) {
+      enqueuedAt.set(number, process.hrtime.bigint())
+      await Promise.all([
+        mill.enqueue(NOOP, { number }),
+        pause(ENQUEUE_INTERVAL_MS, undefined, { signal }),
+      ])
+    }
+    while (waits.length < jobs) await pause(ENQUEUE_INTERVAL_MS, undefined, { signal })
+  } finally {
+    await worker.stop()
+  }
+  return waits
 }

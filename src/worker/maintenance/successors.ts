@@ -1,4 +1,4 @@
-import type { Executor } from '../../database/connections/executor.ts'
+import type { Executor, Runner } from '../../database/connections/executor.ts'
 import type { WakeHint } from '../../database/notifier/hint.ts'
 import type { Notifier } from '../../database/notifier/notifier.ts'
 import type { JobKind } from '../../jobs/define/kind.ts'
@@ -6,10 +6,10 @@ import { isOutboxKind } from '../../outbox/outbox.ts'
 import { createOutboxTurns } from '../../outbox/turns.ts'
 import type { Wakeup } from '../claim/loop/wakeup.ts'
 import type { SettledRow } from '../settle/settle-statements.ts'
-import { giveAllTurns } from './all-turns.ts'
 import { createReruns } from './reruns.ts'
 import { createAdmission } from '../claim/send/admission.ts'
 import type { Admit } from '../claim/send/admission.ts'
+import { endedHeads, takeTurns } from '../../outbox/turn-statements.ts'
 
 /**
  * Jobs that may start only when another one has ended: the rerun of a dedup key, and the next message
@@ -86,5 +86,26 @@ export function createSuccessors(options: SuccessorsOptions): Successors {
       reruns.stop()
       turns?.stop()
     },
+  }
+}
+
+const SCAN_SIZE = 200
+
+/** Makes the next message of every free outbox key due. Unlike the loop of `outbox/turns.ts`, it scans all keys at once. */
+async function giveAllTurns(runner: Runner, hintUntil: () => string): Promise<void> {
+  let after = { after_kind: '', after_key: '' }
+  for (;;) {
+    const [scan] = await runner.run(endedHeads, { ...after, most: SCAN_SIZE })
+    const isLast = scan === undefined || scan.looked_at < SCAN_SIZE
+    const keys = scan?.keys ?? null
+    // The statement also takes new messages, so it is sent at least once.
+    let hasMore = keys !== null || isLast
+    while (hasMore) {
+      const params = { keys: keys ?? '[]', most: SCAN_SIZE, hint_until: hintUntil() }
+      const [row] = await runner.run(takeTurns, params)
+      hasMore = row !== undefined && row.is_more && row.given + row.cleared > 0
+    }
+    if (isLast) return
+    after = { after_kind: scan.last_kind ?? '', after_key: scan.last_key ?? '' }
   }
 }
