@@ -1,6 +1,6 @@
-import type { Clock } from '../core/time/clock.ts'
 import { notice } from '../core/contracts/telemetry.ts'
 import type { Origin } from '../core/contracts/telemetry.ts'
+import type { Shared } from './worker-context.ts'
 
 /**
  * Reports failures that repeat without flooding the log: while a database is down, four loops of
@@ -12,10 +12,8 @@ export interface Warnings {
   of(message: string, quietMs?: number): (error: unknown) => void
 }
 
-export interface WarningsOptions {
-  readonly worker: string
+export interface WarningsOptions extends Shared<'worker' | 'clock'> {
   readonly origin: Origin
-  readonly clock: Clock
 }
 
 const DEFAULT_QUIET_MS = 10_000

@@ -43,6 +43,17 @@ export interface WorkerContext {
   readonly isOneOff?: boolean
 }
 
+/** What many parts of a worker need. */
+export interface SharedValues
+  extends Pick<WorkerContext, 'executor' | 'hintUntil'>, Pick<Executor, 'clock' | 'events'> {
+  /** Its name, which guards its writes. */
+  readonly worker: string
+  /** Aborts at the end of a shutdown. */
+  readonly signal: AbortSignal
+}
+
+export type Shared<Key extends keyof SharedValues> = Pick<SharedValues, Key>
+
 /** The name of a worker: human-readable and unique. */
 export function workerId(random: string): string {
   return `${hostname()}:${process.pid}:${random}`

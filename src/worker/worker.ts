@@ -25,7 +25,7 @@ import { createSettler } from './settle/settler.ts'
 import { createConnectionHolds } from './transaction/connection-holds.ts'
 import { createTransactionPool } from './transaction/transaction-pool.ts'
 import { createWarnings } from './warnings.ts'
-import type { WorkerContext } from './worker-context.ts'
+import type { SharedValues, WorkerContext } from './worker-context.ts'
 import { createWorkflows } from './maintenance/workflows.ts'
 import { createStepStore } from './steps/step-store.ts'
 import { createWorkerLimits } from './claim/limits/worker-limits.ts'
@@ -79,7 +79,14 @@ export function startWorker(
   const kinds = [...setup.kinds.values()].map(({ kind }) => kind)
   const { pollMs } = setup
   const lane = executor.lane('maintenance')
-  const shared = { worker: id, executor, clock, events, hintUntil, signal: force.signal }
+  const shared: SharedValues = {
+    worker: id,
+    executor,
+    clock,
+    events,
+    hintUntil,
+    signal: force.signal,
+  }
 
   // State, which calls none of the parts.
   const prefetch = createPrefetch({ clock, concurrency: setup.concurrency, limit: setup.ahead })

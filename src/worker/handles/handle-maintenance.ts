@@ -1,10 +1,10 @@
-import type { Executor } from '../../database/connections/executor.ts'
 import { RELEASE_BATCH_SIZE, releaseReruns } from '../../jobs/dedup/rerun-statements.ts'
 import { createCleaner } from '../maintenance/cleaner.ts'
 import type { LostClaims } from '../claim/send/lost-claims.ts'
 import { createRecovery, RECOVERY_INTERVAL_MS } from '../maintenance/recovery.ts'
 import type { Recovery } from '../maintenance/recovery.ts'
 import type { Warnings } from '../warnings.ts'
+import type { Shared } from '../worker-context.ts'
 
 /**
  * The maintenance without which a job would never end in an application that has no worker: it recovers expired leases,
@@ -15,11 +15,8 @@ export interface HandleMaintenance {
   catchUp(): Promise<void>
 }
 
-export interface HandleMaintenanceOptions {
-  readonly worker: string
-  readonly executor: Executor
+export interface HandleMaintenanceOptions extends Shared<'worker' | 'executor' | 'hintUntil'> {
   readonly lostClaims: LostClaims
-  readonly hintUntil: () => string
   readonly clockJumps: () => number
   /** Whether a handle is writing the outcome of this job. */
   readonly isSettling: (id: string) => boolean

@@ -1,6 +1,5 @@
 import { createPendingWork } from '../../core/async/pending-work.ts'
 import type { JobTracing } from '../../core/contracts/tracing.ts'
-import type { Executor } from '../../database/connections/executor.ts'
 import { createLargeLane } from '../../database/connections/large-lane.ts'
 import { isOutage, withRetries } from '../../database/connections/with-retries.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'
@@ -36,6 +35,7 @@ import { createHolds } from '../claim/limits/holds.ts'
 import { createLargeValueReader } from '../run/large-values.ts'
 import { holdOf } from '../settle/control-errors.ts'
 import type { JobUpdate } from '../settle/settle-statements.ts'
+import type { Shared } from '../worker-context.ts'
 
 /**
  * `mill.claim`: the caller runs the job and ends it through a handle. Same rules as in a worker,
@@ -48,11 +48,8 @@ export interface ManualClaims {
   close(): Promise<void>
 }
 
-export interface ManualClaimsOptions {
-  readonly worker: string
-  readonly executor: Executor
+export interface ManualClaimsOptions extends Shared<'worker' | 'executor' | 'hintUntil'> {
   readonly queueSettings: QueueSettings
-  readonly hintUntil: () => string
   readonly writeJobs: KeyedSettlementOptions['writeJobs']
   readonly clockJumps: () => number
   readonly tracing?: JobTracing | undefined

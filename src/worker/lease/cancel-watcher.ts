@@ -1,5 +1,4 @@
 import { toArrayLiteral } from '../../core/array-literal.ts'
-import type { Clock } from '../../core/time/clock.ts'
 import { createSleeper } from '../../core/async/wait.ts'
 import { MAX_TIMER_MS } from '../../core/time/clock.ts'
 import type { Lane } from '../../database/connections/executor.ts'
@@ -7,6 +6,7 @@ import type { WakeHint } from '../../database/notifier/hint.ts'
 import { CancelledError, LeaseLostError } from '../../errors.ts'
 import { cancelledRuns, forcedCancels } from './cancel-statements.ts'
 import type { TrackedRun, TrackedRuns } from './tracked-runs.ts'
+import type { Shared } from '../worker-context.ts'
 
 /**
  * Aborts runs whose jobs were cancelled. The client that cancels sends a notification with the worker's
@@ -25,9 +25,7 @@ export interface CancelWatcher {
   stop(): void
 }
 
-export interface CancelWatcherOptions {
-  readonly worker: string
-  readonly clock: Clock
+export interface CancelWatcherOptions extends Shared<'worker' | 'clock'> {
   readonly lane: Lane
   readonly tracked: TrackedRuns
   readonly isListening: () => boolean

@@ -1,4 +1,3 @@
-import type { Clock } from '../../core/time/clock.ts'
 import { createSleeper } from '../../core/async/wait.ts'
 import { MAX_TIMER_MS } from '../../core/time/clock.ts'
 import type { Lane } from '../../database/connections/executor.ts'
@@ -6,6 +5,7 @@ import { LeaseLostError } from '../../errors.ts'
 import { heldLeases, renewLeases } from './lease-statements.ts'
 import type { HeldRow } from './lease-statements.ts'
 import type { TrackedRun, TrackedRuns } from './tracked-runs.ts'
+import type { Shared } from '../worker-context.ts'
 
 /**
  * A lease says which worker may run a job, and until when. While a job is in this worker, its lease is
@@ -27,9 +27,7 @@ export interface LeaseRenewal {
   stop(): void
 }
 
-export interface LeaseRenewalOptions {
-  readonly worker: string
-  readonly clock: Clock
+export interface LeaseRenewalOptions extends Shared<'worker' | 'clock'> {
   /** How far the clock may be behind, in milliseconds. */
   readonly errorMs: () => number
   readonly lane: Lane

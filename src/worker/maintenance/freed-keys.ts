@@ -1,11 +1,11 @@
 import { createBatcher } from '../../database/connections/batcher.ts'
 import type { Lane } from '../../database/connections/executor.ts'
 import { releaseRerunsOf } from '../../jobs/dedup/rerun-statements.ts'
-import type { JobEvents } from '../../core/contracts/job-events.ts'
 import { toPlainArrayLiteral } from '../../core/array-literal.ts'
 import { supersedeJobs } from '../../jobs/dedup/admission-statements.ts'
 import { emitCancelled } from '../../jobs/workflow/relatives.ts'
 import type { SettledEventRow } from '../settle/run-events.ts'
+import type { Shared } from '../worker-context.ts'
 
 /**
  * Makes the jobs due that waited for runs which were just settled, in a statement after the settlement. A job that is pending
@@ -19,12 +19,10 @@ export interface FreedKeys {
   idle(): Promise<void>
 }
 
-export interface FreedKeysOptions {
+export interface FreedKeysOptions extends Shared<'events' | 'hintUntil'> {
   readonly lane: Lane
-  readonly events: JobEvents
   /** Whether a job may wait for a run of this kind. */
   readonly mayHaveWaiters: (kind: string) => boolean
-  readonly hintUntil: () => string
   /** There are waiting jobs, for these keys or for others. */
   readonly onWaiting?: (() => void) | undefined
   readonly onFailure: (error: unknown) => void

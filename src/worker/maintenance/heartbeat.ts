@@ -1,5 +1,4 @@
 import { createBackgroundLoop } from '../../core/async/background-loop.ts'
-import type { Clock } from '../../core/time/clock.ts'
 import { instantText } from '../../core/time/instant-text.ts'
 import type { Lane } from '../../database/connections/executor.ts'
 import { MAX_INT4 } from '../../database/statement.ts'
@@ -10,6 +9,7 @@ import type { Slots } from '../claim/capacity/slots.ts'
 import { releasedMigrations } from '../../database/migration-files.ts'
 import type { StallReports } from '../run/stall-reports.ts'
 import { HEARTBEAT_INTERVAL_MS } from '../worker-context.ts'
+import type { Shared } from '../worker-context.ts'
 
 /**
  * Reports that the worker is alive, once a minute, and that it has stopped. People and
@@ -24,9 +24,7 @@ export interface Heartbeat {
   stop(): void
 }
 
-export interface HeartbeatOptions {
-  readonly worker: string
-  readonly clock: Clock
+export interface HeartbeatOptions extends Shared<'worker' | 'clock'> {
   /** How far the clock may be ahead, in milliseconds. */
   readonly aheadMs: () => number
   readonly lane: Lane

@@ -1,4 +1,3 @@
-import type { Executor } from '../../database/connections/executor.ts'
 import type { Notifier } from '../../database/notifier/notifier.ts'
 import { createFireLoop } from '../../schedules/fire/fire-loop.ts'
 import type { FireLoop } from '../../schedules/fire/fire-loop.ts'
@@ -7,7 +6,7 @@ import type { TrackedRuns } from '../lease/tracked-runs.ts'
 import type { WorkerSetup } from '../options.ts'
 import { createUnservedJobs } from '../outdated/unserved-jobs.ts'
 import { createReread } from './reread.ts'
-import type { WorkerContext } from '../worker-context.ts'
+import type { WorkerContext, Shared } from '../worker-context.ts'
 import { createCleaner } from './cleaner.ts'
 import { createHeartbeat } from './heartbeat.ts'
 import type { LostClaims } from '../claim/send/lost-claims.ts'
@@ -35,9 +34,7 @@ export interface Maintenance {
   stop(): void
 }
 
-export interface MaintenanceOptions {
-  readonly worker: string
-  readonly executor: Executor
+export interface MaintenanceOptions extends Shared<'worker' | 'executor'> {
   readonly notifier: Notifier
   readonly setup: WorkerSetup
   readonly context: WorkerContext

@@ -1,6 +1,5 @@
 import { toArrayLiteral } from '../../core/array-literal.ts'
 import { createBackgroundLoop } from '../../core/async/background-loop.ts'
-import type { Clock } from '../../core/time/clock.ts'
 import type { JobEvents } from '../../core/contracts/job-events.ts'
 import { instantText } from '../../core/time/instant-text.ts'
 import type { Lane } from '../../database/connections/executor.ts'
@@ -21,6 +20,7 @@ import { recoverRuns } from '../settle/settle-statements.ts'
 import type { JobUpdateRow } from '../settle/settle-statements.ts'
 import type { LostClaims } from '../claim/send/lost-claims.ts'
 import { emitSettled } from '../settle/run-events.ts'
+import type { Shared } from '../worker-context.ts'
 
 /**
  * Takes over the jobs of workers that died. Any worker does this, at its start and then on a timer: it
@@ -40,9 +40,7 @@ export interface Recovery {
   stop(): void
 }
 
-export interface RecoveryOptions {
-  readonly worker: string
-  readonly clock: Clock
+export interface RecoveryOptions extends Shared<'worker' | 'clock' | 'hintUntil'> {
   /** How far the clock may be ahead, in milliseconds. */
   readonly aheadMs: () => number
   readonly lane: Lane
@@ -55,7 +53,6 @@ export interface RecoveryOptions {
   readonly intervalMs: () => number
   /** Grows when the clock was found wrong. Then nothing is recovered for one renewal period. */
   readonly clockJumps: () => number
-  readonly hintUntil: () => string
   readonly events?: JobEvents | undefined
   readonly onFailure: (error: unknown) => void
 }

@@ -1,5 +1,4 @@
 import { toArrayLiteral } from '../../core/array-literal.ts'
-import type { Clock } from '../../core/time/clock.ts'
 import { createSleeper, untilAborted } from '../../core/async/wait.ts'
 import type { Lane } from '../../database/connections/executor.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'
@@ -13,6 +12,7 @@ import {
 } from '../unreadable/unreadable-statements.ts'
 import { NOT_CALLED } from '../settle/outcome.ts'
 import { createRunState } from '../run/run-state.ts'
+import type { Shared } from '../worker-context.ts'
 
 /**
  * Jobs that a worker could not read (`unreadable-jobs.ts`) wait up to two hours until they are tried again.
@@ -26,11 +26,9 @@ export interface Reread {
   stop(): void
 }
 
-export interface RereadOptions {
-  readonly clock: Clock
+export interface RereadOptions extends Shared<'clock' | 'hintUntil'> {
   readonly lane: Lane
   readonly setup: Pick<WorkerSetup, 'kinds' | 'served'>
-  readonly hintUntil: () => string
   readonly onFailure: (error: unknown) => void
 }
 

@@ -1,5 +1,4 @@
 import { createBackgroundLoop } from '../../core/async/background-loop.ts'
-import type { Clock } from '../../core/time/clock.ts'
 import type { Lane } from '../../database/connections/executor.ts'
 import type { WakeHint } from '../../database/notifier/hint.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'
@@ -7,7 +6,7 @@ import type { JobKind } from '../../jobs/define/kind.ts'
 import { RELEASE_BATCH_SIZE, releaseReruns } from '../../jobs/dedup/rerun-statements.ts'
 import { createFreedKeys } from './freed-keys.ts'
 import type { SettledRow } from '../settle/settle-statements.ts'
-import type { JobEvents } from '../../core/contracts/job-events.ts'
+import type { Shared } from '../worker-context.ts'
 
 /**
  * Makes a job due that waits for the running one of its dedup key (`rerun`), when that run has
@@ -30,14 +29,11 @@ export interface Reruns {
   stop(): void
 }
 
-export interface RerunsOptions {
-  readonly clock: Clock
+export interface RerunsOptions extends Shared<'clock' | 'events' | 'hintUntil'> {
   readonly lane: Lane
-  readonly events: JobEvents
   /** The kinds that this worker has handlers for. */
   readonly kinds: readonly JobKind[]
   readonly isListening: () => boolean
-  readonly hintUntil: () => string
   readonly onFailure: (error: unknown) => void
 }
 

@@ -1,4 +1,4 @@
-import type { Executor, Runner } from '../../database/connections/executor.ts'
+import type { Runner } from '../../database/connections/executor.ts'
 import type { WakeHint } from '../../database/notifier/hint.ts'
 import type { Notifier } from '../../database/notifier/notifier.ts'
 import type { JobKind } from '../../jobs/define/kind.ts'
@@ -10,6 +10,7 @@ import { createReruns } from './reruns.ts'
 import { createAdmission } from '../claim/send/admission.ts'
 import type { Admit } from '../claim/send/admission.ts'
 import { endedHeads, takeTurns } from '../../outbox/turn-statements.ts'
+import type { Shared } from '../worker-context.ts'
 
 /**
  * Jobs that may start only when another one has ended: the rerun of a dedup key, and the next message
@@ -28,13 +29,10 @@ export interface Successors {
   stop(): void
 }
 
-export interface SuccessorsOptions {
-  readonly worker: string
-  readonly executor: Executor
+export interface SuccessorsOptions extends Shared<'worker' | 'executor' | 'hintUntil'> {
   readonly notifier: Pick<Notifier, 'isListening'>
   /** The kinds that this worker has handlers for. */
   readonly kinds: readonly JobKind[]
-  readonly hintUntil: () => string
   /** How often to poll for messages whose notification was lost. */
   readonly pollMs: number
   readonly wakeup: Pick<Wakeup, 'wake'>

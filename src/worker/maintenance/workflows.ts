@@ -2,7 +2,6 @@ import { toArrayLiteral } from '../../core/array-literal.ts'
 import { createBackgroundLoop } from '../../core/async/background-loop.ts'
 import { createBatcher, MAX_BATCH_BYTES } from '../../database/connections/batcher.ts'
 import type { Batcher } from '../../database/connections/batcher.ts'
-import type { Executor } from '../../database/connections/executor.ts'
 import type { WakeHint } from '../../database/notifier/hint.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'
 import type { JobKind } from '../../jobs/define/kind.ts'
@@ -11,6 +10,7 @@ import { wakeSuspended } from '../../jobs/workflow/wake.ts'
 import { depthOf } from '../steps/child-jobs.ts'
 import type { WorkflowSummary, WorkflowServices } from '../steps/workflow-host.ts'
 import { checkSuspensionsOf, releaseSuspensions } from './suspensions.ts'
+import type { Shared } from '../worker-context.ts'
 
 /**
  * Wakes suspended jobs, reports the ends of children, and cancels the children of jobs that have ended.
@@ -36,12 +36,9 @@ export interface SettledRun {
   readonly asWorkflow: WorkflowSummary | undefined
 }
 
-export interface WorkflowsOptions {
-  readonly worker: string
-  readonly executor: Executor
+export interface WorkflowsOptions extends Shared<'worker' | 'executor' | 'hintUntil'> {
   /** The kinds that this worker has handlers for. */
   readonly kinds: readonly JobKind[]
-  readonly hintUntil: () => string
   readonly isListening: () => boolean
   /** Jobs were made due. */
   readonly onWoken: () => void

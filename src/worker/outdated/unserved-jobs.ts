@@ -3,7 +3,6 @@ import { createSleeper } from '../../core/async/wait.ts'
 import { notice } from '../../core/contracts/telemetry.ts'
 import type { Origin } from '../../core/contracts/telemetry.ts'
 import { queueOf } from '../../core/stored-queue.ts'
-import type { Clock } from '../../core/time/clock.ts'
 import { instantText } from '../../core/time/instant-text.ts'
 import type { Lane } from '../../database/connections/executor.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'
@@ -13,6 +12,7 @@ import { servedQueues } from '../claim/discovery/served-queues.ts'
 import type { WorkerSetup } from '../options.ts'
 import { applyOptionsCure, isInFormerQueue } from './cure.ts'
 import { kindsInQueues, queuesAndWorkers, stillPending } from './unserved-statements.ts'
+import type { Shared } from '../worker-context.ts'
 
 /**
  * Warns about jobs of this worker's kinds in a queue where no live worker claims them. It does not
@@ -28,10 +28,8 @@ export interface UnservedJobs {
   stop(): void
 }
 
-export interface UnservedJobsOptions {
-  readonly worker: string
+export interface UnservedJobsOptions extends Shared<'worker' | 'clock'> {
   readonly origin: Origin
-  readonly clock: Clock
   readonly lane: Lane
   readonly setup: Pick<WorkerSetup, 'kinds' | 'served'>
   readonly isPaused: (queue: string) => boolean

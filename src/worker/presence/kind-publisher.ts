@@ -1,6 +1,5 @@
 import { createBackgroundLoop } from '../../core/async/background-loop.ts'
 import { afterRealTime } from '../../core/time/clock.ts'
-import type { Executor } from '../../database/connections/executor.ts'
 import { currentRole } from '../../database/environment/environment-statements.ts'
 import { flag, migrationCommand } from '../../database/migrate/migration-command.ts'
 import { DatabaseError, NotMigratedError } from '../../errors.ts'
@@ -10,6 +9,7 @@ import { definitionOf } from '../../jobs/define/definition.ts'
 import type { JobKind } from '../../jobs/define/kind.ts'
 import { publishKinds } from '../../jobs/kinds/kind-statements.ts'
 import { outboxRuleOf } from '../../outbox/outbox.ts'
+import type { Shared } from '../worker-context.ts'
 
 /** Stores the declarations of a process, and reports that it still has them (docs/adr/0047). */
 export interface KindPublisher {
@@ -24,9 +24,7 @@ export interface KindPublisher {
   close(): Promise<void>
 }
 
-export interface KindPublisherOptions {
-  readonly worker: string
-  readonly executor: Executor
+export interface KindPublisherOptions extends Shared<'worker' | 'executor'> {
   readonly isOneOff: boolean
   readonly warn: (message: string) => (error: unknown) => void
 }

@@ -1,11 +1,11 @@
 import { inspect } from 'node:util'
 import { afterRealTime } from '../../core/time/clock.ts'
-import type { Clock } from '../../core/time/clock.ts'
 import { runDetached } from '../../core/async/run-detached.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { isOutage } from '../../database/connections/with-retries.ts'
 import { appendLogs, MAX_LOG_LINES } from '../../journal/log-statements.ts'
 import { noteText } from './run.ts'
+import type { Shared } from '../worker-context.ts'
 
 export interface NewLogLine {
   readonly id: string
@@ -27,9 +27,7 @@ export interface LogWriter {
   close(): Promise<void>
 }
 
-export interface LogWriterOptions {
-  readonly worker: string
-  readonly clock: Clock
+export interface LogWriterOptions extends Shared<'worker' | 'clock'> {
   readonly runner: Runner
   readonly onFailure: (error: unknown) => void
 }

@@ -1,7 +1,7 @@
-import type { Clock } from '../../core/time/clock.ts'
 import type { Lane } from '../../database/connections/executor.ts'
 import type { Progress } from '../../jobs/job.ts'
 import { saveProgress } from '../lease/lease-statements.ts'
+import type { Shared } from '../worker-context.ts'
 
 /**
  * Writes the progress of runs: the latest of each run, all in one statement, at most once a second.
@@ -12,9 +12,7 @@ export interface ProgressWriter {
   stop(): void
 }
 
-export interface ProgressOptions {
-  readonly worker: string
-  readonly clock: Clock
+export interface ProgressOptions extends Shared<'worker' | 'clock'> {
   readonly lane: Lane
   readonly onFailure: (error: unknown) => void
 }

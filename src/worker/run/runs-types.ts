@@ -1,6 +1,5 @@
 import type { StoredQueue } from '../../core/stored-queue.ts'
 import type { JobTracing } from '../../core/contracts/tracing.ts'
-import type { Executor } from '../../database/connections/executor.ts'
 import type { Prefetch } from '../claim/capacity/prefetch.ts'
 import type { ClaimedRow } from '../claimed-row.ts'
 import type { Settler } from '../settle/settler.ts'
@@ -16,6 +15,7 @@ import type { Slots } from '../claim/capacity/slots.ts'
 import type { StallReports } from './stall-reports.ts'
 import type { WorkerLimits } from '../claim/limits/worker-limits.ts'
 import type { Batches } from '../batch/batches.ts'
+import type { Shared } from '../worker-context.ts'
 
 /**
  * Runs the handlers. A claimed job starts as soon as there is a slot; until then it waits in
@@ -57,9 +57,7 @@ export interface Runs {
   ended(): Promise<void>
 }
 
-export interface RunsOptions {
-  readonly worker: string
-  readonly executor: Executor
+export interface RunsOptions extends Shared<'worker' | 'executor'> {
   readonly setup: WorkerSetup
   readonly services: RunServices
   readonly slots: Slots

@@ -1,8 +1,8 @@
 import { notice } from '../../core/contracts/telemetry.ts'
-import type { Executor } from '../../database/connections/executor.ts'
 import type { ActiveRun, JobAtWork } from './active-run.ts'
 import { noteStall } from '../presence/heartbeat-statements.ts'
 import { STALL_NOTE } from '../../core/contracts/stall-note.ts'
+import type { Shared } from '../worker-context.ts'
 
 /** Reports a blocked event loop: in the log, in the worker's heartbeat, and in the journal of each run that it cost. */
 export interface StallReports {
@@ -22,9 +22,7 @@ export interface StoredStall {
   readonly jobs: readonly JobAtWork[]
 }
 
-export interface StallReportsOptions {
-  readonly worker: string
-  readonly executor: Executor
+export interface StallReportsOptions extends Shared<'worker' | 'executor'> {
   readonly onFailure: (error: unknown) => void
 }
 

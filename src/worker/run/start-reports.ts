@@ -5,6 +5,7 @@ import { confirmStarts } from '../../jobs/dedup/admission-statements.ts'
 import { allowsOverlap } from '../../jobs/dedup/key-rules.ts'
 import { releaseRerunsOf } from '../../jobs/dedup/rerun-statements.ts'
 import type { ClaimedRow } from '../claimed-row.ts'
+import type { Shared } from '../worker-context.ts'
 
 /**
  * To be called with the handler. A lease does not show whether its job has started or is only prefetched, so a newer job of
@@ -17,10 +18,8 @@ interface StartedRun {
   readonly isDecided: boolean
 }
 
-export interface StartReportOptions {
-  readonly worker: string
+export interface StartReportOptions extends Shared<'worker' | 'hintUntil'> {
   readonly lane: Lane
-  readonly hintUntil: () => string
   readonly onFailure: (error: unknown) => void
 }
 

@@ -1,4 +1,3 @@
-import type { Clock } from '../../core/time/clock.ts'
 import type { JobEvents } from '../../core/contracts/job-events.ts'
 import type { JobTracing } from '../../core/contracts/tracing.ts'
 import { createBatcher } from '../../database/connections/batcher.ts'
@@ -22,6 +21,7 @@ import type { Settlement } from './settlement.ts'
 import { settledRows } from './settled-rows.ts'
 import { isAmbiguousError, mayBeDataError } from './table-errors.ts'
 import { emitFollowUps, emitSettled } from './run-events.ts'
+import type { Shared } from '../worker-context.ts'
 
 /**
  * Writes settlements in batches: those that arrive while a statement is running go together into
@@ -40,13 +40,10 @@ export interface BatchSettler {
   idle(): Promise<void>
 }
 
-export interface BatchSettlerOptions {
-  readonly worker: string
-  readonly clock: Clock
+export interface BatchSettlerOptions extends Shared<'worker' | 'clock' | 'hintUntil'> {
   readonly lane: WritingLane
   /** For large records, which would delay the others. Default: `lane`. */
   readonly largeLane?: WritingLane | undefined
-  readonly hintUntil: () => string
   /**
    * The application waits for the result, so it gets an error when there is no connection until the
    * lease ends. Default: settlements are kept until there is a connection.

@@ -1,4 +1,4 @@
-import type { Executor, Lane, Runner } from '../../database/connections/executor.ts'
+import type { Lane, Runner } from '../../database/connections/executor.ts'
 import type { LanePool } from '../../database/connections/lane-pool.ts'
 import { withLockTimeout } from '../../database/connections/lock-timeout.ts'
 import { isLockTimeout, withRetries } from '../../database/connections/with-retries.ts'
@@ -12,6 +12,7 @@ import type { SettledRow } from './settle-statements.ts'
 import { mayWriteJobs, updatesAt } from './settlement.ts'
 import type { Settlement } from './settlement.ts'
 import { emitSettled } from './run-events.ts'
+import type { Shared } from '../worker-context.ts'
 
 /**
  * Settles a run that enqueues jobs with dedup keys or with ids that the handler chose. Such a job may
@@ -20,12 +21,9 @@ import { emitSettled } from './run-events.ts'
  * lock for a second at most, and then starts again. Restarts, saved follow-ups and `strict` handles
  * need such a transaction too.
  */
-export interface KeyedSettlementOptions {
-  readonly worker: string
-  readonly executor: Executor
+export interface KeyedSettlementOptions extends Shared<'worker' | 'executor' | 'hintUntil'> {
   readonly lanes: Pick<LanePool, 'run'>
   readonly writeJobs: (runner: Runner, jobs: readonly NewJob[]) => Promise<unknown>
-  readonly hintUntil: () => string
   readonly signal: AbortSignal
   /** The application waits for the result, so retries end with the lease, also without a connection. */
   readonly isAwaited?: boolean

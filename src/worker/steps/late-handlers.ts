@@ -1,9 +1,9 @@
-import type { Clock } from '../../core/time/clock.ts'
 import { withRetries } from '../../database/connections/with-retries.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { wakeAgain } from '../../jobs/workflow/signal-statements.ts'
 import { forEachKind } from '../warnings.ts'
 import type { Warnings } from '../warnings.ts'
+import type { Shared } from '../worker-context.ts'
 
 /**
  * The worker cannot see code outside of steps, so it may suspend a run whose handler is still running.
@@ -17,10 +17,8 @@ export interface LateHandlers {
   onLateResume(job: { readonly id: string; readonly kind: string }, afterMs: number): void
 }
 
-export interface LateHandlersOptions {
-  readonly clock: Clock
+export interface LateHandlersOptions extends Shared<'clock' | 'hintUntil'> {
   readonly runner: Runner
-  readonly hintUntil: () => string
   readonly warn: Warnings['of']
 }
 

@@ -1,7 +1,7 @@
 import { toArrayLiteral } from '../../core/array-literal.ts'
 import { instantText } from '../../core/time/instant-text.ts'
 import { createBatcher } from '../../database/connections/batcher.ts'
-import type { Executor, Runner } from '../../database/connections/executor.ts'
+import type { Runner } from '../../database/connections/executor.ts'
 import { withRetries } from '../../database/connections/with-retries.ts'
 import { idsText } from '../../jobs/change/bulk-chunks.ts'
 import { bytesOf } from '../../jobs/enqueue/insert.ts'
@@ -24,6 +24,7 @@ import type {
 } from './step-statements.ts'
 import { decodeValue } from './step-values.ts'
 import { millraceCommand } from '../../database/migrate/migration-command.ts'
+import type { Shared } from '../worker-context.ts'
 
 /**
  * Reads and writes the logs of workflows, in batches for all runs of a worker. Every write is safe to
@@ -69,10 +70,7 @@ export interface Child {
   readonly job: NewJob
 }
 
-export interface StepStoreOptions {
-  readonly worker: string
-  readonly executor: Executor
-  readonly hintUntil: () => string
+export interface StepStoreOptions extends Shared<'worker' | 'executor' | 'hintUntil'> {
   /** Aborts at the end of a shutdown: each statement is tried once more. */
   readonly signal: AbortSignal
 }

@@ -1,5 +1,4 @@
 import { createHash } from 'node:crypto'
-import type { Clock } from '../../../core/time/clock.ts'
 import { instantText } from '../../../core/time/instant-text.ts'
 import { createPendingWork } from '../../../core/async/pending-work.ts'
 import type { Runner } from '../../../database/connections/executor.ts'
@@ -7,6 +6,7 @@ import type { DueHint, WorkerHint } from '../../../database/notifier/hint.ts'
 import { HEARTBEAT_INTERVAL_MS } from '../../worker-context.ts'
 import { announceWorker, workerReplicas } from './replica-statements.ts'
 import type { CheckDelay } from './wakeup.ts'
+import type { Shared } from '../../worker-context.ts'
 
 /**
  * Keeps a fleet from sending one claim per worker for each job (docs/adr/0028). Replicas are workers with the same
@@ -42,9 +42,7 @@ export interface Replicas {
   stop(): Promise<void>
 }
 
-export interface ReplicasOptions {
-  readonly worker: string
-  readonly clock: Clock
+export interface ReplicasOptions extends Shared<'worker' | 'clock'> {
   readonly lane: Runner
   readonly isListening: () => boolean
   /** A number in [0, 1). */

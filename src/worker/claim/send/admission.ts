@@ -1,5 +1,4 @@
 import { toPlainArrayLiteral } from '../../../core/array-literal.ts'
-import type { Executor } from '../../../database/connections/executor.ts'
 import {
   checkKeys,
   confirmStarts,
@@ -14,6 +13,7 @@ import { afterUnstarted } from '../../settle/outcome.ts'
 import { emitSettled } from '../../settle/run-events.ts'
 import { recoverRuns } from '../../settle/settle-statements.ts'
 import type { ClaimedRow } from '../../claimed-row.ts'
+import type { Shared } from '../../worker-context.ts'
 
 /**
  * Checks the jobs of a claim against the other jobs of their dedup keys. Every run of such a job passes here, however the
@@ -22,10 +22,7 @@ import type { ClaimedRow } from '../../claimed-row.ts'
  */
 export type Admit = (claimed: readonly ClaimedRow[]) => Promise<void>
 
-export interface AdmissionOptions {
-  readonly worker: string
-  readonly executor: Executor
-  readonly hintUntil: () => string
+export interface AdmissionOptions extends Shared<'worker' | 'executor' | 'hintUntil'> {
   /** The jobs do not wait for a slot, so they count as started. */
   readonly startsAtOnce?: boolean
   /** A job is held until another one of its key has started or ended. */

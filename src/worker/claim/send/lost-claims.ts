@@ -1,6 +1,5 @@
 import { toPlainArrayLiteral } from '../../../core/array-literal.ts'
 import { instantText } from '../../../core/time/instant-text.ts'
-import type { Clock } from '../../../core/time/clock.ts'
 import type { JobEvents } from '../../../core/contracts/job-events.ts'
 import type { Lane } from '../../../database/connections/executor.ts'
 import { MAX_INT4 } from '../../../database/statement.ts'
@@ -11,6 +10,7 @@ import { recoverRuns } from '../../settle/settle-statements.ts'
 import type { JobUpdateRow } from '../../settle/settle-statements.ts'
 import { emitSettled } from '../../settle/run-events.ts'
 import { NO_CLAIM } from './claim-statements.ts'
+import type { Shared } from '../../worker-context.ts'
 
 /**
  * Claims whose response was lost with the connection. Such a claim may have committed, or may still do
@@ -33,13 +33,10 @@ export interface LostClaims {
   readonly isSearching: boolean
 }
 
-export interface LostClaimsOptions {
-  readonly worker: string
-  readonly clock: Clock
+export interface LostClaimsOptions extends Shared<'worker' | 'clock' | 'hintUntil'> {
   readonly lane: Lane
   /** How long to search for a lost claim: one lease. */
   readonly searchTimeoutMs: number
-  readonly hintUntil: () => string
   readonly events?: JobEvents | undefined
 }
 
