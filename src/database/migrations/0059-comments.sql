@@ -455,12 +455,12 @@ begin
     ('function', $$millrace.strictest_limits(jsonb[])$$, null, 'Internal: the limits that keep all of the given ones.'),
     ('function', $$millrace.truncate_text(text, integer)$$, null, 'Internal: truncates text to a number of bytes.')
   ) as t(kind, name, column_name, description) loop
-    continue when case target.kind
-      when 'function' then to_regprocedure(target.name) is null
-      when 'column' then not exists (select from pg_attribute where attrelid = to_regclass(target.name) and attname = target.column_name)
-      else to_regclass(target.name) is null
+    -- Not to_regclass, which cannot parse a schema name with Unicode escapes.
+    begin
+      execute format('comment on %s %s is %L', target.kind, concat_ws('.', target.name, quote_ident(target.column_name)), target.description);
+    exception when undefined_table or undefined_column or undefined_function then
+      null;
     end;
-    execute format('comment on %s %s is %L', target.kind, concat_ws('.', target.name, quote_ident(target.column_name)), target.description);
   end loop;
 end
 $body$;

@@ -36,23 +36,23 @@ test(
 )
 
 test(
-  'comments are rewritten under a prefix, and missing objects are skipped',
+  'comments are rewritten in an escaped schema with a prefix, and missing objects are skipped',
   { tags: ['slow'] },
   async () => {
     await using database = await freshDatabase()
     await using session = await sessionOn(database.url)
-    const namespace = createNamespace('app', 'q_')
+    const namespace = createNamespace('app$', 'q_')
     const migrations = (await releasedMigrations()).filter(({ id }) => id < 59)
     await migrateUp(session, namespace, { migrations })
     await session.execute(
-      'drop view app.q_all_jobs cascade; drop index app.q_ready_claim; drop function app.q_cancel_job',
+      'drop view app$.q_all_jobs cascade; drop index app$.q_ready_claim; drop function app$.q_cancel_job',
     )
 
     await migrateUp(session, namespace)
 
     const rows = await runSql(
       database.url,
-      `select col_description('app.q_jobs'::regclass, 2) as text`,
+      `select col_description('app$.q_jobs'::regclass, 2) as text`,
     )
     expect(rows).toEqual([{ text: 'The name given to `defineJob`.' }])
   },
