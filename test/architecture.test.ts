@@ -102,9 +102,10 @@ const WORKER_FOLDERS = [
   'inspect',
 ]
 
+const position = (path: string): number =>
+  WORKER_FOLDERS.indexOf(/^worker\/(.+?)\//.exec(path)?.[1] ?? '')
+
 test('the folders of the worker import in one direction', () => {
-  const position = (path: string): number =>
-    WORKER_FOLDERS.indexOf(/^worker\/(.+?)\//.exec(path)?.[1] ?? '')
   const files = sourceFiles().filter(({ path }) => /^worker\/.+\//.test(path))
   expect(files.map(({ path }) => path).filter((path) => position(path) < 0)).toEqual([])
   const backwards = files.flatMap(({ path, imports }) =>
