@@ -11,13 +11,13 @@ export async function stallSteps(url: string, seconds: number): Promise<void> {
     url,
     `create table public.held_step (after integer not null);
      create function public.stall() returns event_trigger language plpgsql as $$ begin
-       perform pg_sleep(${seconds});
+       perform pg_sleep(${seconds}) where tg_tag <> 'COMMENT';
        while (select max(id) from millrace.migrations) in (select after from public.held_step) loop
          perform pg_sleep(0.01);
        end loop;
      end $$;
      create event trigger stall on ddl_command_end
-       when tag in ('CREATE TABLE', 'ALTER TABLE', 'CREATE INDEX', 'DROP INDEX', 'CREATE FUNCTION', 'CREATE TRIGGER')
+       when tag in ('CREATE TABLE', 'ALTER TABLE', 'CREATE INDEX', 'DROP INDEX', 'CREATE FUNCTION', 'CREATE TRIGGER', 'COMMENT')
        execute function public.stall()`,
   )
 }
