@@ -4,8 +4,6 @@
  */
 export const EXPECTED_CATALOGUE: Readonly<Record<number, Readonly<Record<string, string>>>> = {
   1: {
-    'function enqueue':
-      'kind text, payload json, queue text, priority integer, due_at timestamp with time zone, id text returns text',
     'index finished_pkey': 'primary key on finished using btree (job_id)',
     'index finished_prune': 'index on finished using btree (prune_at) WHERE (prune_at IS NOT NULL)',
     'index jobs_fires':
@@ -92,8 +90,6 @@ export const EXPECTED_CATALOGUE: Readonly<Record<number, Readonly<Record<string,
       'schedule text collate "C" not null; kind text collate "C" not null; queue text collate "C" not null; payload json not null; options json; dedup_key text collate "C"; dedup json; merge text; cron text; timezone text; next_fire_at timestamp with time zone; last_fire_at timestamp with time zone; last_job_id text collate "C"; paused_at timestamp with time zone; lease_ms bigint not null; expires_after_ms bigint; every_ms bigint; catch_up integer not null; revision integer default 1 not null; priority smallint not null; skips_overlap boolean not null',
   },
   5: {
-    'function sequence_events':
-      'of_stream text, after_place bigint, most integer, at_instant timestamp with time zone, is_announced boolean, OUT moved integer, OUT skipped boolean, OUT head bigint, OUT head_place bigint returns record',
     'index consumers_pkey': 'primary key on consumers using btree (stream, consumer)',
     'index event_inbox_pkey': 'primary key on event_inbox using btree (stream, place)',
     'index events_id': 'unique index on events using btree (stream, id)',
@@ -111,7 +107,6 @@ export const EXPECTED_CATALOGUE: Readonly<Record<number, Readonly<Record<string,
       'stream text collate "C" not null; created_at timestamp with time zone not null',
   },
   6: {
-    'function line_up_message': ' returns trigger',
     'index outbox_heads_pkey': 'primary key on outbox_heads using btree (kind, key)',
     'index outbox_inbox_pkey': 'primary key on outbox_inbox using btree (arrival)',
     'index outbox_line_order':
@@ -129,9 +124,6 @@ export const EXPECTED_CATALOGUE: Readonly<Record<number, Readonly<Record<string,
     'index environments_pkey': 'primary key on environments using btree (name)',
     'table environments':
       'name text collate "C" not null; labelled_at timestamp with time zone not null',
-  },
-  14: {
-    'function readable': 'document json returns json',
   },
   15: {
     'index finished_rare':
@@ -227,7 +219,6 @@ export const EXPECTED_CATALOGUE: Readonly<Record<number, Readonly<Record<string,
   31: {
     'column finished.hook_id': 'text collate "C"',
     'column finished.is_obsolete': 'boolean',
-    'function enqueue_hook': ' returns trigger',
   },
   32: {
     'index suspensions_pkey': 'primary key on suspensions using btree (check_at, job_id, run)',
@@ -245,10 +236,6 @@ export const EXPECTED_CATALOGUE: Readonly<Record<number, Readonly<Record<string,
       'index on leases using btree (limited_queue, lease_ends_at) WHERE (limited_queue IS NOT NULL)',
   },
   36: {
-    'function queue_capacity':
-      'of_queue text, names text[], at_instant timestamp with time zone, takes_lock boolean returns record',
-    'function save_limit_usage':
-      'name text, tokens_left double precision, at_instant timestamp with time zone, first_end timestamp with time zone, refill_ms double precision returns boolean',
     'index limit_usage_pkey': 'primary key on limit_usage using btree (queue, version)',
     'index queue_limits_pkey': 'primary key on queue_limits using btree (queue)',
     'index queue_limits_queues':
@@ -260,12 +247,9 @@ export const EXPECTED_CATALOGUE: Readonly<Record<number, Readonly<Record<string,
   },
   37: {
     'column all_jobs.group_name': 'text collate "C"',
-    'function enqueue_in_group':
-      'group_name text, kind text, payload json, queue text, priority integer, due_at timestamp with time zone, id text returns text',
   },
   38: {
     'column decisions.job_count': 'integer',
-    'function payload_contains': 'payload json, pattern jsonb returns boolean',
     'index logs_pkey': 'primary key on logs using btree (job_id, run, line)',
     'table logs':
       'job_id text collate "C" not null; at timestamp with time zone not null; run integer not null; line integer not null; message text not null',
@@ -325,25 +309,8 @@ export const EXPECTED_CATALOGUE: Readonly<Record<number, Readonly<Record<string,
   50: {
     'column finished.superseded_by': 'text collate "C"',
   },
-  51: {
-    'function check_key': ' returns trigger',
-    'function claimed_job_of_key': 'of_kind text, of_key text, new_id text returns text',
-    'function lock_keys': 'locks json returns integer',
-  },
   52: {
     'column schedules.chosen': 'json',
-    'function add_declaration':
-      'new_id text, of_kind text, declared jsonb, at_instant timestamp with time zone returns void',
-    'function apply_declarations': 'at_instant timestamp with time zone, actor text returns void',
-    'function expire_publishers': 'at_instant timestamp with time zone returns boolean',
-    'function forget_kind':
-      'of_kind text, at_instant timestamp with time zone, actor text, reason text returns record',
-    'function has_jobs_in': 'of_queue text, of_kind text returns boolean',
-    'function publish_kinds':
-      'publisher text, declarations jsonb, one_off boolean, at_instant timestamp with time zone returns text',
-    'function store_declared_limits':
-      'of_queue text, limits jsonb, by_kinds text[], at_instant timestamp with time zone, actor text, reason text returns void',
-    'function strictest_limits': 'candidates jsonb[] returns jsonb',
     'index kind_declarations_pkey': 'primary key on kind_declarations using btree (id)',
     'index kind_publishers_pkey': 'primary key on kind_publishers using btree (worker)',
     'index kind_versions': 'index on kind_declarations using btree (kind, version)',
@@ -358,64 +325,10 @@ export const EXPECTED_CATALOGUE: Readonly<Record<number, Readonly<Record<string,
     'table legacy_limits':
       'queue text collate "C" not null; kind text collate "C" not null; limits jsonb not null; declared_at timestamp with time zone not null',
   },
-  53: {
-    'function checked_name': 'what text, value text returns text',
-    'function duration_ms': 'value jsonb, min_ms integer, max_days integer returns numeric',
-    'function hook_fields': 'declaration jsonb returns text',
-    'function number_between':
-      'value jsonb, min numeric, max numeric, is_integer boolean returns numeric',
-    'function policy_fields': 'settings jsonb returns text',
-    'function read_backoff': 'backoff jsonb returns jsonb',
-    'function read_call':
-      'options jsonb, computed jsonb, OUT settings jsonb, OUT chosen_field text returns record',
-    'function read_dedup': 'mode jsonb, scope text, on_duplicate text, due text returns jsonb',
-    'function read_defaults': 'defaults json returns jsonb',
-    'function read_option': 'name text, value jsonb returns jsonb',
-    'function reject_argument': 'name text, value text, fix text returns void',
-    'function truncate_text': 'value text, max_bytes integer returns text',
-  },
-  54: {
-    'function announce_job':
-      'queue text, due_at timestamp with time zone, reason text returns void',
-    'function expire_key': 'job record, at timestamp with time zone returns void',
-    'function find_key': 'job record, at timestamp with time zone, is_live boolean returns record',
-    'function is_own_write': 'row_xmin xid returns boolean',
-    'function job_of_id': 'of_id text returns text',
-    'function merge_job':
-      'job record, pending record, before record, mode jsonb, at timestamp with time zone, has_custom_id boolean returns boolean',
-    'function new_job_id': 'at timestamp with time zone returns text',
-    'function newest_job_of_key': 'job record returns text',
-    'function prune_time':
-      'of_id text, state text, at timestamp with time zone returns timestamp with time zone',
-    'function take_throttle': 'job record, window_ms double precision returns text',
-  },
-  55: {
-    'function add_job':
-      'kind text, payload anycompatible, queue text, due_at timestamp with time zone, priority integer, group_name text, cost integer, failures integer, dedup_key text, dedup_scope text, on_duplicate text, dedup_due text, expires_at timestamp with time zone, options jsonb, id text returns text',
-    'function write_job':
-      'job record, pending record, mode jsonb, has_custom_id boolean returns text',
-  },
   56: {
-    'function apply_cancel':
-      'of_id text, by_whom text, for_reason text, may_lock_lease boolean returns text',
-    'function apply_key_cancels': 'lock_id bigint returns void',
-    'function cancel_if_deferred': 'of_id text returns boolean',
-    'function cancel_job': 'id text, decided_by text, why text returns boolean',
-    'function finish_cancels': ' returns trigger',
-    'function free_throttle': ' returns trigger',
-    'function holds_key_lock': 'of_id text returns boolean',
-    'function key_lock_id': 'VARIADIC names text[] returns bigint',
-    'function send_signal':
-      'kind text, name text, data anycompatible, job_id text, dedup_key text, signal_id text returns integer',
     'index deferred_cancels_pkey':
       'primary key on deferred_cancels using btree (transaction_id, key_lock, job_id)',
     'table deferred_cancels':
       'transaction_id text collate "C" not null; key_lock bigint not null; job_id text collate "C" not null; decided_by text; why text',
-  },
-  57: {
-    'function record_legacy_limits': ' returns trigger',
-  },
-  58: {
-    'function expire_on_heartbeat': ' returns trigger',
   },
 }

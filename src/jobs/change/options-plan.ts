@@ -77,14 +77,14 @@ export function planOptions(
     return { queue, options: policyText }
   }
 
-  const wanted = stampWith(chosen)
-  const keepsAtMostOnce = !isForced && isAtMostOnce(job) && !isAtMostOnce(wanted)
-  const target = keepsAtMostOnce ? stampWith({ ...chosen, ...AT_MOST_ONCE }) : wanted
+  const desired = stampWith(chosen)
+  const keepsAtMostOnce = !isForced && isAtMostOnce(job) && !isAtMostOnce(desired)
+  const target = keepsAtMostOnce ? stampWith({ ...chosen, ...AT_MOST_ONCE }) : desired
   return {
     queue: target.queue,
     options: replaceFields(job.options, target.options),
     changes: differences(job, target),
-    keepsChosen: Object.keys(chosen).length > 0 && differences(wanted, stampWith({})).length > 0,
+    keepsChosen: Object.keys(chosen).length > 0 && differences(desired, stampWith({})).length > 0,
     keepsAtMostOnce,
     becomesAtMostOnce: !isAtMostOnce(job) && isAtMostOnce(target),
   }

@@ -23,9 +23,11 @@ test('the expected catalogue is what the migrations create (update it with -u)',
 
   const objects = objectsSince(history)
   expect(objects.length).toBeGreaterThan(50)
-  const path = new URL('../../../src/database/verify/expected-catalogue.ts', import.meta.url)
-    .pathname
-  await expect(catalogueSource(objects)).toMatchFileSnapshot(path)
+  const folder = new URL('../../../src/database/verify/', import.meta.url).pathname
+  const functions = objects.filter(({ what }) => what === 'function')
+  const relations = objects.filter(({ what }) => what !== 'function')
+  await expect(catalogueSource(functions)).toMatchFileSnapshot(`${folder}expected-functions.ts`)
+  await expect(catalogueSource(relations)).toMatchFileSnapshot(`${folder}expected-catalogue.ts`)
 })
 
 test('an object belongs to the migration that last changed it', () => {
