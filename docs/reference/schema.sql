@@ -913,7 +913,7 @@ begin
     where kind not in (select l.kind from live l union all select l.kind from legacy_kinds l where is_live)
     group by queue, s.declared
   ),
-  wanted as (
+  requested as (
     select queue, coalesce(d.limits, k.limits, '{}') as limits, coalesce(d.kinds, k.kinds, '{}') as kinds, s.declared, s.declared_by
     from stored s
     left join kept k using (queue)
@@ -921,7 +921,7 @@ begin
   )
   select
     (select count(*) > count(distinct kind) from live) or exists (select from declared where is_disputed),
-    (select jsonb_agg(w order by queue) from wanted w where (limits, kinds) is distinct from (w.declared, declared_by))
+    (select jsonb_agg(w order by queue) from requested w where (limits, kinds) is distinct from (w.declared, declared_by))
   into has_conflict, changes;
 
   perform "millrace"."store_declared_limits"(queue, limits, kinds, at_instant, actor, null)
@@ -1658,17 +1658,17 @@ declare
     + (select count(*) from json_to_recordset(locks) as l(is_shared boolean) where not is_shared);
   is_large constant boolean := total > 1000;
   may_wait boolean := true;
-  wanted record;
+  requested record;
   lock_id bigint;
   -- Large transactions share this lock. Nobody waits for it: it tells the others to lock the kind's rows too.
   flag_id bigint;
 begin
   perform set_config('millrace_keys.locked', total::text, true);
-  for wanted in select * from json_to_recordset(locks) as l(name text, is_shared boolean) loop
-    lock_id := hashtextextended('millrace_ff1cf73f219baf74950fa0b68aa43179 ' || wanted.name, 0);
-    if wanted.is_shared then
+  for requested in select * from json_to_recordset(locks) as l(name text, is_shared boolean) loop
+    lock_id := hashtextextended('millrace_ff1cf73f219baf74950fa0b68aa43179 ' || requested.name, 0);
+    if requested.is_shared then
       perform pg_advisory_xact_lock_shared(lock_id);
-      flag_id := hashtextextended('millrace_ff1cf73f219baf74950fa0b68aa43179 large ' || wanted.name, 0);
+      flag_id := hashtextextended('millrace_ff1cf73f219baf74950fa0b68aa43179 large ' || requested.name, 0);
       if is_large then
         perform pg_advisory_xact_lock_shared(flag_id);
       end if;

@@ -60,20 +60,20 @@ export const overrideLimits: Statement<
 > = statement(
   'override_limits',
   `
-with wanted as materialized (
+with requested as materialized (
   select $limits::text::jsonb as limits
   where $limits::text::jsonb <> coalesce((select override from millrace.queue_limits where queue = $queue::text), '{}')
 ),
 of_queue as (
   insert into millrace.queue_limits as l (queue, changed_at, used_at)
-  select ${OF_QUEUE}, $now::text::timestamptz, $now::text::timestamptz from wanted where ${IS_GROUP}
+  select ${OF_QUEUE}, $now::text::timestamptz, $now::text::timestamptz from requested where ${IS_GROUP}
   on conflict (queue) do update set changed_at = ${NEXT_CHANGE}, used_at = excluded.used_at
   returning queue
 ),
 changed as (
   insert into millrace.queue_limits as l (queue, override, override_by, override_why, changed_at, used_at)
   select $queue::text, limits, $by::text, $why::text, $now::text::timestamptz, $now::text::timestamptz
-  from wanted, (select count(*) from of_queue) queue_first
+  from requested, (select count(*) from of_queue) queue_first
   on conflict (queue) do update set ${OVERRIDE}, changed_at = ${NEXT_CHANGE}, used_at = excluded.used_at
   returning queue
 ),

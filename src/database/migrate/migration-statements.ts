@@ -49,14 +49,14 @@ export const indexStates: Statement<
   'index_states',
   `
 select
-  wanted.name,
+  requested.name,
   i.indexrelid is not null as is_there,
   coalesce(i.indisvalid, false) as is_valid,
   pg_relation_size(t.oid) > 33554432 as is_large
-from json_to_recordset($indexes::text::json) wanted(name text, "table" text)
+from json_to_recordset($indexes::text::json) requested(name text, "table" text)
 join pg_catalog.pg_namespace n on n.nspname = $schema::text
-join pg_catalog.pg_class t on t.relnamespace = n.oid and t.relname = $prefix::text || wanted."table"
-left join pg_catalog.pg_class c on c.relnamespace = n.oid and c.relname = $prefix::text || wanted.name
+join pg_catalog.pg_class t on t.relnamespace = n.oid and t.relname = $prefix::text || requested."table"
+left join pg_catalog.pg_class c on c.relnamespace = n.oid and c.relname = $prefix::text || requested.name
 left join pg_catalog.pg_index i on i.indexrelid = c.oid
 `,
 )
@@ -76,10 +76,10 @@ with namespace as (
   where n.nspname = $schema::text
 ),
 relation as (
-  select c.oid, c.relname, c.relkind, wanted.name, namespace.nspname
-  from json_array_elements_text($names::json) wanted(name)
+  select c.oid, c.relname, c.relkind, requested.name, namespace.nspname
+  from json_array_elements_text($names::json) requested(name)
   cross join namespace
-  join pg_catalog.pg_class c on c.relnamespace = namespace.oid and c.relname = $prefix::text || wanted.name
+  join pg_catalog.pg_class c on c.relnamespace = namespace.oid and c.relname = $prefix::text || requested.name
   where c.relkind in ('r', 'p', 'v')
 )
 select
@@ -102,10 +102,10 @@ select
   has_table_privilege(relation.oid, 'select')
 from relation
 union all
-select 'sequence', wanted.name, '', has_sequence_privilege(c.oid, 'select')
-from json_array_elements_text($names::json) wanted(name)
+select 'sequence', requested.name, '', has_sequence_privilege(c.oid, 'select')
+from json_array_elements_text($names::json) requested(name)
 cross join namespace
-join pg_catalog.pg_class c on c.relnamespace = namespace.oid and c.relname = ($prefix::text || wanted.name)::name
+join pg_catalog.pg_class c on c.relnamespace = namespace.oid and c.relname = ($prefix::text || requested.name)::name
 where c.relkind = 'S'
 union all
 select
@@ -151,12 +151,12 @@ join pg_catalog.pg_class c on c.oid = i.indexrelid
 union all
 select
   'function',
-  wanted.name,
+  requested.name,
   pg_get_function_identity_arguments(p.oid) || ' returns ' || format_type(p.prorettype, null),
   true
-from json_array_elements_text($names::json) wanted(name)
+from json_array_elements_text($names::json) requested(name)
 cross join namespace
-join pg_catalog.pg_proc p on p.pronamespace = namespace.oid and p.proname = $prefix::text || wanted.name
+join pg_catalog.pg_proc p on p.pronamespace = namespace.oid and p.proname = $prefix::text || requested.name
 `,
 )
 

@@ -19,7 +19,7 @@ export const grantedPrivileges: Statement<
 > = statement(
   'granted_privileges',
   `
-with wanted as (
+with requested as (
   select w.what, w.name, w.definition, n.oid as schema
   from json_to_recordset($objects::text::json) w(what text, name text, definition text)
   join pg_catalog.pg_namespace n on n.nspname = $schema::text
@@ -27,13 +27,13 @@ with wanted as (
 object as (
   select w.name, w.schema, c.oid::regclass::text as target, c.relowner as owner,
     coalesce(c.relacl, acldefault('r', c.relowner)) as acl
-  from wanted w
+  from requested w
   join pg_catalog.pg_class c on c.relnamespace = w.schema and c.relname = ($prefix::text || w.name)::name
   where w.what <> 'function'
   union all
   select w.name, w.schema, 'function ' || p.oid::regprocedure::text, p.proowner,
     coalesce(p.proacl, acldefault('f', p.proowner))
-  from wanted w
+  from requested w
   join pg_catalog.pg_proc p on p.pronamespace = w.schema and p.proname = ($prefix::text || w.name)::name
   where starts_with(w.definition, pg_get_function_identity_arguments(p.oid) || ' returns ')
 )

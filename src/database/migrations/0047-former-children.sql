@@ -12,9 +12,11 @@ create table millrace.former_children (
 
 create index {{former_children_parent}} on millrace.former_children (parent_id, child_id);
 
-comment on table millrace.former_children is 'A row for each child whose row in children was deleted. It stays while the child or one of its descendants has a record.';
+comment on table millrace.former_children is
+  'One row per child whose parent was deleted, has restarted, or has repeated the call. It stays while the child or one of its descendants has a record.';
 comment on column millrace.former_children.child_id is 'The job that was called.';
-comment on column millrace.former_children.parent_id is 'The workflow. It may have no record.';
-comment on column millrace.former_children.is_caught is 'The child did not complete, and the workflow continued without it.';
+comment on column millrace.former_children.parent_id is 'The workflow.';
+comment on column millrace.former_children.is_caught is
+  'Whether the child did not complete, and the workflow continued without it.';
 comment on index millrace.former_children_pkey is 'retriable_jobs finds the former parent of a job.';
-comment on index millrace.former_children_parent is 'related_jobs finds the former children of a job.';
+comment on index millrace.former_children_parent is 'Finds the descendants of a job for `jobs.remove`.';

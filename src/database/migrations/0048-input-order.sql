@@ -8,7 +8,9 @@ alter table millrace.jobs
   add column if not exists started_run integer,
   add column if not exists is_retried_by_id boolean;
 
-comment on column millrace.jobs.input_at is 'Orders the inputs of a dedup key. Set by the insert and by each merge.';
-comment on column millrace.jobs.overtaken_by is 'A job with a newer input of the key that was allowed to start. It may be deleted by now.';
-comment on column millrace.jobs.started_run is 'The last run whose handler is known to have started (confirm_starts).';
-comment on column millrace.jobs.is_retried_by_id is 'Its last manual retry named its id, so a newer input does not supersede it.';
+comment on column millrace.jobs.input_at is 'Orders the inputs of a dedup key.';
+comment on column millrace.jobs.overtaken_by is 'A job with a newer input of the key that was allowed to start.';
+comment on column millrace.jobs.started_run is
+  'The last run whose handler is known to have started. Only for jobs whose calls replace.';
+comment on column millrace.jobs.is_retried_by_id is
+  'Whether its last manual retry named its id. It is then not superseded.';

@@ -4,4 +4,4 @@
 
 create index if not exists {{jobs_inputs}} on millrace.jobs (kind, dedup_key, input_at, id) where input_at is not null;
 
-comment on index millrace.jobs_inputs is 'check_keys finds the newer and older inputs of a key.';
+comment on index millrace.jobs_inputs is 'Finds the newer and older inputs of a dedup key.';

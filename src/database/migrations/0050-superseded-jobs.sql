@@ -4,7 +4,8 @@
 
 alter table millrace.finished add column if not exists superseded_by text collate "C";
 
-comment on column millrace.finished.superseded_by is 'The job with a newer input of the key, for which this one was cancelled (supersede_jobs).';
+comment on column millrace.finished.superseded_by is
+  'For a job that a newer input of its dedup key made obsolete: the job with that input.';
 
 create or replace trigger {{finished_hook}}
   before insert on millrace.finished

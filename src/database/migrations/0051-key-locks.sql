@@ -14,17 +14,17 @@ declare
     + (select count(*) from json_to_recordset(locks) as l(is_shared boolean) where not is_shared);
   is_large constant boolean := total > 1000;
   may_wait boolean := true;
-  wanted record;
+  requested record;
   lock_id bigint;
   -- Large transactions share this lock. Nobody waits for it: it tells the others to lock the kind's rows too.
   flag_id bigint;
 begin
   perform set_config('millrace_keys.locked', total::text, true);
-  for wanted in select * from json_to_recordset(locks) as l(name text, is_shared boolean) loop
-    lock_id := hashtextextended('{{channel}} ' || wanted.name, 0);
-    if wanted.is_shared then
+  for requested in select * from json_to_recordset(locks) as l(name text, is_shared boolean) loop
+    lock_id := hashtextextended('{{channel}} ' || requested.name, 0);
+    if requested.is_shared then
       perform pg_advisory_xact_lock_shared(lock_id);
-      flag_id := hashtextextended('{{channel}} large ' || wanted.name, 0);
+      flag_id := hashtextextended('{{channel}} large ' || requested.name, 0);
       if is_large then
         perform pg_advisory_xact_lock_shared(flag_id);
       end if;
@@ -67,7 +67,7 @@ begin
 end
 $body$;
 
-comment on function millrace.lock_keys(json) is 'Internal. Locks dedup keys until the transaction ends, with a bounded number of advisory locks.';
+comment on function millrace.lock_keys(json) is 'Internal: locks dedup keys until the transaction ends.';
 
 -- Volatile, so that it sees what was committed while the calling statement ran.
 create or replace function millrace.claimed_job_of_key(of_kind text, of_key text, new_id text) returns text
@@ -96,7 +96,8 @@ begin
 end
 $body$;
 
-comment on function millrace.claimed_job_of_key(text, text, text) is 'Internal. Another job that is no longer waiting for its first run, if its key was locked by a row.';
+comment on function millrace.claimed_job_of_key(text, text, text) is
+  'Internal: finds the job that `check_key` compares a new job with.';
 
 -- Release 0.2.0 ignores the row locks. The unique index on `ready` still stops a second job, unless the first one is
 -- committed and claimed while the insert runs. This function is stable, so it has the snapshot of that insert.
@@ -123,7 +124,8 @@ begin
 end
 $body$;
 
-comment on function millrace.check_key() is 'Rejects a job whose insert could not see another job with its key.';
+comment on function millrace.check_key() is
+  'Internal: rejects a job whose insert could not see another job with its dedup key.';
 
 create or replace trigger {{jobs_check_key}}
   after insert on millrace.jobs

@@ -5,7 +5,7 @@
 -- Not in `options`: an earlier release would remove it from there at each start.
 alter table millrace.schedules add column if not exists chosen json;
 
-comment on column millrace.schedules.chosen is 'The settings that the call passed, for jobs.options (fire_schedules).';
+comment on column millrace.schedules.chosen is 'The names of the job options that `mill.schedule` was called with.';
 
 create table millrace.kinds (
   kind text collate "C" not null,
@@ -16,8 +16,8 @@ create table millrace.kinds (
 
 comment on table millrace.kinds is 'The declaration that applies to each published kind.';
 comment on column millrace.kinds.kind is 'The name of the kind or outbox.';
-comment on column millrace.kinds.declaration is 'A copy from kind_declarations, so that producers read one row.';
-comment on column millrace.kinds.declaration_id is 'Its id in kind_declarations.';
+comment on column millrace.kinds.declaration is 'A copy from `kind_declarations`, so that producers read one row.';
+comment on column millrace.kinds.declaration_id is 'Its id in `kind_declarations`.';
 comment on index millrace.kinds_pkey is 'By kind.';
 
 create table millrace.kind_declarations (
@@ -38,7 +38,7 @@ comment on column millrace.kind_declarations.declaration is 'Constant options, l
 comment on column millrace.kind_declarations.version is 'The order of first appearance within the kind.';
 comment on column millrace.kind_declarations.appeared_at is 'When it was first published.';
 comment on index millrace.kind_declarations_pkey is 'By id.';
-comment on index millrace.kind_versions is 'The declarations of a kind.';
+comment on index millrace.kind_versions is 'Finds the declarations of a kind.';
 
 create table millrace.kind_publishers (
   worker text collate "C" not null,
@@ -51,9 +51,9 @@ create table millrace.kind_publishers (
 );
 
 comment on table millrace.kind_publishers is 'The live workers and one-off processes, with what they declare.';
-comment on column millrace.kind_publishers.worker is 'host:pid:random.';
-comment on column millrace.kind_publishers.declaration_ids is 'Its rows in kind_declarations.';
-comment on column millrace.kind_publishers.is_one_off is 'It runs until it is idle, or uses mill.claim.';
+comment on column millrace.kind_publishers.worker is 'Host, process id and a random part.';
+comment on column millrace.kind_publishers.declaration_ids is 'Its rows in `kind_declarations`.';
+comment on column millrace.kind_publishers.is_one_off is 'It runs until it is idle, or uses `mill.claim`.';
 comment on column millrace.kind_publishers.seen_at is 'Its last report.';
 comment on column millrace.kind_publishers.missed_at is 'When another process found its report overdue. Null: none has.';
 comment on column millrace.kind_publishers.sees_conflict is 'Some live processes disagree, so all report more often.';
@@ -70,7 +70,7 @@ create table millrace.legacy_limits (
 comment on table millrace.legacy_limits is 'The limits that workers of release 0.2.0 declare. They publish no kinds.';
 comment on column millrace.legacy_limits.queue is 'The limited queue.';
 comment on column millrace.legacy_limits.kind is 'The kind that declares the limits.';
-comment on column millrace.legacy_limits.limits is 'As in queue_limits.declared.';
+comment on column millrace.legacy_limits.limits is 'As in `queue_limits.declared`.';
 comment on column millrace.legacy_limits.declared_at is 'When such a worker last declared them.';
 comment on index millrace.legacy_limits_pkey is 'By queue.';
 
@@ -93,7 +93,7 @@ as $body$
   ) members
 $body$;
 
-comment on function millrace.strictest_limits(jsonb[]) is 'Internal. The limits that keep all of the given ones.';
+comment on function millrace.strictest_limits(jsonb[]) is 'Internal: the limits that keep all of the given ones.';
 
 create function millrace.store_declared_limits(of_queue text, limits jsonb, by_kinds text[], at_instant timestamptz, actor text, reason text)
 returns void
@@ -122,7 +122,8 @@ begin
 end
 $body$;
 
-comment on function millrace.store_declared_limits(text, jsonb, text[], timestamptz, text, text) is 'Internal. Changes the declared limits of a queue, with an entry in the audit log.';
+comment on function millrace.store_declared_limits(text, jsonb, text[], timestamptz, text, text) is
+  'Internal: changes the declared limits of a queue, with an entry in the audit log.';
 
 -- In two steps, because after an outage of the database all reports are overdue, and live processes need time to reconnect.
 create function millrace.expire_publishers(at_instant timestamptz)
@@ -137,7 +138,8 @@ begin
 end
 $body$;
 
-comment on function millrace.expire_publishers(timestamptz) is 'Internal. Removes the processes that no longer report. True if there were any.';
+comment on function millrace.expire_publishers(timestamptz) is
+  'Internal: removes the processes that no longer report. True if there were any.';
 
 -- No index has the kind, so this reads the queue and its groups up to the first match.
 create function millrace.has_jobs_in(of_queue text, of_kind text)
@@ -151,7 +153,7 @@ begin
 end
 $body$;
 
-comment on function millrace.has_jobs_in(text, text) is 'Internal. Whether a queue has unfinished jobs of a kind.';
+comment on function millrace.has_jobs_in(text, text) is 'Internal: whether a kind has unfinished jobs in a queue.';
 
 -- Without nested loops the cost is linear, also before the tables have statistics.
 create function millrace.apply_declarations(at_instant timestamptz, actor text)
@@ -233,7 +235,7 @@ begin
     where kind not in (select l.kind from live l union all select l.kind from legacy_kinds l where is_live)
     group by queue, s.declared
   ),
-  wanted as (
+  requested as (
     select queue, coalesce(d.limits, k.limits, '{}') as limits, coalesce(d.kinds, k.kinds, '{}') as kinds, s.declared, s.declared_by
     from stored s
     left join kept k using (queue)
@@ -241,7 +243,7 @@ begin
   )
   select
     (select count(*) > count(distinct kind) from live) or exists (select from declared where is_disputed),
-    (select jsonb_agg(w order by queue) from wanted w where (limits, kinds) is distinct from (w.declared, declared_by))
+    (select jsonb_agg(w order by queue) from requested w where (limits, kinds) is distinct from (w.declared, declared_by))
   into has_conflict, changes;
 
   perform millrace.store_declared_limits(queue, limits, kinds, at_instant, actor, null)
@@ -250,7 +252,8 @@ begin
 end
 $body$;
 
-comment on function millrace.apply_declarations(timestamptz, text) is 'Internal. Derives kinds and the declared limits from the live processes. The caller holds the lock of the kinds.';
+comment on function millrace.apply_declarations(timestamptz, text) is
+  'Internal: derives kinds and the declared limits from the live processes. The caller holds the lock of the kinds.';
 
 create function millrace.add_declaration(new_id text, of_kind text, declared jsonb, at_instant timestamptz)
 returns void
@@ -282,7 +285,8 @@ begin
 end
 $body$;
 
-comment on function millrace.add_declaration(text, text, jsonb, timestamptz) is 'Internal. Stores a new declaration, and keeps 50 of its kind besides those in use.';
+comment on function millrace.add_declaration(text, text, jsonb, timestamptz) is
+  'Internal: stores a new declaration, and keeps 50 of its kind besides those in use.';
 
 -- A function, because each statement after the lock needs a new snapshot.
 create function millrace.publish_kinds(publisher text, declarations jsonb, one_off boolean, at_instant timestamptz)
@@ -336,7 +340,8 @@ begin
 end
 $body$;
 
-comment on function millrace.publish_kinds(text, jsonb, boolean, timestamptz) is 'Internal. Stores what a process declares, by kind. Null: the same as before. An empty object: it has stopped.';
+comment on function millrace.publish_kinds(text, jsonb, boolean, timestamptz) is
+  'Internal: stores what a process declares, by kind. Null: the same as before. An empty object: it has stopped.';
 
 create function millrace.forget_kind(of_kind text, at_instant timestamptz, actor text, reason text)
 returns table (is_forgotten boolean, live_worker text)
@@ -377,4 +382,5 @@ begin
 end
 $body$;
 
-comment on function millrace.forget_kind(text, timestamptz, text, text) is 'Internal. Deletes a kind, unless a live worker declares it.';
+comment on function millrace.forget_kind(text, timestamptz, text, text) is
+  'Internal: deletes a kind, unless a live worker declares it.';

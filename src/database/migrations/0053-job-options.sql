@@ -207,7 +207,7 @@ begin
 end
 $body$;
 
-comment on function millrace.truncate_text is 'Internal. Truncates text to a number of bytes, as the client does.';
+comment on function millrace.truncate_text is 'Internal: truncates text to a number of bytes.';
 
 create or replace function millrace.reject_argument(name text, value text, fix text) returns void
 language plpgsql

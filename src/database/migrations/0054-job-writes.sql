@@ -183,7 +183,7 @@ begin
 end
 $body$;
 
-comment on function millrace.prune_time is 'Internal. When a job that ends at this time is deleted, or null for never.';
+comment on function millrace.prune_time is 'Internal: when a finished job is deleted.';
 
 -- An expired job keeps its key until a worker cleans up, so the call that finds it ends it.
 create or replace function millrace.expire_key(job record, at timestamptz) returns void
@@ -219,7 +219,7 @@ exception
 end
 $body$;
 
-comment on function millrace.is_own_write is 'Internal. Whether this transaction wrote a row that it can see.';
+comment on function millrace.is_own_write is 'Internal: whether the transaction wrote a row.';
 
 -- `before` is the result of find_key, and `pending.due_at` the time that the call asked for. Returns false if the row has
 -- changed since. A call that has waited for the row then holds its lock, so its next attempt succeeds.

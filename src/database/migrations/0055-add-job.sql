@@ -327,4 +327,22 @@ begin
 end
 $body$;
 
-comment on function millrace.add_job is 'Enqueues a job with the options of its kind and queue in the caller''s transaction. Returns the id of the job that does the work.';
+comment on function millrace.add_job is
+  'Enqueues a job with the options of its kind and queue. See [SQL functions](sql-functions.md#add_job).';
+
+-- Security definer: before PostgreSQL 18, a deferred trigger runs as the role that commits, which may have reached
+-- add_job through a function of another role. Attached to another table it does nothing, so it grants no access.
+create or replace function millrace.line_up_message() returns trigger
+language plpgsql
+security definer
+set search_path = pg_catalog, pg_temp
+as $body$
+begin
+  if pg_typeof(new) = pg_typeof(null::millrace.outbox_inbox) then
+    insert into millrace.outbox_line as l (job_id, kind, key, due_at, halts)
+    values (new.job_id, new.kind, new.key, new.due_at, new.halts)
+    on conflict on constraint {{outbox_line_pkey}} do nothing;
+  end if;
+  return null;
+end
+$body$;

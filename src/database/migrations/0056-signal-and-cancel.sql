@@ -100,7 +100,8 @@ begin
 end
 $body$;
 
-comment on function millrace.send_signal(text, text, anycompatible, text, text, text) is 'Sends a signal in the caller''s transaction. Returns the number of pending and running jobs that have it.';
+comment on function millrace.send_signal(text, text, anycompatible, text, text, text) is
+  'Sends a signal in the current transaction, by job id or dedup key. Returns the number of pending and running jobs that have it.';
 
 create table millrace.deferred_cancels (
   transaction_id text collate "C" not null,
@@ -111,7 +112,8 @@ create table millrace.deferred_cancels (
   constraint {{deferred_cancels_pkey}} primary key (transaction_id, key_lock, job_id)
 );
 
-comment on table millrace.deferred_cancels is 'A row for each call of cancel_job that has work left for the commit, which deletes the row.';
+comment on table millrace.deferred_cancels is
+  'One row per call of `cancel_job` for a running job, a parent or a child. The commit deletes it, so no other transaction sees it.';
 comment on column millrace.deferred_cancels.transaction_id is 'The transaction of the call.';
 comment on column millrace.deferred_cancels.key_lock is 'The id of the lock on the dedup key of the job.';
 comment on column millrace.deferred_cancels.job_id is 'The job.';
@@ -125,7 +127,7 @@ as $body$
   select hashtextextended('{{channel}} ' || array_to_json(names)::text, 0)
 $body$;
 
-comment on function millrace.key_lock_id(text[]) is 'Internal. The id that lock_keys uses for a kind, or for a kind and a key.';
+comment on function millrace.key_lock_id(text[]) is 'Internal: the id of the lock on a kind or a dedup key.';
 
 -- Writes what the statement cancel_jobs does.
 create function millrace.apply_cancel(of_id text, by_whom text, for_reason text, may_lock_lease boolean) returns text
@@ -181,7 +183,7 @@ begin
 end
 $body$;
 
-comment on function millrace.apply_cancel(text, text, text, boolean) is 'Internal. Cancels one job, and returns its state before: pending, running or null.';
+comment on function millrace.apply_cancel(text, text, text, boolean) is 'Internal: cancels one job for `cancel_job`.';
 
 -- A large call of release 0.2.0 locks the kind instead of its keys.
 create function millrace.holds_key_lock(of_id text) returns boolean
@@ -201,7 +203,8 @@ begin
 end
 $body$;
 
-comment on function millrace.holds_key_lock(text) is 'Internal. Whether this transaction has enqueued with the key of a job, in scope live or record.';
+comment on function millrace.holds_key_lock(text) is
+  'Internal: whether the transaction has locked the dedup key of a job.';
 
 create function millrace.cancel_job(id text, decided_by text default null, why text default null) returns boolean
 language plpgsql
@@ -240,7 +243,8 @@ begin
 end
 $body$;
 
-comment on function millrace.cancel_job(text, text, text) is 'Cancels a job in the caller''s transaction. Returns false if it has ended or does not exist.';
+comment on function millrace.cancel_job(text, text, text) is
+  'Cancels a job in the current transaction. Returns false if the job has ended or does not exist.';
 
 -- A job that a transaction is about to cancel must not absorb its later enqueues. Scope live reads the lease, so there the
 -- cancel cannot wait for the commit. Callers check the setting has_cancels first, which costs less than a call.
@@ -256,7 +260,8 @@ begin
 end
 $body$;
 
-comment on function millrace.apply_key_cancels(bigint) is 'Internal. Applies the deferred cancels of a dedup key before the transaction enqueues with it.';
+comment on function millrace.apply_key_cancels(bigint) is
+  'Internal: applies the deferred cancels of a dedup key before an enqueue.';
 
 -- Merges and throttles need no lock on the lease.
 create function millrace.cancel_if_deferred(of_id text) returns boolean
@@ -273,7 +278,8 @@ begin
 end
 $body$;
 
-comment on function millrace.cancel_if_deferred(text) is 'Internal. Whether this transaction cancels a live job. Ends the job if it has become pending.';
+comment on function millrace.cancel_if_deferred(text) is
+  'Internal: keeps an enqueue from merging into a job that it cancels.';
 
 create function millrace.free_throttle() returns trigger
 language plpgsql
@@ -289,7 +295,8 @@ begin
 end
 $body$;
 
-comment on function millrace.free_throttle() is 'Internal. Lets an enqueue take the throttle window of a job that its transaction cancels.';
+comment on function millrace.free_throttle() is
+  'Internal: ends the throttle window of a job that the transaction cancels.';
 
 create trigger {{throttles_free}}
   before insert on millrace.throttles
@@ -381,25 +388,10 @@ begin
 end
 $body$;
 
-comment on function millrace.finish_cancels() is 'Internal. At the commit of cancel_job: cancels running jobs and children, and notifies parents.';
+comment on function millrace.finish_cancels() is
+  'Internal: applies the rows of `deferred_cancels` when their transaction commits.';
 
 create constraint trigger {{deferred_cancels_finish}}
   after insert on millrace.deferred_cancels
   deferrable initially deferred
   for each row execute function millrace.finish_cancels();
-
--- The same for a message that add_job sends through a function of another role.
-create or replace function millrace.line_up_message() returns trigger
-language plpgsql
-security definer
-set search_path = pg_catalog, pg_temp
-as $body$
-begin
-  if pg_typeof(new) = pg_typeof(null::millrace.outbox_inbox) then
-    insert into millrace.outbox_line as l (job_id, kind, key, due_at, halts)
-    values (new.job_id, new.kind, new.key, new.due_at, new.halts)
-    on conflict on constraint {{outbox_line_pkey}} do nothing;
-  end if;
-  return null;
-end
-$body$;

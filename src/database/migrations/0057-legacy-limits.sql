@@ -35,7 +35,8 @@ $body$;
 -- Otherwise any role could attach it to a table of its own. A trigger fires without this privilege.
 revoke execute on function millrace.record_legacy_limits() from public;
 
-comment on function millrace.record_legacy_limits() is 'Internal. Keeps a worker of release 0.2.0 from overwriting the limits of newer workers.';
+comment on function millrace.record_legacy_limits() is
+  'Internal: keeps a worker of release 0.2.0 from overwriting the limits of newer workers.';
 
 create or replace trigger {{legacy_limits_begin}}
   before update of declared_by on millrace.queue_limits

@@ -20,7 +20,8 @@ $body$;
 
 revoke execute on function millrace.expire_on_heartbeat() from public;
 
-comment on function millrace.expire_on_heartbeat() is 'Internal. Lets a worker of release 0.2.0 remove the limits of killed newer workers.';
+comment on function millrace.expire_on_heartbeat() is
+  'Internal: lets the heartbeat of a 0.2.0 worker remove newer workers that were killed.';
 
 create or replace trigger {{legacy_heartbeat}}
   after insert or update of seen_at on millrace.workers
