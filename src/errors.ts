@@ -274,6 +274,15 @@ export class DatabaseError extends MillraceError {
   }
 }
 
+/** A failure that the server did not report, and that had no effect. */
+export function clientError(
+  message: string,
+  options: Partial<DatabaseErrorFacts> & ErrorOptions = {},
+): DatabaseError {
+  const defaults = { sqlstate: null, statement: null, retryable: false, outcomeUnknown: false }
+  return new DatabaseError(message, { ...defaults, ...options }, options)
+}
+
 /** The fields that the constructor of `DatabaseError` takes. */
 export interface DatabaseErrorFacts {
   readonly sqlstate: string | null

@@ -1,7 +1,7 @@
 import { pauseBriefly, rejectClosed } from '../core/async/closed.ts'
 import type { ChannelListener } from '../database/notifier/channel-listeners.ts'
 import { NotListeningError } from '../database/notifier/notifier.ts'
-import { DatabaseError } from '../errors.ts'
+import { clientError, type DatabaseError } from '../errors.ts'
 
 /**
  * A message on a channel, or a `resync`. A `resync` means that messages may be missing, because the
@@ -149,9 +149,8 @@ class OpenListener implements Listener, ChannelListener {
 }
 
 function notListeningError(cause: NotListeningError): DatabaseError {
-  return new DatabaseError(
+  return clientError(
     'mill.listen() gets no messages here: LISTEN succeeds, but no notification arrives, as behind a pooler in transaction mode. Connect directly to the server.',
-    { sqlstate: null, statement: 'listen', retryable: false, outcomeUnknown: false },
-    { cause },
+    { statement: 'listen', cause },
   )
 }

@@ -1,4 +1,4 @@
-import { DatabaseError } from '../errors.ts'
+import { clientError } from '../errors.ts'
 import type { Query, Value } from './database.ts'
 import type { Namespace } from './namespace.ts'
 import type { StoredQueue } from '../core/stored-queue.ts'
@@ -70,6 +70,24 @@ export const ELAPSED_MS =
  */
 export const OPAQUE_LIMIT = '(select $most::int)'
 
+/** Deletes the oldest `$most` rows whose indexed `column` is older than the interval `age`. Skips locked rows. */
+export function pruneOldRows(table: string, column: string, age: string): string {
+  return `
+with due as materialized (
+  select ctid as tid
+  from ${table}
+  where ${column} < $now::text::timestamptz - interval '${age}'
+  order by ${column}
+  limit ${OPAQUE_LIMIT}
+  for update skip locked
+),
+deleted as (
+  delete from ${table} where ctid = any (array(select tid from due)) returning ${column}
+)
+select count(*)::int4 as pruned
+from deleted`
+}
+
 /**
  * The first `limit` rows of an ordered query, for statements that run subqueries for each row. With `OPAQUE_LIMIT` alone
  * their estimated cost grows with the table. Behind a pooler JIT is on, and would then compile them for each call.
@@ -105,9 +123,9 @@ export function bind<Params extends Parameters>(
   const values = statement.parameters.map((name): Value => {
     const value = params[name]
     if (value === undefined) {
-      throw new DatabaseError(
+      throw clientError(
         `statement ${statement.name} is missing the parameter $${name}. This is a bug in Millrace: please report it.`,
-        { sqlstate: null, statement: statement.name, retryable: false, outcomeUnknown: false },
+        { statement: statement.name },
       )
     }
     // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- a stored queue is a string

@@ -1,7 +1,7 @@
 import { HINTS_FIT } from '../database/notifier/notification-queue.ts'
 import { decided } from '../journal/decisions.ts'
 import type { DecisionParams } from '../journal/decisions.ts'
-import { OPAQUE_LIMIT, statement } from '../database/statement.ts'
+import { pruneOldRows, statement } from '../database/statement.ts'
 import type { Statement } from '../database/statement.ts'
 
 // Takes the lock from its holder. The holder learns of it by the notification, or at its next
@@ -103,41 +103,11 @@ limit $most::int`,
 // Skips a row that is locked: a client is taking that lock again.
 export const pruneLocks: Statement<{ most: number }, { pruned: number }> = statement(
   'prune_locks',
-  `
-with due as materialized (
-  select ctid as tid
-  from millrace.locks
-  where expires_at < $now::text::timestamptz - interval '1 day'
-  order by expires_at
-  limit ${OPAQUE_LIMIT}
-  for update skip locked
-),
-deleted as (
-  delete from millrace.locks
-  where ctid = any (array(select tid from due))
-  returning name
-)
-select count(*)::int4 as pruned
-from deleted`,
+  pruneOldRows('millrace.locks', 'expires_at', '1 day'),
 )
 
 // Rows of clients that died while they waited, for locks that no client has taken since.
 export const pruneLockWaiters: Statement<{ most: number }, { pruned: number }> = statement(
   'prune_lock_waiters',
-  `
-with due as materialized (
-  select ctid as tid
-  from millrace.lock_waiters
-  where seen_at < $now::text::timestamptz - interval '1 day'
-  order by seen_at
-  limit ${OPAQUE_LIMIT}
-  for update skip locked
-),
-deleted as (
-  delete from millrace.lock_waiters
-  where ctid = any (array(select tid from due))
-  returning name
-)
-select count(*)::int4 as pruned
-from deleted`,
+  pruneOldRows('millrace.lock_waiters', 'seen_at', '1 day'),
 )

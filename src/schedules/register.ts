@@ -1,7 +1,7 @@
 import { instantText } from '../core/time/instant-text.ts'
 import { checkName } from '../core/names.ts'
 import type { Executor, Runner } from '../database/connections/executor.ts'
-import { DatabaseError, InvalidOptionError } from '../errors.ts'
+import { clientError, InvalidOptionError } from '../errors.ts'
 import type { NewJob } from '../jobs/enqueue/new-job.ts'
 import type { JobKind } from '../jobs/define/kind.ts'
 import type { EnqueueOptions } from '../jobs/define/options.ts'
@@ -77,9 +77,9 @@ export async function register(
     const [row] = await runner().run(getSchedule, { schedule: columns.schedule })
     if (row !== undefined) return row
   }
-  throw new DatabaseError(
+  throw clientError(
     `schedule ${JSON.stringify(columns.schedule)} was removed after each attempt to register it. Try again.`,
-    { sqlstate: null, statement: registerSchedule.name, retryable: true, outcomeUnknown: false },
+    { statement: registerSchedule.name, retryable: true },
   )
 }
 

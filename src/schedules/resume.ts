@@ -1,5 +1,5 @@
 import { instantText } from '../core/time/instant-text.ts'
-import { DatabaseError } from '../errors.ts'
+import { clientError } from '../errors.ts'
 import type { DecisionParams } from '../journal/decisions.ts'
 import { timingOf } from './record.ts'
 import type { RegisterContext } from './register.ts'
@@ -29,11 +29,9 @@ export async function resume(
     })
     if (resumed.length > 0) return
   }
-  throw new DatabaseError('the schedule was changed during each attempt to resume it. Try again.', {
-    sqlstate: null,
+  throw clientError('the schedule was changed during each attempt to resume it. Try again.', {
     statement: resumeSchedule.name,
     retryable: true,
-    outcomeUnknown: false,
   })
 }
 

@@ -1,4 +1,4 @@
-import { DatabaseError } from '../../errors.ts'
+import { clientError, DatabaseError } from '../../errors.ts'
 import type { Query, Row, TransactionSession } from '../database.ts'
 import { type RunExclusive, createMutex } from './mutex.ts'
 import type { Wire } from './wire.ts'
@@ -76,8 +76,8 @@ export class OpenTransaction implements TransactionSession {
 }
 
 function tooLateError(statement: string): DatabaseError {
-  return new DatabaseError(
+  return clientError(
     `statement ${statement} was issued after the end of its transaction. Await every statement inside it.`,
-    { sqlstate: null, statement, retryable: false, outcomeUnknown: false },
+    { statement },
   )
 }

@@ -1,4 +1,4 @@
-import { DatabaseError } from '../../errors.ts'
+import { clientError, DatabaseError } from '../../errors.ts'
 import type { Engine, ListenHandlers, Listening, Session, SessionOptions } from '../database.ts'
 import { withTimeout } from './deadline.ts'
 import { listenOn } from './listening.ts'
@@ -235,10 +235,10 @@ async function removeTransactionLimit(session: Session): Promise<void> {
 }
 
 function noResponseError(): DatabaseError {
-  return new DatabaseError(
+  return clientError(
     `the server accepted the connection, but its first statement got no response after ${CONNECT_TIMEOUT_MS} ms. ` +
       'A pooler without a free connection causes this: raise its default_pool_size.',
-    { sqlstate: null, statement: null, retryable: true, outcomeUnknown: false },
+    { retryable: true },
   )
 }
 
@@ -256,12 +256,7 @@ function budgetError(max: number): DatabaseError {
 }
 
 function closedError(): DatabaseError {
-  return new DatabaseError('this engine is closed; open() a new client', {
-    sqlstate: null,
-    statement: null,
-    retryable: false,
-    outcomeUnknown: false,
-  })
+  return clientError('this engine is closed; open() a new client')
 }
 
 function readOnlyError(): DatabaseError {

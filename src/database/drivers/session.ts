@@ -1,4 +1,4 @@
-import { DatabaseError } from '../../errors.ts'
+import { clientError, DatabaseError } from '../../errors.ts'
 import type { Query, Row, Session, TransactionSession } from '../database.ts'
 import { withTimeout } from './deadline.ts'
 import { OpenTransaction } from './open-transaction.ts'
@@ -109,7 +109,8 @@ class WireSession implements Session, WatchedSession {
   }
 
   async #enqueue<T>(work: () => Promise<T>): Promise<T> {
-    if (this.#closing !== undefined) throw closedError()
+    if (this.#closing !== undefined)
+      throw clientError('this session is closed; connect() a new one')
     const turn = this.#runExclusive(work)
     this.#last = turn.catch(() => {})
     return turn
@@ -243,13 +244,4 @@ function lostError(statement: string, closeReason: unknown): DatabaseError {
   return last.sqlstate === null
     ? lost
     : new DatabaseError(last.message, lost, { cause: closeReason })
-}
-
-function closedError(): DatabaseError {
-  return new DatabaseError('this session is closed; connect() a new one', {
-    sqlstate: null,
-    statement: null,
-    retryable: false,
-    outcomeUnknown: false,
-  })
 }

@@ -1,4 +1,4 @@
-import { OPAQUE_LIMIT, statement } from '../../database/statement.ts'
+import { pruneOldRows, statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { INSERT_KEYED_BODY, KEYED, insertKeyedReady } from './insert-statements.ts'
 import { hintsOf } from '../enqueue/enqueue-statements.ts'
@@ -108,20 +108,5 @@ where (select sent from hints) is not null`,
 // finds them. It skips rows that an enqueue is just taking.
 export const pruneThrottles: Statement<{ most: number }, { pruned: number }> = statement(
   'prune_throttles',
-  `
-with due as materialized (
-  select ctid as tid
-  from millrace.throttles
-  where until < $now::text::timestamptz - interval '1 minute'
-  order by until
-  limit ${OPAQUE_LIMIT}
-  for update skip locked
-),
-deleted as (
-  delete from millrace.throttles
-  where ctid = any (array(select tid from due))
-  returning kind
-)
-select count(*)::int4 as pruned
-from deleted`,
+  pruneOldRows('millrace.throttles', 'until', '1 minute'),
 )

@@ -1,5 +1,5 @@
 import type { Runner } from '../../database/connections/executor.ts'
-import { DatabaseError } from '../../errors.ts'
+import { clientError } from '../../errors.ts'
 import type { DedupMode } from '../define/dedup-options.ts'
 import type { EnqueueResult } from '../job.ts'
 import { mergeIntoKeys } from './dedup-statements.ts'
@@ -43,9 +43,9 @@ export async function writeKeyed(jobs: readonly KeyedJob[], write: KeyedWrite): 
     failed = rest.length < remaining.length ? 0 : failed + 1
     remaining = rest
   }
-  throw new DatabaseError(
+  throw clientError(
     `jobs of kind "${remaining[0]?.kind}" with this key changed ${MAX_ATTEMPTS} times during one enqueue. Try again.`,
-    { sqlstate: null, statement: mergeIntoKeys.name, retryable: true, outcomeUnknown: false },
+    { statement: mergeIntoKeys.name, retryable: true },
   )
 }
 

@@ -138,8 +138,8 @@ const READERS: Readonly<Record<StampedOption, (value: unknown) => Settings>> = {
   cost: (value) => ({ cost: checkCount('cost', value) }),
   priority: (value) => ({ priority: readPriority(value) }),
   retry: readRetry,
-  lease: (value) => ({ leaseMs: checkLeaseDuration('lease', value, { max: MAX_TIMER_MS }) }),
-  timeout: (value) => ({ timeoutMs: checkDuration('timeout', value, { max: MAX_TIMER_MS }) }),
+  lease: (value) => ({ leaseMs: checkLeaseDuration('lease', value, { max: MAX_RUN_MS }) }),
+  timeout: (value) => ({ timeoutMs: checkDuration('timeout', value, { max: MAX_RUN_MS }) }),
   expires: readExpires,
   keep: readKeep,
 }
@@ -157,7 +157,7 @@ export const STAMPED_OPTIONS: readonly StampedOption[] = [
 ]
 
 // A Node.js timer can wait at most 2³¹ ms, a little more than 24 days.
-const MAX_TIMER_MS = 24 * 86_400_000
+const MAX_RUN_MS = 24 * 86_400_000
 
 const PRIORITIES: ReadonlyMap<unknown, number> = new Map([
   ['high', 2],

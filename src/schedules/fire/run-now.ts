@@ -1,6 +1,6 @@
 import { createId } from '../../core/id.ts'
 import { instantText } from '../../core/time/instant-text.ts'
-import { DatabaseError } from '../../errors.ts'
+import { clientError } from '../../errors.ts'
 import type { EnqueueResult } from '../../jobs/job.ts'
 import type { DecisionParams } from '../../journal/decisions.ts'
 import { fireKeyed, firePlain } from './fire.ts'
@@ -33,10 +33,10 @@ export async function runNow(
     if (results !== undefined) at += 1
     else await executor.lane('read').run(awaitSchedule, { schedule: row.schedule })
   }
-  throw new DatabaseError(
-    'the schedule was fired or changed during each attempt to run it. Try again.',
-    { sqlstate: null, statement: fireSchedules.name, retryable: true, outcomeUnknown: false },
-  )
+  throw clientError('the schedule was fired or changed during each attempt to run it. Try again.', {
+    statement: fireSchedules.name,
+    retryable: true,
+  })
 }
 
 const MAX_ATTEMPTS = 100

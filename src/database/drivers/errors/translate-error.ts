@@ -1,5 +1,5 @@
 import { isObject } from '../../../core/objects.ts'
-import { DatabaseError } from '../../../errors.ts'
+import { clientError, DatabaseError } from '../../../errors.ts'
 import { fullQueueError } from '../../notifier/notification-queue.ts'
 import { conditionOf, cureOf, endsSession, isTransientRefusal, isRetryable } from './sqlstates.ts'
 
@@ -28,11 +28,10 @@ export function translateError(error: unknown, context: ErrorContext): DatabaseE
   const sqlstate = sqlstateOf(origin)
   if (sqlstate !== null) return serverError(origin, sqlstate, context)
   if (isDisconnect(origin)) return disconnectedError(origin, context)
-  return new DatabaseError(
-    `${subject(context)} failed: ${messageOf(origin)}. See the cause.`,
-    { sqlstate: null, statement: context.statement, retryable: false, outcomeUnknown: false },
-    { cause: withHiddenValues(error) },
-  )
+  return clientError(`${subject(context)} failed: ${messageOf(origin)}. See the cause.`, {
+    statement: context.statement,
+    cause: withHiddenValues(error),
+  })
 }
 
 /**

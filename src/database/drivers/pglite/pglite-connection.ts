@@ -1,4 +1,4 @@
-import { DatabaseError } from '../../../errors.ts'
+import { clientError, type DatabaseError } from '../../../errors.ts'
 import { PLAN_SETTINGS, type Row, type Value } from '../../database.ts'
 import { lockDirectory } from './directory-lock.ts'
 import { NO_IDLE_TIMEOUT, settingsSql, NO_TRANSACTION_TIMEOUT } from '../session-settings.ts'
@@ -166,9 +166,8 @@ const NO_TIMEOUTS: Readonly<Record<string, string>> = {
 }
 
 function waitError(): DatabaseError {
-  return new DatabaseError(
+  return clientError(
     `the embedded database has one connection, and a transaction has held it for ${WAIT_TIMEOUT_MS} ms. ` +
       'In a transaction of your own use mill.in(tx), which runs inside it.',
-    { sqlstate: null, statement: null, retryable: false, outcomeUnknown: false },
   )
 }

@@ -1,5 +1,5 @@
 import type * as pglite from '@electric-sql/pglite'
-import { DatabaseError } from '../../../errors.ts'
+import { clientError, type DatabaseError } from '../../../errors.ts'
 import { importUnbundled } from './unbundled.ts'
 
 export type PgliteLibrary = typeof pglite
@@ -20,10 +20,9 @@ export async function importPglite(): Promise<PgliteLibrary> {
 const NAME = ['@electric-sql', 'pglite']
 
 function notInstalledError(name: string, cause: unknown): DatabaseError {
-  return new DatabaseError(
+  return clientError(
     `the embedded database could not be loaded: ${name} is not installed where the program runs. ` +
       'It cannot be bundled: install it next to the bundle, or pass your own PGlite or the URL of a server to open().',
-    { sqlstate: null, statement: null, retryable: false, outcomeUnknown: false },
     { cause },
   )
 }

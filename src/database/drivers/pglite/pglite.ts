@@ -1,4 +1,4 @@
-import { DatabaseError } from '../../../errors.ts'
+import { clientError } from '../../../errors.ts'
 import type { Engine, ListenHandlers, Listening, Session, SessionOptions } from '../../database.ts'
 import {
   openPgliteConnection,
@@ -61,20 +61,12 @@ class PgliteEngine implements Engine {
 
   // The instance starts with the first session. After a failure the next session tries again.
   #connected(withTables = false): Promise<PgliteConnection> {
-    if (this.#closing !== undefined) return Promise.reject(closedError())
+    if (this.#closing !== undefined)
+      return Promise.reject(clientError('this engine is closed; open() a new client'))
     this.#connection ??= openPgliteConnection(this.#target, withTables).catch((error: unknown) => {
       this.#connection = undefined
       throw error
     })
     return this.#connection
   }
-}
-
-function closedError(): DatabaseError {
-  return new DatabaseError('this engine is closed; open() a new client', {
-    sqlstate: null,
-    statement: null,
-    retryable: false,
-    outcomeUnknown: false,
-  })
 }
