@@ -55,10 +55,11 @@ async function generate() {
 async function buildPages() {
   await build(siteFolder)
   writeLlmsText()
+  const llmsLinks = read('llms.txt', outputFolder).replaceAll(/\]\(([^)#]+)/g, '<a href="$1">')
   return new Map(
     list(outputFolder).map((path) => [
       path,
-      path.endsWith('.html') ? read(path, outputFolder) : '',
+      path.endsWith('.html') ? read(path, outputFolder) : path === 'llms.txt' ? llmsLinks : '',
     ]),
   )
 }

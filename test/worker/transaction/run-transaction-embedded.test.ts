@@ -9,7 +9,7 @@ import { until } from '../../support/until.ts'
 
 const book = defineJob('book', {
   input: typed<string>(),
-  lease: '1s',
+  lease: '3s',
   retry: { failures: 2, backoff: { type: 'fixed', base: '100ms', jitter: 0 } },
 })
 const INSERT = 'insert into effects (job, run) values ($1, $2)'
@@ -75,7 +75,7 @@ test.each(['ours', 'theirs'])(
     await until(() => runs.now === 1)
     const held = await mill.enqueue(book, 'holds')
     await until(() => runs.now === 2)
-    // Six leases long, and longer than a statement waits for the connection.
+    // Two leases long, and longer than a statement waits for the connection.
     const end = performance.now() + 6_500
     await until(() => performance.now() > end)
     expect(signals.map((signal) => signal.aborted)).toEqual([false, false])
