@@ -66,7 +66,9 @@ export function checkInteger(option: string, value: unknown, rule: IntegerRule):
   const { min = -Infinity, max = Infinity, advice } = rule
   if (typeof value === 'number' && Number.isInteger(value) && value >= min && value <= max)
     return value
-  throw new InvalidOptionError(option, value, advice)
+  const isNumeric = typeof value === 'string' && /^\s*-?\d+\s*$/.test(value)
+  const hint = isNumeric ? ' This is a string: use Number().' : ''
+  throw new InvalidOptionError(option, value, advice + hint)
 }
 
 function truncate(option: string): string {

@@ -41,3 +41,18 @@ test.each(['true', 1])('grants with dryRun: %j only returns the statements', asy
     await tables.grants('app', { dryRun: true }),
   )
 })
+
+test('applyOptions reads a string in dryRun, as the other changes do', async () => {
+  await using bench = await setup()
+  const { id } = await bench.mill.enqueue(report)
+  const moved = defineJob('report', { queue: 'slow' })
+  await bench.mill.jobs.applyOptions(moved, {}, untyped({ dryRun: 'true' }))
+  expect(await bench.mill.jobs.get(id)).toMatchObject({ queue: 'default' })
+  await bench.mill.jobs.applyOptions(moved, {}, untyped({ dryRun: 'false' }))
+  expect(await bench.mill.jobs.get(id)).toMatchObject({ queue: 'slow' })
+})
+
+test('a string is rejected as an integer, with the fix', async () => {
+  await using bench = await setup()
+  expect(() => bench.mill.worker(untyped({ concurrency: '5' }))).toThrow('use Number()')
+})

@@ -76,7 +76,6 @@ export async function applyOptions(
 ): Promise<ApplyResult> {
   checkOptions('applyOptions()', options, [...STEP_OPTIONS, 'force'])
   checkFilter(filter)
-  checkBoolean('dryRun', options.dryRun)
   const isForced = checkBoolean('force', options.force)
   const decision = decisionFromOptions(options)
   const definition = await resolveKind(kind, context)

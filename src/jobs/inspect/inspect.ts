@@ -288,7 +288,7 @@ function withinOf({ within }: Pick<JobListOptions, 'within'>): number {
 }
 
 function hasBodies({ bodies = true }: { readonly bodies?: unknown }): boolean {
-  return checkBoolean('bodies', bodies, 'pass false to leave them out')
+  return checkBoolean('bodies', bodies, 'pass the boolean false to leave them out')
 }
 
 function trustsIds({ trustIds = false }: { readonly trustIds?: unknown }): boolean {
