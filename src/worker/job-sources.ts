@@ -7,7 +7,7 @@ import type { WorkerContext } from './worker-context.ts'
 import { createClaimLoop } from './claim/loop/claim-loop.ts'
 import type { ClaimLoop, ClaimLoopOptions } from './claim/loop/claim-loop.ts'
 import { createClaimer } from './claim/claimer.ts'
-import type { QueueClaimer } from './claim/claimer-types.ts'
+import type { Claimer } from './claim/claimer-types.ts'
 import { createDirectStarts } from './claim/direct-start.ts'
 import type { DirectStarts } from './claim/direct-start.ts'
 import { createNextDueReader } from './claim/discovery/named-queues.ts'
@@ -123,7 +123,7 @@ export function createJobSources(options: JobSourcesOptions): JobSources {
       : Math.max(...members.map((member) => member.slots.free()))
   const serves = (queue: StoredQueue): boolean => !setup.isPaused && setup.served.has(queue)
 
-  function createClaimers(): QueueClaimer {
+  function createClaimers(): Claimer {
     const kinds = [...setup.kinds.values()].filter(({ kind }) => !options.isBlocked(kind.name))
     const single = kinds.filter(({ batch }) => batch === undefined)
     const batched = kinds.filter(({ batch }) => batch !== undefined)
@@ -141,13 +141,7 @@ export function createJobSources(options: JobSourcesOptions): JobSources {
     clock,
     slots: { caps: slots.caps, take: slots.take, free: () => (setup.isPaused ? 0 : free()) },
     wakeup,
-    positions: { markQueueDue: (queue, due) => claimer.markQueueDue(queue, due) },
-    served: {
-      has: serves,
-      get names() {
-        return claimer.isSearching ? null : setup.served.names
-      },
-    },
+    serves,
     replicas,
     get claimer() {
       return claimer
@@ -161,7 +155,7 @@ export function createJobSources(options: JobSourcesOptions): JobSources {
   })
   const directStarts = createDirectStarts({
     worker,
-    served: { has: serves },
+    serves,
     handles: (kind) =>
       setup.kinds.has(kind) &&
       setup.kinds.get(kind)?.batch === undefined &&

@@ -1,12 +1,12 @@
 import type { Clock } from '../../core/time/clock.ts'
-import type { Claim, QueueClaimer } from './claimer-types.ts'
+import type { Claim, Claimer } from './claimer-types.ts'
 import type { ClaimSlots } from './capacity/slots.ts'
 
 /** A claimer for some kinds of a worker, and the slots as they count for those kinds. */
 export interface KindClaimer {
-  readonly claimer: QueueClaimer
+  readonly claimer: Claimer
   /** Replaces the claim of `claimer`. */
-  readonly claim?: QueueClaimer['claim']
+  readonly claim?: Claimer['claim']
   readonly slots: Pick<ClaimSlots, 'free' | 'isForBatches'>
 }
 
@@ -17,7 +17,7 @@ const RETRY_INTERVAL_MS = 20
  * Several claimers as one. A job of a batch handler needs a fraction of a slot, so each such kind has a claimer of its
  * own, and all other kinds have one together. They take turns.
  */
-export function takeTurns(members: readonly KindClaimer[], clock: Clock): QueueClaimer {
+export function takeTurns(members: readonly KindClaimer[], clock: Clock): Claimer {
   const claimers = members.map(({ claimer }) => claimer)
   const [first] = claimers
   if (first !== undefined && claimers.length === 1 && members[0]?.slots.isForBatches !== true)
@@ -26,7 +26,7 @@ export function takeTurns(members: readonly KindClaimer[], clock: Clock): QueueC
   const emptyAt = new Map<KindClaimer, number>()
   let order = members
 
-  async function claim(only: Parameters<QueueClaimer['claim']>[0]): Promise<Claim> {
+  async function claim(only: Parameters<Claimer['claim']>[0]): Promise<Claim> {
     let result: Claim = { jobs: [], hasMore: false }
     let isCapped = false
     if (!hasMore()) emptyAt.clear()
@@ -50,7 +50,7 @@ export function takeTurns(members: readonly KindClaimer[], clock: Clock): QueueC
     return members.some((member) => !emptyAt.has(member) && member.slots.free() > 0)
   }
 
-  const each = (action: (claimer: QueueClaimer) => void): void => claimers.forEach(action)
+  const each = (action: (claimer: Claimer) => void): void => claimers.forEach(action)
 
   return {
     claim,
@@ -61,12 +61,10 @@ export function takeTurns(members: readonly KindClaimer[], clock: Clock): QueueC
       return known.length === 0 ? null : Math.min(...known)
     },
     async rescan() {
-      const found = await Promise.all(
-        claimers.filter((claimer) => claimer.mayRescan()).map((claimer) => claimer.rescan()),
-      )
+      const due = claimers.filter((claimer) => claimer.untilRescan() === 0)
+      const found = await Promise.all(due.map((claimer) => claimer.rescan()))
       return found.includes(true)
     },
-    mayRescan: () => claimers.some((claimer) => claimer.mayRescan()),
     untilRescan: () => Math.min(...claimers.map((claimer) => claimer.untilRescan())),
     requestRescan: () => each((claimer) => claimer.requestRescan()),
     scanFromStart: () => each((claimer) => claimer.scanFromStart()),
@@ -74,7 +72,6 @@ export function takeTurns(members: readonly KindClaimer[], clock: Clock): QueueC
       emptyAt.clear()
       each((claimer) => claimer.markQueueDue(queue, due))
     },
-    startSearching: () => each((claimer) => claimer.startSearching()),
     get isSearching() {
       return claimers.some((claimer) => claimer.isSearching)
     },

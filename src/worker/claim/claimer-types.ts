@@ -24,12 +24,14 @@ export interface Claimer {
    * them. Returns whether there were any.
    */
   rescan(): Promise<boolean>
-  /** Whether enough time has passed for another rescan. */
-  mayRescan(): boolean
   /** Notifications may have been missed, so the next rescan need not wait. */
   requestRescan(): void
   /** How many milliseconds are left until the next rescan is allowed. */
   untilRescan(): number
+  /** The queue or group has a job that is due then. The next scan starts before that job. */
+  markQueueDue(queue: StoredQueue, due: number): void
+  /** It probes only the queues that it has found to have due jobs. */
+  readonly isSearching: boolean
 }
 
 export interface Claim {
@@ -48,17 +50,9 @@ export interface Claim {
   readonly isImmediate?: boolean
 }
 
-/** A claimer, and what it knows of its queues. */
-export interface QueueClaimer extends Claimer {
-  /** The queue or group has a job that is due then. */
-  markQueueDue(queue: StoredQueue, due: number): void
-  /** It probes only the queues that it has found to have due jobs. */
-  readonly isSearching: boolean
-  startSearching(): void
-}
-
 /** A claimer that sends the statements itself. */
-export interface ProbingClaimer extends QueueClaimer {
+export interface ProbingClaimer extends Claimer {
+  startSearching(): void
   /** Whether one of these queues or groups has a due job, whatever its limits allow. */
   hasDueJobs(names: readonly StoredQueue[]): Promise<boolean>
 }

@@ -1,27 +1,17 @@
 import { hasGroup, queueOf } from '../../core/stored-queue.ts'
 import type { StoredQueue } from '../../core/stored-queue.ts'
-import type { Clock } from '../../core/time/clock.ts'
 import { instantText } from '../../core/time/instant-text.ts'
-import type { Lane } from '../../database/connections/executor.ts'
 import type { QueueSettings } from '../../queues/queue-settings.ts'
 import { createClaimSender, latestDueTime } from './send/claim-sender.ts'
 import type { ClaimBounds, ClaimSender, ClaimSenderOptions } from './send/claim-sender.ts'
-import type { ClaimedRow } from '../claimed-row.ts'
 import type { Claim, ProbingClaimer } from './claimer-types.ts'
-import type { ProbeRow } from './send/due-rows.ts'
 import { createPriorities, forgetEmpty, withRotation } from './plan/fairness.ts'
 import type { LimitedQueues } from './limits/limited-queues.ts'
 import { createNamedQueues, readNextDue } from './discovery/named-queues.ts'
 import type { NextDueReader } from './discovery/named-queues.ts'
 import { waitingPriorities } from './discovery/peek-statements.ts'
-import { peekParams, probeParams } from './send/due-rows.ts'
-import {
-  hasSeveralPriorities,
-  idleUnderCaps,
-  MAX_CLAIM_SIZE,
-  planClaim,
-  ROOM_FOR_ALL,
-} from './plan/probes.ts'
+import { probeParams } from './send/due-rows.ts'
+import { hasSeveralPriorities, idleUnderCaps, MAX_CLAIM_SIZE, planClaim } from './plan/probes.ts'
 import type { ClaimPlan, Room } from './plan/probes.ts'
 import {
   interleave,
@@ -30,18 +20,16 @@ import {
   shareOfFound,
   shareOfQueue,
 } from './plan/queue-turns.ts'
-import { createQueueFinder } from './discovery/queue-finder.ts'
-import type { QueueDiscovery } from './discovery/queue-finder.ts'
+import { createQueueFinder, peekAt } from './discovery/queue-finder.ts'
+import type { DiscoveryOptions, QueueDiscovery } from './discovery/queue-finder.ts'
 import type { ServedQueues } from './discovery/served-queues.ts'
 import { createRescans } from './discovery/rescans.ts'
-import type { ScanPositions } from './plan/scan-positions.ts'
 import { hasReachedCap, recordPeek, recordScan } from './plan/scan-progress.ts'
 import type { ClaimSlots } from './capacity/slots.ts'
 import { createLimitedClaims } from './limits/limited-claims.ts'
 import { isAdmitted } from './send/admission.ts'
 
-export interface ClaimerOptions extends ClaimSenderOptions {
-  readonly clock: Clock
+export interface ClaimerOptions extends ClaimSenderOptions, DiscoveryOptions {
   /** How far the clock may be ahead, in milliseconds. */
   readonly aheadMs: () => number
   /**
@@ -53,27 +41,23 @@ export interface ClaimerOptions extends ClaimSenderOptions {
   readonly hasGroups?: boolean
   readonly limits?: LimitedQueues | undefined
   readonly slots: ClaimSlots
-  readonly positions: ScanPositions
   /** How many slots a priority gets for each slot of the next one; null: no rotation. */
   readonly ratio: number | null
   /** No jobs are claimed from paused queues. */
   readonly queues: Pick<QueueSettings, 'isPaused' | 'ready'>
-  /** Whether notifications arrive. */
-  readonly isListening: () => boolean
   readonly nextDueReader?: NextDueReader
   readonly sender?: ClaimSender
-  /** For rescans, which may be slow. */
-  readonly scanLane: Lane
 }
 
 const PEEK_INTERVAL_MS = 1_000
 
 export function createClaimer(options: ClaimerOptions): ProbingClaimer {
   const { clock, space, served, limits, slots, positions, lostClaims, ratio } = options
+  const { isPaused } = options.queues
   const priorities = createPriorities()
   const rescans = createRescans(clock, options.isListening)
   const sender = options.sender ?? createClaimSender(options)
-  const room = withinLimits(withoutPaused(slots))
+  const room: Room = { freeOfKind: slots.freeOfKind, freeOfQueue: roomInQueue }
   const limited =
     limits &&
     createLimitedClaims(limits, {
@@ -96,7 +80,7 @@ export function createClaimer(options: ClaimerOptions): ProbingClaimer {
 
   function startSearching(): boolean {
     if (served !== undefined && !discovery.isSearching) {
-      discovery = createQueueFinder({ ...options, served })
+      discovery = createQueueFinder(served, options)
       rescans.request()
     }
     return discovery.isSearching
@@ -125,12 +109,8 @@ export function createClaimer(options: ClaimerOptions): ProbingClaimer {
     const found = discovery.next(free, room, { only, limitedGroups })
     batchShares = slots.sharesOf?.(found)
     const names = batchShares === undefined ? found : [...batchShares.keys()]
-    if (limited !== undefined && names.some(isLimited)) return limited.claim(names, free)
+    if (limited !== undefined && names.some(limited.has)) return limited.claim(names, free)
     return claimUnlimited(names, free)
-  }
-
-  function isLimited(queue: StoredQueue): boolean {
-    return limits?.has(queue) === true
   }
 
   async function claimUnlimited(names: readonly StoredQueue[], free: number): Promise<Claim> {
@@ -156,18 +136,20 @@ export function createClaimer(options: ClaimerOptions): ProbingClaimer {
     if (jobs.length > 0) slots.noteClaim(jobs.length > idle)
     // A truncated claim is like a smaller one that was full.
     const size = isTruncated ? jobs.length : limit
-    const left: ProbeRow[] | null = isSearching ? [] : null
-    recordScan(plan, jobs, { space, positions, now: bounds.dueBefore, limit: size, left })
-    if (left !== null) scanned?.(plan, jobs, left)
+    const left = recordScan(plan, jobs, { space, positions, now: bounds.dueBefore, limit: size })
+    scanned?.(plan, jobs, left)
+    priorities.count(jobs)
     if (isTruncated) {
-      priorities.count(jobs)
       // Queues that it did not reach keep their turn.
       turn += queuesServed(plan, jobs)
       hadMore = true
       return { jobs: interleave(jobs), hasMore: true, truncatedAfter: Math.max(0, size - idle) }
     }
-    record(plan, jobs, limit)
-    hadMore ||= discovery.hasNext(room)
+    const isFull = jobs.length >= limit
+    // If a priority had fewer jobs than its reserved slots, the queue keeps its turn for the next claim.
+    if (isFull || !forgetEmpty(plan, jobs, priorities)) turn += 1
+    // A claim with rotation did not request all jobs.
+    hadMore = isFull || plan.rotated !== null || discovery.hasNext(room)
     const isCapped = wasCapped || (slots.caps.exist && hasReachedCap(plan, jobs))
     if (share === limit) return { jobs, hasMore: hadMore, isCapped }
     // A queue that returned its whole share may have more jobs, like a claim that was full.
@@ -211,17 +193,6 @@ export function createClaimer(options: ClaimerOptions): ProbingClaimer {
     return ratio === null ? counting : withRotation(counting, { priorities, ratio })
   }
 
-  /** Records what the claim revealed about the priorities, and which queue is next. */
-  function record(plan: ClaimPlan, jobs: readonly ClaimedRow[], limit: number): void {
-    priorities.count(jobs)
-    const isFull = jobs.length >= limit
-    // If a priority had fewer jobs than its reserved slots, the queue keeps its turn for the next claim.
-    const hasTurn = !isFull && forgetEmpty(plan, jobs, priorities)
-    if (!hasTurn) turn += 1
-    // A claim with rotation did not request all jobs.
-    hadMore = isFull || plan.rotated !== null
-  }
-
   /**
    * Finds out which priorities have due jobs. Needed only while there are more jobs than slots. Otherwise
    * all of them are claimed anyway.
@@ -241,30 +212,20 @@ export function createClaimer(options: ClaimerOptions): ProbingClaimer {
     priorities.learn(found)
   }
 
-  /** The same, but without room for paused queues. */
-  function withoutPaused(all: Room): Room {
-    return {
-      freeOfKind: all.freeOfKind,
-      freeOfQueue: (queue) => (options.queues.isPaused(queue) ? 0 : all.freeOfQueue(queue)),
-    }
+  /** Paused queues have no room. Limited queues have none while they wait, and none to prefetch. */
+  function roomInQueue(queue: StoredQueue): number {
+    const free = isPaused(queue) ? 0 : slots.freeOfQueue(queue)
+    if (free === 0 || limits?.has(queue) !== true) return free
+    return limits.waits.has(queueOf(queue)) ? 0 : Math.min(free, slots.immediate())
   }
 
-  /** The same, but limited queues get no room while they wait, and none to prefetch. */
-  function withinLimits(all: Room): Room {
-    if (limits === undefined) return all
-    return {
-      freeOfKind: all.freeOfKind,
-      freeOfQueue(queue) {
-        const free = all.freeOfQueue(queue)
-        if (free === 0 || !isLimited(queue)) return free
-        return limits.waits.has(queueOf(queue)) ? 0 : Math.min(free, slots.immediate())
-      },
+  function allProbes({ freeOfKind, freeOfQueue }: Room): ClaimPlan {
+    const open: Room = {
+      freeOfKind,
+      freeOfQueue: (name) => (isPaused(name) ? 0 : freeOfQueue(name)),
     }
-  }
-
-  function allProbes(all: Room): ClaimPlan {
-    const state = { slots: withoutPaused(all), positions, turn: 0, limit: MAX_CLAIM_SIZE }
-    return planClaim(space, state, discovery.busy(withoutPaused(all)))
+    const state = { slots: open, positions, turn: 0, limit: MAX_CLAIM_SIZE }
+    return planClaim(space, state, discovery.busy(open))
   }
 
   async function rescan(): Promise<boolean> {
@@ -286,8 +247,7 @@ export function createClaimer(options: ClaimerOptions): ProbingClaimer {
       return discovery.nextDue(room)
     },
     async hasDueJobs(names) {
-      const plan = planClaim(space, { slots: ROOM_FOR_ALL, positions, turn: 0, limit: 1 }, names)
-      const row = await readNextDue(options.claimLane, peekParams(plan.rows))
+      const row = await readNextDue(options.claimLane, peekAt(names, options))
       return (row?.due_at ?? Number.POSITIVE_INFINITY) <= clock.now()
     },
     markQueueDue(queue, due) {
@@ -303,7 +263,6 @@ export function createClaimer(options: ClaimerOptions): ProbingClaimer {
     },
     rescan,
     requestRescan: rescans.request,
-    mayRescan: () => rescans.untilNext === 0,
     untilRescan: () => rescans.untilNext,
   }
 }

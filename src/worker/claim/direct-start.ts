@@ -3,7 +3,6 @@ import type { NewJob } from '../../jobs/enqueue/new-job.ts'
 import type { OfferDirectStart, DirectStart } from '../../jobs/enqueue/direct-start.ts'
 import { NO_CLAIM } from './send/claim-statements.ts'
 import type { ClaimedRow } from '../claimed-row.ts'
-import type { ServedQueues } from './discovery/served-queues.ts'
 import type { Slots } from './capacity/slots.ts'
 import type { Wakeup } from './loop/wakeup.ts'
 import type { LostClaims } from './send/lost-claims.ts'
@@ -29,7 +28,7 @@ export interface DirectStarts {
 
 export interface DirectStartsOptions {
   readonly worker: string
-  readonly served: Pick<ServedQueues, 'has'>
+  readonly serves: (queue: StoredQueue) => boolean
   readonly handles: (kind: string) => boolean
   /** Whether only a claim may start its jobs: it is paused or limited. */
   readonly isRestricted: (queue: StoredQueue) => boolean
@@ -94,7 +93,7 @@ export function createDirectStarts(options: DirectStartsOptions): DirectStarts {
       wakeup.isIdle &&
       !options.isBehind() &&
       options.handles(kind) &&
-      options.served.has(queue) &&
+      options.serves(queue) &&
       !options.isRestricted(queue)
     if (!isOurs) return false
     if (slots.idle === 0) {

@@ -93,7 +93,7 @@ export function createOnDemandClaimer(options: OnDemandOptions): OnDemandClaimer
       try {
         await claimer.catchUp()
         const searchesFirst =
-          claimer.isSearching && (searchMs < FAST_SEARCH_MS || claimer.mayRescan())
+          claimer.isSearching && (searchMs < FAST_SEARCH_MS || claimer.untilRescan() === 0)
         if (searchesFirst) await search()
         await fill(jobs)
         if (wanted > 0 && claimer.isSearching && !searchesFirst) {

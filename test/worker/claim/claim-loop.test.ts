@@ -3,8 +3,6 @@ import { createManualClock } from '../../../src/core/time/manual-clock.ts'
 import type { Claim, Claimer } from '../../../src/worker/claim/claimer-types.ts'
 import { createClaimLoop } from '../../../src/worker/claim/loop/claim-loop.ts'
 import type { ClaimLoopOptions } from '../../../src/worker/claim/loop/claim-loop.ts'
-import { createScanPositions } from '../../../src/worker/claim/plan/scan-positions.ts'
-import { servedQueues } from '../../../src/worker/claim/discovery/served-queues.ts'
 import { createSlots } from '../../../src/worker/claim/capacity/slots.ts'
 import type { Slots } from '../../../src/worker/claim/capacity/slots.ts'
 import { createWakeup } from '../../../src/worker/claim/loop/wakeup.ts'
@@ -81,7 +79,6 @@ test('a worker that wakes only to start a rescan does not read the next due time
     ...options.claimer,
     nextDue: () => Promise.resolve(null).finally(() => reads.push(clock.now() - NOON)),
     rescan: () => Promise.resolve(false).finally(() => (rescans += 1)),
-    mayRescan: () => untilRescan() <= 0,
     untilRescan,
   }
   const loop = createClaimLoop({ ...options, claimer, pollMs: () => 30_000 })
@@ -112,7 +109,8 @@ function createOptions(
     nextDue: () => Promise.resolve(null),
     scanFromStart: () => undefined,
     rescan: () => Promise.resolve(false),
-    mayRescan: () => false,
+    markQueueDue: () => undefined,
+    isSearching: false,
     requestRescan: () => undefined,
     untilRescan: () => 1_000,
   }
@@ -121,8 +119,7 @@ function createOptions(
     clock,
     slots,
     wakeup: createWakeup({ clock, slots }),
-    positions: createScanPositions(),
-    served: servedQueues(['default']),
+    serves: (queue) => queue === 'default',
     replicas: {
       leave: () => undefined,
       forget: () => undefined,

@@ -23,7 +23,7 @@ test.each([
     expect(claims.untilRescan()).toBe(pause)
     // Hints may have been missed.
     claims.requestRescan()
-    expect(claims.mayRescan()).toBe(true)
+    expect(claims.untilRescan()).toBe(0)
   },
 )
 
@@ -54,7 +54,7 @@ test('a resync during a scan for missed jobs starts another one', async () => {
   let isFirst = true
   await claims.claim()
   await claims.rescan()
-  expect(claims.mayRescan()).toBe(true)
+  expect(claims.untilRescan()).toBe(0)
   await claims.rescan()
-  expect(claims.mayRescan()).toBe(false)
+  expect(claims.untilRescan()).toBeGreaterThan(0)
 })

@@ -90,7 +90,7 @@ export function createDueQueues(
   const emptied = new Set<StoredQueue>()
   const busy = new Set<StoredQueue>()
   const recent = new Set<StoredQueue>()
-  let addedSinceScan = new Set<StoredQueue>()
+  const addedSinceScan = new Set<StoredQueue>()
 
   const probesOf = (queue: StoredQueue): readonly number[] => dueNow.get(queue) ?? all
   const rotation = createQueueRotation(probesOf)
@@ -218,9 +218,7 @@ export function createDueQueues(
       return rotation.queues.size
     },
     probesOf,
-    beginScan() {
-      addedSinceScan = new Set()
-    },
+    beginScan: () => addedSinceScan.clear(),
     scanned(results) {
       const served: StoredQueue[] = []
       const missed: StoredQueue[] = []

@@ -9,11 +9,11 @@ import type { ClaimPlan, Room } from '../plan/probes.ts'
 import { lowerPositions } from '../plan/scan-progress.ts'
 import { peekParams } from '../send/due-rows.ts'
 import type { PeekParams } from '../send/due-rows.ts'
-import type { QueueDiscovery, QueueFinderOptions } from './queue-finder.ts'
+import type { DiscoveryOptions, QueueDiscovery } from './queue-finder.ts'
 import { scanBeforePositions, nextDue, pollAll } from './peek-statements.ts'
 import type { NextDueRow } from './peek-statements.ts'
 
-interface NamedQueuesOptions extends Omit<QueueFinderOptions, 'served'> {
+interface NamedQueuesOptions extends DiscoveryOptions {
   readonly slots: Room
   readonly allProbes: (room: Room) => ClaimPlan
   readonly nextDueReader?: NextDueReader

@@ -5,13 +5,7 @@ import { MAY_FIRE } from '../../../schedules/statements.ts'
 import { probesDueBy, probesWhere, HAS_GROUPS } from '../send/due-rows.ts'
 import type { PeekParams } from '../send/due-rows.ts'
 import type { StoredQueue } from '../../../core/stored-queue.ts'
-
-/** A priority of a queue that has due jobs of a kind set. */
-export interface WaitingRow {
-  readonly queue: StoredQueue
-  readonly level: number
-  readonly lane: number
-}
+import type { Probe } from '../plan/scan-positions.ts'
 
 const FIRST_DUE_NOW = `from p
 cross join lateral (
@@ -30,7 +24,7 @@ cross join lateral (
 // Finds the priorities that have due jobs, before a claim reserves slots for them. A probe stops at its
 // first row, also if another claim has locked it. A probe that finds none has read everything up to the
 // present, as a claim would.
-export const waitingPriorities: Statement<PeekParams & { now: string }, WaitingRow> = statement(
+export const waitingPriorities: Statement<PeekParams & { now: string }, Probe> = statement(
   'waiting_levels',
   `
 with ${probesDueBy('$now')}
@@ -113,10 +107,7 @@ from soonest`,
 )
 
 /** The first job of a probe that lies before the scan position. */
-export interface HiddenRow extends ScanFacts {
-  readonly queue: StoredQueue
-  readonly level: number
-  readonly lane: number
+export interface HiddenRow extends Probe, ScanFacts {
   readonly due_at: number
   readonly job_id: string
 }

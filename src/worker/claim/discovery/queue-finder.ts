@@ -2,7 +2,7 @@ import type { Clock } from '../../../core/time/clock.ts'
 import { instantText } from '../../../core/time/instant-text.ts'
 import type { Lane } from '../../../database/connections/executor.ts'
 import type { ClaimedRow } from '../../claimed-row.ts'
-import type { ProbeRow } from '../send/due-rows.ts'
+import type { PeekParams, ProbeRow } from '../send/due-rows.ts'
 import { peekParams } from '../send/due-rows.ts'
 import { planClaim, PRIORITIES, ROOM_FOR_ALL } from '../plan/probes.ts'
 import type { ClaimPlan, ProbeSpace, Room } from '../plan/probes.ts'
@@ -63,13 +63,12 @@ export interface ScanResult {
   readonly serverMs: number
 }
 
-export interface QueueFinderOptions {
+export interface DiscoveryOptions {
   readonly clock: Clock
-  readonly served: ServedQueues
   readonly space: ProbeSpace
   readonly positions: ScanPositions
-  /** Whether notifications arrive. By default it relies on them. */
-  readonly isListening?: () => boolean
+  /** Whether notifications arrive. */
+  readonly isListening: () => boolean
   readonly limits?: KnownLimits | undefined
   readonly claimLane: Lane
   /** For searches, which may be slow. */
@@ -88,8 +87,8 @@ const HORIZON_MS = 60_000
 const PRIORITIES_PER_SEARCH = 2_000
 
 /** Mostly notifications name the queues. A search through all queues, concurrent with the claims, finds the rest. */
-export function createQueueFinder(options: QueueFinderOptions): QueueDiscovery {
-  const { clock, served, space, positions, limits } = options
+export function createQueueFinder(served: ServedQueues, options: DiscoveryOptions): QueueDiscovery {
+  const { clock, space, positions, limits } = options
   const due = createDueQueues(clock, PRIORITIES.length * space.kindSets.length, limits)
   const lanes = JSON.stringify(space.kindSets.map(({ kinds }, lane) => ({ lane, kinds })))
   /** How many queues can be probed for all priorities and kind sets. */
@@ -101,28 +100,30 @@ export function createQueueFinder(options: QueueFinderOptions): QueueDiscovery {
 
   /** Without notifications it queries the named queues each second. A search through many groups is too rare for them. */
   async function pollNamed(): Promise<void> {
-    if (served.names === null || options.isListening?.() !== false || clock.elapsed() < nextPollAt)
-      return
+    if (served.names === null || options.isListening() || clock.elapsed() < nextPollAt) return
     nextPollAt = clock.elapsed() + POLL_INTERVAL_MS
     await queryNextDue(served.names)
   }
 
   async function queryNextDue(queues: readonly StoredQueue[]): Promise<void> {
-    const plan = planClaim(
-      { ...space, queues },
-      { slots: ROOM_FOR_ALL, positions, turn: 0, limit: 1 },
-    )
-    const rows = await options.claimLane.run(nextDueByQueue, peekParams(plan.rows))
+    const rows = await options.claimLane.run(nextDueByQueue, peekAt(queues, options))
     for (const row of rows) if (row.due_at !== null) due.add(row.queue, row.due_at)
   }
 
   /** Queries when the next jobs are due in the emptied queues. */
   async function queryEmptied(): Promise<void> {
     nextRefreshAt = clock.elapsed() + REFRESH_INTERVAL_MS
-    const queues = due.takeEmptied(maxQueues)
-    if (queues.length === 0) return
+    if (due.emptied.size > 0) await withEmptied(maxQueues, queryNextDue)
+  }
+
+  /** Takes up to `max` emptied queues for a read that finds their next jobs. Puts them back if it fails. */
+  async function withEmptied<T>(
+    max: number,
+    read: (queues: readonly StoredQueue[]) => Promise<T>,
+  ): Promise<T> {
+    const queues = due.takeEmptied(max)
     try {
-      await queryNextDue(queues)
+      return await read(queues)
     } catch (error) {
       due.restoreEmptied(queues)
       throw error
@@ -130,19 +131,6 @@ export function createQueueFinder(options: QueueFinderOptions): QueueDiscovery {
   }
 
   async function search(): Promise<ScanResult> {
-    // The search finds the next jobs of these queues, too.
-    const emptied = due.takeEmptied(Number.POSITIVE_INFINITY)
-    try {
-      const result = await searchAll()
-      hasSearched = true
-      return result
-    } catch (error) {
-      due.restoreEmptied(emptied)
-      throw error
-    }
-  }
-
-  async function searchAll(): Promise<ScanResult> {
     const until = instantText(clock.now() + HORIZON_MS)
     let starts: readonly SearchStart[] = served.prefixes.map((text) => ({
       beginning: text,
@@ -166,6 +154,7 @@ export function createQueueFinder(options: QueueFinderOptions): QueueDiscovery {
         ({ beginning, queue, level }) => ({ beginning, queue, level }),
       )
     }
+    hasSearched = true
     return { found, serverMs }
   }
 
@@ -209,7 +198,7 @@ export function createQueueFinder(options: QueueFinderOptions): QueueDiscovery {
       const isOpen = createProbeFilter(room)
       const queues = Math.max(MIN_QUEUES, limit)
       const found = due.next({ queues, probes: MAX_PROBES, limitedGroups }, isOpen)
-      if (found.length > 0 || options.isListening?.() !== false) return found
+      if (found.length > 0 || options.isListening()) return found
       // Without notifications the worker probes the queues that had jobs recently.
       return [...due.recent].filter(
         (queue) =>
@@ -226,8 +215,19 @@ export function createQueueFinder(options: QueueFinderOptions): QueueDiscovery {
       return due.queueCount
     },
     beginScan: due.beginScan,
-    scanned(plan, claimed, left) {
-      due.scanned(resultsOf(plan, { claimed, left, probeOf }))
+    scanned({ rows, rotated }, claimed, left) {
+      const withJobs = new Set(claimed.map(({ queue }) => queue))
+      const results = new Map<StoredQueue, QueueResult & { readonly empty: Set<number> }>()
+      for (const { queue, level, lane } of rows) {
+        const result = results.get(queue) ?? { returnedJobs: withJobs.has(queue), empty: new Set() }
+        results.set(queue, result)
+        result.empty.add(probeOf(level, lane))
+      }
+      for (const { queue, level, lane } of left)
+        results.get(queue)?.empty.delete(probeOf(level, lane))
+      // A queue that rotates was not probed for all its priorities.
+      if (rotated !== null) results.get(rotated.queue)?.empty.clear()
+      due.scanned(results)
     },
     async nextDue(room) {
       await pollNamed()
@@ -237,29 +237,12 @@ export function createQueueFinder(options: QueueFinderOptions): QueueDiscovery {
     get needsSearch() {
       return due.emptied.size > MAX_QUERIED_QUEUES
     },
-    rescan: search,
+    rescan: () => withEmptied(Number.POSITIVE_INFINITY, search),
   }
 }
 
-interface Scan {
-  readonly claimed: readonly ClaimedRow[]
-  readonly left: readonly ProbeRow[]
-  readonly probeOf: (priority: number, kindSet: number) => number
-}
-
-function resultsOf(
-  { rows, rotated }: ClaimPlan,
-  { claimed, left, probeOf }: Scan,
-): ReadonlyMap<StoredQueue, QueueResult> {
-  const withJobs = new Set(claimed.map(({ queue }) => queue))
-  const results = new Map<StoredQueue, QueueResult & { readonly empty: Set<number> }>()
-  for (const { queue, level, lane } of rows) {
-    const result = results.get(queue) ?? { returnedJobs: withJobs.has(queue), empty: new Set() }
-    results.set(queue, result)
-    result.empty.add(probeOf(level, lane))
-  }
-  for (const { queue, level, lane } of left) results.get(queue)?.empty.delete(probeOf(level, lane))
-  // A queue that rotates was not probed for all its priorities.
-  if (rotated !== null) results.get(rotated.queue)?.empty.clear()
-  return results
+/** The parameters that probe these queues for all kinds, whatever room the worker has. */
+export function peekAt(queues: readonly StoredQueue[], options: DiscoveryOptions): PeekParams {
+  const state = { slots: ROOM_FOR_ALL, positions: options.positions, turn: 0, limit: 1 }
+  return peekParams(planClaim(options.space, state, queues).rows)
 }

@@ -81,15 +81,7 @@ export function createQueueRotation(
 }
 
 /** The groups of one queue that may have due jobs. */
-export interface Groups {
-  /** In the order of their turns. A name may come twice. It may omit those whose probes are not open. */
-  inOrder(isOpen: (probes: readonly number[]) => boolean): Iterable<StoredQueue>
-  readonly size: number
-  /** How many returned jobs in the last claim that took any. */
-  readonly lastServed: number
-  /** How many had none to return in the last claim. */
-  readonly lastMissed: number
-}
+export type Groups = Readonly<Pick<GroupRing, 'inOrder' | 'size' | 'lastServed' | 'lastMissed'>>
 
 /** The groups that may have due jobs in the same probes, in the order of their turns. */
 interface Cohort {
@@ -102,11 +94,13 @@ interface Cohort {
 // cohorts take turns instead, so that planning a claim does not read them all.
 const MAX_PASSED_OVER = 1_000
 
-class GroupRing implements Groups {
+class GroupRing {
   /** Those that have returned no job since they became due. */
   readonly unserved: Set<StoredQueue> = new Set()
   areUnservedFirst = true
+  /** How many returned jobs in the last claim that took any. */
   lastServed = 0
+  /** How many had none to return in the last claim. */
   lastMissed = 0
   readonly #all = new Map<StoredQueue, Cohort>()
   readonly #cohorts = new Map<string, Cohort>()
@@ -143,6 +137,7 @@ class GroupRing implements Groups {
     this.#cohorts.set(cohort.key, cohort)
   }
 
+  /** In the order of their turns. A name may come twice. It may omit those whose probes are not open. */
   *inOrder(isOpen: (probes: readonly number[]) => boolean): Iterable<StoredQueue> {
     if (this.size > MAX_PASSED_OVER) {
       const open = [...this.#cohorts.values()].filter(({ probes }) => isOpen(probes))

@@ -47,17 +47,15 @@ export function servedQueues(entries: readonly string[]): ServedQueues {
  * A limit for a queue's name takes precedence over that of a pattern, and the first pattern over
  * later ones.
  */
-export function queueCapsOf(limits: ReadonlyMap<string, number>): QueueCaps {
-  const patterns = [...limits].flatMap(([entry, cap]) =>
-    isPattern(entry) ? [{ matches: createQueueMatcher(entry), cap }] : [],
-  )
-  const named = [...limits].flatMap(([entry, cap]) =>
-    isPattern(entry) ? [] : [[unescapeQueueName(entry), cap] as const],
-  )
-  const caps = new Map(named)
-  if (patterns.length === 0) return caps
+export function queueCapsOf(entries: ReadonlyMap<string, number>): QueueCaps {
+  const patterns: { matches: (queue: string) => boolean; cap: number }[] = []
+  const caps = new Map<string, number>()
+  for (const [entry, cap] of entries) {
+    if (isPattern(entry)) patterns.push({ matches: createQueueMatcher(entry), cap })
+    else caps.set(unescapeQueueName(entry), cap)
+  }
   return {
-    size: limits.size,
+    size: caps.size + patterns.length,
     get: (queue) => caps.get(queue) ?? patterns.find(({ matches }) => matches(queue))?.cap,
   }
 }
@@ -81,7 +79,6 @@ function commonPrefix(first: string, last: string): string {
   let length = 0
   while (length < first.length && first[length] === last[length]) length += 1
   // Do not cut a surrogate pair in half.
-  return first.slice(0, length).toWellFormed() === first.slice(0, length)
-    ? first.slice(0, length)
-    : first.slice(0, length - 1)
+  const prefix = first.slice(0, length)
+  return prefix.isWellFormed() ? prefix : prefix.slice(0, -1)
 }

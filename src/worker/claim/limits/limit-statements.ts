@@ -8,7 +8,7 @@ import {
   untilStart,
 } from '../../../jobs/inspect/capacity-statements.ts'
 import { bodiesOf, LEASE, responseFrom, take, RESPONSE_COLUMNS } from '../send/claim-statements.ts'
-import type { ClaimDefaultParams, ClaimResponse } from '../send/claim-statements.ts'
+import type { ClaimDefaultParams, PackedJobs } from '../send/claim-statements.ts'
 import { probesOfRanges, RANGES, RANKED_UNDER_LOCK } from '../send/due-rows.ts'
 import type { ProbeParams } from '../send/due-rows.ts'
 
@@ -28,7 +28,7 @@ export type LimitState = readonly [
 /** Where limits, or the size of the claim, may have left due jobs: in no probe, in those that returned jobs, or in any. */
 export type JobsLeft = 'none' | 'some' | 'any'
 
-export interface LimitedResponse extends Omit<ClaimResponse, 'is_truncated'> {
+export interface LimitedResponse extends PackedJobs {
   /** False: only `ids` is set, and `read_claimed_jobs` has the rest. */
   readonly is_whole: boolean
   /** A JSON array of `LimitState`. Null: the claim did not get the lock. */
@@ -156,7 +156,7 @@ cross join lateral (
 /** The jobs of a limited claim whose response was too long. */
 export const readClaimedJobs: Statement<
   ClaimDefaultParams & { readonly ids: string; readonly worker: string; readonly claim: number },
-  Omit<ClaimResponse, 'is_truncated'>
+  PackedJobs
 > = statement(
   'read_claimed_jobs',
   `

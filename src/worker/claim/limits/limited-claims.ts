@@ -2,7 +2,7 @@ import { hasGroup, queueOf } from '../../../core/stored-queue.ts'
 import type { StoredQueue } from '../../../core/stored-queue.ts'
 import type { ClaimSlots } from '../capacity/slots.ts'
 import type { Claim } from '../claimer-types.ts'
-import type { QueueDiscovery, QueueFinderOptions } from '../discovery/queue-finder.ts'
+import type { DiscoveryOptions, QueueDiscovery } from '../discovery/queue-finder.ts'
 import { forgetEmpty } from '../plan/fairness.ts'
 import type { Priorities } from '../plan/fairness.ts'
 import type { ClaimPlan, Room } from '../plan/probes.ts'
@@ -13,7 +13,7 @@ import type { JobsLeft } from './limit-statements.ts'
 import type { LimitedQueues } from './limited-queues.ts'
 
 /** The claims of queues with limits for all workers. Each is for one queue and its groups. */
-interface LimitedClaims {
+interface LimitedClaims extends Pick<LimitedQueues, 'has'> {
   claim(names: readonly StoredQueue[], free: number): Promise<Claim>
   /**
    * How many groups a claim probes. Normally it is one for each job, which is the fairest. But a group costs the
@@ -22,7 +22,7 @@ interface LimitedClaims {
   groupsToProbe(queue: string, free: number): number
 }
 
-interface LimitedClaimsOptions extends Pick<QueueFinderOptions, 'clock' | 'space' | 'positions'> {
+interface LimitedClaimsOptions extends DiscoveryOptions {
   readonly slots: ClaimSlots
   readonly sender: ClaimSender
   readonly room: Room
@@ -94,6 +94,7 @@ export function createLimitedClaims(
   }
 
   return {
+    has: limits.has,
     async claim(names, free) {
       const queue = queueOf(names[0] ?? '')
       // Otherwise one of them has become limited just now, and the next claim starts to search.

@@ -6,8 +6,7 @@ import type { Claim, Claimer } from '../claimer-types.ts'
 import { isPoll, nextAction } from './next-action.ts'
 import type { Action, Facts, LoopState } from './next-action.ts'
 import type { Replicas } from './replicas.ts'
-import type { ScanPositions } from '../plan/scan-positions.ts'
-import type { ServedQueues } from '../discovery/served-queues.ts'
+import type { StoredQueue } from '../../../core/stored-queue.ts'
 import type { Slots } from '../capacity/slots.ts'
 import type { Wakeup } from './wakeup.ts'
 
@@ -36,9 +35,7 @@ export interface ClaimLoopOptions {
   readonly claimer: Claimer
   readonly slots: Pick<Slots, 'free' | 'take' | 'caps'>
   readonly wakeup: Wakeup
-  /** Receives the queues of notifications: the next scan starts before the new job. */
-  readonly positions: Pick<ScanPositions, 'markQueueDue'>
-  readonly served: Pick<ServedQueues, 'has' | 'names'>
+  readonly serves: (queue: StoredQueue) => boolean
   readonly replicas: Replicas
   /** The longest sleep, in milliseconds. It is shorter while no notifications arrive. */
   readonly pollMs: () => number
@@ -62,7 +59,7 @@ const MIN_FAILURE_DELAY_MS = 200
 const DUE_TOLERANCE_MS = 50
 
 export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
-  const { clock, slots, wakeup, positions, replicas } = options
+  const { clock, slots, wakeup, replicas } = options
   const state: LoopState = {
     phase: { name: 'awake', announced: 'all' },
     wokenBy: 'event',
@@ -81,8 +78,8 @@ export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
     now: clock.now(),
     elapsed: clock.elapsed(),
     pollMs: options.pollMs(),
-    isSearching: options.served.names === null,
-    mayRescan: options.claimer.mayRescan(),
+    isSearching: options.claimer.isSearching,
+    mayRescan: options.claimer.untilRescan() === 0,
     untilRescan: options.claimer.untilRescan(),
   })
 
@@ -251,8 +248,8 @@ export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
       }
       if ((hint.type === 'busy' || hint.type === 'stopping') && replicas.exclude(hint))
         wakeup.wake()
-      if (hint.type !== 'due' || !options.served.has(hint.queue)) return
-      positions.markQueueDue(hint.queue, hint.dueAt)
+      if (hint.type !== 'due' || !options.serves(hint.queue)) return
+      options.claimer.markQueueDue(hint.queue, hint.dueAt)
       const untilDue = hint.dueAt - clock.now()
       const isLater = untilDue > DUE_TOLERANCE_MS
       if (isLater && leaveToReplica(replicas.checkTimeFor(hint.dueAt))) return

@@ -1,6 +1,6 @@
 import type { ClaimedRow } from '../../claimed-row.ts'
 import type { ProbeRow } from '../send/due-rows.ts'
-import type { WaitingRow } from '../discovery/peek-statements.ts'
+import type { Probe } from './scan-positions.ts'
 import type { ClaimPlan, RotatedQueue } from './probes.ts'
 import type { StoredQueue } from '../../../core/stored-queue.ts'
 
@@ -21,32 +21,29 @@ export function withRotation(
   plan: ClaimPlan,
   state: { readonly priorities: Priorities; readonly ratio: number },
 ): ClaimPlan {
-  for (const [queue, rows] of byQueue(plan.rows)) {
-    const reserved = reservedSlotsIn(queue, rows, state)
-    if (reserved === null) continue
-    const turn = rows[0]?.turn ?? 0
-    const before = plan.rows.filter((row) => row.turn < turn)
-    const own = rows.flatMap((row) => withReservedSlots(row, reserved))
-    return {
-      rows: [...before, ...own],
-      mustCount: true,
-      rotated: { queue, reservedSlots: reserved },
-    }
+  for (const [index, first] of plan.rows.entries()) {
+    const { queue } = first
+    if (plan.rows[index - 1]?.queue === queue) continue
+    const reservedSlots = reservedSlotsIn(first, state)
+    if (reservedSlots === null) continue
+    const own = plan.rows.filter((row) => row.queue === queue)
+    const reserving = own.flatMap((row) => withReservedSlots(row, reservedSlots))
+    const rows = [...plan.rows.slice(0, index), ...reserving]
+    return { rows, mustCount: true, rotated: { queue, reservedSlots } }
   }
   return plan
 }
 
 /** The slots that are reserved for each priority with jobs; null if all are for the most urgent one. */
 function reservedSlotsIn(
-  queue: StoredQueue,
-  rows: readonly ProbeRow[],
+  { queue, queue_most: free }: ProbeRow,
   { priorities, ratio }: { readonly priorities: Priorities; readonly ratio: number },
 ): RotatedQueue['reservedSlots'] | null {
   const waiting = priorities.waitingIn(queue)
   if (waiting.length < 2) return null
   const ranks = reserveSlots({
     filled: priorities.filledBy(queue),
-    free: rows[0]?.queue_most ?? 0,
+    free,
     ratio,
     ranks: waiting.length,
   })
@@ -62,16 +59,6 @@ function withReservedSlots(
   if (reserved === undefined) return row.level < Math.min(...slotsByPriority.keys()) ? [row] : []
   if (reserved.length === 0) return []
   return [{ ...row, most: Math.min(row.most, reserved.length), places: reserved }]
-}
-
-function byQueue(rows: readonly ProbeRow[]): ReadonlyMap<StoredQueue, readonly ProbeRow[]> {
-  const groups = new Map<StoredQueue, ProbeRow[]>()
-  for (const row of rows) {
-    const group = groups.get(row.queue)
-    if (group === undefined) groups.set(row.queue, [row])
-    else group.push(row)
-  }
-  return groups
 }
 
 export interface SlotsToFill {
@@ -118,14 +105,9 @@ export function orderByReservedSlots(
     if (reserved === undefined) return { row, slot: 0 }
     const index = countByPriority.get(row.priority) ?? 0
     countByPriority.set(row.priority, index + 1)
-    return { row, slot: reserved[index] ?? Number.POSITIVE_INFINITY }
+    return { row, slot: reserved[index] ?? Number.MAX_SAFE_INTEGER }
   })
-  return ranked.toSorted((a, b) => compare(a.slot, b.slot)).map(({ row }) => row)
-}
-
-/** Infinity minus Infinity is NaN. */
-function compare(a: number, b: number): number {
-  return a === b ? 0 : a - b
+  return ranked.toSorted((a, b) => a.slot - b.slot).map(({ row }) => row)
 }
 
 /**
@@ -160,44 +142,30 @@ export interface Priorities {
   /** How many slots the queue has filled. */
   filledBy(queue: StoredQueue): number
   /** Replaces what was known by what the worker has found. */
-  learn(rows: readonly WaitingRow[]): void
+  learn(rows: readonly Probe[]): void
   /** The priority has no more jobs. */
   forget(queue: StoredQueue, priority: number): void
   /** Counts the slots that a claim has filled. */
   count(claimed: readonly ClaimedRow[]): void
 }
 
-const NONE: readonly number[] = []
 // An application may use an unbounded number of queues. A queue whose count is forgotten starts
 // again with its first slot.
 const MAX_QUEUES = 1_000
 
 export function createPriorities(): Priorities {
   const filled = new Map<StoredQueue, number>()
-  let waiting = new Map<StoredQueue, readonly number[]>()
+  const waiting = new Map<StoredQueue, Set<number>>()
 
   return {
-    waitingIn: (queue) => waiting.get(queue) ?? NONE,
+    waitingIn: (queue) => [...(waiting.get(queue) ?? [])],
     filledBy: (queue) => filled.get(queue) ?? 0,
     learn(rows) {
-      waiting = new Map()
-      for (const { queue, level } of rows) {
-        const known = waiting.get(queue) ?? NONE
-        if (!known.includes(level)) {
-          waiting.set(
-            queue,
-            [...known, level].toSorted((a, b) => a - b),
-          )
-        }
-      }
+      waiting.clear()
+      for (const { queue, level } of rows.toSorted((a, b) => a.level - b.level))
+        waiting.set(queue, (waiting.get(queue) ?? new Set<number>()).add(level))
     },
-    forget(queue, priority) {
-      const known = waiting.get(queue) ?? NONE
-      waiting.set(
-        queue,
-        known.filter((each) => each !== priority),
-      )
-    },
+    forget: (queue, priority) => void waiting.get(queue)?.delete(priority),
     count(claimed) {
       if (filled.size > MAX_QUEUES)
         for (const queue of filled.keys()) if (!waiting.has(queue)) filled.delete(queue)

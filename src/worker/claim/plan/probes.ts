@@ -69,10 +69,7 @@ export function kindSetsOf(
     if (kind.concurrency === null) uncapped.push(kind.name)
     else kindSets.push({ kinds: [kind.name], capped: true })
   }
-  if (uncapped.length > 0) {
-    uncapped.sort()
-    kindSets.unshift({ kinds: uncapped, capped: false })
-  }
+  if (uncapped.length > 0) kindSets.unshift({ kinds: uncapped.toSorted(), capped: false })
   return kindSets
 }
 

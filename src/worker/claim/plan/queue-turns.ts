@@ -61,18 +61,20 @@ export function hasUsedShare(
   { rows, mustCount }: ClaimPlan,
   claimed: readonly ClaimedRow[],
 ): boolean {
-  const ofQueue = new Map<StoredQueue, number>()
-  const ofPriority = new Map<string, number>()
-  for (const { queue, priority } of claimed) {
-    const key = `${priority} ${storedText(queue)}`
-    ofQueue.set(queue, (ofQueue.get(queue) ?? 0) + 1)
-    ofPriority.set(key, (ofPriority.get(key) ?? 0) + 1)
-  }
+  const ofQueue = countBy(claimed, ({ queue }) => queue)
+  const ofPriority = countBy(claimed, ({ queue, priority }) => `${priority} ${storedText(queue)}`)
   return rows.some(
     ({ queue, level, most: limit, queue_most }) =>
-      (ofPriority.get(`${level} ${storedText(queue)}`) ?? 0) >= limit ||
-      (mustCount && (ofQueue.get(queue) ?? 0) >= queue_most),
+      ofPriority(`${level} ${storedText(queue)}`) >= limit ||
+      (mustCount && ofQueue(queue) >= queue_most),
   )
+}
+
+/** Returns a function that tells how many of the items have a key. */
+export function countBy<T, K>(items: readonly T[], keyOf: (item: T) => K): (key: K) => number {
+  const counts = new Map<K, number>()
+  for (const key of items.map(keyOf)) counts.set(key, (counts.get(key) ?? 0) + 1)
+  return (key) => counts.get(key) ?? 0
 }
 
 /** How many queues a claim has passed, up to that of its last job. `claimed` must be in order. */

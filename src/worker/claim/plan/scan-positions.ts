@@ -67,7 +67,7 @@ const MAX_FLOORS = 50_000
 export function createScanPositions(): ScanPositions {
   const byQueue = new Map<StoredQueue, Map<string, ScanPosition>>()
   /** The positions lowered since the last scan began, by queue or by probe. */
-  let floors = new Map<StoredQueue, ScanPosition>()
+  const floors = new Map<StoredQueue, ScanPosition>()
 
   function of(probe: Probe): ScanPosition {
     return byQueue.get(probe.queue)?.get(keyInQueue(probe)) ?? START
@@ -94,9 +94,7 @@ export function createScanPositions(): ScanPositions {
 
   return {
     of,
-    beginScan() {
-      floors = new Map()
-    },
+    beginScan: () => floors.clear(),
     scanned(probe, { last, exhausted, now }) {
       let position = of(probe)
       if (last !== undefined) position = later(position, last)

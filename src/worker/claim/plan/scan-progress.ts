@@ -1,11 +1,11 @@
 import type { ClaimedRow } from '../../claimed-row.ts'
 import type { ProbeRow } from '../send/due-rows.ts'
-import type { HiddenRow, NothingHidden, WaitingRow } from '../discovery/peek-statements.ts'
+import type { HiddenRow, NothingHidden } from '../discovery/peek-statements.ts'
 import { NO_CAP, PRIORITIES } from './probes.ts'
 import type { ClaimPlan, KindSet, ProbeSpace } from './probes.ts'
-import { queuesServed } from './queue-turns.ts'
+import { countBy, queuesServed } from './queue-turns.ts'
 import { probeKey } from './scan-positions.ts'
-import type { ScanPosition, ScanPositions } from './scan-positions.ts'
+import type { Probe, ScanPosition, ScanPositions } from './scan-positions.ts'
 import type { StoredQueue } from '../../../core/stored-queue.ts'
 import { storedText } from '../../../core/stored-queue.ts'
 import type { JobsLeft } from '../limits/limit-statements.ts'
@@ -22,17 +22,13 @@ interface ScanState {
  *
  * A probe that returned fewer jobs than it could is exhausted: the next scan starts at the current
  * time. But if another limit stopped the claim, there may be more jobs, and the next scan starts
- * after the last one taken.
+ * after the last one taken. Returns the probes that may have more due jobs.
  */
 export function recordScan(
   plan: ClaimPlan,
   claimed: readonly ClaimedRow[],
-  state: ScanState & {
-    readonly limit: number
-    /** Collects the probes that may have more due jobs, if the caller needs them. */
-    readonly left?: ProbeRow[] | null
-  },
-): void {
+  state: ScanState & { readonly limit: number },
+): readonly ProbeRow[] {
   const taken = groupByProbe(claimed, state.space.kindSets)
   // Needed only if the claim had to count.
   const isCapped = plan.mustCount ? cappedProbes(plan, claimed) : never
@@ -41,7 +37,7 @@ export function recordScan(
   const isFull = plan.mustCount && claimed.length >= state.limit
   const cutFromTurn = isFull ? queuesServed(plan, claimed) - 1 : Number.POSITIVE_INFINITY
   let pulled = 0
-  for (const row of plan.rows) {
+  return plan.rows.filter((row) => {
     const rows = taken.get(probeKey(row)) ?? []
     pulled += rows.length
     // Once a claim is full, the probes that follow are not made. In a claim that counts all probes are
@@ -49,9 +45,9 @@ export function recordScan(
     const exhausted = plan.mustCount
       ? rows.length < row.most && (isPassed(row) || (row.turn < cutFromTurn && !isCapped(row)))
       : pulled < state.limit && rows.length < row.most
-    if (!exhausted) state.left?.push(row)
     state.positions.scanned(row, { last: positionOf(rows.at(-1)), exhausted, now: state.now })
-  }
+    return !exhausted
+  })
 }
 
 /** The same for the claim of a limited queue, which has made all probes that its limits allowed. */
@@ -85,7 +81,7 @@ function never(): boolean {
 }
 
 /** The same after the worker has read only the first job of each probe. Probes without one are exhausted. */
-export function recordPeek(plan: ClaimPlan, found: readonly WaitingRow[], state: ScanState): void {
+export function recordPeek(plan: ClaimPlan, found: readonly Probe[], state: ScanState): void {
   const waiting = new Set(found.map(probeKey))
   const scan = { last: undefined, exhausted: true, now: state.now }
   for (const row of plan.rows) if (!waiting.has(probeKey(row))) state.positions.scanned(row, scan)
@@ -112,18 +108,13 @@ export function hasReachedCap(plan: ClaimPlan, claimed: readonly ClaimedRow[]): 
  * those of other queues.
  */
 function cappedProbes(plan: ClaimPlan, claimed: readonly ClaimedRow[]): (row: ProbeRow) => boolean {
-  const ofQueue = new Map<StoredQueue, number>()
-  const ofKind = new Map<string, number>()
-  for (const { queue, kind } of claimed) {
-    ofQueue.set(queue, (ofQueue.get(queue) ?? 0) + 1)
-    ofKind.set(kind, (ofKind.get(kind) ?? 0) + 1)
-  }
-  const isFull = (row: ProbeRow): boolean => (ofQueue.get(row.queue) ?? 0) >= row.queue_most
+  const ofQueue = countBy(claimed, ({ queue }) => queue)
+  const ofKind = countBy(claimed, ({ kind }) => kind)
+  const isFull = (row: ProbeRow): boolean => ofQueue(row.queue) >= row.queue_most
   const isAnyFull = plan.rows.some(isFull)
   return (row) =>
     isFull(row) ||
-    (isAnyFull && row.lane_most !== NO_CAP) ||
-    (row.lane_most !== NO_CAP && (ofKind.get(row.kinds[0] ?? '') ?? 0) >= row.lane_most)
+    (row.lane_most !== NO_CAP && (isAnyFull || ofKind(row.kinds[0] ?? '') >= row.lane_most))
 }
 
 /**

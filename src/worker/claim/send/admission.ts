@@ -5,7 +5,6 @@ import {
   markOvertaken,
   supersedeJobs,
 } from '../../../jobs/dedup/admission-statements.ts'
-import type { KeyConflict } from '../../../jobs/dedup/admission-statements.ts'
 import { allowsOverlap, hasKeyRules } from '../../../jobs/dedup/key-rules.ts'
 import { announceRerun, releaseRerunsOf } from '../../../jobs/dedup/rerun-statements.ts'
 import { emitCancelled } from '../../../jobs/workflow/relatives.ts'
@@ -29,23 +28,9 @@ export interface AdmissionOptions extends Shared<'worker' | 'executor' | 'hintUn
   readonly onHeld?: () => void
 }
 
-type Conflicts = Readonly<Record<KeyConflict['conflict'], readonly ClaimedRow[]>>
-
 export function createAdmission(options: AdmissionOptions): Admit {
   const { worker, executor, hintUntil } = options
   const lane = executor.lane('claim')
-
-  async function check(jobs: readonly ClaimedRow[]): Promise<Conflicts> {
-    const rows = await lane.run(checkKeys, { ids: idsOf(jobs) })
-    const conflicts = new Map(rows.map(({ id, conflict }) => [id, conflict]))
-    const having = (conflict: KeyConflict['conflict']): readonly ClaimedRow[] =>
-      jobs.filter(({ job_id: id }) => conflicts.get(id) === conflict)
-    return {
-      superseded: having('superseded'),
-      blocked: having('blocked'),
-      overtakes: having('overtakes'),
-    }
-  }
 
   async function refuse(jobs: readonly ClaimedRow[]): Promise<void> {
     const updates = new Map(
@@ -83,7 +68,11 @@ export function createAdmission(options: AdmissionOptions): Admit {
   return async function admit(claimed): Promise<void> {
     const jobs = claimed.filter((job) => hasKeyRules(job) && isAdmitted(job))
     if (jobs.length === 0) return
-    const { superseded, blocked, overtakes } = await check(jobs)
+    const rows = await lane.run(checkKeys, { ids: idsOf(jobs) })
+    const conflicts = new Map(rows.map(({ id, conflict }) => [id, conflict]))
+    const superseded = jobs.filter((job) => conflicts.get(job.job_id) === 'superseded')
+    const blocked = jobs.filter((job) => conflicts.get(job.job_id) === 'blocked')
+    const overtakes = jobs.filter((job) => conflicts.get(job.job_id) === 'overtakes')
     if (superseded.length > 0) {
       await refuse(superseded)
       // Their leases may have blocked the others.

@@ -1,6 +1,6 @@
 import { decodeJson, RECORD_SEPARATOR } from '../../../core/json.ts'
 import { OMITTED, SAME_IDS } from './claim-statements.ts'
-import type { ClaimResponse, ClaimDefaultParams, Stamp, UnusualJob } from './claim-statements.ts'
+import type { PackedJobs, ClaimDefaultParams, Stamp, UnusualJob } from './claim-statements.ts'
 import type { ClaimedRow } from '../../claimed-row.ts'
 import type { ProbeSpace } from '../plan/probes.ts'
 import type { StoredQueue } from '../../../core/stored-queue.ts'
@@ -55,20 +55,18 @@ export function defaultParams(defaults: ClaimDefaults): ClaimDefaultParams {
   }
 }
 
+interface SentClaim {
+  readonly defaults: ClaimDefaults
+  readonly now: number
+  readonly claim: number
+  /** The length of the leases, if the claim has chosen it. */
+  readonly leaseMs?: number | null
+}
+
 /** The jobs of a claim, each complete, in any order. `now` is the time of the claim. */
 export function claimedRows(
-  response: Omit<ClaimResponse, 'is_truncated'> | undefined,
-  {
-    defaults,
-    now,
-    claim,
-    leaseMs = null,
-  }: {
-    readonly defaults: ClaimDefaults
-    readonly now: number
-    readonly claim: number
-    readonly leaseMs?: number | null
-  },
+  response: PackedJobs | undefined,
+  { defaults, now, claim, leaseMs = null }: SentClaim,
 ): readonly ClaimedRow[] {
   if (response === undefined || response.ids === null) return []
   const due = parseArray<number>(inBrackets(response.due))
@@ -84,7 +82,9 @@ export function claimedRows(
     parseArray<UnusualJob>(response.unusual).map((row) => [row[0], sharedFrom(row, claimInfo)]),
   )
   const stamps = new Map(parseArray<Stamp>(response.stamps))
-  const usual = sharedOf(defaults, claimInfo)
+  const { kind, queue, priority, lease_ms } = defaults
+  // A usual job is in its first run, and has no failures, carry or dedup key.
+  const usual = sharedFrom(['', kind, queue, priority, lease_ms, 1, 0, null, null], claimInfo)
   return split(response.ids, ',').map((id, index) => {
     const options = stamps.get(id)
     const payload = payloads.indexOf(id, index)
@@ -194,37 +194,12 @@ type Shared = Omit<ClaimDefaults, 'options'> &
   Pick<ClaimedRow, 'run' | 'failures' | 'carry' | 'dedup_key'> &
   Pick<ClaimInfo, 'claim' | 'meanLength' | 'created'> & { readonly leaseEndsAt: number }
 
-interface ClaimInfo {
-  readonly claim: number
-  /** The length of the leases, if the claim has chosen it. */
-  readonly leaseMs: number | null
-  readonly now: number
+interface ClaimInfo extends Omit<SentClaim, 'defaults'> {
   readonly meanLength: number
   readonly created: LazyTimes
 }
 
-// Both functions list the fields in the same order. With a spread V8 would give the objects
-// different shapes, and reading thousands of them would be slower.
-function sharedOf(
-  { kind, queue, priority, lease_ms }: ClaimDefaults,
-  { now, claim, leaseMs, meanLength, created }: ClaimInfo,
-): Shared {
-  return {
-    kind,
-    queue,
-    priority,
-    lease_ms,
-    leaseEndsAt: now + (leaseMs ?? lease_ms),
-    claim,
-    meanLength,
-    created,
-    run: 1,
-    failures: 0,
-    carry: null,
-    dedup_key: null,
-  }
-}
-
+// With a spread V8 would give the objects different shapes, and reading thousands of them would be slower.
 function sharedFrom(
   [, kind, queue, priority, lease_ms, run, failures, carry, dedup_key]: UnusualJob,
   { now, claim, leaseMs, meanLength, created }: ClaimInfo,
@@ -254,10 +229,7 @@ interface Payloads {
 }
 
 /** Payloads come in the order of their ids. Most of the time the jobs have the same order. */
-function parsePayloads({
-  body_ids: payloadIds,
-  payloads,
-}: Omit<ClaimResponse, 'is_truncated'>): Payloads {
+function parsePayloads({ body_ids: payloadIds, payloads }: PackedJobs): Payloads {
   const values = decodeBatch(payloads)
   const texts = values === null ? split(payloads, RECORD_SEPARATOR) : []
   if (payloadIds === SAME_IDS)

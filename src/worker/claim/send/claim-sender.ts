@@ -7,7 +7,7 @@ import { DatabaseError } from '../../../errors.ts'
 import type { LostClaims } from './lost-claims.ts'
 import { claimedRows, defaultParams, defaultsFrom, initialDefaults } from './claim-response.ts'
 import { claimJobs, claimJobsWithinCaps, NO_CLAIM } from './claim-statements.ts'
-import type { ClaimDefaultParams, ClaimResponse } from './claim-statements.ts'
+import type { ClaimDefaultParams, PackedJobs } from './claim-statements.ts'
 import type { ClaimedRow } from '../../claimed-row.ts'
 import type { ProbeParams } from './due-rows.ts'
 import { claimLimitedJobs, readClaimedJobs } from '../limits/limit-statements.ts'
@@ -114,7 +114,7 @@ export function createClaimSender(options: ClaimSenderOptions): ClaimSender {
   let isPrepared = false
 
   /** For statements whose response omits the values that equal the defaults. */
-  function claimWith<Response extends Omit<ClaimResponse, 'is_truncated'>>(
+  function claimWith<Response extends PackedJobs>(
     plan: ClaimPlan,
     bounds: ClaimBounds,
     request: ClaimRequest<ProbeParams & ClaimDefaultParams, Response | undefined>,

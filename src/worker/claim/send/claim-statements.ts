@@ -36,6 +36,8 @@ export interface ClaimResponse {
   readonly is_truncated: boolean
 }
 
+export type PackedJobs = Omit<ClaimResponse, 'is_truncated'>
+
 /** A long carry is `OMITTED`. */
 export type UnusualJob = readonly [
   id: string,

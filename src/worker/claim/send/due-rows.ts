@@ -1,5 +1,6 @@
 import type { StoredQueue } from '../../../core/stored-queue.ts'
 import { hasGroups } from '../../../jobs/inspect/group-statements.ts'
+import type { Probe } from '../plan/scan-positions.ts'
 
 export type PeekParams = { readonly probes: string; readonly lanes: string }
 
@@ -8,13 +9,9 @@ export type PeekParams = { readonly probes: string; readonly lanes: string }
  * queue, one priority and one kind set in the order of an index. A kind set (`lane` in SQL) is all kinds without a
  * concurrency limit together, or one kind that has a limit.
  */
-export interface ProbeRow {
+export interface ProbeRow extends Probe {
   /** The position of the queue in this claim. */
   readonly turn: number
-  readonly queue: StoredQueue
-  /** The priority. */
-  readonly level: number
-  readonly lane: number
   readonly kinds: readonly string[]
   /** Where the scan starts: at this due time and job. */
   readonly mark_due: string

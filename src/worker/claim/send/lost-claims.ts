@@ -1,4 +1,4 @@
-import { toPlainArrayLiteral } from '../../../core/array-literal.ts'
+import { toArrayLiteral } from '../../../core/array-literal.ts'
 import { instantText } from '../../../core/time/instant-text.ts'
 import type { JobEvents } from '../../../core/contracts/job-events.ts'
 import type { Lane } from '../../../database/connections/executor.ts'
@@ -49,9 +49,10 @@ export function createLostClaims(options: LostClaimsOptions): LostClaims {
 
   async function returnAll(): Promise<void> {
     if (lost.size === 0) return
-    const leases = await leasesOfLost()
-    if (leases.length > 0) {
-      const updates = new Map(leases.map((lease) => [lease.job_id, released(lease)]))
+    const instants = [...lost.values()].map(({ instant }) => instantText(instant))
+    const found = await lane.run(strayLeases, { worker, instants: toArrayLiteral(instants) })
+    const updates = new Map(found.filter(has).map((lease) => [lease.job_id, released(lease)]))
+    if (updates.size > 0) {
       const rows = await lane.run(recoverRuns, {
         fates: JSON.stringify([...updates.values()]),
         recovered_by: null,
@@ -64,12 +65,6 @@ export function createLostClaims(options: LostClaimsOptions): LostClaims {
       )
     }
     for (const [key, { until }] of lost) if (clock.elapsed() > until) lost.delete(key)
-  }
-
-  async function leasesOfLost(): Promise<readonly ExpiredLeaseRow[]> {
-    const instants = [...lost.values()].map(({ instant }) => quoted(instant))
-    const rows = await lane.run(strayLeases, { worker, instants: toPlainArrayLiteral(instants) })
-    return rows.filter(has)
   }
 
   function has({ claim, job_id: id, started_at }: ExpiredLeaseRow): boolean {
@@ -100,10 +95,6 @@ export function createLostClaims(options: LostClaimsOptions): LostClaims {
       return lost.size > 0
     },
   }
-}
-
-function quoted(instant: number): string {
-  return `"${instantText(instant)}"`
 }
 
 function released(lease: ExpiredLeaseRow): JobUpdateRow {
