@@ -38,7 +38,7 @@ export interface Claim {
   readonly jobs: readonly ClaimedRow[]
   /** There may be more due jobs: the claim was full, or did not request all of them. */
   readonly hasMore: boolean
-  /** The limit of a kind or a queue may have kept it from taking more. */
+  /** The cap of a kind or a queue may have kept it from taking more. */
   readonly isCapped?: boolean
   /** Only if the claim ended before a job that needs a free slot: how many jobs it had prefetched. */
   readonly truncatedAfter?: number

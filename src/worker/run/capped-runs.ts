@@ -18,8 +18,8 @@ export interface CappedRunsOptions<Run extends CappedRun> extends WaitingRunsOpt
 }
 
 /**
- * The waiting runs of a worker with limits of kinds or queues. If the next run is at such a limit, it is parked
- * in that limit's wait list, and the runs behind it continue. `size` excludes the lists that are blocked.
+ * The waiting runs of a worker with caps of kinds or queues. If the next run is at such a cap, it is parked
+ * in that cap's wait list, and the runs behind it continue. `size` excludes the lists that are blocked.
  */
 export function createCappedRuns<Run extends CappedRun>(
   options: CappedRunsOptions<Run>,

@@ -20,7 +20,7 @@ const MAX_OVERDUE_MS = 5_000
 // The worker that set the time may have a slightly different clock.
 const CLOCK_SKEW_MS = 100
 // A Node timer cannot be set for much more than 24 days.
-const MAX_TIMER_MS = 86_400_000
+const MAX_SLEEP_MS = 86_400_000
 
 /**
  * The steps of a run that wait for their next attempt. Other branches continue meanwhile. A step that has lost a
@@ -85,7 +85,7 @@ export class Backoffs {
     }
     this.#cancelTimer?.()
     if (next > now && Number.isFinite(next))
-      this.#cancelTimer = host.services.clock.after(Math.min(MAX_TIMER_MS, next - now), () =>
+      this.#cancelTimer = host.services.clock.after(Math.min(MAX_SLEEP_MS, next - now), () =>
         queue.nextTurn(),
       )
     return next <= now

@@ -22,7 +22,7 @@ interface Arrival extends Outcome {
 
 const MAX_OPEN_WAITS = 1_000
 // A Node timer cannot be set for much more than 24 days.
-const MAX_TIMER_MS = 86_400_000
+const MAX_SLEEP_MS = 86_400_000
 const MAX_WAITS_IN_NOTE = 5
 
 /** The waits of a run. They also end while the run continues, for example beside a long step. */
@@ -123,7 +123,7 @@ export class OpenWaits {
     this.#cancelTimer?.()
     const next = this.nextEnd()
     if (next === null) return
-    this.#cancelTimer = clock.after(Math.min(MAX_TIMER_MS, next - now), () => this.#changed())
+    this.#cancelTimer = clock.after(Math.min(MAX_SLEEP_MS, next - now), () => this.#changed())
   }
 
   /** How the run is suspended. Undefined: the handler awaits none of the waits. */

@@ -4,7 +4,7 @@ import { RunRate } from './prefetch.ts'
 import type { StoredQueue } from '../../../core/stored-queue.ts'
 import { queueOf } from '../../../core/stored-queue.ts'
 
-/** The concurrency limit of one kind or one queue in this worker. */
+/** The `concurrency` of one kind or one queue in this worker. */
 export interface Cap {
   readonly max: number
   /** Its jobs in this worker, running or prefetched. */
@@ -13,7 +13,7 @@ export interface Cap {
 }
 
 export interface Caps {
-  /** False: no kind or queue has a limit. */
+  /** False: no kind or queue has a cap. */
   readonly exist: boolean
   ofKind(kind: string): Cap | undefined
   ofQueue(queue: StoredQueue): Cap | undefined
@@ -38,14 +38,14 @@ export interface HeldJobs {
 
 export interface CapsOptions {
   readonly kinds: ReadonlyMap<string, HandledKind>
-  /** The limits of the queues that have one. */
+  /** The caps of the queues that have one. */
   readonly queueCaps: QueueCaps
   /** How many jobs may be claimed to wait for a slot. Default: none. */
   readonly ahead?: ((isFull: boolean, rate?: RunRate) => number) | undefined
 }
 
 const NO_CAPS: readonly Cap[] = []
-// A pattern with a limit may match an unbounded number of queues. Beyond this number those without
+// A pattern with a cap may match an unbounded number of queues. Beyond this number those without
 // jobs are evicted.
 const MAX_QUEUES = 200
 

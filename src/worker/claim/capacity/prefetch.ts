@@ -14,7 +14,7 @@ import { isLastChance } from './last-chance.ts'
 export interface Prefetch {
   /**
    * How many jobs may wait for a slot at the moment. `isFull`: no slot is free. `rate`: of a kind or queue with a
-   * limit; by default of the worker.
+   * cap; by default of the worker.
    */
   maxWaiting(isFull?: boolean, rate?: RunRate): number
   /** These jobs were claimed. `truncatedAfter`: see `Claim`. */

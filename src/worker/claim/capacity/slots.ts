@@ -4,15 +4,15 @@ import type { StoredQueue } from '../../../core/stored-queue.ts'
 
 /**
  * How many more jobs a worker can take. It has a number of slots (`concurrency`), and queues and
- * kinds may have limits of their own. A claimed job that waits for a slot counts as if it was
- * running. If a queue or a kind is at its limit, the worker claims only those of its jobs that will
+ * kinds may have caps of their own. A claimed job that waits for a slot counts as if it was
+ * running. If a queue or a kind is at its cap, the worker claims only those of its jobs that will
  * start soon, so that other workers can run the rest.
  */
 export interface Slots {
   /** How many more jobs to claim now. 0 while enough jobs wait for a slot. */
   free(): number
   /**
-   * How many more jobs of the kind, or the queue, to claim. Without a limit it is all that the worker can
+   * How many more jobs of the kind, or the queue, to claim. Without a cap it is all that the worker can
    * take, as it was when `free` was last called, so that the numbers of one claim fit together.
    */
   freeOfKind(kind: string): number
@@ -29,7 +29,7 @@ export interface Slots {
   take(kind: string, queue: StoredQueue): void
   release(kind: string, queue: StoredQueue): void
   /**
-   * This many more jobs wait for the limit of their kind or queue. They leave the worker's slots to
+   * This many more jobs wait for the cap of their kind or queue. They leave the worker's slots to
    * others.
    */
   park(count: number): void

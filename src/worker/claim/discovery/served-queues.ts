@@ -20,7 +20,7 @@ export interface ServedQueues {
   has(queue: StoredQueue): boolean
 }
 
-/** How many runs a queue may have at once, for queues with a limit. */
+/** How many runs a queue may have at once, for queues with a cap. */
 export type QueueCaps = Pick<ReadonlyMap<string, number>, 'get' | 'size'>
 
 // A claim reads each priority of each queue. With more queues it is faster to find those with due jobs first.
@@ -44,7 +44,7 @@ export function servedQueues(entries: readonly string[]): ServedQueues {
 }
 
 /**
- * A limit for a queue's name takes precedence over that of a pattern, and the first pattern over
+ * A cap for a queue's name takes precedence over that of a pattern, and the first pattern over
  * later ones.
  */
 export function queueCapsOf(entries: ReadonlyMap<string, number>): QueueCaps {

@@ -64,7 +64,7 @@ const LOCKED_WAIT_MS = 1_000
 // Workers that wait for the same token wake at different times, so that each has a chance.
 const MAX_JITTER_MS = 25
 const MAX_BACKOFF_MS = 1_000
-const MAX_TIMER_MS = 3_600_000
+const MAX_SLEEP_MS = 3_600_000
 
 export function createLimitWaits({ clock, random, onElapsed }: LimitWaitsOptions): LimitWaits {
   const waits = new Map<StoredQueue, Wait>()
@@ -91,7 +91,7 @@ export function createLimitWaits({ clock, random, onElapsed }: LimitWaitsOptions
     const at = ends.first
     if (at === null || isClosed || (timer !== undefined && timer.at <= at)) return
     timer?.cancel()
-    const delay = Math.min(MAX_TIMER_MS, Math.max(1, Math.ceil(at - clock.elapsed())))
+    const delay = Math.min(MAX_SLEEP_MS, Math.max(1, Math.ceil(at - clock.elapsed())))
     timer = { at, cancel: clock.after(delay, endElapsed) }
   }
 

@@ -160,7 +160,7 @@ export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
     // The next due time stays valid only if the claim took the announced jobs, and left none.
     if (isAll || isFull || jobs.length === 0) state.next = null
     else wakeup.watchIfFull(slots.free())
-    // A run may have ended during the claim, so that its limit has room again.
+    // A run may have ended during the claim, so that its cap has room again.
     return hasMore || (isCapped && jobs.length > 0 && !slots.caps.watchFull())
   }
 

@@ -9,12 +9,12 @@ import type { StoredQueue } from '../../../core/stored-queue.ts'
 import type { HandledKind } from '../../handlers.ts'
 
 /**
- * Kinds that are counted together. All kinds without a concurrency limit are one kind set, and each kind with a
- * limit is a kind set of its own.
+ * Kinds that are counted together. All kinds without a cap are one kind set, and each kind with a
+ * cap is a kind set of its own.
  */
 export interface KindSet {
   readonly kinds: readonly string[]
-  /** Whether its one kind has a concurrency limit. */
+  /** Whether its one kind has a cap. */
   readonly capped: boolean
 }
 
@@ -34,7 +34,7 @@ export type Room = Pick<Slots, 'freeOfKind' | 'freeOfQueue'>
 
 export interface ClaimPlan {
   readonly rows: readonly ProbeRow[]
-  /** Whether the statement has to count jobs, because there are concurrency limits or a queue rotates. */
+  /** Whether the statement has to count jobs, because there are caps or a queue rotates. */
   readonly mustCount: boolean
   readonly rotated: RotatedQueue | null
 }
@@ -54,7 +54,7 @@ export const ROOM_FOR_ALL: Room = {
   freeOfQueue: () => MAX_CLAIM_SIZE,
 }
 
-// For kind sets without a limit: far more than a claim can take. With the size of the claim as the limit, jobs
+// For kind sets without a cap: far more than a claim can take. With the size of the claim as the cap, jobs
 // that their queue may not run would be counted too, and slots would stay empty.
 export const NO_CAP = 1_000_000
 
@@ -138,7 +138,7 @@ export function planClaim(
 }
 
 /**
- * How many jobs of a claim are certain not to wait for the limit of their kind or queue. `ofGroups`: the size of a claim
+ * How many jobs of a claim are certain not to wait for the cap of their kind or queue. `ofGroups`: the size of a claim
  * for the groups of one queue.
  */
 export function idleUnderCaps({ rows }: ClaimPlan, caps: Caps, ofGroups?: number): number {

@@ -104,7 +104,7 @@ export function hasReachedCap(plan: ClaimPlan, claimed: readonly ClaimedRow[]): 
 
 /**
  * Tells which probes may have found more jobs than their kind set or queue could take. If any queue reached its
- * limit, that is true of all kind sets with a limit: jobs that this queue could not run were counted before
+ * cap, that is true of all kind sets with a cap: jobs that this queue could not run were counted before
  * those of other queues.
  */
 function cappedProbes(plan: ClaimPlan, claimed: readonly ClaimedRow[]): (row: ProbeRow) => boolean {

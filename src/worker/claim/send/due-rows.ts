@@ -7,7 +7,7 @@ export type PeekParams = { readonly probes: string; readonly lanes: string }
 /**
  * The SQL that finds the due jobs of a claim. A claim is made of probes: each reads the due jobs of one
  * queue, one priority and one kind set in the order of an index. A kind set (`lane` in SQL) is all kinds without a
- * concurrency limit together, or one kind that has a limit.
+ * cap together, or one kind that has a cap.
  */
 export interface ProbeRow extends Probe {
   /** The position of the queue in this claim. */
@@ -148,8 +148,8 @@ chosen as materialized (
   limit $most::int
 )`
 
-// With concurrency limits a kind set or a queue may find more jobs than it may run. Their rows are
-// unlocked when the statement ends. The limit of a kind set counts over all queues, that of a queue
+// With caps a kind set or a queue may find more jobs than it may run. Their rows are
+// unlocked when the statement ends. The cap of a kind set counts over all queues, that of a queue
 // over all kind sets. With rotation a job takes a slot that is reserved for its priority. A priority
 // without reserved slots comes first: it is more urgent than all that were known to have jobs.
 const ranked = (columns: string, condition: string): string => `
@@ -213,7 +213,7 @@ export function probeParams(rows: readonly ProbeRow[]): PeekParams {
 }
 
 /**
- * The same for statements that claim nothing. They probe every queue, and need neither an order nor a queue's limit,
+ * The same for statements that claim nothing. They probe every queue, and need neither an order nor a queue's cap,
  * so ranges are also joined if they are not neighbors.
  */
 export function peekParams(rows: readonly ProbeRow[]): PeekParams {
