@@ -1,5 +1,7 @@
 import { wait } from '../core/async/wait.ts'
+import type { StoredQueue } from '../core/stored-queue.ts'
 import { createLargeLane } from '../database/connections/large-lane.ts'
+import type { WakeHint } from '../database/notifier/hint.ts'
 import { readCrashes } from './batch/batch-claim.ts'
 import { createPrefetch } from './claim/capacity/prefetch.ts'
 import type { ClaimedRow } from './claimed-row.ts'
@@ -58,6 +60,8 @@ export interface RunningWorker {
   published(): Promise<void>
 }
 
+type PartsByHint = Partial<Record<WakeHint['type'], readonly { onHint(hint: WakeHint): void }[]>>
+
 // How long to search for the leases of a claim whose response was lost.
 const LOST_CLAIM_SEARCH_MS = 60_000
 
@@ -100,6 +104,8 @@ export function startWorker(
     wake: wakeup.wake,
     warn: warn.of,
   })
+  const isPaused = (queue: StoredQueue): boolean =>
+    queueSettings.isPaused(queue) || limits.holds?.isPending(queue) === true
 
   // What becomes of runs.
   const lostClaims = createLostClaims({ ...shared, lane, searchTimeoutMs: LOST_CLAIM_SEARCH_MS })
@@ -109,7 +115,7 @@ export function startWorker(
     lane: executor.lane('settle'),
     largeLane: createLargeLane(executor, 'settle'),
     tracing: context.tracing,
-    onSettled: successors.settled,
+    onKeysSettled: successors.settled,
     onFailure: warn.of('the outcomes of runs could not be written yet'),
   })
   const backpressure = createBackpressure({
@@ -192,8 +198,8 @@ export function startWorker(
       steps: createStepStore(shared),
       findKind: (name) => setup.kinds.get(name)?.kind,
       hold(hold) {
-        const stored = limits.holds.add(hold)
-        runs.putBack(({ queue }) => limits.isPaused(queue))
+        const stored = limits.addHold(hold)
+        runs.putBack(({ queue }) => isPaused(queue))
         return stored
       },
       signalListeners: workflows.signalListeners,
@@ -208,11 +214,14 @@ export function startWorker(
     settler,
     onRecorded(run) {
       endNotices.settled(run.id)
-      if (context.isStepped !== true) workflows.settled(run)
+      if (context.isStepped === true) return
+      if (run.depth > 0) workflows.childSettled(run.id)
+      if (run.asWorkflow !== undefined) workflows.settled(run.id, run.asWorkflow)
     },
     onCompleted: successors.completed,
     stallReports,
     limits,
+    isPaused,
     isStepped: context.isStepped === true,
     tracing: context.tracing,
   })
@@ -239,7 +248,7 @@ export function startWorker(
     wakeup,
     batchesByKind: runs.batchesByKind,
     limits: limits.queues,
-    isPaused: limits.isPaused,
+    isPaused,
     lostClaims,
     isBehind: backpressure.isBehind,
     isBlocked: backpressure.isBlocked,
@@ -270,19 +279,27 @@ export function startWorker(
     runner: executor.lane('claim'),
     notifier,
     onChange() {
+      limits.onSettingsChanged()
       runs.putBack(
-        ({ queue, isLimited }) =>
-          limits.isPaused(queue) || (!isLimited && limits.queues.has(queue)),
+        ({ queue, isLimited }) => isPaused(queue) || (!isLimited && limits.queues.has(queue)),
       )
       wakeup.wake()
     },
     onFailure: warn.of('paused queues could not be read'),
   })
   const background = [cancels, successors, workflows] as const
+  const partsByHint: PartsByHint = {
+    resync: background,
+    cancel: [cancels],
+    rerun: [successors],
+    outbox: [successors],
+    children: [workflows],
+    signals: [workflows],
+    wait: [endNotices],
+  }
   const stopHints = notifier.subscribe((hint) => {
-    for (const part of background) part.onHint(hint)
-    endNotices.onHint(hint)
-    limits.sharing.onHint(hint)
+    if (hint.type === 'slot') limits.sharing?.onOffer(hint.queue)
+    else for (const part of partsByHint[hint.type] ?? []) part.onHint(hint)
   })
   const stopClaimHints = notifier.subscribe(claimLoop.onHint)
   const withdrawOffer = context.starters.add(directStarts.offer)
@@ -311,7 +328,7 @@ export function startWorker(
       claimLoop.stop()
       directStarts.stop()
       const announced = replicas.stop()
-      limits.sharing.windDown()
+      limits.windDown()
       runs.windDown()
       // Handlers may end until the grace period is over; then their jobs are handed back.
       const ended = allEnded()
@@ -327,7 +344,7 @@ export function startWorker(
       for (const part of [leases, maintenance, progress, ...background]) part.stop()
       limits.queues.waits.close()
       await Promise.all([unwatch(), limits.publisher.close()])
-      await Promise.all([others, announced, endNotices.idle(), limits.sharing.idle()])
+      await Promise.all([others, announced, endNotices.idle(), limits.sharing?.idle()])
       await Promise.all([logs.close(), pool.close()])
     },
     stopNow: () => force.abort(),

@@ -139,7 +139,7 @@ export async function workerParts(executor: Executor): Promise<WorkerParts> {
         lane: executor.lane('settle'),
         hintUntil,
         signal: new AbortController().signal,
-        onSettled: freed.ended,
+        onKeysSettled: freed.ended,
         onFailure,
       }),
       freed,

@@ -90,7 +90,7 @@ export function createManualClaims(options: ManualClaimsOptions): ManualClaims {
     isAwaited: true,
     tracing,
     signal: closing.signal,
-    onSettled: freedKeys.ended,
+    onKeysSettled: freedKeys.ended,
     events: executor.events,
     onFailure: warn.of('handles could not be settled yet'),
   })

@@ -7,7 +7,6 @@ import { definitionOf } from '../../jobs/define/definition.ts'
 import type { JobKind } from '../../jobs/define/kind.ts'
 import { createRelatives } from '../../jobs/workflow/relatives.ts'
 import { wakeSuspended } from '../../jobs/workflow/wake.ts'
-import { depthOf } from '../steps/child-jobs.ts'
 import type { WorkflowSummary, WorkflowServices } from '../steps/workflow-host.ts'
 import { checkSuspensionsOf, releaseSuspensions } from './suspensions.ts'
 import type { Shared } from '../worker-context.ts'
@@ -19,21 +18,17 @@ import type { Shared } from '../worker-context.ts'
  */
 export interface Workflows extends Pick<WorkflowServices, 'signalListeners'> {
   run(): Promise<void>
+  /** For `signals`, `children` and `resync`. */
   onHint(hint: WakeHint): void
-  /** To be called for each run that is recorded. */
-  settled(run: SettledRun): void
+  /** A run that used a workflow method is recorded. */
+  settled(id: string, summary: WorkflowSummary): void
+  /** A run of a child job is recorded. */
+  childSettled(id: string): void
   /** One whole pass now. */
   sweep(): Promise<void>
   /** From now on a woken parent does not wait for the ends of further children. */
   wakeAtOnce(): void
   stop(): void
-}
-
-export interface SettledRun {
-  readonly id: string
-  readonly options: string | null
-  /** Undefined: the handler used no workflow method. */
-  readonly asWorkflow: WorkflowSummary | undefined
 }
 
 export interface WorkflowsOptions extends Shared<'worker' | 'executor' | 'hintUntil'> {
@@ -121,14 +116,12 @@ export function createWorkflows(options: WorkflowsOptions): Workflows {
       if (hasRunWorkflows) await shared.runner.run(releaseSuspensions, { worker }).catch(onFailure)
     },
     onHint({ type }) {
-      const isRelevant = type === 'children' ? !hasWorkflows && !hasChildren : type === 'signals'
-      if (isRelevant || type === 'resync') waker.wake()
+      if (type !== 'children' || (!hasWorkflows && !hasChildren)) waker.wake()
     },
-    settled({ id, options: stored, asWorkflow }) {
-      // The statements check whether the job has ended: a cancel may have changed the outcome of the run.
-      if (depthOf(stored) > 0) children.put({ item: id, resolve: ignore, reject: onFailure })
-      if (asWorkflow === undefined) return
-      if (asWorkflow.hasChildren) parents.put({ item: id, resolve: ignore, reject: onFailure })
+    // The statements check whether the job has ended: a cancel may have changed the outcome of the run.
+    childSettled: (id) => children.put({ item: id, resolve: ignore, reject: onFailure }),
+    settled(id, summary) {
+      if (summary.hasChildren) parents.put({ item: id, resolve: ignore, reject: onFailure })
       if (mayHaveKept || !hasWorkflows) waker.wake()
       hasWorkflows = true
       hasRunWorkflows = true

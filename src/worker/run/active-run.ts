@@ -42,6 +42,8 @@ export interface ActiveRun extends WaitingRun, EndedRun {
   ranMs: number | undefined
   /** How long the job had been due when it started, rounded to milliseconds. */
   readonly waitedMs: number
+  /** How many ancestors the job has. */
+  readonly depth: number
   /** Undefined: its handler has used no workflow method. */
   readonly asWorkflow: WorkflowSummary | undefined
   /** It was claimed within the limits of its queue. */
@@ -160,6 +162,12 @@ export abstract class RunData implements ActiveRun {
 
   get options(): string | null {
     return this.row.options
+  }
+
+  /** It is among the stored options, so a worker knows a child without a query. */
+  get depth(): number {
+    const { options } = this.row
+    return options === null ? 0 : Number(/"depth":(\d+)/.exec(options)?.[1] ?? 0)
   }
 
   get item(): Settlement {

@@ -54,6 +54,7 @@ export interface RunServices extends WorkflowServices {
 export interface RunInternals extends JobRun {
   readonly isDecided: boolean
   readonly row: ClaimedRow
+  readonly depth: number
   readonly scope: RunScope
   readonly abortReason: Error | undefined
   readonly batchCall: BatchCall | undefined

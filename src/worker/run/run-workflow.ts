@@ -72,7 +72,7 @@ function createHost(run: RunInternals, state: RunState): WorkflowHost {
     stop,
     services,
     leaseMs: row.lease_ms,
-    options: row.options,
+    depth: run.depth,
     timeout: run.timeout,
     get deadline() {
       return run.deadline

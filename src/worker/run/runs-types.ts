@@ -74,6 +74,8 @@ export interface RunsOptions extends Shared<'worker' | 'executor'> {
   readonly onCompleted: (kind: string) => void
   readonly stallReports: Pick<StallReports, 'report' | 'lost'>
   readonly limits: WorkerLimits
+  /** Whether no job of the queue or group may start here: it is paused, or its hold is being stored. */
+  readonly isPaused: (queue: StoredQueue) => boolean
   readonly isStepped: boolean
   readonly tracing: JobTracing | undefined
 }

@@ -99,7 +99,7 @@ export function createRuns(options: RunsOptions): Runs {
       // another worker runs the job.
       const isTooLate = !hasTimeLeft(row.lease_ends_at - now, row.lease_ms)
       // Some jobs may have been claimed before the worker learned that their queue is paused or limited.
-      const isStopped = limits.isPaused(row.queue) || (!isLimited && limits.queues.has(row.queue))
+      const isStopped = options.isPaused(row.queue) || (!isLimited && limits.queues.has(row.queue))
       const isRefused = isWindingDown || setup.isPaused || (hasQueuesChanged && isOutdated(row))
       if (isRefused || isTooLate || handled === undefined || isStopped) {
         if (!tracked.has(row.job_id, row.run)) handBack(row)
@@ -267,7 +267,7 @@ export function createRuns(options: RunsOptions): Runs {
   }
 
   function onLeaseEnded(row: ClaimedRow): void {
-    limits.sharing.onLeaseEnded(row.queue)
+    limits.sharing?.onLeaseEnded(row.queue)
     backpressure.remove(row.kind)
     if (row.crashes !== undefined) batchesByKind.get(row.kind)?.leaseEnded(row)
     written()

@@ -51,8 +51,8 @@ export interface BatchSettlerOptions extends Shared<'worker' | 'clock' | 'hintUn
   readonly isAwaited?: true | undefined
   /** Aborts at the end of a shutdown: each statement is tried once more, then recovery gets the jobs. */
   readonly signal: AbortSignal
-  /** Called with the settled runs after the commit. Not called if the response was lost. */
-  readonly onSettled?: ((rows: readonly SettledRow[]) => void) | undefined
+  /** Called after the commit with the settled runs that have a dedup or outbox key. Not called if the response was lost. */
+  readonly onKeysSettled?: ((rows: readonly SettledRow[]) => void) | undefined
   /** Gets events for the settled runs and for the jobs that they enqueued. */
   readonly events?: JobEvents | undefined
   /** Called for each failure after which the statement is repeated. */
@@ -84,7 +84,8 @@ export function createBatchSettler(options: BatchSettlerOptions): BatchSettler {
         const [result] = await write(remaining, lane)
         const settled = settledRows(result, remaining)
         record(settled)
-        options.onSettled?.(settled)
+        const keyed = settled.filter((row) => row.dedup_key !== null)
+        if (keyed.length > 0) options.onKeysSettled?.(keyed)
         emitSettled(options.events, settled)
         emitFollowUps(options.events, settlements, settled)
         // An earlier attempt may still have been running at the first check. This write waited for its

@@ -25,20 +25,13 @@ const MAX_CHILDREN = 1_000_000
 const CHUNK_JOBS = 2_000
 const CHUNK_BYTES = 2_000_000
 
-/** How many ancestors a job has. It is among its stored options, so a worker knows a child without a query. */
-export function depthOf(options: string | null): number {
-  return options === null ? 0 : Number(DEPTH_PATTERN.exec(options)?.[1] ?? 0)
-}
-
-const DEPTH_PATTERN = /"depth":(\d+)/
-
 /** Throws `InvalidOptionError` if the children would be nested too deeply. */
 export function createChildFactory(
   parent: WorkflowHost,
   kind: JobKind,
   options: object,
 ): ChildFactory {
-  const depth = depthOf(parent.options) + 1
+  const depth = parent.depth + 1
   if (depth > MAX_DEPTH) {
     const rule = `calls are nested ${MAX_DEPTH} levels deep, which is the limit. Start the next job with run.enqueue().`
     throw new InvalidOptionError('kind', kind.name, rule)

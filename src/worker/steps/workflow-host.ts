@@ -38,8 +38,8 @@ export interface WorkflowHost extends StepOwner {
   readonly deadline: number | null
   readonly timeout: Timeout | undefined
   readonly leaseMs: number
-  /** The stored options of the job. */
-  readonly options: string | null
+  /** How many ancestors the job has. */
+  readonly depth: number
   readonly stop: LazyAbortController
   readonly services: WorkflowServices
   /** Gets the arguments of `run.transaction` after the name: `fn`, or a database and `fn`. */

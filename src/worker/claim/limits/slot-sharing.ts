@@ -3,7 +3,6 @@ import { queueOf, storedText } from '../../../core/stored-queue.ts'
 import type { StoredQueue } from '../../../core/stored-queue.ts'
 import type { Clock } from '../../../core/time/clock.ts'
 import type { Runner } from '../../../database/connections/executor.ts'
-import type { WakeHint } from '../../../database/notifier/hint.ts'
 import { announceWorker } from '../loop/replica-statements.ts'
 import type { LimitedQueues } from './limited-queues.ts'
 
@@ -15,9 +14,8 @@ import type { LimitedQueues } from './limited-queues.ts'
 export interface SlotSharing {
   /** A lease of this worker has ended. The end of the handler is too early: the lease still counts then. */
   onLeaseEnded(queue: StoredQueue): void
-  onHint(hint: WakeHint): void
-  /** From now on it offers every slot. */
-  windDown(): void
+  /** Another worker has offered a slot. */
+  onOffer(queue: StoredQueue): void
   /** Resolves when all offers are sent. */
   idle(): Promise<void>
 }
@@ -25,7 +23,7 @@ export interface SlotSharing {
 export interface SlotSharingOptions {
   readonly clock: Clock
   readonly limits: Pick<LimitedQueues, 'has' | 'waits'>
-  /** False: the worker will not take the slot again. */
+  /** False: the worker will not take the slot again, so it offers every one. */
   readonly serves: (queue: StoredQueue) => boolean
   readonly lane: Runner
   readonly isListening: () => boolean
@@ -43,7 +41,6 @@ export function createSlotSharing(options: SlotSharingOptions): SlotSharing {
   const nextOfferAt = new Map<string, number>()
   /** The queues whose offer is being sent. At a shutdown hundreds of runs may end together. */
   const offered = new Set<string>()
-  let isStopping = false
 
   function offer(queue: StoredQueue): void {
     offered.add(queueOf(queue))
@@ -62,7 +59,7 @@ export function createSlotSharing(options: SlotSharingOptions): SlotSharing {
   return {
     onLeaseEnded(stored) {
       if (!limits.has(stored)) return
-      if (isStopping || !options.serves(stored)) {
+      if (!options.serves(stored)) {
         if (options.isListening() && !offered.has(queueOf(stored))) offer(stored)
         return
       }
@@ -76,11 +73,8 @@ export function createSlotSharing(options: SlotSharingOptions): SlotSharing {
       }
       wake()
     },
-    onHint(hint) {
-      if (hint.type === 'slot' && waits.freeSlot(hint.queue)) wake()
-    },
-    windDown() {
-      isStopping = true
+    onOffer(queue) {
+      if (waits.freeSlot(queue)) wake()
     },
     idle: sending.idle,
   }

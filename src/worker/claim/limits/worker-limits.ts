@@ -1,5 +1,4 @@
 import { secureRandom } from '../../../core/id.ts'
-import type { StoredQueue } from '../../../core/stored-queue.ts'
 import { createKindPublisher } from '../../presence/kind-publisher.ts'
 import type { KindPublisher } from '../../presence/kind-publisher.ts'
 import type { WorkerSetup } from '../../options.ts'
@@ -18,10 +17,14 @@ import { DEFAULT_QUEUE } from '../../../jobs/define/options.ts'
 export interface WorkerLimits {
   readonly queues: LimitedQueues
   readonly publisher: KindPublisher
-  readonly holds: Holds
-  readonly sharing: SlotSharing
-  /** Whether no job of the queue or group may start here: it is paused, or its hold is being stored. */
-  readonly isPaused: (queue: StoredQueue) => boolean
+  /** Created by the first hold. */
+  holds?: Holds
+  /** Created as soon as a queue is limited. */
+  sharing?: SlotSharing
+  readonly addHold: Holds['add']
+  onSettingsChanged(): void
+  /** From now on every slot is offered to other workers. */
+  windDown(): void
 }
 
 export interface WorkerLimitsOptions {
@@ -34,13 +37,8 @@ export interface WorkerLimitsOptions {
 
 const WARNING_INTERVAL_MS = 3_600_000
 
-export function createWorkerLimits({
-  worker,
-  setup,
-  context,
-  wake,
-  warn,
-}: WorkerLimitsOptions): WorkerLimits {
+export function createWorkerLimits(options: WorkerLimitsOptions): WorkerLimits {
+  const { worker, setup, context, wake, warn } = options
   const { executor, notifier, queueSettings: settings } = context
   const { clock } = executor
   // On the connection of the claims, so that the next claim sees what was written.
@@ -57,36 +55,34 @@ export function createWorkerLimits({
     waits: createLimitWaits({ clock, random: secureRandom, onElapsed: wake }),
     lane,
   })
-  const holds = createHolds({
-    lane,
-    settings,
-    onStored: wake,
-    warn,
-  })
   const warnOfDefaultQueue = warn(
     'RateLimited holds the default queue, and so the jobs of all other kinds in it',
     WARNING_INTERVAL_MS,
   )
-  return {
+  let isStopping = false
+  const limits: WorkerLimits = {
     publisher,
     queues,
-    holds: {
-      ...holds,
-      add(hold) {
-        if (hold.queue === DEFAULT_QUEUE && setup.kinds.size > 1)
-          warnOfDefaultQueue('give the kind its own queue')
-        return holds.add(hold)
-      },
+    addHold(hold) {
+      if (hold.queue === DEFAULT_QUEUE && setup.kinds.size > 1)
+        warnOfDefaultQueue('give the kind its own queue')
+      limits.holds ??= createHolds({ lane, settings, onStored: wake, warn })
+      return limits.holds.add(hold)
     },
-    sharing: createSlotSharing({
-      clock,
-      limits: queues,
-      serves: (queue) => !setup.isPaused && setup.served.has(queue),
-      lane,
-      isListening: () => notifier.isListening,
-      wake,
-      onFailure: warn('a free slot could not be offered to other workers'),
-    }),
-    isPaused: (queue) => settings.isPaused(queue) || holds.isPending(queue),
+    onSettingsChanged() {
+      if (settings.limited.size === 0) return
+      limits.sharing ??= createSlotSharing({
+        clock,
+        limits: queues,
+        serves: (queue) => !isStopping && !setup.isPaused && setup.served.has(queue),
+        lane,
+        isListening: () => notifier.isListening,
+        wake,
+        onFailure: warn('a free slot could not be offered to other workers'),
+      })
+    },
+    windDown: () => void (isStopping = true),
   }
+  limits.onSettingsChanged()
+  return limits
 }
