@@ -3,7 +3,6 @@ import { Option } from 'commander'
 import type { CleanupFilter } from '../../index.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { printChanged, createProgressReporter } from './jobs/change-jobs.ts'
-import { EXIT_OK } from '../exit-code.ts'
 import { runWithMill } from '../run-command.ts'
 import { durationOption, instantOption } from '../input/values.ts'
 
@@ -29,7 +28,6 @@ export function addCleanupCommand(program: Command): void {
         const onProgress = createProgressReporter(output)
         const changed = await mill.jobs.cleanup(filter, { dryRun, onProgress })
         printChanged(output, changed, dryRun ? null : 'deleted')
-        return EXIT_OK
       })
     })
 }

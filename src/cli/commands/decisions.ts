@@ -1,6 +1,5 @@
 import type { Command } from 'commander'
 import type { DecisionRecord, JobDecisionRecord } from '../../index.ts'
-import { EXIT_OK } from '../exit-code.ts'
 import { groupCell, table } from '../output/output.ts'
 import { runReadOnly } from '../run-command.ts'
 import { countOption } from '../input/values.ts'
@@ -22,10 +21,8 @@ export function addDecisionsCommand(program: Command): void {
             ? mill.decisions.list({ what: 'all', name, limit })
             : mill.decisions.list({ name, limit })
         ).page()
-        if (output.isJson) for (const each of items) output.record(each)
-        else output.text(items.length === 0 ? 'no decisions' : decisionTable(items))
+        output.list(items, 'no decisions', decisionTable)
         if (flags.jobs !== true && !output.isJson) output.info(JOBS_HINT)
-        return EXIT_OK
       })
     })
 }

@@ -4,7 +4,6 @@ import { storedOptionsOf } from '../../core/contracts/stored-options.ts'
 import { ifPermitted, sendMessage } from '../../dashboard/published-kind.ts'
 import type { DedupDue, EnqueueOptions, EnqueueResult, JobKind, Mill } from '../../index.ts'
 import { InvalidOptionError } from '../../errors.ts'
-import { EXIT_OK } from '../exit-code.ts'
 import { DECLARED_HELP, resolveKind, warnAboutDropped } from '../input/declared.ts'
 import { printWarning } from '../input/option-warnings.ts'
 import type { KindCall } from '../input/declared.ts'
@@ -61,7 +60,6 @@ export function addEnqueueCommand(program: Command): void {
       await runWithMill(command, async (mill, { output }) => {
         const result = await enqueue(mill, job, flags)
         output.document(result, () => `${result.id} ${result.outcome}`)
-        return EXIT_OK
       })
     })
 }

@@ -17,10 +17,7 @@ export function addKindsCommands(program: Command): void {
     .description('list the kinds and outboxes')
     .action((_flags: object, command: Command) =>
       runReadOnly(command, async (mill, { output }) => {
-        const kinds = await mill.kinds.list()
-        if (output.isJson) for (const each of kinds) output.record(each)
-        else output.text(kinds.length === 0 ? 'no worker has published a kind' : kindTable(kinds))
-        return EXIT_OK
+        output.list(await mill.kinds.list(), 'no worker has published a kind', kindTable)
       }),
     )
   group

@@ -1,8 +1,6 @@
 import type { Command } from 'commander'
 import { shutdownSignal } from '../../index.ts'
 import type { ChannelMessage, Mill } from '../../index.ts'
-import { EXIT_OK } from '../exit-code.ts'
-import type { ExitCode } from '../exit-code.ts'
 import { printable } from '../output/output.ts'
 import type { Output } from '../output/output.ts'
 import { runWithMill } from '../run-command.ts'
@@ -29,7 +27,7 @@ async function listen(
   mill: Mill,
   output: Output,
   { channel, count }: ListenOptions,
-): Promise<ExitCode> {
+): Promise<void> {
   const signal = shutdownSignal()
   await using listener = mill.listen(channel, { signal })
   // If the user stops it while the database is not available, that is not an error.
@@ -43,7 +41,6 @@ async function listen(
     if (each.type === 'message') messages += 1
     if (messages >= count) break
   }
-  return EXIT_OK
 }
 
 function print(message: ChannelMessage, output: Output): void {

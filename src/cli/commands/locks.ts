@@ -1,9 +1,7 @@
 import type { Command } from 'commander'
 import type { LockRecord } from '../../index.ts'
 import { EXIT_OK, EXIT_NEGATIVE } from '../exit-code.ts'
-import type { ExitCode } from '../exit-code.ts'
 import { table } from '../output/output.ts'
-import type { Output } from '../output/output.ts'
 import { runReadOnly, runWithMill } from '../run-command.ts'
 import { addDecisionOptions, decisionFromFlags } from '../input/decision-options.ts'
 import type { DecisionFlags } from '../input/decision-options.ts'
@@ -20,7 +18,7 @@ export function addLocksCommands(program: Command): void {
       const limit = countOption('--limit', flags.limit, 1)
       return runReadOnly(command, async (mill, { output }) => {
         const locks = await mill.locks.list({ after: flags.after, limit })
-        return list(locks, output)
+        output.list(locks, 'no locks', lockTable)
       })
     })
   addDecisionOptions(group.command('release'))
@@ -41,12 +39,6 @@ export function addLocksCommands(program: Command): void {
 interface ListFlags {
   readonly after?: string
   readonly limit: string
-}
-
-function list(locks: readonly LockRecord[], output: Output): ExitCode {
-  if (output.isJson) for (const each of locks) output.record(each)
-  else output.text(locks.length === 0 ? 'no locks' : lockTable(locks))
-  return EXIT_OK
 }
 
 function lockTable(locks: readonly LockRecord[]): string {

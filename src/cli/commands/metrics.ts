@@ -2,9 +2,7 @@ import { createServer } from 'node:http'
 import type { Command } from 'commander'
 import { shutdownSignal } from '../../index.ts'
 import type { Mill } from '../../index.ts'
-import { listen } from '../dashboard/listen.ts'
-import { EXIT_OK } from '../exit-code.ts'
-import type { ExitCode } from '../exit-code.ts'
+import { listen, closeOnAbort } from '../dashboard/listen.ts'
 import type { Output } from '../output/output.ts'
 import { runReadOnly } from '../run-command.ts'
 import { portOption, hostOption } from '../input/values.ts'
@@ -32,29 +30,23 @@ interface MetricsFlags {
   readonly host: string
 }
 
-async function print(mill: Mill, output: Output): Promise<ExitCode> {
+async function print(mill: Mill, output: Output): Promise<void> {
   const { metrics } = await import('../../metrics/index.ts')
   const text = await metrics(mill).text()
   // In a label, the backslash of an escape must be escaped itself.
   output.document({ text }, () => printable(text.trimEnd(), '\\\\'))
-  return EXIT_OK
 }
 
 async function serve(
   mill: Mill,
   address: { readonly host: string; readonly port: number },
   output: Output,
-): Promise<ExitCode> {
+): Promise<void> {
   const { metrics } = await import('../../metrics/index.ts')
   const signal = shutdownSignal()
   const { node } = metrics(mill)
   const server = createServer((request, response) => void node(request, response))
   const url = await listen(server, address)
   output.document({ url }, () => `Metrics for Prometheus: ${url}`)
-  if (!signal.aborted) {
-    await new Promise((resolve) => signal.addEventListener('abort', resolve, { once: true }))
-  }
-  server.close()
-  server.closeAllConnections()
-  return EXIT_OK
+  await closeOnAbort(server, signal)
 }

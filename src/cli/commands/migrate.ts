@@ -58,7 +58,7 @@ interface GrantsOptions {
 function runMigrations(
   command: Command,
   databaseOf: (config: Config) => string,
-  work: (tables: Migrations, output: Output) => Promise<ExitCode>,
+  work: (tables: Migrations, output: Output) => Promise<ExitCode | void>,
 ): Promise<void> {
   return runCommand(command, async ({ config, output }) => {
     const { schema, prefix } = config
@@ -76,10 +76,9 @@ async function up(
   tables: Migrations,
   output: Output,
   options: { readonly late?: boolean },
-): Promise<ExitCode> {
+): Promise<void> {
   const result = await tables.up({ late: options.late })
   output.document(result, () => upText(result))
-  return EXIT_OK
 }
 
 function upText({ applied, restored, granted = [], advanced = [] }: Migrated): string {
@@ -138,18 +137,16 @@ function problemLines({ problems }: MigrationStatus): readonly string[] {
   return problems.map(({ what, command }) => `${what}. Run: ${command}`)
 }
 
-async function exportTo(tables: Migrations, output: Output, directory: string): Promise<ExitCode> {
+async function exportTo(tables: Migrations, output: Output, directory: string): Promise<void> {
   const files = await tables.export(directory)
   output.document({ files }, () => files.join('\n'))
-  return EXIT_OK
 }
 
 async function grants(
   tables: Migrations,
   output: Output,
   { role, dryRun }: GrantsOptions,
-): Promise<ExitCode> {
+): Promise<void> {
   const statements = await tables.grants(role, { dryRun })
   output.document({ statements }, () => statements.map((statement) => `${statement};`).join('\n'))
-  return EXIT_OK
 }

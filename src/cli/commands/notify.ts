@@ -1,5 +1,4 @@
 import type { Command } from 'commander'
-import { EXIT_OK } from '../exit-code.ts'
 import { runWithMill } from '../run-command.ts'
 import { readStandardInput } from '../input/standard-input.ts'
 
@@ -14,7 +13,6 @@ export function addNotifyCommand(program: Command): void {
       await runWithMill(command, async (mill, { output }) => {
         await mill.notify(channel, payload)
         output.document({ channel, payload }, () => `sent on ${channel}`)
-        return EXIT_OK
       })
     })
 }

@@ -1,9 +1,7 @@
 import type { Command } from 'commander'
-import type { HaltedKey, Mill, OutboxNumbers } from '../../index.ts'
+import type { HaltedKey, OutboxNumbers } from '../../index.ts'
 import { EXIT_OK, EXIT_NEGATIVE } from '../exit-code.ts'
-import type { ExitCode } from '../exit-code.ts'
 import { table } from '../output/output.ts'
-import type { Output } from '../output/output.ts'
 import { countText } from '../output/stats-text.ts'
 import { runReadOnly, runWithMill } from '../run-command.ts'
 import { addDecisionOptions, decisionFromFlags } from '../input/decision-options.ts'
@@ -19,7 +17,7 @@ export function addOutboxesCommands(program: Command): void {
     .description('list outboxes with waiting, running or halted messages')
     .action((_options: object, command: Command) =>
       runReadOnly(command, async (mill, { output }) =>
-        list(await mill.outboxes.list(), output, numbersText),
+        output.list(await mill.outboxes.list(), 'no messages with a key', numbersText),
       ),
     )
   group
@@ -30,7 +28,7 @@ export function addOutboxesCommands(program: Command): void {
     .argument('[outbox]')
     .action((outbox: string | undefined, _options: object, command: Command) =>
       runReadOnly(command, async (mill, { output }) =>
-        list(await mill.outboxes.halted(outbox), output, keysText),
+        output.list(await mill.outboxes.halted(outbox), 'no halted keys', keysText),
       ),
     )
   addDecisionOptions(group.command('skip'))
@@ -40,24 +38,20 @@ export function addOutboxesCommands(program: Command): void {
     .argument('<outbox>')
     .argument('<key>')
     .action((...[outbox, key, flags, command]: Arguments) =>
-      runWithMill(command, (mill, { output }) => skip(mill, output, { outbox, key, flags })),
+      runWithMill(command, async (mill, { output }) => {
+        const skipped = await mill.outboxes.skip(outbox, key, decisionFromFlags(flags))
+        const id = skipped?.id ?? null
+        output.document({ outbox, key, skipped: id }, () =>
+          id === null ? `key ${key} is not halted` : `key ${key} continues without ${id}`,
+        )
+        return id === null ? EXIT_NEGATIVE : EXIT_OK
+      }),
     )
 }
 
 type Arguments = [outbox: string, key: string, flags: DecisionFlags, command: Command]
 
-function list<T extends object>(
-  all: readonly T[],
-  output: Output,
-  text: (all: readonly T[]) => string,
-): ExitCode {
-  if (output.isJson) for (const each of all) output.record(each)
-  else output.text(text(all))
-  return EXIT_OK
-}
-
 function numbersText(outboxes: readonly OutboxNumbers[]): string {
-  if (outboxes.length === 0) return 'no messages with a key'
   return table(
     ['outbox', 'waiting', 'running', 'keys', 'halted keys'],
     outboxes.map(({ outbox, waiting, running, keys, halted }) => [
@@ -71,26 +65,8 @@ function numbersText(outboxes: readonly OutboxNumbers[]): string {
 }
 
 function keysText(keys: readonly HaltedKey[]): string {
-  if (keys.length === 0) return 'no halted keys'
   return table(
     ['outbox', 'key', 'dead message', 'since', 'waiting'],
     keys.map((each) => [each.outbox, each.key, each.id, each.deadSince, each.waiting]),
   )
-}
-
-async function skip(
-  mill: Mill,
-  output: Output,
-  {
-    outbox,
-    key,
-    flags,
-  }: { readonly outbox: string; readonly key: string; readonly flags: DecisionFlags },
-): Promise<ExitCode> {
-  const skipped = await mill.outboxes.skip(outbox, key, decisionFromFlags(flags))
-  const id = skipped?.id ?? null
-  output.document({ outbox, key, skipped: id }, () =>
-    id === null ? `key ${key} is not halted` : `key ${key} continues without ${id}`,
-  )
-  return id === null ? EXIT_NEGATIVE : EXIT_OK
 }

@@ -23,7 +23,6 @@ export function addSchedulesCommands(program: Command): void {
       runWithMill(command, async (mill, { output }) => {
         const result = await mill.schedules.runNow(name, decisionFromFlags(flags))
         output.document(result, () => `${result.id} ${result.outcome}`)
-        return EXIT_OK
       }),
     )
 }
@@ -32,7 +31,11 @@ function addReadCommands(group: Command): void {
   group
     .command('list')
     .description('list schedules with their next and last fire times')
-    .action((_options: object, command: Command) => runReadOnly(command, list))
+    .action((_options: object, command: Command) =>
+      runReadOnly(command, async (mill, { output }) =>
+        output.list(await mill.schedules.list(), 'no schedules', scheduleTable),
+      ),
+    )
   group
     .command('next')
     .description('show the next fire times of a schedule, even if it is paused')
@@ -43,7 +46,6 @@ function addReadCommands(group: Command): void {
       await runReadOnly(command, async (mill, { output }) => {
         const next = await mill.schedules.next(name, count)
         output.document({ name, next }, () => next.map((at) => at.toISOString()).join('\n'))
-        return EXIT_OK
       })
     })
 }
@@ -79,13 +81,6 @@ const DESCRIPTIONS = {
   pause: 'pause a schedule',
   resume: 'resume a schedule from its next fire time',
 } as const
-
-async function list(mill: Mill, { output }: { readonly output: Output }): Promise<ExitCode> {
-  const schedules = await mill.schedules.list()
-  if (output.isJson) for (const each of schedules) output.record(each)
-  else output.text(schedules.length === 0 ? 'no schedules' : scheduleTable(schedules))
-  return EXIT_OK
-}
 
 function scheduleTable(schedules: readonly ScheduleRecord[]): string {
   const rows = schedules.map((each) => [

@@ -4,7 +4,6 @@ import { storedOptionsOf } from '../../core/contracts/stored-options.ts'
 import { ifPermitted } from '../../dashboard/published-kind.ts'
 import type { CatchUp, ScheduleRecord } from '../../index.ts'
 import { InvalidOptionError } from '../../errors.ts'
-import { EXIT_OK } from '../exit-code.ts'
 import { DECLARED_HELP, resolveKind, warnAboutDropped } from '../input/declared.ts'
 import { printWarning } from '../input/option-warnings.ts'
 import { readJsonArgument } from '../input/json-input.ts'
@@ -53,7 +52,6 @@ export function addSetCommand(group: Command): void {
         }
         warnAboutDropped({ ...call, record: resolved.record }, { name, before, after, passed })
         output.document(record, () => nextText(record))
-        return EXIT_OK
       })
     })
 }

@@ -2,7 +2,6 @@ import type { Command } from 'commander'
 import { closest } from 'fastest-levenshtein'
 import { statements } from '../../index.ts'
 import type { StatementText } from '../../index.ts'
-import { EXIT_OK } from '../exit-code.ts'
 import { runCommand } from '../run-command.ts'
 
 export function addStatementsCommand(program: Command): void {
@@ -18,7 +17,6 @@ export function addStatementsCommand(program: Command): void {
           output.document(found, () => psqlText(found))
         } else if (output.isJson) for (const each of all) output.record(each)
         else output.text(all.map((each) => each.name).join('\n'))
-        return EXIT_OK
       }),
     )
 }

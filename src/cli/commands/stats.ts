@@ -40,10 +40,9 @@ interface StatsFlags {
   readonly attention?: boolean
 }
 
-async function show(read: () => Promise<Stats>, output: Output): Promise<ExitCode> {
+async function show(read: () => Promise<Stats>, output: Output): Promise<void> {
   const stats = await read()
   output.document(stats, () => statsText(stats))
-  return EXIT_OK
 }
 
 async function showAttention(mill: Mill, output: Output): Promise<ExitCode> {
@@ -54,18 +53,13 @@ async function showAttention(mill: Mill, output: Output): Promise<ExitCode> {
   return findings.length === 0 ? EXIT_OK : EXIT_NEGATIVE
 }
 
-async function watch(
-  read: () => Promise<Stats>,
-  output: Output,
-  everyMs: number,
-): Promise<ExitCode> {
+async function watch(read: () => Promise<Stats>, output: Output, everyMs: number): Promise<void> {
   const signal = shutdownSignal()
   while (!signal.aborted) {
     print(await withReconnects(signal, read), output)
     // Ctrl-C ends the pause, and then the loop.
     await pause(everyMs, undefined, { signal }).catch(() => undefined)
   }
-  return EXIT_OK
 }
 
 function print(stats: Stats, output: Output): void {

@@ -3,7 +3,6 @@ import type { Command } from 'commander'
 import { defineStream, shutdownSignal, typed } from '../../index.ts'
 import type { Mill, StreamDefinition, StreamEvent, StreamRecord } from '../../index.ts'
 import { EXIT_NEGATIVE, EXIT_OK } from '../exit-code.ts'
-import type { ExitCode } from '../exit-code.ts'
 import { readJsonArgument } from '../input/json-input.ts'
 import { documentText } from '../output/json-output.ts'
 import { printable, table } from '../output/output.ts'
@@ -51,7 +50,6 @@ export function addStreamsCommands(program: Command): void {
       await runWithMill(command, async (mill, { output }) => {
         const published = await mill.publish(anyStream(stream), data, flags)
         output.document(published, () => published.id)
-        return EXIT_OK
       })
     })
   group
@@ -86,7 +84,6 @@ export function addStreamsCommands(program: Command): void {
       runWithMill(command, async (mill, { output }) => {
         const trimmed = await mill.streams.trim(anyStream(stream), { before: beforeOption(before) })
         output.document(trimmed, () => `${trimmed.removed} removed`)
-        return EXIT_OK
       }),
     )
 }
@@ -119,15 +116,12 @@ function anyStream(name: string): StreamDefinition<AnyTypes> {
   return defineStream(name, { data: typed<unknown>() })
 }
 
-async function list(mill: Mill, { output }: { readonly output: Output }): Promise<ExitCode> {
+async function list(mill: Mill, { output }: { readonly output: Output }): Promise<void> {
   const streams = await mill.streams.list()
-  if (output.isJson) for (const each of streams) output.record(each)
-  else if (streams.length === 0) output.text('no streams')
-  else {
+  output.list(streams, 'no streams', () => {
     const rows = streams.map(({ stream, head, events, waiting }) => [stream, head, events, waiting])
-    output.text(table(['stream', 'head', 'events', 'waiting'], rows))
-  }
-  return EXIT_OK
+    return table(['stream', 'head', 'events', 'waiting'], rows)
+  })
 }
 
 // Commands that read never write, so events without an offset are not shown.
@@ -135,27 +129,27 @@ async function read(
   mill: Mill,
   output: Output,
   { stream, after, limit, key }: ReadFlags & { readonly stream: string },
-): Promise<ExitCode> {
+): Promise<void> {
   const events = await mill.streams.read(anyStream(stream), {
     after: after === undefined ? undefined : countOption('--after', after, 0),
     limit: limit === undefined ? undefined : countOption('--limit', limit, 0),
     key,
     sequence: false,
   })
-  if (output.isJson) for (const each of events) output.record(each)
-  else output.text(events.length === 0 ? 'no events' : eventTable(events))
+  output.list(events, 'no events', eventTable)
   if (!output.isJson) printWaitingNotice(await waitingIn(mill, stream), output)
-  return EXIT_OK
 }
 
 async function follow(
   mill: Mill,
   output: Output,
   { stream, after: rawAfter, limit }: FollowFlags & { readonly stream: string },
-): Promise<ExitCode> {
+): Promise<void> {
   const signal = shutdownSignal()
   let after =
-    rawAfter === undefined ? await headOf(mill, stream) : countOption('--after', rawAfter, 0)
+    rawAfter === undefined
+      ? ((await recordOf(mill, stream))?.head ?? 0)
+      : countOption('--after', rawAfter, 0)
   let isNoticePrinted = output.isJson
   let waited = 0
   let remaining = limit === undefined ? Number.POSITIVE_INFINITY : countOption('--limit', limit, 1)
@@ -178,11 +172,6 @@ async function follow(
     }
     await pause(POLL_INTERVAL_MS, undefined, { signal }).catch(() => undefined)
   }
-  return EXIT_OK
-}
-
-async function headOf(mill: Mill, stream: string): Promise<number> {
-  return (await recordOf(mill, stream))?.head ?? 0
 }
 
 async function waitingIn(mill: Mill, stream: string): Promise<number> {
@@ -200,15 +189,12 @@ function printWaitingNotice(waiting: number, output: Output): void {
   )
 }
 
-async function offsets(mill: Mill, output: Output, stream: string): Promise<ExitCode> {
+async function offsets(mill: Mill, output: Output, stream: string): Promise<void> {
   const consumers = await mill.streams.consumers(anyStream(stream))
-  if (output.isJson) for (const each of consumers) output.record(each)
-  else if (consumers.length === 0) output.text('no consumers')
-  else {
+  output.list(consumers, 'no consumers', () => {
     const rows = consumers.map(({ as, offset, lag, holder }) => [as, offset, lag, holder])
-    output.text(table(['consumer', 'offset', 'lag', 'holder'], rows))
-  }
-  return EXIT_OK
+    return table(['consumer', 'offset', 'lag', 'holder'], rows)
+  })
 }
 
 function eventTable(events: readonly StreamEvent[]): string {

@@ -3,8 +3,6 @@ import type { Command } from 'commander'
 import { shutdownSignal } from '../../index.ts'
 import type { Mill, WorkerOptions } from '../../index.ts'
 import { releaseJobsOnCrash } from '../crash.ts'
-import { EXIT_OK } from '../exit-code.ts'
-import type { ExitCode } from '../exit-code.ts'
 import type { Output } from '../output/output.ts'
 import { runWithMill } from '../run-command.ts'
 import { collectValues, countOption, durationOption } from '../input/values.ts'
@@ -77,7 +75,7 @@ async function work(
   mill: Mill,
   output: Output,
   { path, options, isOnce }: ModuleAndOptions,
-): Promise<ExitCode> {
+): Promise<void> {
   // Created before the module is loaded, so that no signal gets lost meanwhile.
   const signal = shutdownSignal()
   const found = await importWorkModule(path, mill)
@@ -88,7 +86,6 @@ async function work(
   const stopWatching = releaseJobsOnCrash(worker, output)
   await worker.run({ signal, until: isOnce ? 'idle' : undefined }).finally(stopWatching)
   output.info(`worker ${worker.id} ended`)
-  return EXIT_OK
 }
 
 // Only the options that were passed, so that those of the module apply otherwise.

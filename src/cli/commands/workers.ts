@@ -1,6 +1,5 @@
 import type { Command } from 'commander'
 import type { WorkerLimit, WorkerRecord } from '../../index.ts'
-import { EXIT_OK } from '../exit-code.ts'
 import { table } from '../output/output.ts'
 import { runReadOnly } from '../run-command.ts'
 import { busySlotsOf } from '../../core/busy-slots.ts'
@@ -11,10 +10,7 @@ export function addWorkersCommand(program: Command): void {
     .description('list the workers seen in the last day, and what they are running')
     .action((_options: object, command: Command) =>
       runReadOnly(command, async (mill, { output }) => {
-        const workers = await mill.workers.list()
-        if (output.isJson) for (const each of workers) output.record(each)
-        else output.text(workers.length === 0 ? 'no workers within a day' : workerTable(workers))
-        return EXIT_OK
+        output.list(await mill.workers.list(), 'no workers within a day', workerTable)
       }),
     )
 }

@@ -25,6 +25,12 @@ export async function listen(server: Server, { host, port }: ListenAddress): Pro
   }
 }
 
+export async function closeOnAbort(server: Server, signal: AbortSignal): Promise<void> {
+  if (!signal.aborted) await once(signal, 'abort')
+  server.close()
+  server.closeAllConnections()
+}
+
 function addressOf(server: Server, host: string): string {
   const address = server.address()
   const port = typeof address === 'object' && address !== null ? address.port : DEFAULT_PORT

@@ -1,6 +1,5 @@
 import { createServer } from 'node:http'
 import type { IncomingMessage } from 'node:http'
-import { userInfo } from 'node:os'
 import { basename } from 'node:path'
 import { BlockList, isIP } from 'node:net'
 import { dashboard } from '../../dashboard/index.ts'
@@ -8,11 +7,10 @@ import type { Access } from '../../dashboard/index.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { shutdownSignal } from '../../index.ts'
 import type { Mill } from '../../index.ts'
-import { EXIT_OK } from '../exit-code.ts'
-import type { ExitCode } from '../exit-code.ts'
 import type { Output } from '../output/output.ts'
-import { listen } from './listen.ts'
+import { listen, closeOnAbort } from './listen.ts'
 import { createPasswordCheck } from './password-check.ts'
+import { systemUser } from '../input/decision-options.ts'
 
 export interface ServeSettings {
   /** Undefined: 4311, or the next free one. */
@@ -30,9 +28,6 @@ export function serveSettings(options: {
 }): ServeSettings {
   const { port, host = '127.0.0.1', readOnly = false, allowDelete = false, title } = options
   const password = options.password || undefined
-  if (port !== undefined && port > 65_535) {
-    throw new InvalidOptionError('--port', port, 'expected a number up to 65535.')
-  }
   if (password === undefined && !isLoopback(host)) {
     throw new InvalidOptionError('--host', host, NO_PASSWORD)
   }
@@ -54,7 +49,7 @@ export async function serveDashboard(
   mill: Mill,
   options: ServeOptions,
   output: Output,
-): Promise<ExitCode> {
+): Promise<void> {
   const { password, database, schema = 'millrace', readOnly, allowDelete } = options
   const signal = shutdownSignal()
   const level = readOnly ? 'view' : 'operate'
@@ -62,7 +57,7 @@ export async function serveDashboard(
   const name = databaseName(database)
 
   async function access(_request: Request, incoming: IncomingMessage): Promise<Access> {
-    const by = checkPassword === undefined ? systemUserName() : await checkPassword(incoming)
+    const by = checkPassword === undefined ? (systemUser() ?? '') : await checkPassword(incoming)
     if (by instanceof Response) return by
     return by === '' ? level : { level, by }
   }
@@ -87,25 +82,11 @@ export async function serveDashboard(
     { url, database: name, schema },
     () => `Dashboard of database ${name}, schema ${schema}: ${url}`,
   )
-  if (!signal.aborted) {
-    await new Promise((resolve) => signal.addEventListener('abort', resolve, { once: true }))
-  }
-  server.close()
-  server.closeAllConnections()
-  return EXIT_OK
+  await closeOnAbort(server, signal)
 }
 
 const OTHER_HOST =
   'Open this dashboard as http://localhost or http://127.0.0.1 with its port. For other names set MILLRACE_DASHBOARD_PASSWORD.\n'
-
-/** Who started the command; empty if the system has no name for them, as in some containers. */
-function systemUserName(): string {
-  try {
-    return userInfo().username
-  } catch {
-    return ''
-  }
-}
 
 /** The name of the database in a URL, or of the directory. Never the password. */
 export function databaseName(database: string): string {

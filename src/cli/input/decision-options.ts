@@ -19,7 +19,7 @@ export function decisionFromFlags({ by, why }: DecisionFlags): DecisionOptions {
 }
 
 /** Undefined if the system has no name for the user, as in some containers. */
-function systemUser(): string | undefined {
+export function systemUser(): string | undefined {
   try {
     return userInfo().username
   } catch {

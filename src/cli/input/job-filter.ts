@@ -56,8 +56,8 @@ export function filterFromFlags(flags: FilterFlags): JobFilter {
     kind: flags.kind,
     queue: flags.queue,
     group: flags.group,
-    state: flags.state?.map(parseState),
-    waiting: flags.waiting?.map(parseWaiting),
+    state: flags.state?.map((text) => parseChoice('--state', text, STATES)),
+    waiting: flags.waiting?.map((text) => parseChoice('--waiting', text, WAITING)),
     createdAfter: instantOf('--created-after', flags.createdAfter),
     createdBefore: instantOf('--created-before', flags.createdBefore),
     finishedAfter: instantOf('--finished-after', flags.finishedAfter),
@@ -118,14 +118,8 @@ function instantOf(option: string, text: string | undefined): Date | undefined {
   return text === undefined ? undefined : instantOption(option, text)
 }
 
-function parseState(text: string): JobState {
-  const state = STATES.find((each) => each === text)
-  if (state !== undefined) return state
-  throw new InvalidOptionError('--state', text, `expected one of ${STATES.join(', ')}.`)
-}
-
-function parseWaiting(text: string): Waiting {
-  const why = WAITING.find((each) => each === text)
-  if (why !== undefined) return why
-  throw new InvalidOptionError('--waiting', text, `expected one of ${WAITING.join(', ')}.`)
+function parseChoice<T extends string>(option: string, text: string, choices: readonly T[]): T {
+  const choice = choices.find((each) => each === text)
+  if (choice !== undefined) return choice
+  throw new InvalidOptionError(option, text, `expected one of ${choices.join(', ')}.`)
 }

@@ -148,25 +148,11 @@ export function portOption(text: string): number {
 // The time zone is required: without it, the same text would mean another time on another machine.
 const ISO = /^\d{4}-\d{2}-\d{2}(T\d{2}:\d{2}(:\d{2}(\.\d+)?)?(Z|[+-]\d{2}:\d{2}))?$/
 
-const PRIORITIES: ReadonlyMap<string, Priority> = new Map<string, Priority>([
-  ['high', 'high'],
-  ['normal', 'normal'],
-  ['low', 'low'],
-  ['0', 0],
-  ['1', 1],
-  ['2', 2],
-  ['3', 3],
-  ['4', 4],
-  ['5', 5],
-  ['6', 6],
-  ['7', 7],
-  ['8', 8],
-  ['9', 9],
-])
+const PRIORITIES: readonly Priority[] = ['high', 'normal', 'low', 0, 1, 2, 3, 4, 5, 6, 7, 8, 9]
 
 /** Reads a priority: 0 to 9, or `high`, `normal`, `low`. */
 export function priorityOption(option: string, text: string): Priority {
-  const priority = PRIORITIES.get(text)
+  const priority = PRIORITIES.find((each) => String(each) === text)
   if (priority !== undefined) return priority
   throw new InvalidOptionError(option, text, 'expected 0 (first) to 9, or high, normal, low.')
 }

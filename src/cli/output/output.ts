@@ -16,6 +16,8 @@ export interface Output {
   document(value: unknown, text: () => string): void
   /** Prints one of several records as a line of JSON. */
   record(value: unknown): void
+  /** Prints a line for each record with `--json`, and otherwise the text. */
+  list<T>(records: readonly T[], emptyText: string, text: (records: readonly T[]) => string): void
   text(text: string): void
   /** Prints the text; on a terminal it replaces the last one. */
   screen(text: string): void
@@ -28,6 +30,10 @@ export function createOutput(isJson: boolean): Output {
     isJson,
     document: (value, text) => write(isJson ? jsonText(value, 2) : text()),
     record: (value) => write(jsonText(value)),
+    list(records, emptyText, text) {
+      if (isJson) for (const each of records) write(jsonText(each))
+      else write(records.length === 0 ? emptyText : text(records))
+    },
     text: write,
     screen(text) {
       if (process.stdout.isTTY) process.stdout.write(CLEAR)
@@ -66,23 +72,13 @@ export function table(
     (name, index) => !optional.includes(name) || rows.some((row) => (row[index] ?? null) !== null),
   )
   const shown = <T>(row: readonly T[]): readonly T[] => row.filter((_, index) => isShown[index])
-  const grid = new Table({
-    chars: NO_BORDERS,
-    style: { head: [], border: [], 'padding-left': 0, 'padding-right': 2 },
-  })
-  grid.push(shown(head).map(bold), ...rows.map((row) => shown(row).map(cellText)))
-  return trimLines(grid.toString())
+  return alignColumns([shown(head).map(bold), ...rows.map((row) => shown(row).map(cellText))])
 }
 
 /** Formats names and values as two columns. Leaves out names without a value. */
 export function keyValueTable(pairs: readonly (readonly [name: string, value: Cell])[]): string {
-  const grid = new Table({
-    chars: NO_BORDERS,
-    style: { head: [], border: [], 'padding-left': 0, 'padding-right': 2 },
-  })
   const known = pairs.filter(([, value]) => value !== null && value !== undefined)
-  grid.push(...known.map(([name, value]) => [bold(name), cellText(value)]))
-  return trimLines(grid.toString())
+  return alignColumns(known.map(([name, value]) => [bold(name), cellText(value)]))
 }
 
 export type Cell = string | number | boolean | Date | null | undefined
@@ -93,6 +89,9 @@ export function groupCell(group: string | undefined): string | undefined {
 }
 
 const PLAIN_NAME = /^[\p{L}\p{N}][\p{L}\p{N}_.:@/-]*$/u
+
+/** The time to format a table grows faster than its number of rows. */
+export const ROWS_PER_TABLE = 500
 
 export function bold(text: string): string {
   return hasColour(process.stdout) ? colors.bold(text) : text
@@ -146,8 +145,14 @@ export function printable(text: string, backslash = '\\'): string {
 // Control characters except tab and line feed, and characters that change the text direction.
 const UNPRINTABLE = /(?![\t\n])\p{Cc}|[\u202a-\u202e\u2066-\u2069]/gu
 
-function trimLines(text: string): string {
-  return text
+function alignColumns(rows: readonly string[][]): string {
+  const grid = new Table({
+    chars: NO_BORDERS,
+    style: { head: [], border: [], 'padding-left': 0, 'padding-right': 2 },
+  })
+  grid.push(...rows)
+  return grid
+    .toString()
     .split('\n')
     .map((line) => line.trimEnd())
     .join('\n')

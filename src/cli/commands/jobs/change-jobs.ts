@@ -18,14 +18,13 @@ import { addFilterOptions, filterFromFlags } from '../../input/job-filter.ts'
 import type { FilterFlags } from '../../input/job-filter.ts'
 import type { Output } from '../../output/output.ts'
 import { runWithMill } from '../../run-command.ts'
+import type { DecisionFlags } from '../../input/decision-options.ts'
 
 /**
  * The common parts of the commands that change jobs: selecting jobs by ids or by a filter, the dry
  * run, and the output.
  */
-export interface ChangeFlags extends FilterFlags {
-  readonly by?: string | undefined
-  readonly why?: string | undefined
+export interface ChangeFlags extends FilterFlags, DecisionFlags {
   readonly dryRun?: boolean
 }
 

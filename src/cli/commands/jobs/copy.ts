@@ -1,5 +1,4 @@
 import type { Command } from 'commander'
-import { EXIT_OK } from '../../exit-code.ts'
 import { readJsonArgument } from '../../input/json-input.ts'
 import { groupOption } from '../../input/values.ts'
 import { runWithMill } from '../../run-command.ts'
@@ -22,7 +21,6 @@ export function addCopyCommand(group: Command): void {
         })
         // The client has printed the warnings.
         output.document(copy, () => copy.id)
-        return EXIT_OK
       })
     })
 }

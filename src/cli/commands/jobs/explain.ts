@@ -1,6 +1,5 @@
 import type { Command } from 'commander'
 import type { ExplainReport, ExplainReason, JobRecord, Mill } from '../../../index.ts'
-import { EXIT_OK } from '../../exit-code.ts'
 import { groupCell, printable } from '../../output/output.ts'
 import { hookOf } from '../../output/related-details.ts'
 import { runReadOnly } from '../../run-command.ts'
@@ -16,7 +15,6 @@ export function addExplainCommand(group: Command): void {
         const job = output.isJson ? null : await mill.jobs.get(id)
         const details = job === null ? [] : await detailsOf(mill, job)
         output.document(report, () => explainText(report, details))
-        return EXIT_OK
       }),
     )
 }

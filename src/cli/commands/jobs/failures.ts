@@ -6,10 +6,8 @@ import type {
   FailuresOptions,
   Mill,
 } from '../../../index.ts'
-import { EXIT_OK } from '../../exit-code.ts'
-import type { ExitCode } from '../../exit-code.ts'
 import { addErrorOptions, parseErrorKey } from '../../input/job-filter.ts'
-import type { ErrorFlags } from '../../input/job-filter.ts'
+import type { ErrorFlags, FilterFlags } from '../../input/job-filter.ts'
 import { groupCell, table } from '../../output/output.ts'
 import type { Output } from '../../output/output.ts'
 import { runReadOnly } from '../../run-command.ts'
@@ -56,16 +54,13 @@ interface FailuresFlags {
   readonly kind?: string
 }
 
-interface DeadFlags extends ErrorFlags {
-  readonly kind?: readonly string[]
-  readonly queue?: readonly string[]
-  readonly group?: readonly string[]
+interface DeadFlags extends ErrorFlags, Pick<FilterFlags, 'kind' | 'queue' | 'group'> {
   readonly limit: string
   readonly cursor?: string
   readonly within?: string
 }
 
-async function failures(mill: Mill, output: Output, options: FailuresOptions): Promise<ExitCode> {
+async function failures(mill: Mill, output: Output, options: FailuresOptions): Promise<void> {
   const found = await mill.jobs.failures(options)
   output.document(found, () =>
     found.groups.length === 0
@@ -103,19 +98,16 @@ async function failures(mill: Mill, output: Output, options: FailuresOptions): P
       `Only the newest failures were read. The counts are complete since ${found.until.toISOString()}.`,
     )
   }
-  return EXIT_OK
 }
 
 async function dead(
   mill: Mill,
   output: Output,
   { filter, options }: { readonly filter: DeadFilter; readonly options: DeadListOptions },
-): Promise<ExitCode> {
+): Promise<void> {
   const { items, next } = await mill.jobs.dead(filter, options).page()
-  if (output.isJson) for (const job of items) output.record(job)
-  else output.text(items.length === 0 ? 'no dead jobs' : deadTable(items))
+  output.list(items, 'no dead jobs', deadTable)
   if (next !== null) output.info(`more: --cursor ${next}`)
-  return EXIT_OK
 }
 
 function deadTable(jobs: readonly DeadSummary[]): string {

@@ -1,13 +1,20 @@
 import type { Command } from 'commander'
-import type { JobFilter, JobListOptions, JobSummary, JournalEntry, Mill } from '../../../index.ts'
-import { EXIT_OK } from '../../exit-code.ts'
+import type {
+  JobFilter,
+  JobListOptions,
+  JobSummary,
+  JournalEntry,
+  Mill,
+  JobStep,
+} from '../../../index.ts'
+import { EXIT_OK, EXIT_NEGATIVE } from '../../exit-code.ts'
 import type { ExitCode } from '../../exit-code.ts'
 import { addFilterOptions, filterFromFlags } from '../../input/job-filter.ts'
 import type { FilterFlags } from '../../input/job-filter.ts'
 import { jobDetails, jobTable, journalTable } from '../../output/job-text.ts'
 import { printJobNotFound } from '../../output/job-not-found.ts'
 import type { Output } from '../../output/output.ts'
-import { runReadOnly } from '../../run-command.ts'
+import { runReadOnly, runWithMill } from '../../run-command.ts'
 import { readRelatedDetails } from '../../output/related-details.ts'
 import { countOption, durationOption } from '../../input/values.ts'
 import { warnIfIgnored } from '../../input/option-warnings.ts'
@@ -18,11 +25,12 @@ import { addExplainCommand } from './explain.ts'
 import { addFailureCommands } from './failures.ts'
 import { addRetryCommand } from './retry.ts'
 import { addSignalCommand } from './signal.ts'
-import { addStepsCommand } from './steps.ts'
-import { addWaitCommand } from './wait.ts'
-import { addCountCommand } from './count.ts'
 import { addLogCommand } from './log.ts'
 import { addRemoveCommand } from './remove.ts'
+import { ROWS_PER_TABLE } from '../../output/output.ts'
+import { countText } from '../../output/stats-text.ts'
+import { stepTable } from '../../output/step-text.ts'
+import type { Invocation } from '../../run-command.ts'
 
 export function addJobsCommands(program: Command): void {
   const group = program.command('jobs').description('inspect and change jobs')
@@ -95,8 +103,6 @@ interface ListFlags extends FilterFlags {
   readonly trustIds?: boolean
 }
 
-const ROWS_PER_TABLE = 500
-
 interface Query {
   readonly filter: JobFilter
   readonly options: JobListOptions
@@ -118,22 +124,18 @@ async function list(
   mill: Mill,
   output: Output,
   { filter, options, isAll, hasBodies }: Query,
-): Promise<ExitCode> {
+): Promise<void> {
   // The table shows no bodies.
   const listing =
     output.isJson && hasBodies
       ? mill.jobs.list(filter, options)
       : mill.jobs.list(filter, { ...options, bodies: false })
-  if (isAll) {
-    await printAll(listing, output)
-    return EXIT_OK
-  }
+  if (isAll) return printAll(listing, output)
   const { items, next } = await listing.page()
-  printJobs(items, output, next === null ? 'no jobs' : 'no jobs so far')
-  if (next === null) return EXIT_OK
+  output.list(items, next === null ? 'no jobs' : 'no jobs so far', jobTable)
+  if (next === null) return
   if (items.length < (options.limit ?? 0)) output.info(SEARCH_TIMED_OUT)
   output.info(`more: --cursor ${next}`)
-  return EXIT_OK
 }
 
 const SEARCH_TIMED_OUT =
@@ -145,15 +147,10 @@ async function printAll(jobs: AsyncIterable<JobSummary>, output: Output): Promis
     if (output.isJson) output.record(job)
     else rows.push(job)
     if (rows.length < ROWS_PER_TABLE) continue
-    printJobs(rows, output)
+    output.text(jobTable(rows))
     rows = []
   }
-  if (rows.length > 0) printJobs(rows, output)
-}
-
-function printJobs(jobs: readonly JobSummary[], output: Output, emptyText = 'no jobs'): void {
-  if (output.isJson) for (const job of jobs) output.record(job)
-  else output.text(jobs.length === 0 ? emptyText : jobTable(jobs))
+  if (rows.length > 0) output.text(jobTable(rows))
 }
 
 function listOptionsOf({
@@ -193,4 +190,61 @@ async function journal(mill: Mill, output: Output, id: string): Promise<ExitCode
   if (!output.isJson)
     output.text(entries.length === 0 ? 'no journal entries yet' : journalTable(entries))
   return EXIT_OK
+}
+
+function addCountCommand(group: Command): void {
+  addFilterOptions(group.command('count'))
+    .description('count jobs; a trailing + means more than --up-to')
+    .option('--up-to <number>', 'stop counting at this number', '100000')
+    .action((flags: FilterFlags & { readonly upTo: string }, command: Command) => {
+      const filter = filterFromFlags(flags)
+      const upTo = countOption('--up-to', flags.upTo, 1)
+      return runReadOnly(command, async (mill, { output }) => {
+        const count = await mill.jobs.count(filter, { upTo })
+        output.document(count, () => countText(count))
+      })
+    })
+}
+
+function addStepsCommand(group: Command): void {
+  group
+    .command('steps')
+    .description('show the steps of a workflow; exits with 1 if there is no such job')
+    .argument('<id>')
+    .action((id: string, _options: object, command: Command) =>
+      runReadOnly(command, (mill, { output }) => printSteps(mill, output, id)),
+    )
+}
+
+async function printSteps(mill: Mill, output: Output, id: string): Promise<ExitCode> {
+  const job = await mill.jobs.get(id)
+  if (job === null) return printJobNotFound(output, id)
+  const steps: JobStep[] = []
+  for await (const step of mill.jobs.steps(id)) {
+    if (output.isJson) output.record(step)
+    else steps.push(step)
+  }
+  if (!output.isJson && steps.length === 0) output.text('no steps are recorded')
+  for (let start = 0; start < steps.length; start += ROWS_PER_TABLE) {
+    output.text(stepTable(steps.slice(start, start + ROWS_PER_TABLE), 'finishedAt' in job))
+  }
+  return EXIT_OK
+}
+
+function addWaitCommand(group: Command): void {
+  group
+    .command('wait')
+    .description('wait until a job has ended, and show it; exits with 1 if it was not completed')
+    .argument('<id>')
+    .option('--timeout <duration>', 'how long to wait: 30s, 5m (default: no limit)')
+    .action((id: string, flags: { readonly timeout?: string }, command: Command) => {
+      const timeout =
+        flags.timeout === undefined ? undefined : durationOption('--timeout', flags.timeout)
+      const work = async (mill: Mill, { output }: Invocation): Promise<ExitCode> => {
+        const job = await mill.jobs.wait(id, { timeout })
+        output.document(job, () => jobDetails(job))
+        return job.state === 'completed' ? EXIT_OK : EXIT_NEGATIVE
+      }
+      return runWithMill(command, work, { documents: 'text' })
+    })
 }

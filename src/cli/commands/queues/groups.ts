@@ -1,11 +1,11 @@
 import type { Command } from 'commander'
 import type { Cursor } from '../../../index.ts'
-import { EXIT_OK } from '../../exit-code.ts'
 import { warnIfIgnored } from '../../input/option-warnings.ts'
 import { integerOption, queueArgument } from '../../input/values.ts'
 import { groupTable } from '../../output/queue-text.ts'
 import { runReadOnly } from '../../run-command.ts'
 import { findQueue, warnOfUnknownQueue } from './find.ts'
+import { ROWS_PER_TABLE } from '../../output/output.ts'
 
 interface GroupsFlags {
   readonly limit: string
@@ -13,7 +13,6 @@ interface GroupsFlags {
   readonly all?: boolean
 }
 
-const ROWS_PER_TABLE = 500
 const MAX_LIMIT = 10_000
 
 export function addGroupsCommand(parent: Command): void {
@@ -37,12 +36,10 @@ export function addGroupsCommand(parent: Command): void {
         do {
           const { items, next } = await mill.queues.groups(queue, { limit, cursor }).page()
           if (items.length === 0 && record === undefined) warnOfUnknownQueue(queue)
-          if (output.isJson) for (const each of items) output.record(each)
-          else output.text(items.length === 0 ? 'no groups' : groupTable(items, perGroup))
+          output.list(items, 'no groups', () => groupTable(items, perGroup))
           cursor = next ?? undefined
         } while (isAll && cursor !== undefined)
         if (cursor !== undefined) output.info(`more: --cursor ${cursor}`)
-        return EXIT_OK
       })
     })
 }

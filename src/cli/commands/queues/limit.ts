@@ -1,6 +1,5 @@
 import type { Command } from 'commander'
 import type { DecisionOptions, Limits, Mill, QueueLimits } from '../../../index.ts'
-import { EXIT_OK } from '../../exit-code.ts'
 import { addDecisionOptions, decisionFromFlags } from '../../input/decision-options.ts'
 import type { DecisionFlags } from '../../input/decision-options.ts'
 import { addLimitOptions, changesFromFlags } from '../../input/limit-options.ts'
@@ -51,7 +50,6 @@ export function addLimitCommand(parent: Command): void {
         await (group === undefined
           ? limitQueue(queue, context)
           : limitGroup({ queue, group }, context))
-        return EXIT_OK
       })
     })
 }

@@ -1,6 +1,5 @@
 import type { Command } from 'commander'
 import type { Mill } from '../../../index.ts'
-import { EXIT_OK } from '../../exit-code.ts'
 import { addDecisionOptions, decisionFromFlags } from '../../input/decision-options.ts'
 import type { DecisionFlags } from '../../input/decision-options.ts'
 import { printWarning } from '../../input/option-warnings.ts'
@@ -34,12 +33,11 @@ export function addPauseCommands(parent: Command): void {
             await mill.queues[verb](queue, decision)
             if (verb === 'pause' && before === undefined) warnOfUnknownQueue(queue)
             await printQueue(mill, output, queue)
-            return EXIT_OK
+            return
           }
           await mill.queues[verb](queue, { ...decision, group })
           if (verb === 'resume' && before?.paused === true) printWarning(QUEUE_IS_PAUSED)
           await printGroup(mill, output, { queue, group })
-          return EXIT_OK
         }),
       )
   }

@@ -1,8 +1,5 @@
 import type { Command } from 'commander'
-import type { Mill, QueueDefaults } from '../../../index.ts'
-import { EXIT_OK } from '../../exit-code.ts'
-import type { ExitCode } from '../../exit-code.ts'
-import type { Output } from '../../output/output.ts'
+import type { QueueDefaults } from '../../../index.ts'
 import { runReadOnly, runWithMill } from '../../run-command.ts'
 import { addDecisionOptions, decisionFromFlags } from '../../input/decision-options.ts'
 import type { DecisionFlags } from '../../input/decision-options.ts'
@@ -29,7 +26,11 @@ export function addQueuesCommands(program: Command): void {
   group
     .command('list')
     .description('list queues with waiting jobs, with workers, or with settings, and their limits')
-    .action((_options: object, command: Command) => runReadOnly(command, list))
+    .action((_options: object, command: Command) =>
+      runReadOnly(command, async (mill, { output }) =>
+        output.list(await mill.queues.list(), 'no queues', queueTable),
+      ),
+    )
   group
     .command('next')
     .description('list the due jobs of a queue in the order in which workers claim them')
@@ -40,9 +41,7 @@ export function addQueuesCommands(program: Command): void {
       const limit = countOption('--limit', flags.limit, 1)
       return runReadOnly(command, async (mill, { output }) => {
         const jobs = await mill.queues.next(queue, { limit, group: flags.group })
-        if (output.isJson) for (const job of jobs) output.record(job)
-        else output.text(jobs.length === 0 ? 'no job is due' : jobTable(jobs))
-        return EXIT_OK
+        output.list(jobs, 'no job is due', jobTable)
       })
     })
   addGroupsCommand(group)
@@ -62,7 +61,6 @@ export function addQueuesCommands(program: Command): void {
         await mill.queues.set(queue, defaults, decisionFromFlags(flags))
         if (previous !== null) output.info(`replaced ${defaultsText(previous)}`)
         output.document({ queue, defaults }, () => `${queue} ${defaultsText(defaults)}`)
-        return EXIT_OK
       })
     })
 }
@@ -77,13 +75,6 @@ interface SetFlags extends DecisionFlags, RetryFlags {
   readonly lease?: string
   readonly timeout?: string
   readonly expires?: string
-}
-
-async function list(mill: Mill, { output }: { readonly output: Output }): Promise<ExitCode> {
-  const queues = await mill.queues.list()
-  if (output.isJson) for (const each of queues) output.record(each)
-  else output.text(queues.length === 0 ? 'no queues' : queueTable(queues))
-  return EXIT_OK
 }
 
 function defaultsOf(flags: SetFlags): QueueDefaults {
