@@ -9,8 +9,8 @@ import { Table } from './table.tsx'
 import type { Column } from './table.tsx'
 import { Since } from './time.tsx'
 import { Trend } from './trend.tsx'
-import { Count, Name } from './labels.tsx'
-import { Link } from './link.tsx'
+import { Count, Name, CountCell } from './labels.tsx'
+import { Link, NameLink } from './link.tsx'
 
 interface KindTableProps {
   readonly kinds: readonly KindResponse[]
@@ -95,9 +95,7 @@ function Row({ kind, isPaused, limits, hasSuspended, rows }: RowProps): VNode {
     <tr class={rows > 0 ? 'first' : ''}>
       {rows === 0 ? null : (
         <th scope="rowgroup" rowSpan={rows} class="q">
-          <Link page="queues" of={kind.queue}>
-            <Name>{kind.queue}</Name>
-          </Link>
+          <NameLink page="queues" of={kind.queue} />
           {isPaused ? (
             <span class="tag">
               <Glyph name="paused" /> paused
@@ -122,26 +120,12 @@ function Row({ kind, isPaused, limits, hasSuspended, rows }: RowProps): VNode {
       <td class={`n old ${hasNoWorker ? 'dead' : 'dim'}`}>
         {kind.oldestDueAt === null ? null : <Since at={kind.oldestDueAt} />}
       </td>
-      <td class="n w">
-        <Count of={kind.running} />
-      </td>
-      <td class="n w">
-        <Count of={kind.retrying} />
-      </td>
-      <td class="n w">
-        <Count of={kind.scheduled} />
-      </td>
-      {hasSuspended ? (
-        <td class="n w">
-          <Count of={kind.suspended} />
-        </td>
-      ) : null}
-      <td class="n w">
-        <Count of={kind.dead} />
-      </td>
-      <td class="n rate">
-        <Count of={Math.round(kind.perMinute.completed)} />
-      </td>
+      <CountCell class="n w" of={kind.running} />
+      <CountCell class="n w" of={kind.retrying} />
+      <CountCell class="n w" of={kind.scheduled} />
+      {hasSuspended ? <CountCell class="n w" of={kind.suspended} /> : null}
+      <CountCell class="n w" of={kind.dead} />
+      <CountCell class="n rate" of={Math.round(kind.perMinute.completed)} />
       <FailureRate of={kind.failedShare ?? 0} />
       <td class="n w dim">{kind.runMs === null ? null : percentileText(kind.runMs, 'p95')}</td>
       <td class="sp">

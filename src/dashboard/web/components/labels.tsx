@@ -32,3 +32,11 @@ export function State({ of }: { of: JobStatus }): VNode {
     </span>
   )
 }
+
+export function CountCell(props: { class: string; of: number | CountResponse }): VNode {
+  return (
+    <td class={props.class}>
+      <Count of={props.of} />
+    </td>
+  )
+}

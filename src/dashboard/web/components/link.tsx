@@ -3,6 +3,7 @@ import type { PageName } from '../../api-types/overview.ts'
 import { navigate } from '../store/route.ts'
 import type { HiddenParams } from '../store/route.ts'
 import { fragmentOf } from '../format/fragment.ts'
+import { Name } from './labels.tsx'
 
 interface LinkProps {
   readonly page: PageName
@@ -34,5 +35,14 @@ export function Link({
     <a href={href} onClick={open} data-row={isRow ? '' : undefined}>
       {children}
     </a>
+  )
+}
+
+/** A link to the page of a queue, kind or worker, which shows its name. */
+export function NameLink(props: Pick<LinkProps, 'page' | 'isRow'> & { of: string }): VNode {
+  return (
+    <Link {...props}>
+      <Name>{props.of}</Name>
+    </Link>
   )
 }

@@ -6,8 +6,8 @@ import type {
   PublishedKindsResponse,
 } from '../../api-types/actions.ts'
 import { EnqueueButton } from '../components/enqueue-dialog.tsx'
-import { Count, Name } from '../components/labels.tsx'
-import { Link } from '../components/link.tsx'
+import { CountCell } from '../components/labels.tsx'
+import { Link, NameLink } from '../components/link.tsx'
 import { Empty, EmptyPage, Table } from '../components/table.tsx'
 import { Moment } from '../components/time.tsx'
 import { limitsText } from '../format/limits.ts'
@@ -68,9 +68,7 @@ function KindList({ kinds }: { kinds: readonly PublishedKindResponse[] | undefin
       {kinds?.map((each) => (
         <tr key={each.kind}>
           <td class="k">
-            <Link page="kinds" of={each.kind} isRow>
-              <Name>{each.kind}</Name>
-            </Link>
+            <NameLink page="kinds" of={each.kind} isRow />
             {each.isOutbox ? <span class="tag">outbox</span> : null}
             {each.others.length > 0 ? <span class="tag retrying">workers disagree</span> : null}
           </td>
@@ -79,9 +77,10 @@ function KindList({ kinds }: { kinds: readonly PublishedKindResponse[] | undefin
           </td>
           <td class="w">{declaredLimitsText(each)}</td>
           <td class="w">{each.computed.join(', ')}</td>
-          <td class="n w">
-            <Count of={[each, ...each.others].flatMap(({ workers }) => workers).length} />
-          </td>
+          <CountCell
+            class="n w"
+            of={[each, ...each.others].flatMap(({ workers }) => workers).length}
+          />
         </tr>
       ))}
     </Table>
@@ -91,11 +90,7 @@ function KindList({ kinds }: { kinds: readonly PublishedKindResponse[] | undefin
 function Queue({ of }: { of: DeclarationResponse }): VNode {
   if (of.computed.includes('queue')) return <span class="dim">computed</span>
   const queue = of.options['queue'] ?? 'default'
-  return (
-    <Link page="queues" of={queue}>
-      <Name>{queue}</Name>
-    </Link>
-  )
+  return <NameLink page="queues" of={queue} />
 }
 
 function Kind({ of }: { of: PublishedKindResponse | undefined }): VNode {

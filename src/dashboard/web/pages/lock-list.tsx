@@ -7,7 +7,7 @@ import type { PageProps } from '../layout/page.tsx'
 import { Dialog } from '../components/dialog.tsx'
 import { EmptyPage, Table } from '../components/table.tsx'
 import { RelativeTime, Moment } from '../components/time.tsx'
-import { Count, Name } from '../components/labels.tsx'
+import { Name, CountCell } from '../components/labels.tsx'
 import { mutate } from '../store/mutate.ts'
 import { queryCache, useQuery } from '../store/use-query.ts'
 import { useMayOperate } from '../store/session.ts'
@@ -59,9 +59,7 @@ export function LocksPage({ route }: PageProps): VNode {
               <td class="w">
                 <RelativeTime at={lock.expiresAt} />
               </td>
-              <td class="n waits">
-                <Count of={lock.waiting} />
-              </td>
+              <CountCell class="n waits" of={lock.waiting} />
               {mayOperate ? (
                 <td class="act">
                   <button type="button" data-row="" onClick={() => release(lock)}>

@@ -11,7 +11,7 @@ import { Dialog } from '../components/dialog.tsx'
 import { KindTable } from '../components/kind-table.tsx'
 import { Empty, EmptyPage, Table } from '../components/table.tsx'
 import { Since } from '../components/time.tsx'
-import { Count, Name } from '../components/labels.tsx'
+import { Count, Name, CountCell } from '../components/labels.tsx'
 import { Link } from '../components/link.tsx'
 import { queryCache, useQuery } from '../store/use-query.ts'
 import { useMayOperate } from '../store/session.ts'
@@ -87,18 +87,10 @@ function Messages({ of, isLoading }: { of: readonly OutboxResponse[]; isLoading:
               <Name>{outbox}</Name>
             </Link>
           </td>
-          <td class="n waits">
-            <Count of={waiting} />
-          </td>
-          <td class="n w">
-            <Count of={running} />
-          </td>
-          <td class="n w">
-            <Count of={keys} />
-          </td>
-          <td class="n halts">
-            <Count of={halted} />
-          </td>
+          <CountCell class="n waits" of={waiting} />
+          <CountCell class="n w" of={running} />
+          <CountCell class="n w" of={keys} />
+          <CountCell class="n halts" of={halted} />
         </tr>
       ))}
     </Table>
@@ -142,9 +134,7 @@ function Halted({
             <td class="n w">
               <Since at={halt.deadSince} />
             </td>
-            <td class="n waits">
-              <Count of={halt.waiting} />
-            </td>
+            <CountCell class="n waits" of={halt.waiting} />
             <td class="err">
               {halt.error === null ? null : (
                 <span class="line-of-error">

@@ -5,7 +5,7 @@ import type { FailureResponse } from '../../../api-types/overview.ts'
 import { BulkDialog, showBulkDialog } from '../../components/bulk-dialog.tsx'
 import { Moment } from '../../components/time.tsx'
 import { TrendBars } from '../../components/trend.tsx'
-import { Count, Name } from '../../components/labels.tsx'
+import { Name, CountCell } from '../../components/labels.tsx'
 import { Link } from '../../components/link.tsx'
 import { useMayOperate } from '../../store/session.ts'
 import { pluralize } from '../../format/numbers.ts'
@@ -38,9 +38,7 @@ export function FailureRow({ group, isComplete, isOpen, toggle }: FailureRowProp
           </button>
         </td>
         <td class="n b">{formatNumber(runs)}</td>
-        <td class="n w">
-          <Count of={dead} />
-        </td>
+        <CountCell class="n w" of={dead} />
         <td class="w">
           <Moment at={group.firstAt} />
         </td>

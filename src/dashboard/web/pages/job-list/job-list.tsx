@@ -5,7 +5,7 @@ import type { PageProps } from '../../layout/page.tsx'
 import { BulkDialog } from '../../components/bulk-dialog.tsx'
 import type { BulkVerb } from '../../components/bulk-verbs.ts'
 import { navigate } from '../../store/route.ts'
-import { useMayOperate } from '../../store/session.ts'
+import { useMayOperate, session } from '../../store/session.ts'
 import { fragmentOf } from '../../format/fragment.ts'
 import { capitalized, statusOf, JOB_STATUSES } from '../../format/states.ts'
 import { Filters } from './filters.tsx'
@@ -19,13 +19,15 @@ import {
 } from './job-filters.ts'
 import type { JobFilters } from './job-filters.ts'
 import { ListEnd } from './list-end.tsx'
-import { Newer } from './newer.tsx'
 import { NoMatch } from './no-match.tsx'
 import { Selection, SelectAll } from './selection.tsx'
 import { isInClaimOrder, useJobs } from './use-jobs.ts'
 import { EnqueueButton } from '../../components/enqueue-dialog.tsx'
-import { SearchBox } from './search-box.tsx'
-import { SearchStatus } from './search-status.tsx'
+import { pluralize } from '../../format/numbers.ts'
+import type { JobsState } from './use-jobs.ts'
+import { Moment } from '../../components/time.tsx'
+import { Glyph } from '../../components/glyph.tsx'
+import { useValue } from '../../store/value.ts'
 
 const NONE: ReadonlySet<string> = new Set()
 
@@ -118,4 +120,102 @@ export function JobList({ route }: PageProps): VNode {
 function show(next: JobFilters, trail: readonly string[] = []): void {
   const { query, hidden } = filtersToRoute(next)
   navigate(fragmentOf('jobs', null, query), trail.length === 0 ? hidden : { ...hidden, trail })
+}
+
+interface NewerProps {
+  readonly jobs: JobsState
+  readonly isInOrder: boolean
+}
+
+/** New jobs do not shift the rows. This line counts them, and offers a refresh. */
+function Newer({ jobs, isInOrder }: NewerProps): VNode {
+  const { query, refetch, isStale } = jobs
+  if (isStale) return <span role="status">Searching</span>
+  const newer = query.data?.newer ?? 0
+  const gone = query.data?.gone.size ?? 0
+  if (newer > 0 || gone > 0) {
+    const parts = [
+      ...(newer > 0 ? [pluralize(newer, 'newer job')] : []),
+      ...(gone > 0 ? [`${gone} no longer matching`] : []),
+    ]
+    return (
+      <button type="button" class="quiet" onClick={refetch}>
+        {parts.join(', ')}. Refresh the list
+      </button>
+    )
+  }
+  return <span class="faint">{isInOrder ? 'In the order in which workers take them' : ''}</span>
+}
+
+/** How the server understood the search, and how far a long one has got. */
+function SearchStatus({ jobs }: { readonly jobs: JobsState }): VNode | null {
+  const { query, phase, isStale, stop, resume } = jobs
+  const { data } = query
+  if (data === null || isStale || (data.search === undefined && phase === 'done')) return null
+  const isSearching = phase === 'searching'
+  const { count = 0, until = null } = data.looked ?? {}
+  return (
+    <div class="search-status">
+      {data.search === undefined ? null : (
+        <p class="understood">
+          <bdi>{data.search.description}</bdi>
+        </p>
+      )}
+      {phase === 'done' ? null : (
+        <div class="search-progress">
+          {isSearching ? <progress aria-label="Search" /> : null}
+          <span role="status">
+            {isSearching ? 'Searching' : 'Stopped'}: {pluralize(count, 'job')} searched
+            {until === null ? null : (
+              <>
+                , back to <Moment at={until} />
+              </>
+            )}
+          </span>
+          <button type="button" onClick={isSearching ? stop : resume}>
+            {isSearching ? 'Stop' : 'Continue searching'}
+          </button>
+        </div>
+      )}
+    </div>
+  )
+}
+
+interface SearchBoxProps {
+  readonly filters: JobFilters
+  readonly set: (filters: JobFilters) => void
+  /** Runs the current search again. */
+  readonly repeat: () => void
+}
+
+/** A new search covers all states and times, because the user rarely knows what became of the job. */
+function SearchBox({ filters, set, repeat }: SearchBoxProps): VNode {
+  const [text, setText] = useState(filters.search)
+  const seesPayloads = useValue(session)?.seesPayloads === true
+  useEffect(() => setText(filters.search), [filters.search])
+
+  function submit(event: Event): void {
+    event.preventDefault()
+    const search = text.trim()
+    if (search === filters.search) repeat()
+    else set({ ...filters, search, cursor: '', ...(search !== '' && { state: '', from: '' }) })
+  }
+
+  return (
+    <form class="job-search" role="search" aria-label="Jobs" onSubmit={submit}>
+      <Glyph name="find" />
+      <input
+        type="search"
+        aria-label="Search jobs"
+        placeholder={seesPayloads ? 'Id, key, orderId=4711, JSON or text' : 'Job id'}
+        autocomplete="off"
+        spellcheck={false}
+        value={text}
+        onInput={({ currentTarget: { value } }) => setText(value)}
+      />
+      <button type="submit" class="main">
+        Search
+      </button>
+    </form>
+  )
 }

@@ -1,15 +1,16 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
-import type { JobPageResponse } from '../../../api-types/jobs.ts'
+import type { JobPageResponse, JobResponse } from '../../../api-types/jobs.ts'
 import { useTimeContext } from '../../components/time.tsx'
 import { Link } from '../../components/link.tsx'
 import { useMayOperate } from '../../store/session.ts'
 import { CopyDialog } from './copy-dialog.tsx'
-import { cancel, force, remediesOf, remove, retry } from './job-actions.ts'
+import { cancel, force, remediesOf, remove, retry, setTime } from './job-actions.ts'
 import type { Remedy } from './job-actions.ts'
-import { RescheduleDialog } from './reschedule-dialog.tsx'
 import { RetryButton } from './retry-button.tsx'
 import { SignalButton } from './signal-dialog.tsx'
+import { FormDialog } from '../../components/dialog.tsx'
+import { MomentInput } from '../../components/moment-input.tsx'
 
 type ExplainedJob = Pick<JobPageResponse, 'job' | 'explain'>
 
@@ -102,4 +103,44 @@ function buttonsOf({ job, explain }: ExplainedJob, now: string): readonly Remedy
     return job.cancelRequestedAt === null ? [stop] : [{ label: 'Force', run: () => force(job) }]
   }
   return job.state === 'completed' ? [] : [{ label: 'Retry', run: () => retry(job) }]
+}
+
+const DELAYS = [
+  ['In 5 min', 5],
+  ['In 1 h', 60],
+  ['In 1 day', 1_440],
+] as const
+
+/** Sets a new due time for one job, with a reason. */
+function RescheduleDialog({ job, close }: { job: JobResponse; close: () => void }): VNode {
+  const { now } = useTimeContext()
+  const [at, setAt] = useState<number | null>(job.dueAt === null ? now : Date.parse(job.dueAt))
+  const [why, setWhy] = useState('')
+  const send = (): void => {
+    if (at === null) return
+    close()
+    void setTime(job, new Date(at).toISOString(), why)
+  }
+  return (
+    <FormDialog
+      title={`Reschedule ${job.kind}`}
+      close={close}
+      submit={send}
+      action="Reschedule"
+      isDisabled={at === null}
+    >
+      <MomentInput label="Runs at" at={at} set={setAt} />
+      <div class="actions">
+        {DELAYS.map(([text, minutes]) => (
+          <button key={text} type="button" onClick={() => setAt(now + minutes * 60_000)}>
+            {text}
+          </button>
+        ))}
+      </div>
+      <label>
+        Reason, kept in its history
+        <input value={why} onInput={(event) => setWhy(event.currentTarget.value)} />
+      </label>
+    </FormDialog>
+  )
 }

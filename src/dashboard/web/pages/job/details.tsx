@@ -21,26 +21,8 @@ export function JobDetails({
     <section>
       <h2>Details</h2>
       <dl class="facts">
-        <Detail name="Parent">
-          {parent === null ? null : (
-            <>
-              <Link page="jobs" of={parent.id}>
-                <bdi>{parent.kind}</bdi>
-              </Link>
-              , {parent.state}
-            </>
-          )}
-        </Detail>
-        <Detail name="Hook">
-          {hook === undefined ? null : (
-            <>
-              <Link page="jobs" of={hook.id}>
-                <bdi>{hook.kind}</bdi>
-              </Link>
-              , {hook.state}
-            </>
-          )}
-        </Detail>
+        <Detail name="Parent">{parent === null ? null : <RelatedJob of={parent} />}</Detail>
+        <Detail name="Hook">{hook === undefined ? null : <RelatedJob of={hook} />}</Detail>
         <Detail name="Queue">
           <Link page="queues" of={job.queue}>
             <bdi>{job.queue}</bdi>
@@ -154,6 +136,17 @@ function Detail({ name, children }: { name: string; children: ComponentChildren 
     <>
       <dt>{name}</dt>
       <dd>{children}</dd>
+    </>
+  )
+}
+
+function RelatedJob({ of }: { of: NonNullable<JobPageResponse['parent']> }): VNode {
+  return (
+    <>
+      <Link page="jobs" of={of.id}>
+        <bdi>{of.kind}</bdi>
+      </Link>
+      , {of.state}
     </>
   )
 }

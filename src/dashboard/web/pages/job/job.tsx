@@ -10,7 +10,7 @@ import { clock } from '../../clock.ts'
 import { Page } from '../../layout/page.tsx'
 import { CopyButton } from '../../components/copy-button.tsx'
 import { Document } from '../../components/document.tsx'
-import { Sentence, useTimeContext } from '../../components/time.tsx'
+import { Sentence, useTimeContext, Moment } from '../../components/time.tsx'
 import { Name, State } from '../../components/labels.tsx'
 import { Link } from '../../components/link.tsx'
 import { fetchApi } from '../../store/fetch-api.ts'
@@ -23,12 +23,12 @@ import { Children } from './children.tsx'
 import { explainJob } from './explain-job.ts'
 import { JobDetails, KindStats, Progress } from './details.tsx'
 import { History } from './history.tsx'
-import { LastError } from './last-error.tsx'
 import { Log } from './log.tsx'
 import { NoRecord } from './no-record.tsx'
 import { runWarnings } from './run-warnings.ts'
-import { Signals } from './signals.tsx'
 import { Steps } from './steps.tsx'
+import { Causes, ErrorFields } from '../../components/error-text.tsx'
+import { Glyph } from '../../components/glyph.tsx'
 
 /** The details, history and actions of one job. */
 export function JobPage({ id }: { id: string }): VNode {
@@ -177,5 +177,46 @@ function Documents({ job }: { job: JobDetailsResponse }): VNode {
         )
       })}
     </>
+  )
+}
+
+/** The error of the last run, without its stack. */
+function LastError({ job, journal }: Pick<JobPageResponse, 'job' | 'journal'>): VNode | null {
+  const error = journal.items.find((entry) => entry.run === job.run && entry.error !== null)?.error
+  if (error === undefined || error === null) return null
+  return (
+    <div class="last-error" role="group" aria-label="Last error">
+      <p>
+        <bdi class="b">{error.name}</bdi> <ErrorFields of={error} />
+      </p>
+      <p class="message" dir="auto">
+        {error.message}
+      </p>
+      <Causes of={error} />
+    </div>
+  )
+}
+
+/** The signals that arrived. One that stays unread often has a misspelled name. */
+function Signals({ signals }: Pick<JobPageResponse, 'signals'>): VNode | null {
+  if (signals.length === 0) return null
+  return (
+    <section>
+      <h2>Latest signals</h2>
+      <ol class="log" aria-label="Signals">
+        {signals.toReversed().map(({ name, sentAt, isRead }) => (
+          <li key={`${sentAt} ${name}`}>
+            {isRead ? <Glyph name="completed" /> : <Glyph name="warn" tone="retrying" />}
+            <div class="what">
+              <bdi class="b">{name}</bdi>{' '}
+              <span class="dim">{isRead ? 'was read' : 'has not been read by a wait'}</span>
+            </div>
+            <div class="t">
+              <Moment at={sentAt} exact />
+            </div>
+          </li>
+        ))}
+      </ol>
+    </section>
   )
 }

@@ -1,15 +1,17 @@
 import type { VNode } from 'preact'
-import type { OverviewResponse } from '../../../api-types/overview.ts'
+import type { OverviewResponse, FailureResponse } from '../../../api-types/overview.ts'
 import { Page } from '../../layout/page.tsx'
 import { Charts, useChartKinds } from '../../components/charts/charts.tsx'
 import { Findings } from '../../components/findings.tsx'
-import { EmptyPage } from '../../components/table.tsx'
+import { EmptyPage, Empty } from '../../components/table.tsx'
 import type { QueryState } from '../../store/query-cache.ts'
 import { queryCache, useQuery } from '../../store/use-query.ts'
 import { QueueSummary } from './queue-summary.tsx'
 import { StoppedQueues } from './stopped-queues.tsx'
-import { TopFailures } from './top-failures.tsx'
 import { StateCounts } from './state-counts.tsx'
+import { Link } from '../../components/link.tsx'
+import { pluralize } from '../../format/numbers.ts'
+import { errorLine } from '../../format/errors.ts'
 
 /** The start page: findings, job counts, charts and queues. */
 export function OverviewPage(): VNode {
@@ -55,5 +57,36 @@ await mill.enqueue(welcome, { email: 'ada@example.org' })`}
     >
       This page shows them as soon as your application enqueues one:
     </EmptyPage>
+  )
+}
+
+/** The most frequent errors. Null while loading. */
+function TopFailures({ of }: { of: readonly FailureResponse[] | null }): VNode {
+  return (
+    <section aria-labelledby="causes">
+      <div class="h">
+        <h2 id="causes">Failures in the last hour</h2>
+      </div>
+      {of?.length === 0 ? (
+        <Empty>No run failed in the last hour.</Empty>
+      ) : (
+        <ul class="causes">
+          {(of ?? []).map(({ kind, error, runs }) => {
+            const text = errorLine(error)
+            return (
+              <li key={`${kind} ${text}`}>
+                <Link page="failures" query={{ kind }}>
+                  <bdi>{kind}</bdi>
+                </Link>
+                <span class="dim" title={text}>
+                  {text}
+                </span>
+                <span class="n">{pluralize(runs, 'run')}</span>
+              </li>
+            )
+          })}
+        </ul>
+      )}
+    </section>
   )
 }

@@ -3,9 +3,9 @@ import { sum } from '../../../../core/numbers.ts'
 import type { KindResponse, OverviewResponse } from '../../../api-types/overview.ts'
 import type { CountResponse } from '../../../api-types/values.ts'
 import { Glyph } from '../../components/glyph.tsx'
-import { Count, Name } from '../../components/labels.tsx'
+import { Name, CountCell } from '../../components/labels.tsx'
 import { LimitSummary } from '../../components/limit-summary.tsx'
-import { Link } from '../../components/link.tsx'
+import { Link, NameLink } from '../../components/link.tsx'
 import { Table } from '../../components/table.tsx'
 import { Since } from '../../components/time.tsx'
 import type { GlyphName } from '../../format/states.ts'
@@ -120,9 +120,7 @@ export function QueueSummary({ of }: { of: OverviewResponse | null }): VNode {
         {queues.map(({ queue, kinds, status }) => (
           <tr key={queue}>
             <th scope="row">
-              <Link page="queues" of={queue} isRow>
-                <Name>{queue}</Name>
-              </Link>
+              <NameLink page="queues" of={queue} isRow />
               <LimitSummary of={of?.limitedQueues?.find((each) => each.queue === queue)?.limits} />
             </th>
             <td>
@@ -150,19 +148,14 @@ function KindCells({ kinds }: { kinds: readonly KindResponse[] }): VNode {
         ))}
         {kinds.length > MAX_KINDS ? <span class="faint">+{kinds.length - MAX_KINDS}</span> : null}
       </td>
-      <td class="n backlog">
-        <Count of={total(kinds.map(({ due }) => due))} />
-      </td>
+      <CountCell class="n backlog" of={total(kinds.map(({ due }) => due))} />
       <td class="n w dim">{oldest === undefined ? null : <Since at={oldest} />}</td>
-      <td class="n w">
-        <Count of={sum(kinds.map(({ running }) => running))} />
-      </td>
-      <td class="n w">
-        <Count of={total(kinds.map(({ dead }) => dead))} />
-      </td>
-      <td class="n w">
-        <Count of={Math.round(sum(kinds.map(({ perMinute }) => perMinute.completed)))} />
-      </td>
+      <CountCell class="n w" of={sum(kinds.map(({ running }) => running))} />
+      <CountCell class="n w" of={total(kinds.map(({ dead }) => dead))} />
+      <CountCell
+        class="n w"
+        of={Math.round(sum(kinds.map(({ perMinute }) => perMinute.completed)))}
+      />
     </>
   )
 }

@@ -2,7 +2,7 @@ import type { VNode } from 'preact'
 import type { GroupResponse } from '../../../api-types/operations.ts'
 import type { LimitsResponse } from '../../../api-types/values.ts'
 import { Glyph } from '../../components/glyph.tsx'
-import { Count, Name } from '../../components/labels.tsx'
+import { Name, CountCell } from '../../components/labels.tsx'
 import { Hold } from '../../components/limit-summary.tsx'
 import { Link } from '../../components/link.tsx'
 import { Since } from '../../components/time.tsx'
@@ -34,9 +34,7 @@ export function GroupRow({ queue, perGroup, of, open }: GroupRowProps): VNode {
         </Link>
       </td>
       <td class={`n busy ${running === 0 ? 'faint' : ''}`}>{runningText(running, concurrency)}</td>
-      <td class="n backlog">
-        <Count of={due} />
-      </td>
+      <CountCell class="n backlog" of={due} />
       <td class="n w dim">{oldestDueAt === null ? null : <Since at={oldestDueAt} />}</td>
       <td class="line">
         {isPaused ? (

@@ -1,8 +1,7 @@
 import type { VNode } from 'preact'
 import type { LimitStatusResponse } from '../../../api-types/values.ts'
 import { Glyph } from '../../components/glyph.tsx'
-import { Name } from '../../components/labels.tsx'
-import { Link } from '../../components/link.tsx'
+import { NameLink } from '../../components/link.tsx'
 import { Table } from '../../components/table.tsx'
 import { limitsText, runningText } from '../../format/limits.ts'
 
@@ -69,9 +68,7 @@ export function Limits({ of }: { of: LimitStatusResponse }): VNode | null {
           <ul class="names">
             {uncountedWorkers.map((worker) => (
               <li key={worker}>
-                <Link page="workers" of={worker}>
-                  <Name>{worker}</Name>
-                </Link>
+                <NameLink page="workers" of={worker} />
               </li>
             ))}
           </ul>

@@ -7,9 +7,8 @@ import type { PageProps } from '../../layout/page.tsx'
 import { Glyph } from '../../components/glyph.tsx'
 import { KindTable } from '../../components/kind-table.tsx'
 import { EmptyPage } from '../../components/table.tsx'
-import { Name } from '../../components/labels.tsx'
 import { LimitSummary } from '../../components/limit-summary.tsx'
-import { Link } from '../../components/link.tsx'
+import { NameLink } from '../../components/link.tsx'
 import { queryCache, useQuery } from '../../store/use-query.ts'
 import { QueuePage } from './queue.tsx'
 import { AllQueuesButtons } from './all-queues.tsx'
@@ -92,9 +91,7 @@ function Idle({ of }: { of: readonly QueueResponse[] }): VNode | null {
       <ul class="names">
         {of.map(({ queue, pausedSince, limits }) => (
           <li key={queue}>
-            <Link page="queues" of={queue}>
-              <Name>{queue}</Name>
-            </Link>
+            <NameLink page="queues" of={queue} />
             {pausedSince === null ? null : (
               <span class="tag">
                 <Glyph name="paused" /> paused

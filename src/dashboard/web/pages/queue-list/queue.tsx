@@ -6,28 +6,29 @@ import type {
   QueueResponse,
   QueuesResponse,
   WorkersResponse,
+  DecisionsResponse,
 } from '../../../api-types/operations.ts'
 import type { OverviewResponse } from '../../../api-types/overview.ts'
 import { Page } from '../../layout/page.tsx'
 import { Charts } from '../../components/charts/charts.tsx'
 import { Findings } from '../../components/findings.tsx'
 import { KindTable } from '../../components/kind-table.tsx'
-import { Empty } from '../../components/table.tsx'
-import { Moment } from '../../components/time.tsx'
+import { Empty, Table } from '../../components/table.tsx'
+import { Moment, Since } from '../../components/time.tsx'
 import { Name } from '../../components/labels.tsx'
-import { Link } from '../../components/link.tsx'
+import { Link, NameLink } from '../../components/link.tsx'
 import { queryCache, useQuery } from '../../store/use-query.ts'
 import { session, useMayOperate } from '../../store/session.ts'
 import { useValue } from '../../store/value.ts'
-import { Decisions } from './decisions.tsx'
 import { DefaultsDialog } from './defaults-dialog.tsx'
 import { Groups } from './groups.tsx'
 import { LimitsDialog } from './limits-dialog.tsx'
 import { Limits } from './limits.tsx'
-import { NextRows } from './next-rows.tsx'
 import { PauseDialog } from './pause-dialog.tsx'
 import { endHold, resume } from './queue-actions.ts'
 import { busySlotsOf } from '../../../../core/busy-slots.ts'
+import type { JobResponse } from '../../../api-types/jobs.ts'
+import { decisionVerb, GroupText } from '../../components/decision-text.tsx'
 
 /** One queue: its limits, groups, next jobs, workers and defaults. The list of groups starts at `group`. */
 export function QueuePage({ queue, group }: { queue: string; group: string }): VNode {
@@ -194,9 +195,7 @@ function Workers({ queue }: { queue: string }): VNode {
         <ul class="names">
           {workers.map(({ worker, busy, concurrency, isUnresponsive }) => (
             <li key={worker}>
-              <Link page="workers" of={worker}>
-                <Name>{worker}</Name>
-              </Link>{' '}
+              <NameLink page="workers" of={worker} />{' '}
               <span class="faint">
                 {busySlotsOf({ busy, concurrency })} of {concurrency} busy
                 {isUnresponsive ? ', unresponsive' : ''}
@@ -221,5 +220,85 @@ function Defaults({ of }: { of: QueueResponse['defaults'] }): VNode {
         </>
       ))}
     </dl>
+  )
+}
+
+/** Due jobs in the order in which workers take them. */
+function NextRows({
+  jobs,
+  isLoading,
+}: {
+  jobs: readonly JobResponse[]
+  isLoading: boolean
+}): VNode {
+  const hasGroups = jobs.some(({ group }) => typeof group === 'string')
+  return (
+    <Table
+      label="Next to run"
+      class="next-jobs"
+      isLoading={isLoading}
+      columns={[
+        { label: 'Position', className: 'n position' },
+        { label: 'Kind', className: 'k' },
+        hasGroups ? { label: 'Group', className: 'w' } : null,
+        { label: 'Due since', className: 'w' },
+        { label: 'Waiting', className: 'n' },
+        { label: 'Priority', className: 'n w', title: '0 is highest' },
+        { label: 'Runs', className: 'n w' },
+      ]}
+    >
+      {jobs.map((job, at) => (
+        <tr key={job.id}>
+          <td class="n position faint">{at + 1}</td>
+          <td class="k">
+            <Link page="jobs" of={job.id} isRow>
+              <Name>{job.kind}</Name>
+            </Link>
+          </td>
+          {hasGroups ? <td class="w">{job.group ? <Name>{job.group}</Name> : null}</td> : null}
+          <td class="w">{job.dueAt === null ? null : <Moment at={job.dueAt} />}</td>
+          <td class="n">{job.dueAt === null ? null : <Since at={job.dueAt} />}</td>
+          <td class="n w">{job.priority}</td>
+          <td class="n w">{job.run}</td>
+        </tr>
+      ))}
+    </Table>
+  )
+}
+
+/** Who last changed a queue or its groups, and why. */
+function Decisions({ queue }: { queue: string }): VNode | null {
+  const { data } = useQuery<DecisionsResponse>(
+    `queues/decisions?queue=${encodeURIComponent(queue)}`,
+    10_000,
+  )
+  if (data === null || data.decisions.length === 0) return null
+  return (
+    <section>
+      <div class="h">
+        <h2>Recent changes</h2>
+        <Link page="audit" query={{ name: queue }}>
+          Show all changes
+        </Link>
+      </div>
+      <dl class="facts">
+        {data.decisions.map(({ at, what, detail, group, by, why }) => (
+          <>
+            <dt>
+              <Moment at={at} />
+            </dt>
+            <dd>
+              <bdi>{by ?? 'Someone'}</bdi> {decisionVerb(what, detail)}{' '}
+              {group === undefined ? 'the queue' : <GroupText group={group} />}
+              {why === null ? null : (
+                <>
+                  : “<bdi>{why}</bdi>”
+                </>
+              )}
+            </dd>
+          </>
+        ))}
+      </dl>
+    </section>
   )
 }

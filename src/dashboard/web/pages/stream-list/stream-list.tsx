@@ -10,7 +10,7 @@ import type { PageProps } from '../../layout/page.tsx'
 import { Glyph } from '../../components/glyph.tsx'
 import { EmptyPage, Table } from '../../components/table.tsx'
 import { Count, Name } from '../../components/labels.tsx'
-import { Link } from '../../components/link.tsx'
+import { Link, NameLink } from '../../components/link.tsx'
 import { queryCache, useQuery } from '../../store/use-query.ts'
 import { Events } from './events.tsx'
 
@@ -85,9 +85,7 @@ function StreamCells({ stream, rows }: { stream: StreamResponse; rows: number })
   return (
     <>
       <th scope="rowgroup" rowSpan={rows} class="q">
-        <Link page="streams" of={stream.stream} isRow>
-          <Name>{stream.stream}</Name>
-        </Link>
+        <NameLink page="streams" of={stream.stream} isRow />
         {waiting.value > 0 ? (
           <span class="tag faint" title="Published, and without an offset until a consumer reads">
             <Count of={waiting} /> more waiting
