@@ -28,6 +28,7 @@ export async function handleApiRequest(
   if (route.type === 'change' && viewer.level !== 'operate') throw readOnly()
   const parameters =
     method === 'POST' ? bodyParameters(await readBody(request)) : queryParameters(searchParams)
+  if (route.names !== null) parameters.only(...route.names)
   const { payloads } = context.settings
   const seesPayloads = payloads === 'view' || payloads === viewer.level
   const call: Call = { viewer, seesPayloads, parameters, id: target.id }

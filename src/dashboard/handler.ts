@@ -2,7 +2,6 @@ import { notice } from '../core/contracts/telemetry.ts'
 import { parseAccess } from './access.ts'
 import type { AccessCheck, Viewer } from './access.ts'
 import { handleApiRequest } from './api.ts'
-import { healthResponse } from './health.ts'
 import { fileResponse, pageResponse } from './page-files.ts'
 import { HttpError, toHttpError } from './http-error.ts'
 import { errorResponse, withSecurityHeaders } from './responses.ts'
@@ -85,3 +84,22 @@ const INTERNAL_ERROR = new HttpError(
   'FAILED',
   'Internal error. See the server log for details.',
 )
+
+const HEALTH_TIMEOUT_MS = 1_000
+/** The smallest id. Looking it up reads a single position in an index. */
+const NO_JOB = '0'.repeat(26)
+
+/** Responds with 200 if the database replies within a second, otherwise 503. The check is cached for 2 s. */
+async function healthResponse({ cache, mill, clientContext }: RouteContext): Promise<Response> {
+  const isHealthy = await new Promise<boolean>((resolve) => {
+    const stop = clientContext.clock.after(HEALTH_TIMEOUT_MS, () => resolve(false))
+    cache
+      .get({ key: 'health' }, async () => ({ job: await mill.jobs.get(NO_JOB) }))
+      .then(
+        () => resolve(true),
+        () => resolve(false),
+      )
+      .finally(stop)
+  })
+  return withSecurityHeaders(new Response(null, { status: isHealthy ? 200 : 503 }))
+}

@@ -34,17 +34,30 @@ export interface Call {
  * A route of the JSON API. A `cached` route shares its response between viewers, and a `read` route queries
  * for one viewer. A `change` route writes, so it needs the level `operate`.
  */
-export type Route =
-  | {
-      readonly type: 'cached'
-      readonly handle: (call: Call, context: RouteContext) => Promise<CachedResponse>
-    }
+export type Route = { readonly names: ParameterNames } & (
+  | { readonly type: 'cached'; readonly handle: RouteHandler<CachedResponse> }
   | { readonly type: 'read' | 'change'; readonly handle: RouteHandler }
+)
 
-export type RouteHandler = (call: Call, context: RouteContext) => Promise<object>
+type RouteHandler<Result = object> = (call: Call, context: RouteContext) => Promise<Result>
 
 /** The routes of one page, by method and name: `GET overview`. A job id in the path is `<id>`. */
 export type Routes = Readonly<Record<string, Route>>
+
+/** The parameters that a route accepts. Null leaves the check to its handler. */
+type ParameterNames = readonly string[] | null
+
+export function cachedRoute(names: ParameterNames, handle: RouteHandler<CachedResponse>): Route {
+  return { type: 'cached', names, handle }
+}
+
+export function readRoute(names: ParameterNames, handle: RouteHandler): Route {
+  return { type: 'read', names, handle }
+}
+
+export function changeRoute(names: ParameterNames, handle: RouteHandler): Route {
+  return { type: 'change', names, handle }
+}
 
 /** Who makes a change, and why, for the journal. */
 export function decisionFromRequest({ viewer, parameters }: Call): DecisionOptions {

@@ -15,7 +15,7 @@ export interface StatsCache {
   readonly attention: CachedQuery<readonly Finding[]>
 }
 
-const SLOW_QUERY_TTL_MS = 10_000
+export const SLOW_QUERY_TTL_MS = 10_000
 
 export function createStatsCache(
   mill: Mill,

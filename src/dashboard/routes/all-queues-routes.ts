@@ -2,41 +2,33 @@ import { createTimeBudget } from '../../core/time/time-budget.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import type { AllQueuesResponse } from '../api-types/actions.ts'
 import { isPausedWithAll, reasonForAll } from '../pause-all.ts'
-import { decisionFromRequest } from '../route.ts'
+import { decisionFromRequest, changeRoute } from '../route.ts'
 import type { Call, RouteContext, Routes } from '../route.ts'
 import { readKnownNames } from './known-names.ts'
 
 const STEP_MS = 2_000
 
 export const allQueuesRoutes: Routes = {
-  'POST queues/pause-all': {
-    type: 'change',
-    async handle(call, context) {
-      const { mill } = context
-      call.parameters.only('why', 'dryRun', 'cursor')
-      const { by, why } = decisionFromRequest(call)
-      const { queues } = await readKnownNames(context)
-      const paused = new Set((await mill.queues.list()).flatMap((q) => (q.paused ? q.queue : [])))
-      return changeQueues(call, context, {
-        queues: queues.filter((queue) => !paused.has(queue)),
-        change: (queue) => mill.queues.pause(queue, { by, why: reasonForAll(why) }),
-      })
-    },
-  },
-  'POST queues/resume-all': {
-    type: 'change',
-    async handle(call, context) {
-      const { mill } = context
-      call.parameters.only('why', 'dryRun', 'cursor')
-      const decision = decisionFromRequest(call)
-      const paused = (await mill.queues.list()).filter(isPausedWithAll)
-      return changeQueues(call, context, {
-        queues: paused.map(({ queue }) => queue).toSorted(),
-        // A hold protects a partner, and was not part of the pause.
-        change: (queue) => mill.queues.resume(queue, { ...decision, keepHold: true }),
-      })
-    },
-  },
+  'POST queues/pause-all': changeRoute(['why', 'dryRun', 'cursor'], async (call, context) => {
+    const { mill } = context
+    const { by, why } = decisionFromRequest(call)
+    const { queues } = await readKnownNames(context)
+    const paused = new Set((await mill.queues.list()).flatMap((q) => (q.paused ? q.queue : [])))
+    return changeQueues(call, context, {
+      queues: queues.filter((queue) => !paused.has(queue)),
+      change: (queue) => mill.queues.pause(queue, { by, why: reasonForAll(why) }),
+    })
+  }),
+  'POST queues/resume-all': changeRoute(['why', 'dryRun', 'cursor'], async (call, context) => {
+    const { mill } = context
+    const decision = decisionFromRequest(call)
+    const paused = (await mill.queues.list()).filter(isPausedWithAll)
+    return changeQueues(call, context, {
+      queues: paused.map(({ queue }) => queue).toSorted(),
+      // A hold protects a partner, and was not part of the pause.
+      change: (queue) => mill.queues.resume(queue, { ...decision, keepHold: true }),
+    })
+  }),
 }
 
 interface QueuesChange {

@@ -4,38 +4,31 @@ import { queueKindKey } from '../../metrics/worker-counts.ts'
 import type { ChartKindsResponse, ChartsResponse } from '../api-types/charts.ts'
 import type { PolledResponse } from '../api-types/values.ts'
 import type { RouteContext, Routes } from '../route.ts'
+import { cachedRoute } from '../route.ts'
 
 const MAX_TTL_MS = 60_000
 // Clients write their counts every ten seconds, a sixth of the shortest step.
 const READS_PER_STEP = 6
 
 export const chartsRoutes: Routes = {
-  'GET charts': {
-    type: 'cached',
-    async handle({ parameters }, { cache, mill }) {
-      parameters.only('last', 'queue', 'kind')
-      const last = parameters.oneOf('last', TIME_RANGES) ?? '1h'
-      // Checked before the cache, so that bad names do not evict its entries.
-      const [queue, kind] = ['queue', 'kind'].map((name) =>
-        parameters.has(name) ? checkName(name, parameters.string(name)) : undefined,
-      )
-      const key = JSON.stringify(['charts', last, queue, kind])
-      const minTtlMs = Math.min(RANGE_STEPS[last].everyMs / READS_PER_STEP, MAX_TTL_MS)
-      return cache.get({ key, minTtlMs }, async (): Promise<ChartsData> => {
-        const { from, to, everyMs, steps } = await mill.jobs.timeSeries({ last, queue, kind })
-        return { at: to, from: from.toISOString(), everyMs, steps }
-      })
-    },
-  },
-  'GET charts/kinds': {
-    type: 'cached',
-    async handle({ parameters }, context) {
-      parameters.only()
-      return context.cache.get({ key: 'charts/kinds', minTtlMs: MAX_TTL_MS }, () =>
-        readKinds(context),
-      )
-    },
-  },
+  'GET charts': cachedRoute(['last', 'queue', 'kind'], async ({ parameters }, { cache, mill }) => {
+    const last = parameters.oneOf('last', TIME_RANGES) ?? '1h'
+    // Checked before the cache, so that bad names do not evict its entries.
+    const [queue, kind] = ['queue', 'kind'].map((name) =>
+      parameters.has(name) ? checkName(name, parameters.string(name)) : undefined,
+    )
+    const key = JSON.stringify(['charts', last, queue, kind])
+    const minTtlMs = Math.min(RANGE_STEPS[last].everyMs / READS_PER_STEP, MAX_TTL_MS)
+    return cache.get({ key, minTtlMs }, async (): Promise<ChartsData> => {
+      const { from, to, everyMs, steps } = await mill.jobs.timeSeries({ last, queue, kind })
+      return { at: to, from: from.toISOString(), everyMs, steps }
+    })
+  }),
+  'GET charts/kinds': cachedRoute([], async (_call, context) => {
+    return context.cache.get({ key: 'charts/kinds', minTtlMs: MAX_TTL_MS }, () =>
+      readKinds(context),
+    )
+  }),
 }
 
 type ChartsData = Omit<ChartsResponse, keyof PolledResponse> & { readonly at: Date }

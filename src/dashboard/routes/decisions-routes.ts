@@ -1,15 +1,15 @@
 import type { AuditResponse } from '../api-types/actions.ts'
 import type { Routes } from '../route.ts'
 import { groupField } from './job-response.ts'
+import { cachedRoute } from '../route.ts'
 
 const DEFAULT_PAGE_SIZE = 50
 const MAX_PAGE_SIZE = 200
 
 export const decisionsRoutes: Routes = {
-  'GET decisions': {
-    type: 'cached',
-    async handle({ parameters, seesPayloads }, { cache, mill }) {
-      parameters.only('what', 'name', 'cursor', 'limit')
+  'GET decisions': cachedRoute(
+    ['what', 'name', 'cursor', 'limit'],
+    async ({ parameters, seesPayloads }, { cache, mill }) => {
       const options = {
         // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- list() validates it, and this overload returns all types
         what: (parameters.string('what') ?? 'all') as 'all',
@@ -31,5 +31,5 @@ export const decisionsRoutes: Routes = {
         }
       })
     },
-  },
+  ),
 }

@@ -7,27 +7,28 @@ import { defineJob, duration, JsonText, typed } from '../../index.ts'
 import type { EnqueueOptions, EnqueueResult, JobKind, JobSummary, KindRecord } from '../../index.ts'
 import type { EnqueueResponse, KindOptionsResponse, KindsResponse } from '../api-types/actions.ts'
 import { ifPermitted, omittedOptions, sendMessage, unpublishedWarnings } from '../published-kind.ts'
-import { checkMayUseKeys, decisionFromRequest } from '../route.ts'
+import {
+  checkMayUseKeys,
+  decisionFromRequest,
+  cachedRoute,
+  changeRoute,
+  readRoute,
+} from '../route.ts'
 import type { Call, RouteContext, Routes } from '../route.ts'
 import { priorityOf } from './job-selection.ts'
 import { toDeclarationResponse } from './kinds-routes.ts'
 import { hasLiveWorker, readKnownNames } from './known-names.ts'
 
 export const enqueueRoutes: Routes = {
-  'GET kinds': {
-    type: 'cached',
-    async handle({ parameters }, context) {
-      parameters.only()
-      return context.cache.get(
-        { key: 'kinds', minTtlMs: 10_000 },
-        async (): Promise<Omit<KindsResponse, 'at' | 'refresh'>> => readKnownNames(context),
-      )
-    },
-  },
-  'GET kinds/options': {
-    type: 'read',
-    async handle({ parameters, seesPayloads }, context): Promise<KindOptionsResponse> {
-      parameters.only('kind')
+  'GET kinds': cachedRoute([], async (_call, context) => {
+    return context.cache.get(
+      { key: 'kinds', minTtlMs: 10_000 },
+      async (): Promise<Omit<KindsResponse, 'at' | 'refresh'>> => readKnownNames(context),
+    )
+  }),
+  'GET kinds/options': readRoute(
+    ['kind'],
+    async ({ parameters, seesPayloads }, context): Promise<KindOptionsResponse> => {
       const kind = checkName('kind', parameters.required('kind'))
       const isDefined = context.settings.kinds.has(kind)
       const job = isDefined ? undefined : await findNewestJob(kind, context)
@@ -43,25 +44,16 @@ export const enqueueRoutes: Routes = {
         newId: createId(context.clientContext.clock.now()),
       }
     },
-  },
-  'POST jobs/enqueue': { type: 'change', handle: enqueue },
+  ),
+  'POST jobs/enqueue': changeRoute(
+    ['kind', 'input', 'id', 'queue', 'group', 'cost', 'priority', 'delay', 'dedupKey', 'why'],
+    enqueue,
+  ),
 }
 
 async function enqueue(call: Call, context: RouteContext): Promise<EnqueueResponse> {
   const { mill, clientContext } = context
   const { parameters } = call
-  parameters.only(
-    'kind',
-    'input',
-    'id',
-    'queue',
-    'group',
-    'cost',
-    'priority',
-    'delay',
-    'dedupKey',
-    'why',
-  )
   checkMayUseKeys(call)
   const name = checkName('kind', parameters.required('kind'))
   const text = parameters.string('input')

@@ -2,13 +2,11 @@ import { APPLIED_NOTE } from '../../core/contracts/applied-note.ts'
 import { STALL_NOTE } from '../../core/contracts/stall-note.ts'
 import type { JournalEntry, RecordedError } from '../../index.ts'
 import type { EntryResponse } from '../api-types/jobs.ts'
-import type { Redaction } from '../secrets/redaction.ts'
 import { dueTime } from './job-response.ts'
+import type { Visibility } from './job-response.ts'
 
-export interface EntryContext {
+export interface EntryContext extends Visibility {
   readonly kind: string
-  readonly seesPayloads: boolean
-  readonly redaction: Redaction
 }
 
 /** An entry of the journal. Fields that its outcome does not have are null. */

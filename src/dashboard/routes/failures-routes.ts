@@ -1,35 +1,26 @@
 import { duration } from '../../index.ts'
-import type { FailureGroup } from '../../index.ts'
+import type { FailureGroup, FailuresOptions } from '../../index.ts'
 import type { FailureResponse, FailuresResponse } from '../api-types/overview.ts'
 import type { RouteContext, Routes } from '../route.ts'
 import type { Redaction } from '../secrets/redaction.ts'
 import { groupName } from './stored-error.ts'
-
-const SLOW_QUERY_TTL_MS = 10_000
+import { cachedRoute } from '../route.ts'
+import { SLOW_QUERY_TTL_MS } from '../stats-cache.ts'
 
 export const failuresRoutes: Routes = {
-  'GET failures': {
-    type: 'cached',
-    async handle({ parameters }, context) {
-      parameters.only('last', 'kind')
-      const last = duration(parameters.string('last') ?? '1h')
-      const kind = parameters.string('kind')
-      const key = JSON.stringify(['failures', last, kind])
-      return context.cache.get({ key, minTtlMs: SLOW_QUERY_TTL_MS }, () =>
-        readFailures(context, { last, kind }),
-      )
-    },
-  },
-}
-
-interface FailuresQuery {
-  readonly last: number
-  readonly kind: string | undefined
+  'GET failures': cachedRoute(['last', 'kind'], async ({ parameters }, context) => {
+    const last = duration(parameters.string('last') ?? '1h')
+    const kind = parameters.string('kind')
+    const key = JSON.stringify(['failures', last, kind])
+    return context.cache.get({ key, minTtlMs: SLOW_QUERY_TTL_MS }, () =>
+      readFailures(context, { last, kind }),
+    )
+  }),
 }
 
 async function readFailures(
   { mill, redaction }: RouteContext,
-  query: FailuresQuery,
+  query: FailuresOptions,
 ): Promise<Omit<FailuresResponse, 'at' | 'refresh'>> {
   const { from, until, isComplete, groups } = await mill.jobs.failures(query)
   return {

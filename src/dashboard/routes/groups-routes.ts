@@ -4,16 +4,16 @@ import type { Routes } from '../route.ts'
 import { timeOrNull } from './job-response.ts'
 import { checkSeesGroups } from './jobs-filter.ts'
 import { toLimitsResponse } from './limits-response.ts'
+import { cachedRoute } from '../route.ts'
 
 const DEFAULT_PAGE_SIZE = 50
 const MAX_PAGE_SIZE = 200
 
 export const groupsRoutes: Routes = {
   // Not GET: a cursor contains the name of a group, and URLs end up in logs.
-  'POST queues/groups': {
-    type: 'cached',
-    async handle({ parameters, seesPayloads }, { cache, mill }) {
-      parameters.only('queue', 'from', 'cursor', 'limit')
+  'POST queues/groups': cachedRoute(
+    ['queue', 'from', 'cursor', 'limit'],
+    async ({ parameters, seesPayloads }, { cache, mill }) => {
       checkSeesGroups(seesPayloads)
       const queue = parameters.required('queue')
       const options = {
@@ -28,7 +28,7 @@ export const groupsRoutes: Routes = {
         return { groups: items.map(toGroupResponse), next }
       })
     },
-  },
+  ),
 }
 
 function toGroupResponse(record: GroupRecord): GroupResponse {

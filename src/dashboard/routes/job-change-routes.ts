@@ -1,39 +1,38 @@
 import { createId } from '../../core/id.ts'
-import { InvalidOptionError, UnknownJobError } from '../../errors.ts'
+import { InvalidOptionError } from '../../errors.ts'
 import { InvalidInputError, JsonText } from '../../index.ts'
 import type { ChangedStep, CopyOptions, KindStep, Mill, StepOptions } from '../../index.ts'
 import type { ChangeResponse } from '../api-types/jobs.ts'
 import type { CopyResponse } from '../api-types/requests.ts'
-import { checkMayDelete, checkMayUseKeys, decisionFromRequest } from '../route.ts'
+import { checkMayDelete, checkMayUseKeys, decisionFromRequest, changeRoute } from '../route.ts'
 import type { RouteContext, Call, Routes } from '../route.ts'
 import { HIDDEN } from '../secrets/secret-names.ts'
 import { CHANGE_FIELDS, changeSelectedJobs, inStates, isIds, priorityOf } from './job-selection.ts'
 import type { Selection } from './job-selection.ts'
 import { findReordering } from './message-order.ts'
+import { requireJob } from './job-kind.ts'
 
 export const jobChangeRoutes: Routes = {
-  'POST jobs/cancel': {
-    type: 'change',
-    async handle(call, context) {
-      const { mill } = context
-      call.parameters.only(...CHANGE_FIELDS, 'force')
-      const force = call.parameters.boolean('force')
-      return changeSelectedJobs(call, context, {
-        what: force ? 'force-cancel-jobs' : 'cancel-jobs',
-        apply: async (jobs, options) => ({
-          ...toChangeResponse(await mill.jobs.cancel(jobs, { ...options, force })),
-          ...(await findReordering(context, 'cancel', { ...options, jobs })),
-          ...(await countRunning(mill, jobs, options)),
-        }),
-      })
-    },
-  },
-  'POST jobs/retry': { type: 'change', handle: retry },
-  'POST jobs/reschedule': {
-    type: 'change',
-    async handle(call, context) {
+  'POST jobs/cancel': changeRoute([...CHANGE_FIELDS, 'force'], async (call, context) => {
+    const { mill } = context
+    const force = call.parameters.boolean('force')
+    return changeSelectedJobs(call, context, {
+      what: force ? 'force-cancel-jobs' : 'cancel-jobs',
+      apply: async (jobs, options) => ({
+        ...toChangeResponse(await mill.jobs.cancel(jobs, { ...options, force })),
+        ...(await findReordering(context, 'cancel', { ...options, jobs })),
+        ...(await countRunning(mill, jobs, options)),
+      }),
+    })
+  }),
+  'POST jobs/retry': changeRoute(
+    [...CHANGE_FIELDS, 'from', 'force', 'due', 'discardSignals'],
+    retry,
+  ),
+  'POST jobs/reschedule': changeRoute(
+    [...CHANGE_FIELDS, 'at', 'priority'],
+    async (call, context) => {
       const { parameters } = call
-      parameters.only(...CHANGE_FIELDS, 'at', 'priority')
       const to = { at: parameters.time('at'), priority: priorityOf(parameters) }
       return changeSelectedJobs(call, context, {
         what: 'reschedule-jobs',
@@ -41,25 +40,22 @@ export const jobChangeRoutes: Routes = {
           toChangeResponse(await context.mill.jobs.reschedule(jobs, to, options)),
       })
     },
-  },
-  'POST jobs/remove': {
-    type: 'change',
-    async handle(call, context) {
-      const { mill } = context
-      checkMayDelete(context)
-      call.parameters.only(...CHANGE_FIELDS, 'descendants')
-      const descendants = call.parameters.boolean('descendants')
-      return changeSelectedJobs(call, context, {
-        what: 'remove-jobs',
-        apply: async (jobs, options) => ({
-          ...(await mill.jobs.remove(jobs, { ...options, descendants })),
-          ...(await findReordering(context, 'remove', { ...options, jobs })),
-          ...(await countRunning(mill, jobs, options)),
-        }),
-      })
-    },
-  },
-  'POST jobs/copy': { type: 'change', handle: copy },
+  ),
+  'POST jobs/remove': changeRoute(null, async (call, context) => {
+    const { mill } = context
+    checkMayDelete(context)
+    call.parameters.only(...CHANGE_FIELDS, 'descendants')
+    const descendants = call.parameters.boolean('descendants')
+    return changeSelectedJobs(call, context, {
+      what: 'remove-jobs',
+      apply: async (jobs, options) => ({
+        ...(await mill.jobs.remove(jobs, { ...options, descendants })),
+        ...(await findReordering(context, 'remove', { ...options, jobs })),
+        ...(await countRunning(mill, jobs, options)),
+      }),
+    })
+  }),
+  'POST jobs/copy': changeRoute(['id', 'input', 'group', 'why'], copy),
 }
 
 /** Of a filter, only the first step of a dry run counts them. */
@@ -76,7 +72,6 @@ async function countRunning(
 async function retry(call: Call, context: RouteContext): Promise<ChangeResponse> {
   const { mill, redaction } = context
   const { parameters } = call
-  parameters.only(...CHANGE_FIELDS, 'from', 'force', 'due', 'discardSignals')
   const entry = parameters.integer('from', MAX_ENTRY)
   const flags = {
     force: parameters.boolean('force'),
@@ -124,13 +119,11 @@ async function stepName(mill: Mill, jobs: Selection, entry: number): Promise<str
 async function copy(call: Call, context: RouteContext): Promise<CopyResponse> {
   const { mill, redaction, clientContext } = context
   const { parameters } = call
-  parameters.only('id', 'input', 'group', 'why')
   checkMayUseKeys(call)
   const id = parameters.required('id')
   const text = parameters.string('input')
   const decision = decisionFromRequest(call)
-  const stored = await mill.jobs.get(id, { text: true })
-  if (stored === null) throw new UnknownJobError(id)
+  const stored = await requireJob(mill, id)
   const { kind } = stored
   if (text?.includes(HIDDEN) === true) {
     const redacted = redaction.document(stored.input, { kind, part: 'input' }, true)

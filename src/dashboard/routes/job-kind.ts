@@ -2,15 +2,19 @@ import { ID } from '../../core/message-rules.ts'
 import { sum } from '../../core/numbers.ts'
 import { UnknownJobError } from '../../errors.ts'
 import { errorKey } from '../../index.ts'
-import type { ErrorKey, Mill } from '../../index.ts'
+import type { ErrorKey, Mill, JobTexts } from '../../index.ts'
 import type { EntryResponse, JobResponse, JobPageResponse } from '../api-types/jobs.ts'
 import type { RouteContext } from '../route.ts'
 
 /** Throws `UnknownJobError`. */
 export async function kindOf(mill: Mill, id: string): Promise<string> {
+  return (await requireJob(mill, id)).kind
+}
+
+export async function requireJob(mill: Mill, id: string): Promise<JobTexts> {
   const job = await mill.jobs.get(id, { text: true })
   if (job === null) throw new UnknownJobError(id)
-  return job.kind
+  return job
 }
 
 /** Statistics of the job's kind for the last hour; null if it did not run. */

@@ -1,4 +1,3 @@
-import { UnknownJobError } from '../../errors.ts'
 import type { JobTexts } from '../../index.ts'
 import type { JobDetailsResponse, JobPageResponse, LogLineResponse } from '../api-types/jobs.ts'
 import type { PageResponse } from '../api-types/values.ts'
@@ -7,36 +6,27 @@ import type { RouteContext, Call, Routes } from '../route.ts'
 import type { RedactAbout } from '../secrets/redaction.ts'
 import { toEntryResponse } from './entry-response.ts'
 import { toJobResponse, timeOrNull } from './job-response.ts'
-import { kindInLastHour, kindOf } from './job-kind.ts'
+import { kindInLastHour, kindOf, requireJob } from './job-kind.ts'
 import { summaryWithoutGroup, toReasonResponse } from './reason-response.ts'
 import { readSteps } from './step-response.ts'
 import { orderOf } from './message-order.ts'
+import { cachedRoute, readRoute } from '../route.ts'
 
 const PAGE_SIZE = 50
 
 export const jobRoutes: Routes = {
-  'GET jobs/<id>': {
-    type: 'cached',
-    async handle(call, context) {
-      call.parameters.only('full')
-      const isFull = call.parameters.boolean('full')
-      const key = `job ${call.id} ${call.seesPayloads} ${isFull}`
-      return context.cache.get({ key, minTtlMs: 1_000 }, () => readJob(call, context, isFull))
-    },
-  },
-  'GET jobs/<id>/journal': {
-    type: 'read',
-    async handle(call, context) {
-      return readEntries(call, context, await pageQueryOf(call, context))
-    },
-  },
-  'GET jobs/<id>/log': {
-    type: 'read',
-    async handle(call, context) {
-      if (!call.seesPayloads) throw new HttpError(403, 'NO_PAYLOADS', 'You may not see logs.')
-      return readLog(call, context, await pageQueryOf(call, context))
-    },
-  },
+  'GET jobs/<id>': cachedRoute(['full'], async (call, context) => {
+    const isFull = call.parameters.boolean('full')
+    const key = `job ${call.id} ${call.seesPayloads} ${isFull}`
+    return context.cache.get({ key, minTtlMs: 1_000 }, () => readJob(call, context, isFull))
+  }),
+  'GET jobs/<id>/journal': readRoute(null, async (call, context) =>
+    readEntries(call, context, await pageQueryOf(call, context)),
+  ),
+  'GET jobs/<id>/log': readRoute(null, async (call, context) => {
+    if (!call.seesPayloads) throw new HttpError(403, 'NO_PAYLOADS', 'You may not see logs.')
+    return readLog(call, context, await pageQueryOf(call, context))
+  }),
 }
 
 async function pageQueryOf({ id, parameters }: Call, { mill }: RouteContext): Promise<PageQuery> {
@@ -56,8 +46,7 @@ type JobPageData = Omit<JobPageResponse, 'at' | 'refresh'> & {
 
 async function readJob(call: Call, context: RouteContext, isFull: boolean): Promise<JobPageData> {
   const { mill, redaction } = context
-  const job = await mill.jobs.get(call.id, { text: true })
-  if (job === null) throw new UnknownJobError(call.id)
+  const job = await requireJob(mill, call.id)
   const { kind } = job
   const hookId = 'hook' in job ? job.hook : undefined
   const newest = { kind, options: { order: 'newest', limit: PAGE_SIZE } } as const

@@ -9,29 +9,26 @@ import { SEARCH } from '../../core/contracts/job-search.ts'
 import type { JobSearch } from '../../core/contracts/job-search.ts'
 import { toJobRows } from './job-rows.ts'
 import { toSearchResponse } from '../search/job-search.ts'
+import { readRoute } from '../route.ts'
 
 const PAGING_FIELDS = ['order', 'limit', 'cursor', 'from']
 const DEFAULT_PAGE_SIZE = 50
 const MAX_PAGE_SIZE = 200
 
 export const jobsRoutes: Routes = {
-  'GET jobs': {
-    type: 'read',
-    async handle(call, context) {
-      for (const name of BODY_ONLY_FIELDS.filter((each) => call.parameters.has(each))) {
-        throw new InvalidOptionError(name, call.parameters.strings(name), BODY_ONLY_MESSAGE)
-      }
-      call.parameters.only(...FILTER_FIELDS, ...PAGING_FIELDS)
+  'GET jobs': readRoute(null, async (call, context) => {
+    for (const name of BODY_ONLY_FIELDS.filter((each) => call.parameters.has(each))) {
+      throw new InvalidOptionError(name, call.parameters.strings(name), BODY_ONLY_MESSAGE)
+    }
+    call.parameters.only(...FILTER_FIELDS, ...PAGING_FIELDS)
+    return listJobs(call, context)
+  }),
+  'POST jobs/query': readRoute(
+    [...FILTER_FIELDS, ...BODY_ONLY_FIELDS, ...PAGING_FIELDS],
+    async (call, context) => {
       return listJobs(call, context)
     },
-  },
-  'POST jobs/query': {
-    type: 'read',
-    async handle(call, context) {
-      call.parameters.only(...FILTER_FIELDS, ...BODY_ONLY_FIELDS, ...PAGING_FIELDS)
-      return listJobs(call, context)
-    },
-  },
+  ),
 }
 
 const BODY_ONLY_MESSAGE =

@@ -3,24 +3,21 @@ import type { DeclarationResponse, PublishedKindsResponse } from '../api-types/a
 import { declarationTexts } from '../published-kind.ts'
 import type { Routes } from '../route.ts'
 import { toQueueLimitsResponse } from './limits-response.ts'
+import { cachedRoute } from '../route.ts'
 
 export const kindsRoutes: Routes = {
-  'GET kinds/published': {
-    type: 'cached',
-    async handle({ parameters, seesPayloads }, { cache, mill }) {
-      parameters.only()
-      return cache.get(
-        { key: `published kinds ${seesPayloads}` },
-        async (): Promise<Pick<PublishedKindsResponse, 'kinds'>> => ({
-          kinds: (await mill.kinds.list()).map((record) => ({
-            kind: record.kind,
-            ...toDeclarationResponse(record, seesPayloads),
-            others: record.others.map((other) => toDeclarationResponse(other, seesPayloads)),
-          })),
-        }),
-      )
-    },
-  },
+  'GET kinds/published': cachedRoute([], async ({ seesPayloads }, { cache, mill }) => {
+    return cache.get(
+      { key: `published kinds ${seesPayloads}` },
+      async (): Promise<Pick<PublishedKindsResponse, 'kinds'>> => ({
+        kinds: (await mill.kinds.list()).map((record) => ({
+          kind: record.kind,
+          ...toDeclarationResponse(record, seesPayloads),
+          others: record.others.map((other) => toDeclarationResponse(other, seesPayloads)),
+        })),
+      }),
+    )
+  }),
 }
 
 const PAYLOAD_OPTIONS: ReadonlySet<string> = new Set(['group', 'dedup.key'])

@@ -1,7 +1,7 @@
 import { UnknownJobError } from '../../errors.ts'
 import type { HaltedKey } from '../../index.ts'
 import type { HaltedKeyResponse, OutboxesResponse } from '../api-types/operations.ts'
-import { decisionFromRequest } from '../route.ts'
+import { decisionFromRequest, cachedRoute, changeRoute } from '../route.ts'
 import type { RouteContext, Call, Routes } from '../route.ts'
 import { readKindStats } from './kind-stats.ts'
 
@@ -11,27 +11,19 @@ const MAX_WAITING_COUNT = 1_000
 const MAX_DETAILED = 100
 
 export const outboxesRoutes: Routes = {
-  'GET outboxes': {
-    type: 'cached',
-    async handle(call, context) {
-      call.parameters.only()
-      const key = `outboxes ${call.seesPayloads}`
-      return context.cache.get({ key }, () => readOutboxes(call, context))
-    },
-  },
-  'POST outboxes/skip': {
-    type: 'change',
-    async handle(call, { mill }) {
-      const { parameters } = call
-      parameters.only('outbox', 'id', 'why')
-      const id = parameters.required('id')
-      const halted = await mill.outboxes.halted(parameters.required('outbox'))
-      const found = halted.find((each) => each.id === id)
-      if (found === undefined) throw new UnknownJobError(id)
-      const skipped = await mill.outboxes.skip(found.outbox, found.key, decisionFromRequest(call))
-      return { skipped: skipped !== null }
-    },
-  },
+  'GET outboxes': cachedRoute([], async (call, context) => {
+    const key = `outboxes ${call.seesPayloads}`
+    return context.cache.get({ key }, () => readOutboxes(call, context))
+  }),
+  'POST outboxes/skip': changeRoute(['outbox', 'id', 'why'], async (call, { mill }) => {
+    const { parameters } = call
+    const id = parameters.required('id')
+    const halted = await mill.outboxes.halted(parameters.required('outbox'))
+    const found = halted.find((each) => each.id === id)
+    if (found === undefined) throw new UnknownJobError(id)
+    const skipped = await mill.outboxes.skip(found.outbox, found.key, decisionFromRequest(call))
+    return { skipped: skipped !== null }
+  }),
 }
 
 async function readOutboxes(

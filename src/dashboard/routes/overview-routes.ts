@@ -6,21 +6,17 @@ import { toFindingResponses } from './finding-response.ts'
 import { timeOrNull } from './job-response.ts'
 import { readKindStats, toStatsResponse } from './kind-stats.ts'
 import { toLimitStatusResponse } from './limits-response.ts'
+import { cachedRoute } from '../route.ts'
 
 export const overviewRoutes: Routes = {
-  'GET overview': {
-    type: 'cached',
-    async handle({ parameters, seesPayloads }, context) {
-      parameters.only()
-      return context.cache.get({ key: `overview ${seesPayloads}` }, () =>
-        readOverview(context, seesPayloads),
-      )
-    },
-  },
-  'GET doctor': {
-    type: 'cached',
-    async handle({ parameters, seesPayloads }, { cache, mill, settings: { targets } }) {
-      parameters.only()
+  'GET overview': cachedRoute([], async ({ seesPayloads }, context) => {
+    return context.cache.get({ key: `overview ${seesPayloads}` }, () =>
+      readOverview(context, seesPayloads),
+    )
+  }),
+  'GET doctor': cachedRoute(
+    [],
+    async ({ seesPayloads }, { cache, mill, settings: { targets } }) => {
       return cache.get({ key: `doctor ${seesPayloads}`, minTtlMs: 30_000 }, async () => {
         const { findings, ...others } = await mill.health.diagnose({ targets })
         return {
@@ -29,7 +25,7 @@ export const overviewRoutes: Routes = {
         }
       })
     },
-  },
+  ),
 }
 
 const HOUR_MS = 3_600_000

@@ -1,4 +1,4 @@
-import { InvalidOptionError, UnknownJobError } from '../../errors.ts'
+import { InvalidOptionError } from '../../errors.ts'
 import type { GroupDecisionOptions, Mill, QueueRecord } from '../../index.ts'
 import type {
   DecisionsResponse,
@@ -6,30 +6,26 @@ import type {
   QueueResponse,
   QueuesResponse,
 } from '../api-types/operations.ts'
-import { decisionFromRequest } from '../route.ts'
+import { decisionFromRequest, cachedRoute, changeRoute } from '../route.ts'
 import type { Call, RouteContext, Routes } from '../route.ts'
 import { groupField, timeOrNull } from './job-response.ts'
 import { readKindStats } from './kind-stats.ts'
 import { toLimitStatusResponse } from './limits-response.ts'
 import { toJobRows } from './job-rows.ts'
+import { requireJob } from './job-kind.ts'
 
 const MAX_NEXT_JOBS = 200
 const MAX_DECISIONS = 10
 const TARGET_FIELDS = ['queue', 'group', 'groupOf', 'why']
 
 export const queuesRoutes: Routes = {
-  'GET queues': {
-    type: 'cached',
-    async handle({ parameters }, context) {
-      parameters.only()
-      return context.cache.get({ key: 'queues' }, () => readQueues(context))
-    },
-  },
-  'GET queues/next': {
-    type: 'cached',
-    async handle({ parameters, seesPayloads }, context) {
+  'GET queues': cachedRoute([], async (_call, context) =>
+    context.cache.get({ key: 'queues' }, () => readQueues(context)),
+  ),
+  'GET queues/next': cachedRoute(
+    ['queue', 'limit'],
+    async ({ parameters, seesPayloads }, context) => {
       const { cache, mill } = context
-      parameters.only('queue', 'limit')
       const queue = parameters.required('queue')
       const limit = parameters.integer('limit', MAX_NEXT_JOBS) ?? 50
       const key = JSON.stringify(['next', queue, limit, seesPayloads])
@@ -38,64 +34,47 @@ export const queuesRoutes: Routes = {
         return { jobs: await toJobRows(jobs, seesPayloads, context) }
       })
     },
-  },
-  'GET queues/decisions': {
-    type: 'cached',
-    async handle({ parameters, seesPayloads }, { cache, mill }) {
-      parameters.only('queue')
+  ),
+  'GET queues/decisions': cachedRoute(
+    ['queue'],
+    async ({ parameters, seesPayloads }, { cache, mill }) => {
       const queue = parameters.required('queue')
       const key = JSON.stringify(['decisions', queue, seesPayloads])
       return cache.get({ key }, () => readDecisions(mill, queue, seesPayloads))
     },
-  },
-  'POST queues/pause': {
-    type: 'change',
-    async handle(call, { mill }) {
-      const { parameters } = call
-      parameters.only(...TARGET_FIELDS)
-      await mill.queues.pause(parameters.required('queue'), await groupDecision(call, mill))
-      return {}
-    },
-  },
-  'POST queues/resume': {
-    type: 'change',
-    async handle(call, { mill }) {
-      const { parameters } = call
-      parameters.only(...TARGET_FIELDS, 'keepHold')
-      const keepHold = parameters.boolean('keepHold')
-      await mill.queues.resume(parameters.required('queue'), {
-        ...(await groupDecision(call, mill)),
-        keepHold,
-      })
-      return {}
-    },
-  },
-  'POST queues/limit': {
-    type: 'change',
-    async handle(call, { mill }) {
-      const { parameters } = call
-      parameters.only(...TARGET_FIELDS, 'limits')
-      const limits = parameters.object('limits')
-      if (limits === undefined)
-        throw new InvalidOptionError(
-          'limits',
-          limits,
-          'it is required. To remove the override, pass {}.',
-        )
-      await mill.queues.limit(parameters.required('queue'), limits, await groupDecision(call, mill))
-      return {}
-    },
-  },
-  'POST queues/defaults': {
-    type: 'change',
-    async handle(call, { mill }) {
-      const { parameters } = call
-      parameters.only('queue', 'why', 'defaults')
-      const defaults = parameters.object('defaults') ?? {}
-      await mill.queues.set(parameters.required('queue'), defaults, decisionFromRequest(call))
-      return {}
-    },
-  },
+  ),
+  'POST queues/pause': changeRoute(TARGET_FIELDS, async (call, { mill }) => {
+    const { parameters } = call
+    await mill.queues.pause(parameters.required('queue'), await groupDecision(call, mill))
+    return {}
+  }),
+  'POST queues/resume': changeRoute([...TARGET_FIELDS, 'keepHold'], async (call, { mill }) => {
+    const { parameters } = call
+    const keepHold = parameters.boolean('keepHold')
+    await mill.queues.resume(parameters.required('queue'), {
+      ...(await groupDecision(call, mill)),
+      keepHold,
+    })
+    return {}
+  }),
+  'POST queues/limit': changeRoute([...TARGET_FIELDS, 'limits'], async (call, { mill }) => {
+    const { parameters } = call
+    const limits = parameters.object('limits')
+    if (limits === undefined)
+      throw new InvalidOptionError(
+        'limits',
+        limits,
+        'it is required. To remove the override, pass {}.',
+      )
+    await mill.queues.limit(parameters.required('queue'), limits, await groupDecision(call, mill))
+    return {}
+  }),
+  'POST queues/defaults': changeRoute(['queue', 'why', 'defaults'], async (call, { mill }) => {
+    const { parameters } = call
+    const defaults = parameters.object('defaults') ?? {}
+    await mill.queues.set(parameters.required('queue'), defaults, decisionFromRequest(call))
+    return {}
+  }),
 }
 
 /** Who makes a change and why, and the group if it applies to only one. */
@@ -115,8 +94,7 @@ async function groupDecision(call: Call, mill: Mill): Promise<GroupDecisionOptio
   if (id === undefined) return group === undefined ? decision : { ...decision, group }
   if (group !== undefined)
     throw new InvalidOptionError('groupOf', id, 'pass either group or groupOf.')
-  const job = await mill.jobs.get(id, { text: true })
-  if (job === null) throw new UnknownJobError(id)
+  const job = await requireJob(mill, id)
   if (job.group === undefined || job.queue !== parameters.required('queue'))
     throw new InvalidOptionError(
       'groupOf',

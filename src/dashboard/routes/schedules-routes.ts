@@ -1,7 +1,7 @@
 import type { ScheduleOverview } from '../../index.ts'
 import type { CopyResponse } from '../api-types/requests.ts'
 import type { ScheduleResponse, SchedulesResponse } from '../api-types/operations.ts'
-import { decisionFromRequest, checkMayDelete } from '../route.ts'
+import { decisionFromRequest, checkMayDelete, cachedRoute, changeRoute } from '../route.ts'
 import type { RouteContext, Routes, Call } from '../route.ts'
 import { groupField, toJobResponse, timeOrNull } from './job-response.ts'
 import type { Visibility } from './job-response.ts'
@@ -16,46 +16,30 @@ import type { RemoveScheduleResponse } from '../api-types/actions.ts'
 const MAX_DETAILED = 100
 
 export const schedulesRoutes: Routes = {
-  'GET schedules': {
-    type: 'cached',
-    async handle({ parameters, seesPayloads }, context) {
-      parameters.only('name')
-      const name = parameters.string('name')
-      const key = JSON.stringify(['schedules', name, seesPayloads])
-      return context.cache.get({ key }, () => readSchedules(context, name, seesPayloads))
-    },
-  },
-  'POST schedules/pause': {
-    type: 'change',
-    async handle(call, { mill }) {
-      const { parameters } = call
-      parameters.only('name', 'why')
-      await mill.schedules.pause(parameters.required('name'), decisionFromRequest(call))
-      return {}
-    },
-  },
-  'POST schedules/resume': {
-    type: 'change',
-    async handle(call, { mill }) {
-      const { parameters } = call
-      parameters.only('name', 'why')
-      await mill.schedules.resume(parameters.required('name'), decisionFromRequest(call))
-      return {}
-    },
-  },
-  'POST schedules/remove': { type: 'change', handle: remove },
-  'POST schedules/run': {
-    type: 'change',
-    async handle(call, { mill }): Promise<CopyResponse> {
-      const { parameters } = call
-      parameters.only('name', 'why')
+  'GET schedules': cachedRoute(['name'], async ({ parameters, seesPayloads }, context) => {
+    const name = parameters.string('name')
+    const key = JSON.stringify(['schedules', name, seesPayloads])
+    return context.cache.get({ key }, () => readSchedules(context, name, seesPayloads))
+  }),
+  'POST schedules/pause': changeRoute(['name', 'why'], async (call, { mill }) => {
+    await mill.schedules.pause(call.parameters.required('name'), decisionFromRequest(call))
+    return {}
+  }),
+  'POST schedules/resume': changeRoute(['name', 'why'], async (call, { mill }) => {
+    await mill.schedules.resume(call.parameters.required('name'), decisionFromRequest(call))
+    return {}
+  }),
+  'POST schedules/remove': changeRoute(null, remove),
+  'POST schedules/run': changeRoute(
+    ['name', 'why'],
+    async (call, { mill }): Promise<CopyResponse> => {
       const { id } = await mill.schedules.runNow(
-        parameters.required('name'),
+        call.parameters.required('name'),
         decisionFromRequest(call),
       )
       return { id }
     },
-  },
+  ),
 }
 
 async function remove(call: Call, context: RouteContext): Promise<RemoveScheduleResponse> {

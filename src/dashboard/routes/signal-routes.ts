@@ -1,7 +1,7 @@
 import { defineJob, JsonText, typed } from '../../index.ts'
 import type { JobSummary, SignalResult } from '../../index.ts'
 import type { ChangeResponse } from '../api-types/jobs.ts'
-import { decisionFromRequest } from '../route.ts'
+import { decisionFromRequest, changeRoute } from '../route.ts'
 import type { Call, RouteContext, Routes } from '../route.ts'
 import { CHANGE_FIELDS, changeSelectedJobs, inStates } from './job-selection.ts'
 import { readSteps } from './step-response.ts'
@@ -13,13 +13,11 @@ const COUNT_PAGE_SIZE = 5_000
 const MAX_SAMPLED_JOBS = 20
 
 export const signalRoutes: Routes = {
-  'POST jobs/signal': {
-    type: 'change',
-    handle: (call, context) =>
-      call.parameters.has('ids') || call.parameters.has('filter')
-        ? signalMany(call, context)
-        : signalOne(call, context),
-  },
+  'POST jobs/signal': changeRoute(null, (call, context) =>
+    call.parameters.has('ids') || call.parameters.has('filter')
+      ? signalMany(call, context)
+      : signalOne(call, context),
+  ),
 }
 
 async function signalOne(call: Call, context: RouteContext): Promise<ChangeResponse> {

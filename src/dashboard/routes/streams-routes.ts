@@ -2,36 +2,29 @@ import { defineStream, typed } from '../../index.ts'
 import type { Json, Mill, StreamDefinition, StreamRecord } from '../../index.ts'
 import type { EventsResponse, StreamResponse, StreamsResponse } from '../api-types/operations.ts'
 import type { RouteContext, Call, Routes } from '../route.ts'
+import { cachedRoute } from '../route.ts'
 
 const MAX_EVENTS = 200
 /** `mill.streams.list` stops counting at this number. */
 const MAX_WAITING_COUNT = 10_000
 
 export const streamsRoutes: Routes = {
-  'GET streams': {
-    type: 'cached',
-    async handle({ parameters }, { cache, mill }) {
-      parameters.only()
-      return cache.get(
-        { key: 'streams' },
-        async (): Promise<Omit<StreamsResponse, 'at' | 'refresh'>> => {
-          const streams = await mill.streams.list()
-          return { streams: await Promise.all(streams.map((each) => toStreamResponse(each, mill))) }
-        },
-      )
-    },
-  },
-  'GET streams/events': {
-    type: 'cached',
-    async handle(call, context) {
-      call.parameters.only('stream', 'after', 'limit')
-      const stream = streamByName(call.parameters.required('stream'))
-      const after = call.parameters.integer('after', Number.MAX_SAFE_INTEGER)
-      const limit = call.parameters.integer('limit', MAX_EVENTS) ?? 50
-      const key = JSON.stringify(['events', stream.name, after, limit, call.seesPayloads])
-      return context.cache.get({ key }, () => readEvents(call, context, { stream, after, limit }))
-    },
-  },
+  'GET streams': cachedRoute([], async (_call, { cache, mill }) => {
+    return cache.get(
+      { key: 'streams' },
+      async (): Promise<Omit<StreamsResponse, 'at' | 'refresh'>> => {
+        const streams = await mill.streams.list()
+        return { streams: await Promise.all(streams.map((each) => toStreamResponse(each, mill))) }
+      },
+    )
+  }),
+  'GET streams/events': cachedRoute(['stream', 'after', 'limit'], async (call, context) => {
+    const stream = streamByName(call.parameters.required('stream'))
+    const after = call.parameters.integer('after', Number.MAX_SAFE_INTEGER)
+    const limit = call.parameters.integer('limit', MAX_EVENTS) ?? 50
+    const key = JSON.stringify(['events', stream.name, after, limit, call.seesPayloads])
+    return context.cache.get({ key }, () => readEvents(call, context, { stream, after, limit }))
+  }),
 }
 
 interface EventsQuery {

@@ -4,12 +4,12 @@ import type { Routes } from '../route.ts'
 import { toJobResponse, timeOrNull } from './job-response.ts'
 import type { Visibility } from './job-response.ts'
 import { filterWorkers, WORKER_STATUSES } from '../worker-filter.ts'
+import { cachedRoute } from '../route.ts'
 
 export const workersRoutes: Routes = {
-  'GET workers': {
-    type: 'cached',
-    async handle({ parameters, seesPayloads }, { cache, statsCache, redaction }) {
-      parameters.only('text', 'queue', 'kind', 'status')
+  'GET workers': cachedRoute(
+    ['text', 'queue', 'kind', 'status'],
+    async ({ parameters, seesPayloads }, { cache, statsCache, redaction }) => {
       const filter = {
         text: parameters.string('text'),
         queue: parameters.string('queue'),
@@ -26,7 +26,7 @@ export const workersRoutes: Routes = {
         }
       })
     },
-  },
+  ),
 }
 
 function toWorkerResponse(worker: WorkerRecord, visibility: Visibility): WorkerResponse {

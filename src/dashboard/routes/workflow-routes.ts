@@ -5,32 +5,25 @@ import type { RouteContext, Call, Routes } from '../route.ts'
 import { kindOf } from './job-kind.ts'
 import { toJobResponse } from './job-response.ts'
 import { readSteps } from './step-response.ts'
+import { cachedRoute, readRoute } from '../route.ts'
 
 const MAX_CHILDREN = 10
 
 export const workflowRoutes: Routes = {
-  'GET jobs/<id>/steps': {
-    type: 'read',
-    async handle(call, context) {
-      const { parameters } = call
-      parameters.only('cursor', 'limit', 'order', 'full')
-      return readSteps(call, context, {
-        order: parameters.oneOf('order', ['newest', 'oldest']),
-        limit: parameters.integer('limit', 200),
-        cursor: parameters.string('cursor'),
-        isFull: parameters.boolean('full'),
-        kind: await kindOf(context.mill, call.id),
-      })
-    },
-  },
-  'GET jobs/<id>/children': {
-    type: 'cached',
-    async handle(call, context) {
-      call.parameters.only()
-      const key = `children ${call.id} ${call.seesPayloads}`
-      return context.cache.get({ key }, () => readChildren(call, context))
-    },
-  },
+  'GET jobs/<id>/steps': readRoute(['cursor', 'limit', 'order', 'full'], async (call, context) => {
+    const { parameters } = call
+    return readSteps(call, context, {
+      order: parameters.oneOf('order', ['newest', 'oldest']),
+      limit: parameters.integer('limit', 200),
+      cursor: parameters.string('cursor'),
+      isFull: parameters.boolean('full'),
+      kind: await kindOf(context.mill, call.id),
+    })
+  }),
+  'GET jobs/<id>/children': cachedRoute([], async (call, context) => {
+    const key = `children ${call.id} ${call.seesPayloads}`
+    return context.cache.get({ key }, () => readChildren(call, context))
+  }),
 }
 
 export // If the records of many children were deleted, a search for the others could be slow.

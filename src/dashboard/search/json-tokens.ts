@@ -29,7 +29,3 @@ function exactToken(token: string): string {
   if (/^[-\d]/.test(token)) return JSON.stringify(exactNumber(token))
   return (token === MASK ? `"${MASK}"` : token).replaceAll(MASK, String.raw`\u0000`)
 }
-
-export function isContainer(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === 'object' && value !== null
-}

@@ -1,7 +1,8 @@
 import { isId } from '../../core/id.ts'
 import { HIDDEN } from '../secrets/secret-names.ts'
-import { exactNumber, isContainer, MASK, parseExactly } from './json-tokens.ts'
+import { exactNumber, MASK, parseExactly } from './json-tokens.ts'
 import type { Field, Search } from './parse-search.ts'
+import { isObject } from '../../core/objects.ts'
 
 export type InputSearch = Exclude<Search, { readonly type: 'id' }>
 
@@ -28,7 +29,7 @@ function someValue(input: unknown, test: (value: unknown, path: string) => boole
   const pending: (readonly [unknown, string])[] = [[input, '']]
   for (const [value, path] of pending) {
     if (test(value, path)) return true
-    if (!isContainer(value)) continue
+    if (!isObject(value)) continue
     for (const [name, member] of Object.entries(value)) {
       pending.push([member, Array.isArray(value) ? path : `${path}.${name}`])
     }
@@ -37,7 +38,7 @@ function someValue(input: unknown, test: (value: unknown, path: string) => boole
 }
 
 function isField(field: Field, value: unknown, path: string): boolean {
-  if (isContainer(value) || !path.endsWith(`.${field.path}`)) return false
+  if (isObject(value) || !path.endsWith(`.${field.path}`)) return false
   const shown = withPlaceholders(String(value))
   if (isCaseless(field.value)) return shown.toLowerCase() === field.value.toLowerCase()
   return shown === field.value || value === exactNumber(field.value)
@@ -45,10 +46,10 @@ function isField(field: Field, value: unknown, path: string): boolean {
 
 /** As PostgreSQL's `@>`, except that an empty object or array matches only an empty one. */
 function contains(value: unknown, pattern: unknown): boolean {
-  if (!isContainer(pattern)) {
+  if (!isObject(pattern)) {
     return (typeof value === 'string' ? withPlaceholders(value) : value) === pattern
   }
-  if (!isContainer(value) || Array.isArray(value) !== Array.isArray(pattern)) return false
+  if (!isObject(value) || Array.isArray(value) !== Array.isArray(pattern)) return false
   const members = Object.entries(pattern)
   if (members.length === 0) return Object.keys(value).length === 0
   return members.every(([name, member]) =>

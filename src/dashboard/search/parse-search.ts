@@ -1,7 +1,8 @@
 import { isId } from '../../core/id.ts'
 import { depthOf } from '../../core/json-text.ts'
 import { InvalidOptionError } from '../../errors.ts'
-import { isContainer, MASK, parseExactly } from './json-tokens.ts'
+import { MASK, parseExactly } from './json-tokens.ts'
+import { isObject } from '../../core/objects.ts'
 
 /** What the text of a search box means. `text` is also compared with dedup keys, which may look like a field or JSON. */
 export type Search = { readonly text: string } & (
@@ -91,7 +92,7 @@ function parseJson(text: string): Search | undefined {
 function isJsonContainer(text: string): boolean {
   try {
     const value: unknown = JSON.parse(text)
-    return isContainer(value) && Object.keys(value).length > 0
+    return isObject(value) && Object.keys(value).length > 0
   } catch {
     return false
   }

@@ -1,8 +1,9 @@
 import type { Prefilter } from '../../core/contracts/job-search.ts'
 import { HIDDEN } from '../secrets/secret-names.ts'
-import { exactNumber, isContainer, withoutTag } from './json-tokens.ts'
+import { exactNumber, withoutTag } from './json-tokens.ts'
 import { isCaseless } from './match-input.ts'
 import type { InputSearch } from './match-input.ts'
+import { isObject } from '../../core/objects.ts'
 
 /** A value that a matching input has, and the name of its property. */
 interface Leaf {
@@ -51,7 +52,7 @@ function isSpelled(value: string): boolean {
 }
 
 function leavesOf(value: unknown, name: string): readonly Leaf[] {
-  if (!isContainer(value)) return [{ name, value: withoutTag(String(value)) }]
+  if (!isObject(value)) return [{ name, value: withoutTag(String(value)) }]
   const members = Object.entries(value)
   if (members.length === 0) return [{ name, value: '' }]
   return members.flatMap(([key, member]) => leavesOf(member, Array.isArray(value) ? name : key))

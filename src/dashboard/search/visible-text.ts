@@ -1,6 +1,7 @@
 import { hideInText } from '../secrets/hide-in-text.ts'
 import { HIDDEN } from '../secrets/secret-names.ts'
-import { isContainer, JSON_TOKEN, MASK, parseExactly } from './json-tokens.ts'
+import { JSON_TOKEN, MASK, parseExactly } from './json-tokens.ts'
+import { isObject } from '../../core/objects.ts'
 
 /** An object or array of the stored text that is being read. */
 interface Level {
@@ -35,7 +36,7 @@ export function visibleText(stored: string, redacted: string): string {
 
   function visibleValue(token: string, shown: unknown): string {
     if (!isOpening(token)) return visibleScalar(token, shown)
-    if (!isContainer(shown) || Array.isArray(shown) !== (token === '[')) {
+    if (!isObject(shown) || Array.isArray(shown) !== (token === '[')) {
       maskedDepth = 1
       return MASK
     }
