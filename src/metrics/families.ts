@@ -1,9 +1,8 @@
 import { sum } from '../core/numbers.ts'
-import type { Count, DurationCounts, QueueRecord, QueueStats } from '../index.ts'
-import { findingsMetric } from './findings.ts'
+import type { Count, DurationCounts, QueueRecord, QueueStats, Finding } from '../index.ts'
 import type { Snapshot, KindSnapshot } from './snapshot.ts'
-import type { Histogram, Metric, Sample } from './text-format.ts'
-import { percentileMetrics } from './percentiles.ts'
+import type { Histogram, Metric, Sample, Labels } from './text-format.ts'
+import { queueKindKey } from './worker-counts.ts'
 
 /** All metrics, in the order in which they are written. */
 export function metricsOf(snapshot: Snapshot): readonly Metric[] {
@@ -209,4 +208,63 @@ function secondsSince(since: Date | null, at: Date): number {
 
 function valueOf(count: Count | number): number {
   return typeof count === 'number' ? count : count.value
+}
+
+/** The buckets of the histograms are wide, so `histogram_quantile` may be several times too high. These are within 25 %. */
+function percentileMetrics({ kinds, rates }: Snapshot): readonly Metric[] {
+  const named = new Set(kinds.map(({ queue, kind }) => queueKindKey(queue, kind)))
+  const gauge = (name: string, what: string, measured: 'runMs' | 'waitMs'): Metric => ({
+    name,
+    type: 'gauge',
+    help: `The 95th percentile of ${what} in the last five minutes, within 25 %. Absent without runs.`,
+    samples: rates.kinds.flatMap(({ queue, kind, [measured]: percentiles }) =>
+      percentiles === null || percentiles.isRough === true || !named.has(queueKindKey(queue, kind))
+        ? []
+        : { labels: { queue, kind }, value: percentiles.p95 / 1_000 },
+    ),
+  })
+  return [
+    gauge('millrace_run_p95_seconds', 'how long handlers ran', 'runMs'),
+    gauge('millrace_wait_p95_seconds', 'how long jobs were due before they ran', 'waitMs'),
+  ]
+}
+
+const MAX_SERIES_PER_RULE = 100
+
+/** The label for the subject of each rule that is not about a queue or a schedule. */
+const SUBJECT_LABELS: Partial<Record<string, string>> = {
+  'run-too-long': 'kind',
+  'workflow-stuck': 'kind',
+  'lock-outlives-run': 'lock',
+  'runs-fail': 'kind',
+  'jobs-died': 'kind',
+  'keys-halted': 'outbox',
+  'consumer-stopped': 'stream',
+  'consumer-behind': 'stream',
+}
+
+/** The findings of `health.attention()`, so that alerts need not repeat its rules. */
+function findingsMetric(findings: readonly Finding[]): Metric {
+  const byRule = new Map<string | undefined, Map<string | null, Sample>>()
+  for (const finding of findings) {
+    const { rule, subject } = finding
+    const series = byRule.get(rule) ?? new Map<string | null, Sample>()
+    byRule.set(rule, series)
+    // Findings about the groups of a queue, or the consumers of a stream, have the same subject.
+    const before = series.get(subject)?.value ?? 0
+    if (before > 0 || series.size < MAX_SERIES_PER_RULE)
+      series.set(subject, { labels: labelsOf(finding), value: before + 1 })
+  }
+  return {
+    name: 'millrace_findings',
+    type: 'gauge',
+    help: 'What needs attention, by rule and subject. Absent while nothing does.',
+    samples: [...byRule.values()].flatMap((series) => [...series.values()]),
+  }
+}
+
+function labelsOf({ code, rule = code, subject, kind = '' }: Finding): Labels {
+  if (subject === null) return { rule }
+  if (rule.startsWith('schedule-')) return { rule, schedule: subject, kind }
+  return { rule, [SUBJECT_LABELS[rule] ?? 'queue']: subject }
 }

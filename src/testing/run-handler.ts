@@ -18,10 +18,13 @@ import type { RunServices } from '../worker/run/run-internals.ts'
 import { createStoredValues } from '../worker/run/stored-values.ts'
 import { afterUnreadable } from '../worker/settle/outcome.ts'
 import { resolveHandlers } from './handled-kinds.ts'
-import { reportOf } from './handler-report.ts'
-import type { Written } from './handler-report.ts'
 import type { HandlerReport } from './reports.ts'
 import { SUSPEND_DELAY_MS } from '../worker/steps/late-handlers.ts'
+import { decodeJson } from '../core/json.ts'
+import type { NewJob } from '../jobs/enqueue/new-job.ts'
+import { errorOf } from '../jobs/inspect/records.ts'
+import type { JobUpdate } from '../worker/settle/settle-statements.ts'
+import { queueFields } from '../core/stored-queue.ts'
 
 /** Options for `runHandler`. */
 export interface RunHandlerOptions<K extends JobKind = JobKind> {
@@ -205,3 +208,38 @@ function checkAtLeast(min: number, option: string, value: number = min): number 
 }
 
 function noop(): void {}
+
+/** What a run would have written. */
+interface Written {
+  readonly update: JobUpdate
+  readonly followUps: readonly NewJob[]
+  /** The carry from before the run, or of its last checkpoint. */
+  readonly carry: string | null
+  readonly progress: Progress | null
+  readonly log: readonly string[]
+}
+
+function reportOf<K extends JobKind>(written: Written, now: number): HandlerReport<K> {
+  const { update, followUps, carry, progress, log } = written
+  const dueAt = update.delay_ms === undefined ? update.due_ms : now + update.delay_ms
+  return {
+    // Only recovery has this outcome, never a run.
+    outcome: update.outcome === 'stale-recovered' ? 'retried' : update.outcome,
+    result: decodeJson(update.result ?? 'null'),
+    error: errorOf(update.error ?? null),
+    dueAt: dueAt === undefined ? null : new Date(Math.max(now, dueAt)),
+    carry: update.restart === undefined ? decodeJson(update.carry ?? carry ?? 'null') : null,
+    note: update.note ?? null,
+    attachment: decodeJson(update.attachment ?? 'null'),
+    progress,
+    ...(log.length > 0 && { log }),
+    ...(update.restart !== undefined && { restart: { input: decodeJson(update.restart.input) } }),
+    enqueued: followUps.map(({ kind, payload, stamp }) => ({
+      kind,
+      input: decodeJson(payload),
+      ...queueFields(stamp.queue),
+      priority: stamp.priority,
+      dueAt: new Date(Math.max(now + (stamp.delayMs ?? 0), stamp.at ?? now)),
+    })),
+  }
+}
