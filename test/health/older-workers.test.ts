@@ -21,7 +21,7 @@ test(
     await sql.query(`insert into workers (worker, started_at, seen_at, concurrency, busy, queues, kinds)
     values ('old', now(), now(), 1, 0, '{}', '{}'), ('gone', now(), now() - interval '1 hour', 1, 0, '{}', '{}')`)
     expect(await findings()).toMatchObject([
-      { level: 'warning', message: expect.stringMatching(/1 live worker: old\. .*retry\.crashes/) },
+      { level: 'warning', message: expect.stringMatching(/1 live worker: old\. .*upgrade steps/) },
     ])
   },
 )
