@@ -23,6 +23,8 @@ test.each([false, 0, null, undefined, '', 'false', 'False ', '0', 'no', 'off'])(
 
 test.each([
   [{ force: 'false' }, 'running'],
+  [{ force: 'undefined' }, 'running'],
+  [{ force: 'true', dryRun: 'undefined' }, 'running'],
   [{ force: 'true' }, 'cancelled'],
   [{ force: 1, dryRun: 1 }, 'running'],
   [{ force: 1, dryRun: 'false' }, 'cancelled'],

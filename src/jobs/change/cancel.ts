@@ -26,7 +26,8 @@ export function cancel(
   context: BulkContext,
 ): Promise<ChangedStep> {
   checkOptions('cancel()', options, ['force', ...STEP_OPTIONS])
-  const force = coerceBoolean(options.force)
+  // An unset variable in a template string must not force.
+  const force = coerceBoolean(options.force) && !/^(undefined|null)$/.test(String(options.force))
   const decision = decisionFromOptions(options)
 
   // The hooks of one cancel match the filter of the next, and their refunds must not get lost.
