@@ -64,6 +64,8 @@ not tested.
 \`npm run test:long\` tests the [transactions](../guide/transactions.md#with-your-library) of query builders and ORMs with their
 real packages and types, on Node 24.
 
+With \`node --enable-source-maps\`, stack traces name the files and lines of the repository. The package does not contain those files.
+
 ## Operating systems
 
 | System | Status |

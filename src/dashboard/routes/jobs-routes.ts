@@ -23,12 +23,7 @@ export const jobsRoutes: Routes = {
     call.parameters.only(...FILTER_FIELDS, ...PAGING_FIELDS)
     return listJobs(call, context)
   }),
-  'POST jobs/query': readRoute(
-    [...FILTER_FIELDS, ...BODY_ONLY_FIELDS, ...PAGING_FIELDS],
-    async (call, context) => {
-      return listJobs(call, context)
-    },
-  ),
+  'POST jobs/query': readRoute([...FILTER_FIELDS, ...BODY_ONLY_FIELDS, ...PAGING_FIELDS], listJobs),
 }
 
 const BODY_ONLY_MESSAGE =

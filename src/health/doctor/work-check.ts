@@ -50,7 +50,7 @@ export async function checkReleases({ runner, executor }: CheckContext): Promise
     code: 'older-workers',
     level: 'warning',
     subject: null,
-    message: `an older release of Millrace runs in ${formatCount(rows.length, 'live worker')}: ${names.join(', ')}${rows.length > MAX_NAMES ? ', …' : ''}. It ignores the options that were added since, which the upgrade steps in the changelog list.`,
+    message: `an older release of Millrace runs in ${formatCount(rows.length, 'live worker')}: ${names.join(', ')}${rows.length > MAX_NAMES ? ', …' : ''}. It ignores newer options: see the upgrade steps in the changelog.`,
     cure: `Finish the deploy before you use those options. To list all workers: ${millraceCommand(executor.namespace, 'workers')}`,
     since: null,
   }

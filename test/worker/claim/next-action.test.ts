@@ -15,7 +15,6 @@ const USUAL: LoopState & Facts = {
   elapsed: 200,
   pollMs: 30_000,
   isSearching: false,
-  mayRescan: true,
   untilRescan: 0,
 }
 type Change = Partial<typeof USUAL>
@@ -24,7 +23,7 @@ const NOTIFIED: Change = { phase: { name: 'awake', announced: MAIL } }
 const CLAIMED: Change = { phase: { name: 'claimed', hasMore: false } }
 const HAS_MORE: Change = { phase: { name: 'claimed', hasMore: true } }
 const DRAINED: Change = { phase: { name: 'drained', untilDue: 5_000 } }
-const OWES_RESCAN: Change = { ...DRAINED, isRescanned: false, mayRescan: false }
+const OWES_RESCAN: Change = { ...DRAINED, isRescanned: false, untilRescan: 300 }
 const checked = (untilDue: number): Change => ({
   phase: { name: 'checked', untilDue, isByCheck: true },
 })
@@ -59,7 +58,7 @@ test.each<[string, Change, Action]>([
   ['repeats a claim that left jobs', HAS_MORE, { type: 'repeat', rescan: true }],
   [
     'paces rescans under load',
-    { ...HAS_MORE, mayRescan: false },
+    { ...HAS_MORE, untilRescan: 300 },
     { type: 'repeat', rescan: false },
   ],
   ['uses the cache after a claim', CLAIMED, sleep(800)],

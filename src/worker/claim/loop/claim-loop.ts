@@ -79,7 +79,6 @@ export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
     elapsed: clock.elapsed(),
     pollMs: options.pollMs(),
     isSearching: options.claimer.isSearching,
-    mayRescan: options.claimer.untilRescan() === 0,
     untilRescan: options.claimer.untilRescan(),
   })
 

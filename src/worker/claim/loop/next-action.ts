@@ -28,7 +28,6 @@ export interface Facts {
   readonly elapsed: number
   readonly pollMs: number
   readonly isSearching: boolean
-  readonly mayRescan: boolean
   readonly untilRescan: number
 }
 
@@ -68,7 +67,7 @@ export function nextAction(state: Readonly<LoopState>, facts: Facts): Action {
       if (phase.untilDue > 0) return waitFor(phase.untilDue, state, facts)
       return { type: 'claim-all', isByCheck: phase.isByCheck }
     case 'claimed':
-      if (phase.hasMore) return { type: 'repeat', rescan: facts.mayRescan }
+      if (phase.hasMore) return { type: 'repeat', rescan: facts.untilRescan === 0 }
       return waitFromCache(state, facts) ?? { type: 'read-next-due' }
     case 'drained':
       return waitFor(phase.untilDue, state, facts)
@@ -97,7 +96,7 @@ function waitFromCache(state: Readonly<LoopState>, facts: Facts): Action | null 
 
 function waitFor(untilDue: number, state: Readonly<LoopState>, facts: Facts): Action {
   const needsRescan = !state.isRescanned || state.wokenBy === 'poll'
-  const rescan = needsRescan && facts.mayRescan
+  const rescan = needsRescan && facts.untilRescan === 0
   if (untilDue <= 0) return { type: 'back-off', rescan }
   if (rescan || !needsRescan) return { type: 'sleep', rescan, ms: untilDue }
   const ms = Math.min(untilDue, facts.untilRescan, MAX_SLEEP_WITHOUT_RESCAN_MS)
