@@ -5,7 +5,7 @@ import {
   splitStatements,
 } from '../../../src/database/citus/distributed/definitions.ts'
 import { DISTRIBUTION_MIGRATION } from '../../../src/database/citus/distributed/mark.ts'
-import { PATCHES } from '../../../src/database/citus/distributed/storage-sql.ts'
+import { PATCHES, patchFunction } from '../../../src/database/citus/distributed/storage-sql.ts'
 import { releasedMigrations } from '../../../src/database/migration-files.ts'
 import { expectedCatalogue } from '../../../src/database/verify/catalogue.ts'
 
@@ -29,6 +29,14 @@ test('the definition of every function is found, and none is overloaded', () => 
   expect([...functions.keys()].toSorted()).toEqual(expected.map(({ name }) => name).toSorted())
 })
 
-test.each(Object.entries(PATCHES))('the patch of %s still applies', (name, [original]) => {
-  expect(functions.get(name)).toContain(original)
-})
+test.each(Object.entries(PATCHES))(
+  'the patches of %s apply, and fail if one place is reworded',
+  (name, patches) => {
+    const text = functions.get(name) ?? ''
+    for (const [original, replacement] of patches) {
+      expect(patchFunction(name, text)).toContain(replacement)
+      const reworded = text.replace(original, original.toUpperCase())
+      expect(() => patchFunction(name, reworded)).toThrow('Update PATCHES')
+    }
+  },
+)

@@ -8,8 +8,7 @@ import { HOLDER_FUNCTIONS, ORIGIN_FUNCTIONS, PUBLIC_FUNCTIONS, wrapperSql } from
 import { definitionsOf, splitStatements } from './definitions.ts'
 import { toShards } from './layout.ts'
 import type { Layout } from './layout.ts'
-import { patchSequencer } from './prepared-sql.ts'
-import { fenceFunctions, PATCHES, UNFINISHED } from './storage-sql.ts'
+import { fenceFunctions, patchFunction, UNFINISHED } from './storage-sql.ts'
 
 type Scripts = readonly Pick<Migration, 'sql'>[]
 
@@ -30,9 +29,7 @@ export function addedFunctions(layout: Layout): string {
 /** The functions that the migrations define, for the shards. */
 export function shardFunctions(migrations: Scripts, layout: Layout): string {
   return Array.from(definitionsOf('function', migrations), ([name, text]) => {
-    const patch = PATCHES[name]
-    const patched =
-      patch === undefined ? patchSequencer(name, text) : text.replaceAll(patch[0], () => patch[1])
+    const patched = patchFunction(name, text)
     const local = toShards(`create or replace function millrace.${name}${patched};`, layout)
     return PUBLIC_FUNCTIONS.includes(name)
       ? `${local}${wrapperSql(name, signatureOf(text))};`

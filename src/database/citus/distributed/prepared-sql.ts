@@ -34,18 +34,6 @@ create trigger {{ready_turn}} before update of reason on millrace.ready
   for each row when (old.reason = 'line' and new.reason is distinct from 'line')
   execute function millrace.check_turn();`
 
-/** Makes `sequence_events` stop at `last_safe_place`, and skip the stream if there is none. */
-export function patchSequencer(name: string, text: string): string {
-  if (name !== 'sequence_events') return text
-  return text
-    .replace(
-      'declare',
-      '$& last_place constant bigint := millrace.last_safe_place(of_stream, after_place);',
-    )
-    .replace('skipped := false', 'skipped := last_place is null')
-    .replaceAll('i.place > after_place', '$& and i.place <= last_place')
-}
-
 /** Their tables become shards. */
 export const PREPARED_FUNCTIONS: string = `
 create or replace function millrace.lock_subject(category text, subject text) returns void language plpgsql strict as $body$

@@ -125,15 +125,41 @@ begin
 end $body$;`
 }
 
+type Patch = readonly [original: string, replacement: string, count: number]
+
 /** Replacements in the functions of the migrations, where they assume a single server. */
-export const PATCHES: Readonly<Record<string, readonly [string, string]>> = {
+export const PATCHES: Readonly<Record<string, readonly Patch[]>> = {
   // The triggers of a shard end with its number.
-  require_trigger: [`like '%' || trigger_name`, `~ (trigger_name || '_[0-9]+$')`],
+  require_trigger: [[`like '%' || trigger_name`, `~ (trigger_name || '_[0-9]+$')`, 1]],
   // A relay lease stores a snapshot, which means nothing on another node.
-  relay_hints: ['if lease_ms is null or', 'if true or'],
+  relay_hints: [['if lease_ms is null or', 'if true or', 1]],
   // After a move, a stored transaction id can equal one of the new node.
   lock_keys: [
-    'pg_current_xact_id()::text',
-    `(pg_current_xact_id() || ' ' || (select groupid from pg_dist_local_group))`,
+    [
+      'pg_current_xact_id()::text',
+      `(pg_current_xact_id() || ' ' || (select groupid from pg_dist_local_group))`,
+      2,
+    ],
   ],
+  // Stops at `last_safe_place`, and skips the stream if there is none.
+  sequence_events: [
+    [
+      'declare',
+      'declare last_place constant bigint := millrace.last_safe_place(of_stream, after_place);',
+      1,
+    ],
+    ['skipped := false', 'skipped := last_place is null', 1],
+    ['i.place > after_place', 'i.place > after_place and i.place <= last_place', 2],
+  ],
+}
+
+/** Throws if a migration has reworded the function, so that a patch would miss a place. */
+export function patchFunction(name: string, definition: string): string {
+  return (PATCHES[name] ?? []).reduce((text, [original, replacement, count]) => {
+    const parts = text.split(original)
+    if (parts.length === count + 1) return parts.join(replacement)
+    throw new Error(
+      `${name} contains "${original}" ${parts.length - 1} times instead of ${count}. Update PATCHES.`,
+    )
+  }, definition)
 }
