@@ -4,6 +4,10 @@ import type {
   Changed,
   ChangedStep,
   FinishedJob,
+  InputOf,
+  InputPattern,
+  JobFilter,
+  JobKind,
   JobRecord,
   JobSummary,
   Mill,
@@ -61,4 +65,28 @@ test('the type of a list without bodies has no inputs', async () => {
   }
   const whole = await mill.jobs.list({ kind: add }, { within: '1s', limit: 10 }).page()
   expectTypeOf(whole.items).toEqualTypeOf<readonly JobRecord<typeof add>[]>()
+})
+
+test('a filter without a kind can be combined with any kind', () => {
+  const filter: JobFilter = { state: 'dead' }
+  function listOf<K extends JobKind>(kind: K): AsyncIterable<JobRecord<K>> {
+    const combined: JobFilter<K> = { ...filter, kind }
+    void mill.jobs.cancel(combined)
+    void mill.jobs.count({ ...filter, kind })
+    void mill.jobs.list({ ...filter, kind }, { bodies: false })
+    return mill.jobs.list({ ...filter, kind })
+  }
+  expectTypeOf(listOf(add)).toEqualTypeOf<AsyncIterable<JobRecord<typeof add>>>()
+  void mill.jobs.list({ ...filter, kind: add })
+  void mill.jobs.list({ ...filter, kind: defineJob('without-input') })
+})
+
+function find<K extends JobKind>(kind: K, input: NonNullable<InputPattern<InputOf<K>>>) {
+  return mill.jobs.list({ kind, input })
+}
+
+test('the input of a filter with a kind is checked', () => {
+  expectTypeOf(find(add, [1])).toExtend<AsyncIterable<JobRecord<typeof add>>>()
+  // @ts-expect-error the input has numbers
+  void mill.jobs.list({ kind: add, input: ['one'] })
 })

@@ -139,7 +139,7 @@ export interface JobFilter<K extends JobKind = JobKind> {
    * Objects may have more fields, and arrays more items. An empty object, an empty array or
    * `undefined` inside it is an error. The server scans all jobs that match the other fields.
    */
-  input?: NoInfer<NonNullable<InputPattern<InputOf<K>>>> | JsonText | undefined
+  input?: NoInfer<NonNullable<InputPattern<InputOf<K>>> | AnyIfUntyped<K>> | JsonText | undefined
   /**
    * Only dead jobs with this error. Pass the `error` of a group from `jobs.failures()`, or of any
    * dead job. Numbers in the message are ignored, except an HTTP status, and `#` matches any
@@ -147,6 +147,10 @@ export interface JobFilter<K extends JobKind = JobKind> {
    */
   error?: ErrorKey | undefined
 }
+
+// Only `any` lets a filter without a kind be combined with any kind: `{ ...filter, kind }`.
+// oxlint-disable-next-line typescript/no-explicit-any -- see above
+type AnyIfUntyped<K extends JobKind> = unknown extends InputOf<K> ? any : never
 
 /** Options for listing jobs, journal entries, log lines and signals. */
 export interface ListOptions {
