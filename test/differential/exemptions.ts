@@ -1,14 +1,27 @@
 const PRO = 'BullMQ Pro is not on npm.'
-const NO_BEHAVIOUR = 'The row names what to install, not a behaviour.'
+const DOCUMENTED = "The feature table takes this from the peer's package or documentation."
 const NO_SERVER =
   "Inngest's server decides this. It is not on npm, and Inngest's test engine only returns what a test tells it."
 
+const FEATURES = [
+  'Storage',
+  'Concurrency limit per tenant',
+  'Cron time zones',
+  'Crash recovery',
+  'Dashboard',
+]
+
 /** The rows of the guides that have no scenario, by peer, each with the reason. */
 export const EXEMPTIONS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
-  'pg-boss': { Requires: NO_BEHAVIOUR },
-  'graphile-worker': { Requires: NO_BEHAVIOUR },
+  'pg-boss': because(DOCUMENTED, [
+    ...FEATURES,
+    'Commit writes with the job',
+    'Workflows',
+    'Global rate limit',
+  ]),
+  'graphile-worker': because(DOCUMENTED, FEATURES),
   BullMQ: {
-    Requires: NO_BEHAVIOUR,
+    ...because(DOCUMENTED, [...FEATURES, 'Workflows']),
     '`lifo`': 'Millrace has nothing to compare it with.',
     ...because(PRO, [
       'Round-robin between tenants',
@@ -23,6 +36,19 @@ export const EXEMPTIONS: Readonly<Record<string, Readonly<Record<string, string>
     ]),
   },
   DBOS: {
+    ...because(DOCUMENTED, [
+      ...FEATURES,
+      'Enqueue in your transaction',
+      'Commit writes with the job',
+      'Workflows',
+      'Global concurrency',
+      'Global rate limit',
+      'Round-robin between tenants',
+      'Default attempts',
+      'Completed jobs, by default',
+      'Jobs in one queue',
+      'Priority',
+    ]),
     'data source transaction':
       'The data sources that were tried (postgres 4.24, Prisma 5.1) call functions that DBOS 5.3 no longer has.',
   },

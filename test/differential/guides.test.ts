@@ -18,7 +18,7 @@ const SCENARIOS: Readonly<Record<string, readonly Scenario<never>[]>> = {
 
 const folder = new URL('../../docs/guide/', import.meta.url)
 const pages = readdirSync(folder)
-  .filter((name) => /^(?:from-.*|coming-from)\.md$/.test(name))
+  .filter((name) => /^(?:from-.*|coming-from|comparison)\.md$/.test(name))
   .map((name) => readFileSync(new URL(name, folder), 'utf8'))
 
 test('each table of the migration guides has a column for a peer with scenarios', () => {
