@@ -153,13 +153,30 @@ bodies as (
   where id = any ((select a from ids)::text[])
 )`
 
+/** The parent whose retry would continue this row of `finished`. Without its record, the child would start over. */
+const resumingParent = (row: string): string => `case when ${row}.state <> 'completed' then (
+      select c.parent_id
+      from millrace.children c
+      where c.child_id = ${row}.job_id and (
+        (select true from millrace.jobs j where j.id = c.parent_id limit 1)
+        and (select p.state = 'completed' from millrace.finished p where p.job_id = c.parent_id limit 1) is not true
+        and coalesce(
+          (select true from millrace.steps s where s.job_id = c.child_id order by s.name limit 1),
+          (select true from millrace.signals g where g.job_id = c.child_id order by g.name limit 1),
+          (select true from millrace.carries k where k.job_id = c.child_id limit 1)
+        )
+      ) is true
+    ) end`
+
 // A job that another session is retrying is locked, and so skipped. If this statement was faster, the retry finds nothing.
+// A child that its parent may resume is postponed, or every batch would read it again for weeks. It counts as pruned, so
+// that the caller continues. If the parent is deleted now, the child stays due, because `blocked` may update its row.
 export const pruneJobs: Statement<{ most: number }, { pruned: number }> = statement(
   'prune_jobs',
   `
 with due as materialized (
   ${firstRows(`
-    select ctid as tid
+    select ctid as tid, ${resumingParent('f')} as parent_id
     from millrace.finished f
     where prune_at < $now::text::timestamptz
       and ${isUnneeded('f')}
@@ -168,11 +185,16 @@ with due as materialized (
 ),
 deleted as (
   delete from millrace.finished
-  where ctid = any (array(select tid from due))
+  where ctid = any (array(select tid from due where parent_id is null))
   returning job_id, ${BLOCKS_CHILDREN}
 ),
+postponed as (
+  update millrace.finished
+  set prune_at = $now::text::timestamptz + interval '1 day'
+  where ctid = any (array(select tid from due where parent_id is not null and parent_id not in (select job_id from deleted)))
+),
 ${removedWith('deleted')}
-select cardinality(a)::int4 as pruned
+select (cardinality(a) + (select count(parent_id) from due))::int4 as pruned
 from ids`,
 )
 
