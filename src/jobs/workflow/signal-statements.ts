@@ -39,6 +39,19 @@ announced as (
     and $hint_until::text::timestamptz > '-infinity' and ${HINTS_FIT}
 )`
 
+/** CTEs that delete the signals that match. The key of a signal stays until its sender has stopped repeating it. */
+export const forgetSignals = (condition: string): string => `emptied as (
+  update millrace.signals
+  set
+    name = '', value = null, is_new = false,
+    prune_at = ${NOW} + case when starts_with(key, 'id:') then interval '7 days' else interval '1 minute' end
+  where ${condition} and num_nulls(key) = 0
+),
+dropped as (
+  delete from millrace.signals
+  where ${condition} and num_nulls(key) = 1
+)`
+
 export type SendParams = {
   readonly ids: string
   readonly kind: string

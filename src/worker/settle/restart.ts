@@ -1,7 +1,7 @@
 import { toArrayLiteral } from '../../core/array-literal.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { LOCK_NOT_AVAILABLE } from '../../database/drivers/errors/sqlstates.ts'
-import { NOW, statement } from '../../database/statement.ts'
+import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { DatabaseError } from '../../errors.ts'
 import { CHUNK_SIZE, idsText } from '../../jobs/change/bulk-chunks.ts'
@@ -9,6 +9,7 @@ import { statesOfJobs } from '../../jobs/change/bulk-statements.ts'
 import { cancelJobs } from '../../jobs/change/cancel-statements.ts'
 import type { CancelledRow } from '../../jobs/change/cancel-statements.ts'
 import { isUnfulfilled, keepFormerChildren } from '../../jobs/workflow/former-children.ts'
+import { forgetSignals } from '../../jobs/workflow/signal-statements.ts'
 import type { Restart } from './settle-statements.ts'
 
 export type RestartParams = {
@@ -59,14 +60,12 @@ async function cancelChildren(
 }
 
 // By primary key: ctid would miss a signal that wake_jobs updates at the same moment.
-const isUsed = (
-  condition: string,
-): string => `job_id = $id::text and name = any (array(select distinct name from used))
-    and id = any (array(select id from used where ${condition}))`
+const IS_USED = `job_id = $id::text and name = any (array(select distinct name from used))
+    and id = any (array(select id from used))`
 
 // Leaves one step without a name, whose generation gives all steps new keys. Like any step it prevents
-// merges. A waitFor has also used up the earlier signals of its name, which its schema rejected. The
-// key of a read signal stays until the sender has stopped repeating it. Returns the open children.
+// merges. A waitFor has also used up the earlier signals of its name, which its schema rejected. For a
+// child, the step keeps the first input, by which a discarded call recognises it. Returns the open children.
 export const restartJob: Statement<RestartParams, { child_id: string }> = statement(
   'restart_job',
   `
@@ -76,24 +75,26 @@ with forgotten as (
   returning name, type, outcome, accepts, signal_id
 ),
 marked as (
-  insert into millrace.steps (job_id, name, type, outcome, started_at, start_order, run, is_starting, generation)
-  values ($id::text, '', 'step', 'waiting', $now::text::timestamptz, 0, $run::int, false, $run::int)
-  on conflict (job_id, name) do update set generation = excluded.generation, run = excluded.run
+  insert into millrace.steps as s (job_id, name, type, outcome, started_at, start_order, run, is_starting, generation, value)
+  values ($id::text, '', 'step', 'waiting', $now::text::timestamptz, 0, $run::int, false, $run::int, (
+    select (select j.payload from millrace.jobs j where j.id = c.child_id) from millrace.children c where c.child_id = $id::text
+  ))
+  on conflict (job_id, name) do update set generation = excluded.generation, run = excluded.run, value = coalesce(s.value, excluded.value)
 ),
 used as materialized (
-  select g.name, g.id, g.key
+  select g.name, g.id
   from forgotten s
   cross join lateral (
     select g.*
     from json_array_elements_text(s.accepts) n (name)
     cross join lateral (
-      select name, id, key from millrace.signals
+      select name, id from millrace.signals
       where job_id = $id::text and name = n.name collate "C" and id = s.signal_id
       limit 1
     ) g
     union all
     (
-      select name, id, key from millrace.signals
+      select name, id from millrace.signals
       where s.accepts is null and job_id = $id::text and name = s.name and not is_of_child
         and id <= coalesce(s.signal_id, 9223372036854775807)
       order by id
@@ -102,17 +103,7 @@ used as materialized (
   ) g
   where s.type = 'signal' and s.outcome in ('completed', 'failed') and s.name <> all ($unused::text::text[])
 ),
-emptied as (
-  update millrace.signals
-  set
-    name = '', value = null, is_new = false,
-    prune_at = ${NOW} + case when starts_with(key, 'id:') then interval '7 days' else interval '1 minute' end
-  where ${isUsed('key is not null')}
-),
-dropped as (
-  delete from millrace.signals
-  where ${isUsed('key is null')}
-),
+${forgetSignals(IS_USED)},
 pruned as (
   delete from millrace.signals
   where job_id = $id::text and prune_at < $now::text::timestamptz

@@ -84,11 +84,13 @@ export interface ChildInputRow {
   readonly payload: string | null
 }
 
-// The next children of a call, with their inputs.
+// The next children of a call, with the inputs that it passed. A restart moves that input to the step without a name.
 export const readChildInputs: Statement<ChildPage & { id: string }, ChildInputRow> = statement(
   'read_child_inputs',
   `
-select c.child_id, c.position, c.run, j.kind, j.payload::text as payload
+select
+  c.child_id, c.position, c.run, j.kind,
+  coalesce((select s.value from millrace.steps s where s.job_id = c.child_id and s.name = ''), j.payload)::text as payload
 from (
   select child_id, position, run
   from millrace.children
