@@ -41,6 +41,7 @@ export class StepLog {
   readonly #forgotten = new Map<string, ReadStepRow>()
   #lostRuns: readonly LostRun[] = []
   readonly #generations = new Map<string, number>()
+  readonly #earlierNames = new Map<string, string>()
   readonly #used = new Set<string>()
   #duplicate: InvalidOptionError | undefined
   #loadedRun = 0
@@ -62,10 +63,15 @@ export class StepLog {
     this.hasFollowUps = hasFollowUps === true
     this.#lostRuns = lostRuns
     this.rows = all
+    // In the order of the runs, so that a step which got an earlier name back forms no cycle.
+    const renamed = all.filter((row) => row.renamed_from !== null).toSorted((a, b) => a.run - b.run)
+    for (const { name, renamed_from } of renamed) {
+      const first = this.#firstNameOf(renamed_from ?? name)
+      if (first !== name) this.#earlierNames.set(name, first)
+    }
     for (const row of all) {
       const { name, renamed_from, generation } = row
-      if (generation !== null)
-        this.#generations.set(name, generation).set(renamed_from ?? name, generation)
+      if (generation !== null) this.#addGeneration(this.#firstNameOf(name), generation)
       if (isHidden(row)) this.#forgotten.set(name, row).set(renamed_from ?? name, row)
       if (patchOf(row) !== undefined) continue
       this.lastRun = Math.max(this.lastRun, row.run)
@@ -85,6 +91,17 @@ export class StepLog {
     const patches = all.filter((row) => patchOf(row) !== undefined)
     this.hasPatches = patches.length > 0
     this.#steps = rows.length + patches.length
+  }
+
+  /** Later releases may lack the `renamedFrom` with which the step began. */
+  #firstNameOf(name: string): string {
+    const earlier = this.#earlierNames.get(name)
+    return earlier === undefined ? name : this.#firstNameOf(earlier)
+  }
+
+  /** After a manual retry, a step can have a row under each of its names. */
+  #addGeneration(name: string, generation: number): void {
+    this.#generations.set(name, Math.max(generation, this.#generations.get(name) ?? 0))
   }
 
   /** The error about a name that was used twice, if there was one. */
@@ -150,12 +167,13 @@ export class StepLog {
 
   /** The idempotency key of a step. It changes at a restart, and when a manual retry repeats a completed step. */
   idempotencyKey(jobId: string, { name, renamedFrom = name }: StepRef): string {
+    const firstName = this.#firstNameOf(renamedFrom)
     const generation = Math.max(
       this.#generations.get(RESTART_ROW) ?? 0,
       this.#generations.get(name) ?? 0,
-      this.#generations.get(renamedFrom) ?? 0,
+      this.#generations.get(firstName) ?? 0,
     )
-    return `${jobId}${generation === 0 ? '' : `.${generation}`}/${renamedFrom}`
+    return `${jobId}${generation === 0 ? '' : `.${generation}`}/${firstName}`
   }
 
   /** The row of a step that starts now. Throws `InvalidOptionError` if the log is full. */
