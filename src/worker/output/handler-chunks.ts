@@ -5,9 +5,7 @@ import { ReplayFilter } from './replay-filter.ts'
 import type { EmittedChunk } from './replay-filter.ts'
 
 /** Where in the handler a chunk is emitted. */
-export interface CallSite {
-  /** The step that the handler has requested last. */
-  readonly after: string | undefined
+export interface CallSite extends Pick<ChunkIdentity, 'after' | 'dependsOn'> {
   /** The carry as JSON. */
   readonly carry: string | undefined
   readonly hasUsedCarry: boolean
@@ -50,7 +48,7 @@ export class HandlerChunks {
   append(
     text: string,
     bytes: number,
-    { after, carry: carryText, hasUsedCarry }: CallSite,
+    { after, dependsOn, carry: carryText, hasUsedCarry }: CallSite,
   ): boolean {
     if (carryText !== this.#carry) {
       this.appendUndecided()
@@ -60,7 +58,7 @@ export class HandlerChunks {
     }
     const carry = this.#carryHash
     const ignoresCarry = (carry !== undefined && !hasUsedCarry) || undefined
-    const chunk: Chunk = { text, bytes, site: { after, carry, ignoresCarry } }
+    const chunk: Chunk = { text, bytes, site: { after, dependsOn, carry, ignoresCarry } }
     const status = this.#filter?.classify(identify(chunk)) ?? 'new'
     if (status === 'replayed') return true
     if (status === 'new' && this.#undecided.length === 0) return this.#store(chunk)

@@ -33,6 +33,8 @@ export interface ChunkIdentity {
   readonly hash: string
   /** The step that the handler had requested last. */
   readonly after: string | undefined
+  /** The latest step whose outcome the handler had received, by its recorded name. */
+  readonly dependsOn: string | undefined
   /** The hash of the carry at that time. */
   readonly carry: string | undefined
   /** The handler had not used its carry yet, so a replay with any carry emits this chunk again. */
@@ -72,17 +74,15 @@ export interface StartingRun {
 const BASE: Mark = { type: 'base' }
 
 type BatchMarks = readonly [run: number | null, marks: string]
-type StoredStep = readonly [name: string, renamedFrom: string | null, outcome: string, run: number]
+type StoredStep = readonly [name: string, outcome: string, run: number]
 
 /** Decides which chunks of earlier runs stay: those whose work this run will not repeat. */
 export function planResume(history: OutputHistory, starting: StartingRun): ResumePlan {
   const steps = decodeValue<readonly StoredStep[]>(history.steps ?? '[]')
   const completedIn = new Map(
-    steps.map(([name, , outcome, run]) => [name, outcome === 'completed' && run]),
+    steps.map(([name, outcome, run]) => [name, outcome === 'completed' && run]),
   )
-  const ended = new Set(
-    steps.flatMap(([name, old, outcome]) => (outcome === 'waiting' ? [] : [name, old])),
-  )
+  const ended = new Set(steps.flatMap(([name, outcome]) => (outcome === 'waiting' ? [] : name)))
 
   const { merged_after: mergedAfter } = history
   const startsOver = mergedAfter !== null && ended.size === 0 && starting.hasInitialCarry()
@@ -93,7 +93,7 @@ export function planResume(history: OutputHistory, starting: StartingRun): Resum
     // What followed a step that a manual retry repeats may depend on its result.
     const isRetried = run <= (history.retried_after ?? 0)
     const stale = chunks.findIndex(
-      ({ after }) => isRetried && after !== undefined && !ended.has(after),
+      ({ dependsOn }) => isRetried && dependsOn !== undefined && !ended.has(dependsOn),
     )
     return Math.min(Math.max(kept, saved), stale === -1 ? Infinity : stale)
   }

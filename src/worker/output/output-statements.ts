@@ -118,7 +118,7 @@ export interface OutputHistory {
   readonly total_bytes: number
   /** `[run, marks]` in the order of the batches. The run is null for a child that a manual retry has replaced. */
   readonly marks: string | null
-  /** `[name, renamed_from, outcome, run]` of each step. */
+  /** `[name, outcome, run]` of each step. */
   readonly steps: string | null
   readonly paused_runs: string | null
   /** The run after which the job was last retried manually. */
@@ -172,7 +172,7 @@ select
     ) m
   ) as marks,
   (
-    select json_agg(json_build_array(s.name, s.renamed_from, s.outcome, s.run))::text
+    select json_agg(json_build_array(s.name, s.outcome, s.run))::text
     from millrace.steps s
     where s.job_id = $id::text and s.name <> ''
   ) as steps,

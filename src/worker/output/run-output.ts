@@ -95,6 +95,7 @@ export class RunOutput {
       attempt === undefined
         ? this.#chunks.append(text, bytes, {
             after: state.workflow?.recorder.log.lastUsed,
+            dependsOn: state.workflow?.recorder.latestReceived?.name,
             carry: this.#carryText(),
             hasUsedCarry: this.hasUsedCarry,
           })

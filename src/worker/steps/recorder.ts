@@ -69,6 +69,8 @@ export class Recorder implements WorkflowSummary {
   position: 'in-log' | 'after-log' | 'after-new-step' = 'in-log'
   /** The run that recorded the last replayed outcome. */
   replayedRun = 0
+  /** Among the steps whose outcomes the handler has received, the one that started last. */
+  latestReceived: StepRow | undefined
   /** Attempts whose functions are running, by the name of the step. */
   readonly attempts: Map<string, RunningAttempt> = new Map()
   /** Waits for signals that had lost a race when they ended, and that the handler has not used since. */
@@ -200,6 +202,9 @@ export class Recorder implements WorkflowSummary {
   }
 
   async #deliver(step: Step, row: StepRow, slot: Slot): Promise<void> {
+    const received = (): void => {
+      if (row.start_order > (this.latestReceived?.start_order ?? 0)) this.latestReceived = row
+    }
     const failed = (): void => {
       this.failures.delivered(row.name, row.is_handled === true)
       this.log.failed(row.start_order)
@@ -209,12 +214,14 @@ export class Recorder implements WorkflowSummary {
       slot(() => {
         if (step.isFailure?.(row) === true) failed()
         if (step.type === 'signal' && step.promise.hasLost) this.unusedWaits.add(step.name)
+        received()
         step.resolve(value)
       })
     } else {
       const error = asRecorded(step.errorOf(row), row.start_order)
       slot(() => {
         failed()
+        received()
         step.reject(error)
       })
     }
