@@ -83,13 +83,14 @@ export type OrderParams = {
 }
 
 // Turns a pending job into what `send_messages` writes. It needs no guard, because its transaction has just
-// settled the job's run: no other session sees the row in `ready`.
+// settled the job's run: no other session sees the row in `ready`. It frees the slot of that run, which an earlier
+// message may need.
 export const orderMessage: Statement<OrderParams, { sent: number }> = statement(
   'order_message',
   `
 with held as (
   update millrace.ready
-  set due_at = 'infinity', reason = 'line', dedup_key = $key::text, sibling = job_id
+  set due_at = 'infinity', reason = 'line', dedup_key = $key::text, sibling = job_id, slot = null
   where job_id = $id::text
   returning job_id, kind
 ),

@@ -113,3 +113,24 @@ test('a corrected copy of a message that halts its key says how to get it delive
   expect(again.warnings).toEqual([expect.stringContaining('can overtake it')])
   await until(() => delivered.includes('ada: ada again'))
 })
+
+test('a job from another origin holds no slot while it waits for its turn', async () => {
+  await using t = await setup()
+  const limited = defineOutbox('limited', {
+    message: typed<string>(),
+    key: () => 'k',
+    queue: 'limited',
+    limits: { concurrency: 1, counts: 'jobs' },
+  })
+  const delivered: string[] = []
+  const { id } = await t.mill.send(limited, 'first', { delay: '1h' })
+  await t.mill.jobs.copy(id, { input: 'copy' })
+  await t.mill
+    .worker()
+    .deliver(limited, (letter) => delivered.push(letter))
+    .start()
+  await until(async () => (await t.sql.query('select from outbox_line')).rowCount === 2)
+  await t.mill.jobs.reschedule(id, { delay: 0 })
+  await until(() => delivered.length === 2)
+  expect(delivered).toEqual(['first', 'copy'])
+})
