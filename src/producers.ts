@@ -5,6 +5,8 @@ import { runSerially } from './database/connections/run-serially.ts'
 import { guardTransaction } from './database/transaction-guard.ts'
 import { createNotify } from './channels/notify.ts'
 import type { MessageProducer } from './core/contracts/message-producer.ts'
+import { inCallOrder } from './core/async/call-order.ts'
+import type { WhenPrepared } from './core/async/call-order.ts'
 import { createPendingWork } from './core/async/pending-work.ts'
 import type { JobTracing } from './core/contracts/tracing.ts'
 import { createWarn } from './core/warn.ts'
@@ -13,7 +15,7 @@ import type { NewJob } from './jobs/enqueue/new-job.ts'
 import type { Enqueuer } from './jobs/enqueue/enqueuer.ts'
 import type { KnownDefaults } from './jobs/define/queue-defaults.ts'
 import { createProducer } from './jobs/enqueue/producer.ts'
-import type { Destination, JobProducer, Producer } from './jobs/enqueue/producer.ts'
+import type { Destination, JobProducer, Preparation, Producer } from './jobs/enqueue/producer.ts'
 import { traceWrites } from './jobs/enqueue/traced-writes.ts'
 import { createSender } from './outbox/send.ts'
 import type { QueueSettings } from './queues/queue-settings.ts'
@@ -65,10 +67,16 @@ export function createProducers(options: ProducersOptions): Producers {
   const { now } = executor.clock
   const warn = createWarn(executor)
   const preparing = createPendingWork()
-  const sender = createSender({ ...options, queues, warn, preparing: preparing.track })
+  // Here no call waits for the schema of another: it may be that of an unrelated request.
+  const ownPreparation: Preparation = {
+    queues: { defaultsOf: queues.defaultsOf, fresh: inCallOrder(() => queues.fresh()) },
+    whenPrepared: (prepared, write) => preparing.track(prepared).then(write),
+  }
+  const sender = createSender({ ...options, ...ownPreparation, warn })
   const signalling = { clock: executor.clock, maxPayload, warn, hintUntil: options.hintUntil }
   const signal = createSendSignal({
     ...signalling,
+    whenPrepared: (prepared, write) => prepared.then(write),
     inside: (work) => preparing.track(work(executor.lane('enqueue'))),
     searcher: () => executor.lane('read'),
   })
@@ -81,17 +89,10 @@ export function createProducers(options: ProducersOptions): Producers {
   function createJobProducer(
     one: Destination['one'],
     many: Destination['many'],
-    defaults: KnownDefaults = queues,
+    preparation: Preparation = ownPreparation,
   ): JobProducer {
     const writes = tracing === undefined ? { one, many } : traceWrites(tracing, { one, many })
-    return createProducer({
-      now,
-      maxPayload,
-      queues: defaults,
-      warn,
-      preparing: preparing.track,
-      ...writes,
-    })
+    return createProducer({ now, maxPayload, warn, ...preparation, ...writes })
   }
 
   function producerOn(
@@ -99,8 +100,15 @@ export function createProducers(options: ProducersOptions): Producers {
     holder: object,
     rejectIfClosed: ProducersOptions['rejectIfClosed'],
   ): Producer {
+    const inTurn = <R>(work: () => Promise<R>): Promise<R> =>
+      runSerially(holder, transaction.pin?.(work) ?? work)
+    const whenPrepared: WhenPrepared = (prepared, write) => {
+      void preparing.track(prepared)
+      return inTurn(async () => write(await prepared))
+    }
+    const preparation = { queues: queuesInTransaction, whenPrepared }
     const withRunner = <R>(work: (runner: Runner) => Promise<R>): Promise<R> =>
-      runSerially(holder, async () => {
+      inTurn(async () => {
         const rejection = rejectIfClosed()
         if (rejection !== undefined) return rejection
         const runner = await executor.borrow(transaction, holder)
@@ -111,11 +119,11 @@ export function createProducers(options: ProducersOptions): Producers {
       ...createJobProducer(
         (job) => withRunner((runner) => enqueuer.enqueueOn(runner, job)),
         (chunks) => withRunner((runner) => enqueuer.enqueueManyOn(runner, chunks)),
-        queuesInTransaction,
+        preparation,
       ),
-      ...options.streams().on(withRunner),
-      ...sender.on(withRunner, queuesInTransaction),
-      signal: createSendSignal({ ...signalling, inside: withRunner, searcher: null }),
+      ...options.streams().on(withRunner, whenPrepared),
+      ...sender.on(withRunner, preparation),
+      signal: createSendSignal({ ...signalling, whenPrepared, inside: withRunner, searcher: null }),
       notify: createNotify(executor.namespace, withRunner),
     }
   }

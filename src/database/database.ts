@@ -49,6 +49,11 @@ export interface Queryable {
    * since the last one.
    */
   onCallStart?(): void
+  /**
+   * Only on a client that outlives its transactions. Returns a function that runs `work`, whose statements reject
+   * once the transaction that is open now has ended, even if another has begun.
+   */
+  pin?: (<T>(work: () => Promise<T>) => () => Promise<T>) | undefined
 }
 
 /**

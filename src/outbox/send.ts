@@ -1,5 +1,5 @@
 import type { MessageProducer, OutboxDefinition, Sent } from '../core/contracts/message-producer.ts'
-import type { PendingWork } from '../core/async/pending-work.ts'
+import type { Preparation } from '../jobs/enqueue/producer.ts'
 import type { JobTracing } from '../core/contracts/tracing.ts'
 import type { Warn } from '../core/warn.ts'
 import { createBatcher } from '../database/connections/batcher.ts'
@@ -8,7 +8,6 @@ import { withRetries } from '../database/connections/with-retries.ts'
 import type { Enqueuer } from '../jobs/enqueue/enqueuer.ts'
 import { bytesOf, retryUntil } from '../jobs/enqueue/insert.ts'
 import { writeTraced } from '../jobs/enqueue/traced-writes.ts'
-import type { KnownDefaults } from '../jobs/define/queue-defaults.ts'
 import { isKeyed, messageRows, prepareMessage } from './message.ts'
 import type { KeyedMessage, Message } from './message.ts'
 import { sendMessages } from './send-statements.ts'
@@ -27,27 +26,24 @@ export interface Sender {
    * `send` in the caller's transaction. `withRunner` runs the calls one after another on its
    * connection.
    */
-  on(withRunner: WithRunner, queues: KnownDefaults): MessageProducer
+  on(withRunner: WithRunner, preparation: Preparation): MessageProducer
   /** Resolves when all messages sent so far are written or have failed. */
   idle(): Promise<void>
 }
 
 export type WithRunner = <R>(work: (runner: Runner) => Promise<R>) => Promise<R>
 
-export interface SenderOptions {
+export interface SenderOptions extends Preparation {
   readonly executor: Executor
   readonly enqueuer: Enqueuer
-  readonly queues: KnownDefaults
   readonly warn: Warn
   readonly maxPayload: number
   readonly hintUntil: () => string
-  /** Tracks messages that are still being checked, or wait for the settings of their queue. */
-  readonly preparing: PendingWork['track']
   readonly tracing: JobTracing | undefined
 }
 
 export function createSender(options: SenderOptions): Sender {
-  const { executor, enqueuer, maxPayload, hintUntil, preparing, tracing } = options
+  const { executor, enqueuer, maxPayload, hintUntil, tracing } = options
   const { clock, events } = executor
   const lane = executor.lane('send')
   const batches = createBatcher<KeyedMessage, null>({
@@ -87,7 +83,7 @@ export function createSender(options: SenderOptions): Sender {
 
   function createMessageProducer(
     send: (message: Message) => Promise<Sent>,
-    queues: KnownDefaults,
+    { queues, whenPrepared }: Preparation,
   ): MessageProducer {
     const sendOne =
       tracing === undefined
@@ -100,15 +96,18 @@ export function createSender(options: SenderOptions): Sender {
         const prepared = prepareMessage(outbox, { message, options: sendOptions }, context)
         // Awaited only if it is a promise, so that calls of the same tick stay in order and are
         // batched together.
-        return sendOne(prepared instanceof Promise ? await preparing(prepared) : prepared)
+        return prepared instanceof Promise ? whenPrepared(prepared, sendOne) : sendOne(prepared)
       },
     }
   }
 
   return {
-    own: createMessageProducer(sendOwn, options.queues),
-    on: (withRunner, queues) =>
-      createMessageProducer((message) => withRunner((runner) => sendOn(runner, message)), queues),
+    own: createMessageProducer(sendOwn, options),
+    on: (withRunner, preparation) =>
+      createMessageProducer(
+        (message) => withRunner((runner) => sendOn(runner, message)),
+        preparation,
+      ),
     idle: batches.idle,
   }
 }

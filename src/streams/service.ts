@@ -1,3 +1,4 @@
+import type { WhenPrepared } from '../core/async/call-order.ts'
 import { createSharedController } from '../core/async/signals.ts'
 import type { EventProducer, StreamDefinition } from '../core/contracts/event-producer.ts'
 import type { Documents } from '../core/json-text.ts'
@@ -30,7 +31,7 @@ export interface StreamService {
   readonly streams: Streams
   readonly own: EventProducer
   /** `publish` and its variants in the caller's transaction. */
-  on(inside: WithRunner): EventProducer
+  on(inside: WithRunner, whenPrepared: WhenPrepared): EventProducer
   subscribe(stream: StreamDefinition, options: SubscribeOptions): Subscription<unknown>
   consume(
     stream: StreamDefinition,

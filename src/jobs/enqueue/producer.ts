@@ -1,5 +1,5 @@
 import { isIterable } from '../../core/async/iterable.ts'
-import type { PendingWork } from '../../core/async/pending-work.ts'
+import type { WhenPrepared } from '../../core/async/call-order.ts'
 import type { EventProducer } from '../../core/contracts/event-producer.ts'
 import type { MessageProducer } from '../../core/contracts/message-producer.ts'
 import type { Warn } from '../../core/warn.ts'
@@ -89,14 +89,16 @@ export interface Destination {
   readonly maxPayload: number
   readonly queues: KnownDefaults
   readonly warn: Warn
-  /** Tracks jobs that are still being checked, or that wait for the defaults of their queue. */
-  readonly preparing: PendingWork['track']
+  readonly whenPrepared: WhenPrepared
   readonly one: (job: NewJob) => Promise<EnqueueResult>
   readonly many: (chunks: NewJobChunks, kind: JobKind) => Promise<readonly EnqueueResult[]>
 }
 
+/** What a call waits for before it writes. */
+export type Preparation = Pick<Destination, 'queues' | 'whenPrepared'>
+
 export function createProducer(destination: Destination): JobProducer {
-  const { now, maxPayload, queues, warn } = destination
+  const { now, maxPayload, queues, warn, whenPrepared, one } = destination
 
   function prepare(
     kind: JobKind,
@@ -110,7 +112,7 @@ export function createProducer(destination: Destination): JobProducer {
     async enqueue(kind: JobKind, input?: unknown, options: EnqueueOptions = {}) {
       const job = prepare(kind, input, options)
       // Awaited only if it is a promise, so that calls of one tick are written together, in their order.
-      return destination.one(job instanceof Promise ? await destination.preparing(job) : job)
+      return job instanceof Promise ? whenPrepared(job, one) : one(job)
     },
     async enqueueMany(kind, inputs, options = {}) {
       if (!isIterable(inputs)) throw new InvalidOptionError('inputs', inputs, NOT_ITERABLE)

@@ -1,3 +1,4 @@
+import type { WhenPrepared } from '../../core/async/call-order.ts'
 import { checkOptions } from '../../core/options.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import { createId } from '../../core/id.ts'
@@ -40,6 +41,7 @@ export interface SendSignalOptions {
   readonly maxPayload: number
   readonly warn: Warn
   readonly hintUntil: () => string
+  readonly whenPrepared: WhenPrepared
   /** Runs the work in the caller's transaction, or on a connection of the client. */
   readonly inside: <R>(work: (runner: Runner) => Promise<R>) => Promise<R>
   /** Finds the jobs of a filter. Null in the caller's transaction, which takes ids only. */
@@ -96,8 +98,6 @@ export function createSendSignal(options: SendSignalOptions): SendSignal {
     const key = signalKey(String(name), callOptions)
     const chunks = chunksOf(kind.name, which)
     const parsed = validate(schema, label, plainValue(data))
-    // Awaited only if it is a promise, so that calls on one transaction keep their order.
-    if (parsed instanceof Promise) await parsed
     const signal = {
       kind: kind.name,
       name: String(name),
@@ -106,7 +106,7 @@ export function createSendSignal(options: SendSignalOptions): SendSignal {
       wakes: isOwn,
       is_filtered: !isIds(which),
     }
-    return inside(async (runner) => {
+    async function write(runner: Runner): Promise<SignalResult> {
       const total = { matched: 0, applied: 0 }
       let stored = 0
       for await (const { ids } of chunks) {
@@ -119,7 +119,10 @@ export function createSendSignal(options: SendSignalOptions): SendSignal {
         stored += row?.stored ?? 0
       }
       return stored === 0 ? total : { ...total, stored }
-    })
+    }
+    return parsed instanceof Promise
+      ? options.whenPrepared(parsed, () => inside(write))
+      : inside(write)
   }
 }
 

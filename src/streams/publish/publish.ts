@@ -1,3 +1,4 @@
+import type { WhenPrepared } from '../../core/async/call-order.ts'
 import { collect, iterateUntilAborted, isIterable } from '../../core/async/iterable.ts'
 import type {
   EventProducer,
@@ -41,7 +42,7 @@ export interface Publisher {
    * The same methods in the caller's transaction. `withRunner` runs the calls one after another on
    * its connection.
    */
-  on(withRunner: WithRunner): EventProducer
+  on(withRunner: WithRunner, whenPrepared: WhenPrepared): EventProducer
   /** Adds work that `idle` waits for. */
   readonly track: PendingWork['track']
   /** Resolves when all events published so far are written or have failed. */
@@ -62,6 +63,7 @@ interface Destination {
   readonly one: (row: EventRow) => Promise<unknown>
   readonly many: (chunks: Chunks) => Promise<readonly Published[]>
   readonly withRunner: WithRunner
+  readonly whenPrepared: WhenPrepared
 }
 
 type Chunks = AsyncGenerator<readonly EventRow[], void>
@@ -163,15 +165,19 @@ export function createPublisher({
     return prepareEvent(stream, event, { now: clock.now(), maxPayload, warn })
   }
 
-  function createMethods({ one, many, withRunner }: Destination): EventProducer {
+  function createMethods({ one, many, withRunner, whenPrepared }: Destination): EventProducer {
+    async function publishRow(row: EventRow): Promise<Published> {
+      await one(row)
+      return { id: row.id }
+    }
     return {
       async publish(stream, data, options = {}) {
         const prepared = prepare(stream, eventOf(data, options))
         // Awaited only if it is a promise, so that calls of the same tick stay in order and are
         // batched together.
-        const row = prepared instanceof Promise ? await preparing.track(prepared) : prepared
-        await one(row)
-        return { id: row.id }
+        return prepared instanceof Promise
+          ? whenPrepared(prepared, publishRow)
+          : publishRow(prepared)
       },
       publishMany: (stream, events) =>
         many(
@@ -195,10 +201,12 @@ export function createPublisher({
       one: (row) => batches.add(row),
       many: (chunks) => writing.track(publishManyOwn(chunks)),
       withRunner: (work) => writing.track(runSave(work)),
+      whenPrepared: (prepared, publish) => preparing.track(prepared).then(publish),
     }),
-    on: (withRunner) =>
+    on: (withRunner, whenPrepared) =>
       createMethods({
         withRunner,
+        whenPrepared,
         one: (row) => withRunner((runner) => write(runner, [row])),
         many: (chunks) =>
           withRunner((runner) => withSavepoint(runner, () => writeAll(runner, chunks))),

@@ -1,3 +1,4 @@
+import { nextTick } from 'node:process'
 import { DatabaseError, InvalidOptionError } from '../../../errors.ts'
 import type { Query, Queryable, Row } from '../../database.ts'
 import type { Namespace } from '../../namespace.ts'
@@ -7,6 +8,7 @@ import { BUN_TRANSACTION_ENDED, isBunSql } from './bun-sql.ts'
 import { libraryOf } from '../libraries/libraries.ts'
 import { isTransactionHost } from '../libraries/nestjs-cls.ts'
 import { callMethod, nameOf, property } from '../property.ts'
+import { historyOf } from './pg-client-state.ts'
 import { driverSenderOf } from './sender.ts'
 import type { Sender } from './sender.ts'
 import { translateError } from '../errors/translate-error.ts'
@@ -56,20 +58,38 @@ export function createBorrowedTransaction(
   }
   const { send, state } = sender
   const check = distribution === undefined ? requireTransaction : requireLocalTransaction
+  const history = historyOf(tx)
+  let pinnedCount: number | undefined
   let isChecked = false
   // The server rejects a savepoint outside of a transaction, so no other check is needed before
   // one.
   const needsCheck = ({ text }: Query): boolean =>
     !isOpen && !isChecked && state() === undefined && !text.startsWith('savepoint')
 
+  function pin<T>(work: () => Promise<T>): () => Promise<T> {
+    const count = history?.idleCount
+    return () => {
+      // A call within another one belongs to it.
+      if (pinnedCount !== undefined) return work()
+      pinnedCount = count
+      return work().finally(() => (pinnedCount = undefined))
+    }
+  }
+
   return {
+    pin: history && pin,
     onCallStart() {
       isChecked = false
     },
     async query(query) {
       try {
-        if (state() === false) throw endedError(query.name)
-        if (needsCheck(query)) await send(bind(check, {}, namespace))
+        if (sender.isStateDelayed === true) await new Promise((resolve) => nextTick(resolve))
+        const isOutdated = pinnedCount !== undefined && pinnedCount !== history?.idleCount
+        if (isOutdated || state() === false) throw endedError(query.name)
+        if (needsCheck(query)) {
+          await send(bind(check, {}, namespace))
+          if (state() === false) throw endedError(query.name)
+        }
         const rows = restoreColumnNames(rowsOf(await send(query)))
         isChecked = true
         return rows

@@ -2,7 +2,7 @@ import type { Query } from '../../database.ts'
 import { isBunSql, isOnPostgres, queryBunSql } from './bun-sql.ts'
 import { type PostgresJsQueryable, queryPostgresJs } from '../postgres-js/postgres-js.ts'
 import { callMethod, hasMethod } from '../property.ts'
-import { stateOf } from './transaction-state.ts'
+import { stateOf, typeOrmRunnerOf } from './transaction-state.ts'
 import type { TransactionState } from './transaction-state.ts'
 
 /** How statements get into a transaction of the caller. */
@@ -10,6 +10,8 @@ export interface Sender {
   /** Returns `{ rows }` or an array of rows, or a promise of either. */
   readonly send: (query: Query) => unknown
   readonly state: TransactionState
+  /** The library takes several microtasks to send a rollback, and `state` shows it only then. */
+  readonly isStateDelayed?: boolean
 }
 
 /**
@@ -20,7 +22,11 @@ export function driverSenderOf(tx: unknown, hasEnded?: () => boolean): Sender | 
   const send = sendOf(tx)
   if (send === undefined) return undefined
   const state = stateOf(tx)
-  return { send, state: hasEnded === undefined ? state : () => !hasEnded() && state() }
+  return {
+    send,
+    state: hasEnded === undefined ? state : () => !hasEnded() && state(),
+    isStateDelayed: typeOrmRunnerOf(tx) !== undefined,
+  }
 }
 
 function sendOf(tx: unknown): Sender['send'] | undefined {

@@ -1,4 +1,5 @@
 import { callMethod, hasMethod, property } from '../property.ts'
+import { historyOf, isRollingBack } from './pg-client-state.ts'
 
 /**
  * Returns whether a transaction is open, as far as its library knows it without a round trip.
@@ -9,13 +10,14 @@ export type TransactionState = () => boolean | undefined
 /** Finds out how this library shows whether the caller's transaction is still open. */
 export function stateOf(tx: unknown): TransactionState {
   if (hasMethod(tx, 'savepoint') && hasMethod(tx, 'unsafe')) return postgresJsState(tx)
-  const runner = hasMethod(tx, 'startTransaction') ? tx : property(tx, 'queryRunner')
+  const runner = typeOrmRunnerOf(tx)
   if (runner !== undefined) return () => typeOrmState(runner)
   if (hasMethod(tx, 'getTransactionStatus')) {
-    return () => isOpen(callMethod(tx, 'getTransactionStatus'))
+    return () => !isRollingBack(tx) && isOpen(callMethod(tx, 'getTransactionStatus'))
   }
-  const connection = property(tx, 'connection')
-  if (hasMethod(connection, 'on')) return connectionState(connection)
+  // Clients of pg before 8.23 do not show the state.
+  const history = historyOf(tx)
+  if (history !== undefined) return () => !isRollingBack(tx) && isOpen(history.status)
   // A transaction of PGlite.
   const isClosed = property(tx, 'closed')
   return typeof isClosed === 'boolean' ? () => property(tx, 'closed') !== true : () => undefined
@@ -27,27 +29,17 @@ function isOpen(status: unknown): boolean | undefined {
   return status === 'T' || status === 'E' ? true : undefined
 }
 
+export function typeOrmRunnerOf(tx: unknown): unknown {
+  return hasMethod(tx, 'startTransaction') ? tx : property(tx, 'queryRunner')
+}
+
 // The query runner does not know of a `begin` that was sent as a statement, so "not active" says
 // nothing.
 function typeOrmState(runner: unknown): boolean | undefined {
   if (property(runner, 'isReleased') === true) return false
+  if (isRollingBack(property(runner, 'databaseConnection'))) return false
   return property(runner, 'isTransactionActive') === true ? true : undefined
 }
-
-/**
- * Clients of pg before 8.23 do not show the state. Their connection gets it after each statement.
- */
-function connectionState(connection: unknown): TransactionState {
-  if (!lastStatus.has(Object(connection))) {
-    lastStatus.set(Object(connection), undefined)
-    callMethod(connection, 'on', 'readyForQuery', (message: unknown) =>
-      lastStatus.set(Object(connection), property(message, 'status')),
-    )
-  }
-  return () => isOpen(lastStatus.get(Object(connection)))
-}
-
-const lastStatus = new WeakMap<object, unknown>()
 
 /**
  * postgres.js 4 and Bun reject statements after the end of a transaction. postgres.js 3 sends them

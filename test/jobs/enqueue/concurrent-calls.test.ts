@@ -1,0 +1,103 @@
+import { expect, test } from 'vitest'
+import { z } from 'zod'
+import { defineJob, defineOutbox, defineStream, typed } from '../../../src/index.ts'
+import type { Producer } from '../../../src/index.ts'
+import { gate } from '../../support/gate.ts'
+import type { Gate } from '../../support/gate.ts'
+import { manualSetup, setup } from '../../support/mill.ts'
+import type { Setup } from '../../support/mill.ts'
+
+const plain = defineJob('plain', { input: z.number().positive() })
+const MESSAGES = 'select payload from outbox_line join jobs on id = job_id order by position'
+
+async function column({ sql }: Setup, text: string): Promise<unknown[]> {
+  return (await sql.query({ text, rowMode: 'array' })).rows.flat()
+}
+
+/** The validation of 1 waits for the gate. */
+function slowSchema(validation: Gate) {
+  return z.number().refine(async (n) => n !== 1 || validation.enter('1').then(() => true))
+}
+
+test('calls in a transaction keep their order if a schema is asynchronous', async () => {
+  await using t = await setup()
+  using validation = gate()
+  const schema = slowSchema(validation)
+  const outbox = defineOutbox('outbox', { message: schema, key: () => 'k' })
+  const stream = defineStream('stream', { data: schema })
+  const latest = defineJob('latest', { input: schema, dedup: () => 'k' })
+  const receiver = defineJob('receiver', { signals: { number: schema } })
+  const { id } = await t.mill.enqueue(receiver)
+  await t.sql.query('begin')
+  const calls = [1, 2].flatMap((n) => [
+    t.mill.in(t.sql).send(outbox, n),
+    t.mill.in(t.sql).publish(stream, n),
+    t.mill.in(t.sql).enqueue(latest, n),
+    t.mill.in(t.sql).signal(receiver, id, 'number', n),
+  ])
+  // A call outside of the transaction does not wait for them.
+  await t.mill.enqueue(plain, 1)
+  validation.open()
+  await Promise.all(calls)
+  await t.sql.query('commit')
+  expect({
+    messages: await column(t, MESSAGES),
+    events: (await t.mill.streams.read(stream)).map(({ data }) => data),
+    signals: await column(t, 'select value from signals order by id'),
+    latest: await column(t, `select payload from jobs where kind = 'latest'`),
+  }).toEqual({ messages: [1, 2], events: [1, 2], signals: [1, 2], latest: [2] })
+})
+
+test.each(['in', 'outside of'])(
+  'calls %s a transaction keep their order while the defaults of queues are read',
+  async (where) => {
+    await using t = await manualSetup()
+    const outbox = defineOutbox('outbox', { message: typed<number>(), key: () => 'k' })
+    t.clock.advance(6_000)
+    await t.sql.query('begin')
+    const producer: Producer = where === 'in' ? t.mill.in(t.sql) : t.mill
+    const calls: Promise<unknown>[] = []
+    let stamps = 0
+    // The options of the first call are computed again when its read has ended. The second call needs another read.
+    const first = defineJob('first', {
+      queue() {
+        if ((stamps += 1) === 2) calls.push(producer.send(outbox, 2))
+        return 'default'
+      },
+    })
+    await Promise.all([producer.enqueue(first), producer.send(outbox, 1)])
+    await Promise.all(calls)
+    await t.sql.query('commit')
+    expect(await column(t, MESSAGES)).toEqual([1, 2])
+  },
+)
+
+test.each(['rollback', 'rollback to part'])(
+  'calls that are still waiting at a "%s" write nothing',
+  async (rollback) => {
+    await using t = await manualSetup()
+    await t.mill.enqueue(plain, 9)
+    await t.sql.query('begin; savepoint part')
+    const calls = [1, 2, -3, 4].map((n) => t.mill.in(t.sql).enqueue(plain, n))
+    await Promise.all(calls).catch(() => t.sql.query(rollback))
+    await Promise.allSettled(calls)
+    await t.sql.query('commit')
+    expect(await column(t, 'select payload from jobs')).toEqual([9])
+  },
+)
+
+test('a call that outlasts its transaction is not written in the next one of the client', async () => {
+  await using t = await setup()
+  using validation = gate()
+  const slow = defineJob('slow', { input: slowSchema(validation) })
+  await t.sql.query('begin')
+  const producer = t.mill.in(t.sql)
+  const late = producer.enqueue(slow, 1)
+  await t.sql.query('rollback')
+  await t.sql.query('begin')
+  validation.open()
+  await expect(late).rejects.toThrow('its transaction has ended')
+  await producer.enqueue(slow, 2)
+  await t.sql.query('commit')
+  expect(await column(t, 'select payload from jobs')).toEqual([2])
+})
