@@ -5,13 +5,15 @@
  */
 export function withoutPassword(text: string): string {
   // Both are found in the original, because a password may contain the delimiter of the other form.
-  const spans = [...userInfoSpans(text), ...mistypedSpans(text), ...parameterSpans(text)].toSorted(
-    ([a], [b]) => a - b,
-  )
+  const userInfo = [...userInfoSpans(text), ...mistypedSpans(text)]
+  const spans = [
+    ...(userInfo.length > 0 ? userInfo : loneUserSpans(text)),
+    ...parameterSpans(text),
+  ].toSorted(([a], [b]) => a - b)
   let shown = ''
   let end = 0
   for (const [from, to] of spans) {
-    if (from > end) shown += `${text.slice(end, from)}***`
+    if (from > end || end === 0) shown += `${text.slice(end, from)}***`
     end = Math.max(end, to)
   }
   return shown + text.slice(end)
@@ -54,6 +56,16 @@ function mistypedSpans(text: string): readonly Span[] {
 // Ends with the first character that is unusual in a user name.
 const MISTYPED_COLON =
   /(?:^|postgres\w{0,3}:?)\/\/(?:[\p{L}\d_.@+-]|%40){1,63}(?!%40)[^\p{L}\d_.@+:/?-](?=[^:/?@]{1,256}@)/iu
+
+/** A user without a password may be both, if the colon is missing or mistyped, as in `postgres://app.secret@host`. */
+function loneUserSpans(text: string): readonly Span[] {
+  const match = LONE_USER.exec(text)
+  return match === null ? [] : [[match.index, match.index + match[0].length]]
+}
+
+// With a slash in the user or without a scheme, only a path after the host shows that the @ ends a user.
+const LONE_USER =
+  /(?<=postgres\w{0,3}(?::\/\/?|\/\/))(?!\/)(?:[^:=\s]{1,256}(?=@[\w.:-]{1,260}\/)|[^:/?\s]{1,256}(?=@))|(?<=^(?:\/\/)?)[^:/\s]{1,256}(?=@[\w.:-]{1,260}\/)/i
 
 function parameterSpans(text: string): readonly Span[] {
   return [...text.matchAll(PARAMETER)].map(({ index, 0: whole, 1: name = '' }) => [

@@ -1,4 +1,6 @@
 import { inspect } from 'node:util'
+import { Pool } from 'pg'
+import postgres from 'postgres'
 import { expect, test } from 'vitest'
 import { InvalidOptionError, open } from 'millrace'
 import { requireExistingDatabase } from '../../src/cli/input/config.ts'
@@ -25,6 +27,10 @@ const PASTED = [
   '//app:plumkiwi@127.0.0.1:1/shop',
   '//app;plumkiwi@127.0.0.1:1/shop',
   '"postgres://app;plumkiwi@127.0.0.1:1/shop"',
+  '"postgres://app.plumkiwi@127.0.0.1:1/shop"',
+  '"postgres://app/plumkiwi@127.0.0.1:1/shop"',
+  'postgres:/appplumkiwi@127.0.0.1',
+  'app-plumkiwi@127.0.0.1:1/shop',
   'PGPASSWORD="plum kiwi" psql -h 127.0.0.1',
   String.raw`host=127.0.0.1 password='plum\' x=kiwi'`,
   'host=127.0.0.1 password=plum#kiwi',
@@ -84,6 +90,25 @@ test.each([';', ',', ' ', '=', '%3A'])(
     expect(logged).not.toMatch(SECRET)
   },
 )
+
+test('the server cannot quote a password as part of a plausible user name', async () => {
+  await using database = await freshDatabase()
+  const urlOf = (user: string) => `postgres://${user}@${new URL(database.url).host}/shop`
+  // The server truncates the last one.
+  for (const user of ['appplumkiwi', 'app.plumkiwi', 'app@plum%40kiwi', 'plumkiwi'.repeat(9)]) {
+    const connectionString = urlOf(user)
+    for (const target of [
+      connectionString,
+      new Pool({ connectionString }),
+      postgres(connectionString),
+    ]) {
+      const logged = await loggedError(target)
+      expect(logged).toMatch(/sqlstate: '28/)
+      expect(logged).not.toMatch(SECRET)
+    }
+  }
+  expect(await loggedError(urlOf('nobody:plumkiwi'))).toContain('"nobody"')
+})
 
 test.each(['//', '/', './', 'file:'])(
   'a URL that starts with %s is not quoted as a missing directory',

@@ -50,7 +50,7 @@ export function hasMisplacedPassword(url: string): boolean {
   if (hasMistypedColon(url) || /(?:password|pwd)\s*=/i.test(rest)) return true
   // An @ is common in the values of parameters, as in `user=app@server`.
   const hasStrayAt = after.replaceAll(/[?&][a-z_]+=[^&:]*/g, '').includes('@')
-  return hasStrayAt && withoutPassword(url) !== url
+  return hasStrayAt && !withoutPassword(url).endsWith(after)
 }
 
 /** Throws like the URL parser if a # cuts off the password. What precedes it would be looked up as a host name. */

@@ -6,6 +6,7 @@ import {
   missingPasswordProblem,
   timeoutMessage,
   variableProblem,
+  withoutLoneUser,
 } from './login-advice.ts'
 import type { ConnectionProblem, LoginContext } from './login-advice.ts'
 import { type TlsContext, tlsAdvice } from './tls-advice.ts'
@@ -22,7 +23,11 @@ export function connectionProblemOf(error: DatabaseError): ConnectionProblem | u
  * Translates the error of a connection attempt, and adds its cause and the settings that fix it.
  * Only the user applies them: there is no second attempt with weaker TLS settings.
  */
-export function connectionError(error: unknown, context: TlsContext & LoginContext): DatabaseError {
+export function connectionError(
+  thrown: unknown,
+  context: TlsContext & LoginContext,
+): DatabaseError {
+  const error = withoutLoneUser(thrown, context)
   const translated = translateError(error, CONNECTING)
   const malformed = malformedUrlProblem(error, context)
   // Without the cause, which may quote the password.

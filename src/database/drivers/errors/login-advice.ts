@@ -1,6 +1,6 @@
 import { ENCODE_PASSWORD, withoutPassword } from '../../../core/passwords.ts'
 import type { DatabaseError } from '../../../errors.ts'
-import { hasMisplacedPassword } from '../connection-url.ts'
+import { hasMisplacedPassword, hasPassword as urlHasPassword } from '../connection-url.ts'
 import { textProperty } from '../property.ts'
 
 /** The configuration of a connection that could not be opened. */
@@ -9,6 +9,8 @@ export interface LoginContext {
   readonly url?: string | undefined
   /** From any source, such as PGPASSWORD. */
   readonly hasPassword: boolean
+  /** The user, if it may come from a URL without a password. After a typo it contains the password. */
+  readonly loneUser?: string | undefined
   readonly timeoutMs: number
   /** The setting that determines `timeoutMs`, for messages. */
   readonly timeoutSetting: string
@@ -42,12 +44,32 @@ export function malformedUrlProblem(
   }
 }
 
+// The server truncates a name to 63 bytes, so only its start is certain to be quoted.
+const MIN_QUOTED_LENGTH = 15
+
+/** Replaces an error of the server or a pooler that quotes `loneUser`. */
+export function withoutLoneUser(error: unknown, { loneUser = '' }: LoginContext): unknown {
+  const message = textProperty(error, 'message') ?? ''
+  const code = textProperty(error, 'code')
+  // With other codes the role exists, or the server has not looked it up. Poolers use the last two.
+  if (loneUser === '' || !/^(?:28...|08P01|XX000)$/.test(code ?? '')) return error
+  let hidden = message
+  const shortest = Math.min(loneUser.length, MIN_QUOTED_LENGTH)
+  for (let length = loneUser.length; length >= shortest; length -= 1) {
+    const name = loneUser.slice(0, length).replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&')
+    hidden = hidden.replaceAll(new RegExp(`(?<!\\w)${name}(?!\\w)`, 'g'), '***')
+  }
+  if (hidden === message) return error
+  const text = `${hidden}. The user is hidden, because it contains the password if the colon of user:password is missing`
+  return Object.assign(new Error(text), { code, severity: textProperty(error, 'severity') })
+}
+
 export function variableProblem(
   error: DatabaseError,
   { url = '' }: LoginContext,
 ): ConnectionProblem | undefined {
   // The password is a possible cause only if it was rejected.
-  const suspect = isPasswordRejected(error) ? url : withoutPassword(url)
+  const suspect = isPasswordRejected(error) || !urlHasPassword(url) ? url : withoutPassword(url)
   return VARIABLE.test(suspect) ? { message: error.message, fix: EXPAND_VARIABLE } : undefined
 }
 

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { runDetached } from '../../../core/async/run-detached.ts'
 import type { Engine, Query, Row, ServerAddress } from '../../database.ts'
-import { parameterOf, urlsByHost, rejectCutPassword } from '../connection-url.ts'
+import { hasPassword, parameterOf, urlsByHost, rejectCutPassword } from '../connection-url.ts'
 import { closeOrDestroy } from '../deadline.ts'
 import { baseClientOf, checkSslValue, expandUrl } from './node-postgres-url.ts'
 import { callMethod, hasMethod, property, textProperty } from '../property.ts'
@@ -104,8 +104,13 @@ async function openClient(
     await wire.connect()
     return wire
   } catch (error) {
-    const hasPassword = Boolean(property(client, 'password'))
-    throw connectionError(error, { ...tlsContext(baseConfig, ssl), ...timeout, url, hasPassword })
+    throw connectionError(error, {
+      ...tlsContext(baseConfig, ssl),
+      ...timeout,
+      url,
+      hasPassword: Boolean(property(client, 'password')),
+      loneUser: url === undefined || hasPassword(url) ? undefined : textProperty(client, 'user'),
+    })
   }
 }
 

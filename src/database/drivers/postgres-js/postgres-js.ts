@@ -90,10 +90,13 @@ async function openInstance(
       postgres({ ...instanceOptions(callerOptions, host, options), ...own }),
     )
   } catch (error) {
+    const password = property(callerOptions, 'pass')
+    const hasOwnPassword = Boolean(password) && password !== process.env['PGPASSWORD']
     throw connectionError(error, {
       source: 'option',
       ssl: property(callerOptions, 'ssl'),
-      hasPassword: Boolean(property(callerOptions, 'pass')),
+      hasPassword: Boolean(password),
+      loneUser: hasOwnPassword ? undefined : textProperty(callerOptions, 'user'),
       timeoutMs,
       timeoutSetting: 'connect_timeout (seconds, without a unit)',
     })
