@@ -3,7 +3,7 @@ import { createSharedController, onAbort } from './async/signals.ts'
 import { machineTime } from './time/clock.ts'
 
 export interface ScopedLock {
-  /** Notifies the holder that the lock is lost, and releases it. */
+  /** Notifies the holder that the lock is lost, and releases it when no function uses it any more. */
   revoke(): void
 }
 
@@ -209,6 +209,8 @@ export interface LockCaller {
   readonly job: string
   /** One of them aborts when the caller may get no new lock. */
   readonly signals: readonly AbortSignal[]
+  /** Whether the handler or step that has requested the lock may still use it. */
+  readonly isRunning: () => boolean
   /** Adds the lock to the run, until the returned function is called. Undefined: its handler was abandoned. */
   register(lock: ScopedLock): (() => void) | undefined
 }
@@ -223,6 +225,7 @@ export function lockCaller(): LockCaller | undefined {
   return {
     job: scope.job,
     signals: isOfRun ? [scope.signal, ...(timeout === undefined ? [] : [timeout])] : [],
+    isRunning: () => !frame.hasEnded,
     register(lock) {
       // Timers and connections that outlive a step belong to no run.
       if (frame !== scope && frame.hasEnded) return () => undefined

@@ -75,9 +75,9 @@ export interface LockContext {
 export interface HeldLock extends Lock, RenewableLock {
   /**
    * Ends the lock for its user because the client closes, or its workflow is suspended. The client
-   * releases it in the database.
+   * releases it in the database. `onUnused` is called when the user releases it too.
    */
-  abandon(cause: unknown): void
+  abandon(cause: unknown, onUnused?: () => void): void
 }
 
 // A refused login may be permanent, and the caller must not wait for a long lock to expire.
@@ -100,6 +100,7 @@ class OwnLock implements HeldLock {
   readonly #context: LockContext
   readonly #lost = new AbortController()
   #hasEnded = false
+  #onUnused: (() => void) | undefined
   #releasing: Promise<boolean> | undefined
 
   constructor(acquired: Acquired, context: LockContext) {
@@ -142,7 +143,8 @@ class OwnLock implements HeldLock {
     this.#end(true, cause === undefined ? {} : { cause })
   }
 
-  abandon(cause: unknown): void {
+  abandon(cause: unknown, onUnused?: () => void): void {
+    this.#onUnused = onUnused
     if (!this.#hasEnded) this.#end(true, { cause })
   }
 
@@ -164,6 +166,7 @@ class OwnLock implements HeldLock {
   }
 
   async #release(): Promise<boolean> {
+    this.#onUnused?.()
     if (this.#hasEnded) return false
     const { clock, release } = this.#context
     this.#end(false)

@@ -20,6 +20,7 @@ import { createLockWaits } from './lock-waits.ts'
 import { onAbort } from '../core/async/signals.ts'
 import { inLockSection, lockCaller } from '../core/run-scope.ts'
 import type { LockCaller } from '../core/run-scope.ts'
+import { afterRealTime } from '../core/time/clock.ts'
 import { createWarn } from '../core/warn.ts'
 
 /**
@@ -83,7 +84,7 @@ export interface LockVerbs {
 /** The locks of one client. */
 export interface Locking {
   readonly methods: LockVerbs
-  /** Rejects all waits, notifies the holders that their locks are lost, and releases them. */
+  /** Rejects all waits, notifies the holders that their locks are lost, and releases those that are not in use. */
   close(): Promise<void>
 }
 
@@ -99,6 +100,9 @@ export interface LockingOptions {
 const RETRY_TIMEOUT_MS = 10_000
 // A handler that obeys its signal needs a moment to release its locks.
 const REPORT_DELAY_MS = 1_000
+const CLOSE_TIMEOUT_MS = 1_000
+// In an abandoned handler, a function that awaits a workflow method through a helper never ends.
+const ABANDONED_TIMEOUT_MS = 60_000
 const RUN_ENDED = 'the run that took the lock has ended'
 
 export function createLocking(options: LockingOptions): Locking {
@@ -107,7 +111,10 @@ export function createLocking(options: LockingOptions): Locking {
   const announce = options.wake === 'listen'
   // Each with the function that removes it from the scope of its run.
   const held = new Map<HeldLock, (() => void) | undefined>()
-  const revoked = new WeakSet<HeldLock>()
+  const revoked = new WeakSet<Lock>()
+  const inUseChecks = new WeakMap<Lock, () => boolean>()
+  // Revoked locks that are still in use, each with the function that cancels its timeout.
+  const deferredReleases = new Map<Promise<void>, () => void>()
   const pending = new Set<Promise<unknown>>()
   let isClosed = false
   let isFailing = false
@@ -189,7 +196,10 @@ export function createLocking(options: LockingOptions): Locking {
       throw new InvalidOptionError('fn', fn, 'pass the function that needs the lock.')
     }
     const taken = await lock(name, options, 'withLock()')
+    inUseChecks.set(taken, () => true)
     try {
+      // It may have been revoked before it counted as in use.
+      if (revoked.has(taken)) throw taken.signal.reason
       const value = await inLockSection(() => fn(taken))
       // If the lock could not be released, it was held as far as this client knows, and expires by
       // itself.
@@ -216,16 +226,13 @@ export function createLocking(options: LockingOptions): Locking {
 
   /** Returns a function that undoes it. Throws `LockLostError` if the handler was abandoned. */
   function addToRun(lock: HeldLock, caller: LockCaller): () => void {
-    const revoke = (): void => {
-      revoked.add(lock)
-      lock.abandon(new Error(RUN_ENDED))
-      releaseInBackground(lock)
-    }
+    const revoke = (): void => revokeAll([lock], new Error(RUN_ENDED))
     const unregister = caller.register({ revoke })
     if (unregister === undefined) {
       revoke()
       throw lock.signal.reason
     }
+    inUseChecks.set(lock, caller.isRunning)
     let cancelReport: (() => void) | undefined
     const reportLater = (): void => {
       if (!held.has(lock)) return
@@ -239,6 +246,41 @@ export function createLocking(options: LockingOptions): Locking {
       unlisten()
       cancelReport?.()
     }
+  }
+
+  /** Notifies the holders at once. A lock that is in use is released later, or the next holder would overlap. */
+  function revokeAll(locks: readonly HeldLock[], cause: Error): void {
+    const unused: HeldLock[] = []
+    for (const each of locks) {
+      revoked.add(each)
+      if (inUseChecks.get(each)?.() === true) releaseAfterUse(each, cause)
+      else unused.push(each)
+    }
+    for (const each of unused) each.abandon(cause)
+    // If this fails, the locks expire by themselves.
+    if (unused.length > 0) void track(table.release(unused).catch(() => undefined))
+  }
+
+  function releaseAfterUse(lock: HeldLock, cause: Error): void {
+    let cancelTimeout!: () => void
+    const release = new Promise<void>((resolve) => {
+      cancelTimeout = clock.after(ABANDONED_TIMEOUT_MS, resolve)
+      lock.abandon(cause, resolve)
+    }).finally(() => {
+      cancelTimeout()
+      if (deferredReleases.delete(release)) releaseInBackground(lock)
+    })
+    deferredReleases.set(release, cancelTimeout)
+  }
+
+  /** Locks that are still in use after the timeout are left to expire, as after a crash. */
+  async function endDeferredReleases(): Promise<void> {
+    await new Promise<void>((resolve) => {
+      const cancel = afterRealTime(CLOSE_TIMEOUT_MS, resolve)
+      void Promise.all(deferredReleases.keys()).then(cancel).then(resolve)
+    })
+    for (const cancelTimeout of deferredReleases.values()) cancelTimeout()
+    deferredReleases.clear()
   }
 
   function releaseInBackground(request: { readonly name: string; readonly holder: string }): void {
@@ -279,11 +321,8 @@ export function createLocking(options: LockingOptions): Locking {
   async function close(): Promise<void> {
     isClosed = true
     await waiting.close()
-    const locks = [...held.keys()]
-    const cause = new ClosedError()
-    for (const each of locks) each.abandon(cause)
-    // If this fails, the locks expire by themselves.
-    if (locks.length > 0) await table.release(locks).catch(() => undefined)
+    revokeAll([...held.keys()], new ClosedError())
+    await endDeferredReleases()
     await Promise.all(pending)
     await renewal.idle()
   }

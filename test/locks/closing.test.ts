@@ -1,8 +1,12 @@
+import { once } from 'node:events'
+import { setTimeout as pause } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { databaseOfFile } from '../support/file-database.ts'
-import { manualSetup } from '../support/mill.ts'
+import { gate } from '../support/gate.ts'
+import { manualSetup, setup } from '../support/mill.ts'
 import { proxyTo } from '../support/proxy.ts'
 import { until } from '../support/until.ts'
+import { startFlow } from '../workflows/flows.ts'
 
 test(
   'without a network a closing client waits for its locks no longer than for everything else',
@@ -22,5 +26,32 @@ test(
     await closed
     expect(performance.now() - startedAt).toBeLessThan(20_000)
     expect(lock.signal.aborted).toBe(true)
+  },
+)
+
+test(
+  'a closing client releases only the locks whose code has ended',
+  { tags: ['slow'] },
+  async () => {
+    const t = await setup()
+    await using other = await setup({ schema: t.schema })
+    using work = gate()
+    const options = { ttl: '1h' } as const
+    const calls = Promise.allSettled([
+      t.mill.withLock('function', options, () => work.enter('')),
+      t.mill.withLock('obeys', options, ({ signal }) => once(signal, 'abort').then(() => pause(1))),
+    ])
+    await startFlow(t.mill, async () => {
+      await using _lock = await t.mill.lock('handler', options)
+      await work.enter('')
+    })
+    await until(async () => work.now === 2 && (await t.mill.locks.list()).length === 3)
+    await t.close()
+
+    const held = await other.mill.locks.list()
+    expect(held.map(({ name }) => name).toSorted()).toEqual(['function', 'handler'])
+    work.open()
+    const lost = { reason: { code: 'LOCK_LOST' } }
+    expect(await calls).toMatchObject([lost, lost])
   },
 )

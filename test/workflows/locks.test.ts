@@ -63,17 +63,44 @@ test('work that a step has left behind keeps the locks that it takes later', asy
 test.each(['before', 'after'])(
   'a lock that is taken %s the suspension, around the promise of a helper, is released',
   async (when) => {
-    await using t = await setup()
+    await using t = await manualSetup()
+    let lock: Lock | undefined
     const id = await startFlow(t.mill, async (run) => {
       const approve = async () => [await run.waitFor('go')]
       const approval = approve()
       const taken = gate()
       if (when === 'before') void run.step('keep it running', () => taken.enter(''))
       else if (run.number === 1) await untilSuspended(await t.session(), run.id)
-      return t.mill.withLock('own', { ttl: '1h' }, () => (taken.open(), approval))
+      return t.mill.withLock('own', { ttl: '1h' }, (held) => {
+        lock = held
+        taken.open()
+        return approval
+      })
     })
+    if (when === 'before') {
+      await untilSuspended(t.sql, id)
+      await until(() => lock?.signal.aborted)
+      t.clock.advance(60_000)
+    }
     await until(async () => (await t.sql.query('select from locks where holder is null')).rowCount)
     await t.mill.signal(flow, id, 'go', 7)
     expect(await endOf(t, id)).toEqual([7])
   },
 )
+
+test('a function of withLock beside a wait keeps its lock until it ends', async () => {
+  await using t = await manualSetup()
+  using work = gate()
+  let lock: Lock | undefined
+  const id = await startFlow(t.mill, (run) =>
+    Promise.all([
+      t.mill.withLock('own', { ttl: '1h' }, (held) => ((lock = held), work.enter(''))),
+      until(() => work.now).then(() => run.waitFor('go')),
+    ]),
+  )
+  await untilSuspended(t.sql, id)
+  await until(() => lock?.signal.aborted)
+  expect(await t.mill.tryLock('own', { ttl: '1h' })).toBeNull()
+  work.open()
+  await until(() => t.mill.tryLock('own', { ttl: '1h' }))
+})

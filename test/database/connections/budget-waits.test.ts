@@ -133,3 +133,17 @@ test(
     ])
   },
 )
+
+test('jobs that take a lock before the only connection do not deadlock', async () => {
+  await using t = await setup({ connections: 4 })
+  const { mill } = t
+  const enqueued = await mill.enqueueMany(holder, [undefined, undefined, undefined])
+  await mill
+    .worker()
+    .handle(holder, (_, run) =>
+      mill.withLock('account', { ttl: '1m' }, () => run.transaction(async () => undefined)),
+    )
+    .start()
+  for (const { id } of enqueued)
+    expect(await mill.jobs.wait(id)).toMatchObject({ state: 'completed', run: 1 })
+})
