@@ -67,10 +67,13 @@ function startMembers(
   const members = new Set<MemberWorker>()
   const starting = new Set<Promise<void>>()
   const failed = new Map<Client, { readonly name: string; readonly error: unknown }>()
-  const pauses = createPauseWaiters({
-    active: () => [...members].flatMap(({ started }) => started.control.active()),
-    isWritten: () => [...members].every(({ started }) => started.control.isWritten()),
-  })
+  const pauses = createPauseWaiters(
+    {
+      active: () => [...members].flatMap(({ started }) => started.control.active()),
+      isWritten: () => [...members].every(({ started }) => started.control.isWritten()),
+    },
+    { clock, warn: createWarn(parts) },
+  )
   const live = (): readonly MemberWorker[] => [...members].filter((each) => !each.stopping.aborted)
   const watcher = parts.watch(add)
   // It also keeps the process alive while no member is open.

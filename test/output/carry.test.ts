@@ -78,3 +78,13 @@ test('an equal chunk between the same steps is stored once, whatever the carry i
   })
   expect(text).toBe('<123')
 })
+
+test('a chunk in a step is stored once, whatever the carry is', async () => {
+  const text = await textOf(async (run) => {
+    const count = advance(run)
+    await run.step('greet', () => run.emit('<'))
+    run.emit('.')
+    return count < 3 && run.pause({ for: 1 })
+  })
+  expect(text).toBe('<...')
+})

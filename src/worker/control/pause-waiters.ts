@@ -1,5 +1,7 @@
 import { currentRuns } from '../../core/run-scope.ts'
 import type { RunScope } from '../../core/run-scope.ts'
+import type { Clock } from '../../core/time/clock.ts'
+import type { Warn } from '../../core/warn.ts'
 import type { ActiveRun } from '../run/active-run.ts'
 import { pollDelay } from '../real-time.ts'
 
@@ -23,7 +25,15 @@ interface Waiter {
   readonly resolve: () => void
 }
 
-export function createPauseWaiters({ active, isWritten }: PauseWaitersOptions): PauseWaiters {
+const WARN_DELAY_MS = 60_000
+// Such a run looks like one that is still working, so the wait cannot end.
+const LONG_WAIT =
+  'a handler has awaited worker.pause() for a minute. Through a shared async wrapper, or a callback queue that loses the async context, a run waits for itself. Call void worker.pause() instead.'
+
+export function createPauseWaiters(
+  { active, isWritten }: PauseWaitersOptions,
+  { clock, warn }: { readonly clock: Clock; readonly warn: Warn },
+): PauseWaiters {
   const waiters = new Set<Waiter>()
   let isPolling = false
 
@@ -46,9 +56,12 @@ export function createPauseWaiters({ active, isWritten }: PauseWaitersOptions): 
 
   async function poll(): Promise<void> {
     isPolling = true
+    const warnAt = clock.elapsed() + WARN_DELAY_MS
     for (let checks = 0; waiters.size > 0; checks += 1) {
       await pollDelay(checks)
       if (isWritten()) check()
+      if (clock.elapsed() >= warnAt && [...waiters].some(({ runs }) => runs.length > 0))
+        warn(LONG_WAIT)
     }
     isPolling = false
   }

@@ -62,7 +62,7 @@ export function createWorkerControl(options: WorkerControlOptions): WorkerContro
     isWritten: () =>
       options.isConnectionHeld() || (pendingReports === 0 && !sources.isClaiming && runs.isWritten),
   }
-  const waiters = createPauseWaiters(activity)
+  const waiters = createPauseWaiters(activity, { clock: context.executor.clock, warn })
 
   async function report(): Promise<void> {
     pendingReports += 1

@@ -25,6 +25,8 @@ export interface Selection<C> {
 type Rule<C> = (call: C) => string | undefined
 
 const MAX_COMPARED_FIELDS = 20
+// A UUID, a token or a random fraction. Timestamps have at most 13 digits.
+const RANDOM_VALUE = /(?=[\w-]{0,14}\d)(?:\w{15}|[\w-]{20})/
 
 const byName: Rule<CallIdentity> = ({ name }) => name
 
@@ -62,6 +64,8 @@ export function withoutRepeated(
       if (
         !isLoop ||
         sharesUniqueField(earlier, later) ||
+        // A call that was recognized shows that the inputs are not random.
+        (later.length === ofKind.length && RANDOM_VALUE.test(later[0]?.job.payload ?? '')) ||
         later.some(({ timeless }) => loopInputs.has(timeless))
       )
         ambiguousKind = kind

@@ -185,6 +185,20 @@ test.each([
 })
 
 test.each([
+  ['without names is doubled, with a warning', () => undefined, [5, true]],
+  ['with names is written once', (id: number) => `mail ${id}`, [3, false]],
+])('a repeated page of random inputs %s', async (_title, nameOf, expected) => {
+  const { mails, isWarned } = await complete(async (run) => {
+    for (const id of [1, 2, 3]) {
+      if (id === 3) failUntil(run, 2)
+      await run.enqueue(mail, randomUUID(), { name: nameOf(id) })
+      run.carry.next += 1
+    }
+  })
+  expect([mails.length, isWarned]).toEqual(expected)
+})
+
+test.each([
   ['planned times', (next: number) => Date.UTC(2040, next), 2],
   ['times that follow the clock', (_next: number, now: number) => now + 3_600_001, 1],
 ])('calls that differ only in at: %s', async (_title, at, count) => {
