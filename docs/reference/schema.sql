@@ -2895,6 +2895,7 @@ CREATE TABLE millrace.former_children (
   child_id text COLLATE "C" NOT NULL,
   parent_id text COLLATE "C" NOT NULL,
   is_caught boolean NOT NULL,
+  is_copy boolean NOT NULL DEFAULT false,
   CONSTRAINT former_children_pkey PRIMARY KEY (child_id)
 );
 

@@ -294,7 +294,7 @@ export const EXPECTED_CATALOGUE: Readonly<Record<number, Readonly<Record<string,
     'index former_children_parent': 'index on former_children using btree (parent_id, child_id)',
     'index former_children_pkey': 'primary key on former_children using btree (child_id)',
     'table former_children':
-      'child_id text collate "C" not null; parent_id text collate "C" not null; is_caught boolean not null',
+      'child_id text collate "C" not null; parent_id text collate "C" not null; is_caught boolean not null; is_copy boolean default false not null',
   },
   48: {
     'column jobs.input_at': 'timestamp with time zone',

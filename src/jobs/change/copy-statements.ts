@@ -71,6 +71,11 @@ announced as (
   from arrived
   where $hint_until::text::timestamptz > '-infinity' and ${HINTS_FIT}
 ),
+linked as (
+  insert into millrace.former_children (child_id, parent_id, is_caught, is_copy)
+  select id, $id::text, false, true from body
+  on conflict (child_id) do nothing
+),
 logged as (
   insert into millrace.journal (job_id, at, outcome, run, failures, due_at, decided_by, why, note)
   select id, $now::text::timestamptz, 'rescheduled', 0, 0, $now::text::timestamptz, $by::text, $why::text, 'copy of ' || $id::text

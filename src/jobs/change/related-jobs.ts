@@ -8,30 +8,31 @@ export interface RelatedRow {
   /** The selected job. */
   readonly root: string
   readonly id: string
-  /** 0: the selected job itself. -1: its parent, which has a copy of its result or error. */
+  /** 0: the selected job itself. -1: only reported: a parent with its result or error, or a copy and its descendants. */
   readonly depth: number
   readonly is_hook: boolean
   readonly state: JobState
 }
 
-// The jobs with their children and hooks at any depth, and their parents, in one snapshot. The search continues
-// through deleted jobs, and leaves them out. A link always leads to a newer job, so there are no cycles.
+// The jobs with their children, hooks and copies at any depth, and their parents, in one snapshot. The search continues
+// through deleted jobs, and leaves them out. A copy that reuses an id can form a cycle, which `union` ends.
 export const relatedJobs: Statement<{ ids: string }, RelatedRow> = statement(
   'related_jobs',
   `
 with recursive tree as (
   select x.id collate "C" as root, x.id collate "C" as id, 0 as depth, false as is_hook
   from unnest($ids::text::text[]) x (id)
-  union all
-  select tree.root, n.id, tree.depth + 1, n.is_hook
+  union
+  select tree.root, n.id, case when n.is_copy or tree.depth < 0 then -1 else tree.depth + 1 end, n.is_hook
   from tree
   cross join lateral (
-    select c.child_id as id, false as is_hook from millrace.children c where c.parent_id between tree.id and tree.id
+    select c.child_id as id, false as is_hook, false as is_copy
+    from millrace.children c where c.parent_id between tree.id and tree.id
     union all
-    select c.child_id, ${isHook('c.child_id')} is true
+    select c.child_id, ${isHook('c.child_id')} is true, c.is_copy
     from millrace.former_children c where c.parent_id between tree.id and tree.id
     union all
-    select f.hook_id, true from millrace.finished f where f.job_id = tree.id and f.hook_id is not null
+    select f.hook_id, true, false from millrace.finished f where f.job_id = tree.id and f.hook_id is not null
     offset 0
   ) n
 ),

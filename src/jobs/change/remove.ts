@@ -13,7 +13,7 @@ import { isCompletedHook, planTrees, relatedJobs } from './related-jobs.ts'
 import type { RelatedRow, TreePlan } from './related-jobs.ts'
 import { jobsInCleanup, removeJobs, removeLinks } from './remove-statements.ts'
 import type { RemovedRow } from './remove-statements.ts'
-import { findFollowUpHolders } from './saved-follow-ups.ts'
+import { findCarryHolders, findFollowUpHolders } from './saved-follow-ups.ts'
 
 /** Options for `mill.jobs.remove`. */
 export interface RemoveOptions extends StepOptions {
@@ -34,8 +34,8 @@ export interface RemoveResult extends ChangedStep {
   readonly descendants?: number
   /**
    * How many related jobs remain, and may have data of the selected jobs: descendants, hooks,
-   * parents with a copy of a result or an error, and jobs that have saved a matching call of
-   * `run.enqueue` with their carry. A later call with `cursor` may still delete them.
+   * copies, parents with a copy of a result or an error, and jobs with a matching carry or saved
+   * call of `run.enqueue`. A later call with `cursor` may still delete them.
    */
   readonly left?: number
   /** The ids of up to 100 of those jobs. */
@@ -226,8 +226,9 @@ export async function remove(
     await closeDecision(runner(), { id: decision, count: null, since: startedAt })
   }
   if (!isIds(which) && changed.next === null) {
-    for (const id of await findFollowUpHolders(runner(), which, options.signal))
-      if (!previewed.has(id)) left.add(id)
+    for (const find of [findFollowUpHolders, findCarryHolders])
+      for (const id of await find(runner(), which, options.signal))
+        if (!previewed.has(id)) left.add(id)
   }
   return {
     ...changed,

@@ -96,7 +96,7 @@ const CALLERS = `
         union all
         select c.parent_id, null, c.is_caught, false
         from millrace.former_children c
-        where c.child_id = chain.id and ${isHook('c.child_id')} is not true
+        where c.child_id = chain.id and not c.is_copy and ${isHook('c.child_id')} is not true
         limit 1
       ) c
       where chain.depth = 0 or not ${isLive('chain.id')}

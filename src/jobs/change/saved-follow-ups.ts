@@ -13,6 +13,11 @@ type CallFilter = Pick<FilterParams, 'kinds' | 'queues' | 'groups' | 'dedup_key'
 
 const PAGE_SIZE = 200
 
+const hasData = (
+  json: string,
+): string => `(($text::text is null or strpos(${json}::text, $text::text) > 0)
+    and ($input::text is null or millrace.payload_contains(${json}::json, (select $input::text::jsonb))))`
+
 // Reads the page after a key. `matches` is JSON: an array of `Candidate`, or null. For the format of `calls`, see
 // `saved-calls.ts`. Earlier releases leave the rows of deleted jobs behind.
 export const matchingFollowUps: Statement<RowKey & CallFilter, SavedRow> = statement(
@@ -25,8 +30,7 @@ select f.job_id, f.run, f.first_call, (
   cross join lateral (select c.kind, c.stamp ->> 'queue' as queue) s
   where ${NAMES_MATCH}
     and ($dedup_key::text is null or c.keyed ->> 'key' = $dedup_key::text)
-    and ($text::text is null or strpos(c.payload, $text::text) > 0)
-    and ($input::text is null or millrace.payload_contains(c.payload::json, (select $input::text::jsonb)))
+    and ${hasData('c.payload')}
     and (select true from millrace.jobs j where j.id = f.job_id limit 1)
 ) as matches
 from millrace.follow_ups f
@@ -34,6 +38,47 @@ where (f.job_id, f.run, f.first_call) > ($job_id::text, $run::int, $first_call::
 order by f.job_id, f.run, f.first_call
 limit ${PAGE_SIZE}`,
 )
+
+// Reads the page after an id. A job whose input matches too is left to the filter itself.
+export const matchingCarries: Statement<
+  { readonly job_id: string } & CallFilter,
+  { readonly job_id: string; readonly is_match: boolean }
+> = statement(
+  'matching_carries',
+  `
+select c.job_id, (${hasData('c.carry')} and (
+  select ${NAMES_MATCH}
+    and ($dedup_key::text is null or s.dedup_key = $dedup_key::text)
+    and ${hasData('s.payload')} is not true
+  from millrace.jobs s where s.id = c.job_id limit 1
+)) is true as is_match
+from millrace.carries c
+where c.job_id > $job_id::text
+order by c.job_id
+limit ${PAGE_SIZE}`,
+)
+
+/** Finds the jobs whose carry has the data that the filter selects in inputs. */
+export async function findCarryHolders(
+  runner: Runner,
+  filter: JobFilter,
+  signal: AbortSignal | undefined,
+): Promise<readonly string[]> {
+  const holders: string[] = []
+  const { kinds, queues, groups, dedup_key, text, input } = filterParams(filter)
+  // A search must not reveal what `redact` hides, and it can judge only inputs.
+  if ((text ?? input) === null || searchOf(filter) !== undefined || !canMatchNewJob(filter))
+    return holders
+  const params = { kinds, queues, groups, dedup_key, text, input }
+  for (let after = ''; ;) {
+    signal?.throwIfAborted()
+    const rows = await runner.run(matchingCarries, { ...params, job_id: after })
+    for (const { job_id, is_match } of rows) if (is_match) holders.push(job_id)
+    const last = rows[PAGE_SIZE - 1]
+    if (last === undefined) return holders
+    after = last.job_id
+  }
+}
 
 /** Finds the jobs that have saved a call of `run.enqueue` with the data that the filter selects. */
 export async function findFollowUpHolders(

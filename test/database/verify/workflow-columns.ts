@@ -1,6 +1,6 @@
 import { hooksAmong } from '../../../src/jobs/change/cancel-statements.ts'
 import { relatedJobs } from '../../../src/jobs/change/related-jobs.ts'
-import { matchingFollowUps } from '../../../src/jobs/change/saved-follow-ups.ts'
+import { matchingCarries, matchingFollowUps } from '../../../src/jobs/change/saved-follow-ups.ts'
 import { retriableJobs } from '../../../src/jobs/change/retry-statements.ts'
 import { awaitedSteps } from '../../../src/jobs/inspect/wait-statements.ts'
 import { nextRun } from '../../../src/worker/inspect/stored-run.ts'
@@ -62,6 +62,7 @@ export const workflowColumns: readonly Described[] = [
     is_hook: 'bool',
     state: 'text',
   }),
+  columnsOf(matchingCarries, { job_id: 'text', is_match: 'bool' }),
   columnsOf(matchingFollowUps, {
     job_id: 'text',
     run: 'int4',

@@ -50,3 +50,49 @@ test('remove reports a job that has saved a matching follow-up', { tags: ['slow'
   await mill.jobs.remove(id)
   expect(await mill.jobs.remove(ada)).not.toHaveProperty('left')
 })
+
+test('remove reports the jobs whose carry has the data', { tags: ['slow'] }, async () => {
+  await using mill = await testMill({ database: await databaseOfFile() })
+  const digest = defineJob('digest', { input: typed<number>(), carry: { to: '' } })
+  const jobs = await mill.enqueueMany(digest, [...READERS.keys()])
+  await mill.drain(
+    defineHandlers().handle(digest, (index, run) => {
+      run.carry.to = READERS[index] ?? ''
+      return run.pause({ for: '1d' })
+    }),
+  )
+
+  for (const filter of [{ text: 'ada' }, { kind: 'digest', input: { to: 'ada' } }])
+    expect(await mill.jobs.remove(filter)).toMatchObject({ matched: 0, leftIds: [jobs.at(-1)?.id] })
+  expect(await mill.jobs.remove({ text: 'reader' })).toMatchObject({ left: 200 })
+  for (const filter of [{ text: 'grace' }, { text: 'ada', kind: news }, search('ada')])
+    expect(await mill.jobs.remove(filter)).not.toHaveProperty('left')
+})
+
+test('remove reports copies and their copies, and keeps them', { tags: ['slow'] }, async () => {
+  await using mill = await testMill({ database: await databaseOfFile() })
+  const { id } = await mill.enqueue(mail, { to: 'ada' })
+  const first = await mill.jobs.copy(id)
+  const second = await mill.jobs.copy(first.id)
+
+  expect(await mill.jobs.remove(first.id)).toMatchObject({ applied: 1, leftIds: [second.id] })
+  for (const dryRun of [true, false]) {
+    const result = await mill.jobs.remove({ dedupKey: 'ada' }, { descendants: true, dryRun })
+    expect(result).toMatchObject({ matched: 1, leftIds: [second.id] })
+  }
+  // The links now form a cycle.
+  await mill.jobs.copy(second.id, { id })
+  await mill.jobs.cancel([id, second.id])
+  expect(await mill.jobs.retry({ kind: mail })).toMatchObject({ applied: 2 })
+  expect(await mill.jobs.remove({ text: 'ada' })).toEqual({ matched: 2, applied: 2, next: null })
+})
+
+test('a text filter without a kind removes written follow-ups', { tags: ['slow'] }, async () => {
+  await using mill = await testMill({ database: await databaseOfFile() })
+  const signUp = defineJob('sign-up', { input: typed<string>() })
+  await mill.enqueue(signUp, 'ada')
+  await mill.drain(
+    defineHandlers().handle(signUp, async (to, run) => void (await run.enqueue(mail, { to }))),
+  )
+  expect(await mill.jobs.remove({ text: 'ada' })).toEqual({ matched: 2, applied: 2, next: null })
+})

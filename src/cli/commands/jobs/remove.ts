@@ -67,7 +67,7 @@ function report(result: RemoveResult, flags: RemoveFlags, output: Output): ExitC
     )
   if (left !== undefined) {
     output.info(
-      `This ${isDryRun ? 'would leave' : 'leaves'} ${countText(left, 'related job')} (children, hooks, parents or jobs with saved follow-ups) that may have the same data. To delete those too, pass their ids with --descendants:`,
+      `This ${isDryRun ? 'would leave' : 'leaves'} ${countText(left, 'related job')} (children, hooks, parents, copies, or jobs with a matching carry or saved follow-up) that may have the same data. To delete those too, pass their ids with --descendants:`,
     )
     for (const id of leftIds) output.info(`  ${id}`)
     if (left > leftIds.length) output.info('  and more')

@@ -118,7 +118,7 @@ export function BulkFields(props: BulkFieldsProps): VNode | null {
 /** The sum is an upper bound: a later batch may delete what an earlier one has left. */
 export function RelatedJobs({ progress }: { progress: BulkProgress | null }): VNode | null {
   if (progress?.left === undefined) return null
-  const title = `This leaves up to ${pluralize(progress.left, 'related job')} (children, hooks, parents or jobs with saved follow-ups) that may have the same data`
+  const title = `This leaves up to ${pluralize(progress.left, 'related job')} (children, hooks, parents, copies or jobs with saved follow-ups) that may have the same data`
   return <NameList title={title} names={progress.leftIds} />
 }
 

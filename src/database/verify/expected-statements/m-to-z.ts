@@ -6,6 +6,7 @@ export const M_TO_Z: Readonly<Record<string, string>> = {
   mark_handled: 'text, integer, text, text → text',
   mark_outlived_lock: 'text, text, text, text → text',
   mark_overtaken: 'text → text',
+  matching_carries: 'text, text, text, text, text, text, text → text, boolean',
   matching_children:
     'text, text, text, text, integer, text, text, text, text, text, text, text, text, text, boolean, text, text, text, text, text, text, text, text, text, text, text, text, integer → text, text',
   matching_follow_ups:
