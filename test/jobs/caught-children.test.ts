@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { defineHandlers, defineJob, GiveUp, open } from 'millrace'
+import { defineHandlers, defineJob, GiveUp, open, typed } from 'millrace'
 import type { Mill, Run } from 'millrace'
 import { testMill } from 'millrace/testing'
 import { databaseOfFile } from '../support/file-database.ts'
@@ -8,7 +8,7 @@ import { until } from '../support/until.ts'
 import { child, childrenOf, fail, flow, untilSuspended, workOn } from '../workflows/flows.ts'
 
 const ONCE = { retry: { failures: 1 } }
-const order = defineJob('order', ONCE)
+const order = defineJob('order', { ...ONCE, signals: { packed: typed<null>() } })
 const pack = defineJob('pack', ONCE)
 const ship = defineJob('ship', ONCE)
 
@@ -211,3 +211,34 @@ test(
     })
   },
 )
+
+const refundAndRethrow = (run: OrderRun, error: unknown) =>
+  refund(run).then(() => Promise.reject(error))
+const giveUp = () => Promise.reject(new GiveUp('refunded outside a step'))
+
+describe.each<[string, (run: OrderRun) => Promise<unknown>]>([
+  ['step', (run) => run.step('ship', () => fail())],
+  ['call', (run) => run.call(ship, undefined)],
+  ['wait', (run) => run.waitFor('packed', { timeout: '1m' })],
+])('after a failed %s, a filter', { tags: ['slow'] }, (_type, attempt) => {
+  test.each<[string, typeof refundAndRethrow, boolean]>([
+    ['skips a workflow that refunded and rethrew', refundAndRethrow, true],
+    ['skips a workflow that gave up without a step', giveUp, true],
+    ['retries a workflow that only rethrew', (_run, error) => Promise.reject(error), false],
+  ])('%s, and its callMany', async (_name, reaction, isSkipped) => {
+    await using mill = await newMill()
+    const checkout = defineJob('checkout', ONCE)
+    await mill.enqueue(checkout)
+    const handlers = children
+      .handle(order, async (_input, run) => {
+        await attempt(run).catch((error: unknown) => reaction(run, error))
+      })
+      .handle(checkout, (_input, run) => run.callMany(order, [undefined]).then(giveUp))
+    await mill.drain(handlers, { for: '2m' })
+
+    const { matched, applied, blocked = [] } = await mill.jobs.retry({ state: 'dead' })
+    expect(applied).toBe(isSkipped ? 0 : matched)
+    expect(blocked.filter(({ isCaught }) => isCaught)).toHaveLength(matched - applied)
+    expect((await mill.jobs.retry(await idOf(mill, 'order'))).applied).toBe(isSkipped ? 1 : 0)
+  })
+})

@@ -1,6 +1,6 @@
 import type { Runner } from '../../database/connections/executor.ts'
 import { documentOf, errorOf } from '../inspect/records.ts'
-import { planRetry, repeatsCaughtCall, repeatsStepInDoubt } from '../workflow/retry-plan.ts'
+import { planRetry, repeatsStepInDoubt } from '../workflow/retry-plan.ts'
 import type { HookState, RetryPlan, StepFacts } from '../workflow/retry-plan.ts'
 import { CHUNK_SIZE, idsText } from './bulk-chunks.ts'
 import { retryJobs, retriableJobs } from './retry-statements.ts'
@@ -27,7 +27,7 @@ export interface BlockedJob {
   /**
    * Set if no hook is involved: `workflow` has caught the failure of its call or is about to
    * receive it, or has continued without the result. Without `workflow`, the retry would repeat
-   * a call whose failure this job or a descendant has caught. Only a retry by filter skips such a job.
+   * a failure that this job or a descendant has caught. Only a retry by filter skips such a job.
    */
   readonly isCaught?: true
   /**
@@ -95,21 +95,13 @@ export async function planJobs(
 interface Hazard {
   readonly blockedBy: PlannedJob['blockedBy']
   readonly isRepeated: (steps: readonly StepFacts[], plan: RetryPlan) => boolean
-  readonly childrenOf: (step: StepFacts) => readonly string[]
 }
 
-const childOf = ({ child }: StepFacts): readonly string[] => (child === null ? [] : [child])
-
 const HAZARDS: readonly Hazard[] = [
+  { blockedBy: { reason: 'hook-has-run', isInDoubt: true }, isRepeated: repeatsStepInDoubt },
   {
     blockedBy: { reason: 'hook-has-run', isCaught: true },
-    isRepeated: repeatsCaughtCall,
-    childrenOf: childOf,
-  },
-  {
-    blockedBy: { reason: 'hook-has-run', isInDoubt: true },
-    isRepeated: repeatsStepInDoubt,
-    childrenOf: (step) => step.children_to_check ?? childOf(step),
+    isRepeated: (_steps, plan) => plan.repeatsCaught,
   },
 ]
 
@@ -141,7 +133,8 @@ async function findRepeating(
   for (const job of jobs.filter((each) => !found.has(each))) {
     const forgotten = new Set(job.plan?.forget)
     const calls = job.steps.filter(({ name }) => forgotten.has(name))
-    for (const child of calls.flatMap(hazard.childrenOf)) parents.set(child, job)
+    for (const child of calls.flatMap((call) => call.children_to_check ?? call.child ?? []))
+      parents.set(child, job)
   }
   const ids = [...parents.keys()]
   for (let done = 0; done < ids.length; done += CHUNK_SIZE) {

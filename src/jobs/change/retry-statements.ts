@@ -151,7 +151,10 @@ cross join lateral (
         from millrace.children c
         where s.type = 'call-many' and c.parent_id = s.job_id and c.name between s.name and s.name
           and c.outcome is distinct from 'completed'
-          and (select bool_or(w.children is not null or ${hasFailedOnce('w')}) from millrace.steps w where w.job_id = c.child_id)
+          and (
+            select bool_or(w.children is not null or w.accepts is not null or w.outcome in ('failed', 'timed-out'))
+            from millrace.steps w where w.job_id = c.child_id
+          )
       ) as children_to_check
     from millrace.steps s
     where s.job_id = f.job_id and ${isListed('s')}

@@ -32,7 +32,7 @@ export interface RetryOptions extends StepOptions {
    * Also retries a workflow whose `whenDead` or `whenCancelled` job has run, or a child of such a
    * workflow. Steps that the hook has undone stay recorded, so repeat them with `from`. After a
    * completed hook, failed steps then get new idempotency keys too. With a filter, it also retries
-   * children whose failure a workflow has caught, and failed `atMostOnce` steps. Default: `false`.
+   * failures that a workflow has caught, and failed `atMostOnce` steps. Default: `false`.
    */
   force?: boolean | undefined
 }

@@ -21,7 +21,7 @@ export interface StepFacts {
   readonly child_hook: HookState
   /** It has `atMostOnce` and has failed. Even a function that throws may have taken effect. */
   readonly is_in_doubt: boolean
-  /** Of a `callMany`: the children that did not complete, and have such a step or calls of their own. */
+  /** Of a `callMany`: the children that did not complete, and have failures or calls of their own. */
   readonly children_to_check: readonly string[] | null
 }
 
@@ -44,6 +44,8 @@ export interface RetryPlan {
   readonly renewsKeys: boolean
   /** Completed steps that stay recorded, although they followed a failure that is forgotten. */
   readonly afterFailure: readonly string[]
+  /** It repeats a failure after which the handler continued or gave up, for example with a refund. */
+  readonly repeatsCaught: boolean
 }
 
 /** Null: the workflow has no step named `from`. */
@@ -70,7 +72,14 @@ export function planRetry(workflow: EndedWorkflow, from?: string): RetryPlan | n
   )
   const renewsKeys = isCleanedUp && from !== undefined
   const getsNewKey = ({ type }: StepFacts): boolean => renewsKeys && type === 'step'
+  const hasGivenUp = error?.name === 'GiveUp' && error.failedSteps?.length === 0
+  // `callMany` throws no failures, and a timeout that `from` discards is ordinary control flow.
+  const repeatsCaught = [
+    ...failures,
+    ...later.filter((step) => step.is_failure && !isWait(step)),
+  ].some((step) => step.type !== 'call-many' && (hasGivenUp || handled.has(step)))
   return {
+    repeatsCaught,
     forget: [...failures, ...open, ...later].map(nameOf),
     discard: later.map(nameOf),
     repeat: [
@@ -82,14 +91,6 @@ export function planRetry(workflow: EndedWorkflow, from?: string): RetryPlan | n
     renewsKeys,
     afterFailure: afterFailure.map(nameOf),
   }
-}
-
-/** Whether the plan repeats a failed `run.call` after which the handler continued, for example with a refund. */
-export function repeatsCaughtCall(steps: readonly StepFacts[], plan: RetryPlan): boolean {
-  const forgotten = new Set(plan.forget)
-  return [...handledFailures(steps)].some(
-    ({ type, is_failure, name }) => type === 'call' && is_failure && forgotten.has(name),
-  )
 }
 
 /** Whether the plan repeats an at-most-once step that may have taken effect. */

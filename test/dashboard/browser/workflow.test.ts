@@ -160,7 +160,7 @@ describe('a workflow', () => {
     await go(`/jobs/${called?.id}`)
     await page.getByText('flow, completed').waitFor()
     await page.getByRole('button', { name: 'Retry', exact: true }).click()
-    await page.getByText('a workflow has continued after a failed call').waitFor()
+    await page.getByText('a workflow has continued after a failure').waitFor()
     await page.getByRole('checkbox', { name: 'Retry anyway' }).waitFor()
     await page.keyboard.press('Escape')
 

@@ -28,7 +28,7 @@ export function addRetryCommand(group: Command): void {
       'workflows: also repeat this step and all later ones, even completed ones',
     )
     .option('--discard-signals', 'delete the signals that repeated waits had read')
-    .option('--force', 'also retry workflows whose hook has run, caught calls and atMostOnce steps')
+    .option('--force', 'also retry workflows whose hook ran, caught failures and atMostOnce steps')
     .option('--yes', 'with --from or --force: do not ask for confirmation')
     .action((ids: readonly string[], flags: RetryJobsFlags, command: Command) =>
       runChange(command, { ids, flags }, retryAfterPreview(flags)),
@@ -77,7 +77,7 @@ const BLOCKED_BY_PARENT =
   'Skipped, because a hook may have undone the steps of their workflows. Retry those workflows instead:'
 
 const CAUGHT =
-  'Skipped, because a workflow has continued after a failed call, and may have compensated for it. To run them anyway, pass their ids, or add --force:'
+  'Skipped, because a workflow has continued after a failure, and may have compensated for it. To run them anyway, pass their ids, or add --force:'
 
 const IN_DOUBT =
   'Skipped, because a failed atMostOnce step would run again. Check whether it took effect. To repeat it, pass their ids, or add --force:'

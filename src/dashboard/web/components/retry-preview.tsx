@@ -45,7 +45,7 @@ const BLOCKED = {
   'hook-obsolete':
     'These jobs are skipped. They are hooks of jobs that were retried, or children of deleted workflows that a hook has compensated',
   caught:
-    'These jobs are skipped, because a workflow has continued after a failed call, and may have compensated for it',
+    'These jobs are skipped, because a workflow has continued after a failure, and may have compensated for it',
   'in-doubt':
     'These jobs are skipped, because a failed at-most-once step would run again. Check whether it took effect',
 } as const
