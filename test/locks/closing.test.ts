@@ -39,13 +39,15 @@ test(
     const options = { ttl: '1h' } as const
     const calls = Promise.allSettled([
       t.mill.withLock('function', options, () => work.enter('')),
-      t.mill.withLock('obeys', options, ({ signal }) => once(signal, 'abort').then(() => pause(1))),
+      t.mill.withLock('obeys', options, ({ signal }) =>
+        Promise.race([work.enter(''), once(signal, 'abort')]).then(() => pause(1)),
+      ),
     ])
     await startFlow(t.mill, async () => {
       await using _lock = await t.mill.lock('handler', options)
       await work.enter('')
     })
-    await until(async () => work.now === 2 && (await t.mill.locks.list()).length === 3)
+    await until(() => work.now === 3)
     await t.close()
 
     const held = await other.mill.locks.list()

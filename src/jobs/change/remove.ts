@@ -226,9 +226,11 @@ export async function remove(
     await closeDecision(runner(), { id: decision, count: null, since: startedAt })
   }
   if (!isIds(which) && changed.next === null) {
-    for (const find of [findFollowUpHolders, findCarryHolders])
-      for (const id of await find(runner(), which, options.signal))
-        if (!previewed.has(id)) left.add(id)
+    const holders = [
+      ...(await findFollowUpHolders(runner(), which, options.signal)),
+      ...(await findCarryHolders(runner(), which, options.signal)),
+    ]
+    for (const id of holders) if (!previewed.has(id)) left.add(id)
   }
   return {
     ...changed,

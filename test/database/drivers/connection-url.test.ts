@@ -29,7 +29,7 @@ test.each([
   ['postgres://u:geheim@h/db', 'postgres://u:***@h/db'],
   ['postgres://u:ge@heim@h/db', 'postgres://u:***@h/db'],
   ['postgres://h/db?user=u&password=geheim&x=1', 'postgres://h/db?user=u&password=***&x=1'],
-  ['postgres://u@h/db', 'postgres://u@h/db'],
+  ['postgres://u@h/db', 'postgres://***@h/db'],
   ['postgres://h:5432/db', 'postgres://h:5432/db'],
   ['./data', './data'],
   ['mysql://u:ge/heim@h/db', 'mysql://u:***@h/db'],

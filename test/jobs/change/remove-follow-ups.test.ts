@@ -91,8 +91,6 @@ test('a text filter without a kind removes written follow-ups', { tags: ['slow']
   await using mill = await testMill({ database: await databaseOfFile() })
   const signUp = defineJob('sign-up', { input: typed<string>() })
   await mill.enqueue(signUp, 'ada')
-  await mill.drain(
-    defineHandlers().handle(signUp, async (to, run) => void (await run.enqueue(mail, { to }))),
-  )
+  await mill.drain(defineHandlers().handle(signUp, (to, run) => run.enqueue(mail, { to })))
   expect(await mill.jobs.remove({ text: 'ada' })).toEqual({ matched: 2, applied: 2, next: null })
 })
