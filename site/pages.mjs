@@ -50,7 +50,9 @@ export function writePages() {
 export function sitePath(path) {
   const moved = RENAMED[path] ?? (path.startsWith('docs/') ? path.slice(5) : `source/${path}`)
   if (isFolder(path)) return `${moved}/index.md`
-  return path.endsWith('.md') || IMAGE.test(path) ? moved : `${moved}.md`
+  if (path.endsWith('.md') || IMAGE.test(path)) return moved
+  // VitePress would take `index.html` for the page of the folder.
+  return `${moved.replace(/\.html$/, '-html')}.md`
 }
 
 /**
