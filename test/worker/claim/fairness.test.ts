@@ -2,17 +2,18 @@ import { expect, test } from 'vitest'
 import { defineJob, typed } from '../../../src/index.ts'
 import type { Mill, Priority, WorkerOptions } from '../../../src/index.ts'
 import { gate } from '../../support/gate.ts'
-import { assertEachJobInOneTable, countRows, setup } from '../../support/mill.ts'
+import { assertEachJobInOneTable, countRows, manualSetup, setup } from '../../support/mill.ts'
 import { watchStatements } from '../../support/statements.ts'
 import { until } from '../../support/until.ts'
 
 const visit = defineJob('visit', { input: typed<number>() })
 const guest = defineJob('guest', { input: typed<number>() })
 
+// Prefetch depends on measured durations, so exact counts need the manual clock.
 test.each([1, 7, 16, 50])(
   'with %d slots three priorities that always have jobs run 12 : 3 : 1',
   async (concurrency) => {
-    await using bench = await setup()
+    await using bench = await manualSetup()
     const { mill } = bench
     await fill(mill, [2, 5, 8], 400)
     const started = await startedOf(mill, { concurrency }, 320)
@@ -21,7 +22,7 @@ test.each([1, 7, 16, 50])(
 )
 
 test("'strict' always takes the highest priority first", async () => {
-  await using bench = await setup()
+  await using bench = await manualSetup()
   const { mill, schema } = bench
   using statements = watchStatements(schema)
   await fill(mill, [2, 5, 8], 100)
@@ -31,7 +32,7 @@ test("'strict' always takes the highest priority first", async () => {
 })
 
 test('{ rotate: 2 } gives the lower of two priorities every second slot', async () => {
-  await using bench = await setup()
+  await using bench = await manualSetup()
   const { mill } = bench
   await fill(mill, [0, 9], 200)
   const started = await startedOf(mill, { concurrency: 4, fairness: { rotate: 2 } }, 100)
