@@ -209,10 +209,13 @@ test.each<readonly [what: string, path: string, text: string]>([
   expect(architectureViolations([readSource(path, text)], LAYERS)).toEqual([])
 })
 
+let parsedFiles: readonly SourceFile[] | undefined
+
 function sourceFiles(): readonly SourceFile[] {
   const root = fileURLToPath(new URL('../src/', import.meta.url))
-  return readdirSync(root, { recursive: true, encoding: 'utf8' })
+  parsedFiles ??= readdirSync(root, { recursive: true, encoding: 'utf8' })
     .map((path) => path.split(sep).join('/'))
     .filter((path) => path.endsWith('.ts') && !path.startsWith('dashboard/web/'))
     .map((path) => readSource(path, readFileSync(join(root, path), 'utf8')))
+  return parsedFiles
 }
