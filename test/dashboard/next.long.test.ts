@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { run } from '../support/application.ts'
+import { pack } from '../support/application.ts'
 import { freshDatabase } from '../support/database.ts'
 import type { FreshDatabase } from '../support/database.ts'
 import { useBrowser } from './browser/fixture.ts'
@@ -42,7 +42,7 @@ beforeAll(async () => {
     writeFileSync(join(folder, name), text)
   }
   // The tarball, as an application gets it.
-  run('npm', ['pack', '--ignore-scripts', '--pack-destination', folder])
+  pack(folder)
   const tarball = readdirSync(folder).find((name) => name.endsWith('.tgz')) ?? ''
   const packages = [`./${tarball}`, 'next@16', 'react@19', 'react-dom@19']
   const args = ['install', '--no-audit', '--no-fund', ...packages]

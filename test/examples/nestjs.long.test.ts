@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { until } from '../support/until.ts'
+import { variants } from '../support/short-run.ts'
 import { createProject } from './project.ts'
 import { assertWelcomed, migratedDatabase, signUp } from './signup.ts'
 
@@ -22,10 +23,7 @@ const SLOW_SERVICE = `
     }
   }`
 
-test.each([
-  ['12', 'module'],
-  ['11', 'commonjs'],
-])(
+test.each(variants(['11', 'commonjs'], ['12', 'module']))(
   'on Nest %s as %s the example passes its test, enqueues, and finishes its job after SIGTERM',
   async (version, type) => {
     using project = createProject('nestjs')

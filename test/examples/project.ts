@@ -3,7 +3,7 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:f
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { promisify } from 'node:util'
-import { run } from '../support/application.ts'
+import { pack } from '../support/application.ts'
 import { startProcess } from './processes.ts'
 import type { Started } from './processes.ts'
 
@@ -48,7 +48,7 @@ export function createProject(
 
   return {
     async install() {
-      run('npm', ['pack', '--ignore-scripts', '--pack-destination', clone])
+      pack(clone)
       await npm(isLocked ? 'ci' : 'install', '--no-audit', '--no-fund')
     },
     edit: (file, change) => writeFileSync(join(folder, file), change(read(file))),

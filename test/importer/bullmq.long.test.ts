@@ -1,5 +1,5 @@
 import { Client } from 'pg'
-import { afterAll, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { until } from '../support/until.ts'
 import { assertEachRunsOnce } from './cutover.ts'
 import type { Input } from './cutover.ts'
@@ -7,8 +7,7 @@ import { installPeers } from './peers.ts'
 import { createFixture, reasons } from './fixture.ts'
 import type { Fixture } from './fixture.ts'
 
-const peers = await installPeers()
-afterAll(() => peers[Symbol.asyncDispose]())
+const peers = installPeers()
 const bullmq = peers.load('bullmq')
 
 async function startBullmq(fixture: Fixture) {

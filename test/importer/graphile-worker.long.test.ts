@@ -1,6 +1,6 @@
 import { writeFile } from 'node:fs/promises'
 import { defineJob, typed } from 'millrace'
-import { afterAll, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { parseCrontab } from '../../src/importer/graphile-worker/crontab.ts'
 import { boundaryAfter, readTiming } from '../../src/schedules/time/timing.ts'
 import { until } from '../support/until.ts'
@@ -10,8 +10,7 @@ import { installPeers } from './peers.ts'
 import { createFixture, reasons } from './fixture.ts'
 import type { Fixture } from './fixture.ts'
 
-const peers = await installPeers()
-afterAll(() => peers[Symbol.asyncDispose]())
+const peers = installPeers()
 const graphile = peers.load('graphile-worker')
 const logger = new graphile.Logger(() => ignore)
 

@@ -1,4 +1,4 @@
-import { afterAll, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { until } from '../support/until.ts'
 import { assertEachRunsOnce } from './cutover.ts'
 import type { Input } from './cutover.ts'
@@ -6,8 +6,7 @@ import { installPeers } from './peers.ts'
 import { createFixture, reasons } from './fixture.ts'
 import type { Fixture } from './fixture.ts'
 
-const peers = await installPeers()
-afterAll(() => peers[Symbol.asyncDispose]())
+const peers = installPeers()
 const { PgBoss } = peers.load('pg-boss')
 
 async function startBoss(fixture: Fixture, options: object = {}) {

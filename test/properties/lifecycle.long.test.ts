@@ -1,11 +1,13 @@
 import { expect, test } from 'vitest'
 import { databaseOfFile } from '../support/file-database.ts'
+import { isShortRun } from '../support/short-run.ts'
 import { createLifecycleMill } from './lifecycle-mill.ts'
 import { checkAgainstModel } from './lifecycle-property.ts'
 
 // With another seed than `npm test`, and the same each time.
-test('in a hundred sequences of actions jobs behave as the model says', async () => {
+test('in many sequences of actions jobs behave as the model says', async () => {
   await using mill = await createLifecycleMill(await databaseOfFile())
-  const counts = await checkAgainstModel(mill, { sequences: 100, maxActions: 40, seed: 2 })
-  expect(counts.sequences).toBe(100)
+  const sequences = isShortRun ? 30 : 100
+  const counts = await checkAgainstModel(mill, { sequences, maxActions: 40, seed: 2 })
+  expect(counts.sequences).toBe(sequences)
 })

@@ -4,6 +4,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { open } from '../../src/index.ts'
 import { freshDatabase } from '../support/database.ts'
 import { runSql } from '../support/sql.ts'
+import { isShortRun } from '../support/short-run.ts'
 import { installProject, type Project } from './project.ts'
 import { snippet } from './snippet.ts'
 
@@ -28,7 +29,8 @@ async function testNewProject(
 // The project's own test, and that of the guide.
 const BOTH_PASSED = /Tests:? +2 passed/
 
-describe('Nest 12', () => {
+// In a short run, only the example covers Nest 12.
+describe.skipIf(isShortRun)('Nest 12', () => {
   let project: Project
   beforeAll(async () => {
     project = await installProject('nest-12')

@@ -1,8 +1,20 @@
 import { spawnSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { publish } from './postgres-binaries.ts'
 
 /** A folder outside of the repository, with Millrace installed as an application gets it: from a tarball. */
 export interface Application extends Disposable {
@@ -31,7 +43,7 @@ export function application(
   const store = layout === 'flat' ? folder : join(folder, '.store')
   const millrace = join(store, 'node_modules', 'millrace')
   mkdirSync(millrace, { recursive: true })
-  const tarball = join(folder, pack(folder))
+  const tarball = pack(folder)
   run('tar', ['-xzf', tarball, '-C', millrace, '--strip-components=1'])
   rmSync(tarball)
   const manifest: Manifest = JSON.parse(readFileSync(join(millrace, 'package.json'), 'utf8'))
@@ -68,11 +80,18 @@ export function run(
   throw new Error(`${command} ${args.join(' ')} failed:\n${result.stdout}${result.stderr}`)
 }
 
-/** @returns the name of the tarball, which is in `folder`. */
-function pack(folder: string): string {
-  const args = ['pack', '--json', '--ignore-scripts', '--pack-destination', folder]
-  const packed: readonly { readonly filename: string }[] = JSON.parse(run('npm', args))
-  return packed[0]?.filename ?? ''
+/** Puts the tarball into `folder`, and returns its path. Packing takes seconds, so each build is packed once. */
+export function pack(folder: string): string {
+  const builtAt = statSync(join(root, 'dist', 'index.js')).mtimeMs
+  const cache = join(root, 'build', 'packed', String(builtAt))
+  if (!existsSync(cache)) {
+    publish(cache, (unfinished) => {
+      mkdirSync(unfinished, { recursive: true })
+      run('npm', ['pack', '--ignore-scripts', '--pack-destination', unfinished])
+    })
+  }
+  cpSync(cache, folder, { recursive: true })
+  return join(folder, readdirSync(cache)[0] ?? '')
 }
 
 /** The folder of an installed package. */

@@ -100,7 +100,7 @@ describe('prisma migrate reset', () => {
     symlinkSync(join(app.millrace, 'dist/cli/main.js'), join(project, 'node_modules/.bin/millrace'))
   })
 
-  test('by itself it leaves the jobs', async (context) => {
+  test.skipIf(isShortRun)('by itself it leaves the jobs', async (context) => {
     expect(await jobsAfter([reset], context)).toBe(1)
   })
 
@@ -108,11 +108,14 @@ describe('prisma migrate reset', () => {
     expect(await jobsAfter(recipe, context)).toBe(0)
   })
 
-  test('with exported migrations it fails, unless the schema is dropped first', async (context) => {
-    await run('sh', ['-ec', EXPORT_TO_PRISMA])
-    expect(await jobsAfter([drop, reset], context)).toBe(0)
-    await expect(jobsAfter([reset], context)).rejects.toThrow('already exists')
-  })
+  test.skipIf(isShortRun)(
+    'with exported migrations it fails, unless the schema is dropped first',
+    async (context) => {
+      await run('sh', ['-ec', EXPORT_TO_PRISMA])
+      expect(await jobsAfter([drop, reset], context)).toBe(0)
+      await expect(jobsAfter([reset], context)).rejects.toThrow('already exists')
+    },
+  )
 })
 
 /** Runs commands on a database with one job, and returns the number of jobs afterwards. */

@@ -7,14 +7,21 @@ import { createNamespace } from '../../../src/database/namespace.ts'
 import { freshDatabase } from '../../support/database.ts'
 import { sessionOn } from '../../support/migrated.ts'
 import { isShortRun } from '../../support/short-run.ts'
+import { lastRelease } from '../../torture/migrations/earlier-version.ts'
 
 const released = await releasedMigrations()
 const namespace = createNamespace('work', 'a_')
 const EMPTIED = 'delete from work.a_migrations'
 const DROPPED = 'drop table work.a_migrations'
 
+// Released migrations do not change, so a short run tries only some of them.
+const FIRST_UNRELEASED = (lastRelease()?.newest ?? 0) + 1
+const versions = released
+  .map(({ id }) => id)
+  .filter((id) => !isShortRun || id >= FIRST_UNRELEASED || id % 5 === 0)
+
 // A migration that leaves no trace in the catalogue is applied again, so it must be repeatable.
-test.each(released.map(({ id }) => [id]))(
+test.each(versions)(
   'tables of version %i without a history are recognized and migrated to this release',
   async (version) => {
     await using database = await freshDatabase()

@@ -15,9 +15,9 @@ describe.runIf(hasRedis)('on Redis', () => {
   let peers: Peers
   let redis: RedisServer
   beforeAll(async () => {
-    peers = await installPeers()
+    peers = installPeers()
     redis = await startRedis()
-    return () => Promise.all([redis.close(), peers[Symbol.asyncDispose]()])
+    return () => redis.close()
   }, INSTALL_TIMEOUT_MS)
 
   testScenarios(bullmqScenarios, (observer) => {

@@ -4,8 +4,7 @@ import { testScenarios } from '../test-scenarios.ts'
 import { graphileScenarios } from './scenarios.ts'
 import { openGraphile } from './side.ts'
 
-const peers = await installPeers()
-afterAll(() => peers[Symbol.asyncDispose]())
+const peers = installPeers()
 
 testScenarios(graphileScenarios, (observer) =>
   openGraphile(peers.load('graphile-worker'), observer),

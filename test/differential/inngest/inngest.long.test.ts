@@ -1,10 +1,9 @@
 import { afterAll } from 'vitest'
-import { installLocked } from '../install.ts'
+import { installPeers } from '../../importer/peers.ts'
 import { testScenarios } from '../test-scenarios.ts'
 import { inngestScenarios } from './scenarios.ts'
 
-const peers = await installLocked(new URL('../../../bench/test-kits/', import.meta.url))
-afterAll(() => peers[Symbol.asyncDispose]())
+const peers = installPeers('bench/test-kits')
 const { Inngest } = peers.load('inngest')
 const { InngestTestEngine } = peers.load('@inngest/test')
 

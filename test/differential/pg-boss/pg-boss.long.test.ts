@@ -4,7 +4,6 @@ import { testScenarios } from '../test-scenarios.ts'
 import { pgBossScenarios } from './scenarios.ts'
 import { openPgBoss } from './side.ts'
 
-const peers = await installPeers()
-afterAll(() => peers[Symbol.asyncDispose]())
+const peers = installPeers()
 
 testScenarios(pgBossScenarios, (observer) => openPgBoss(peers.load('pg-boss'), observer))

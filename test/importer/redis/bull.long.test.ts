@@ -1,4 +1,4 @@
-import { afterAll, describe, expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { decodePolicy } from '../../../src/jobs/define/policy.ts'
 import { millrace } from '../../support/command-line.ts'
 import { until } from '../../support/until.ts'
@@ -7,8 +7,7 @@ import { installPeers } from '../peers.ts'
 import { createRedisFixture, hasRedis } from './setup.ts'
 import type { RedisFixture } from './setup.ts'
 
-const peers = await installPeers('./redis/releases')
-afterAll(() => peers[Symbol.asyncDispose]())
+const peers = installPeers('test/importer/redis/releases')
 
 const NEW_YEAR = { cron: '0 6 1 1 *', tz: 'Europe/Berlin' }
 const HOUR_MS = 3_600_000

@@ -1,17 +1,17 @@
 import { defineJob, typed } from 'millrace'
-import { afterAll, describe, expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { until } from '../../support/until.ts'
+import { variants } from '../../support/short-run.ts'
 import { reasons } from '../fixture.ts'
 import { installPeers } from '../peers.ts'
 import { createRedisFixture, hasRedis } from './setup.ts'
 
-const peers = await installPeers('./redis/releases')
-afterAll(() => peers[Symbol.asyncDispose]())
+const peers = installPeers('test/importer/redis/releases')
 
 const NEW_YEAR = { pattern: '0 6 1 1 *', tz: 'Europe/Berlin' }
 const HOUR_MS = 3_600_000
 
-describe.runIf(hasRedis).each(['5.1', '5', '6'])('jobs of BullMQ %s', (release) => {
+describe.runIf(hasRedis).each(variants('5.1', '5', '6'))('jobs of BullMQ %s', (release) => {
   test('a job keeps its text, due time, priority and remaining attempts, and its jobId as the key', async () => {
     await using fixture = await createRedisFixture(peers, release)
     const { queue, redis, create, mill, sql } = fixture
@@ -79,7 +79,7 @@ describe.runIf(hasRedis).each(['5.1', '5', '6'])('jobs of BullMQ %s', (release) 
   })
 })
 
-describe.runIf(hasRedis).each(['5.1', '5'])('repeat in BullMQ %s', (release) => {
+describe.runIf(hasRedis).each(variants('5.1', '5'))('repeat in BullMQ %s', (release) => {
   test('a schedule is named after its job, with the timing if that is not enough', async () => {
     await using fixture = await createRedisFixture(peers, release)
     const { queue, mill } = fixture
@@ -119,94 +119,97 @@ describe.runIf(hasRedis).each(['5.1', '5'])('repeat in BullMQ %s', (release) => 
   })
 })
 
-describe.runIf(hasRedis).each(['5', '6'])('schedulers and limits of BullMQ %s', (release) => {
-  test('a scheduler continues at its next time, and its next job does not move as well', async () => {
-    await using fixture = await createRedisFixture(peers, release)
-    const { queue, mill } = fixture
-    const template = { name: 'mail', data: { n: 1 } }
-    const timings = {
-      a: { every: HOUR_MS },
-      'b:1:2:3:4': NEW_YEAR,
-      c: { pattern: NEW_YEAR.pattern },
-      d: { every: HOUR_MS, limit: 3 },
-      ['e'.repeat(32)]: { every: HOUR_MS, startDate: new Date('2100-01-01') },
-    }
-    for (const each of Object.entries(timings)) await queue.upsertJobScheduler(...each, template)
-    const old: { key: string; next: number }[] = await queue.getJobSchedulers()
-    expect(await fixture.run('--no-schedules')).toMatchObject({ code: 0, moved: 0 })
-    const outcomes = (await fixture.run()).schedules.map(({ outcome }) => outcome)
-    expect(outcomes).toEqual(['moves', 'moves', 'stays', 'stays', 'moves'])
-    expect(await fixture.run('--timezone', 'UTC', '--ignore', 'ends')).toMatchObject({ code: 0 })
-    const moved = await mill.schedules.list()
-    expect(new Map(moved.map(({ name, nextFireAt }) => [name, Number(nextFireAt)]))).toEqual(
-      new Map(old.map(({ key, next }) => [`post/${key}`, next])),
-    )
-    expect([await fixture.redis.keys('*repeat*'), await fixture.inputs()]).toEqual([[], []])
-  })
-
-  test.each(['after hold', 'before release'] as const)(
-    'a scheduler that is due fires once if the importer is killed %s',
-    async (point) => {
+describe.runIf(hasRedis).each(variants('5', '6'))(
+  'schedulers and limits of BullMQ %s',
+  (release) => {
+    test('a scheduler continues at its next time, and its next job does not move as well', async () => {
       await using fixture = await createRedisFixture(peers, release)
-      const { queue, mill, create } = fixture
-      await queue.upsertJobScheduler('a', { every: HOUR_MS }, { name: 'brief' })
-      await fixture.killAt(point)
-      const old = create('Worker', ['post', null])
-      expect(await old.getNextJob('token', { block: false })).toBeUndefined()
-      expect(await fixture.run()).toMatchObject({ code: 0, moved: 0 })
-      let runs = 0
-      const brief = defineJob('brief', { input: typed() })
-      await mill
-        .worker()
-        .handle(brief, () => void (runs += 1))
-        .start()
-      await until(() => runs === 1)
-      expect(Number((await mill.schedules.list())[0]?.nextFireAt)).toBeGreaterThan(Date.now())
-      expect(await fixture.redis.keys('*repeat*')).toEqual([])
-    },
-  )
+      const { queue, mill } = fixture
+      const template = { name: 'mail', data: { n: 1 } }
+      const timings = {
+        a: { every: HOUR_MS },
+        'b:1:2:3:4': NEW_YEAR,
+        c: { pattern: NEW_YEAR.pattern },
+        d: { every: HOUR_MS, limit: 3 },
+        ['e'.repeat(32)]: { every: HOUR_MS, startDate: new Date('2100-01-01') },
+      }
+      for (const each of Object.entries(timings)) await queue.upsertJobScheduler(...each, template)
+      const old: { key: string; next: number }[] = await queue.getJobSchedulers()
+      expect(await fixture.run('--no-schedules')).toMatchObject({ code: 0, moved: 0 })
+      const outcomes = (await fixture.run()).schedules.map(({ outcome }) => outcome)
+      expect(outcomes).toEqual(['moves', 'moves', 'stays', 'stays', 'moves'])
+      expect(await fixture.run('--timezone', 'UTC', '--ignore', 'ends')).toMatchObject({ code: 0 })
+      const moved = await mill.schedules.list()
+      expect(new Map(moved.map(({ name, nextFireAt }) => [name, Number(nextFireAt)]))).toEqual(
+        new Map(old.map(({ key, next }) => [`post/${key}`, next])),
+      )
+      expect([await fixture.redis.keys('*repeat*'), await fixture.inputs()]).toEqual([[], []])
+    })
 
-  test('a scheduler with utc keeps the zone in which it has fired', async () => {
-    await using fixture = await createRedisFixture(peers, release)
-    const { queue, mill } = fixture
-    await queue.upsertJobScheduler('brief', { pattern: NEW_YEAR.pattern, utc: true })
-    await queue.upsertJobScheduler('sweep', { ...NEW_YEAR, utc: true })
-    await fixture.run('--timezone', 'Asia/Tokyo')
-    const hours = async (name: string) =>
-      (await mill.schedules.next(name, 2)).map((at) => at.getUTCHours())
-    expect((await hours('post/brief'))[1]).toBe(6)
-    expect(await hours('post/sweep')).toEqual(release === '5' ? [6, 6] : [5, 5])
-  })
-
-  test('a scheduler that fires while it moves stays for the next import', async () => {
-    await using fixture = await createRedisFixture(peers, release)
-    await fixture.queue.upsertJobScheduler('a', { every: HOUR_MS }, { name: 'brief' })
-    const importer = await fixture.stopAt('before hold')
-    await fixture.create('Worker', ['post', null]).getNextJob('token')
-    importer.resume()
-    expect((await importer.result).out).toContain('schedule post/a: left')
-    const [{ next }] = await fixture.queue.getJobSchedulers()
-    expect((await fixture.run()).schedules).toMatchObject([
-      { nextFireAt: new Date(next).toISOString() },
-    ])
-  })
-
-  test('the jobs of a limited queue move to a kind that declares such a limit', async () => {
-    await using fixture = await createRedisFixture(peers, release)
-    const { create, queue } = fixture
-    const [rated, limited] = [create('Queue', ['rated']), create('Queue', ['limited'])]
-    await queue.setGlobalConcurrency(3)
-    await rated.setGlobalRateLimit(100, 60_000)
-    await limited.add('call', {})
-    const limiter = { max: 1, duration: HOUR_MS }
-    const worker = create('Worker', ['limited', null], { limiter })
-    await (await worker.getNextJob('token')).moveToCompleted(null, 'token', false)
-    for (const each of [queue, rated, limited])
-      for (const name of ['call', 'sync']) await each.add(name, {})
-    const report = await fixture.run()
-    expect(report).toMatchObject({ moved: 3, left: 3 })
-    expect(reasons(report)).toMatch(
-      /^limited 1 .*a rate limit.*\npost 1 .*concurrency: 3 .*\nrated 1 .*limit: 100, per: 60000/,
+    test.each(['after hold', 'before release'] as const)(
+      'a scheduler that is due fires once if the importer is killed %s',
+      async (point) => {
+        await using fixture = await createRedisFixture(peers, release)
+        const { queue, mill, create } = fixture
+        await queue.upsertJobScheduler('a', { every: HOUR_MS }, { name: 'brief' })
+        await fixture.killAt(point)
+        const old = create('Worker', ['post', null])
+        expect(await old.getNextJob('token', { block: false })).toBeUndefined()
+        expect(await fixture.run()).toMatchObject({ code: 0, moved: 0 })
+        let runs = 0
+        const brief = defineJob('brief', { input: typed() })
+        await mill
+          .worker()
+          .handle(brief, () => void (runs += 1))
+          .start()
+        await until(() => runs === 1)
+        expect(Number((await mill.schedules.list())[0]?.nextFireAt)).toBeGreaterThan(Date.now())
+        expect(await fixture.redis.keys('*repeat*')).toEqual([])
+      },
     )
-  })
-})
+
+    test('a scheduler with utc keeps the zone in which it has fired', async () => {
+      await using fixture = await createRedisFixture(peers, release)
+      const { queue, mill } = fixture
+      await queue.upsertJobScheduler('brief', { pattern: NEW_YEAR.pattern, utc: true })
+      await queue.upsertJobScheduler('sweep', { ...NEW_YEAR, utc: true })
+      await fixture.run('--timezone', 'Asia/Tokyo')
+      const hours = async (name: string) =>
+        (await mill.schedules.next(name, 2)).map((at) => at.getUTCHours())
+      expect((await hours('post/brief'))[1]).toBe(6)
+      expect(await hours('post/sweep')).toEqual(release === '5' ? [6, 6] : [5, 5])
+    })
+
+    test('a scheduler that fires while it moves stays for the next import', async () => {
+      await using fixture = await createRedisFixture(peers, release)
+      await fixture.queue.upsertJobScheduler('a', { every: HOUR_MS }, { name: 'brief' })
+      const importer = await fixture.stopAt('before hold')
+      await fixture.create('Worker', ['post', null]).getNextJob('token')
+      importer.resume()
+      expect((await importer.result).out).toContain('schedule post/a: left')
+      const [{ next }] = await fixture.queue.getJobSchedulers()
+      expect((await fixture.run()).schedules).toMatchObject([
+        { nextFireAt: new Date(next).toISOString() },
+      ])
+    })
+
+    test('the jobs of a limited queue move to a kind that declares such a limit', async () => {
+      await using fixture = await createRedisFixture(peers, release)
+      const { create, queue } = fixture
+      const [rated, limited] = [create('Queue', ['rated']), create('Queue', ['limited'])]
+      await queue.setGlobalConcurrency(3)
+      await rated.setGlobalRateLimit(100, 60_000)
+      await limited.add('call', {})
+      const limiter = { max: 1, duration: HOUR_MS }
+      const worker = create('Worker', ['limited', null], { limiter })
+      await (await worker.getNextJob('token')).moveToCompleted(null, 'token', false)
+      for (const each of [queue, rated, limited])
+        for (const name of ['call', 'sync']) await each.add(name, {})
+      const report = await fixture.run()
+      expect(report).toMatchObject({ moved: 3, left: 3 })
+      expect(reasons(report)).toMatch(
+        /^limited 1 .*a rate limit.*\npost 1 .*concurrency: 3 .*\nrated 1 .*limit: 100, per: 60000/,
+      )
+    })
+  },
+)

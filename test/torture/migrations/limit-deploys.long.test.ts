@@ -7,6 +7,7 @@ import { defineJob } from '../../../src/index.ts'
 import { countOf, repeated } from '../../limits/replicas.ts'
 import { setup } from '../../support/mill.ts'
 import { until } from '../../support/until.ts'
+import { variants } from '../../support/short-run.ts'
 import { builtVersion, NO_HISTORY, releaseBeforeRowLocks, thisVersion } from './earlier-version.ts'
 
 const LIMIT = 2
@@ -29,10 +30,7 @@ function exceededMs(changes: readonly Change[], from: number, to: number): numbe
   return Math.ceil(total)
 }
 
-test.each([
-  ['0.2.0', 'SIGTERM'],
-  ['this release', 'SIGKILL'],
-] as const)(
+test.each(variants(['this release', 'SIGKILL'], ['0.2.0', 'SIGTERM']))(
   'a limit holds through a rollout, a stray worker of %s, and a rollback by %s',
   { timeout: 300_000 },
   async (release, signal) => {

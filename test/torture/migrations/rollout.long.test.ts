@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { firstRelease, lastRelease, NO_HISTORY } from './earlier-version.ts'
 import { rollOutAndBack, WORKLOADS } from './rollout.ts'
 import { startDurableServer } from './scenario.ts'
+import { isShortRun } from '../../support/short-run.ts'
 
 const workloads = [...WORKLOADS].map(([name, createWorkload]) => ({ name, createWorkload }))
 
@@ -9,7 +10,7 @@ const workloads = [...WORKLOADS].map(([name, createWorkload]) => ({ name, create
 test.for([
   ...workloads.map((each) => ({ ...each, release: 'last', from: lastRelease() })),
   ...workloads
-    .filter(({ name }) => name === 'mixed')
+    .filter(({ name }) => name === 'mixed' && !isShortRun)
     .map((each) => ({ ...each, release: 'first', from: firstRelease() })),
 ])(
   'an upgrade from the $release release and a rollback lose and double nothing: $name',

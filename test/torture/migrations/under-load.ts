@@ -1,5 +1,6 @@
 import { runSql } from '../../support/sql.ts'
 import { until } from '../../support/until.ts'
+import { isShortRun } from '../../support/short-run.ts'
 import { violationsOf } from '../processes/check.ts'
 import type { FullEvidence } from '../processes/evidence.ts'
 import { checkHistory } from '../history/check.ts'
@@ -96,7 +97,7 @@ export async function opensOwnSchema(url: string, version: EarlierVersion): Prom
 
 const CONCURRENCY = 20
 /** Seconds that each command of a step takes longer. */
-export const STALL_SECONDS = 0.05
+export const STALL_SECONDS: number = isShortRun ? 0.02 : 0.05
 const DRAIN_TIMEOUT_MS = 180_000
 /** The first number of the producers that come later. */
 const SECOND_RANGE_START = 1_000_000_000
