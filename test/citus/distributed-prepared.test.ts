@@ -259,7 +259,7 @@ test('a workflow and a consumer wait for their own commit in doubt on the holder
   await eventually(() => expect(seen).toHaveLength(2))
 })
 
-test('a cancel in doubt on the holder does not block the other runs of the worker', async () => {
+test('a cancel in doubt on the holder does not block the other runs or handles', async () => {
   const mill = await openMill()
   const slow = defineJob('slow', { ...once, lease: '6s' })
   using running = gate()
@@ -269,7 +269,13 @@ test('a cancel in doubt on the holder does not block the other runs of the worke
     .start()
   const [cancelled, other] = [await mill.enqueue(slow, 'a'), await mill.enqueue(slow, 'b')]
   await eventually(() => expect(running.now).toBe(2))
-  await onHolder((tx) => tx.query('select millrace.cancel_job($1)', [cancelled.id]))
+  const manual = defineJob('manual', once)
+  await mill.enqueueMany(manual, ['a', 'b'])
+  const [locked, free] = await mill.claim({ kinds: [manual], limit: 2 })
+  const cancel = 'select millrace.cancel_job($1), millrace.cancel_job($2)'
+  await onHolder((tx) => tx.query(cancel, [cancelled.id, locked?.id]))
+  const completed = locked?.complete()
+  expect(await free?.complete()).toBe(true)
   const lease = (): Promise<unknown> =>
     coordinator.sql('select * from millrace.leases where job_id = $1', [other.id])
   const before = await lease()
@@ -282,6 +288,7 @@ test('a cancel in doubt on the holder does not block the other runs of the worke
     })
   await coordinator.recover()
   expect(await mill.jobs.wait(cancelled.id)).toMatchObject({ run: 1 })
+  expect(await completed).toBe(true)
 })
 
 /** Waits until the barrier has held back this many subjects. */

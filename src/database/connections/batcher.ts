@@ -20,10 +20,14 @@ export interface Batcher<Item, Result> {
 
 export interface BatcherOptions<Item, Result> {
   /** Runs one statement for all items. The results have the order of the items. */
-  readonly flush: (items: readonly Item[]) => Promise<readonly Result[]>
+  readonly flush: (items: readonly Item[]) => Promise<readonly (Result | typeof SKIPPED)[]>
+  /** Takes over an entry for which `flush` returned `SKIPPED`. */
+  readonly onSkipped?: (entry: BatchEntry<Item, Result>) => void
   /** About how many bytes an item adds to the statement. */
   readonly bytes: (item: Item) => number
 }
+
+export const SKIPPED: unique symbol = Symbol('skipped')
 
 export const MAX_BATCH_ROWS = 5_000
 export const MAX_BATCH_BYTES = 8_000_000
@@ -89,7 +93,9 @@ export function createBatcher<Item, Result>(
     }
     async function flush(entries: readonly BatchEntry<Item, Result>[]): Promise<void> {
       for (const result of await options.flush(entries.map((each) => each.item))) {
-        next()?.resolve(result)
+        const entry = next()
+        if (result !== SKIPPED) entry?.resolve(result)
+        else if (entry !== undefined) options.onSkipped?.(entry)
       }
     }
     try {

@@ -8,7 +8,7 @@ type OfRun = {
 }
 
 // Only before the lease has ended, even if no worker has taken the job. Running it twice does no
-// harm: the end never moves back.
+// harm: the end never moves back. A locked lease is skipped.
 export const extendLease: Statement<
   OfRun & { readonly extend_ms: number },
   { lease_ends_at: number }
@@ -17,7 +17,7 @@ export const extendLease: Statement<
   `
 update millrace.leases
 set lease_ends_at = greatest(lease_ends_at, $now::text::timestamptz + $extend_ms::float8 * interval '1 millisecond')
-where job_id = $id::text
+where job_id = (select k.job_id from millrace.leases k where k.job_id = $id::text for no key update skip locked)
   and run = $run::int
   and worker = $worker::text
   and lease_ends_at > $now::text::timestamptz

@@ -12,6 +12,8 @@ import type { CheckedClaim, ClaimOptions } from './claim-options.ts'
 import { hasSavedFollowUps } from '../claim/send/claim-statements.ts'
 import type { ClaimedRow } from '../claimed-row.ts'
 import { isInstance } from '../is-instance.ts'
+import { heldLeases } from '../lease/lease-statements.ts'
+import { createLockWait } from '../lease/locked-leases.ts'
 import { createOptionCheck } from '../outdated/missing-options.ts'
 import { inputOf } from '../run/run-values.ts'
 import { afterRejectedRecord, afterUndecodable, afterUnstarted } from '../settle/outcome.ts'
@@ -231,11 +233,17 @@ export function createManualClaims(options: ManualClaimsOptions): ManualClaims {
   async function extend({ id, run }: JobRun, extendMs: number): Promise<number | null> {
     const retryDeadline = clock.now() + RETRY_TIMEOUT_MS
     const params = { id, run, worker, extend_ms: extendMs }
-    const [row] = await withRetries(
-      { clock, until: () => retryDeadline, isTransient: isOutage, signal },
-      () => executor.lane('renew').run(extendLease, params),
-    )
-    return row?.lease_ends_at ?? null
+    const retrying = { clock, until: () => retryDeadline, isTransient: isOutage, signal }
+    const lane = executor.lane('renew')
+    const lockWait = createLockWait(id, signal)
+    for (;;) {
+      const [row] = await withRetries(retrying, () => lane.run(extendLease, params))
+      if (row !== undefined) return row.lease_ends_at
+      const runs = JSON.stringify([{ id, run }])
+      const [held] = await withRetries(retrying, () => lane.run(heldLeases, { runs, worker }))
+      if (held === undefined || held.lease_ends_at <= clock.now()) return null
+      await lockWait.next(clock.now() > retryDeadline)
+    }
   }
 
   /**

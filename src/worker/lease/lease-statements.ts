@@ -36,11 +36,14 @@ returning l.job_id, l.run, (extract(epoch from l.lease_ends_at) * 1000)::float8 
 
 // A renewal does not return leases that were locked, nor those that are lost. This statement tells which of
 // them still exist.
-export const heldLeases: Statement<{ runs: string; worker: string }, HeldRow> = statement(
+export const heldLeases: Statement<
+  { runs: string; worker: string },
+  HeldRow & { readonly claim: number }
+> = statement(
   'held_leases',
   `
 with ${RUNS}
-select l.job_id, l.run, (extract(epoch from l.lease_ends_at) * 1000)::float8 as lease_ends_at
+select l.job_id, l.run, (extract(epoch from l.lease_ends_at) * 1000)::float8 as lease_ends_at, coalesce(l.claim, 0) as claim
 from millrace.leases l
 where l.job_id = any (array(select id from x))
   and ((l.job_id, l.run) in (select id, run from x)) is true

@@ -1,15 +1,13 @@
 import type { JobEvents } from '../../core/contracts/job-events.ts'
 import type { JobTracing } from '../../core/contracts/tracing.ts'
-import { createBatcher } from '../../database/connections/batcher.ts'
+import { createBatcher, SKIPPED } from '../../database/connections/batcher.ts'
 import type { Batcher, BatchEntry } from '../../database/connections/batcher.ts'
 import { LARGE_RECORD_LENGTH } from '../../database/connections/large-lane.ts'
 import type { WritingLane } from '../../database/connections/large-lane.ts'
-import {
-  isPendingCommit,
-  isRetryableWhileLeased,
-  withRetries,
-} from '../../database/connections/with-retries.ts'
+import { isRetryableWhileLeased, withRetries } from '../../database/connections/with-retries.ts'
 import { DatabaseError } from '../../errors.ts'
+import { createLockWait, findSkipped } from '../lease/locked-leases.ts'
+import type { LockWait } from '../lease/locked-leases.ts'
 import { completeAlikeRuns, completeRuns } from './complete-statements.ts'
 import { settledRuns, settleRuns } from './settle-statements.ts'
 import type { MovedRow, SettleResult, SettledRow } from './settle-statements.ts'
@@ -31,16 +29,17 @@ import type { Shared } from '../worker-context.ts'
  * Writes settlements in batches: those that arrive while a statement is running go together into
  * the next one. A statement that failed, but may succeed later, is repeated until the leases end.
  * If the connection is lost before the response, the settler first looks up which runs are
- * recorded. So a run that was recorded is never reported as lost.
+ * recorded. So a run that was recorded is never reported as lost. A run whose lease is locked
+ * joins a later batch.
  */
 export interface BatchSettler {
   /** True if the update was applied. False if this worker no longer had the lease: nothing was written. */
   settle(settlement: Settlement): Promise<boolean>
   /** The same, but calls `resolve` or `reject` of the argument: this saves a promise for each run. */
   put(settlement: BatchEntry<Settlement, boolean>): void
-  /** How many settlements are not written yet. */
+  /** How many settlements are not written yet, apart from those that wait for a locked lease. */
   readonly size: number
-  /** Resolves when all settlements are written or given up. */
+  /** Resolves when those settlements are written or given up. */
   idle(): Promise<void>
 }
 
@@ -64,14 +63,35 @@ export interface BatchSettlerOptions extends Shared<'worker' | 'clock' | 'hintUn
   readonly tracing?: JobTracing | undefined
 }
 
+type Flag = boolean | typeof SKIPPED
+
 export function createBatchSettler(options: BatchSettlerOptions): BatchSettler {
-  const { worker, clock } = options
+  const { worker, clock, signal, onFailure } = options
+  const lockWaits = new WeakMap<Settlement, LockWait>()
+
+  function lockWaitOf(settlement: Settlement): LockWait {
+    const lockWait = lockWaits.get(settlement) ?? createLockWait(settlement.id, signal)
+    lockWaits.set(settlement, lockWait)
+    return lockWait
+  }
+
+  function onSkipped(entry: BatchEntry<Settlement, boolean>): void {
+    const { item } = entry
+    const isOverdue = options.isAwaited === true && clock.now() > item.leaseEndsAt
+    lockWaitOf(item)
+      .next(isOverdue)
+      .then(
+        () => batcherFor(item).put(entry),
+        (error: unknown) => entry.reject(error),
+      )
+  }
 
   async function flush(
     settlements: readonly Settlement[],
     lane: WritingLane,
-  ): Promise<readonly boolean[]> {
+  ): Promise<readonly Flag[]> {
     let remaining = settlements
+    let skipped: readonly Settlement[] = []
     const leaseEndsAt = (): number => Math.max(...settlements.map((each) => each.leaseEndsAt))
     const until = options.isAwaited === true ? leaseEndsAt : whileHeld(leaseEndsAt)
 
@@ -79,11 +99,7 @@ export function createBatchSettler(options: BatchSettlerOptions): BatchSettler {
       remaining = withoutRows(rows, remaining)
     }
 
-    const { signal, onFailure } = options
-    const mayRetry = createTransientCheck()
-    // After a pending commit the worker settles each run alone.
-    const isTransient = (error: DatabaseError): boolean =>
-      mayRetry(error) && (options.isAwaited === true || !isPendingCommit(error))
+    const isTransient = createTransientCheck()
     await withRetries({ clock, until, isTransient, signal, onFailure }, async (isUncertain) => {
       if (isUncertain) record(await lookUp(remaining, lane))
       if (remaining.length === 0) return
@@ -94,11 +110,14 @@ export function createBatchSettler(options: BatchSettlerOptions): BatchSettler {
       if (keyed.length > 0) options.onKeysSettled?.(keyed)
       emitSettled(options.events, settled)
       emitFollowUps(options.events, settlements, settled)
-      // An earlier attempt may still have been running at the first check. This write waited for its
-      // locks, so it has ended by now: check again.
-      if (isUncertain && remaining.length > 0) record(await lookUp(remaining, lane))
+      if (remaining.length === 0) return
+      skipped = await findSkipped(lane, remaining, worker)
+      for (const each of skipped) lockWaitOf(each).isUncertain ||= isUncertain
+      // An earlier attempt may still have been running at the first check. If the lease is gone, it has ended: check again.
+      if (isUncertain || remaining.some((each) => lockWaits.get(each)?.isUncertain === true))
+        record(await lookUp(remaining, lane))
     })
-    return appliedFlags(remaining, settlements)
+    return appliedFlags(remaining, skipped, settlements)
   }
 
   async function write(
@@ -125,10 +144,10 @@ export function createBatchSettler(options: BatchSettlerOptions): BatchSettler {
   const record =
     traceSettle === undefined
       ? flush
-      : (settlements: readonly Settlement[], lane: WritingLane): Promise<readonly boolean[]> =>
+      : (settlements: readonly Settlement[], lane: WritingLane): Promise<readonly Flag[]> =>
           traceSettle(settlements.map(tracedSettlement), () => flush(settlements, lane))
   const batcherOn = (lane: WritingLane): Batcher<Settlement, boolean> =>
-    createBatcher({ flush: (settlements) => record(settlements, lane), bytes: bytesOf })
+    createBatcher({ flush: (settlements) => record(settlements, lane), bytes: bytesOf, onSkipped })
   const small = batcherOn(options.lane)
   const large = batcherOn(options.largeLane ?? options.lane)
   const batcherFor = (settlement: Settlement): Batcher<Settlement, boolean> =>
@@ -206,9 +225,10 @@ function withoutRows(
 /** One result for each settlement: whether it applied. */
 function appliedFlags(
   missed: readonly Settlement[],
+  skipped: readonly Settlement[],
   settlements: readonly Settlement[],
-): readonly boolean[] {
+): readonly Flag[] {
   if (missed.length === 0) return settlements.map(() => true)
-  const others = new Set(missed)
-  return settlements.map((each) => !others.has(each))
+  const [others, locked] = [new Set(missed), new Set(skipped)]
+  return settlements.map((each) => !others.has(each) || (locked.has(each) && SKIPPED))
 }

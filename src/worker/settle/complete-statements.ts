@@ -1,5 +1,6 @@
 import { NOW, statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
+import { IS_UNLOCKED } from '../lease/locked-leases.ts'
 import type { SettleResult } from './settle-statements.ts'
 
 export type CompleteParams = {
@@ -44,7 +45,7 @@ select
 from counted`
 
 /** Moves completed jobs from `leases` to `finished`. `deleted` has those whose update applied. */
-export const COMPLETE_RUNS: string = `
+const completing = (condition: string): string => `
 with x as materialized (
   select *
   from json_to_recordset($fates::text::json) as x(
@@ -52,10 +53,10 @@ with x as materialized (
   )
 ),
 deleted as (
-  delete from millrace.leases
+  delete from millrace.leases l
   where job_id = any (array(select id from x))
     and ((job_id, run) in (select id, run from x)) is true
-    and worker = $worker::text
+    and worker = $worker::text${condition}
   returning ${GONE_COLUMNS}
 ),
 ended as (
@@ -69,13 +70,16 @@ ended as (
   join x on x.id = d.job_id and x.run = d.run
 )`
 
+/** For the transaction of one run, which may wait for its lease. */
+export const COMPLETE_RUNS: string = completing('')
+
 // Like `settle_runs`, for a batch in which every run completed and no job is enqueued. That is the
 // usual batch, and needs half of the statement: no job goes back to `ready`, a cancel does not
 // overrule a completion, and no worker has to be woken. The guards are the same: without its lease
 // an update writes nothing, and a job that is finished already makes the statement fail.
 export const completeRuns: Statement<CompleteParams, SettleResult> = statement(
   'complete_runs',
-  `${COMPLETE_RUNS},
+  `${completing(` and ${IS_UNLOCKED}`)},
 ${selectResult('(select count(*) from x)').trim()}`,
 )
 
@@ -85,8 +89,8 @@ export const completeAlikeRuns: Statement<CompleteAlikeParams, SettleResult> = s
   'complete_alike_runs',
   `
 with deleted as (
-  delete from millrace.leases
-  where job_id = any ($ids::text[]) and run = $run::int and worker = $worker::text
+  delete from millrace.leases l
+  where job_id = any ($ids::text[]) and run = $run::int and worker = $worker::text and ${IS_UNLOCKED}
   returning ${GONE_COLUMNS}
 ),
 ended as (

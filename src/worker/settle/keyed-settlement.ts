@@ -1,10 +1,13 @@
+import { SKIPPED } from '../../database/connections/batcher.ts'
 import type { Lane, Runner } from '../../database/connections/executor.ts'
 import type { LanePool } from '../../database/connections/lane-pool.ts'
 import { withLockTimeout } from '../../database/connections/lock-timeout.ts'
 import { isLockTimeout, withRetries } from '../../database/connections/with-retries.ts'
+import type { RetryOptions } from '../../database/connections/with-retries.ts'
 import type { CancelledRow } from '../../jobs/change/cancel-statements.ts'
 import type { NewJob } from '../../jobs/enqueue/new-job.ts'
 import { emitCancelled } from '../../jobs/workflow/relatives.ts'
+import { createLockWait, findSkipped } from '../lease/locked-leases.ts'
 import { createTransientCheck, whileHeld } from './batch-settler.ts'
 import { restart } from './restart.ts'
 import { settledRuns, settleRun } from './settle-statements.ts'
@@ -35,7 +38,7 @@ export interface KeyedSettlementOptions extends Shared<'worker' | 'executor' | '
 }
 
 /** True if the update was applied. Its jobs are enqueued in the same commit. */
-export function settleKeyed(
+export async function settleKeyed(
   settlement: Settlement,
   options: KeyedSettlementOptions,
 ): Promise<boolean> {
@@ -52,7 +55,7 @@ export function settleKeyed(
     return mayWait ? withLockTimeout(lane, work) : lane.transaction(work)
   }
 
-  async function settle(lane: Lane): Promise<boolean> {
+  async function settle(lane: Lane): Promise<boolean | typeof SKIPPED> {
     let children: readonly CancelledRow[] = []
     const settled = await inTransaction(lane, async (runner) => {
       if ((await options.precondition?.(runner)) === false) return undefined
@@ -62,6 +65,8 @@ export function settleKeyed(
         worker,
         hint_until: hintUntil(),
       })
+      if (row === undefined && (await findSkipped(runner, [settlement], worker)).length > 0)
+        return SKIPPED
       // If the job was cancelled meanwhile, its pause does not apply, nor do the jobs
       // that it enqueued.
       if (row?.outcome !== update.outcome) return row
@@ -70,7 +75,7 @@ export function settleKeyed(
       if (jobs.length > 0) await writeJobs(runner, jobs)
       return row
     })
-    if (settled === undefined) return false
+    if (settled === undefined || settled === SKIPPED) return settled ?? false
     onSettled([settled])
     emitSettled(executor.events, [{ ...settled, update, ranMs: settlement.ranMs }])
     emitCancelled(executor.events, children)
@@ -78,22 +83,26 @@ export function settleKeyed(
   }
 
   const leaseEndsAt = (): number => settlement.leaseEndsAt
-  return withRetries(
-    {
-      clock: executor.clock,
-      until: options.isAwaited === true ? leaseEndsAt : whileHeld(leaseEndsAt),
-      isTransient: createTransientCheck(),
-      onFailure: (error) => {
-        if (isLockTimeout(error)) options.onLocked?.(settlement.kind, error)
-      },
-      signal,
+  const retrying: RetryOptions = {
+    clock: executor.clock,
+    until: options.isAwaited === true ? leaseEndsAt : whileHeld(leaseEndsAt),
+    isTransient: createTransientCheck(),
+    onFailure: (error) => {
+      if (isLockTimeout(error)) options.onLocked?.(settlement.kind, error)
     },
-    (isUncertain) =>
+    signal,
+  }
+  const lockWait = createLockWait(id, signal)
+  for (;;) {
+    const result = await withRetries(retrying, (isUncertain) =>
       lanes.run(async (lane) => {
+        lockWait.isUncertain ||= isUncertain
         if (isUncertain && (await isRecorded(lane))) return true
-        // An earlier attempt may still have been running at the first check. This one waited for its
-        // locks, so it has ended by now: check again.
-        return (await settle(lane)) || (isUncertain && isRecorded(lane))
+        // An earlier attempt may still have been running at the first check. If the lease is gone, it has ended: check again.
+        return (await settle(lane)) || (lockWait.isUncertain && isRecorded(lane))
       }),
-  )
+    )
+    if (result !== SKIPPED) return result
+    await lockWait.next(options.isAwaited === true && executor.clock.now() > leaseEndsAt())
+  }
 }

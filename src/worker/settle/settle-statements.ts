@@ -4,6 +4,7 @@ import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { NEW_JOB_COLUMNS, hintsOf, insertNewJobs } from '../../jobs/enqueue/enqueue-statements.ts'
 import type { NewJobRow } from '../../jobs/enqueue/enqueue-statements.ts'
+import { IS_UNLOCKED } from '../lease/locked-leases.ts'
 import {
   SETTLEMENT_CONFLICTS,
   RECOVERY_CONFLICTS,
@@ -115,10 +116,10 @@ export type SettleParams = {
 const SETTLE = `
 with ${UPDATES},
 deleted as (
-  delete from millrace.leases
+  delete from millrace.leases l
   where job_id = any (array(select id from x))
     and ${IS_SAME_RUN}
-    and worker = $worker::text
+    and worker = $worker::text and ${IS_UNLOCKED}
   returning ${GONE_COLUMNS}
 ),
 ${moveJobs('null::text', SETTLEMENT_CONFLICTS)},

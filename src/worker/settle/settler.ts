@@ -2,7 +2,6 @@ import { wait } from '../../core/async/wait.ts'
 import type { Executor } from '../../database/connections/executor.ts'
 import type { BatchEntry } from '../../database/connections/batcher.ts'
 import { createLanePool } from '../../database/connections/lane-pool.ts'
-import { isPendingCommit } from '../../database/connections/with-retries.ts'
 import { isKeyed } from '../../jobs/dedup/keyed-job.ts'
 import type { ClaimedRow } from '../claimed-row.ts'
 import { afterUnstarted } from './outcome.ts'
@@ -106,10 +105,6 @@ export function createSettler(options: SettlerOptions): Settler {
   }
 
   function onWriteError(run: EndedRun, error: unknown): void {
-    if (isPendingCommit(error) && !needsOwnTransaction(run)) {
-      writeAlone(run)
-      return
-    }
     const { update, followUps } = run
     const original = rejectedOutcomes.get(run) ?? { update, followUps, retryMs: FIRST_RETRY_MS }
     rejectedOutcomes.set(run, original)
@@ -142,11 +137,7 @@ export function createSettler(options: SettlerOptions): Settler {
 
   function handBack(row: ClaimedRow): Promise<void> {
     const update = afterUnstarted(row)
-    const settlement = settlementOf(row, { update, worker })
-    const settled = settler.settle(settlement).catch((error: unknown) => {
-      if (isPendingCommit(error)) return settleKeyed(settlement, keyed)
-      throw error
-    })
+    const settled = settler.settle(settlementOf(row, { update, worker }))
     return settled.then(() => undefined, warnNotHandedBack)
   }
 

@@ -317,7 +317,7 @@ export const COLUMNS: Readonly<Record<string, Readonly<Record<string, string>>>>
     columnsOf(looking.nextDueByQueue, { queue: 'text', due_at: 'float8' }),
     columnsOf(looking.scanBeforePositions, HIDDEN),
     columnsOf(leases.renewLeases, HELD),
-    columnsOf(leases.heldLeases, HELD),
+    columnsOf(leases.heldLeases, { ...HELD, claim: 'int4' }),
     columnsOf(leases.lapsedLeases, LAPSED),
     columnsOf(leases.strayLeases, LAPSED),
     columnsOf(leases.lostTogether, LOST),

@@ -1,12 +1,15 @@
 import type { Client } from 'pg'
 import { expect, test } from 'vitest'
+import type { Executor } from '../../../src/database/connections/executor.ts'
 import { defineJob, typed } from '../../../src/index.ts'
 import { heldLeases, renewLeases } from '../../../src/worker/lease/lease-statements.ts'
+import { createBatchSettler } from '../../../src/worker/settle/batch-settler.ts'
 import { settleRun } from '../../../src/worker/settle/settle-statements.ts'
 import { executorOn } from '../../support/executor.ts'
 import { gate } from '../../support/gate.ts'
 import { insertLease } from '../../support/leases.ts'
 import { assertEachJobInOneTable, manualSetup, NOON, countRows, setup } from '../../support/mill.ts'
+import { watchStatements } from '../../support/statements.ts'
 import { until } from '../../support/until.ts'
 
 const visit = defineJob('visit', { input: typed<string>(), lease: '30s' })
@@ -107,18 +110,14 @@ test('a settlement that waits for a renewal takes effect once that is committed'
   await using here = await executorOn(bench)
   const { sql, schema } = bench
   const id = await insertLease(sql, { kind: 'visit', worker: 'me' })
+  using statements = watchStatements(schema)
   const settle = await here.lane('renew').transaction(async (runner) => {
     await runner.run(renewLeases, { runs: runsOf([id]), worker: 'me' })
-    const settling = here.lane('settle').run(settleRun, {
-      follow_ups: '[]',
-      fates: JSON.stringify([{ id, run: 1, outcome: 'completed' }]),
-      worker: 'me',
-      hint_until: '-infinity',
-    })
-    await until(async () => (await waitingForLocks(sql)) === 1)
+    const settling = complete(here, [id])
+    await until(() => statements.count('held_leases') > 0)
     return { settling }
   })
-  expect(await settle.settling).toMatchObject([{ id, run: 1, outcome: 'completed' }])
+  expect(await settle.settling).toEqual([true])
   expect(await countRows(sql, schema)).toMatchObject({ leases: 0, finished: 1 })
 })
 
@@ -138,19 +137,12 @@ test(
       const parts = Array.from({ length: 10 }, (_, part) =>
         ids.filter((_id, index) => index % 10 === part).toReversed(),
       )
-      const settling = parts.map((part) =>
-        here.lane('settle').run(settleRun, {
-          follow_ups: '[]',
-          fates: JSON.stringify(part.map((id) => ({ id, run: 1, outcome: 'completed' }))),
-          worker: 'me',
-          hint_until: '-infinity',
-        }),
-      )
+      const settling = parts.map((part) => complete(here, part))
       const renewing = Array.from({ length: 10 }, () =>
         here.lane('renew').run(renewLeases, { runs, worker: 'me' }),
       )
       await Promise.all([...settling, ...renewing])
-      expect((await Promise.all(settling)).flat()).toHaveLength(100)
+      expect((await Promise.all(settling)).flat().filter(Boolean)).toHaveLength(100)
     }
     expect(await countRows(sql, schema)).toMatchObject({ leases: 0, finished: 800 })
     await assertEachJobInOneTable(sql, schema)
@@ -173,7 +165,7 @@ test('a renewal extends only the leases of its own runs, not those of a lost cla
   const renewed = await here.lane('renew').run(renewLeases, { runs, worker: 'me' })
   expect(renewed.map((row) => row.job_id)).toEqual([mine])
   const held = await here.lane('renew').run(heldLeases, { runs, worker: 'me' })
-  expect(held).toEqual([{ job_id: mine, run: 2, lease_ends_at: NOON + 60_000 }])
+  expect(held).toEqual([{ job_id: mine, run: 2, claim: 0, lease_ends_at: NOON + 60_000 }])
   expect(await leaseEnd(sql, foreign)).toBe(NOON)
 })
 
@@ -207,10 +199,25 @@ async function leaseEndsExcept(sql: Client, id: string): Promise<readonly number
   return rows.map((row) => row.ends)
 }
 
-async function waitingForLocks(sql: Client): Promise<number> {
-  const { rows } = await sql.query(
-    `select from pg_stat_activity
-     where datname = current_database() and wait_event_type = 'Lock'`,
+function complete(here: Executor, ids: readonly string[]): Promise<boolean[]> {
+  const settler = createBatchSettler({
+    worker: 'me',
+    clock: here.clock,
+    lane: here.lane('settle'),
+    hintUntil: () => '-infinity',
+    signal: new AbortController().signal,
+    onFailure: (error) => expect.unreachable(String(error)),
+  })
+  const update = { outcome: 'completed' } as const
+  const run = {
+    run: 1,
+    kind: 'visit',
+    queue: 'default',
+    worker: 'me',
+    dedup_key: null,
+    options: null,
+  }
+  return Promise.all(
+    ids.map((id) => settler.settle({ ...run, ...update, id, update, leaseEndsAt: NOON })),
   )
-  return rows.length
 }

@@ -24,8 +24,12 @@ test('a large result that takes long to write delays the end of no other job', a
   const { id } = await mill.enqueue(big, '')
   await until(() => ends.now === 1)
   // What writes the large record waits for this lock, as it would for a slow disk.
-  await sql.query('begin')
-  await sql.query('select from leases where job_id = $1 for update', [id])
+  await sql.query(`
+    create function slow() returns trigger language plpgsql as
+      'begin perform pg_advisory_xact_lock(42); return new; end';
+    create trigger slow before insert on finished for each row
+      when (new.job_id = '${id}') execute function slow()`)
+  await sql.query('begin; select pg_advisory_xact_lock(42)')
   ends.open()
   await until(async () => (await waiting(bench.url)) > 0)
   const others = await Promise.all([mill.enqueue(small), mill.enqueue(small)])

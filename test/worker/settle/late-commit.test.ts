@@ -2,11 +2,12 @@ import type { Client } from 'pg'
 import { expect, test } from 'vitest'
 import { defineJob, typed } from '../../../src/index.ts'
 import type { Mill } from '../../../src/index.ts'
-import { untilBlocked } from '../../support/blocked.ts'
+import { untilBlocked, waiting } from '../../support/blocked.ts'
 import { databaseOfFile } from '../../support/file-database.ts'
 import { countRows, setup } from '../../support/mill.ts'
 import { notices } from '../../support/notices.ts'
 import { proxyTo } from '../../support/proxy.ts'
+import { watchStatements } from '../../support/statements.ts'
 import { until } from '../../support/until.ts'
 
 const visit = defineJob('visit', { input: typed<string>() })
@@ -26,6 +27,13 @@ async function holdCommits(sql: Client): Promise<() => Promise<unknown>> {
 }
 
 const CASES: readonly (readonly [string, (mill: Mill) => Promise<unknown>])[] = [
+  [
+    'a handle completes in a batch',
+    async (mill) => {
+      const [handle] = await mill.claim({ kinds: [visit], limit: 1 })
+      expect(await handle?.complete()).toBe(true)
+    },
+  ],
   [
     'a strict handle completes',
     async (mill) => {
@@ -52,13 +60,14 @@ test.each(CASES)(
     await using bench = await setup({ database: proxy.url })
     const { mill, sql, schema } = bench
     using log = notices(schema)
+    using statements = watchStatements(schema)
     const letCommit = await holdCommits(sql)
     const { id } = await mill.enqueue(visit, 'a')
     const ended = end(mill)
     await untilBlocked(sql)
     proxy.reset()
     // The next attempt has checked, and waits for the lease that the first one removes.
-    await untilBlocked(sql, 2)
+    await until(async () => statements.count('held_leases') > 1 || (await waiting(sql)) === 2)
     await letCommit()
     await ended
     await until(async () => (await countRows(sql, schema)).finished === 1)

@@ -9,16 +9,12 @@ import type { Queryable } from '../../database.ts'
 import { LOCK_NOT_AVAILABLE } from '../../drivers/errors/sqlstates.ts'
 import { bind, render, unlistedStatement } from '../../statement.ts'
 import type { Holder } from './holder.ts'
-import { guardOf, ON_COORDINATOR, SETTLES_BATCH } from './routes.ts'
+import { guardOf, ON_COORDINATOR } from './routes.ts'
 
 const enter = unlistedStatement('enter', 'select from millrace.enter()')
 const isUnmoved = unlistedStatement<Record<string, never>, { is_unmoved: boolean }>(
   'is_unmoved',
   'select millrace.is_unmoved() as is_unmoved',
-)
-const awaitCommits = unlistedStatement(
-  'await_commits',
-  'select from millrace.require_ended(array(select transaction from pg_prepared_xacts))',
 )
 const NO_FENCE = 'set local citus.enable_manual_changes_to_shards = on'
 
@@ -106,12 +102,7 @@ export function createFencedLane(
   const direct: NamespaceLane = {
     ready: () => follow((lane) => lane.ready()),
     query: (query) => follow((lane) => lane.query(scope, { ...query, prelude: fence })),
-    run: (statement, params) =>
-      follow((lane) => lane.run(fenced, statement, params)).then(passed, async (error: unknown) => {
-        if (SETTLES_BATCH.has(statement.name) && isLockTimeout(error) && !isBeforeStatement(error))
-          await find().run(scope, awaitCommits, {})
-        throw error
-      }),
+    run: (statement, params) => follow((lane) => lane.run(fenced, statement, params)).then(passed),
     transaction(work) {
       let hasStarted = false
       const start = async (runner: Runner): ReturnType<typeof work> => {

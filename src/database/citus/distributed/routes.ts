@@ -29,13 +29,6 @@ const ADDRESSES_JOBS: Readonly<Record<string, 'read' | 'change' | 'filter'>> = {
   matching_receivers: 'filter',
 }
 
-/** One lease that is locked in doubt would block these for all runs. After a lock timeout, `awaitCommits` tells the cause. */
-export const SETTLES_BATCH: ReadonlySet<string> = new Set([
-  'complete_runs',
-  'complete_alike_runs',
-  'settle_runs',
-])
-
 // `isPendingCommit` recognises the following statements by their names.
 const awaitJobs = unlistedStatement<{ ids: Value; is_change: boolean }, never>(
   'await_commit_of_jobs',

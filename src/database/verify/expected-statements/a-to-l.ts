@@ -115,7 +115,7 @@ export const A_TO_L: Readonly<Record<string, string>> = {
   granted_privileges: 'text, text, text → text, text, boolean, text, text',
   growing_queues: 'text, text → text, double precision, double precision',
   halted_keys: 'text, integer → text, text, text, double precision, integer',
-  held_leases: 'text, text → text, integer, double precision',
+  held_leases: 'text, text → text, integer, double precision, integer',
   held_locks: 'text, text → text, text, double precision',
   hidden_kinds: 'text, text, text → text, text, double precision, double precision',
   hold_queue: 'text, text, text → integer',
