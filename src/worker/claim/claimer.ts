@@ -280,8 +280,10 @@ export function createClaimer(options: ClaimerOptions): ProbingClaimer {
 
   const claimer: ProbingClaimer = {
     async claim(only) {
-      // The scan positions have counted the refused jobs. Their slots are still free.
       const all = await claim(only)
+      // A first limit or a pause that was announced during the claim is read after it, and applies to its jobs too.
+      if (all.jobs.length > 0) await options.queues.ready(options.claimLane)
+      // The scan positions have counted the refused jobs. Their slots are still free.
       return all.jobs.every(isAdmitted)
         ? all
         : { ...all, jobs: all.jobs.filter(isAdmitted), hasMore: true }
