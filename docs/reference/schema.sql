@@ -1325,15 +1325,23 @@ CREATE OR REPLACE FUNCTION millrace.lock_keys(locks json)
 AS $function$
 declare
   -- A local setting is undone with its transaction or savepoint, as the locks are.
-  total constant int := coalesce(nullif(current_setting('millrace_keys.locked', true), ''), '0')::int
-    + (select count(*) from json_to_recordset(locks) as l(is_shared boolean) where not is_shared);
-  is_large constant boolean := total > 1000;
+  earlier constant int := coalesce(nullif(current_setting('millrace_keys.locked', true), ''), '0')::int;
+  total int := earlier + (select count(*) from json_to_recordset(locks) as l(is_shared boolean) where not is_shared);
+  is_large boolean := total > 1000;
   may_wait boolean := true;
   requested record;
   lock_id bigint;
   -- Large transactions share this lock. Nobody waits for it: it tells the others to lock the kind's rows too.
   flag_id bigint;
 begin
+  if earlier <= 50 and total > 50 and not is_large then
+    for permit in 1 .. 4 loop
+      is_large := not pg_try_advisory_xact_lock(hashtextextended('key permit', permit));
+      exit when not is_large;
+    end loop;
+    -- It stays large, or it could wait for the advisory lock of a key whose row it holds.
+    total := case when is_large then 1001 else total end;
+  end if;
   perform set_config('millrace_keys.locked', total::text, true);
   for requested in select * from json_to_recordset(locks) as l(name text, is_shared boolean) loop
     lock_id := hashtextextended('millrace_ff1cf73f219baf74950fa0b68aa43179 ' || requested.name, 0);

@@ -2,7 +2,8 @@
 --
 -- Advisory locks fill the server's lock table, and row locks do not. So a transaction takes advisory locks for its first
 -- 1 000 dedup keys, and locks a row of `throttles` for each further one (ADR 46). Such a row has an empty kind, which no job
--- can have, the id of the lock as its key, and the id of the transaction in `job_id`.
+-- can have, the id of the lock as its key, and the id of the transaction in `job_id`. Beyond 50 keys, advisory locks need one
+-- of four permits, so that concurrent transactions cannot fill the table together.
 
 create or replace function millrace.lock_keys(locks json) returns int
 language plpgsql volatile
@@ -10,15 +11,23 @@ set enable_seqscan = off
 as $body$
 declare
   -- A local setting is undone with its transaction or savepoint, as the locks are.
-  total constant int := coalesce(nullif(current_setting('millrace_keys.locked', true), ''), '0')::int
-    + (select count(*) from json_to_recordset(locks) as l(is_shared boolean) where not is_shared);
-  is_large constant boolean := total > 1000;
+  earlier constant int := coalesce(nullif(current_setting('millrace_keys.locked', true), ''), '0')::int;
+  total int := earlier + (select count(*) from json_to_recordset(locks) as l(is_shared boolean) where not is_shared);
+  is_large boolean := total > 1000;
   may_wait boolean := true;
   requested record;
   lock_id bigint;
   -- Large transactions share this lock. Nobody waits for it: it tells the others to lock the kind's rows too.
   flag_id bigint;
 begin
+  if earlier <= 50 and total > 50 and not is_large then
+    for permit in 1 .. 4 loop
+      is_large := not pg_try_advisory_xact_lock(hashtextextended('key permit', permit));
+      exit when not is_large;
+    end loop;
+    -- It stays large, or it could wait for the advisory lock of a key whose row it holds.
+    total := case when is_large then 1001 else total end;
+  end if;
   perform set_config('millrace_keys.locked', total::text, true);
   for requested in select * from json_to_recordset(locks) as l(name text, is_shared boolean) loop
     lock_id := hashtextextended('{{channel}} ' || requested.name, 0);

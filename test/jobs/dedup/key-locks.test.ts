@@ -106,3 +106,19 @@ test(
     expect(await countLocks(session)).toBeLessThan(5)
   },
 )
+
+test(
+  'only four transactions at a time hold a lock for each of many keys',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const order = defineJob('order', { input, dedup: { key: String, scope: 'live' } })
+    const counts: number[] = []
+    for (const prefix of 'abcdef') {
+      const session = await begin(t)
+      for (const page of 'xyz') await t.mill.in(session).enqueueMany(order, keys(prefix + page, 40))
+      counts.push(await countLocks(session))
+    }
+    expect(counts.map((count) => count > 50)).toEqual([true, true, true, true, false, false])
+  },
+)
