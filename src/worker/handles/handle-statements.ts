@@ -20,7 +20,7 @@ set lease_ends_at = greatest(lease_ends_at, $now::text::timestamptz + $extend_ms
 where job_id = (select k.job_id from millrace.leases k where k.job_id = $id::text for no key update skip locked)
   and run = $run::int
   and worker = $worker::text
-  and lease_ends_at > $now::text::timestamptz
+  and (lease_ends_at > $now::text::timestamptz) is true
 returning (extract(epoch from lease_ends_at) * 1000)::float8 as lease_ends_at`,
 )
 

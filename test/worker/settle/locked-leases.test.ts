@@ -84,7 +84,7 @@ test('a handle rejects if the lock outlasts its lease', async () => {
   const { locked, tx } = await twoHandles(t, false)
   const completed = locked?.complete('late').catch((error: unknown) => error)
   await t.mill.jobs.stats()
-  await t.clock.advance(120_000)
+  t.clock.advance(120_000)
   expect(await completed).toMatchObject({ sqlstate: '55P03', retryable: true })
   await tx.query('rollback')
 })
