@@ -207,7 +207,7 @@ changed as (
   update millrace.ready r
   set
     due_at = greatest($now::text::timestamptz, g.due_at),
-    reason = case when r.run > 0 then 'redrive' end
+    reason = case when r.failures > 0 then 'retry' when r.run > 0 then 'redrive' end
   from given g
   where r.ctid = any (array(select tid from due))
     and g.job_id = r.job_id

@@ -58,7 +58,7 @@ test('a key continues after a dead message; if that is retried, it is the next o
   await t.mill.send(continuing, 'f')
   t.rejected.clear()
   const dead = ['c', 'a'].map((name) => t.ids.get(name) ?? '')
-  for (const id of dead) await t.mill.jobs.retry(id)
+  await t.mill.jobs.retry(dead)
   await t.mill.jobs.cancel(e)
   await until(() => t.names.length === 5)
   expect(t.names.join('')).toBe('bdacf')

@@ -228,3 +228,39 @@ test('a waiting message that is rescheduled keeps its position in its key', asyn
   const [reason] = (await t.mill.jobs.explain(b)).reasons
   expect(reason).toMatchObject({ code: 'not-due', because: 'scheduled' })
 })
+
+test('a retried message takes the turn from a later one that is pending, which keeps its backoff', async () => {
+  await using t = await setup()
+  const [a = '', b = ''] = await send(t, 'a', 'b', 'c')
+  await t.mill.jobs.cancel(a)
+  await runTakeTurns(t, t.sql)
+  await t.sql.query(
+    `update ready set run = 1, failures = 1, reason = 'retry', due_at = '2100-01-01', slot = 'own' where job_id = $1`,
+    [b],
+  )
+  const inBackoff = await t.mill.jobs.get(b)
+  await t.mill.jobs.retry(a)
+  expect(await due(t)).toEqual([])
+  expect((await t.sql.query('select from ready where slot is not null')).rows).toEqual([])
+  await runTakeTurns(t, t.sql)
+  expect(await due(t)).toEqual(['a'])
+  await end(t, a, 'completed')
+  await runTakeTurns(t, t.sql, KEYS)
+  expect(await t.mill.jobs.get(b)).toEqual(inBackoff)
+})
+
+test('a retry leaves the turn with an earlier message, and with one that is being claimed', async () => {
+  await using t = await setup()
+  const [a = '', b = '', c = ''] = await send(t, 'a', 'b', 'c')
+  await t.mill.jobs.cancel([a, c])
+  await runTakeTurns(t, t.sql)
+  await t.mill.jobs.retry(c)
+  expect(await due(t)).toEqual(['b'])
+  const claim = await t.session()
+  await claim.query('begin')
+  await claim.query('select from ready where job_id = $1 for update', [b])
+  await t.mill.jobs.retry(a)
+  await claim.query('commit')
+  await runTakeTurns(t, t.sql)
+  expect(await due(t)).toEqual(['b'])
+})

@@ -5,6 +5,7 @@ import { isListed } from '../inspect/steps-statements.ts'
 import { isCaught, isHook, keepFormerChildren } from '../workflow/former-children.ts'
 import type { HookState } from '../workflow/retry-plan.ts'
 import { isLive } from '../workflow/signal-statements.ts'
+import { RETRIED_MESSAGES } from './retried-messages.ts'
 
 export interface EndedRow {
   readonly job_id: string
@@ -324,17 +325,7 @@ exempted as (
   where id = any (array(select job_id from deleted where job_id in (select id from plans)))
     and num_nulls(input_at) = 0
 ),
-in_line as (
-  update millrace.outbox_line l
-  set is_over = false, due_at = (select d.due_at from deleted d where d.job_id = l.job_id)
-  where job_id = any (array(select job_id from deleted))
-  returning job_id, kind, key, due_at, halts
-),
-arrived as (
-  insert into millrace.outbox_inbox (job_id, kind, key, due_at, halts, sent_at)
-  select job_id, kind, key, due_at, halts, null
-  from in_line
-),
+${RETRIED_MESSAGES.trim()},
 again as (
   insert into millrace.ready (job_id, queue, kind, priority, due_at, lease_ms, run, failures, reason, dedup_key, sibling)
   select

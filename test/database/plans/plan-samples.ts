@@ -312,7 +312,7 @@ export const SAMPLES: readonly PlanSample[] = [
       keeps_time: true,
       ...decision,
     },
-    ['finished_pkey', 'jobs_pkey', 'outbox_line_pkey'],
+    ['finished_pkey', 'jobs_pkey', 'outbox_line_pkey', 'outbox_heads_pkey'],
   ),
   hot(cancelledRuns, { worker }, ['leases_cancel']),
   {
