@@ -2,9 +2,9 @@ import { HINTS_FIT } from '../../database/notifier/notification-queue.ts'
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { isListed } from '../inspect/steps-statements.ts'
-import { isCaught, isHook, keepFormerChildren } from '../workflow/former-children.ts'
+import { isCaught, isDiscarded, isHook, keepFormerChildren } from '../workflow/former-children.ts'
 import type { HookState } from '../workflow/retry-plan.ts'
-import { isLive } from '../workflow/signal-statements.ts'
+import { forgetSignals, isLive } from '../workflow/signal-statements.ts'
 import { RETRIED_MESSAGES } from './retried-messages.ts'
 
 export interface EndedRow {
@@ -87,7 +87,7 @@ const CALLERS = `
       from chain
       cross join lateral (
         select
-          c.parent_id, c.name, ${isCaught('c')} as is_caught,
+          c.parent_id, case when not ${isDiscarded('c')} then c.name end as name, ${isCaught('c')} as is_caught,
           (c.position = 0 and ${isLive('c.parent_id')} and (
             select s.outcome = 'waiting' and not s.is_starting
             from millrace.steps s where s.job_id = c.parent_id and s.name = c.name
@@ -186,11 +186,8 @@ forgotten as (
   delete from millrace.steps
   where ctid = any (array(select tid from chosen where type in ('sleep', 'signal')))
 ),
-discarded as (
-  delete from millrace.signals
-  where $discards_signals::boolean and job_id = any (array(select job_id from chosen where signal_id is not null))
-    and (id in (select signal_id from chosen)) is true
-),
+${forgetSignals(`$discards_signals::boolean and job_id = any (array(select job_id from chosen where signal_id is not null))
+    and (id in (select signal_id from chosen)) is true`)},
 rekeyed as (
   update millrace.steps s
   set

@@ -10,11 +10,19 @@ export const isHook = (id: string): string =>
 export const isUnfulfilled = (link: string): string =>
   `(${link}.position = 0 and ${link}.outcome is distinct from 'completed')`
 
+/** Whether a retry with `from` has discarded the call of this row of `children`. The parent may never repeat it. */
+export const isDiscarded = (link: string): string => `((
+      select s.is_starting and s.generation is not null
+      from millrace.steps s where s.job_id = ${link}.parent_id and s.name = ${link}.name limit 1
+    ) is true)`
+
 /**
  * Whether the parent has continued without the child of this row of `children`. A live parent gets a recorded failure
  * in every run, so its `catch` is certain. Workers before migration 0026 did not set `is_handled`.
  */
-export const isCaught = (link: string): string => `(${isUnfulfilled(link)} and (
+export const isCaught = (
+  link: string,
+): string => `(${link}.outcome is distinct from 'completed' and ${isDiscarded(link)} or ${isUnfulfilled(link)} and (
       select p.state = 'completed' or (s.outcome = 'failed' and (
         p.state is null
         or (p.reason = 'gave-up' and millrace.readable(p.error) ->> 'failedSteps' = '[]')
