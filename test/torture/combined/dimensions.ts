@@ -42,6 +42,7 @@ export const DIMENSIONS = {
   /** How a deploy changes the kind after its first jobs were enqueued. See `old-release.ts`. */
   change: ['none', 'adds-queue', 'adds-limit', 'tightens-limit', 'adds-options'],
   handler: ['single', 'batch', 'outbox', 'claim'],
+  onDead: ['continue', 'halt'],
   dedup: [
     'none',
     'replace',
@@ -86,6 +87,7 @@ export const DIMENSIONS = {
     'backlog',
     'killed-producers',
     'serial-keys',
+    'mixed-messages',
   ],
 } as const
 
@@ -110,6 +112,10 @@ function except<D extends Dimension>(name: D, ...values: readonly Combination[D]
 export const CONSTRAINTS: readonly (readonly [Values, Values])[] = [
   [{ handler: ['batch', 'outbox', 'claim'] }, { workflow: NONE, transaction: NONE }],
   [{ handler: ['outbox'] }, { dedup: NONE, carry: NONE, followUps: NONE, hook: NONE }],
+  [
+    { onDead: ['halt'] },
+    { handler: ['outbox'], event: [...BASIC_EVENTS, 'sql-cancel', 'bulk-retry'] },
+  ],
   [{ handler: ['claim'] }, { carry: ['none', 'position'], followUps: NONE, timeout: NONE }],
   [{ event: ['pause'], firstRun: ['pause'] }, { handler: ['single', 'batch', 'claim'] }],
   [
@@ -173,6 +179,7 @@ export const CONSTRAINTS: readonly (readonly [Values, Values])[] = [
     },
   ],
   [{ beside: ['serial-keys'] }, { ...DEFAULTS, beside: ['serial-keys'] }],
+  [{ beside: ['mixed-messages'] }, { ...DEFAULTS, beside: ['mixed-messages'] }],
   [{ beside: ['many-keys'] }, { ...DEFAULTS, beside: ['many-keys'], dedup: ['live', 'record'] }],
   [
     { beside: ['backlog'] },
@@ -207,6 +214,7 @@ export const PINNED: readonly string[] = [
   'event=freeze|abandon,lock=inner,handler=single|batch',
   'event=freeze|kill,transaction=worker|library',
   'event=slow|ended-session,transaction=worker,timeout=set,connections=4,workflow=none|steps',
+  'event=kill,handler=outbox,onDead=halt,retry=at-most-once,origin=sql',
   'event=error|kill,handler=outbox,enqueue=transaction',
   'event=always-error|always-kill,handler=batch,retry=crashes',
   'event=kill,handler=batch,retry=at-most-once',

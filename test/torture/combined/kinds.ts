@@ -188,6 +188,7 @@ export function outboxOf(
 ): OutboxDefinition<{ name: string; input: Input; message: Input }> {
   return defineOutbox(trial.name, {
     message: typed<Input>(),
+    onDead: trial.onDead,
     key,
     ...sharedOptions(trial),
     ...(trial.timeout === 'set' && { timeout: timeoutOf(trial, SUBJECT) }),

@@ -46,7 +46,7 @@ export type OperatorFact =
       /** When the call began. */
       readonly since: number
     }
-  | { readonly what: 'cancelling' | 'cancelled' | 'retrying'; readonly job: string }
+  | { readonly what: 'cancelling' | 'cancelled' | 'retrying' | 'skipping'; readonly job: string }
   | { readonly what: 'proceed' | 'held' | 'event-over' | 'drained' }
   /** The new release has replaced the old one. */
   | { readonly what: 'deployed' }
@@ -54,6 +54,7 @@ export type OperatorFact =
   | { readonly what: 'children-retried'; readonly skipped: number }
   | { readonly what: 'fired'; readonly times: readonly number[] }
   | { readonly what: 'consumed'; readonly published: number; readonly events: readonly number[] }
+  | { readonly what: 'delivered'; readonly messages: readonly number[] }
   | { readonly what: 'claimed'; readonly jobs: number }
   | { readonly what: 'imported'; readonly locks: number }
   | { readonly what: 'unrecorded'; readonly jobs: number; readonly concurrency: number }

@@ -10,6 +10,7 @@ import { kindOf, LEASE_MS, RETRIES } from './kinds.ts'
 import type { Trial } from './kinds.ts'
 import { now } from './log.ts'
 import type { Member } from './members.ts'
+import { sendMixedMessages } from './messages.ts'
 import type { Operator } from './operator.ts'
 import { readEffects } from './receipts.ts'
 
@@ -25,6 +26,7 @@ export function runSideWork(operator: Operator): Promise<void> {
 /** What the application does beside the jobs of a trial. Each logs what it has observed. */
 const SIDE_WORK: Record<Combination['beside'], (operator: Operator) => Promise<void>> = {
   none: () => Promise.resolve(),
+  'mixed-messages': sendMixedMessages,
 
   async schedule({ mill, trial, log, until, calls }) {
     const kind = defineJob('tick', { queue: 'ticks' })

@@ -5,6 +5,7 @@ import { EVENTS } from './events.ts'
 import type { Entry, Evidence, ObservedJob } from './history.ts'
 import { child, followUp, hook, isUntyped, SUBJECT } from './kinds.ts'
 import { only } from './log.ts'
+import { skipHaltedKeys } from './messages.ts'
 import { applyChange, startOldWorker } from './old-release.ts'
 import type { Operator } from './operator.ts'
 import { readOutput } from './reader.ts'
@@ -17,9 +18,12 @@ export async function runTrial(
 ): Promise<Omit<Evidence, 'facts'>> {
   const { trial, mill, log, signal, calls, effectCalls } = operator
   const errors: string[] = []
-  await Promise.all([drive(operator, oldJob), runSideWork(operator)]).catch((error: unknown) => {
-    errors.push(signal.aborted ? 'the trial stalled' : `a call threw ${String(error)}`)
-  })
+  const driving = drive(operator, oldJob)
+  await Promise.all([driving, skipHaltedKeys(operator, driving), runSideWork(operator)]).catch(
+    (error: unknown) => {
+      errors.push(signal.aborted ? 'the trial stalled' : `a call threw ${String(error)}`)
+    },
+  )
   const jobs = await effectCalls.retry(() => observe(operator, { kind: trial.name }))
   const hasChildren = trial.workflow.includes('child')
   const children = hasChildren

@@ -1,5 +1,5 @@
 import { finalRun, has, isBefore, isRetried, pairsOf, previousRun, runsOf } from '../history.ts'
-import type { Rule } from '../history.ts'
+import type { History, Rule } from '../history.ts'
 import { only } from '../log.ts'
 
 const REPLACING = new Set(['replace', 'debounce', 'live', 'rerun'])
@@ -92,10 +92,27 @@ export const KEY_RULES: Readonly<Record<string, Rule>> = {
   },
 
   *'outbox-order'(history) {
+    for (const { messages } of only(history.facts, 'delivered')) {
+      if (messages.join() !== '1,2,3,4') yield `the messages 1 to 4 arrived as ${messages.join()}`
+    }
     if (history.trial.handler !== 'outbox') return
+    const halts = history.trial.onDead === 'halt'
+    if (halts) yield* startsBehindDeadMessages(history)
     for (const [first, second] of pairsOf(history.runs)) {
-      if (first.key !== second.key || second.isLost || isRetried(history, second)) continue
+      if (first.key !== second.key || second.isLost) continue
+      if (!halts && isRetried(history, second)) continue
       if (second.revision < first.revision) yield `${second.name} started after ${first.name}`
     }
   },
+}
+
+function* startsBehindDeadMessages({ facts, jobs, runs }: History): Iterable<string> {
+  for (const { job, key, revision } of only(facts, 'enqueued')) {
+    if (jobs.find(({ id }) => id === job)?.state !== 'dead') continue
+    const skippedAt = only(facts, 'skipping').find((fact) => fact.job === job)?.position ?? Infinity
+    for (const run of runs) {
+      if (run.key === key && run.revision > revision && run.start.position < skippedAt)
+        yield `${run.name} started while ${job} halted its key`
+    }
+  }
 }
