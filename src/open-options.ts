@@ -3,6 +3,7 @@ import { checkName } from './core/names.ts'
 import type { Tracing } from './core/contracts/tracing.ts'
 import { checkBoolean, checkInteger, checkOptions, coerceBoolean } from './core/options.ts'
 import type { PgPool, PostgresJs } from './database/connect.ts'
+import { MIN_CONNECTIONS } from './database/connections/connection-budget.ts'
 import { InvalidOptionError } from './errors.ts'
 import { stderrLogger } from './telemetry/logger.ts'
 import type { Logger } from './telemetry/logger.ts'
@@ -121,8 +122,6 @@ export interface OpenSettings {
   readonly isChecked?: boolean
 }
 
-// A budget reserves three connections, and a transaction needs another.
-const MIN_CONNECTIONS = 4
 // PostgreSQL's own limit for `max_connections`.
 const MAX_CONNECTIONS = 262_143
 const DEFAULT_MAX_PAYLOAD = 256 * 1024

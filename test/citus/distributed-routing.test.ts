@@ -5,9 +5,10 @@ import postgres from 'postgres'
 import { afterAll, afterEach, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { defineJob, open, openFleet, typed } from '../../src/index.ts'
 import type { Fleet, Mill } from '../../src/index.ts'
+import { gate } from '../support/gate.ts'
 import { startServer } from '../support/postgres-server.ts'
 import { runSql } from '../support/sql.ts'
-import { startStandby } from '../support/standby.ts'
+import { signalAll, startStandby } from '../support/standby.ts'
 import { SETTINGS, startCluster } from './cluster.ts'
 import type { CitusServer, Cluster } from './cluster.ts'
 import { connectTo, distributedNamespace, holderOf, move } from './distributed.ts'
@@ -137,6 +138,42 @@ test("a node's crash stops only its own namespaces, until it is back", async () 
     await holder.start()
   }
   await expectWorking()
+})
+
+test('a silent node stops only its own namespaces, also after it has taken transaction sessions', async () => {
+  await startWorkers()
+  const [holder, two] = [await holderOf(cluster, 'one'), await fleet.get('two')]
+  const bill = defineJob('bill')
+  using silence = gate()
+  await fleet
+    .worker({ concurrency: 8 })
+    .handle(bill, (_, run) =>
+      silence.enter('bill').then(() => run.transaction(async () => undefined)),
+    )
+    .start()
+  const stalled = await Promise.all(Array.from({ length: 6 }, () => mills[2].enqueue(bill)))
+  await eventually(() => expect(silence.now).toBe(6))
+  await using tx = await connectTo(url)
+  await using timed = await connectTo(url)
+  await timed.query(`begin; select one.enqueue('idle'); set local statement_timeout = 200`)
+  signalAll(holder, 'SIGSTOP')
+  try {
+    silence.open()
+    await expect(timed.query(`select one.enqueue('idle')`)).rejects.toThrow('statement timeout')
+    // The barrier asks every node about this commit.
+    await tx.query('begin')
+    const { id } = await two.in(tx).enqueue(bill)
+    await tx.query('commit')
+    await expect
+      .poll(() => two.jobs.get(id), { timeout: 20_000 })
+      .toMatchObject({ state: 'completed' })
+    await two.close()
+    await expectWorking([await fleet.get('two')])
+  } finally {
+    signalAll(holder, 'SIGCONT')
+  }
+  for (const { id } of stalled)
+    expect(await mills[2].jobs.wait(id)).toMatchObject({ state: 'completed' })
 })
 
 test('a transaction does not retry for long while the holder is down', async () => {

@@ -155,7 +155,7 @@ async function lag(standby: TestServer): Promise<void> {
 const LAG_MS = 300
 
 /** The postmaster first, so that it starts no new ones; then its backends, whatever they are doing. */
-function signalAll(server: TestServer, signal: NodeJS.Signals): void {
+export function signalAll(server: TestServer, signal: NodeJS.Signals): void {
   const { pid } = server
   const children = `/proc/${pid}/task/${pid}/children`
   // None where the postmaster has ended already.

@@ -29,6 +29,8 @@ export interface Permit {
 }
 
 const RESERVED_CONNECTIONS = 3
+/** A transaction needs one more. */
+export const MIN_CONNECTIONS: number = RESERVED_CONNECTIONS + 1
 
 export function createConnectionBudget(max: number | null): ConnectionBudget {
   let free = max === null ? Number.POSITIVE_INFINITY : max - RESERVED_CONNECTIONS

@@ -2,6 +2,7 @@ import type { Clock } from '../../core/time/clock.ts'
 import { notice } from '../../core/contracts/telemetry.ts'
 import type { Origin } from '../../core/contracts/telemetry.ts'
 import type { Engine, Session } from '../database.ts'
+import { createConnectionBudget, MIN_CONNECTIONS } from './connection-budget.ts'
 import type { ConnectionBudget, Permit } from './connection-budget.ts'
 import { IDLE_SWEEPS } from './idle-lanes.ts'
 
@@ -10,8 +11,13 @@ import { IDLE_SWEEPS } from './idle-lanes.ts'
  * a consumer. They do not have our planner settings, so only queries that are `isPinned` may be prepared.
  */
 export interface SharedSessions {
-  /** Waits while the budget is used up. Rejects with the reason of the signal. */
-  acquire(signal: AbortSignal, holdsLock?: boolean): Promise<Session>
+  /**
+   * Waits while the budget is used up. Rejects with the reason of the signal. `groups` are those whose transactions may
+   * all block together, innermost first: a member, and its node. Each leaves one session to the others.
+   */
+  acquire(signal: AbortSignal, holdsLock?: boolean, groups?: readonly object[]): Promise<Session>
+  /** The members that have had a worker or consumer. A single one may use all sessions. */
+  readonly members: Set<string>
   release(session: Session, isReusable: boolean): void
   readonly isAnyBusy: boolean
   /** Closes the sessions that have been idle for some sweeps. */
@@ -45,25 +51,58 @@ export function createSharedSessions(
   let idle: { readonly session: Session; readonly since: number }[] = []
   // Each with whether its run holds a lock.
   const waiters = new Map<(session: Session | Promise<Session>) => void, boolean>()
+  const members = new Set<string>()
+  const groupBudgets = new WeakMap<object, ConnectionBudget>()
+  const groupPermits = new Map<Session, readonly Permit[]>()
+  let waiting = 0
   let cancelLostCheck: (() => void) | undefined
   let sweeps = 0
   let warnedAt = Number.NEGATIVE_INFINITY
 
-  async function acquire(signal: AbortSignal, holdsLock = false): Promise<Session> {
+  const acquire: SharedSessions['acquire'] = async (signal, holdsLock = false, groups = []) => {
+    // The open transactions may be waiting for a run that holds a lock.
+    if (budget.max === null || members.size < 2 || holdsLock) return acquireAny(signal, holdsLock)
+    const taken: Permit[] = []
+    try {
+      for (const [index, group] of groups.entries()) {
+        const max = Math.max(MIN_CONNECTIONS, budget.max - groups.length + index)
+        const own = groupBudgets.get(group) ?? createConnectionBudget(max)
+        groupBudgets.set(group, own)
+        taken.push(own.tryAcquire() ?? (await watchWait(own.acquire(signal))))
+      }
+      const session = await acquireAny(signal, holdsLock)
+      groupPermits.set(session, taken)
+      return session
+    } catch (error) {
+      for (const permit of taken) permit.release()
+      throw error
+    }
+  }
+
+  function leaveGroups(session: Session): void {
+    for (const permit of groupPermits.get(session) ?? []) permit.release()
+    groupPermits.delete(session)
+  }
+
+  async function acquireAny(signal: AbortSignal, holdsLock: boolean): Promise<Session> {
     for (let last = idle.pop(); last !== undefined; last = idle.pop()) {
       permits.get(last.session)?.keep()
       if (!last.session.isLost) return last.session
       void close(last.session)
     }
     const permit = budget.tryAcquire()
-    if (permit !== undefined) return connect(permit)
+    return permit === undefined ? watchWait(wait(signal, holdsLock)) : connect(permit)
+  }
+
+  async function watchWait<T>(result: Promise<T>): Promise<T> {
+    waiting += 1
     const cancelWarning = clock.after(WARN_DELAY_MS, warn)
     cancelLostCheck ??= clock.after(LOST_CHECK_INTERVAL_MS, reclaimLost)
     try {
-      return await wait(signal, holdsLock)
+      return await result
     } finally {
       cancelWarning()
-      if (waiters.size === 0) {
+      if (--waiting === 0) {
         cancelLostCheck?.()
         cancelLostCheck = undefined
       }
@@ -76,6 +115,7 @@ export function createSharedSessions(
     for (const [session, permit] of permits) {
       if (!session.isLost || idle.some((each) => each.session === session)) continue
       permits.delete(session)
+      leaveGroups(session)
       session.destroy()
       passOn(permit)
     }
@@ -94,7 +134,7 @@ export function createSharedSessions(
   function warn(): void {
     if (clock.elapsed() - warnedAt < WARN_INTERVAL_MS) return
     warnedAt = clock.elapsed()
-    const facts = { connections: budget.max, waiting: waiters.size }
+    const facts = { connections: budget.max, waiting }
     notice({ origin, level: 'warn', message: WAIT_WARNING, facts })
   }
 
@@ -155,7 +195,9 @@ export function createSharedSessions(
 
   return {
     acquire,
+    members,
     release(session, isReusable) {
+      leaveGroups(session)
       const [waiter] = waiters.keys()
       if (!isReusable || session.isLost) void close(session, passOn)
       else if (waiter !== undefined) waiter(session)

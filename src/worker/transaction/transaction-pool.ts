@@ -39,9 +39,13 @@ export interface TransactionBounds {
 const CONNECT_TIMEOUT_MS = 30_000
 
 export function createTransactionPool(executor: Executor): TransactionPool {
-  const { clock, sharedSessions } = executor
+  const { clock, origin, sharedSessions } = executor
   const mayWait = executor.budget.max !== null || executor.engine.isSingleConnection
   const open = new Set<Session>()
+  if (origin.member !== undefined) sharedSessions.members.add(origin.member)
+  // The sessions of a distributed namespace are the coordinator's, and its budget identifies its node.
+  const groups = (): readonly object[] =>
+    executor.distribution === undefined ? [origin] : [origin, executor.budget]
 
   /**
    * Waits for a connection if the server has none left. One becomes free when another
@@ -60,7 +64,7 @@ export function createTransactionPool(executor: Executor): TransactionPool {
         },
         onFailure: () => void executor.makeRoom('transaction'),
       },
-      () => sharedSessions.acquire(signal, holdsLock()),
+      () => sharedSessions.acquire(signal, holdsLock(), groups()),
     )
   }
 
