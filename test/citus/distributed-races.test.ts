@@ -1,8 +1,16 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
-import { defineJob, defineOutbox, migrations, openFleet, typed } from '../../src/index.ts'
+import {
+  defineJob,
+  defineOutbox,
+  defineStream,
+  migrations,
+  openFleet,
+  typed,
+} from '../../src/index.ts'
 import type { Fleet, Mill } from '../../src/index.ts'
 import { collect } from '../support/collect.ts'
+import { gate } from '../support/gate.ts'
 import { startCluster } from './cluster.ts'
 import type { Cluster } from './cluster.ts'
 import { connectTo, distributedNamespace, holderOf, move } from './distributed.ts'
@@ -145,6 +153,27 @@ test('a move that blocks writes waits for an open transaction, and loses no job'
   })
   expect(result).toEqual({ lost: [], errors: [] })
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'pending' })
+})
+
+test('a move does not wait for the iterable of a bulk call, which may call its own namespace', async () => {
+  const { mill } = await openMember()
+  using moved = gate()
+  async function* inputs<T>(item: T): AsyncGenerator<T> {
+    yield* Array.from({ length: 5_001 }, () => item)
+    await moved.enter('inputs')
+    await mill.enqueue(kind)
+  }
+  const calls = Promise.all([
+    mill.enqueueMany(defineJob('bulk', { queue: 'idle' }), inputs(undefined)),
+    mill.publishMany(defineStream('bulk', { data: typed<number>() }), inputs({ data: 1 })),
+  ])
+  await eventually(() => expect(moved.now).toBe(2))
+  const source = await holderOf(cluster, schema)
+  const moving = move(cluster, schema)
+  await eventually(async () => expect((await holderOf(cluster, schema)).port).not.toBe(source.port))
+  await moving
+  moved.open()
+  expect((await calls).map(({ length }) => length)).toEqual([5_001, 5_001])
 })
 
 test('a move whose source crashes can be repeated, and loses no job', async () => {

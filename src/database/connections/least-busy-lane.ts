@@ -26,6 +26,9 @@ export function createDedicatedLanes(
   purpose: 'enqueue many' | 'publish many',
 ): DedicatedLanes {
   const { closing } = executor
+  // A move would wait for the open transaction, and all other calls for the move, including those of the iterable.
+  if (executor.distribution !== undefined)
+    return { run: (work) => work(executor.lane(purpose), true) }
   const dedicated: Purpose = `${purpose} apart`
   if (executor.budget.max === null) {
     const leastBusy = createLeastBusyLane(executor, dedicated)
