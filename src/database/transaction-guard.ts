@@ -6,11 +6,13 @@ import type { Parameters, Statement } from './statement.ts'
 
 // Keeps a member of a fleet from writing through a transaction of another database. The first statement of each call
 // also returns the identity of its database. If that is not the known one, the client reads its own again, since a
-// restart or a failover changes it. If they still differ, it aborts the transaction.
+// restart or a failover changes it. If they still differ, it aborts the transaction. Until then the
+// transaction cannot commit.
 //
 // The system identifier would survive a failover, but servers that were restored from one snapshot share it.
 
 const IDENTITY = `current_database() || ' ' || (extract(epoch from pg_postmaster_start_time()) * 1000000)::int8::text`
+const CHECKED_IDENTITY = `(select id from concat(${IDENTITY}) id where case when id = $known_identity::text then true else millrace.block_commit(true) end)`
 const RETRY_TIMEOUT_MS = 3_000
 // Undefined table, schema or function.
 const NO_TABLES: ReadonlySet<string | null> = new Set(['42P01', '3F000', '42883'])
@@ -19,6 +21,7 @@ const databaseIdentity = unlistedStatement<Parameters, { identity: string }>(
   'database_identity',
   `select ${IDENTITY} as identity`,
 )
+const allowCommit = unlistedStatement('allow_commit', 'select from millrace.block_commit(false)')
 const abortTransaction = unlistedStatement(
   'abort_transaction',
   `select 'Millrace rejected a transaction of another database'::text::int4`,
@@ -57,6 +60,7 @@ export function guardTransaction(runner: Runner, executor: Executor): Runner {
     try {
       const own = await withRetries({ clock, until: () => deadline }, () => readIdentity(executor))
       if (identity !== own) throw foreignError('it belongs to another server or database than')
+      await runner.run(allowCommit, {})
     } catch (error) {
       // The caller may catch the error and commit.
       await runner.run(abortTransaction, {}).catch(() => undefined)
@@ -77,14 +81,14 @@ export function guardTransaction(runner: Runner, executor: Executor): Runner {
       statement: Statement<Params, Result>,
       params: Params,
     ): Promise<readonly Result[]> {
-      const text = isVerified ? undefined : withIdentity(statement.text)
-      if (text === undefined) return runner.run(statement, params).catch(explain)
-      const { name, parameters } = statement
+      const guarded = isVerified ? undefined : withIdentity(statement)
+      if (guarded === undefined) return runner.run(statement, params).catch(explain)
+      const known = String(identities.get(keyOf(executor)))
       const rows = await runner
-        .run<Params, Result & GuardColumns>({ name, text, parameters }, params)
+        .run<Params, Result & GuardColumns>(guarded, { ...params, known_identity: known })
         .catch(explain)
       const identity = rows[0]?.database_identity
-      if (identity !== identities.get(keyOf(executor))) await verify(identity)
+      if (identity !== known) await verify(identity)
       isVerified = true
       if (rows[0]?.has_result !== 'yes') return []
       for (const row of rows) {
@@ -104,9 +108,16 @@ interface GuardColumns {
 const guardedTexts = new Map<string, string | undefined>()
 
 /** Adds `GuardColumns` to a statement, and a row if it returns none. Undefined for a command such as `savepoint`. */
-export function withIdentity(text: string): string | undefined {
+export function withIdentity({
+  name,
+  text,
+  parameters,
+}: Statement<never>): Omit<Statement, '~types'> | undefined {
   if (!guardedTexts.has(text)) guardedTexts.set(text, rewrite(text))
-  return guardedTexts.get(text)
+  const guarded = guardedTexts.get(text)
+  return guarded === undefined
+    ? undefined
+    : { name, text: guarded, parameters: [...parameters, 'known_identity'] }
 }
 
 // A CTE that writes must be at the top level. So the main query becomes the last CTE, instead of a subquery.
@@ -119,7 +130,7 @@ function rewrite(text: string): string | undefined {
   return `${before}${/^\s*with\b/m.test(before) ? ',' : 'with'} guarded as materialized (
 ${text.slice(main.index)}
 )
-select ${hasRows ? 'result.*, ' : ''}${IDENTITY} as database_identity
+select ${hasRows ? 'result.*, ' : ''}${CHECKED_IDENTITY} as database_identity
 ${hasRows ? `from (select) one left join (select *, 'yes'::text as has_result from guarded) result on true` : ''}`
 }
 

@@ -73,6 +73,23 @@ test.each<readonly [string, (producer: Producer) => Promise<unknown>]>([
   expect(await runSql(other.url, WRITTEN)).toEqual([])
 })
 
+test('a transaction of another database cannot commit before the call has rejected', async () => {
+  const mill = await openMember(own.url)
+  let outcome: unknown
+  const call = commit(other.url, (tx) => {
+    async function query(text: string, values: unknown[]) {
+      const result = await tx.query(text, values)
+      // As if the application had not awaited the call.
+      if (text.includes('insert')) outcome = await tx.query('commit').catch(String)
+      return result
+    }
+    return mill.in({ query }).enqueue(ship)
+  })
+  await expect(call).rejects.toThrow(FOREIGN)
+  expect(await runSql(other.url, WRITTEN)).toEqual([])
+  expect(outcome).toContain('await the call')
+})
+
 test('a signal is rejected even if it finds no job in the other database', async () => {
   const review = defineJob('review', { signals: { approved: typed<string>() } })
   const mill = await openMember(own.url)
@@ -124,11 +141,11 @@ test(
     const unchecked = new Set<string>()
     await commit(own.url, async (client) => {
       for (const statement of statements) {
-        const text = withIdentity(statement.text)
-        if (text === undefined) unchecked.add(statement.text.split(/\s/)[0] ?? '')
+        const guarded = withIdentity(statement)
+        if (guarded === undefined) unchecked.add(statement.text.split(/\s/)[0] ?? '')
         else
           await client
-            .query(`prepare "${statement.name}" as ${render({ ...statement, text }, namespace)}`)
+            .query(`prepare "${statement.name}" as ${render(guarded, namespace)}`)
             .catch((cause: unknown) => {
               throw new Error(statement.name, { cause })
             })

@@ -141,4 +141,7 @@ export const EXPECTED_CATALOGUE: Readonly<Record<number, Readonly<Record<string,
     'function offer_slots': 'parent_ids text[], first_position integer returns integer',
     'function offer_slots_to_children': ' returns trigger',
   },
+  71: {
+    'function block_commit': 'is_blocked boolean returns boolean',
+  },
 }
