@@ -6,6 +6,7 @@ import { checkPlacement } from '../citus/placement.ts'
 import { currentTimestamp } from '../connections/clock-sample.ts'
 import type { Session, TransactionSession } from '../database.ts'
 import { expectedCatalogue, HISTORY, lookupNames, readCatalogue } from '../verify/catalogue.ts'
+import { lostShardsProblem } from '../verify/check.ts'
 import { encodingProblem } from '../encoding.ts'
 import { extendGrants, findGrantees } from './extend-grants.ts'
 import { findLostRows } from './lost-rows.ts'
@@ -289,6 +290,8 @@ async function restoreHistory(
   const { error, layout } = hasCitus ? await checkPlacement(transaction, namespace, range) : {}
   const hasLayout = layout !== undefined
   if (error !== undefined && !hasLayout) throw new NotMigratedError(namespace.schema, [error])
+  if (!hasLayout && isDistributed(applied))
+    throw new NotMigratedError(namespace.schema, [lostShardsProblem(namespace)])
   const lost = await findUnrecorded(transaction, context, state)
   if (lost.length === 0) return { restored: 0, isEmpty: !state.hasHistory, hasCitus, hasLayout }
   if (!state.hasHistory) await createHistory(transaction, namespace, true)

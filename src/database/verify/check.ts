@@ -128,7 +128,7 @@ async function inspectOnce(
   }
 }
 
-function lostShardsProblem(namespace: Namespace): DatabaseProblem {
+export function lostShardsProblem(namespace: Namespace): DatabaseProblem {
   return {
     code: 'drifted',
     what: `${namespaceText(namespace)} was a distributed namespace and no longer has its shards, as after a restore from pg_dump. Restore a physical backup of the cluster, or use a new schema`,

@@ -6,6 +6,7 @@ import { exportMigrations } from '../../../src/database/migrate/migration-export
 import { migrateUp } from '../../../src/database/migrate/migrate.ts'
 import { createNamespace } from '../../../src/database/namespace.ts'
 import { freshDatabase } from '../../support/database.ts'
+import { DEFAULT_TEMPLATE } from '../../support/migrated-template.ts'
 import { sessionOn } from '../../support/migrated.ts'
 import { runSql } from '../../support/sql.ts'
 
@@ -59,3 +60,11 @@ test(
     expect(await runSql(database.url, before)).toEqual([{ propagation: '' }])
   },
 )
+
+test('migrate up refuses a namespace that was distributed and has no shards, as after pg_dump', async () => {
+  await using database = await freshDatabase(DEFAULT_TEMPLATE)
+  await using session = await sessionOn(database.url)
+  await session.execute('update millrace.migrations set compatible_from = id where id = 71')
+
+  await expect(migrateUp(session, createNamespace())).rejects.toThrow('no longer has its shards')
+})

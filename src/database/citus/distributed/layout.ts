@@ -18,7 +18,7 @@ export interface Layout {
   readonly isComplete: boolean
 }
 
-// Increase it with each released change of `storage-sql.ts` or `call-sql.ts`.
+// Increase it with each released change of a `*-sql.ts` file in this folder.
 const VERSION = 1
 
 // Only the catalogue is read, so this needs neither a privilege nor the holder.
