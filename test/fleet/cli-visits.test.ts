@@ -23,16 +23,19 @@ const members = Array.from({ length: 30 }, (_, index) =>
 test('two members per database and four databases per server are visited concurrently', async () => {
   const active = new Set<ResolvedMember>()
   const max = { server: 0, database: 0 }
-  await visitMembers({ members, invalid: new Map() }, async (member) => {
-    active.add(member)
-    max.server = Math.max(max.server, active.size)
-    max.database = Math.max(
-      max.database,
-      [...active].filter((each) => each.database === member.database).length,
-    )
-    await nextTurn()
-    active.delete(member)
-  })
+  await visitMembers(
+    { members, invalid: new Map(), connect: async () => undefined },
+    async (member) => {
+      active.add(member)
+      max.server = Math.max(max.server, active.size)
+      max.database = Math.max(
+        max.database,
+        [...active].filter((each) => each.database === member.database).length,
+      )
+      await nextTurn()
+      active.delete(member)
+    },
+  )
   expect(max).toEqual({ server: 8, database: 2 })
 })
 
@@ -43,10 +46,14 @@ test.each([
 ])('%s', async (_title, facts, expected) => {
   const error = new DatabaseError('failed', { ...facts, retryable: true, outcomeUnknown: false })
   let attempts = 0
-  const outcomes = await visitMembers({ members, invalid: new Map() }, () => {
+  function connect(): Promise<never> {
     attempts += 1
     return Promise.reject(error)
-  })
+  }
+  const outcomes = await visitMembers(
+    { members, invalid: new Map(), connect },
+    async () => undefined,
+  )
   expect(attempts).toBe(expected)
   expect(outcomes).toEqual(members.map(({ name }) => ({ member: name, error })))
 })

@@ -1,5 +1,6 @@
 import { isRecord } from '../../core/objects.ts'
 import { DatabaseError } from '../../errors.ts'
+import { testConnection } from '../../fleet/diagnose-member.ts'
 import type { MemberList, ResolvedMember } from '../../fleet/members.ts'
 import { checkPartitionCount } from '../../fleet/partitions.ts'
 
@@ -7,6 +8,11 @@ export type Outcome<T> = { readonly member: string } & (
   | { readonly result: T }
   | { readonly error: unknown }
 )
+
+interface VisitOptions extends MemberList {
+  readonly isSequential?: boolean | undefined
+  readonly connect?: typeof testConnection
+}
 
 const MEMBERS_PER_DATABASE = 2
 // With a database for each tenant, all at once would exceed max_connections.
@@ -17,7 +23,7 @@ const TOO_MANY_CONNECTIONS = '53300'
 
 /** Calls `visit` for each member, also after a failure. Returns the outcomes in the order of the members, invalid ones last. */
 export async function visitMembers<T>(
-  { members, invalid, isSequential }: MemberList & { readonly isSequential?: boolean | undefined },
+  { members, invalid, isSequential, connect = testConnection }: VisitOptions,
   visit: (member: ResolvedMember) => Promise<T>,
   onDone?: (outcome: Outcome<T>, count: number) => void,
 ): Promise<readonly Outcome<T>[]> {
@@ -31,9 +37,12 @@ export async function visitMembers<T>(
     if (known !== undefined) return { member: member.name, error: known }
     let mayBeNode = false
     try {
+      if (server !== EMBEDDED) {
+        await connect(member)
+        // The server has responded. A failed connection to a Citus node says nothing about other members.
+        mayBeNode = true
+      }
       await checkPartitionCount(member)
-      // The coordinator has responded. A failed connection to one node says nothing about other partitions.
-      mayBeNode = member.partitions !== undefined
       return { member: member.name, result: await visit(member) }
     } catch (error) {
       if (
