@@ -109,7 +109,14 @@ export function createMemberClients({
     await checkPartitionCount(member, engine)
     const given = settings.tracing
     const tracing = given && { connect: (elapsed: () => number) => given.connect(elapsed, name) }
-    return shared.connect({ ...settings, schema, prefix, tracing }, name)
+    const client = await shared.connect({ ...settings, schema, prefix, tracing }, name)
+    try {
+      if (settings.migrate === 'auto') await checkPartitionCount(member, engine, { stores: true })
+      return client
+    } catch (error) {
+      await client.close()
+      throw error
+    }
   }
 
   function open(entry: Entry): Promise<Client | undefined> {

@@ -3,6 +3,7 @@ import { checkInteger, checkOptions } from '../core/options.ts'
 import { createEngine } from '../database/connect.ts'
 import type { Database } from '../database/connect.ts'
 import type { Engine } from '../database/database.ts'
+import { createNamespace } from '../database/namespace.ts'
 import { InvalidOptionError } from '../errors.ts'
 import type { FleetMember, FleetMembers } from './fleet.ts'
 
@@ -76,12 +77,16 @@ export function partitionFor(sets: readonly Partitions[], key: unknown): string 
 export async function checkPartitionCount(
   member: FleetMember & { readonly partitions?: Partitions | undefined },
   shared?: Engine,
+  { stores = false }: { readonly stores?: boolean } = {},
 ): Promise<void> {
   if (member.partitions === undefined) return
   const { requireStoredCount } = await import('../database/migrate/partition-count.ts')
   const engine = shared ?? (await createEngine(member.database))
   try {
-    await requireStoredCount(engine, member.partitions, member.prefix ?? '')
+    // Connecting would create a missing directory.
+    if (shared === undefined && engine.isSingleConnection) return
+    const namespace = createNamespace(member.schema, member.prefix)
+    await requireStoredCount(engine, member.partitions, { namespace, stores })
   } finally {
     if (shared === undefined) await engine.close()
   }

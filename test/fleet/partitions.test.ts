@@ -1,10 +1,12 @@
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { InvalidOptionError, migrations, partitions } from 'millrace'
 import { visitMembers } from '../../src/cli/fleet/visit-members.ts'
 import { clientError } from '../../src/errors.ts'
 import { resolveMembers } from '../../src/fleet/members.ts'
 import { partitionFor } from '../../src/fleet/partitions.ts'
 import { databaseOfFile } from '../support/file-database.ts'
+import { startPglite } from '../support/pglite.ts'
+import { runSql } from '../support/sql.ts'
 import { freshMember, setupFleet } from './setup.ts'
 
 // Never connected to.
@@ -43,13 +45,51 @@ test('ordinary partitions refuse another count than they were migrated with', as
   await expect(get(2)).resolves.toBeDefined()
 })
 
-test('a command visits the other partitions after a node has refused a connection', async () => {
-  const list = await resolveMembers({ members: partitions(await databaseOfFile(), 4) })
+test("migrate: 'auto' stores the count, also in a partition that a smaller count lacks", async () => {
+  const url = await databaseOfFile()
+  await runSql(url, `create schema auto_3; comment on schema auto_3 is 'Of the application'`)
+  const fleetOf = (count: number) =>
+    setupFleet({ members: partitions(url, count, { schema: 'auto' }), migrate: 'auto' })
+  await (await fleetOf(4)).get('auto_3')
+  for (const count of [2, 5])
+    await expect((await fleetOf(count)).for('acme')).rejects.toThrow('partitions(database, 4)')
+})
+
+test(
+  'of two fleets that start together with different counts, one is refused',
+  { tags: ['slow'] },
+  async () => {
+    const url = await databaseOfFile()
+    const outcomes = await Promise.allSettled(
+      [2, 3].map(async (count) => {
+        const members = partitions(url, count, { schema: 'race' })
+        return (await setupFleet({ members, migrate: 'auto' })).get(`race_${count - 1}`)
+      }),
+    )
+    expect(outcomes.flatMap((each) => ('reason' in each ? each.reason : []))).toEqual([
+      expect.any(InvalidOptionError),
+    ])
+  },
+)
+
+test('an embedded database stores the count too', { tags: ['slow'] }, async () => {
+  const embedded = await startPglite()
+  onTestFinished(() => embedded.close())
+  const fleetOf = (count: number) =>
+    setupFleet({ members: partitions(embedded, count), migrate: 'auto' })
+  await (await fleetOf(2)).for('acme')
+  await expect((await fleetOf(3)).for('acme')).rejects.toThrow('partitions(database, 2)')
+})
+
+test('a command visits the other members after a node has refused a connection', async () => {
+  const url = await databaseOfFile()
+  const members = { acme: { database: url, schema: 'acme' }, ...partitions(url, 3) }
+  const list = await resolveMembers({ members })
   const outcomes = await visitMembers({ ...list, isSequential: true }, async ({ name }) => {
-    if (name === 'millrace_0') throw clientError('refused', { retryable: true })
+    if (name === 'acme' || name === 'millrace_0') throw clientError('refused', { retryable: true })
   })
 
-  expect(outcomes.map((each) => 'error' in each)).toEqual([true, false, false, false])
+  expect(outcomes.map((each) => 'error' in each)).toEqual([true, true, false, false])
 })
 
 test.each([0, 257, 1.5, '4', undefined])('the count %o is refused', (count) => {
