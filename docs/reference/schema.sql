@@ -419,19 +419,19 @@ end
 $function$;
 
 CREATE OR REPLACE FUNCTION millrace.block_commit(is_blocked boolean)
- RETURNS boolean
+ RETURNS text
  LANGUAGE plpgsql
 AS $function$
 begin
   if is_blocked = exists (select from pg_catalog.pg_cursors where name = 'millrace_ff1cf73f219baf74950fa0b68aa43179 unconfirmed') then
-    return true;
+    null;
   elsif is_blocked then
     execute $$declare "millrace_ff1cf73f219baf74950fa0b68aa43179 unconfirmed" cursor with hold for select message::integer
       from unnest(array['Millrace has not confirmed the database of this transaction: await the call before you commit']) message$$;
   else
     execute 'close "millrace_ff1cf73f219baf74950fa0b68aa43179 unconfirmed"';
   end if;
-  return true;
+  return current_database() || ' ' || (extract(epoch from pg_postmaster_start_time()) * 1000000)::int8::text;
 end
 $function$;
 

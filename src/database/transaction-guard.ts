@@ -12,7 +12,8 @@ import type { Parameters, Statement } from './statement.ts'
 // The system identifier would survive a failover, but servers that were restored from one snapshot share it.
 
 const IDENTITY = `current_database() || ' ' || (extract(epoch from pg_postmaster_start_time()) * 1000000)::int8::text`
-const CHECKED_IDENTITY = `(select id from concat(${IDENTITY}) id where case when id = $known_identity::text then true else millrace.block_commit(true) end)`
+// `block_commit` returns `IDENTITY` too, which spares each call a subquery.
+const CHECKED_IDENTITY = `case when ${IDENTITY} = $known_identity::text then $known_identity::text else millrace.block_commit(true) end`
 const RETRY_TIMEOUT_MS = 3_000
 // Undefined table, schema or function.
 const NO_TABLES: ReadonlySet<string | null> = new Set(['42P01', '3F000', '42883'])

@@ -6,20 +6,20 @@
 comment on column millrace.migrations.compatible_from is 'A release must know this migration to use the namespace. In row 71, the value 71 marks a distributed namespace.';
 
 -- A member of a fleet needs a round trip to tell a restarted server from a foreign one, and the application may commit
--- meanwhile. The query of a held cursor runs at the commit, and this one fails.
-create or replace function millrace.block_commit(is_blocked boolean) returns boolean
+-- meanwhile. The query of a held cursor runs at the commit, and this one fails. Returns the database's identity.
+create or replace function millrace.block_commit(is_blocked boolean) returns text
 language plpgsql
 as $body$
 begin
   if is_blocked = exists (select from pg_catalog.pg_cursors where name = '{{channel}} unconfirmed') then
-    return true;
+    null;
   elsif is_blocked then
     execute $$declare "{{channel}} unconfirmed" cursor with hold for select message::integer
       from unnest(array['Millrace has not confirmed the database of this transaction: await the call before you commit']) message$$;
   else
     execute 'close "{{channel}} unconfirmed"';
   end if;
-  return true;
+  return current_database() || ' ' || (extract(epoch from pg_postmaster_start_time()) * 1000000)::int8::text;
 end
 $body$;
 

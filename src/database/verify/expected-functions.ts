@@ -142,6 +142,6 @@ export const EXPECTED_CATALOGUE: Readonly<Record<number, Readonly<Record<string,
     'function offer_slots_to_children': ' returns trigger',
   },
   71: {
-    'function block_commit': 'is_blocked boolean returns boolean',
+    'function block_commit': 'is_blocked boolean returns text',
   },
 }
