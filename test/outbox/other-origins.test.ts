@@ -105,12 +105,12 @@ test('a corrected copy of a message that halts its key says how to get it delive
   const { warnings } = await t.mill.jobs.copy(id, { input: 'ada good' })
   expect(warnings).toEqual([
     expect.stringMatching(`${id} halts.*outboxes.skip`),
-    expect.any(String),
+    expect.stringContaining('can overtake it'),
   ])
   await t.mill.outboxes.skip(letters, 'ada')
   await until(() => delivered.includes('ada: ada good'))
   const again = await t.mill.jobs.copy(id, { input: 'ada again', kind: letters })
-  expect(again.warnings).toEqual([expect.stringContaining('can overtake it')])
+  expect(again.warnings).toBeUndefined()
   await until(() => delivered.includes('ada: ada again'))
 })
 

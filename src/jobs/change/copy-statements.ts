@@ -27,12 +27,13 @@ export interface CopiedRow {
 }
 
 // The journal of the copy begins with an entry that says who made it, and from which job. The copy of a message is
-// written as `send_messages` does it. With another payload its key may differ, so the worker that claims it does that.
-const copySql = (settings: string): string => `
+// written as `send_messages` does it. With another payload its key may differ. Unless the client knows that key, the worker
+// that claims the copy does that.
+const copySql = (settings: string, newKey = 'null'): string => `
 with source as materialized (
   select
     j.kind, coalesce($payload::text::json, j.payload) as payload,
-    case when $payload::text is null and ${isOrderedMessage('j')} then j.dedup_key end as key,
+    case when $payload::text is null and ${isOrderedMessage('j')} then j.dedup_key else ${newKey} end as key,
     j.dedup_key as old_key, ${settings}
   from millrace.jobs j
   ${RECORD_JOINS}
@@ -105,11 +106,14 @@ export type CopySettings = {
   readonly priority: number
   readonly options: string | null
   readonly lease_ms: number
+  /** The outbox key of a new payload. Null: none, or unknown. */
+  readonly key: string | null
 }
 
 export const copyJobAs: Statement<CopyParams & CopySettings, CopiedRow> = statement(
   'copy_job_as',
   copySql(
     '$queue::text as queue, $priority::int as priority, $options::text::json as options, $lease_ms::float8 as lease_ms',
+    '$key::text',
   ),
 )

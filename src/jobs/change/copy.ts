@@ -16,6 +16,7 @@ import {
 import type { NewInput } from '../define/computed-options.ts'
 import { declarationOf } from '../define/declaration.ts'
 import type { Declaration } from '../define/declaration.ts'
+import { dedupKeyOf } from '../define/dedup-options.ts'
 import { definitionOf } from '../define/definition.ts'
 import { encodeInput, parsePassed } from '../define/input.ts'
 import type { JobKind } from '../define/kind.ts'
@@ -108,7 +109,11 @@ export async function copy(
   const published = await withRetries(retrying, () => readDeclaration(runner(), original.kind))
   const declaration = published ?? (definition === undefined ? null : declarationOf(definition))
   if (newInput !== undefined) await queues.fresh()
-  const settings = copySettings(original, newInput, group)
+  const isOutbox = options.kind !== undefined && context.unwrapOutbox(options.kind) !== options.kind
+  const keepsKey = payload === original.payload || published?.computed.includes('dedup') === false
+  const key =
+    payload === null ? null : messageKey(original, isOutbox ? newInput : undefined, keepsKey)
+  const settings = copySettings(original, newInput, { group, key })
   const now = clock.now()
   const copyId = options.id ?? createId(now)
   const params = { id, copy: copyId, payload, ...decision, now: instantText(now) }
@@ -129,14 +134,26 @@ export async function copy(
     ...droppedWarning(original, declaration),
     ...outdatedWarning(original, declaration, renewed),
     ...haltedWarning(copied),
-    ...(hasNewInput && declaration?.outbox !== undefined ? [LATE_POSITION] : []),
+    ...(hasNewInput && key === null && declaration?.outbox !== undefined ? [LATE_POSITION] : []),
   ]
   for (const warning of warnings) context.warn(warning, { id: copyId })
   return { id: copyId, ...(warnings.length > 0 && { warnings }) }
 }
 
 const LATE_POSITION =
-  'the copy of a message with a new input gets its position when a worker claims it, so later messages of its key can overtake it. To fix its position now, use mill.send().'
+  'the copy of a message with a new input gets its position when a worker claims it, so later messages of its key can overtake it. To fix its position now, pass the outbox as kind, or use mill.send().'
+
+/** The key for the copy of an ordered message with another input. Null: the worker that claims the copy decides. */
+function messageKey(
+  original: JobRow,
+  message: NewInput | undefined,
+  keepsKey: boolean,
+): string | null {
+  if (original.dedup_key === null || !('key' in storedFields(original.options))) return null
+  if (message === undefined) return keepsKey ? original.dedup_key : null
+  const { dedup } = message.definition
+  return (dedup && dedupKeyOf(dedup, message.parsed)) ?? original.dedup_key
+}
 
 /** These describe the input, so the values that the original's call chose do not suit another input. */
 const OF_INPUT: ReadonlySet<string> = new Set(['queue', 'group', 'cost'])
@@ -145,9 +162,9 @@ const OF_INPUT: ReadonlySet<string> = new Set(['queue', 'group', 'cost'])
 function copySettings(
   original: JobRow,
   newInput: NewInput | undefined,
-  group: string | undefined,
+  { group, key }: { readonly group: string | undefined; readonly key: string | null },
 ): CopySettings | undefined {
-  if (newInput === undefined && group === undefined) return undefined
+  if (newInput === undefined && group === undefined && key === null) return undefined
   const kept = chosenSettings(original.options).filter((name) => !OF_INPUT.has(name))
   const stored = storedStamp(original)
   const { queue, priority, policyText, leaseMs } =
@@ -155,7 +172,8 @@ function copySettings(
   return {
     queue: storedText(group === undefined ? queue : checkStoredQueue(queueOf(queue), group)),
     priority,
-    options: policyText,
+    options: key === null ? policyText : JSON.stringify({ ...storedFields(policyText), key }),
+    key,
     lease_ms: leaseMs,
   }
 }

@@ -50,7 +50,7 @@ export const A_TO_L: Readonly<Record<string, string>> = {
   copied_functions: 'text, text, text → text',
   copy_job: 'text, text, text, text, text, text, text, boolean → text, text, boolean, text',
   copy_job_as:
-    'text, text, integer, text, double precision, text, text, text, text, text, text, boolean → text, text, boolean, text',
+    'text, text, text, integer, text, double precision, text, text, text, text, text, text, boolean → text, text, boolean, text',
   count_crashes: 'text → text, integer',
   count_deaths: 'text, text, text, text, text, double precision → double precision',
   count_finished: 'text, integer, text, text, text → integer, integer, text',
