@@ -58,6 +58,10 @@ const CACHE_TTL_MS = 10_000
  * createServer(metrics(mill).node).listen(9464, '127.0.0.1')
  * ```
  */
+export function metrics(source: Mill | Fleet): Metrics
+/** Creates the exporter of one client. */
+// Last, so that `Parameters<typeof metrics>` keeps its released type.
+export function metrics(mill: Mill): Metrics
 export function metrics(mill: Mill | Fleet): Metrics {
   if (!isOpenedFleet(mill)) return createExporter(createScrape(mill))
   const scrape = createFleetScrape(mill)
