@@ -30,6 +30,7 @@ export const DIMENSIONS = {
     'freeze',
     'disconnect',
   ],
+  cancel: ['cooperative', 'forced'],
   /** How the first run of every job ends, before the event. */
   firstRun: ['none', 'error', '429', 'pause'],
   /** When further calls with the first job's key are made, relative to the event. */
@@ -64,9 +65,9 @@ export const DIMENSIONS = {
   retry: ['failures', 'crashes', 'at-most-once'],
   carry: ['none', 'position', 'checkpoint'],
   followUps: ['none', 'per-item', 'per-attempt', 'named'],
-  workflow: ['none', 'steps', 'sleep', 'child', 'caught-child', 'counted-children'],
-  /** `checked`: a patch, result schemas, and calls that fail on a mismatch. */
-  steps: ['plain', 'checked', 'at-most-once'],
+  workflow: ['none', 'steps', 'sleep', 'child', 'caught-child', 'counted-children', 'signals'],
+  /** `checked`: a patch, result schemas, and calls that fail on a mismatch. `renamed`: in every second run. */
+  steps: ['plain', 'checked', 'renamed', 'at-most-once'],
   output: ['none', 'set'],
   transaction: ['none', 'worker', 'library'],
   hook: ['none', 'set'],
@@ -87,6 +88,7 @@ export const DIMENSIONS = {
     'backlog',
     'killed-producers',
     'serial-keys',
+    'revised-approval',
     'mixed-messages',
   ],
 } as const
@@ -123,13 +125,14 @@ export const CONSTRAINTS: readonly (readonly [Values, Values])[] = [
     { handler: ['single', 'batch', 'outbox'] },
   ],
   [{ event: ['timeout', 'hang'] }, { timeout: ['set', 'handler'] }],
+  [{ cancel: ['forced'] }, { event: ['cancel'] }],
   [{ timeout: ['handler'] }, { handler: ['single', 'batch'] }],
   [{ event: ['ended-session'] }, { transaction: ['worker'] }],
   // Without a limit of crashes, a job that shares its process survives ten more kills.
   [{ event: ['always-kill'] }, { retry: ['crashes', 'at-most-once'] }],
   [{ firstRun: ['error'] }, { retry: ['failures', 'crashes'] }],
   [{ output: ['set'] }, { handler: ['single', 'batch'] }],
-  [{ steps: ['checked', 'at-most-once'] }, except('workflow', 'none')],
+  [{ steps: ['checked', 'renamed', 'at-most-once'] }, except('workflow', 'none')],
   [
     { steps: ['at-most-once'] },
     {
@@ -178,6 +181,7 @@ export const CONSTRAINTS: readonly (readonly [Values, Values])[] = [
       listenUrl: DIMENSIONS.listenUrl,
     },
   ],
+  [{ beside: ['revised-approval'] }, { ...DEFAULTS, beside: ['revised-approval'] }],
   [{ beside: ['serial-keys'] }, { ...DEFAULTS, beside: ['serial-keys'] }],
   [{ beside: ['mixed-messages'] }, { ...DEFAULTS, beside: ['mixed-messages'] }],
   [{ beside: ['many-keys'] }, { ...DEFAULTS, beside: ['many-keys'], dedup: ['live', 'record'] }],

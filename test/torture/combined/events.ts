@@ -76,7 +76,9 @@ export const EVENTS: Readonly<Record<Combination['event'], TrialEvent>> = {
     },
     happened: (run) => has(run, 'survived') && !run.isLost,
   },
-  cancel: cancelled(({ mill }, job) => mill.jobs.cancel(job)),
+  cancel: cancelled(({ mill, trial }, job) =>
+    mill.jobs.cancel(job, { force: trial.cancel === 'forced' }),
+  ),
   'sql-cancel': cancelled(({ pool, member }, job) =>
     pool.query(`select ${member.schema}.cancel_job($1)`, [job]),
   ),
@@ -208,7 +210,8 @@ function cancelled(cancel: (operator: Operator, job: string) => Promise<unknown>
       await operator.calls.retry(() => cancel(operator, job))
       operator.log.emit({ what: 'cancelled', job })
     },
-    happened: (run) => wasAborted(run, 'CancelledError'),
+    happened: (run, { trial }) =>
+      wasAborted(run, trial.cancel === 'forced' ? 'LeaseLostError' : 'CancelledError'),
   }
 }
 

@@ -5,6 +5,7 @@ import type { Application, Attempt, Query, Work } from './attempt.ts'
 import { EVENTS } from './events.ts'
 import { BACKOFF_MS, child, followUp, groupOf, LAST_ITEM, LEASE_MS, SUBJECT } from './kinds.ts'
 import { checkReceipts } from './receipts.ts'
+import { receiveVotes } from './signals.ts'
 
 export const EFFECTS_TABLE = 'create table effects (job text, run int, position serial)'
 
@@ -153,8 +154,10 @@ async function enqueueFollowUp(attempt: Attempt, label: string, at = 0): Promise
 async function inStep(attempt: Attempt, item: number, fn: () => Promise<void>): Promise<void> {
   if (attempt.trial.workflow === 'none') return fn()
   const atMostOnce = attempt.trial.steps === 'at-most-once' && item === LAST_ITEM
+  const isRenamed = attempt.trial.steps === 'renamed' && attempt.number % 2 === 0
+  const [name, renamedFrom] = isRenamed ? [`part ${item}`, `item ${item}`] : [`item ${item}`]
   try {
-    await attempt.run?.step(`item ${item}`, () => logErrors(attempt, fn), { atMostOnce })
+    await attempt.run?.step(name, () => logErrors(attempt, fn), { atMostOnce, renamedFrom })
   } catch (error) {
     if (!atMostOnce || !(error instanceof StepFailedError)) throw error
     attempt.emit({ what: 'step-failed' })
@@ -207,6 +210,7 @@ async function waitInWorkflow({ trial, run, input, emit }: Attempt): Promise<voi
     trial.quota === 'counts-jobs' ? { queue: trial.name, group: groupOf(trial, input) } : {}
   emit({ what: 'waiting' })
   if (trial.workflow === 'sleep') await run.sleep('sleep', 200)
+  else if (trial.workflow === 'signals') await receiveVotes(run)
   else if (trial.workflow === 'counted-children') {
     await run.callMany(child, [inputOf(true), inputOf(false)], options)
   } else {

@@ -40,6 +40,7 @@ type Kind<In, State = undefined, Result = unknown, Output = unknown> = JobKind<{
   carry: State
   result: Result
   output?: Schema<Output, Output>
+  signals?: { vote: Schema<number, number> }
 }>
 
 /** Its result is the number of the run that returned it. */
@@ -175,6 +176,7 @@ export function kindOf(trial: Trial): TrialKind {
     ...sharedOptions(trial),
     ...DEDUP[trial.dedup],
     ...(trial.output === 'set' && { output: typed<Chunk>() }),
+    ...(trial.workflow === 'signals' && { signals: { vote: typed<number>() } }),
     ...(trial.steps === 'checked' && { calls: { onMismatch: 'fail' } as const }),
     ...(trial.hook === 'set' && { whenDead: hook, whenCancelled: hook }),
     ...(trial.timeout === 'set' && {

@@ -65,6 +65,12 @@ export type OperatorFact =
       readonly state: string
       readonly chunks: readonly Chunk[]
     }
+  | {
+      readonly what: 'revised'
+      readonly subject: string
+      readonly actual: string
+      readonly expected: string
+    }
   | { readonly what: 'erased'; readonly left: number }
   | { readonly what: 'in-doubt'; readonly hasCommitted: boolean }
   | { readonly what: 'receipt-missing'; readonly job: string; readonly revision: number }

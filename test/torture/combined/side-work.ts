@@ -13,6 +13,7 @@ import type { Member } from './members.ts'
 import { sendMixedMessages } from './messages.ts'
 import type { Operator } from './operator.ts'
 import { readEffects } from './receipts.ts'
+import { reviseApproval } from './revised-approval.ts'
 
 export function runSideWork(operator: Operator): Promise<void> {
   const { trial, member, outages } = operator
@@ -149,6 +150,9 @@ const SIDE_WORK: Record<Combination['beside'], (operator: Operator) => Promise<v
     })
     log.emit({ what: 'claimed', jobs: peak })
   },
+
+  'revised-approval': (operator) =>
+    reviseApproval(operator, uniqueName(operator.member, operator.trial)),
 
   /** Counts what a kill would repeat while a worker cannot record outcomes. */
   async backlog({ pool, member, trial, log, until }) {

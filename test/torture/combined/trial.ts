@@ -10,6 +10,7 @@ import { applyChange, startOldWorker } from './old-release.ts'
 import type { Operator } from './operator.ts'
 import { readOutput } from './reader.ts'
 import { runSideWork } from './side-work.ts'
+import { sendVotes } from './signals.ts'
 
 /** Enqueues the jobs of a trial around its event, and returns what the API says about them. */
 export async function runTrial(
@@ -19,11 +20,14 @@ export async function runTrial(
   const { trial, mill, log, signal, calls, effectCalls } = operator
   const errors: string[] = []
   const driving = drive(operator, oldJob)
-  await Promise.all([driving, skipHaltedKeys(operator, driving), runSideWork(operator)]).catch(
-    (error: unknown) => {
-      errors.push(signal.aborted ? 'the trial stalled' : `a call threw ${String(error)}`)
-    },
-  )
+  await Promise.all([
+    driving,
+    skipHaltedKeys(operator, driving),
+    sendVotes(operator, driving),
+    runSideWork(operator),
+  ]).catch((error: unknown) => {
+    errors.push(signal.aborted ? 'the trial stalled' : `a call threw ${String(error)}`)
+  })
   const jobs = await effectCalls.retry(() => observe(operator, { kind: trial.name }))
   const hasChildren = trial.workflow.includes('child')
   const children = hasChildren

@@ -17,7 +17,10 @@ export const EFFECT_RULES: Readonly<Record<string, Rule>> = {
     }
   },
 
-  *'steps-once'({ trial, runs, jobs, children }) {
+  *'steps-once'({ trial, facts, runs, jobs, children }) {
+    for (const { subject, actual, expected } of only(facts, 'revised')) {
+      if (actual !== expected) yield `${subject}: ${actual} instead of ${expected}`
+    }
     for (const [first, second] of successiveRuns(runs)) {
       for (const { item } of only(first.facts, 'step-recorded')) {
         if (hasWorked(second, item)) yield `${second.name} repeated the recorded step ${item}`
