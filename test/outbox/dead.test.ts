@@ -1,8 +1,10 @@
 import { expect, test } from 'vitest'
 import { typed } from '../../src/core/schema.ts'
+import { pruneJobs } from '../../src/jobs/retention-statements.ts'
 import { defineOutbox } from '../../src/outbox/outbox.ts'
 import { GiveUp } from '../../src/worker/settle/control-errors.ts'
-import { assertEachJobInOneTable, countRows, setup } from '../support/mill.ts'
+import { executorOn } from '../support/executor.ts'
+import { assertEachJobInOneTable, countRows, manualSetup, setup } from '../support/mill.ts'
 import type { Setup, SetupOptions } from '../support/mill.ts'
 import { until } from '../support/until.ts'
 
@@ -205,4 +207,26 @@ test('a dead message explains which messages it blocks, until it is skipped', as
   expect(await t.mill.jobs.explain(idOf('x'))).not.toHaveProperty('blocks')
   await t.mill.outboxes.skip(halting, 'k')
   expect(await t.mill.jobs.explain(idOf('a'))).not.toHaveProperty('blocks')
+})
+
+test("retention does not resume a halted key if keep.dead is 'forever'", async () => {
+  await using t = await manualSetup()
+  const kept = defineOutbox('kept', {
+    message,
+    key: () => 'k',
+    onDead: 'halt',
+    keep: { dead: 'forever' },
+  })
+  const worker = t.mill.worker()
+  for (const outbox of [halting, kept]) {
+    await t.mill.send(outbox, 'a')
+    worker.deliver(outbox, () => Promise.reject(new GiveUp('rejected')))
+  }
+  await worker.start()
+  await until(async () => (await t.mill.outboxes.halted()).length === 2)
+  await worker.stop()
+  await using executor = await executorOn(t)
+  const params = { most: 10, now: '2100-01-01T00:00:00Z' }
+  await executor.lane('maintenance').run(pruneJobs, params)
+  expect(await t.mill.outboxes.halted()).toMatchObject([{ outbox: 'kept' }])
 })

@@ -177,3 +177,17 @@ test('a schedule with a cron pattern that this release cannot read is logged, an
   expect(logged.facts.some((facts) => JSON.stringify(facts).includes('odd'))).toBe(true)
   expect(await boundariesOf(t.mill, 'odd')).toEqual([])
 })
+
+test('with a live key, runNow adds no job beside one that is running', async () => {
+  await using t = await manualSetup()
+  await t.mill.schedule('minutes', {
+    every: '1m',
+    kind: report,
+    input,
+    overlap: 'skip',
+    dedup: { key: 'minutes', scope: 'live' },
+  })
+  const { id } = await t.mill.schedules.runNow('minutes')
+  await t.mill.claim({ kinds: [report] })
+  expect(await t.mill.schedules.runNow('minutes')).toMatchObject({ id })
+})
