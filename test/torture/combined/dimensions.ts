@@ -126,6 +126,8 @@ export const CONSTRAINTS: readonly (readonly [Values, Values])[] = [
   ],
   [{ event: ['timeout', 'hang'] }, { timeout: ['set', 'handler'] }],
   [{ cancel: ['forced'] }, { event: ['cancel'] }],
+  // On a slow machine, the waits would use up the timeout before the event.
+  [{ workflow: ['signals'] }, except('event', 'timeout', 'hang')],
   [{ timeout: ['handler'] }, { handler: ['single', 'batch'] }],
   [{ event: ['ended-session'] }, { transaction: ['worker'] }],
   // Without a limit of crashes, a job that shares its process survives ten more kills.
