@@ -150,7 +150,7 @@ export function createBatches(options: BatchesOptions): Batches {
       // A job that one crash would end must not wait for a slot.
       if (isLastChance(run.row)) return release(run, false)
     }
-    const batch = known ?? open(key, expectedSize)
+    const batch = known ?? open(key, expectedSize, run)
     run.isWaiting = true
     batch.runs.add(run)
     batchOf.set(run, batch)
@@ -158,12 +158,25 @@ export function createBatches(options: BatchesOptions): Batches {
     if (roomIn(batch) === 0) close(batch)
   }
 
-  function open(key: string, maxSize: number): OpenBatch {
+  function open(key: string, maxSize: number, { row, queue }: ActiveRun): OpenBatch {
     const batch: OpenBatch = { key, maxSize, runs: new Set() }
     forming.set(key, batch)
     share?.count(1)
     slots.park(-1)
-    if (withinMs > 0) batch.cancelTimer = clock.after(withinMs, () => startEarly(batch))
+    if (withinMs === 0) return batch
+    const start = (): void => startEarly(batch)
+    const cancel = clock.after(withinMs, start)
+    sharedSlots?.forming.set(batch, {
+      slots: sharedSlots.share,
+      blocksCap: () =>
+        (share?.isContended === true || sharedSlots.ofQueue(queue)?.isContended === true) &&
+        clock.now() >= row.due_at + withinMs,
+      start,
+    })
+    batch.cancelTimer = () => {
+      cancel()
+      sharedSlots?.forming.delete(batch)
+    }
     return batch
   }
 

@@ -94,6 +94,12 @@ export class Share {
     return Math.max(0, this.size + this.#expired - this.taken)
   }
 
+  /** Whether another member waits for a unit. */
+  get isContended(): boolean {
+    const { waiters } = this.quota
+    return waiters.size > (waiters.has(this) ? 1 : 0)
+  }
+
   /** Counts more or fewer jobs. New ones use the reservation, then units that nobody waits for. */
   count(by: number): void {
     this.taken += by
@@ -151,8 +157,7 @@ export class Share {
   }
 
   #available(): number {
-    const { waiters, free } = this.quota
-    return waiters.size > (waiters.has(this) ? 1 : 0) ? 0 : Math.max(0, free)
+    return this.isContended ? 0 : Math.max(0, this.quota.free)
   }
 
   #add(held: number, reserved: number): void {

@@ -5,11 +5,12 @@ import type { WorkerSetup } from '../../options.ts'
 import type { Share } from './quota.ts'
 import { createReservation } from './reservation.ts'
 import type { Reservation, ReservationOptions } from './reservation.ts'
+import type { SlotPool } from './slot-pool.ts'
 import { createSlots } from './slots.ts'
 import type { Slots } from './slots.ts'
 
 /** A member's part of a `SlotPool`. */
-export interface SharedSlots {
+export interface SharedSlots extends Pick<SlotPool, 'forming'> {
   /** They replace those of an ordinary worker. */
   readonly slots: Slots
   readonly reservation: Reservation
@@ -61,6 +62,7 @@ export function createSharedSlots(setup: WorkerSetup, options: ReservationOption
   return {
     reservation,
     share,
+    forming: pool.forming,
     ofKind: (kind) => byKind.get(kind),
     ofQueue,
     isRefused: ({ kind, queue }, isLimited) =>

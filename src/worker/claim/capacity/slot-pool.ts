@@ -19,9 +19,18 @@ export interface SlotPool {
   readonly claims: { count: number; ahead: number }
   /** Databases that have not answered since a reservation expired. */
   readonly silent: WeakSet<object>
+  /** The batches that wait for more jobs, oldest first. */
+  readonly forming: Map<object, FormingBatch>
   /** Schedules `distribute`. It cannot run at once, because a job's counts change in several steps. */
   onChanged(share: Share): void
   distribute(): void
+}
+
+interface FormingBatch {
+  readonly slots: Share
+  /** Whether its first job has waited for long enough, and another member waits for one of its caps. */
+  blocksCap(): boolean
+  start(): void
 }
 
 // As in `Caps`: a pattern may match any number of queues.
@@ -36,6 +45,7 @@ export function createSlotPool(setup: WorkerSetup, clock: Clock): SlotPool {
   }
   const queues = new Map<string, Quota>()
   const changed = new Set<Share>()
+  const forming = new Map<object, FormingBatch>()
   let evictAt = MAX_QUEUES
 
   function distribute(): void {
@@ -53,6 +63,9 @@ export function createSlotPool(setup: WorkerSetup, clock: Clock): SlotPool {
     }
     // Last, because it calls handlers.
     for (const shares of served) for (const { owner } of shares) owner.onServed()
+    // Each member needs a batch of its own, so idle batches could fill the worker, and their waits would add up.
+    for (const { slots, blocksCap, start } of forming.values())
+      if ((slots.isContended && forming.size > setup.concurrency / 2) || blocksCap()) start()
   }
 
   // The clocks of the members' databases differ.
@@ -76,6 +89,7 @@ export function createSlotPool(setup: WorkerSetup, clock: Clock): SlotPool {
     },
     claims: { count: 0, ahead: 0 },
     silent: new WeakSet(),
+    forming,
     onChanged(share) {
       if (changed.size === 0) void Promise.resolve().then(distribute)
       changed.add(share)
