@@ -3,6 +3,7 @@ import { CLIENT_CONTEXT } from './core/contracts/client-context.ts'
 import type { ClientContext } from './core/contracts/client-context.ts'
 import { STORED_OPTIONS } from './core/contracts/stored-options.ts'
 import { closeInOrder } from './core/async/closing.ts'
+import { currentRuns } from './core/run-scope.ts'
 import { createId } from './core/id.ts'
 import { rejectClosed, throwClosed } from './core/async/closed.ts'
 import type { Clock } from './core/time/clock.ts'
@@ -51,7 +52,7 @@ import { createWorkers } from './worker/inspect/workers.ts'
 import type { WorkerOptions } from './worker/options.ts'
 import { createEventOutlets } from './jobs/events/event-outlets.ts'
 import type { EventOutlets } from './jobs/events/event-outlets.ts'
-import { createWorker } from './worker/api.ts'
+import { createWorker, JobWorker } from './worker/api.ts'
 import type { Worker } from './worker/api.ts'
 import { workerId } from './worker/worker-context.ts'
 import type { WorkerContext } from './worker/worker-context.ts'
@@ -101,6 +102,7 @@ export class Client implements Mill {
   #manualClaims: ManualClaims | undefined
   readonly #ownWorkers = new Set<Worker>()
   #closing: Promise<void> | undefined
+  #isDraining = false
 
   constructor(parts: ClientParts) {
     this.#parts = parts
@@ -122,7 +124,9 @@ export class Client implements Mill {
       hintUntil,
       streams: () => this.#streams,
       tracing,
-      rejectIfClosed: () => (this.#closing === undefined ? undefined : rejectClosed()),
+      // Handlers may use `mill.in` until their grace period ends.
+      rejectIfClosed: () =>
+        this.#closing === undefined || Client.isCalledByRun(this) ? undefined : rejectClosed(),
     })
     this.enqueue = this.#producers.own.enqueue
     this.enqueueMany = this.#producers.own.enqueueMany
@@ -215,7 +219,8 @@ export class Client implements Mill {
   }
 
   worker(options: WorkerOptions = {}): Worker {
-    if (this.#closing !== undefined) throwClosed()
+    const isEnding = this.#isDraining || this.#closing !== undefined
+    if (isEnding) throwClosed()
     const worker: Worker = createWorker({
       id: this.#newWorkerId(),
       options,
@@ -223,7 +228,7 @@ export class Client implements Mill {
       onStopped: () => this.#ownWorkers.delete(worker),
     })
     this.#ownWorkers.add(worker)
-    if (this.#closing !== undefined) void worker.stop()
+    if (isEnding) void worker.stop()
     return worker
   }
 
@@ -273,6 +278,23 @@ export class Client implements Mill {
       () => [executor.closing.waitFor(this.#notifier.close())],
       () => [release()],
     ])
+  }
+
+  /** Stops listeners, consumers and workers. Unlike `close`, it leaves the client usable for the whole grace period. */
+  static async drain(client: Client): Promise<void> {
+    client.#isDraining = true
+    client.#channels.close()
+    // `close` waits for the consumers, with a timeout.
+    client.#streams.close().catch(() => undefined)
+    await Promise.allSettled([...client.#ownWorkers].map((each) => each[Symbol.asyncDispose]()))
+  }
+
+  /** Whether the current code belongs to an active run of one of the client's workers. */
+  static isCalledByRun(client: Client): boolean {
+    const scopes = new Set(currentRuns())
+    return [...client.#ownWorkers].some((worker) =>
+      JobWorker.activeRuns(worker).some(({ scope }) => scopes.has(scope)),
+    )
   }
 
   /** For `millrace/testing`, which runs a worker of its own and finds those that a test left behind. */

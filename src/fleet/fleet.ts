@@ -37,6 +37,7 @@ export interface Fleet extends AsyncDisposable {
   /**
    * Returns the client of a member, and opens it if necessary. Throws `InvalidOptionError` for an
    * unknown or undefined name, and otherwise what `open` throws. A failure is not cached.
+   * The runs of a removed member still get its client.
    */
   get(name: string | undefined): Promise<Mill>
   /**

@@ -1,5 +1,5 @@
-import { createSharedDatabase } from '../client.ts'
-import type { Client, SharedDatabase } from '../client.ts'
+import { Client, createSharedDatabase } from '../client.ts'
+import type { SharedDatabase } from '../client.ts'
 import { createPendingWork } from '../core/async/pending-work.ts'
 import type { FleetContext } from '../core/contracts/fleet-context.ts'
 import { notice } from '../core/contracts/telemetry.ts'
@@ -11,6 +11,7 @@ import { DatabaseError } from '../errors.ts'
 import { openSettings } from '../open-options.ts'
 import type { OpenOptions, OpenSettings } from '../open-options.ts'
 import type { FleetMemberStatus } from './fleet.ts'
+import { addressOf } from './members.ts'
 import type { MemberList, ResolvedMember } from './members.ts'
 import { checkPartitionCount } from './partitions.ts'
 
@@ -22,6 +23,10 @@ export interface MemberClients {
   retry(): Promise<void>
   /** Undefined for an unknown name. Resolves to undefined if the member is removed meanwhile. */
   open(name: string): Promise<Client | undefined> | undefined
+  /** For a run of a removed member with this name: its client, unless the name still refers to the same tables. */
+  removedClientOfRun(name: string): Client | undefined
+  /** Whether a removal waits for the current run. */
+  isRemovingRun(): boolean
   list(): readonly FleetMemberStatus[]
   find(name: string): Readonly<Pick<Entry, 'member' | 'client'>> | undefined
   databaseOf: FleetContext['databaseOf']
@@ -73,6 +78,7 @@ export function createMemberClients({
   let invalid: MemberList['invalid'] = new Map()
   const databases = new Map<string, FleetDatabase>()
   const watchers = new Set<OnOpen>()
+  const draining = new Map<Client, ResolvedMember>()
   const removals = createPendingWork()
   const isCurrent = (entry: Entry): boolean => entries.get(entry.member.name) === entry
 
@@ -186,6 +192,29 @@ export function createMemberClients({
     })
   }
 
+  /** The runs of all end first, because one may use the client of another. */
+  async function removeAll(removed: readonly Entry[]): Promise<void> {
+    await Promise.all(removed.map(drain))
+    await Promise.all(removed.map(remove))
+  }
+
+  async function drain({ client, member }: Entry): Promise<void> {
+    if (client === undefined) return
+    draining.set(client, member)
+    await Client.drain(client)
+    draining.delete(client)
+  }
+
+  function removedClientOfRun(name: string): Client | undefined {
+    for (const [client, member] of draining) {
+      if (member.name !== name || !Client.isCalledByRun(client)) continue
+      const current = entries.get(name)?.member
+      // After a change of password, only the new client may be able to connect.
+      if (current === undefined || addressOf(current) !== addressOf(member)) return client
+    }
+    return undefined
+  }
+
   async function remove(entry: Entry): Promise<void> {
     const { database, member } = entry
     await Promise.allSettled([entry.client?.close(), entry.closed])
@@ -208,7 +237,7 @@ export function createMemberClients({
       notice({ origin, level: 'warn', message, facts: { member, error: String(error) } })
     }
     invalid = list.invalid
-    for (const entry of previous.values()) if (!isCurrent(entry)) void removals.track(remove(entry))
+    void removals.track(removeAll([...previous.values()].filter((entry) => !isCurrent(entry))))
     await Promise.all([removals.idle(), retry()])
   }
 
@@ -221,6 +250,8 @@ export function createMemberClients({
   return {
     update,
     retry,
+    removedClientOfRun,
+    isRemovingRun: () => [...draining.keys()].some(Client.isCalledByRun),
     open(name) {
       const entry = entries.get(name)
       if (entry === undefined && invalid.has(name)) return Promise.reject(invalid.get(name))

@@ -152,7 +152,7 @@ async function checkDatabase(
 }
 
 // The user and the parameters count, because some poolers choose the server by them.
-function addressOf({ database, schema, prefix }: ResolvedMember): string {
+export function addressOf({ database, schema, prefix }: ResolvedMember): string {
   const server =
     typeof database === 'string' && URL.canParse(database)
       ? normalizeUrl(database)

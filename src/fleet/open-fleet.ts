@@ -122,6 +122,8 @@ export async function createFleet(options: FleetOptions, manualClock?: Clock): P
         name === undefined ? name : typeof name,
         'expected the name of a member, as a string. run.member is set only in a fleet.',
       )
+    const removed = clients.removedClientOfRun(name)
+    if (removed !== undefined) return removed
     if (clients.databaseOf(name) === undefined && typeof members === 'function') await lookUp()
     const opened = runDetached(clients.open, name)
     if (opened === undefined) {
@@ -181,7 +183,7 @@ export async function createFleet(options: FleetOptions, manualClock?: Clock): P
     for: async (key) => get(partitionFor(sets, key)),
     onOpen,
     list,
-    refresh: () => read().then(() => updated),
+    refresh: () => read().then(() => (clients.isRemovingRun() ? undefined : updated)),
     worker(workerOptions = {}) {
       if (signal.aborted) throwClosed('this fleet')
       const onStopped = (): void => void workers.delete(worker)

@@ -21,6 +21,7 @@ import {
 import type { HandledKind, HandlerOptions, Handlers, Once, BatchOptions } from './handlers.ts'
 import { checkWorkerOptions, setupOf, withChanges } from './options.ts'
 import type { CheckedWorkerOptions, WorkerChanges, WorkerOptions, WorkerSetup } from './options.ts'
+import type { WorkerActivity, WorkerControl } from './control/worker-control.ts'
 import { startWorker } from './worker.ts'
 import type { StartedWorker } from './worker.ts'
 import type { WorkerContext } from './worker-context.ts'
@@ -195,6 +196,14 @@ export class JobWorker implements Worker<string> {
     if (!(#stopping in worker) || worker.#stopping !== undefined) throw new ClosedError()
     worker.#runningWorker = runDetached(start)
     return worker.#published()
+  }
+
+  /** The runs of a worker that belongs to a client. */
+  static activeRuns(worker: Worker): ReturnType<WorkerActivity['active']> {
+    const control: (WorkerControl & Partial<WorkerActivity>) | undefined = #runningWorker in worker
+      ? worker.#runningWorker?.control
+      : undefined
+    return control?.active?.() ?? []
   }
 
   get running(): readonly JobAtWork[] {
