@@ -27,7 +27,7 @@ test("batches that wait for jobs keep only half of the slots from another member
   await untilClaimed(fleet, 'b')
   await fill(fleet, 'c', 1)
   await runs.untilStarted(2)
-  expect(runs.started.toSorted()).toEqual([expect.stringMatching(/a|b/), 'c'])
+  expect(runs.started.map(String).toSorted()).toEqual([expect.stringMatching(/a|b/), 'c'])
 })
 
 test.each([

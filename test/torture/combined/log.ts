@@ -56,6 +56,7 @@ export type OperatorFact =
   | { readonly what: 'consumed'; readonly published: number; readonly events: readonly number[] }
   | { readonly what: 'delivered'; readonly messages: readonly number[] }
   | { readonly what: 'claimed'; readonly jobs: number }
+  | { readonly what: 'member-changed'; readonly change: string; readonly state: string }
   | { readonly what: 'imported'; readonly locks: number }
   | { readonly what: 'unrecorded'; readonly jobs: number; readonly concurrency: number }
   | { readonly what: 'producer-lost'; readonly signal: string; readonly hasStarted: boolean }

@@ -4,6 +4,7 @@ import { collect } from '../../support/collect.ts'
 import { startProcess } from '../process.ts'
 import { logFailure } from './attempt.ts'
 import type { Application } from './attempt.ts'
+import { changeMembers } from './changing-members.ts'
 import { CLIENT_OPTIONS } from './clients.ts'
 import type { Combination } from './dimensions.ts'
 import { kindOf, LEASE_MS, RETRIES } from './kinds.ts'
@@ -27,6 +28,8 @@ export function runSideWork(operator: Operator): Promise<void> {
 /** What the application does beside the jobs of a trial. Each logs what it has observed. */
 const SIDE_WORK: Record<Combination['beside'], (operator: Operator) => Promise<void>> = {
   none: () => Promise.resolve(),
+  'changing-members': (operator) =>
+    changeMembers(operator, uniqueName(operator.member, operator.trial)),
   'mixed-messages': sendMixedMessages,
 
   async schedule({ mill, trial, log, until, calls }) {

@@ -119,7 +119,9 @@ export const OUTCOME_RULES: Readonly<Record<string, Rule>> = {
     }
   },
 
-  *'deploy-is-no-failure'({ trial, runs, jobs }) {
+  *'deploy-is-no-failure'({ trial, runs, jobs, facts }) {
+    for (const { change, state } of only(facts, 'member-changed'))
+      if (state !== 'completed') yield `a job is ${state} because its member was ${change}`
     if (trial.retry === 'at-most-once') return
     for (const run of runs) {
       if (!wasAborted(run, 'ShutdownError') || !has(run, 'exposed')) continue
