@@ -135,7 +135,7 @@ export function createJobSources(options: JobSourcesOptions): JobSources {
         claimerFor([handled], options.batchesByKind.get(handled.kind.name)),
       ),
     ]
-    return takeTurns(members, clock)
+    return takeTurns(members, { clock, waits: limits.waits, random: secureRandom })
   }
 
   let claimer = createClaimers()

@@ -247,6 +247,8 @@ export function startWorker(
     stallReports,
     limits,
     isPaused,
+    isListening: () => notifier.isListening,
+    warn: warn.of,
     isStepped: context.isStepped === true,
     tracing: context.tracing,
   })
@@ -315,9 +317,9 @@ export function startWorker(
   })
   const background = [cancels, successors, workflows] as const
   const partsByHint: PartsByHint = {
-    resync: [limits, ...background],
+    resync: [limits, runs, ...background],
     slot: [limits],
-    hold: [limits],
+    hold: [limits, runs],
     cancel: [cancels],
     rerun: [successors],
     outbox: [successors],

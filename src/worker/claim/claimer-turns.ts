@@ -1,6 +1,7 @@
 import type { Clock } from '../../core/time/clock.ts'
 import type { Claim, Claimer } from './claimer-types.ts'
 import type { ClaimSlots } from './capacity/slots.ts'
+import type { LimitWaits } from './limits/limit-waits.ts'
 
 /** A claimer for some kinds of a worker, and the slots as they count for those kinds. */
 export interface KindClaimer {
@@ -10,6 +11,13 @@ export interface KindClaimer {
   readonly slots: Pick<ClaimSlots, 'free' | 'isForBatches'>
 }
 
+interface TurnOptions {
+  readonly clock: Clock
+  readonly waits: Pick<LimitWaits, 'watch'>
+  /** A number in [0, 1). */
+  readonly random: () => number
+}
+
 // While one claimer keeps finding jobs, another that had no more is tried again after this time.
 const RETRY_INTERVAL_MS = 20
 
@@ -17,7 +25,10 @@ const RETRY_INTERVAL_MS = 20
  * Several claimers as one. A job of a batch handler needs a fraction of a slot, so each such kind has a claimer of its
  * own, and all other kinds have one together. They take turns.
  */
-export function takeTurns(members: readonly KindClaimer[], clock: Clock): Claimer {
+export function takeTurns(
+  members: readonly KindClaimer[],
+  { clock, waits, random }: TurnOptions,
+): Claimer {
   const claimers = members.map(({ claimer }) => claimer)
   const [first] = claimers
   if (first !== undefined && claimers.length === 1 && members[0]?.slots.isForBatches !== true)
@@ -25,10 +36,24 @@ export function takeTurns(members: readonly KindClaimer[], clock: Clock): Claime
   /** When each one last had no more jobs, unless a job was announced since. */
   const emptyAt = new Map<KindClaimer, number>()
   let order = members
+  let hasWaitEnded = false
+  if (members.length > 1) waits.watch(() => (hasWaitEnded = true))
+
+  // The first claim after the wait for a limit takes its token or slot. A claimer that is busy with another queue is always
+  // last, and a fixed rotation can stay in step with the limit, so the order is random then.
+  function shuffle(): void {
+    const shuffled: KindClaimer[] = []
+    for (const member of members)
+      shuffled.splice(Math.floor(random() * (shuffled.length + 1)), 0, member)
+    order = shuffled
+    hasWaitEnded = false
+    emptyAt.clear()
+  }
 
   async function claim(only: Parameters<Claimer['claim']>[0]): Promise<Claim> {
     let result: Claim = { jobs: [], hasMore: false }
     let isCapped = false
+    if (hasWaitEnded) shuffle()
     if (!hasMore()) emptyAt.clear()
     for (const member of order) {
       const isRecent =

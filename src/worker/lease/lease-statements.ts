@@ -1,3 +1,4 @@
+import { sqlQueueOf } from '../../core/stored-queue.ts'
 import { NOW, OPAQUE_LIMIT, statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 
@@ -174,6 +175,24 @@ select l.job_id, p.lapses as crashes
 from unnest($ids::text::text[]) as l(job_id)
 ${lapsesOf('job_id = l.job_id')}`,
   )
+
+const heldUntil = (name: string): string =>
+  `(select q.held_until from millrace.queue_limits q where q.queue = ${name})`
+
+/** For jobs that are claimed, and wait for their batch. */
+export const checkWaitingJobs: Statement<
+  { ids: string },
+  { job_id: string; is_held: boolean; expires_at: number | null }
+> = statement(
+  'check_waiting_jobs',
+  `
+select
+  l.job_id,
+  (greatest(${heldUntil('l.queue')}, ${heldUntil(sqlQueueOf('l.queue'))}) > ${NOW}) is true as is_held,
+  (extract(epoch from l.expires_at) * 1000)::float8 as expires_at
+from millrace.leases l
+where l.job_id = any ($ids::text::text[])`,
+)
 
 // Leases made by claims whose responses were lost, found by the times of those claims.
 export const strayLeases: Statement<{ worker: string; instants: string }, ExpiredLeaseRow> =

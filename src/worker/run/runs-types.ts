@@ -1,5 +1,7 @@
 import type { StoredQueue } from '../../core/stored-queue.ts'
 import type { JobTracing } from '../../core/contracts/tracing.ts'
+import type { WakeHint } from '../../database/notifier/hint.ts'
+import type { Warnings } from '../warnings.ts'
 import type { Prefetch } from '../claim/capacity/prefetch.ts'
 import type { ClaimedRow } from '../claimed-row.ts'
 import type { Settler } from '../settle/settler.ts'
@@ -30,6 +32,7 @@ export interface Runs {
    * Jobs that cannot run here are put back. `isLimited`: they were claimed within the limits of their queue.
    */
   dispatch(rows: readonly ClaimedRow[], isLimited: boolean): void
+  onHint(hint: WakeHint): void
   /** For each kind with a batch handler. */
   readonly batchesByKind: ReadonlyMap<string, Batches>
   /**
@@ -81,6 +84,8 @@ export interface RunsOptions extends Shared<'worker' | 'executor'> {
   readonly limits: WorkerLimits
   /** Whether no job of the queue or group may start here: it is paused, or its hold is being stored. */
   readonly isPaused: (queue: StoredQueue) => boolean
+  readonly isListening: () => boolean
+  readonly warn: Warnings['of']
   readonly isStepped: boolean
   readonly tracing: JobTracing | undefined
 }

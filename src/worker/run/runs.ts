@@ -16,6 +16,7 @@ import { createStallMonitor } from './stall-monitor.ts'
 import { createTickBudget } from './tick-budget.ts'
 import type { TickBudget } from './tick-budget.ts'
 import type { WaitingRuns } from './waiting-runs.ts'
+import { createBatchWatcher } from './batch-watcher.ts'
 import { createBatches } from '../batch/batches.ts'
 import type { Batches } from '../batch/batches.ts'
 import type { Runs, RunsOptions } from './runs-types.ts'
@@ -78,6 +79,13 @@ export function createRuns(options: RunsOptions): Runs {
     )
   }
   const batches = [...batchesByKind.values()]
+  const batchWatcher = createBatchWatcher({
+    clock,
+    lane: executor.lane('claim'),
+    batchesByKind,
+    isListening: options.isListening,
+    onFailure: options.warn('jobs that wait for their batch could not be checked'),
+  })
 
   function createBudget(): TickBudget {
     return createTickBudget({ concurrency: setup.concurrency, onNextTick: startWaiting })
@@ -131,6 +139,9 @@ export function createRuns(options: RunsOptions): Runs {
     else if (isLimited && rows[0]?.limitCheck === undefined) waiting.addFirst(claimed)
     else addToWaiting(claimed)
     startWaiting()
+    if (ofKind === undefined) return
+    for (const run of claimed) if (run.isWaiting) options.cancels.onRunAdded(run)
+    batchWatcher.add(claimed, kinds.get(claimed[0]?.kind ?? '')?.batch?.withinMs ?? 0)
   }
 
   /** Whether the job was claimed for queues or caps that no longer apply. Only a claim keeps batches within a cap. */
@@ -280,7 +291,7 @@ export function createRuns(options: RunsOptions): Runs {
   }
 
   function onLeaseEnded(row: ClaimedRow): void {
-    limits.sharing?.onLeaseEnded(row.queue)
+    limits.sharing?.onLeaseEnded(row)
     backpressure.remove(row.kind)
     if (row.crashes !== undefined) batchesByKind.get(row.kind)?.leaseEnded(row)
     written()
@@ -297,6 +308,7 @@ export function createRuns(options: RunsOptions): Runs {
 
   return {
     dispatch,
+    onHint: batchWatcher.onHint,
     batchesByKind,
     putBack,
     startWaiting,
@@ -326,6 +338,7 @@ export function createRuns(options: RunsOptions): Runs {
     windDown() {
       isWindingDown = true
       unrecordedRuns.close()
+      batchWatcher.stop()
       putBack(() => true)
       const reason = new ShutdownError()
       for (const run of active.all()) run.shutDown(reason, setup.abort)

@@ -14,6 +14,7 @@ import {
   stoppedQueues,
 } from '../../../src/queues/status-statements.ts'
 import {
+  announceSlots,
   claimLimitedJobs,
   claimMeteredJobs,
   claimSlotJobs,
@@ -69,6 +70,7 @@ export const limitColumns: readonly Described[] = [
     open_group: 'int4',
     busy_ms: 'float8',
   }),
+  columnsOf(announceSlots, { sent: 'int4' }),
   columnsOf(includeRunningJobs, { is_done: 'bool' }),
   columnsOf(declareLimits, { queue: 'text' }),
   columnsOf(overrideLimits, { queue: 'text' }),

@@ -321,6 +321,7 @@ export const COLUMNS: Readonly<Record<string, Readonly<Record<string, string>>>>
     columnsOf(leases.lapsedLeases, LAPSED),
     columnsOf(leases.strayLeases, LAPSED),
     columnsOf(leases.lostTogether, LOST),
+    columnsOf(leases.checkWaitingJobs, { job_id: 'text', is_held: 'bool', expires_at: 'float8' }),
     columnsOf(leases.countCrashes, { job_id: 'text', crashes: 'int4' }),
     columnsOf(forcedCancels, { job_id: 'text', run: 'int4', by: 'text', why: 'text' }),
     ...transactionColumns,

@@ -4,6 +4,7 @@ export const A_TO_L: Readonly<Record<string, string>> = {
   allow_idling: '→ text',
   announce_ends: 'text → integer',
   announce_rerun: 'boolean, text → integer',
+  announce_slots: 'text → integer',
   announce_waits: 'text, text, text → integer',
   announce_worker: 'text → integer',
   append_logs: 'text, text → integer',
@@ -26,6 +27,7 @@ export const A_TO_L: Readonly<Record<string, string>> = {
   check_bare_job: 'text → boolean',
   check_keys: 'text, text → text, text',
   check_suspensions: 'text, text, text, boolean, integer → integer, boolean',
+  check_waiting_jobs: 'text, text → text, boolean, double precision',
   claim_handles:
     'text, text, text, integer, text, text, double precision, integer → text, integer, integer, text, text, integer, integer, double precision, double precision, text, double precision, double precision, text, text, text, boolean',
   claim_jobs:

@@ -1,4 +1,5 @@
 import { sqlQueueOf } from '../../../core/stored-queue.ts'
+import { HINTS_FIT } from '../../../database/notifier/notification-queue.ts'
 import { NOW, statement } from '../../../database/statement.ts'
 import type { Statement } from '../../../database/statement.ts'
 import {
@@ -289,6 +290,15 @@ with leased as materialized (
 ),${bodiesOf('leased')}
 select ${RESPONSE_COLUMNS}${responseFrom('true')}`,
 )
+
+export const announceSlots: Statement<{ readonly names: string }, { readonly sent: number }> =
+  statement(
+    'announce_slots',
+    `
+select count(pg_notify('{{channel}}', 'slot ' || name))::int4 as sent
+from unnest($names::text::text[]) as name
+where ${HINTS_FIT}`,
+  )
 
 // Makes the limits of a queue count the runs that started before it had any. No row: it did not get the lock.
 export const includeRunningJobs: Statement<

@@ -207,6 +207,20 @@ export const WORKER_SCENARIOS: Scenarios = {
     await drained()
   },
 
+  async 'a batch that waits'({ mill, until, advance, drained }) {
+    await mill.enqueue(plain, 1)
+    let hasRun = false
+    await mill
+      .worker()
+      .handleMany(plain, () => void (hasRun = true), { size: 2, within: '3s' })
+      .start()
+    await until(async () => {
+      await advance(1_000)
+      return hasRun
+    })
+    await drained()
+  },
+
   async 'jobs that a release cannot read'({ mill, until, advance, drained }) {
     const incompatible = defineJob('plain', { input: z.string() })
     const { id } = await mill.enqueue(plain, 1)
