@@ -1,3 +1,4 @@
+import { MAX_BATCH_ROWS } from './batcher.ts'
 import type { Runner } from './executor.ts'
 import { statement } from '../statement.ts'
 import type { Statement } from '../statement.ts'
@@ -16,6 +17,14 @@ export const releaseSavepoint: Statement<NoParams, never> = statement(
   'release_savepoint',
   'release savepoint millrace',
 )
+
+/**
+ * Whether to validate these inputs before the savepoint, whose rollback would also undo the caller's concurrent statements.
+ * Others may not fit in memory, or their iterator makes writes that must be undone with the call.
+ */
+export function isSmallArray(inputs: unknown): boolean {
+  return Array.isArray(inputs) && inputs.length <= MAX_BATCH_ROWS
+}
 
 /**
  * Runs several statements in the caller's transaction, all or nothing. If one fails, or `work`

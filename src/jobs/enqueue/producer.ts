@@ -3,6 +3,7 @@ import type { WhenPrepared } from '../../core/async/call-order.ts'
 import type { EventProducer } from '../../core/contracts/event-producer.ts'
 import type { MessageProducer } from '../../core/contracts/message-producer.ts'
 import type { Warn } from '../../core/warn.ts'
+import { isSmallArray } from '../../database/connections/savepoint.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import type { NewJob } from './new-job.ts'
 import { prepareJob } from './new-job.ts'
@@ -91,7 +92,11 @@ export interface Destination {
   readonly warn: Warn
   readonly whenPrepared: WhenPrepared
   readonly one: (job: NewJob) => Promise<EnqueueResult>
-  readonly many: (chunks: NewJobChunks, kind: JobKind) => Promise<readonly EnqueueResult[]>
+  readonly many: (
+    chunks: NewJobChunks,
+    kind: JobKind,
+    isSmall?: boolean,
+  ) => Promise<readonly EnqueueResult[]>
 }
 
 /** What a call waits for before it writes. */
@@ -122,7 +127,7 @@ export function createProducer(destination: Destination): JobProducer {
         if (index === 1 && typeof options !== 'function' && options.id !== undefined) warn(SAME_ID)
         return prepare(kind, input, typeof options === 'function' ? options(input, index) : options)
       })
-      return destination.many(chunks, kind)
+      return destination.many(chunks, kind, isSmallArray(inputs))
     },
   }
 }

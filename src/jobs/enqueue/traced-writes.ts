@@ -14,7 +14,8 @@ type Writes = Pick<Destination, 'one' | 'many'>
 export function traceWrites(tracing: JobTracing, { one, many }: Writes): Writes {
   return {
     one: (job) => writeTraced(tracing, job, one),
-    many: (chunks, kind) => writeManyTraced(tracing, chunks, { kind, many }),
+    many: (chunks, kind, isSmall) =>
+      writeManyTraced(tracing, chunks, { kind, many: (traced) => many(traced, kind, isSmall) }),
   }
 }
 

@@ -1,5 +1,5 @@
 import type { WhenPrepared } from '../../core/async/call-order.ts'
-import { collect, iterateUntilAborted, isIterable } from '../../core/async/iterable.ts'
+import { buffered, collect, iterateUntilAborted, isIterable } from '../../core/async/iterable.ts'
 import type {
   EventProducer,
   Published,
@@ -20,7 +20,7 @@ import type { Executor, Lane, Runner } from '../../database/connections/executor
 import { createDedicatedLanes } from '../../database/connections/least-busy-lane.ts'
 import { allowIdling } from '../../database/connections/lock-timeout.ts'
 import { isLockTimeout, withRetries } from '../../database/connections/with-retries.ts'
-import { withSavepoint } from '../../database/connections/savepoint.ts'
+import { isSmallArray, withSavepoint } from '../../database/connections/savepoint.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { eventOf, prepareEvent } from '../event.ts'
 import { publishEvents } from './publish-statements.ts'
@@ -61,7 +61,7 @@ export interface PublisherOptions {
 /** Writes checked events: in a transaction of ours, or of the caller. */
 interface Destination {
   readonly one: (row: EventRow) => Promise<unknown>
-  readonly many: (chunks: Chunks) => Promise<readonly Published[]>
+  readonly many: (chunks: Chunks, isSmall: boolean) => Promise<readonly Published[]>
   readonly withRunner: WithRunner
   readonly whenPrepared: WhenPrepared
 }
@@ -187,6 +187,7 @@ export function createPublisher({
               data: event.data,
             }),
           ),
+          isSmallArray(events),
         ),
       async saveOffset(stream, as, offset) {
         const consumerKey = { stream: sourceOf(stream).name, consumer: checkName('consumer', as) }
@@ -208,8 +209,11 @@ export function createPublisher({
         withRunner,
         whenPrepared,
         one: (row) => withRunner((runner) => write(runner, [row])),
-        many: (chunks) =>
-          withRunner((runner) => withSavepoint(runner, () => writeAll(runner, chunks))),
+        many: (chunks, isSmall) =>
+          withRunner(async (runner) => {
+            const all = isSmall ? await buffered(chunks) : chunks
+            return withSavepoint(runner, () => writeAll(runner, all))
+          }),
       }),
     track: writing.track,
     async idle() {

@@ -1,7 +1,7 @@
 import { untilAborted } from '../../core/async/wait.ts'
 import { createBorrowedTransaction } from '../../database/drivers/borrowed/borrowed.ts'
 import type { Runner } from '../../database/connections/executor.ts'
-import { transactionOn } from './run-transaction.ts'
+import { callWithTransaction } from './run-transaction.ts'
 import type { TransactionServices } from './settle-in-transaction.ts'
 import { createTransactionPool } from './transaction-pool.ts'
 import type { TransactionBounds, TransactionPool } from './transaction-pool.ts'
@@ -58,7 +58,7 @@ function ownBatch(
         }
         await untilAborted(
           bounds.rollbackSignal,
-          work(transactionOn(transaction, services), runner),
+          callWithTransaction(transaction, services, (tx) => work(tx, runner)),
         )
       }),
   }

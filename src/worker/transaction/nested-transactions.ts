@@ -1,3 +1,4 @@
+import type { RunExclusive } from '../../database/drivers/mutex.ts'
 import { InvalidOptionError } from '../../errors.ts'
 
 const BEGIN = /^\s*(?:begin|start\s+transaction)(?:\s+(?:work|transaction))?\s*(?=;|$)/i
@@ -6,22 +7,71 @@ const BEGIN = /^\s*(?:begin|start\s+transaction)(?:\s+(?:work|transaction))?\s*(
 const END =
   /(?:^|(?<=;)(?!\s*end))\s*(commit|end|rollback|abort)(?:\s+(?:work|transaction))?[\s;]*$/i
 const COMMITS = /^(?:commit|end)$/i
+const SAVEPOINT = /^\s*(?:savepoint|release|rollback)\b/i
+
+export interface NestedTransactions {
+  /** Sends a statement of the application, in the order of the calls. */
+  query<T>(text: string, send: (text: string) => Promise<T>): Promise<T>
+  /** Waits for calls that were not awaited. Rejects if the transaction must not commit. */
+  finish(): Promise<void>
+}
 
 /**
- * Returns a function that turns the application's `begin`, `commit` and `rollback` into savepoints. A helper with a
- * transaction of its own would otherwise end that of the run, and its writes would commit without the job.
+ * Turns the application's `begin`, `commit` and `rollback` into savepoints. A helper with a transaction of its own
+ * would otherwise end that of the run, and its writes would commit without the job.
+ *
+ * These statements go through `afterCalls`. If they overtook an earlier `tx.enqueue`, a rollback would undo a job
+ * from before its savepoint, or miss one from after it.
  */
-export function createSavepointRewriter(): (text: string) => string {
+export function createNestedTransactions(afterCalls: RunExclusive): NestedTransactions {
   let depth = 0
-  return (text) => {
-    const nested = text.replace(BEGIN, () => `savepoint millrace_${(depth += 1)}`)
-    return nested.replace(END, (_all, keyword: string) => {
-      if (depth === 0) throw unpairedError(keyword)
-      const savepoint = `savepoint millrace_${depth}`
-      depth -= 1
-      return COMMITS.test(keyword) ? `release ${savepoint}` : `rollback to ${savepoint}`
-    })
+  let pendingBegins = 0
+  let waiting = 0
+  // Helpers have begun concurrently, so their savepoints contain each other's writes.
+  let isOverlapping = false
+  let failure: Error | undefined
+
+  function begin(): string {
+    isOverlapping = depth > 0 && (isOverlapping || pendingBegins > 0)
+    depth += 1
+    return `savepoint millrace_${depth}`
   }
+
+  function end(_all: string, keyword: string): string {
+    if (depth === 0) throw unpairedError(keyword)
+    const savepoint = `savepoint millrace_${depth}`
+    depth -= 1
+    if (COMMITS.test(keyword)) return `release ${savepoint}`
+    if (isOverlapping) throw (failure ??= overlapError(keyword))
+    return `rollback to ${savepoint}`
+  }
+
+  return {
+    query(text, send) {
+      const outerDepth = depth
+      const rewritten = text.replace(BEGIN, begin).replace(END, end)
+      if (waiting === 0 && rewritten === text && !SAVEPOINT.test(text)) return send(text)
+      const begins = Number(depth > outerDepth)
+      pendingBegins += begins
+      waiting += 1
+      return afterCalls(() => {
+        waiting -= 1
+        return send(rewritten).finally(() => (pendingBegins -= begins))
+      })
+    },
+    async finish() {
+      await afterCalls(() => Promise.resolve())
+      if (failure !== undefined) throw failure
+    },
+  }
+}
+
+function overlapError(keyword: string): InvalidOptionError {
+  return new InvalidOptionError(
+    'text',
+    keyword,
+    'it would undo the writes of a concurrent nested transaction too, so the whole transaction fails. End each one before the next `begin`.',
+  )
 }
 
 function unpairedError(keyword: string): InvalidOptionError {

@@ -1,8 +1,9 @@
 import { untilAborted } from '../../core/async/wait.ts'
+import { runSerially } from '../../database/connections/run-serially.ts'
 import type { Queryable, Value } from '../../database/database.ts'
 import { USER_STATEMENT } from '../../database/drivers/errors/sqlstates.ts'
 import type { Producer } from '../../jobs/enqueue/producer.ts'
-import { createSavepointRewriter } from './nested-transactions.ts'
+import { createNestedTransactions } from './nested-transactions.ts'
 import { settleInTransaction } from './settle-in-transaction.ts'
 import type { RunTransaction, TransactionServices } from './settle-in-transaction.ts'
 import {
@@ -62,25 +63,46 @@ export function ownTransaction<T>(
       }
 
       return settle({ runner, lastRunner, lock }, () =>
-        untilAborted(run.rollbackSignal, fn(transactionOn(transaction, services))),
+        untilAborted(run.rollbackSignal, callWithTransaction(transaction, services, fn)),
       )
     }),
   )
 }
 
-/** What `fn` gets if the transaction is on a connection of the worker. */
-export function transactionOn(
+/** Calls `fn` with a transaction that is on a connection of the worker. */
+export async function callWithTransaction<T>(
   transaction: Queryable,
   services: Pick<TransactionServices, 'producerOn'>,
-): Transaction {
-  const toSavepoints = createSavepointRewriter()
-  return {
-    ...services.producerOn(transaction),
-    async query<Row>(text: string, values: readonly unknown[] = []) {
-      const query = { name: USER_STATEMENT, text: toSavepoints(text), values: valuesOf(values) }
-      return { rows: rowsOf<Row>(await transaction.query(query)) }
-    },
+  fn: (tx: Transaction) => Promise<T>,
+): Promise<T> {
+  const producer = services.producerOn(transaction)
+  // A call that reads a stream may depend on later statements, so those must not wait for it.
+  let streams = 0
+  function trackStream<R>(inputs: unknown, call: Promise<R>): Promise<R> {
+    if (!(Symbol.asyncIterator in Object(inputs))) return call
+    streams += 1
+    return call.finally(() => (streams -= 1))
   }
+  let lastStatement: Promise<unknown> = Promise.resolve()
+  const nested = createNestedTransactions((send) => {
+    const sent = streams > 0 ? lastStatement.then(send) : runSerially(transaction, send)
+    lastStatement = sent.catch(() => undefined)
+    return sent
+  })
+  const value = await fn({
+    ...producer,
+    enqueueMany: (kind, inputs, options) =>
+      trackStream(inputs, producer.enqueueMany(kind, inputs, options)),
+    publishMany: (stream, events) => trackStream(events, producer.publishMany(stream, events)),
+    async query<Row>(sql: string, values: readonly unknown[] = []) {
+      const rows = await nested.query(sql, (text) =>
+        transaction.query({ name: USER_STATEMENT, text, values: valuesOf(values) }),
+      )
+      return { rows: rowsOf<Row>(rows) }
+    },
+  })
+  await nested.finish()
+  return value
 }
 
 /** The caller declares the row type of the statement. */
