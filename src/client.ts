@@ -103,6 +103,7 @@ export class Client implements Mill {
   readonly #ownWorkers = new Set<Worker>()
   #closing: Promise<void> | undefined
   #isDraining = false
+  #isGraceOver = false
 
   constructor(parts: ClientParts) {
     this.#parts = parts
@@ -124,9 +125,8 @@ export class Client implements Mill {
       hintUntil,
       streams: () => this.#streams,
       tracing,
-      // Handlers may use `mill.in` until their grace period ends.
-      rejectIfClosed: () =>
-        this.#closing === undefined || Client.isCalledByRun(this) ? undefined : rejectClosed(),
+      // Handlers and consumers may use `mill.in` until their grace period ends.
+      rejectIfClosed: () => (this.#isGraceOver ? rejectClosed() : undefined),
     })
     this.enqueue = this.#producers.own.enqueue
     this.enqueueMany = this.#producers.own.enqueueMany
@@ -270,8 +270,11 @@ export class Client implements Mill {
     const workers = [...this.#ownWorkers]
     await closeInOrder([
       () => [this.#streams.close(), ...workers.map((each) => each[Symbol.asyncDispose]())],
-      // With a timeout, because the network may be down. Locks expire, and hints may get lost.
-      () => [executor.closing.waitFor(this.#locking.close())],
+      () => {
+        this.#isGraceOver = true
+        // With a timeout, because the network may be down. Locks expire, and hints may get lost.
+        return [executor.closing.waitFor(this.#locking.close())]
+      },
       () => (this.#manualClaims === undefined ? [] : [this.#manualClaims.close()]),
       () => [this.#producers.idle()],
       () => [this.#outlets.close(), executor.closing.waitFor(executor.relay.close())],

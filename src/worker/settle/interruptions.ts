@@ -1,5 +1,6 @@
-import { LeaseLostError, ShutdownError } from '../../errors.ts'
+import { ClosedError, LeaseLostError, ShutdownError } from '../../errors.ts'
 import { diesIfInterrupted } from '../../jobs/define/policy.ts'
+import { isInstance } from '../is-instance.ts'
 import { ALONE } from './expired-leases.ts'
 import type { Lapse } from './expired-leases.ts'
 import { controlErrorOf } from './control-errors.ts'
@@ -30,6 +31,9 @@ export function isShutdown(
   error: unknown,
   { reason, deferredReason, isSignalRead }: StopState,
 ): boolean {
+  // `mill.close()` ends waits, such as `jobs.wait`, when the grace period begins.
+  if ((reason ?? deferredReason) instanceof ShutdownError && isInstance(error, ClosedError))
+    return true
   if (reason === undefined) return deferredReason !== undefined && error === deferredReason
   if (!(reason instanceof ShutdownError)) return false
   return (isSignalRead && controlErrorOf(error) === undefined) || isCausedBy(error, reason)

@@ -163,7 +163,7 @@ async function attempt(attempts: Attempts, previous: StepRow): Promise<void> {
     throw error
   }
   if (endsRun(host, error)) {
-    const { reason } = host.stop
+    const reason = host.stop.reason ?? (isShutdown(error, host.stop) && host.stop.deferredReason)
     if (reason instanceof CancelledError || reason instanceof ShutdownError)
       await recordInterruption(error)
     throw error
@@ -265,7 +265,9 @@ function startTimeout({
 /** Such an error is not the failure of the step, and uses up no attempt. */
 function endsRun({ stop }: WorkflowHost, error: unknown): boolean {
   const isStopped =
-    stop.reason instanceof ShutdownError ? isShutdown(error, stop) : stop.reason !== undefined
+    (stop.reason ?? stop.deferredReason) instanceof ShutdownError
+      ? isShutdown(error, stop)
+      : stop.reason !== undefined
   return isStopped || isInstance(error, LeaseLostError) || isTableError(error)
 }
 
