@@ -4,7 +4,7 @@ import type { NewJob } from '../../jobs/enqueue/new-job.ts'
 /** What identifies a call of `run.enqueue` across the runs of a job. */
 export interface CallIdentity {
   readonly kind: string
-  /** The option `name`. If it is set, nothing else is compared. */
+  /** The option `name`. If two calls have one, nothing else is compared. */
   readonly name?: string | undefined
   /** A hash of the kind, the input, and the options that select the job. */
   readonly exact: string

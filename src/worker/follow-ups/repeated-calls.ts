@@ -22,7 +22,7 @@ export interface Selection<C> {
 }
 
 /** Calls with the same key are the same follow-up. Undefined: the rule does not apply to this call. */
-type Rule<C> = (call: C) => string | undefined
+type Rule<C> = (call: C, isLater: boolean) => string | undefined
 
 const MAX_COMPARED_FIELDS = 20
 // A UUID, a token or a random fraction. Timestamps have at most 13 digits.
@@ -35,10 +35,16 @@ export function withoutRepeated(
   runs: readonly (readonly Call[])[],
   steps?: StepProgress,
 ): Selection<Call> {
-  const loopKinds = keysInLoops(runs, ({ kind }) => kind)
-  const loopInputs = keysInLoops(runs, ({ timeless }) => timeless)
-  const loopExacts = keysInLoops(runs, ({ exact }) => exact)
-  const loopSteps = keysInLoops(runs, afterStep)
+  const unnamedRuns = runs.map((calls) => calls.filter(({ name }) => name === undefined))
+  const loopKinds = keysInLoops(unnamedRuns, ({ kind }) => kind)
+  const loopInputs = keysInLoops(unnamedRuns, ({ timeless }) => timeless)
+  const loopExacts = keysInLoops(unnamedRuns, ({ exact }) => exact)
+  const loopSteps = keysInLoops(unnamedRuns, afterStep)
+  const loopSites = keysInLoops(runs, siteOf)
+  const naming = changedNaming(runs, [
+    ({ position }) => position,
+    (call) => (loopSites.has(siteOf(call)) ? undefined : siteOf(call)),
+  ])
   const pool = createPool<Call>([
     byName,
     unnamed(({ exact, position }) =>
@@ -49,10 +55,11 @@ export function withoutRepeated(
     ),
     // A replay sees the latest carry at each step.
     unnamed((call) => (loopSteps.has(afterStep(call)) ? undefined : afterStep(call))),
+    ...naming.rules,
   ])
   const kindsAfterAdvance = groupByKind((runs.at(-1) ?? []).filter(({ isLast }) => isLast))
   const previousByKind = new Map<string, readonly Call[]>()
-  let ambiguousKind: string | undefined
+  let { ambiguousKind } = naming
   for (const calls of runs) {
     const added = new Set(pool.removeRepeatedBy(calls))
     for (const [kind, ofKind] of groupByKind(calls)) {
@@ -84,6 +91,47 @@ export function withoutRepeated(
   for (const [kind, calls] of runs.flatMap((run) => [...groupByKind(run)]))
     if (loopKinds.has(kind) && keepEqualItems(calls, repeats)) ambiguousKind = kind
   return { calls: inOrder(runs, repeats), ambiguousKind }
+}
+
+/**
+ * A deploy may add or remove a name. The rules pair a named call with an equal unnamed one that has one of its `places`.
+ * If one run makes both, they are different follow-ups.
+ */
+function changedNaming<C extends CallIdentity>(
+  runs: readonly (readonly C[])[],
+  places: readonly ((call: C) => string | undefined)[],
+): { readonly rules: readonly Rule<C>[]; readonly ambiguousKind: string | undefined } {
+  const rules: Rule<C>[] = []
+  let ambiguousKind: string | undefined
+  for (const field of ['exact', 'timeless'] as const) {
+    const changed = withAndWithoutName(runs.flat(), field)
+    for (const calls of runs)
+      for (const hash of withAndWithoutName(calls, field).keys()) changed.delete(hash)
+    if (changed.size === 0) continue
+    ambiguousKind = changed.values().next().value
+    for (const placeOf of places) {
+      rules.push((call, isLater) => {
+        const place = changed.has(call[field]) ? placeOf(call) : undefined
+        const change = isLater === (call.name === undefined) ? 'removed' : 'added'
+        return place && change + call[field] + place
+      })
+    }
+  }
+  return { rules, ambiguousKind }
+}
+
+/** The hashes that a named and an unnamed call share, each with its kind. */
+function withAndWithoutName(
+  calls: readonly CallIdentity[],
+  field: 'exact' | 'timeless',
+): Map<string, string> {
+  const named = new Set(calls.filter(({ name }) => name !== undefined).map((call) => call[field]))
+  const shared = calls.filter((call) => call.name === undefined && named.has(call[field]))
+  return new Map(shared.map((call) => [call[field], call.kind]))
+}
+
+function siteOf({ kind, step = '' }: CallIdentity): string {
+  return `${kind}\u0000${step}`
 }
 
 /** Whether a later call has a field, such as an id, of exactly one earlier call. The rest may be a random value. */
@@ -179,10 +227,12 @@ export function withoutWritten<C extends CallIdentity>(
   // After a step that this run has skipped, an identical call belongs to another iteration.
   const isReplayed = ({ step }: CallIdentity): boolean =>
     step === undefined || stepsOfCalls.has(step) || steps?.hasUsed(step) === true
+  const naming = changedNaming([earlier, calls], [siteOf])
   const pool = createPool<CallIdentity>([
     byName,
     unnamed(({ exact }) => exact),
     unnamed(({ timeless }) => timeless),
+    ...naming.rules,
   ])
   const isComparable = (call: CallIdentity): boolean => call.name !== undefined || isReplayed(call)
   pool.add(earlier.filter(isComparable))
@@ -208,7 +258,7 @@ export function withoutWritten<C extends CallIdentity>(
       step,
     })),
   ]
-  return { calls: [...added], ambiguousKind: ambiguous?.kind, written }
+  return { calls: [...added], ambiguousKind: ambiguous?.kind ?? naming.ambiguousKind, written }
 }
 
 interface Pool<C> {
@@ -247,12 +297,12 @@ function createPool<C>(rules: readonly Rule<C>[]): Pool<C> {
     add(added) {
       for (const call of added) calls.add(call)
       for (const { rule, byKey } of indexes)
-        for (const call of added.toReversed()) push(byKey, rule(call), call)
+        for (const call of added.toReversed()) push(byKey, rule(call, false), call)
     },
     removeRepeatedBy(later) {
       let rest = later
       for (const { rule, byKey } of indexes)
-        rest = rest.filter((call) => !removeOne(call, byKey.get(rule(call))))
+        rest = rest.filter((call) => !removeOne(call, byKey.get(rule(call, true))))
       return rest
     },
   }
@@ -267,8 +317,8 @@ function keysInLoops(
   for (const calls of runs) {
     const positions = new Map<string, string>()
     for (const call of calls) {
-      const { position, name } = call
-      if (position === undefined || name !== undefined) continue
+      const { position } = call
+      if (position === undefined) continue
       const key = keyOf(call)
       if ((positions.get(key) ?? position) !== position) keys.add(key)
       positions.set(key, position)
@@ -278,7 +328,7 @@ function keysInLoops(
 }
 
 function unnamed<C extends CallIdentity>(rule: Rule<C>): Rule<C> {
-  return (call) => (call.name === undefined ? rule(call) : undefined)
+  return (call, isLater) => (call.name === undefined ? rule(call, isLater) : undefined)
 }
 
 /** Omits named calls, which need no guess. */

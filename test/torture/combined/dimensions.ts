@@ -64,7 +64,8 @@ export const DIMENSIONS = {
   turns: ['none', 'priority', 'cost', 'both'],
   retry: ['failures', 'crashes', 'at-most-once'],
   carry: ['none', 'position', 'checkpoint'],
-  followUps: ['none', 'per-item', 'per-attempt', 'named'],
+  /** `named-later`: like `per-item`, with names from the second run on. */
+  followUps: ['none', 'per-item', 'per-attempt', 'named', 'named-later'],
   workflow: ['none', 'steps', 'sleep', 'child', 'caught-child', 'counted-children', 'signals'],
   /** `checked`: a patch, result schemas, and calls that fail on a mismatch. `renamed`: in every second run. */
   steps: ['plain', 'checked', 'renamed', 'at-most-once'],
@@ -167,6 +168,17 @@ export const CONSTRAINTS: readonly (readonly [Values, Values])[] = [
   [{ change: ['adds-limit', 'tightens-limit'] }, except('limit', 'none', 'group', 'cap-1')],
   // A replacement would move the job out of the group whose hold the operator ends.
   [{ limit: ['tenant'] }, except('event', 'long-429', 'header-429', 'unreadable-429')],
+  // Only the way in which the first run saves or writes its calls matters.
+  [
+    { followUps: ['named-later'] },
+    {
+      ...DEFAULTS,
+      followUps: ['named-later'],
+      event: ['error', '429', 'pause'],
+      carry: ['none', 'position'],
+      workflow: ['none', 'steps', 'sleep'],
+    },
+  ],
   // These are slow, so they meet only the features that they depend on.
   [
     { event: ['deadlock'] },
@@ -209,6 +221,7 @@ export const PINNED: readonly string[] = [
   `event=error,firstRun=error,carry=position,followUps=per-item,${ANY_HANDLER}`,
   'event=error,firstRun=error,carry=position,followUps=per-attempt',
   'event=error|timeout,timeout=set,firstRun=pause,calls=after,dedup=merge,carry=position,followUps=per-attempt',
+  'event=error,carry=position,followUps=named-later',
   'event=429,carry=position,followUps=per-item,workflow=sleep',
   'event=kill|deploy,carry=checkpoint,followUps=per-item',
   'event=pause,firstRun=pause,followUps=per-item,workflow=none|steps',

@@ -57,7 +57,8 @@ async function workThroughItems(attempt: Attempt): Promise<'done' | 'pause'> {
       emit({ what: 'exposed' })
       return 'pause'
     }
-    if (trial.followUps === 'per-item') await enqueueFollowUp(attempt, `item ${item}`)
+    if (trial.followUps === 'per-item' || trial.followUps === 'named-later')
+      await enqueueFollowUp(attempt, `item ${item}`)
     if (trial.followUps === 'named') await enqueueFollowUp(attempt, `item ${item}`, Math.random())
     if (item === LAST_ITEM) await doLastItem(attempt, isHit)
     else await inStep(attempt, item, () => doItem(attempt, item, () => pause(5)))
@@ -146,7 +147,8 @@ function advance({ trial, state }: Attempt, item: number): void {
 async function enqueueFollowUp(attempt: Attempt, label: string, at = 0): Promise<void> {
   const revision = Math.max(...attempt.input.revisions)
   const { name: trial, followUps } = attempt.trial
-  const options = followUps === 'named' ? { name: label } : {}
+  const isNamed = followUps === 'named' || (followUps === 'named-later' && attempt.number > 1)
+  const options = isNamed ? { name: label } : {}
   await attempt.run?.enqueue(followUp, { trial, job: attempt.id, revision, label, at }, options)
   attempt.emit({ what: 'followed-up', label })
 }
