@@ -92,6 +92,7 @@ export const DIMENSIONS = {
     'changing-members',
     'revised-approval',
     'mixed-messages',
+    'nested-orders',
   ],
 } as const
 
@@ -200,6 +201,7 @@ export const CONSTRAINTS: readonly (readonly [Values, Values])[] = [
   [{ beside: ['changing-members'] }, { ...DEFAULTS, beside: ['changing-members'] }],
   [{ beside: ['serial-keys'] }, { ...DEFAULTS, beside: ['serial-keys'] }],
   [{ beside: ['mixed-messages'] }, { ...DEFAULTS, beside: ['mixed-messages'] }],
+  [{ beside: ['nested-orders'] }, { ...DEFAULTS, beside: ['nested-orders'] }],
   [{ beside: ['many-keys'] }, { ...DEFAULTS, beside: ['many-keys'], dedup: ['live', 'record'] }],
   [
     { beside: ['backlog'] },

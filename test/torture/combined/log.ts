@@ -55,6 +55,7 @@ export type OperatorFact =
   | { readonly what: 'fired'; readonly times: readonly number[] }
   | { readonly what: 'consumed'; readonly published: number; readonly events: readonly number[] }
   | { readonly what: 'delivered'; readonly messages: readonly number[] }
+  | { readonly what: 'booked'; readonly actual: string; readonly expected: string }
   | { readonly what: 'claimed'; readonly jobs: number }
   | { readonly what: 'member-changed'; readonly change: string; readonly state: string }
   | { readonly what: 'imported'; readonly locks: number }

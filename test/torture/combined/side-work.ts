@@ -13,6 +13,7 @@ import { now } from './log.ts'
 import type { Member } from './members.ts'
 import { sendMixedMessages } from './messages.ts'
 import type { Operator } from './operator.ts'
+import { bookOrders } from './orders.ts'
 import { readEffects } from './receipts.ts'
 import { reviseApproval } from './revised-approval.ts'
 
@@ -31,6 +32,7 @@ const SIDE_WORK: Record<Combination['beside'], (operator: Operator) => Promise<v
   'changing-members': (operator) =>
     changeMembers(operator, uniqueName(operator.member, operator.trial)),
   'mixed-messages': sendMixedMessages,
+  'nested-orders': (operator) => bookOrders(operator, uniqueName(operator.member, operator.trial)),
 
   async schedule({ mill, trial, log, until, calls }) {
     const kind = defineJob('tick', { queue: 'ticks' })

@@ -5,7 +5,10 @@ import { only } from '../log.ts'
 
 /** What jobs leave behind: rows, steps, carries, follow-ups, hooks and children. */
 export const EFFECT_RULES: Readonly<Record<string, Rule>> = {
-  *'exactly-once'({ trial, jobs }) {
+  *'exactly-once'({ trial, facts, jobs }) {
+    for (const { actual, expected } of only(facts, 'booked')) {
+      if (actual !== expected) yield `the orders left ${actual} instead of ${expected}`
+    }
     if (trial.transaction === 'none') return
     for (const { id, state, effects, run } of jobs) {
       // A step commits before its job ends.
