@@ -61,6 +61,7 @@ export interface ProducersOptions {
 }
 
 const HOLDER_RETRY_MS = 250
+const MAX_REJECTION_DELAY_MS = 5_000
 
 export function createProducers(options: ProducersOptions): Producers {
   const { executor, enqueuer, queueSettings: queues, maxPayload, tracing } = options
@@ -100,11 +101,11 @@ export function createProducers(options: ProducersOptions): Producers {
     holder: object,
     rejectIfClosed: ProducersOptions['rejectIfClosed'],
   ): Producer {
-    const inTurn = <R>(work: () => Promise<R>): Promise<R> =>
-      runSerially(holder, transaction.pin?.(work) ?? work)
+    const inTurn = <R>(work: () => Promise<R>, isDelayed = false): Promise<R> =>
+      runSerially(holder, work, () => transaction.pin?.(work, isDelayed))
     const whenPrepared: WhenPrepared = (prepared, write) => {
       void preparing.track(prepared)
-      return inTurn(async () => write(await prepared))
+      return inTurn(async () => write(await prepared), true)
     }
     const preparation = { queues: queuesInTransaction, whenPrepared }
     const withRunner = <R>(work: (runner: Runner) => Promise<R>): Promise<R> =>
@@ -115,7 +116,7 @@ export function createProducers(options: ProducersOptions): Producers {
         // A transaction of the client's own connections is its own holder.
         return work(holder === transaction ? runner : guardTransaction(runner, executor))
       })
-    return {
+    const producer: Producer = {
       ...createJobProducer(
         (job) => withRunner((runner) => enqueuer.enqueueOn(runner, job)),
         (chunks) => withRunner((runner) => enqueuer.enqueueManyOn(runner, chunks)),
@@ -126,6 +127,16 @@ export function createProducers(options: ProducersOptions): Producers {
       signal: createSendSignal({ ...signalling, whenPrepared, inside: withRunner, searcher: null }),
       notify: createNotify(executor.namespace, withRunner),
     }
+    // A rejection starts the caller's rollback, so it waits for the other calls: the server cannot tell that they
+    // belong to a nested transaction. The wait is limited, because their inputs may depend on this call.
+    const rejectInTurn = (reason: unknown): Promise<never> =>
+      new Promise((_, reject) => {
+        const cancel = executor.clock.after(MAX_REJECTION_DELAY_MS, () => reject(reason))
+        void runSerially(holder, async () => reject(reason)).then(cancel)
+      })
+    for (const [name, method] of Object.entries(producer))
+      Reflect.set(producer, name, (...args: unknown[]) => method(...args).catch(rejectInTurn))
+    return producer
   }
 
   return {
@@ -134,13 +145,11 @@ export function createProducers(options: ProducersOptions): Producers {
       await executor.closing.waitFor(preparing.idle())
       await executor.closing.waitFor(Promise.all([enqueuer.idle(), sender.idle()]))
     },
-    // Calls on the same transaction object run one after another.
-    on: (transaction) =>
-      producerOn(
-        createBorrowedTransaction(transaction, executor.namespace, executor),
-        Object(transaction),
-        options.rejectIfClosed,
-      ),
+    // Calls with the same holder run one after another. The caller's object may stand for many transactions.
+    on(transaction) {
+      const borrowed = createBorrowedTransaction(transaction, executor.namespace, executor)
+      return producerOn(borrowed, borrowed.holder, options.rejectIfClosed)
+    },
     forRuns: {
       prepareJob: (kind, input, jobOptions) =>
         prepareJob(kind, input, { options: jobOptions, now: now(), maxPayload, queues, warn }),

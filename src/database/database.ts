@@ -50,10 +50,10 @@ export interface Queryable {
    */
   onCallStart?(): void
   /**
-   * Only on a client that outlives its transactions. Returns a function that runs `work`, whose statements reject
-   * once the transaction that is open now has ended, even if another has begun.
+   * Only on the caller's own transaction. Returns a function that runs `work`, whose statements reject
+   * once the transaction that is open now has ended, even if another has begun. `isDelayed`: it waits before it writes.
    */
-  pin?: (<T>(work: () => Promise<T>) => () => Promise<T>) | undefined
+  pin?<T>(work: () => Promise<T>, isDelayed: boolean): () => Promise<T>
 }
 
 /**

@@ -121,16 +121,22 @@ export function withIdentity({
     : { name, text: guarded, parameters: [...parameters, 'known_identity'] }
 }
 
-// A CTE that writes must be at the top level. So the main query becomes the last CTE, instead of a subquery.
-function rewrite(text: string): string | undefined {
-  if (text.startsWith('(')) return rewrite(`select * from (${text}\n) parts`)
+/** A CTE that writes must be at the top level. So the main query becomes the last CTE, instead of a subquery. */
+export function asLastCte(text: string, name: string): string | undefined {
+  if (text.startsWith('(')) return `with ${name} as materialized (${text}\n)`
   const [main] = topLevelKeywords(text)
   if (main === undefined) return undefined
-  const hasRows = returnsRows(text)
   const before = text.slice(0, main.index)
-  return `${before}${/^\s*with\b/m.test(before) ? ',' : 'with'} guarded as materialized (
+  return `${before}${/^\s*with\b/m.test(before) ? ',' : 'with'} ${name} as materialized (
 ${text.slice(main.index)}
-)
+)`
+}
+
+function rewrite(text: string): string | undefined {
+  const ctes = asLastCte(text, 'guarded')
+  if (ctes === undefined) return undefined
+  const hasRows = returnsRows(text)
+  return `${ctes}
 select ${hasRows ? 'result.*, ' : ''}${CHECKED_IDENTITY} as database_identity
 ${hasRows ? `from (select) one left join (select *, 'yes'::text as has_result from guarded) result on true` : ''}`
 }

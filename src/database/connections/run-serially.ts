@@ -7,13 +7,18 @@ import type { RunExclusive } from '../drivers/mutex.ts'
  * Runs calls inside the same transaction of the caller one after another. Each call sets a
  * savepoint. If calls ran at the same time, undoing one could also undo a job that another call has
  * already reported as enqueued. Calls made from within a call, such as inputs that enqueue jobs
- * themselves, belong to it and do not wait for its end.
+ * themselves, belong to it and do not wait for its end. Other calls are passed through `pin` at once.
  */
-export function runSerially<T>(transaction: object, work: () => Promise<T>): Promise<T> {
+export function runSerially<T>(
+  transaction: object,
+  work: () => Promise<T>,
+  pin?: () => typeof work | undefined,
+): Promise<T> {
   if (current.getStore() === transaction) return work()
   let runExclusive = known.get(transaction)
   if (runExclusive === undefined) known.set(transaction, (runExclusive = createMutex()))
-  return runExclusive(() => current.run(transaction, work))
+  const pinned = pin?.() ?? work
+  return runExclusive(() => current.run(transaction, pinned))
 }
 
 // Two copies of this package may write in the same transaction.

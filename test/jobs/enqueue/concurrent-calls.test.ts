@@ -1,3 +1,6 @@
+import { AsyncLocalStorage } from 'node:async_hooks'
+import { setImmediate } from 'node:timers/promises'
+import type { Client } from 'pg'
 import { expect, test } from 'vitest'
 import { z } from 'zod'
 import { defineJob, defineOutbox, defineStream, typed } from '../../../src/index.ts'
@@ -100,4 +103,41 @@ test('a call that outlasts its transaction is not written in the next one of the
   await producer.enqueue(slow, 2)
   await t.sql.query('commit')
   expect(await column(t, 'select payload from jobs')).toEqual([2])
+})
+
+test('one `query` object may serve several transactions, of which only one rolls back', async () => {
+  await using t = await setup()
+  using validation = gate()
+  const slow = defineJob('slow', { input: slowSchema(validation) })
+  const other = await t.session()
+  const context = new AsyncLocalStorage<Client>()
+  const db = {
+    query: (text: string, values: unknown[]) => (context.getStore() ?? t.sql).query(text, values),
+  }
+  await Promise.all([t.sql.query('begin'), other.query('begin')])
+  const late = t.mill.in(db).enqueue(slow, 1)
+  const kept = context.run(other, () => t.mill.in(db).enqueue(plain, 2))
+  await t.sql.query('rollback; begin')
+  validation.open()
+  await expect(late).rejects.toThrow('its transaction has ended')
+  await kept
+  await t.mill.in(db).enqueue(plain, 3)
+  await Promise.all([t.sql.query('commit'), other.query('commit')])
+  expect(await column(t, 'select payload from jobs order by payload::text')).toEqual([2, 3])
+})
+
+test('a call rejects even if the inputs of another call wait for it', async () => {
+  await using t = await manualSetup()
+  await t.sql.query('begin')
+  const invalid = t.mill
+    .in(t.sql)
+    .enqueue(plain, -1)
+    .catch(() => 'rejected')
+  async function* inputs(): AsyncGenerator<number> {
+    await setImmediate()
+    t.clock.advance(5_000)
+    if ((await invalid) === 'rejected') yield 1
+  }
+  expect(await t.mill.in(t.sql).enqueueMany(plain, inputs())).toHaveLength(1)
+  await t.sql.query('rollback')
 })

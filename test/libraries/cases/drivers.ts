@@ -37,7 +37,6 @@ const own = {
   ) => transact(hidden, (client) => work({ query: (text, values) => client.query(text, values) })),
 }
 await checkLibrary('raw query', own, {
-  hidesRollback: true,
   roundTrips: 6,
   transact: (work) => own.transaction(work),
   insert: (tx, id) => tx.query('insert into orders values ($1)', [id]),
@@ -49,7 +48,6 @@ await checkLibrary('raw query', own, {
 
 const sql = postgres(url, { transform: postgres.camel })
 await checkLibrary('postgres.js 3', sql, {
-  hidesRollback: true,
   roundTrips: 6,
   remembersErrors: true,
   transact: (work) => sql.begin(work),

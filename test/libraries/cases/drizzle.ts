@@ -33,7 +33,6 @@ await checkLibrary('Drizzle 1 on pg', one, {
 
 const js = onPostgresJs(url)
 await checkLibrary('Drizzle on postgres.js', js, {
-  hidesRollback: true,
   roundTrips: 6,
   remembersErrors: true,
   transact: (work) => js.transaction(work),

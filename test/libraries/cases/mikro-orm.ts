@@ -9,7 +9,6 @@ const Order = new EntitySchema<{ id: number }>({
 })
 const orm = await MikroORM.init({ clientUrl: url, entities: [Order] })
 await checkLibrary('MikroORM', orm.em, {
-  hidesRollback: true,
   transact: (work) => orm.em.transactional(work),
   nest: (tx, work) => tx.transactional(work),
   insert: (tx, id) => tx.persist(tx.create(Order, { id })),

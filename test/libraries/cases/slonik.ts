@@ -4,7 +4,6 @@ import { checkLibrary } from '../checks/check-library.ts'
 
 const pool = await createPool(url)
 await checkLibrary('Slonik', pool, {
-  hidesRollback: true,
   transact: (work) => pool.transaction(work),
   nest: (tx, work) => tx.transaction(work),
   insert: (tx, id) => tx.query(sql.unsafe`insert into orders values (${id})`),

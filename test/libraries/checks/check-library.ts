@@ -1,6 +1,7 @@
 import { inspect } from 'node:util'
 import type { TransactionOf, TransactionSource } from 'millrace'
 import { createFixture } from './fixture.ts'
+import { concurrentChecks } from './concurrent-checks.ts'
 import { enqueueChecks } from './enqueue-checks.ts'
 import { fleetChecks } from './fleet-checks.ts'
 import { runChecks } from './run-checks.ts'
@@ -18,6 +19,7 @@ export async function checkLibrary<Db extends TransactionSource>(
   const fixture = await createFixture(subject.embedded)
   const checks = {
     ...enqueueChecks(fixture, subject),
+    ...concurrentChecks(fixture, subject),
     ...runChecks(fixture, db, subject),
     ...fleetChecks(fixture, subject),
   }

@@ -82,20 +82,6 @@ export function enqueueChecks<Tx>(
       assert.deepEqual(await counts(), { orders: 0, jobs: 0 })
     },
 
-    async 'a rollback writes none of the concurrent calls'() {
-      for (const failing of [{ id: 'no ULID' }, { queue: 'refused' }]) {
-        let calls: Promise<unknown>[] = []
-        const ended = produce(async (producer) => {
-          calls = [{}, failing, {}, {}].map((options) => producer.enqueue(ship, 'one', options))
-          if (subject.hidesRollback) await Promise.allSettled(calls)
-          await Promise.all(calls)
-        })
-        await assert.rejects(ended)
-        await Promise.allSettled(calls)
-        assert.equal((await counts()).jobs, 0)
-      }
-    },
-
     ...(nest && {
       async 'the rollback of a nested transaction undoes only its own job'() {
         await transact(async (tx) => {

@@ -6,8 +6,6 @@ export interface Subject<Tx> {
   readonly embedded?: PGlite
   /** The library rolls back after any failed statement, even if a savepoint has undone it. */
   readonly remembersErrors?: true
-  /** It sends statements after a rollback that Millrace cannot see, or never settles them. */
-  readonly hidesRollback?: true
   /** Those of an empty `run.transaction`, with `begin` and `commit`, at READ COMMITTED. Default: 4. */
   readonly roundTrips?: number
   transact(work: (tx: Tx) => Promise<void>): Promise<unknown>

@@ -8,6 +8,8 @@ import { BUN_TRANSACTION_ENDED, isBunSql } from './bun-sql.ts'
 import { libraryOf } from '../libraries/libraries.ts'
 import { isTransactionHost } from '../libraries/nestjs-cls.ts'
 import { callMethod, nameOf, property } from '../property.ts'
+import { OTHER_TRANSACTION, READ_ID, onlyInTransaction, pendingCallsOf } from './pending-calls.ts'
+import type { PendingCall } from './pending-calls.ts'
 import { historyOf } from './pg-client-state.ts'
 import { driverSenderOf } from './sender.ts'
 import type { Sender } from './sender.ts'
@@ -44,7 +46,7 @@ export function createBorrowedTransaction(
     isOpen = false,
     distribution,
   }: { readonly isOpen?: boolean; readonly distribution?: object | undefined } = {},
-): Queryable {
+): Queryable & { readonly holder: object } {
   if (isTransactionHost(tx)) {
     if (tx.isTransactionActive())
       return createBorrowedTransaction(tx.tx, namespace, { distribution })
@@ -56,47 +58,72 @@ export function createBorrowedTransaction(
   if (callMethod(tx, 'getTransactionStatus') === 'I') {
     throw new InvalidOptionError('tx', nameOf(tx), NO_OPEN_TRANSACTION)
   }
-  const { send, state } = sender
+  const { send, state, hidesRollbackOf } = sender
   const check = distribution === undefined ? requireTransaction : requireLocalTransaction
   const history = historyOf(tx)
-  let pinnedCount: number | undefined
+  const holder: object = Object(hidesRollbackOf ?? tx)
+  const pending = pendingCallsOf(holder)
+  let current: PendingCall | undefined
   let isChecked = false
   // The server rejects a savepoint outside of a transaction, so no other check is needed before
   // one.
   const needsCheck = ({ text }: Query): boolean =>
     !isOpen && !isChecked && state() === undefined && !text.startsWith('savepoint')
 
-  function pin<T>(work: () => Promise<T>): () => Promise<T> {
-    const count = history?.idleCount
-    return () => {
-      // A call within another one belongs to it.
-      if (pinnedCount !== undefined) return work()
-      pinnedCount = count
-      return work().finally(() => (pinnedCount = undefined))
-    }
+  function readId(): Promise<string> {
+    const id = (async () => String(restoreColumnNames(rowsOf(await send(READ_ID)))[0]?.['id']))()
+    // The first statement of the call reports the error.
+    id.catch(() => undefined)
+    return id
   }
 
   return {
-    pin: history && pin,
+    holder,
+    pin(work, isDelayed) {
+      const hasWaited = isDelayed || pending.calls.size > 0
+      const ownId = state() === undefined ? readId() : undefined
+      if (hasWaited && hidesRollbackOf !== undefined && state()) pending.sharedId ??= readId()
+      const call = { ownId, hasWaited, idleCount: history?.idleCount, endedIds: new Set<string>() }
+      pending.calls.add(call)
+      return () => {
+        current = call
+        return work().finally(() => {
+          current = undefined
+          pending.calls.delete(call)
+          if (pending.calls.size === 0) pending.sharedId = undefined
+        })
+      }
+    },
     onCallStart() {
       isChecked = false
     },
     async query(query) {
+      let id: string | undefined
       try {
+        const reading = current?.ownId ?? pending.sharedId
+        // A later call's read may fail inside this call's savepoint, which must still be rolled back.
+        if (reading !== undefined) id = await (isChecked ? reading.catch(() => undefined) : reading)
         if (sender.isStateDelayed === true) await new Promise((resolve) => nextTick(resolve))
-        const isOutdated = pinnedCount !== undefined && pinnedCount !== history?.idleCount
-        if (isOutdated || state() === false) throw endedError(query.name)
-        if (needsCheck(query)) {
+        const isOutdated = current !== undefined && current.idleCount !== history?.idleCount
+        if (isOutdated || current?.endedIds.has(id ?? '') || state() === false)
+          throw endedError(query.name)
+        if (id === undefined && needsCheck(query)) {
           await send(bind(check, {}, namespace))
           if (state() === false) throw endedError(query.name)
         }
-        const rows = restoreColumnNames(rowsOf(await send(query)))
+        // By now the connection may be in another transaction, which a failing statement would abort.
+        if (current?.hasWaited && current.ownId && !isChecked && id !== (await readId()))
+          throw endedError(query.name)
+        const pinned = id === undefined ? query : onlyInTransaction(query, id)
+        const rows = restoreColumnNames(rowsOf(await send(pinned)))
         isChecked = true
         return rows
       } catch (error) {
         // The caller commits, so nothing has taken effect yet.
         const translated = translateError(error, { statement: query.name, mayHaveApplied: false })
         const hasEnded = translated.sqlstate === NO_TRANSACTION || isTransactionEnded(error)
+        if (id !== undefined && (hasEnded || translated.sqlstate === ABORTED))
+          for (const call of pending.calls) call.endedIds.add(id)
         throw hasEnded ? endedError(query.name, error) : translated
       }
     },
@@ -178,6 +205,7 @@ function endedError(statement: string, cause?: unknown): DatabaseError {
 
 // The server's "no active transaction".
 const NO_TRANSACTION = '25P01'
+const ABORTED = '25P02'
 
 // The first two codes are those of postgres.js 4, the third is Prisma's. Kysely has only a message.
 function isTransactionEnded(error: unknown): boolean {
@@ -185,6 +213,7 @@ function isTransactionEnded(error: unknown): boolean {
     ['UNSAFE_TRANSACTION', 'TRANSACTION_ROLLED_BACK', 'P2028', BUN_TRANSACTION_ENDED].includes(
       String(property(error, 'code')),
     ) ||
+    String(property(error, 'message')).includes(OTHER_TRANSACTION) ||
     /^Transaction is already (?:committed|rolled back)/.test(String(property(error, 'message')))
   )
 }

@@ -1,3 +1,4 @@
+import { clearInterval, setInterval } from 'node:timers'
 import type { Query } from '../../database.ts'
 import { isBunSql, isOnPostgres, queryBunSql } from './bun-sql.ts'
 import { type PostgresJsQueryable, queryPostgresJs } from '../postgres-js/postgres-js.ts'
@@ -12,6 +13,8 @@ export interface Sender {
   readonly state: TransactionState
   /** The library takes several microtasks to send a rollback, and `state` shows it only then. */
   readonly isStateDelayed?: boolean
+  /** The library's own transaction, if it still sends statements during a rollback that `state` does not show yet. */
+  readonly hidesRollbackOf?: unknown
 }
 
 /**
@@ -22,11 +25,29 @@ export function driverSenderOf(tx: unknown, hasEnded?: () => boolean): Sender | 
   const send = sendOf(tx)
   if (send === undefined) return undefined
   const state = stateOf(tx)
+  const isVersion3 = isPostgresJs(tx) && !hasMethod(tx, 'begin')
   return {
-    send,
+    send: isVersion3 ? (query) => whileOpen(send(query), state) : send,
+    hidesRollbackOf: isVersion3 ? tx : undefined,
     state: hasEnded === undefined ? state : () => !hasEnded() && state(),
     isStateDelayed: typeOrmRunnerOf(tx) !== undefined,
   }
+}
+
+const STATE_INTERVAL_MS = 50
+
+/** postgres.js 3 neither sends nor rejects a statement that it has queued behind the end of its transaction. */
+function whileOpen(response: unknown, state: TransactionState): Promise<unknown> {
+  return new Promise((resolve, reject) => {
+    const timer = setInterval(() => {
+      if (state() !== false) return
+      clearInterval(timer)
+      reject(Object.assign(new Error('the transaction has ended'), { code: '25P01' }))
+    }, STATE_INTERVAL_MS)
+    void Promise.resolve(response)
+      .then(resolve, reject)
+      .then(() => clearInterval(timer))
+  })
 }
 
 function sendOf(tx: unknown): Sender['send'] | undefined {

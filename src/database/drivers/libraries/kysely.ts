@@ -16,6 +16,7 @@ export const kysely: Library = {
           query: { kind: 'RawNode', sqlFragments: [text], parameters: [] },
           queryId: { queryId: name },
         }),
+      hidesRollbackOf: trx,
       // Only a transaction of `startTransaction()` shows its state. For others the server is
       // queried.
       state() {

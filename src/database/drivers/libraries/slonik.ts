@@ -20,6 +20,7 @@ export const slonik: Library = {
         throw error
       }
     },
+    hidesRollbackOf: tx,
     // A plain connection shows no state, nor does a transaction of older versions.
     state() {
       const id = property(tx, 'transactionId')
