@@ -104,6 +104,7 @@ export function createJobSources(options: JobSourcesOptions): JobSources {
       positions: createScanPositions(),
       lostClaims,
       admit: options.admit,
+      events: executor.events,
       ratio: setup.ratio,
       queues: { isPaused, ready: queueSettings.ready },
       nextDueReader,

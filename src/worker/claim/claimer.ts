@@ -33,7 +33,8 @@ import { isAdmitted } from './send/admission.ts'
 import type { GroupTurn } from './turns/group-order.ts'
 import { createQuotaGate } from './turns/quota-gate.ts'
 
-export interface ClaimerOptions extends ClaimSenderOptions, DiscoveryOptions {
+export interface ClaimerOptions
+  extends ClaimSenderOptions, DiscoveryOptions, Pick<SlotClaimsOptions, 'events'> {
   /**
    * With it the claimer searches for the queues and groups that have due jobs, as soon as it serves a pattern, a group or
    * a limited queue. Without it each claim probes the queues of `space`.

@@ -49,6 +49,7 @@ export function createOnDemandClaimer(options: OnDemandOptions): OnDemandClaimer
     clock,
     aheadMs,
     positions,
+    events: executor.events,
     slots: {
       caps: createCaps({ kinds: new Map(), queueCaps: new Map() }),
       free,

@@ -60,7 +60,7 @@ export const limitColumns: readonly Described[] = [
   columnsOf(claimMeteredJobs, CLAIM),
   columnsOf(claimSlotJobs, CLAIM),
   columnsOf(dueSlots, { slot: 'text', queue: 'text', due_at: 'float8' }),
-  columnsOf(offerSlots, { offered: 'int4' }),
+  columnsOf(offerSlots, { offered: 'int4', overtaken: 'text' }),
   columnsOf(readClaimedJobs, JOBS),
   columnsOf(startDelays, { queue: 'text', wait_ms: 'float8' }),
   columnsOf(quotaUse, {

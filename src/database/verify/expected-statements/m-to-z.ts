@@ -40,7 +40,7 @@ export const M_TO_Z: Readonly<Record<string, string>> = {
   notify_channel: 'text, text → integer',
   notify_events: 'text → integer',
   notify_parents: 'text, text, boolean, text → integer',
-  offer_slots: '→ integer',
+  offer_slots: 'text, text → integer, text',
   old_snapshots: '→ text, text, text, text, text, double precision, double precision',
   older_workers: 'text, integer → text',
   open_job_decision: 'text, text, text, text, text, text → text',

@@ -2,6 +2,9 @@ import { toArrayLiteral } from '../../../core/array-literal.ts'
 import { queueOf, storedText } from '../../../core/stored-queue.ts'
 import type { StoredQueue } from '../../../core/stored-queue.ts'
 import { instantText } from '../../../core/time/instant-text.ts'
+import { supersedeJobs } from '../../../jobs/dedup/admission-statements.ts'
+import { emitCancelled } from '../../../jobs/workflow/relatives.ts'
+import type { Shared } from '../../worker-context.ts'
 import { SLOTS } from '../../../jobs/inspect/capacity-statements.ts'
 import type { Slot } from '../../../jobs/inspect/capacity-statements.ts'
 import type { ClaimSlots } from '../capacity/slots.ts'
@@ -20,7 +23,7 @@ import type { LimitedQueues } from './limited-queues.ts'
 import { dueSlots, offerSlots } from './slot-statements.ts'
 import type { DueSlotsParams } from './slot-statements.ts'
 
-export interface SlotClaimsOptions extends DiscoveryOptions {
+export interface SlotClaimsOptions extends DiscoveryOptions, Partial<Shared<'events'>> {
   readonly limits: LimitedQueues
   readonly aheadMs: () => number
   /** Without it, the claimer serves only the one queue or group of `space`. */
@@ -196,7 +199,10 @@ export function withSlotClaims(claimer: ProbingClaimer, options: SlotClaimsOptio
   function offer(lane = options.scanLane): Promise<boolean> {
     return offers.run(async () => {
       const startedAt = clock.elapsed()
-      const [row] = await lane.run(offerSlots, {})
+      const [row] = await lane.run(offerSlots, { queues: toArrayLiteral([...limits.countingJobs]) })
+      const ids = row?.overtaken ?? null
+      const superseded = ids === null ? [] : await lane.run(supersedeJobs, { ids })
+      if (options.events !== undefined) emitCancelled(options.events, superseded)
       return { found: (row?.offered ?? 0) > 0, serverMs: clock.elapsed() - startedAt }
     }, true)
   }

@@ -1,6 +1,7 @@
 import type { StoredQueue } from '../../../core/stored-queue.ts'
-import { statement } from '../../../database/statement.ts'
+import { NOW, statement } from '../../../database/statement.ts'
 import type { Statement } from '../../../database/statement.ts'
+import { jobOf, successorOf } from '../../../jobs/dedup/key-rules.ts'
 import { hasSlotInQueue } from '../../../jobs/inspect/capacity-statements.ts'
 import type { Slot } from '../../../jobs/inspect/capacity-statements.ts'
 
@@ -53,7 +54,24 @@ group by 1, 2
 order by 3, 2`,
   )
 
-export const offerSlots: Statement<Record<string, never>, { readonly offered: number }> = statement(
+// A job is normally superseded when its successor is claimed. That cannot happen while it keeps the slot that the successor
+// needs, so `overtaken` has the ids of such jobs.
+export const offerSlots: Statement<
+  { readonly queues: string },
+  { readonly offered: number; readonly overtaken: string | null }
+> = statement(
   'offer_slots',
-  'select millrace.offer_slots(null, 0) as offered',
+  `
+select millrace.offer_slots(null, 0) as offered, array_agg(h.job_id)::text as overtaken
+from unnest($queues::text::text[]) as q(name)
+cross join lateral (
+  select r.job_id, r.run
+  from millrace.ready r
+  where ${hasSlotInQueue("'own'", 'q.name')} and r.due_at > ${NOW} and r.due_at < 'infinity'
+    and (r.dedup_key is not null and r.reason is distinct from 'suspend') is true
+  order by r.due_at
+  offset 0
+) h
+${jobOf('h', 'j')}
+where ${successorOf('j', 'h', 'true')} is not null`,
 )
