@@ -15,6 +15,7 @@ import { sendMixedMessages } from './messages.ts'
 import type { Operator } from './operator.ts'
 import { bookOrders } from './orders.ts'
 import { readEffects } from './receipts.ts'
+import { competeForSlot, overtakeSlotHolder, stopWaitingJobs } from './shared-quota.ts'
 import { reviseApproval } from './revised-approval.ts'
 
 export function runSideWork(operator: Operator): Promise<void> {
@@ -29,6 +30,9 @@ export function runSideWork(operator: Operator): Promise<void> {
 /** What the application does beside the jobs of a trial. Each logs what it has observed. */
 const SIDE_WORK: Record<Combination['beside'], (operator: Operator) => Promise<void>> = {
   none: () => Promise.resolve(),
+  'waiting-batch': stopWaitingJobs,
+  'shared-slot': competeForSlot,
+  'overtaken-holder': overtakeSlotHolder,
   'changing-members': (operator) =>
     changeMembers(operator, uniqueName(operator.member, operator.trial)),
   'mixed-messages': sendMixedMessages,
