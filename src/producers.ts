@@ -7,6 +7,7 @@ import { createNotify } from './channels/notify.ts'
 import type { MessageProducer } from './core/contracts/message-producer.ts'
 import { inCallOrder } from './core/async/call-order.ts'
 import type { WhenPrepared } from './core/async/call-order.ts'
+import { buffered } from './core/async/iterable.ts'
 import { createPendingWork } from './core/async/pending-work.ts'
 import type { JobTracing } from './core/contracts/tracing.ts'
 import { createWarn } from './core/warn.ts'
@@ -119,7 +120,10 @@ export function createProducers(options: ProducersOptions): Producers {
     const producer: Producer = {
       ...createJobProducer(
         (job) => withRunner((runner) => enqueuer.enqueueOn(runner, job)),
-        (chunks) => withRunner((runner) => enqueuer.enqueueManyOn(runner, chunks)),
+        (chunks, _kind, isSmall = false) =>
+          withRunner(async (runner) =>
+            enqueuer.enqueueManyOn(runner, isSmall ? await buffered(chunks) : chunks),
+          ),
         preparation,
       ),
       ...options.streams().on(withRunner, whenPrepared),

@@ -26,7 +26,10 @@ export async function bookOrders({ pool, log, until }: Operator, schema: string)
       tx.enqueue(ship, 99),
       tx.query('rollback'),
     ])
-    const invalid = Promise.allSettled([tx.publishMany(ledger, [{ data: -1 }])])
+    const invalid = Promise.allSettled([
+      tx.publishMany(ledger, [{ data: -1 }]),
+      tx.enqueueMany(ship, [-1]),
+    ])
     for (const n of [1, 2, 3, 4, 5, 6]) await insert(tx, n)
     await invalid
   }

@@ -84,14 +84,14 @@ test('a helper can feed a stream that enqueueMany is reading', async () => {
   expect(result).toEqual({ orders: [], jobs: [1] })
 })
 
-test.each([['publishMany', (tx: Transaction) => tx.publishMany(ledger, [{ data: -1 }])]])(
-  'an invalid input of %s undoes no concurrent statement',
-  async (_, call) => {
-    const result = await commit(async (tx, insert) => {
-      const rejected = call(tx).catch((error: unknown) => error)
-      for (const n of [1, 2, 3]) await insert(n)
-      expect(await rejected).toMatchObject({ name: 'InvalidInputError' })
-    })
-    expect(result).toEqual({ orders: [1, 2, 3], jobs: [] })
-  },
-)
+test.each([
+  ['enqueueMany', (tx: Transaction) => tx.enqueueMany(ship, [1, -1])],
+  ['publishMany', (tx: Transaction) => tx.publishMany(ledger, [{ data: -1 }])],
+])('an invalid input of %s undoes no concurrent statement', async (_, call) => {
+  const result = await commit(async (tx, insert) => {
+    const rejected = call(tx).catch((error: unknown) => error)
+    for (const n of [1, 2, 3]) await insert(n)
+    expect(await rejected).toMatchObject({ name: 'InvalidInputError' })
+  })
+  expect(result).toEqual({ orders: [1, 2, 3], jobs: [] })
+})
