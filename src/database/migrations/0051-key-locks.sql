@@ -20,7 +20,8 @@ declare
   -- Large transactions share this lock. Nobody waits for it: it tells the others to lock the kind's rows too.
   flag_id bigint;
 begin
-  if earlier <= 50 and total > 50 and not is_large then
+  -- At stricter levels, row locks would cause serialization failures between transactions that share keys.
+  if earlier <= 50 and total > 50 and not is_large and current_setting('transaction_isolation') = 'read committed' then
     for permit in 1 .. 4 loop
       is_large := not pg_try_advisory_xact_lock(hashtextextended('key permit', permit));
       exit when not is_large;

@@ -122,3 +122,23 @@ test(
     expect(counts.map((count) => count > 50)).toEqual([true, true, true, true, false, false])
   },
 )
+
+test(
+  'at repeatable read, transactions with the same keys succeed beside many others',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const order = defineJob('order', { input, dedup: { key: String, scope: 'record' } })
+    await t.mill.enqueueMany(order, keys('shared', 60))
+    for (const prefix of 'abcd')
+      await t.mill.in(await begin(t)).enqueueMany(order, keys(prefix, 60))
+    const sessions = [await t.session(), await t.session()]
+    for (const session of sessions)
+      await session.query('begin isolation level repeatable read; select')
+    for (const session of sessions) {
+      await t.mill.in(session).enqueueMany(order, keys('shared', 60))
+      await session.query('commit')
+    }
+    expect((await t.mill.jobs.count()).value).toBe(60)
+  },
+)
