@@ -1,4 +1,3 @@
-import { afterAll } from 'vitest'
 import { installPeers } from '../../importer/peers.ts'
 import { testScenarios } from '../test-scenarios.ts'
 import { pgBossScenarios } from './scenarios.ts'
