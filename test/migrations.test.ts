@@ -74,7 +74,7 @@ test('export and a dry run of grants need no database', async () => {
   )
 })
 
-test('a lost connection is reopened', async () => {
+test('a lost connection is reopened', { tags: ['slow'] }, async () => {
   await using database = await freshDatabase()
   await using tables = migrations(database.url)
   await tables.status()

@@ -73,7 +73,7 @@ test(
   },
 )
 
-test('a benchmark that fails drops its schema', async () => {
+test('a benchmark that fails drops its schema', { tags: ['slow'] }, async () => {
   await using other = await freshDatabase()
   await runSql(other.url, REJECT_TABLES)
 

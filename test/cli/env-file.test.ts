@@ -101,13 +101,17 @@ test('a directory named .env is ignored', async () => {
   expect((await run('stats')).err).toContain('no database is specified')
 })
 
-test('commands that write SQL take only the namespace, and the demo takes nothing', async () => {
-  writeFileSync('.env', 'DATABASE_URL=unusable\nMILLRACE_SCHEMA=app')
-  for (const line of ['migrate export --to sql', 'migrate grants --role web --dry-run']) {
-    expect(await run(line)).toMatchObject({ code: 0, err: 'Using schema app from .env\n' })
-  }
-  expect((await run('demo --remove')).err).toMatch(/^INVALID_OPTION.*specify the server/)
-})
+test(
+  'commands that write SQL take only the namespace, and the demo takes nothing',
+  { tags: ['slow'] },
+  async () => {
+    writeFileSync('.env', 'DATABASE_URL=unusable\nMILLRACE_SCHEMA=app')
+    for (const line of ['migrate export --to sql', 'migrate grants --role web --dry-run']) {
+      expect(await run(line)).toMatchObject({ code: 0, err: 'Using schema app from .env\n' })
+    }
+    expect((await run('demo --remove')).err).toMatch(/^INVALID_OPTION.*specify the server/)
+  },
+)
 
 test('a worker checks the environment that the file names', { tags: ['slow'] }, async () => {
   await using database = await freshDatabase()

@@ -94,7 +94,7 @@ test('an event keeps its data as the exact text', { tags: ['slow'] }, async () =
   expect((await run(['streams', 'read', 'odd'])).out).toContain(ODD)
 })
 
-test('a schedule passes the exact text of its input to its jobs', async () => {
+test('a schedule passes the exact text of its input to its jobs', { tags: ['slow'] }, async () => {
   await run(['schedules', 'set', 'odd', 'fired', ODD, '--cron', '@daily'])
   const { out } = await run(['schedules', 'run', 'odd', '--json'])
   const { id }: { id: string } = JSON.parse(out)

@@ -14,39 +14,47 @@ async function setup() {
 
 const id = '01ARZ3NDEKTSV4RRFFQ69G5FAV'
 
-test('enqueue creates a job by the name of its kind, with options', async () => {
-  const { run, url, schema } = await setup()
-  const options = ['--id', id, '--queue', 'mail', '--priority', 'high', '--delay', '1h']
-  const limits = ['--failures', '3', '--timeout', '5m', '--expires', '2h']
+test(
+  'enqueue creates a job by the name of its kind, with options',
+  { tags: ['slow'] },
+  async () => {
+    const { run, url, schema } = await setup()
+    const options = ['--id', id, '--queue', 'mail', '--priority', 'high', '--delay', '1h']
+    const limits = ['--failures', '3', '--timeout', '5m', '--expires', '2h']
 
-  const enqueued = await run(['enqueue', 'welcome', '{"to":"ada"}', ...options, ...limits])
-  const again = await run(['enqueue', 'welcome', '{"to":"ada"}', ...options, ...limits])
+    const enqueued = await run(['enqueue', 'welcome', '{"to":"ada"}', ...options, ...limits])
+    const again = await run(['enqueue', 'welcome', '{"to":"ada"}', ...options, ...limits])
 
-  expect(enqueued).toEqual({ code: 0, out: `${id} inserted\n`, err: '' })
-  expect(again.out).toBe(`${id} kept\n`)
-  await using mill = await open(url, { schema })
-  expect(await mill.jobs.get(id)).toMatchObject({
-    kind: 'welcome',
-    queue: 'mail',
-    priority: 2,
-    failureLimit: 3,
-    input: { to: 'ada' },
-    state: 'pending',
-    waiting: 'scheduled',
-    expiresAt: expect.any(Date),
-  })
-})
+    expect(enqueued).toEqual({ code: 0, out: `${id} inserted\n`, err: '' })
+    expect(again.out).toBe(`${id} kept\n`)
+    await using mill = await open(url, { schema })
+    expect(await mill.jobs.get(id)).toMatchObject({
+      kind: 'welcome',
+      queue: 'mail',
+      priority: 2,
+      failureLimit: 3,
+      input: { to: 'ada' },
+      state: 'pending',
+      waiting: 'scheduled',
+      expiresAt: expect.any(Date),
+    })
+  },
+)
 
-test('enqueue reads its input from standard input, and prints JSON with --json', async () => {
-  const { run } = await setup()
+test(
+  'enqueue reads its input from standard input, and prints JSON with --json',
+  { tags: ['slow'] },
+  async () => {
+    const { run } = await setup()
 
-  const { out } = await run(['enqueue', 'welcome', '-', '--json'], '{"to":"bob"}')
+    const { out } = await run(['enqueue', 'welcome', '-', '--json'], '{"to":"bob"}')
 
-  const enqueued = JSON.parse(out)
-  expect(enqueued).toMatchObject({ outcome: 'inserted' })
-  const shown = await run(['jobs', 'show', enqueued.id, '--json'])
-  expect(JSON.parse(shown.out)).toMatchObject({ id: enqueued.id, input: { to: 'bob' } })
-})
+    const enqueued = JSON.parse(out)
+    expect(enqueued).toMatchObject({ outcome: 'inserted' })
+    const shown = await run(['jobs', 'show', enqueued.id, '--json'])
+    expect(JSON.parse(shown.out)).toMatchObject({ id: enqueued.id, input: { to: 'bob' } })
+  },
+)
 
 test.each([
   [['enqueue', 'welcome', '{'], 'is not valid JSON'],

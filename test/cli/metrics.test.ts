@@ -15,14 +15,18 @@ test('metrics prints the text for Prometheus once', { tags: ['slow'] }, async ()
   expect(await millrace(['metrics', '--port', 'x', ...args])).toMatchObject({ code: 2 })
 })
 
-test('metrics escapes control characters, in a way that Prometheus can parse', async () => {
-  const { url, schema, args } = await freshNamespace()
-  await using mill = await open(url, { schema })
-  await mill.enqueue(defineJob('visit', { queue: '\u001B[31m' }))
-  const { out } = await millrace(['metrics', ...args])
-  expect(out).toContain(String.raw`millrace_queue_paused{queue="\\u001b[31m"} 0`)
-  expect(out).not.toContain('\u001B')
-})
+test(
+  'metrics escapes control characters, in a way that Prometheus can parse',
+  { tags: ['slow'] },
+  async () => {
+    const { url, schema, args } = await freshNamespace()
+    await using mill = await open(url, { schema })
+    await mill.enqueue(defineJob('visit', { queue: '\u001B[31m' }))
+    const { out } = await millrace(['metrics', ...args])
+    expect(out).toContain(String.raw`millrace_queue_paused{queue="\\u001b[31m"} 0`)
+    expect(out).not.toContain('\u001B')
+  },
+)
 
 test.each(['metrics', 'dashboard'])('%s rejects a port above 65535', async (command) => {
   const { args } = await freshNamespace()

@@ -135,7 +135,7 @@ test('up creates a missing embedded database', { tags: ['slow'] }, async () => {
   }
 })
 
-test('export writes the files and needs no database', async () => {
+test('export writes the files and needs no database', { tags: ['slow'] }, async () => {
   const directory = join(tmpdir(), `millrace-export-${process.pid}`)
   try {
     const { code, out } = await millrace(['migrate', 'export', '--to', directory])

@@ -44,20 +44,24 @@ test(
   },
 )
 
-test('queues set sets and removes the default options for jobs of a queue', async () => {
-  const { run, url, schema } = await setup()
-  const args = ['queues', 'set', 'mail', '--priority', 'low', '--failures', '3', '--lease', '5m']
-  const { code, out } = await run([...args, '--json'])
-  expect(code).toBe(0)
-  expect(JSON.parse(out)).toEqual({
-    queue: 'mail',
-    defaults: { priority: 'low', retry: { failures: 3 }, lease: 300_000 },
-  })
-  await using mill = await open(url, { schema })
-  const { id } = await mill.enqueue(visit)
-  expect(await mill.jobs.get(id)).toMatchObject({ priority: 8, failureLimit: 3 })
-  expect((await run(['queues', 'set', 'mail'])).out).toBe('mail no defaults\n')
-})
+test(
+  'queues set sets and removes the default options for jobs of a queue',
+  { tags: ['slow'] },
+  async () => {
+    const { run, url, schema } = await setup()
+    const args = ['queues', 'set', 'mail', '--priority', 'low', '--failures', '3', '--lease', '5m']
+    const { code, out } = await run([...args, '--json'])
+    expect(code).toBe(0)
+    expect(JSON.parse(out)).toEqual({
+      queue: 'mail',
+      defaults: { priority: 'low', retry: { failures: 3 }, lease: 300_000 },
+    })
+    await using mill = await open(url, { schema })
+    const { id } = await mill.enqueue(visit)
+    expect(await mill.jobs.get(id)).toMatchObject({ priority: 8, failureLimit: 3 })
+    expect((await run(['queues', 'set', 'mail'])).out).toBe('mail no defaults\n')
+  },
+)
 
 test('an invalid value exits with code 2 before a database is opened', async () => {
   const { run } = await setup()

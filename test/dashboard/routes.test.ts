@@ -209,30 +209,34 @@ test('a pause is visible immediately', async () => {
   await board.post('api/queues/resume', { queue: QUEUE })
 })
 
-test('failures are grouped, and a group is retried by the error that the viewer sees', async () => {
-  const { mill } = board
-  const failing = defineHandlers().handle(charge, () => {
-    throw new Error('declined 17 times by postgres://ada:pw@host/db')
-  })
-  const { id } = await mill.enqueue(charge, { card: '5222', cents: 5 })
-  const worker = mill.worker({ queues: [QUEUE] }).use(failing)
-  await worker.start()
-  await mill.jobs.wait(id)
-  await worker.stop()
-  const { json } = await boardOf(mill).get('api/failures?last=1h&kind=__proto__')
-  const shown = { name: 'Error', message: 'declined # times by postgres://host/<path>' }
-  expect(json).toMatchObject({
-    groups: expect.arrayContaining([
-      expect.objectContaining({ error: { ...shown, exact: true, group: expect.any(String) } }),
-    ]),
-  })
-  // As an earlier release showed it.
-  const error = { name: 'Error', message: 'declined # times by postgres://ada:hidden@host/db' }
-  const filter = { state: ['dead'], kind: ['__proto__'], error }
-  expect((await board.post('api/jobs/query', filter)).json).toMatchObject({ items: [{ id }] })
-  const counted = await board.post('api/jobs/retry', { filter, dryRun: true })
-  expect(counted.json).toMatchObject({ matched: 1 })
-})
+test(
+  'failures are grouped, and a group is retried by the error that the viewer sees',
+  { tags: ['slow'] },
+  async () => {
+    const { mill } = board
+    const failing = defineHandlers().handle(charge, () => {
+      throw new Error('declined 17 times by postgres://ada:pw@host/db')
+    })
+    const { id } = await mill.enqueue(charge, { card: '5222', cents: 5 })
+    const worker = mill.worker({ queues: [QUEUE] }).use(failing)
+    await worker.start()
+    await mill.jobs.wait(id)
+    await worker.stop()
+    const { json } = await boardOf(mill).get('api/failures?last=1h&kind=__proto__')
+    const shown = { name: 'Error', message: 'declined # times by postgres://host/<path>' }
+    expect(json).toMatchObject({
+      groups: expect.arrayContaining([
+        expect.objectContaining({ error: { ...shown, exact: true, group: expect.any(String) } }),
+      ]),
+    })
+    // As an earlier release showed it.
+    const error = { name: 'Error', message: 'declined # times by postgres://ada:hidden@host/db' }
+    const filter = { state: ['dead'], kind: ['__proto__'], error }
+    expect((await board.post('api/jobs/query', filter)).json).toMatchObject({ items: [{ id }] })
+    const counted = await board.post('api/jobs/retry', { filter, dryRun: true })
+    expect(counted.json).toMatchObject({ matched: 1 })
+  },
+)
 
 test(
   'of groups that look the same after redaction, the one that was chosen is retried',

@@ -23,6 +23,7 @@ const greet = defineJob('grüße 👋', { input: typed<string>(), result: typed<
 
 test.each(['LATIN1', 'EUC_JP'])(
   'a database with encoding %s is rejected, with the command that creates one in UTF-8',
+  { tags: ['slow'] },
   async (encoding) => {
     await using database = await databaseIn(encoding)
     const expectedError = {

@@ -11,34 +11,40 @@ import { databaseOfFile } from '../support/file-database.ts'
 
 const range = (length: number): number[] => Array.from({ length }, (_, index) => index)
 
-test('a connection prepares statements for 16 namespaces, of which 8 must be busy', async () => {
-  const clock = createManualClock(0)
-  const scopeOf = (number: number) => {
-    const namespace = createNamespace(`tenant_${number}`)
-    return { namespace, origin: { schema: namespace.schema, prefix: '' }, clock }
-  }
-  const engine = await createEngine(await databaseOfFile())
-  const database = createDatabaseConnections({
-    ...scopeOf(0),
-    engine,
-    databaseClock: null,
-    timeoutMs: 30_000,
-    prepare: true,
-    shared: { outages: createOutages(clock) },
-  })
-  onTestFinished(() => database.close().then(() => engine.close()))
-  const count = unlistedStatement<Record<string, never>, { prepared: number }>(
-    'count_prepared',
-    'select count(*)::int4 as prepared from pg_prepared_statements as {{schema}}',
-  )
-  const round = async (): Promise<number | undefined> => {
-    const all = range(20).map((number) => database.lane('enqueue').run(scopeOf(number), count, {}))
-    return (await Promise.all(all)).at(-1)?.[0]?.prepared
-  }
-  expect(await round()).toBe(8)
-  for (const _ of range(20)) await round()
-  expect(await round()).toBe(16)
-})
+test(
+  'a connection prepares statements for 16 namespaces, of which 8 must be busy',
+  { tags: ['slow'] },
+  async () => {
+    const clock = createManualClock(0)
+    const scopeOf = (number: number) => {
+      const namespace = createNamespace(`tenant_${number}`)
+      return { namespace, origin: { schema: namespace.schema, prefix: '' }, clock }
+    }
+    const engine = await createEngine(await databaseOfFile())
+    const database = createDatabaseConnections({
+      ...scopeOf(0),
+      engine,
+      databaseClock: null,
+      timeoutMs: 30_000,
+      prepare: true,
+      shared: { outages: createOutages(clock) },
+    })
+    onTestFinished(() => database.close().then(() => engine.close()))
+    const count = unlistedStatement<Record<string, never>, { prepared: number }>(
+      'count_prepared',
+      'select count(*)::int4 as prepared from pg_prepared_statements as {{schema}}',
+    )
+    const round = async (): Promise<number | undefined> => {
+      const all = range(20).map((number) =>
+        database.lane('enqueue').run(scopeOf(number), count, {}),
+      )
+      return (await Promise.all(all)).at(-1)?.[0]?.prepared
+    }
+    expect(await round()).toBe(8)
+    for (const _ of range(20)) await round()
+    expect(await round()).toBe(16)
+  },
+)
 
 test('loops of members that start together run in different seconds, once in each interval', async () => {
   const clock = createManualClock(0)

@@ -17,7 +17,7 @@ async function twoMembers() {
   return { fleet, members, acme: await fleet.get('acme'), globex: await fleet.get('globex') }
 }
 
-test('the SQL functions of a member use the kinds of that member', async () => {
+test('the SQL functions of a member use the kinds of that member', { tags: ['slow'] }, async () => {
   const { members, acme, globex } = await twoMembers()
   const seen: string[] = []
   for (const [queue, mill] of Object.entries({ acme, globex })) {
@@ -36,7 +36,7 @@ test('the SQL functions of a member use the kinds of that member', async () => {
   await expect.poll(() => seen.toSorted()).toEqual(['acme acme', 'globex globex'])
 })
 
-test('jobs with the same id have their own output', async () => {
+test('jobs with the same id have their own output', { tags: ['slow'] }, async () => {
   const { fleet, acme, globex } = await twoMembers()
   const report = defineJob('report', { output: typed<string>() })
   const { id } = await acme.enqueue(report)
@@ -86,21 +86,25 @@ test('a channel belongs to one member, and outlives the client of another', asyn
   expect((await prices[Symbol.asyncIterator]().next()).value).toMatchObject({ payload: 'globex' })
 })
 
-test('consumers with the same name read the events of their own members', async () => {
-  const { acme, globex } = await twoMembers()
-  const orders = defineStream('orders', { data: typed<string>() })
-  const stop = new AbortController()
-  const seen: string[] = []
-  const consumers = Object.entries({ acme, globex }).map(async ([name, mill]) => {
-    await mill.publish(orders, name)
-    await mill.consume(orders, { as: 'billing', signal: stop.signal }, async (events) => {
-      seen.push(...events.map(({ offset, data }) => `${name} ${offset} ${data}`))
-      if (seen.length >= 2) stop.abort()
+test(
+  'consumers with the same name read the events of their own members',
+  { tags: ['slow'] },
+  async () => {
+    const { acme, globex } = await twoMembers()
+    const orders = defineStream('orders', { data: typed<string>() })
+    const stop = new AbortController()
+    const seen: string[] = []
+    const consumers = Object.entries({ acme, globex }).map(async ([name, mill]) => {
+      await mill.publish(orders, name)
+      await mill.consume(orders, { as: 'billing', signal: stop.signal }, async (events) => {
+        seen.push(...events.map(({ offset, data }) => `${name} ${offset} ${data}`))
+        if (seen.length >= 2) stop.abort()
+      })
     })
-  })
-  await Promise.all(consumers)
-  expect(seen.toSorted()).toEqual(['acme 1 acme', 'globex 1 globex'])
-})
+    await Promise.all(consumers)
+    expect(seen.toSorted()).toEqual(['acme 1 acme', 'globex 1 globex'])
+  },
+)
 
 async function runDeadJob(mill: Mill): Promise<void> {
   await mill
@@ -110,17 +114,21 @@ async function runDeadJob(mill: Mill): Promise<void> {
   await mill.jobs.wait((await mill.enqueue(ship)).id)
 }
 
-test('logs and spans name the member, and logs outside of a fleet name the schema', async () => {
-  await using otel = startOpenTelemetry()
-  const errors: object[] = []
-  const logger = { ...warningsInto([]), error: (facts: object) => void errors.push(facts) }
-  const fleet = await setupFleet({ logger, tracing: tracing() })
-  await fleet.get('acme')
-  await runDeadJob(await fleet.get('globex'))
-  await fleet.close()
-  for (const name of ['send ship', 'process ship'])
-    expect(otel.span(name).attributes['messaging.millrace.member']).toBe('globex')
-  await using t = await setup({ logger })
-  await runDeadJob(t.mill)
-  await expect.poll(() => errors).toMatchObject([{ member: 'globex' }, { schema: t.schema }])
-})
+test(
+  'logs and spans name the member, and logs outside of a fleet name the schema',
+  { tags: ['slow'] },
+  async () => {
+    await using otel = startOpenTelemetry()
+    const errors: object[] = []
+    const logger = { ...warningsInto([]), error: (facts: object) => void errors.push(facts) }
+    const fleet = await setupFleet({ logger, tracing: tracing() })
+    await fleet.get('acme')
+    await runDeadJob(await fleet.get('globex'))
+    await fleet.close()
+    for (const name of ['send ship', 'process ship'])
+      expect(otel.span(name).attributes['messaging.millrace.member']).toBe('globex')
+    await using t = await setup({ logger })
+    await runDeadJob(t.mill)
+    await expect.poll(() => errors).toMatchObject([{ member: 'globex' }, { schema: t.schema }])
+  },
+)

@@ -25,6 +25,7 @@ test.each([
   { spared: 'the slots beyond its limit', concurrency: 3, limit: 2, running: 2 },
 ])(
   'a member whose transactions wait for a lock leaves $spared to the others',
+  { tags: ['slow'] },
   async ({ concurrency, limit, running }) => {
     const members = { acme: await freshMember(), globex: await freshMember() }
     const fleet = await setupFleet({ members, connections: 6 })

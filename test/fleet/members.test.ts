@@ -205,29 +205,33 @@ test(
   },
 )
 
-test('a database that is down at the start gets one warning, and its members open when it is back', async () => {
-  await using down = await freshDatabase(DEFAULT_TEMPLATE)
-  const allow = async (isAllowed: boolean) =>
-    runSql(await postgresUrl(), `alter database ${down.name} allow_connections ${isAllowed}`)
-  await allow(false)
-  const clock = createManualClock(NOON)
-  const warnings: string[] = []
-  const members = {
-    a: { database: down.url },
-    b: { database: down.url, schema: 'b' },
-    up: await freshMember(),
-  }
-  const fleet = await setupFleet({ members, logger: warningsInto(warnings) }, clock)
-  await fleet
-    .worker()
-    .handle(ship, () => undefined)
-    .start()
-  await fleet.refresh()
-  await expect(fleet.get('a')).rejects.toThrow(DatabaseError)
-  expect(fleet.list().map(({ state }) => state)).toEqual(['failed', 'failed', 'open'])
-  expect(warnings).toEqual([expect.stringContaining('cannot be reached')])
-  await allow(true)
-  clock.advance(5_000)
-  await expect.poll(() => fleet.list()[0]).toEqual({ name: 'a', state: 'open' })
-  await fleet.close()
-})
+test(
+  'a database that is down at the start gets one warning, and its members open when it is back',
+  { tags: ['slow'] },
+  async () => {
+    await using down = await freshDatabase(DEFAULT_TEMPLATE)
+    const allow = async (isAllowed: boolean) =>
+      runSql(await postgresUrl(), `alter database ${down.name} allow_connections ${isAllowed}`)
+    await allow(false)
+    const clock = createManualClock(NOON)
+    const warnings: string[] = []
+    const members = {
+      a: { database: down.url },
+      b: { database: down.url, schema: 'b' },
+      up: await freshMember(),
+    }
+    const fleet = await setupFleet({ members, logger: warningsInto(warnings) }, clock)
+    await fleet
+      .worker()
+      .handle(ship, () => undefined)
+      .start()
+    await fleet.refresh()
+    await expect(fleet.get('a')).rejects.toThrow(DatabaseError)
+    expect(fleet.list().map(({ state }) => state)).toEqual(['failed', 'failed', 'open'])
+    expect(warnings).toEqual([expect.stringContaining('cannot be reached')])
+    await allow(true)
+    clock.advance(5_000)
+    await expect.poll(() => fleet.list()[0]).toEqual({ name: 'a', state: 'open' })
+    await fleet.close()
+  },
+)

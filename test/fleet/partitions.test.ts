@@ -26,34 +26,46 @@ test.each([
     )
 })
 
-test('for() opens only the partition of its key, also beside other members', async () => {
-  const parts = partitions(await databaseOfFile(), 4, { schema: 'part' })
-  const global = await freshMember()
-  const fleet = await setupFleet({ members: () => ({ global, ...parts }), migrate: 'auto' })
+test(
+  'for() opens only the partition of its key, also beside other members',
+  { tags: ['slow'] },
+  async () => {
+    const parts = partitions(await databaseOfFile(), 4, { schema: 'part' })
+    const global = await freshMember()
+    const fleet = await setupFleet({ members: () => ({ global, ...parts }), migrate: 'auto' })
 
-  expect(await fleet.for('acme')).toBe(await fleet.get('part_1'))
-  expect(fleet.list().filter(({ state }) => state === 'open')).toHaveLength(1)
-})
+    expect(await fleet.for('acme')).toBe(await fleet.get('part_1'))
+    expect(fleet.list().filter(({ state }) => state === 'open')).toHaveLength(1)
+  },
+)
 
-test('ordinary partitions refuse another count than they were migrated with', async () => {
-  const url = await databaseOfFile()
-  await using tables = migrations(url, { schema: 'fixed_0' })
-  await tables.up({ partitions: 2 })
-  const get = async (count: number) =>
-    (await setupFleet({ members: partitions(url, count, { schema: 'fixed' }) })).get('fixed_0')
-  for (const count of [1, 3]) await expect(get(count)).rejects.toThrow('partitions(database, 2)')
-  await expect(get(2)).resolves.toBeDefined()
-})
+test(
+  'ordinary partitions refuse another count than they were migrated with',
+  { tags: ['slow'] },
+  async () => {
+    const url = await databaseOfFile()
+    await using tables = migrations(url, { schema: 'fixed_0' })
+    await tables.up({ partitions: 2 })
+    const get = async (count: number) =>
+      (await setupFleet({ members: partitions(url, count, { schema: 'fixed' }) })).get('fixed_0')
+    for (const count of [1, 3]) await expect(get(count)).rejects.toThrow('partitions(database, 2)')
+    await expect(get(2)).resolves.toBeDefined()
+  },
+)
 
-test("migrate: 'auto' stores the count, also in a partition that a smaller count lacks", async () => {
-  const url = await databaseOfFile()
-  await runSql(url, `create schema auto_3; comment on schema auto_3 is 'Of the application'`)
-  const fleetOf = (count: number) =>
-    setupFleet({ members: partitions(url, count, { schema: 'auto' }), migrate: 'auto' })
-  await (await fleetOf(4)).get('auto_3')
-  for (const count of [2, 5])
-    await expect((await fleetOf(count)).for('acme')).rejects.toThrow('partitions(database, 4)')
-})
+test(
+  "migrate: 'auto' stores the count, also in a partition that a smaller count lacks",
+  { tags: ['slow'] },
+  async () => {
+    const url = await databaseOfFile()
+    await runSql(url, `create schema auto_3; comment on schema auto_3 is 'Of the application'`)
+    const fleetOf = (count: number) =>
+      setupFleet({ members: partitions(url, count, { schema: 'auto' }), migrate: 'auto' })
+    await (await fleetOf(4)).get('auto_3')
+    for (const count of [2, 5])
+      await expect((await fleetOf(count)).for('acme')).rejects.toThrow('partitions(database, 4)')
+  },
+)
 
 test(
   'of two fleets that start together with different counts, one is refused',

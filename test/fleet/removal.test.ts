@@ -49,7 +49,7 @@ async function startRun(work: (fleet: Fleet, mill: Mill) => Promise<unknown>) {
   }
 }
 
-test('only the runs of a removed member still get its client', async () => {
+test('only the runs of a removed member still get its client', { tags: ['slow'] }, async () => {
   const run = await startRun(async (fleet) => (await fleet.get('acme')).enqueue(task, undefined))
   await run.change({})
   await expect(run.fleet.get('acme')).rejects.toThrow(InvalidOptionError)
@@ -58,24 +58,32 @@ test('only the runs of a removed member still get its client', async () => {
   expect(await run.finish()).toEqual(['completed', 'pending'])
 })
 
-test("a run does not write to the schema that has taken over its member's name", async () => {
-  const run = await startRun(async (fleet) => (await fleet.get('acme')).enqueue(task, undefined))
-  await run.change({ acme: run.globex })
-  expect(await run.finish()).toEqual(['completed', 'pending'])
-})
+test(
+  "a run does not write to the schema that has taken over its member's name",
+  { tags: ['slow'] },
+  async () => {
+    const run = await startRun(async (fleet) => (await fleet.get('acme')).enqueue(task, undefined))
+    await run.change({ acme: run.globex })
+    expect(await run.finish()).toEqual(['completed', 'pending'])
+  },
+)
 
-test('after a change of password, a run gets the new client, and the old ones work for its whole grace period', async () => {
-  const run = await startRun(async (fleet, mill) => {
-    expect(await fleet.get('acme')).not.toBe(mill)
-    await mill.enqueueMany(task, [undefined])
-    await other.withLock('ledger', { ttl: '1m' }, () => undefined)
-  })
-  const other = await run.fleet.get('globex')
-  const database = Object.assign(new URL(run.acme.database), { password: 'new' }).href
-  await run.change({ acme: { ...run.acme, database }, globex: { ...run.globex, database } })
-  run.clock.advance(26_000)
-  expect(await run.finish()).toEqual(['completed', 'pending'])
-})
+test(
+  'after a change of password, a run gets the new client, and the old ones work for its whole grace period',
+  { tags: ['slow'] },
+  async () => {
+    const run = await startRun(async (fleet, mill) => {
+      expect(await fleet.get('acme')).not.toBe(mill)
+      await mill.enqueueMany(task, [undefined])
+      await other.withLock('ledger', { ttl: '1m' }, () => undefined)
+    })
+    const other = await run.fleet.get('globex')
+    const database = Object.assign(new URL(run.acme.database), { password: 'new' }).href
+    await run.change({ acme: { ...run.acme, database }, globex: { ...run.globex, database } })
+    run.clock.advance(26_000)
+    expect(await run.finish()).toEqual(['completed', 'pending'])
+  },
+)
 
 test('a run that awaits the removal of its own member does not wait for itself', async () => {
   const run = await startRun((fleet) => fleet.refresh())
@@ -83,12 +91,16 @@ test('a run that awaits the removal of its own member does not wait for itself',
   expect(await run.finish()).toEqual(['completed'])
 })
 
-test("a handler can enqueue in the application's transaction while its client closes", async () => {
-  const run = await startRun((_, mill) => mill.in(client).enqueue(task, undefined).then(commit))
-  const client: Client = new Client(run.acme.database)
-  const commit = (): Promise<unknown> => client.query('commit')
-  await client.connect()
-  onTestFinished(() => client.end())
-  await client.query('begin')
-  expect(await run.finish(run.mill.close())).toEqual(['completed', 'pending'])
-})
+test(
+  "a handler can enqueue in the application's transaction while its client closes",
+  { tags: ['slow'] },
+  async () => {
+    const run = await startRun((_, mill) => mill.in(client).enqueue(task, undefined).then(commit))
+    const client: Client = new Client(run.acme.database)
+    const commit = (): Promise<unknown> => client.query('commit')
+    await client.connect()
+    onTestFinished(() => client.end())
+    await client.query('begin')
+    expect(await run.finish(run.mill.close())).toEqual(['completed', 'pending'])
+  },
+)

@@ -105,7 +105,7 @@ describe('the command of', { tags: ['slow'] }, () => {
   })
 })
 
-test('a release with a token leaves the lock to a later holder', async () => {
+test('a release with a token leaves the lock to a later holder', { tags: ['slow'] }, async () => {
   await using t = await openScene()
   const { mill } = t
   const token = await mill.withLock(

@@ -91,7 +91,7 @@ test.each<[string, string, (mill: Mill, start: () => Promise<unknown>) => Promis
     },
   ],
   ['end of the parent', 'cancelled', (mill) => mill.enqueue(parent)],
-])('a hook runs once: %s', async (_cause, reason, endJob) => {
+])('a hook runs once: %s', { tags: ['slow'] }, async (_cause, reason, endJob) => {
   await using at = await manualSetup()
   const reasons: string[] = []
   await at.mill
@@ -271,34 +271,42 @@ test.each<[unknown, RegExp]>([
   expect(() => Reflect.apply(defineJob, null, ['job', { whenDead }])).toThrow(message)
 })
 
-test('a cancel by filter skips hooks, unless the filter names their kind', async () => {
-  await using mill = await newMill()
-  await mill.enqueue(order, 'x')
-  expect(await mill.jobs.cancel({ state: 'pending' })).toMatchObject({ matched: 1, applied: 1 })
-  expect(await mill.jobs.cancel({ state: 'pending' })).toMatchObject({ matched: 1, applied: 0 })
-  expect(await mill.jobs.cancel({ kind: 'refund' })).toMatchObject({ matched: 1, applied: 1 })
-})
+test(
+  'a cancel by filter skips hooks, unless the filter names their kind',
+  { tags: ['slow'] },
+  async () => {
+    await using mill = await newMill()
+    await mill.enqueue(order, 'x')
+    expect(await mill.jobs.cancel({ state: 'pending' })).toMatchObject({ matched: 1, applied: 1 })
+    expect(await mill.jobs.cancel({ state: 'pending' })).toMatchObject({ matched: 1, applied: 0 })
+    expect(await mill.jobs.cancel({ kind: 'refund' })).toMatchObject({ matched: 1, applied: 1 })
+  },
+)
 
 test.each([
   { hook: 'completed', from: 'charge', repeated: ['charge', 'ship'] },
   { hook: 'dead', from: 'charge', repeated: ['charge'] },
   { hook: 'completed', from: undefined, repeated: [] },
-])('after a $hook hook, a retry from $from renews the keys of $repeated', async (row) => {
-  await using mill = await newMill()
-  const keys: string[] = []
-  const handlers = defineHandlers()
-    .handle(refund, () => (row.hook === 'dead' ? fail() : undefined))
-    .handle(order, async (_input, run) => {
-      await run.step('charge', (key) => keys.push(key))
-      await run.step('ship', (key) => keys.push(key) && fail())
-    })
-  const { id } = await mill.enqueue(order, 'x')
-  await mill.drain(handlers, AN_HOUR)
-  const earlier = new Set(keys)
-  const { repeated = [] } = await mill.jobs.retry(id, { force: true, from: row.from })
-  await mill.drain(handlers, AN_HOUR)
+])(
+  'after a $hook hook, a retry from $from renews the keys of $repeated',
+  { tags: ['slow'] },
+  async (row) => {
+    await using mill = await newMill()
+    const keys: string[] = []
+    const handlers = defineHandlers()
+      .handle(refund, () => (row.hook === 'dead' ? fail() : undefined))
+      .handle(order, async (_input, run) => {
+        await run.step('charge', (key) => keys.push(key))
+        await run.step('ship', (key) => keys.push(key) && fail())
+      })
+    const { id } = await mill.enqueue(order, 'x')
+    await mill.drain(handlers, AN_HOUR)
+    const earlier = new Set(keys)
+    const { repeated = [] } = await mill.jobs.retry(id, { force: true, from: row.from })
+    await mill.drain(handlers, AN_HOUR)
 
-  const renewed = [...new Set(keys)].filter((key) => !earlier.has(key))
-  expect(renewed.map((key) => key.split('/')[1])).toEqual(row.repeated)
-  expect(repeated.map(({ step }) => step)).toEqual(row.repeated)
-})
+    const renewed = [...new Set(keys)].filter((key) => !earlier.has(key))
+    expect(renewed.map((key) => key.split('/')[1])).toEqual(row.repeated)
+    expect(repeated.map(({ step }) => step)).toEqual(row.repeated)
+  },
+)

@@ -79,6 +79,7 @@ describe('a journal of 250 entries and an end', () => {
 
   test.each([1, 50, 250, 251, 252])(
     'is read in pages of %d without gaps or repeated entries',
+    { tags: ['slow'] },
     async (limit) => {
       expect(await paged({ limit })).toEqual(expected)
       expect(await paged({ limit, order: 'newest' })).toEqual(expected.toReversed())

@@ -105,16 +105,20 @@ test(
   },
 )
 
-test('with `parent` the request, the enqueue, both runs and their spans are one trace', async () => {
-  const { otel } = await requestToRetry(true)
-  await using _ = otel
-  const { traceId } = otel.span('POST /signup').spanContext()
-  const sent = otel.span('send welcome')
-  const runs = otel.spans('process welcome')
-  expect(runs.map((run) => run.parentSpanContext?.spanId)).toEqual([
-    sent.spanContext().spanId,
-    sent.spanContext().spanId,
-  ])
-  const others = [sent, ...runs, otel.span('smtp')]
-  expect(new Set(others.map((span) => span.spanContext().traceId))).toEqual(new Set([traceId]))
-})
+test(
+  'with `parent` the request, the enqueue, both runs and their spans are one trace',
+  { tags: ['slow'] },
+  async () => {
+    const { otel } = await requestToRetry(true)
+    await using _ = otel
+    const { traceId } = otel.span('POST /signup').spanContext()
+    const sent = otel.span('send welcome')
+    const runs = otel.spans('process welcome')
+    expect(runs.map((run) => run.parentSpanContext?.spanId)).toEqual([
+      sent.spanContext().spanId,
+      sent.spanContext().spanId,
+    ])
+    const others = [sent, ...runs, otel.span('smtp')]
+    expect(new Set(others.map((span) => span.spanContext().traceId))).toEqual(new Set([traceId]))
+  },
+)

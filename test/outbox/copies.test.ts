@@ -20,20 +20,24 @@ test('a copy with a new input and its outbox is not overtaken in its new key', a
   expect(delivered).toEqual(['ada: ada 1', 'ada: ada 2'])
 })
 
-test('a copy with a new input is not overtaken if its outbox computes no key', async () => {
-  await using t = await setup()
-  const notes = defineOutbox('notes', { message, queue: 'notes' })
-  const delivered: string[] = []
-  await t.mill.queues.pause('notes')
-  await t.mill
-    .worker()
-    .deliver(notes, (note) => void delivered.push(note))
-    .start()
-  const { id } = await t.mill.send(notes, '1', { key: 'ada' })
-  const copy = await t.mill.jobs.copy(id, { input: '2' })
-  await t.mill.send(notes, '3', { key: 'ada' })
-  await t.mill.queues.resume('notes')
-  await until(() => delivered.length === 3)
-  expect(delivered).toEqual(['1', '2', '3'])
-  expect(copy.warnings).toBeUndefined()
-})
+test(
+  'a copy with a new input is not overtaken if its outbox computes no key',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const notes = defineOutbox('notes', { message, queue: 'notes' })
+    const delivered: string[] = []
+    await t.mill.queues.pause('notes')
+    await t.mill
+      .worker()
+      .deliver(notes, (note) => void delivered.push(note))
+      .start()
+    const { id } = await t.mill.send(notes, '1', { key: 'ada' })
+    const copy = await t.mill.jobs.copy(id, { input: '2' })
+    await t.mill.send(notes, '3', { key: 'ada' })
+    await t.mill.queues.resume('notes')
+    await until(() => delivered.length === 3)
+    expect(delivered).toEqual(['1', '2', '3'])
+    expect(copy.warnings).toBeUndefined()
+  },
+)

@@ -49,24 +49,28 @@ async function send(
   await held.query('commit')
 }
 
-test('a key continues after a dead message; if that is retried, it is the next one of its key', async () => {
-  await using t = await bench()
-  t.rejected.add('a').add('c')
-  await send(t, continuing, 'abcd')
-  await until(() => t.names.length === 2)
-  expect(t.names.join('')).toBe('bd')
-  // Behind one that waits for an hour: messages retried now must come before those behind it.
-  const { id: e } = await t.mill.send(continuing, 'e', { delay: '1h' })
-  await t.mill.send(continuing, 'f')
-  t.rejected.clear()
-  const dead = ['c', 'a'].map((name) => t.ids.get(name) ?? '')
-  await t.mill.jobs.retry(dead)
-  await t.mill.jobs.cancel(e)
-  await until(() => t.names.length === 5)
-  expect(t.names.join('')).toBe('bdacf')
-  await until(async () => (await countRows(t.sql, t.schema)).finished === 6)
-  await assertEachJobInOneTable(t.sql, t.schema)
-})
+test(
+  'a key continues after a dead message; if that is retried, it is the next one of its key',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await bench()
+    t.rejected.add('a').add('c')
+    await send(t, continuing, 'abcd')
+    await until(() => t.names.length === 2)
+    expect(t.names.join('')).toBe('bd')
+    // Behind one that waits for an hour: messages retried now must come before those behind it.
+    const { id: e } = await t.mill.send(continuing, 'e', { delay: '1h' })
+    await t.mill.send(continuing, 'f')
+    t.rejected.clear()
+    const dead = ['c', 'a'].map((name) => t.ids.get(name) ?? '')
+    await t.mill.jobs.retry(dead)
+    await t.mill.jobs.cancel(e)
+    await until(() => t.names.length === 5)
+    expect(t.names.join('')).toBe('bdacf')
+    await until(async () => (await countRows(t.sql, t.schema)).finished === 6)
+    await assertEachJobInOneTable(t.sql, t.schema)
+  },
+)
 
 test("with onDead: 'halt' the key stops, others continue, and explain says so", async () => {
   await using t = await bench()

@@ -49,7 +49,7 @@ function report({ passed, failed = 0, pending = 0, success = failed === 0 }: Cou
 
 const testFile = (name: string): string => join(packageFolder, 'test', name)
 
-test('every failure is printed again before the last line', () => {
+test('every failure is printed again before the last line', { tags: ['slow'] }, () => {
   const folder = mkdtempSync(join(tmpdir(), 'millrace-counts-'))
   const passed = { status: 'passed', fullName: 'holds', failureMessages: [] }
   const failed = { status: 'failed', fullName: 'is kept', failureMessages: ['gone\n  at x'] }

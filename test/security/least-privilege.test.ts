@@ -37,71 +37,75 @@ afterAll(async () => {
   await database.drop()
 })
 
-test('a role with the privileges of `migrate grants` can do everything a client does', async () => {
-  await using mill = await open(url, { logger: false, events: true })
-  const greet = defineJob('greet', {
-    input: typed<string>(),
-    carry: { n: 0 },
-    dedup: (name) => name,
-  })
-  const twice = defineJob('twice')
-  const letters = defineOutbox('letters', { message: typed<string>() })
-  const delivered: string[] = []
-  const worker = mill
-    .worker()
-    .handle(greet, (_input, run) => {
-      run.carry.n += 1
-      run.note('greeted')
-      if (run.number === 1) return run.pause({ for: 1 })
-      return undefined
+test(
+  'a role with the privileges of `migrate grants` can do everything a client does',
+  { tags: ['slow'] },
+  async () => {
+    await using mill = await open(url, { logger: false, events: true })
+    const greet = defineJob('greet', {
+      input: typed<string>(),
+      carry: { n: 0 },
+      dedup: (name) => name,
     })
-    .handle(twice, async (_input, run) =>
-      run.transaction(async (tx) => void (await tx.query('select 1'))),
-    )
-    .deliver(letters, (letter) => void delivered.push(letter))
-  await worker.start()
-  const first = await mill.enqueue(greet, 'ada')
-  await mill.enqueue(greet, 'ada', { delay: '1h' })
-  const second = await mill.enqueue(twice)
-  await mill.jobs.wait(greet, first.id, { timeout: '20s' })
-  await mill.jobs.wait(twice, second.id, { timeout: '20s' })
-  const { id } = await mill.enqueue(twice, undefined, { delay: '1h' })
-  await mill.jobs.reschedule(id, { delay: '2h' })
-  await mill.jobs.cancel(id)
-  await mill.jobs.retry(id)
-  await mill.jobs.explain(id)
-  await mill.jobs.stats()
-  await mill.jobs.cleanup({ finishedBefore: new Date(0) })
-  await collect(mill.jobs.journal(first.id))
-  await mill.queues.pause('mail')
-  await mill.queues.set('mail', { priority: 'low' })
-  await mill.queues.resume('mail')
-  await mill.schedule('daily', { cron: '0 6 * * *', kind: twice })
-  await mill.schedules.runNow('daily')
-  await mill.schedules.remove('daily')
-  await mill.notify('news', 'hello')
-  await mill.publish(orders, { n: 1 })
-  for await (const event of mill.subscribe(orders, { as: 'reader', from: 'start' })) {
-    expect(event.offset).toBe(1)
-    break
-  }
-  const stop = new AbortController()
-  await mill.consume(orders, { as: 'sums', signal: stop.signal }, async (_events, tx) => {
-    await tx.query('select 1')
-    stop.abort()
-  })
-  await mill.streams.trim(orders, { before: 1 })
-  await mill.send(letters, 'one', { key: 'ada' })
-  await mill.send(letters, 'two', { key: 'ada' })
-  await until(() => delivered.length === 2)
-  await mill.outboxes.skip(letters, 'ada')
-  await mill.schedules.list()
-  const lock = await mill.lock('one', { ttl: '10s' })
-  await lock.renew('20s')
-  await lock.release()
-  await until(async () => (await mill.jobs.list({ state: 'completed' }).page()).items.length > 2)
-  await worker.stop()
-})
+    const twice = defineJob('twice')
+    const letters = defineOutbox('letters', { message: typed<string>() })
+    const delivered: string[] = []
+    const worker = mill
+      .worker()
+      .handle(greet, (_input, run) => {
+        run.carry.n += 1
+        run.note('greeted')
+        if (run.number === 1) return run.pause({ for: 1 })
+        return undefined
+      })
+      .handle(twice, async (_input, run) =>
+        run.transaction(async (tx) => void (await tx.query('select 1'))),
+      )
+      .deliver(letters, (letter) => void delivered.push(letter))
+    await worker.start()
+    const first = await mill.enqueue(greet, 'ada')
+    await mill.enqueue(greet, 'ada', { delay: '1h' })
+    const second = await mill.enqueue(twice)
+    await mill.jobs.wait(greet, first.id, { timeout: '20s' })
+    await mill.jobs.wait(twice, second.id, { timeout: '20s' })
+    const { id } = await mill.enqueue(twice, undefined, { delay: '1h' })
+    await mill.jobs.reschedule(id, { delay: '2h' })
+    await mill.jobs.cancel(id)
+    await mill.jobs.retry(id)
+    await mill.jobs.explain(id)
+    await mill.jobs.stats()
+    await mill.jobs.cleanup({ finishedBefore: new Date(0) })
+    await collect(mill.jobs.journal(first.id))
+    await mill.queues.pause('mail')
+    await mill.queues.set('mail', { priority: 'low' })
+    await mill.queues.resume('mail')
+    await mill.schedule('daily', { cron: '0 6 * * *', kind: twice })
+    await mill.schedules.runNow('daily')
+    await mill.schedules.remove('daily')
+    await mill.notify('news', 'hello')
+    await mill.publish(orders, { n: 1 })
+    for await (const event of mill.subscribe(orders, { as: 'reader', from: 'start' })) {
+      expect(event.offset).toBe(1)
+      break
+    }
+    const stop = new AbortController()
+    await mill.consume(orders, { as: 'sums', signal: stop.signal }, async (_events, tx) => {
+      await tx.query('select 1')
+      stop.abort()
+    })
+    await mill.streams.trim(orders, { before: 1 })
+    await mill.send(letters, 'one', { key: 'ada' })
+    await mill.send(letters, 'two', { key: 'ada' })
+    await until(() => delivered.length === 2)
+    await mill.outboxes.skip(letters, 'ada')
+    await mill.schedules.list()
+    const lock = await mill.lock('one', { ttl: '10s' })
+    await lock.renew('20s')
+    await lock.release()
+    await until(async () => (await mill.jobs.list({ state: 'completed' }).page()).items.length > 2)
+    await worker.stop()
+  },
+)
 
 test.each([
   'create table millrace.mine (id int)',

@@ -34,40 +34,44 @@ afterAll(async () => {
   for (const shadow of SHADOWS) await runSql(url, `drop function ${shadow.split(' returns')[0]}`)
 })
 
-test("Millrace's statements do not call functions that shadow those of PostgreSQL", async () => {
-  // Without this the test could not fail.
-  await expect(runSql(await databaseOfFile(), `select unnest('{a}'::text[])`)).rejects.toThrow(
-    'shadowed',
-  )
-  await using t = await setup()
-  const greet = defineJob('greet', { input: typed<string>(), dedup: (name) => name })
-  await t.mill.enqueueMany(greet, ['ada', 'bob', 'ada'])
-  await t.mill.publish(orders, { n: 1 })
-  const letters = defineOutbox('letters', { message: typed<string>() })
-  const delivered: string[] = []
-  const worker = t.mill
-    .worker()
-    .handle(greet, () => undefined)
-    .deliver(letters, (letter) => void delivered.push(letter))
-  await worker.start()
-  await t.mill.schedule('soon', { every: '1h', kind: defineJob('swept') })
-  await t.mill.schedules.runNow('soon')
-  await t.mill.send(letters, 'one', { key: 'ada' })
-  await until(() => delivered.length === 1)
-  await until(
-    async () =>
-      (await t.mill.jobs.list({ kind: greet, state: 'completed' }).page()).items.length === 2,
-  )
-  await worker.stop()
-  await t.mill.jobs.stats()
-  await t.mill.jobs.retry({ state: 'dead' })
-  await using lock = await t.mill.lock('one', { ttl: '10s' })
-  expect(lock.token).toBeGreaterThan(0)
-  for await (const event of t.mill.subscribe(orders, { as: 'reader', from: 'start' })) {
-    expect(event.data).toEqual({ n: 1 })
-    break
-  }
-})
+test(
+  "Millrace's statements do not call functions that shadow those of PostgreSQL",
+  { tags: ['slow'] },
+  async () => {
+    // Without this the test could not fail.
+    await expect(runSql(await databaseOfFile(), `select unnest('{a}'::text[])`)).rejects.toThrow(
+      'shadowed',
+    )
+    await using t = await setup()
+    const greet = defineJob('greet', { input: typed<string>(), dedup: (name) => name })
+    await t.mill.enqueueMany(greet, ['ada', 'bob', 'ada'])
+    await t.mill.publish(orders, { n: 1 })
+    const letters = defineOutbox('letters', { message: typed<string>() })
+    const delivered: string[] = []
+    const worker = t.mill
+      .worker()
+      .handle(greet, () => undefined)
+      .deliver(letters, (letter) => void delivered.push(letter))
+    await worker.start()
+    await t.mill.schedule('soon', { every: '1h', kind: defineJob('swept') })
+    await t.mill.schedules.runNow('soon')
+    await t.mill.send(letters, 'one', { key: 'ada' })
+    await until(() => delivered.length === 1)
+    await until(
+      async () =>
+        (await t.mill.jobs.list({ kind: greet, state: 'completed' }).page()).items.length === 2,
+    )
+    await worker.stop()
+    await t.mill.jobs.stats()
+    await t.mill.jobs.retry({ state: 'dead' })
+    await using lock = await t.mill.lock('one', { ttl: '10s' })
+    expect(lock.token).toBeGreaterThan(0)
+    for await (const event of t.mill.subscribe(orders, { as: 'reader', from: 'start' })) {
+      expect(event.data).toEqual({ n: 1 })
+      break
+    }
+  },
+)
 
 test("statements of the application in a run's transaction use the role's search_path", async () => {
   await using t = await setup()

@@ -39,6 +39,7 @@ async function begin(t: Setup): Promise<Client> {
 
 test.each(Object.entries(JOB_STATES))(
   'cancel_job writes what jobs.cancel does if the job is %s, and nothing after a rollback',
+  { tags: ['slow'] },
   async (_state, arrange) => {
     await using control = await setup()
     const { applied } = await control.mill.jobs.cancel(await arrange(control), request)

@@ -10,6 +10,7 @@ const NAME = 'other:é 📦'
 
 test.each(Object.entries(JOB_STATES))(
   'send_signal writes what mill.signal does if the job is %s',
+  { tags: ['slow'] },
   async (_state, arrange) => {
     await using control = await setup()
     await using t = await setup()

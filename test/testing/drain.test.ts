@@ -96,17 +96,21 @@ describe.each(ENVIRONMENTS)('%s', (_environment, open) => {
     ])
   })
 
-  test('a rerun follows a run that completed in its own transaction', async () => {
-    await using mill = await open()
-    const dedup = { key: () => 'one', scope: 'live', rerun: true } as const
-    const sync = defineJob('sync', { input: typed<number>(), result: typed<number>(), dedup })
-    await mill.enqueue(sync, 1)
-    const syncing = defineHandlers().handle(sync, async (count, run) => {
-      if (count === 1) await mill.enqueue(sync, 2)
-      return run.transaction(async () => count * 10)
-    })
-    expect(await mill.drain(syncing)).toMatchObject([{ result: 10 }, { result: 20 }])
-  })
+  test(
+    'a rerun follows a run that completed in its own transaction',
+    { tags: ['slow'] },
+    async () => {
+      await using mill = await open()
+      const dedup = { key: () => 'one', scope: 'live', rerun: true } as const
+      const sync = defineJob('sync', { input: typed<number>(), result: typed<number>(), dedup })
+      await mill.enqueue(sync, 1)
+      const syncing = defineHandlers().handle(sync, async (count, run) => {
+        if (count === 1) await mill.enqueue(sync, 2)
+        return run.transaction(async () => count * 10)
+      })
+      expect(await mill.drain(syncing)).toMatchObject([{ result: 10 }, { result: 20 }])
+    },
+  )
 
   test('jobs expire, and those of a lost worker come back', async () => {
     await using mill = await open()

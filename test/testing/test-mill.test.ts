@@ -87,22 +87,26 @@ describe.each(ENVIRONMENTS)('%s', (_environment, open) => {
   )
 })
 
-test('assertions match a part of the input, see only pending jobs, and say what they found', async () => {
-  const ship = defineJob('ship', {
-    input: typed<{ to: { city: string; zip: number }; items: number[] }>(),
-  })
-  await using mill = await testMill({ now })
-  await mill.enqueue(ship, { to: { city: 'Oslo', zip: 1 }, items: [1, 2] }, { delay: '5m' })
-  const job = await mill.assertEnqueued(ship, { to: { city: 'Oslo' }, items: [1, 2] })
-  expect(job.dueAt).toEqual(afterMinutes(5))
-  await mill.assertNotEnqueued(ship, { items: [1] })
-  await expect(mill.assertEnqueued(ship, { to: { city: 'Rome' } })).rejects.toThrow(
-    /Rome.*but found.*Oslo/s,
-  )
-  await expect(mill.assertNotEnqueued(ship)).rejects.toThrow('expected no pending job "ship"')
-  await mill.jobs.cancel(job.id)
-  await expect(mill.assertEnqueued(ship)).rejects.toThrow('none of this kind')
-})
+test(
+  'assertions match a part of the input, see only pending jobs, and say what they found',
+  { tags: ['slow'] },
+  async () => {
+    const ship = defineJob('ship', {
+      input: typed<{ to: { city: string; zip: number }; items: number[] }>(),
+    })
+    await using mill = await testMill({ now })
+    await mill.enqueue(ship, { to: { city: 'Oslo', zip: 1 }, items: [1, 2] }, { delay: '5m' })
+    const job = await mill.assertEnqueued(ship, { to: { city: 'Oslo' }, items: [1, 2] })
+    expect(job.dueAt).toEqual(afterMinutes(5))
+    await mill.assertNotEnqueued(ship, { items: [1] })
+    await expect(mill.assertEnqueued(ship, { to: { city: 'Rome' } })).rejects.toThrow(
+      /Rome.*but found.*Oslo/s,
+    )
+    await expect(mill.assertNotEnqueued(ship)).rejects.toThrow('expected no pending job "ship"')
+    await mill.jobs.cancel(job.id)
+    await expect(mill.assertEnqueued(ship)).rejects.toThrow('none of this kind')
+  },
+)
 
 test(
   'enqueued returns more than a page, in order, and a spy sees the call',

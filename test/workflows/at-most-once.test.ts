@@ -117,16 +117,20 @@ test.each([
   expect(pay).toHaveBeenCalledOnce()
 })
 
-test('lost responses to the mark and to the result change nothing', async () => {
-  await using proxy = await proxyTo(await databaseOfFile())
-  await using t = await setup({ database: proxy.url })
-  const drops = [proxy.dropResponse('save_step')]
-  const { pay, handler } = createPayment(() => drops.push(proxy.dropResponse('save_step')))
+test(
+  'lost responses to the mark and to the result change nothing',
+  { tags: ['slow'] },
+  async () => {
+    await using proxy = await proxyTo(await databaseOfFile())
+    await using t = await setup({ database: proxy.url })
+    const drops = [proxy.dropResponse('save_step')]
+    const { pay, handler } = createPayment(() => drops.push(proxy.dropResponse('save_step')))
 
-  expect(await endOf(t, await startFlow(t.mill, handler))).toBe(2)
-  await Promise.all(drops)
-  expect(pay).toHaveBeenCalledOnce()
-})
+    expect(await endOf(t, await startFlow(t.mill, handler))).toBe(2)
+    await Promise.all(drops)
+    expect(pay).toHaveBeenCalledOnce()
+  },
+)
 
 test('a wait beside the step does not interrupt it', async () => {
   await using t = await setup()
@@ -148,25 +152,29 @@ test.each([
   expect(await endOf(t, await startFlow(t.mill, handler))).toEqual(end)
 })
 
-test('a manual retry repeats the step only after its failure was reported', async () => {
-  await using t = await setup()
-  const { pay, called } = createPayment(obey)
-  const id = await startFlow(t.mill, (run) =>
-    run.step('pay', (_key, { signal }) => pay(signal), ONCE),
-  )
-  await called()
-  await t.mill.jobs.cancel(id)
-  expect(await endOf(t, id)).toBe('cancelled')
+test(
+  'a manual retry repeats the step only after its failure was reported',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const { pay, called } = createPayment(obey)
+    const id = await startFlow(t.mill, (run) =>
+      run.step('pay', (_key, { signal }) => pay(signal), ONCE),
+    )
+    await called()
+    await t.mill.jobs.cancel(id)
+    expect(await endOf(t, id)).toBe('cancelled')
 
-  await t.mill.jobs.retry(id)
-  expect(await endOf(t, id)).toMatch(/^dead.*Check whether it took effect/)
-  expect(pay).toHaveBeenCalledOnce()
-  expect((await t.mill.jobs.retry({ state: 'dead' })).blocked).toMatchObject([
-    { id, isInDoubt: true },
-  ])
-  await t.mill.jobs.retry(id)
-  expect(await endOf(t, id)).toBe('paid')
-})
+    await t.mill.jobs.retry(id)
+    expect(await endOf(t, id)).toMatch(/^dead.*Check whether it took effect/)
+    expect(pay).toHaveBeenCalledOnce()
+    expect((await t.mill.jobs.retry({ state: 'dead' })).blocked).toMatchObject([
+      { id, isInDoubt: true },
+    ])
+    await t.mill.jobs.retry(id)
+    expect(await endOf(t, id)).toBe('paid')
+  },
+)
 
 test('a new input is not merged into a job whose step is in doubt', async () => {
   await using t = await setup()

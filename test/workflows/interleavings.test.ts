@@ -76,21 +76,25 @@ test(
   },
 )
 
-test('a child that completes after it was cancelled is not started again when its record is gone', async () => {
-  await using t = await setup()
-  using slow = gate()
-  await workOnChildren(t.mill, () => slow.enter('once').then(() => 'a result'))
-  const id = await startFlow(t.mill, (run) => run.call(child, 1))
-  await untilSuspended(t.sql, id)
-  await until(() => slow.now)
-  await t.mill.jobs.cancel(id)
-  slow.open()
-  await deleteChildren(t)
-  await t.mill.jobs.retry(id)
+test(
+  'a child that completes after it was cancelled is not started again when its record is gone',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    using slow = gate()
+    await workOnChildren(t.mill, () => slow.enter('once').then(() => 'a result'))
+    const id = await startFlow(t.mill, (run) => run.call(child, 1))
+    await untilSuspended(t.sql, id)
+    await until(() => slow.now)
+    await t.mill.jobs.cancel(id)
+    slow.open()
+    await deleteChildren(t)
+    await t.mill.jobs.retry(id)
 
-  expect(await endOf(t, id)).toBe('a result')
-  expect(slow.names).toEqual(['once'])
-})
+    expect(await endOf(t, id)).toBe('a result')
+    expect(slow.names).toEqual(['once'])
+  },
+)
 
 test('callMany ends if it has neither children nor inputs after a retry', async () => {
   await using t = await setup()

@@ -47,6 +47,7 @@ test('jobs.retry continues where the workflow stopped: a timeout that was handle
 
 test.each(['is dead', 'was retried manually', 'was deleted'])(
   'jobs.retry of a parent whose child %s',
+  { tags: ['slow'] },
   async (how) => {
     await using t = await setup()
     const charges: string[] = []
@@ -92,37 +93,45 @@ test(
   },
 )
 
-test('a parent is retried while its cancelled child still runs: the child is retried when it has ended', async () => {
-  await using t = await setup()
-  using slow = gate()
-  await workOnChildren(
-    t.mill,
-    (_number, run) => run.number > 1 || slow.enter('').then(() => fail()),
-  )
-  const id = await startFlow(t.mill, (run) => run.call(child, 1))
-  await untilSuspended(t.sql, id)
-  await until(() => slow.now)
-  await t.mill.jobs.cancel(id)
-  await t.mill.jobs.retry(id)
-  await until(async () => (await t.mill.jobs.get(id))?.state === 'running')
-  slow.open()
-  expect(await endOf(t, id)).toBe(true)
-})
+test(
+  'a parent is retried while its cancelled child still runs: the child is retried when it has ended',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    using slow = gate()
+    await workOnChildren(
+      t.mill,
+      (_number, run) => run.number > 1 || slow.enter('').then(() => fail()),
+    )
+    const id = await startFlow(t.mill, (run) => run.call(child, 1))
+    await untilSuspended(t.sql, id)
+    await until(() => slow.now)
+    await t.mill.jobs.cancel(id)
+    await t.mill.jobs.retry(id)
+    await until(async () => (await t.mill.jobs.get(id))?.state === 'running')
+    slow.open()
+    expect(await endOf(t, id)).toBe(true)
+  },
+)
 
-test('a child that is retried manually while its siblings run counts by its new end', async () => {
-  await using t = await setup()
-  using slow = gate()
-  await workOnChildren(t.mill, (number, run) =>
-    number === 1 && run.number === 1 ? giveUp() : slow.enter(''),
-  )
-  const id = await startFlow(t.mill, (run) => run.callMany(child, [1, 2]))
-  await until(
-    async () => (await t.sql.query(`select from children where outcome = 'dead'`)).rowCount,
-  )
-  await t.mill.jobs.retry({ state: 'dead' })
-  slow.open()
-  expect(await endOf(t, id)).toMatchObject({ completed: 2 })
-})
+test(
+  'a child that is retried manually while its siblings run counts by its new end',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    using slow = gate()
+    await workOnChildren(t.mill, (number, run) =>
+      number === 1 && run.number === 1 ? giveUp() : slow.enter(''),
+    )
+    const id = await startFlow(t.mill, (run) => run.callMany(child, [1, 2]))
+    await until(
+      async () => (await t.sql.query(`select from children where outcome = 'dead'`)).rowCount,
+    )
+    await t.mill.jobs.retry({ state: 'dead' })
+    slow.open()
+    expect(await endOf(t, id)).toMatchObject({ completed: 2 })
+  },
+)
 
 test('a suspended job: reschedule changes its priority but not its time, and cancel ends it at once', async () => {
   await using t = await manualSetup()

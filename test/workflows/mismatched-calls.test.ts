@@ -29,6 +29,7 @@ test.each([
   ['ignore', 0],
 ] as const)(
   'with onMismatch %s, another input gets the recorded result and %i warnings',
+  { tags: ['slow'] },
   async (onMismatch, count) => {
     await using t = await deploys()
     await t.run(thenWait(one))
@@ -51,20 +52,24 @@ test.each<[string, Release, Release]>([
   ['fewer inputs', many(1, 2), many(1)],
   ['inputs instead of none', many(), many(1)],
   ['another iterable', many(1), (run) => run.callMany(child, [2].values(), strict)],
-])('%s stops the job without its catch, and corrected code continues it', async (_, old, bad) => {
-  await using t = await deploys()
-  await t.run(thenWait(old))
-  const effects = [...t.effects]
-  const catching: Release = (run, step) =>
-    Promise.resolve(bad(run, step)).catch(() => t.effects.push('caught'))
-  expect(await t.run(catching, 'go')).toBe('dead')
-  await t.mill.jobs.retry(t.id)
-  await t.run(thenWait(old))
-  expect(await t.mill.jobs.get(t.id)).toMatchObject({ state: 'completed' })
-  expect(t.effects).toEqual(effects)
-})
+])(
+  '%s stops the job without its catch, and corrected code continues it',
+  { tags: ['slow'] },
+  async (_, old, bad) => {
+    await using t = await deploys()
+    await t.run(thenWait(old))
+    const effects = [...t.effects]
+    const catching: Release = (run, step) =>
+      Promise.resolve(bad(run, step)).catch(() => t.effects.push('caught'))
+    expect(await t.run(catching, 'go')).toBe('dead')
+    await t.mill.jobs.retry(t.id)
+    await t.run(thenWait(old))
+    expect(await t.mill.jobs.get(t.id)).toMatchObject({ state: 'completed' })
+    expect(t.effects).toEqual(effects)
+  },
+)
 
-test('a kind sets onMismatch for its calls', async () => {
+test('a kind sets onMismatch for its calls', { tags: ['slow'] }, async () => {
   await using t = await deploys()
   await t.run(thenWait(one))
   await t.mill.signal(flow, t.id, 'go', null)
@@ -96,7 +101,7 @@ test.each([
   },
 )
 
-test('by default, a generator is not read again', async () => {
+test('by default, a generator is not read again', { tags: ['slow'] }, async () => {
   await using t = await deploys()
   function* inputs() {
     yield t.effects.push('read')
@@ -110,20 +115,28 @@ const counted: Release = async (run, step) => {
   return value === 1 ? fail(new GiveUp('too few')) : value
 }
 
-test('a retry from an earlier step may change the input of a completed call', async () => {
-  await using t = await deploys()
-  await t.run(counted)
-  await t.mill.jobs.retry(t.id, { from: 'count' })
-  expect(await t.run(counted)).toBe(3)
-})
+test(
+  'a retry from an earlier step may change the input of a completed call',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await deploys()
+    await t.run(counted)
+    await t.mill.jobs.retry(t.id, { from: 'count' })
+    expect(await t.run(counted)).toBe(3)
+  },
+)
 
-test('a retry does not hide the mismatch of a child that keeps its input', async () => {
-  await using t = await deploys()
-  await t.run((run) => run.call(child, 1, { delay: '1h' }))
-  await t.mill.jobs.cancel(t.id)
-  await t.mill.jobs.retry(t.id)
-  expect(await t.run((run) => run.call(child, 2, strict))).toBe('dead')
-})
+test(
+  'a retry does not hide the mismatch of a child that keeps its input',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await deploys()
+    await t.run((run) => run.call(child, 1, { delay: '1h' }))
+    await t.mill.jobs.cancel(t.id)
+    await t.mill.jobs.retry(t.id)
+    expect(await t.run((run) => run.call(child, 2, strict))).toBe('dead')
+  },
+)
 
 test(
   'a callMany that was interrupted continues only with the same inputs',

@@ -22,55 +22,61 @@ async function all<T>(items: AsyncIterable<T>): Promise<T[]> {
   return found
 }
 
-test('a workflow is suspended until its timer ends, and due from then on', async () => {
-  await using t = await manualSetup()
-  const { jobs } = t.mill
-  const { id } = await t.mill.enqueue(flow)
-  const worker = await workOn(t.mill, (run) =>
-    Promise.race([run.waitFor('go'), run.sleep('nap', '1h')]),
-  )
-  await untilSuspended(t.sql, id)
-  const dueAt = new Date(NOON + HOUR)
+test(
+  'a workflow is suspended until its timer ends, and due from then on',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const { jobs } = t.mill
+    const { id } = await t.mill.enqueue(flow)
+    const worker = await workOn(t.mill, (run) =>
+      Promise.race([run.waitFor('go'), run.sleep('nap', '1h')]),
+    )
+    await untilSuspended(t.sql, id)
+    const dueAt = new Date(NOON + HOUR)
 
-  expect(await jobs.get(id)).toMatchObject({
-    waiting: 'paused',
-    suspended: true,
-    dueAt,
-    parent: null,
-  })
-  expect(await all(jobs.list({ waiting: 'suspended' }))).toMatchObject([{ id }])
-  expect(await all(jobs.list({ waiting: ['due', 'scheduled', 'paused'] }))).toEqual([])
-  expect((await jobs.stats()).total).toMatchObject({
-    suspended: { value: 1 },
-    scheduled: { value: 0 },
-    nextScheduledAt: null,
-    oldestDueAt: null,
-  })
-  expect((await t.sql.query('select detail from all_jobs')).rows).toEqual([{ detail: 'suspended' }])
-  const { reasons, summary } = await jobs.explain(id)
-  expect(reasons[0]).toEqual({
-    code: 'not-due',
-    because: 'paused',
-    dueAt,
-    suspended: {
-      open: 2,
+    expect(await jobs.get(id)).toMatchObject({
+      waiting: 'paused',
+      suspended: true,
       dueAt,
-      steps: [
-        { name: 'go', type: 'signal', until: null },
-        { name: 'nap', type: 'sleep', until: dueAt },
-      ],
-    },
-  })
-  expect(summary).toContain(
-    `it waits for the signal "go", the sleep "nap" until ${dueAt.toISOString()}`,
-  )
+      parent: null,
+    })
+    expect(await all(jobs.list({ waiting: 'suspended' }))).toMatchObject([{ id }])
+    expect(await all(jobs.list({ waiting: ['due', 'scheduled', 'paused'] }))).toEqual([])
+    expect((await jobs.stats()).total).toMatchObject({
+      suspended: { value: 1 },
+      scheduled: { value: 0 },
+      nextScheduledAt: null,
+      oldestDueAt: null,
+    })
+    expect((await t.sql.query('select detail from all_jobs')).rows).toEqual([
+      { detail: 'suspended' },
+    ])
+    const { reasons, summary } = await jobs.explain(id)
+    expect(reasons[0]).toEqual({
+      code: 'not-due',
+      because: 'paused',
+      dueAt,
+      suspended: {
+        open: 2,
+        dueAt,
+        steps: [
+          { name: 'go', type: 'signal', until: null },
+          { name: 'nap', type: 'sleep', until: dueAt },
+        ],
+      },
+    })
+    expect(summary).toContain(
+      `it waits for the signal "go", the sleep "nap" until ${dueAt.toISOString()}`,
+    )
 
-  await worker.stop()
-  t.clock.advance(HOUR)
-  expect(await all(jobs.list({ waiting: 'due' }))).toMatchObject([{ id, waiting: 'due' }])
-  expect((await jobs.stats()).total).toMatchObject({ suspended: { value: 0 }, due: { value: 1 } })
-  expect((await jobs.explain(id)).reasons).toMatchObject([{ code: 'no-worker' }])
-})
+    await worker.stop()
+    t.clock.advance(HOUR)
+    expect(await all(jobs.list({ waiting: 'due' }))).toMatchObject([{ id, waiting: 'due' }])
+    expect((await jobs.stats()).total).toMatchObject({ suspended: { value: 0 }, due: { value: 1 } })
+    expect((await jobs.explain(id)).reasons).toMatchObject([{ code: 'no-worker' }])
+  },
+)
 
 test('a workflow that has waited for signals for a day needs no attention', async () => {
   await using t = await manualSetup()
@@ -89,39 +95,43 @@ test('a workflow that has waited for signals for a day needs no attention', asyn
   expect(summary).toContain('the signal "go:29" and 27 more')
 })
 
-test('steps are listed in order, with values, errors and children, and in pages', async () => {
-  await using t = await setup()
-  const { jobs } = t.mill
-  await workOnChildren(t.mill, (number) => number || fail(new GiveUp('zero')))
-  const id = await startFlow(t.mill, async (run) => {
-    await run.step('charge', () => ({ receipt: 7 }))
-    await run.step('ship', () => fail(new GiveUp('no van'))).catch(() => null)
-    await run.waitFor('go', { timeout: 0 }).catch(() => null)
-    await run.call(child, 0).catch(() => null)
-    await run.callMany(child, [0, 1], { name: 'many' })
-  })
-  await endOf(t, id)
-  const [called] = await childrenOf(t.sql, id)
+test(
+  'steps are listed in order, with values, errors and children, and in pages',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const { jobs } = t.mill
+    await workOnChildren(t.mill, (number) => number || fail(new GiveUp('zero')))
+    const id = await startFlow(t.mill, async (run) => {
+      await run.step('charge', () => ({ receipt: 7 }))
+      await run.step('ship', () => fail(new GiveUp('no van'))).catch(() => null)
+      await run.waitFor('go', { timeout: 0 }).catch(() => null)
+      await run.call(child, 0).catch(() => null)
+      await run.callMany(child, [0, 1], { name: 'many' })
+    })
+    await endOf(t, id)
+    const [called] = await childrenOf(t.sql, id)
 
-  const steps = await all(jobs.steps(id))
-  expect(steps).toMatchObject([
-    { name: 'charge', type: 'step', outcome: 'completed', run: 1, value: { receipt: 7 } },
-    { name: 'ship', outcome: 'failed', value: undefined, error: { message: 'no van' } },
-    { type: 'signal', outcome: 'timed-out', until: expect.any(Date), error: null },
-    { type: 'call', outcome: 'failed', child: called, error: { message: 'zero' } },
-    { value: { completed: 1, dead: 1 }, children: { started: 2, unfinished: { value: 0 } } },
-  ])
-  for (const order of ['oldest', 'newest'] as const) {
-    const { items, next } = await jobs.steps(id, { order, limit: 2 }).page()
-    const rest = await all(jobs.steps(id, { order, cursor: next ?? '' }))
-    expect([...items, ...rest]).toEqual(order === 'oldest' ? steps : steps.toReversed())
-  }
-  expect((await all(jobs.steps(id, { text: true })))[0]?.value).toEqual(
-    new JsonText('{"receipt":7}'),
-  )
-  expect(await all(jobs.steps('no\0id'))).toEqual([])
-  expect(() => jobs.steps(id, { cursor: 'x' })).toThrow('cursor')
-})
+    const steps = await all(jobs.steps(id))
+    expect(steps).toMatchObject([
+      { name: 'charge', type: 'step', outcome: 'completed', run: 1, value: { receipt: 7 } },
+      { name: 'ship', outcome: 'failed', value: undefined, error: { message: 'no van' } },
+      { type: 'signal', outcome: 'timed-out', until: expect.any(Date), error: null },
+      { type: 'call', outcome: 'failed', child: called, error: { message: 'zero' } },
+      { value: { completed: 1, dead: 1 }, children: { started: 2, unfinished: { value: 0 } } },
+    ])
+    for (const order of ['oldest', 'newest'] as const) {
+      const { items, next } = await jobs.steps(id, { order, limit: 2 }).page()
+      const rest = await all(jobs.steps(id, { order, cursor: next ?? '' }))
+      expect([...items, ...rest]).toEqual(order === 'oldest' ? steps : steps.toReversed())
+    }
+    expect((await all(jobs.steps(id, { text: true })))[0]?.value).toEqual(
+      new JsonText('{"receipt":7}'),
+    )
+    expect(await all(jobs.steps('no\0id'))).toEqual([])
+    expect(() => jobs.steps(id, { cursor: 'x' })).toThrow('cursor')
+  },
+)
 
 test(
   'the filter parent lists, cancels and retries the children of one workflow',

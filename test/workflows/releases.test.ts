@@ -70,15 +70,19 @@ test('two releases at once: a sleep that gets shorter lasts as long as recorded'
   expect(journal.map(({ due_at }) => due_at.getTime() - NOON)).toEqual([3_600_000, 3_600_000])
 })
 
-test('two releases at once: a step that becomes a sleep fails with an error that advises a new name', async () => {
-  const { journal } = await inTurns(
-    steps('a'),
-    (_step, run) => run.sleep('a', 1).catch(String),
-    steps('a'),
-  )
-  expect(journal.map(({ error }) => error)).toEqual([
-    null,
-    expect.stringContaining('Give it a new name'),
-    null,
-  ])
-})
+test(
+  'two releases at once: a step that becomes a sleep fails with an error that advises a new name',
+  { tags: ['slow'] },
+  async () => {
+    const { journal } = await inTurns(
+      steps('a'),
+      (_step, run) => run.sleep('a', 1).catch(String),
+      steps('a'),
+    )
+    expect(journal.map(({ error }) => error)).toEqual([
+      null,
+      expect.stringContaining('Give it a new name'),
+      null,
+    ])
+  },
+)

@@ -9,6 +9,7 @@ const SLOW = { failures: 3, backoff: { type: 'fixed', base: '50s' } } as const
 
 test.each([{ retry: SLOW }, {}])(
   'a retry does not attempt a step that the handler has left behind: %o',
+  { tags: ['slow'] },
   async (options) => {
     await using t = await setup()
     const effects: string[] = []
@@ -41,7 +42,7 @@ test.each([{ retry: SLOW }, {}])(
   },
 )
 
-test('a retry does not attempt a step that has lost a race', async () => {
+test('a retry does not attempt a step that has lost a race', { tags: ['slow'] }, async () => {
   await using t = await manualSetup()
   const effects: string[] = []
   let isUp = false

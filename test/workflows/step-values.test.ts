@@ -126,42 +126,46 @@ function createLog() {
 test.each([
   ['typed', typed<unknown>()],
   ['jsonOf', jsonOf<unknown>()],
-])('with %s, each place that loses getters logs one warning', async (_name, schema: Schema) => {
-  const { lines, logger } = createLog()
-  await using t = await setup({ logger })
-  const value = { replies: [new Reply(), new Reply()] }
-  const ask = defineJob('ask', {
-    input: schema,
-    result: schema,
-    signals: { go: schema },
-    carry: { replies: value.replies.slice(2) },
-  })
-  const worker = t.mill.worker().handle(ask, async (_input, run) => {
-    for (const name of ['first', 'second']) await run.step(name, () => value, { result: schema })
-    run.attach(value)
-    run.carry = value
-    await run.checkpoint()
-    return value
-  })
-  await worker.start()
-  for (let count = 0; count < 2; count += 1) {
-    const { id } = await t.mill.enqueue(ask, value)
-    await endOf(t, id)
-    await t.mill.signal(ask, id, 'go', value)
-    await t.mill.publish(defineStream('asked', { data: schema }), value)
-  }
+])(
+  'with %s, each place that loses getters logs one warning',
+  { tags: ['slow'] },
+  async (_name, schema: Schema) => {
+    const { lines, logger } = createLog()
+    await using t = await setup({ logger })
+    const value = { replies: [new Reply(), new Reply()] }
+    const ask = defineJob('ask', {
+      input: schema,
+      result: schema,
+      signals: { go: schema },
+      carry: { replies: value.replies.slice(2) },
+    })
+    const worker = t.mill.worker().handle(ask, async (_input, run) => {
+      for (const name of ['first', 'second']) await run.step(name, () => value, { result: schema })
+      run.attach(value)
+      run.carry = value
+      await run.checkpoint()
+      return value
+    })
+    await worker.start()
+    for (let count = 0; count < 2; count += 1) {
+      const { id } = await t.mill.enqueue(ask, value)
+      await endOf(t, id)
+      await t.mill.signal(ask, id, 'go', value)
+      await t.mill.publish(defineStream('asked', { data: schema }), value)
+    }
 
-  expect(lines.map((line) => line.split(' contains ')[0])).toEqual([
-    'the input of "ask"',
-    'the result of a step of "ask"',
-    'an attachment of "ask"',
-    'the carry of "ask"',
-    'the result of "ask"',
-    'the input of "ask, signal go"',
-    'an event of "asked"',
-  ])
-  expect(lines[1]).toMatch(/instance of Reply.*undefined: text\. .*"step":"first"/)
-})
+    expect(lines.map((line) => line.split(' contains ')[0])).toEqual([
+      'the input of "ask"',
+      'the result of a step of "ask"',
+      'an attachment of "ask"',
+      'the carry of "ask"',
+      'the result of "ask"',
+      'the input of "ask, signal go"',
+      'an event of "asked"',
+    ])
+    expect(lines[1]).toMatch(/instance of Reply.*undefined: text\. .*"step":"first"/)
+  },
+)
 
 test.each<[string, unknown, string[]]>([
   ['getters after a Date', [at, new Reply()], ['Reply']],

@@ -69,17 +69,21 @@ test.each([
   },
 )
 
-test("a consumer continues after logins of the application's pool were refused", async () => {
-  await using t = await refusingSetup()
-  const pool = new Pool({ connectionString: t.url, application_name: 'shop' })
-  pool.on('error', () => undefined)
-  const stop = new AbortController()
-  await t.direct.publish(orders, { n: 1 })
-  const options = { as: 'a', transaction: pool, signal: stop.signal }
-  await Promise.all([t.refuse('shop'), t.mill.consume(orders, options, async () => stop.abort())])
-  await pool.end()
-  expect(await savedOffset(t.direct, 'a')).toBe(1)
-})
+test(
+  "a consumer continues after logins of the application's pool were refused",
+  { tags: ['slow'] },
+  async () => {
+    await using t = await refusingSetup()
+    const pool = new Pool({ connectionString: t.url, application_name: 'shop' })
+    pool.on('error', () => undefined)
+    const stop = new AbortController()
+    await t.direct.publish(orders, { n: 1 })
+    const options = { as: 'a', transaction: pool, signal: stop.signal }
+    await Promise.all([t.refuse('shop'), t.mill.consume(orders, options, async () => stop.abort())])
+    await pool.end()
+    expect(await savedOffset(t.direct, 'a')).toBe(1)
+  },
+)
 
 test('a subscription takes its name after refused logins', async () => {
   await using t = await refusingSetup()

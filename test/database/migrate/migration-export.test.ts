@@ -48,29 +48,37 @@ test.each([
   },
 )
 
-test('an exported file runs for a role that may not create schemas, if the schema exists', async () => {
-  await using database = await freshDatabase()
-  await using directory = await temporaryDirectory()
-  const role = `tool_${database.name}`
-  await runSql(database.url, `create role ${role}; create schema millrace authorization ${role}`)
-  const [path = ''] = await exportMigrations(directory.path, createNamespace())
-  try {
-    await runSql(database.url, `set role ${role};\n${await readFile(path, 'utf8')}`)
-    expect(await runSql(database.url, 'select id from millrace.migrations')).toEqual([{ id: 1 }])
-  } finally {
-    await runSql(database.url, `drop owned by ${role} cascade; drop role ${role}`)
-  }
-})
+test(
+  'an exported file runs for a role that may not create schemas, if the schema exists',
+  { tags: ['slow'] },
+  async () => {
+    await using database = await freshDatabase()
+    await using directory = await temporaryDirectory()
+    const role = `tool_${database.name}`
+    await runSql(database.url, `create role ${role}; create schema millrace authorization ${role}`)
+    const [path = ''] = await exportMigrations(directory.path, createNamespace())
+    try {
+      await runSql(database.url, `set role ${role};\n${await readFile(path, 'utf8')}`)
+      expect(await runSql(database.url, 'select id from millrace.migrations')).toEqual([{ id: 1 }])
+    } finally {
+      await runSql(database.url, `drop owned by ${role} cascade; drop role ${role}`)
+    }
+  },
+)
 
-test('the same release exports the same text again, and keeps existing files', async () => {
-  await using directory = await temporaryDirectory()
-  const [path = ''] = await exportMigrations(directory.path, createNamespace())
-  const first = await readFile(path, 'utf8')
+test(
+  'the same release exports the same text again, and keeps existing files',
+  { tags: ['slow'] },
+  async () => {
+    await using directory = await temporaryDirectory()
+    const [path = ''] = await exportMigrations(directory.path, createNamespace())
+    const first = await readFile(path, 'utf8')
 
-  await exportMigrations(directory.path, createNamespace())
+    await exportMigrations(directory.path, createNamespace())
 
-  expect(await readFile(path, 'utf8')).toBe(first)
-})
+    expect(await readFile(path, 'utf8')).toBe(first)
+  },
+)
 
 const digestOf = (texts: readonly string[]): string =>
   createHash('sha256').update(texts.join('')).digest('hex').slice(0, 16)
@@ -84,6 +92,7 @@ test.each([
   { release: '0.2.0', count: 45, digest: 'f30029331e8e0bc0' },
 ])(
   'the files of release $release are kept, since their tool may have their checksums',
+  { tags: ['slow'] },
   async ({ release, count, digest }) => {
     await using directory = await temporaryDirectory()
     const namespace = createNamespace()

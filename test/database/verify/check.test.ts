@@ -83,27 +83,31 @@ test('"behind" names the current and the required version', async () => {
   ])
 })
 
-test('a newer database is rejected only if a migration says that this release cannot work with it', async () => {
-  await using database = await setup()
-  const newest = await newestReleased()
-  const compatible = laterMigration(newest + 1, 'drop index millrace.ready_expiry', newest)
-  await migrateUp(database.session, namespace, { migrations: await withLater(compatible) })
-  expect(await database.problems()).toEqual([])
+test(
+  'a newer database is rejected only if a migration says that this release cannot work with it',
+  { tags: ['slow'] },
+  async () => {
+    await using database = await setup()
+    const newest = await newestReleased()
+    const compatible = laterMigration(newest + 1, 'drop index millrace.ready_expiry', newest)
+    await migrateUp(database.session, namespace, { migrations: await withLater(compatible) })
+    expect(await database.problems()).toEqual([])
 
-  const incompatible = laterMigration(newest + 2, 'drop view millrace.errors')
-  await migrateUp(database.session, namespace, {
-    migrations: await withLater(compatible, incompatible),
-  })
-  await database.sql(`update millrace.migrations set release = '9.0.0' where id = ${newest + 2}`)
+    const incompatible = laterMigration(newest + 2, 'drop view millrace.errors')
+    await migrateUp(database.session, namespace, {
+      migrations: await withLater(compatible, incompatible),
+    })
+    await database.sql(`update millrace.migrations set release = '9.0.0' where id = ${newest + 2}`)
 
-  expect(await database.problems()).toEqual([
-    {
-      code: 'ahead',
-      what: expect.stringContaining(`is at version ${newest + 2}, release`),
-      command: 'npm install ./millrace-9.0.0.tgz',
-    },
-  ])
-})
+    expect(await database.problems()).toEqual([
+      {
+        code: 'ahead',
+        what: expect.stringContaining(`is at version ${newest + 2}, release`),
+        command: 'npm install ./millrace-9.0.0.tgz',
+      },
+    ])
+  },
+)
 
 test('an edited migration is named by its file', async () => {
   await using database = await setup()

@@ -89,7 +89,7 @@ test(
   },
 )
 
-test('a held rerun moves, and still waits for the run of its key', async () => {
+test('a held rerun moves, and still waits for the run of its key', { tags: ['slow'] }, async () => {
   await using t = await manualSetup()
   const live = defineJob('order', { input, dedup: { key: () => 'k', scope: 'live', rerun: true } })
   const first = await t.mill.enqueue(live, 'a')
@@ -108,22 +108,26 @@ test('a held rerun moves, and still waits for the run of its key', async () => {
   expect(await t.mill.jobs.get(id)).toMatchObject({ state: 'completed' })
 })
 
-test('a new worker still starts an updated job early that an old one could not read', async () => {
-  await using t = await manualSetup()
-  const { id } = await t.mill.enqueue(before, 'acme')
-  await t.mill
-    .worker()
-    .handle(defineJob('order', { input: z.number() }), () => {})
-    .run(IDLE)
-  await t.sql.query("update ready set due_at = due_at + interval '1 hour'")
-  expect(await t.mill.jobs.applyOptions(moved)).toMatchObject({ applied: 1 })
-  await t.mill
-    .worker()
-    .handle(moved, () => {})
-    .start()
-  t.clock.advance(1_000)
-  await until(async () => (await t.mill.jobs.get(id))?.state === 'completed')
-})
+test(
+  'a new worker still starts an updated job early that an old one could not read',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const { id } = await t.mill.enqueue(before, 'acme')
+    await t.mill
+      .worker()
+      .handle(defineJob('order', { input: z.number() }), () => {})
+      .run(IDLE)
+    await t.sql.query("update ready set due_at = due_at + interval '1 hour'")
+    expect(await t.mill.jobs.applyOptions(moved)).toMatchObject({ applied: 1 })
+    await t.mill
+      .worker()
+      .handle(moved, () => {})
+      .start()
+    t.clock.advance(1_000)
+    await until(async () => (await t.mill.jobs.get(id))?.state === 'completed')
+  },
+)
 
 test(
   'workflows and their children finish once while they are signalled and moved',

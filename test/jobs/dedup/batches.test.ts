@@ -159,7 +159,7 @@ test.each(['place_keyed', 'merge_into_keys'])(
   },
 )
 
-test('two clients that merge into one key at once lose no call', async () => {
+test('two clients that merge into one key at once lose no call', { tags: ['slow'] }, async () => {
   await using t = await setup()
   await using other = await setup({ schema: t.schema })
   const callers = [t, other].flatMap(({ mill }) =>

@@ -150,28 +150,32 @@ test.each(['independent', 'keep'] as const)(
   },
 )
 
-test('a newer job waits while another worker has claimed an older one and not started it', async () => {
-  await using t = await manualSetup()
-  using runs = gate()
-  const older = await t.mill.enqueue(save, 1)
-  using statements = watchStatements(t.schema)
-  await t.mill
-    .worker()
-    .handleMany(save, (jobs) => runs.enter(jobs.map((job) => job.input).join()), {
-      size: 5,
-      within: '5s',
-    })
-    .start()
-  await until(() => statements.count('check_keys') > 0)
-  await statements.quiet()
-  const newer = await t.mill.enqueue(save, 2, { queue: 'other' })
-  const claim = () => t.mill.claim({ kinds: [save], queues: ['other'], limit: 1 })
-  expect(await claim()).toEqual([])
-  expect(JSON.stringify(await t.mill.jobs.explain(newer.id))).toContain(older.id)
-  t.clock.advance(5_000)
-  expect(await until(async () => (await claim())[0])).toMatchObject({ input: 2, run: 1 })
-  expect(runs.names).toEqual(['1'])
-})
+test(
+  'a newer job waits while another worker has claimed an older one and not started it',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    using runs = gate()
+    const older = await t.mill.enqueue(save, 1)
+    using statements = watchStatements(t.schema)
+    await t.mill
+      .worker()
+      .handleMany(save, (jobs) => runs.enter(jobs.map((job) => job.input).join()), {
+        size: 5,
+        within: '5s',
+      })
+      .start()
+    await until(() => statements.count('check_keys') > 0)
+    await statements.quiet()
+    const newer = await t.mill.enqueue(save, 2, { queue: 'other' })
+    const claim = () => t.mill.claim({ kinds: [save], queues: ['other'], limit: 1 })
+    expect(await claim()).toEqual([])
+    expect(JSON.stringify(await t.mill.jobs.explain(newer.id))).toContain(older.id)
+    t.clock.advance(5_000)
+    expect(await until(async () => (await claim())[0])).toMatchObject({ input: 2, run: 1 })
+    expect(runs.names).toEqual(['1'])
+  },
+)
 
 test('a superseded job leaves its slot of a limit to the next job', async () => {
   await using t = await manualSetup()

@@ -83,23 +83,27 @@ test('options may be functions of the parsed input', async () => {
   expect(await stored(t)).toMatchObject({ queue: 'large', priority: 8 })
 })
 
-test("a later change of the kind's options affects later jobs only", async () => {
-  await using t = await setup()
-  const before = defineJob('flaky', { input, retry: { failures: 1 }, queue: 'old' })
-  const after = defineJob('flaky', { input, retry: { failures: 7 }, queue: 'old' })
-  const old = await t.mill.enqueue(before, { n: 1 })
-  const young = await t.mill.enqueue(after, { n: 2 })
-  // The worker knows the changed kind only.
-  const worker = t.mill.worker({ queues: ['old'] }).handle(after, () => {
-    throw new Error('no')
-  })
-  await worker.start()
-  await until(async () => (await t.mill.jobs.get(young.id))?.failures === 1)
-  await until(async () => (await t.mill.jobs.get(old.id))?.state === 'dead')
-  await worker.stop()
-  expect(await t.mill.jobs.get(old.id)).toMatchObject({ state: 'dead', failureLimit: 1 })
-  expect(await t.mill.jobs.get(young.id)).toMatchObject({ state: 'pending', failureLimit: 7 })
-})
+test(
+  "a later change of the kind's options affects later jobs only",
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const before = defineJob('flaky', { input, retry: { failures: 1 }, queue: 'old' })
+    const after = defineJob('flaky', { input, retry: { failures: 7 }, queue: 'old' })
+    const old = await t.mill.enqueue(before, { n: 1 })
+    const young = await t.mill.enqueue(after, { n: 2 })
+    // The worker knows the changed kind only.
+    const worker = t.mill.worker({ queues: ['old'] }).handle(after, () => {
+      throw new Error('no')
+    })
+    await worker.start()
+    await until(async () => (await t.mill.jobs.get(young.id))?.failures === 1)
+    await until(async () => (await t.mill.jobs.get(old.id))?.state === 'dead')
+    await worker.stop()
+    expect(await t.mill.jobs.get(old.id)).toMatchObject({ state: 'dead', failureLimit: 1 })
+    expect(await t.mill.jobs.get(young.id)).toMatchObject({ state: 'pending', failureLimit: 7 })
+  },
+)
 
 test.each([
   ['delay', { delay: '90s' }, NOON + 90_000],

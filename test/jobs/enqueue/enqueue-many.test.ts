@@ -67,14 +67,18 @@ test(
   },
 )
 
-test('an invalid input far into a bulk enqueue undoes everything before it', async () => {
-  await using t = await setup()
-  const inputs = numbers(12_000).map((input) => (input.n === 11_000 ? { n: 2_000_000 } : input))
-  await expect(t.mill.enqueueMany(greet, inputs)).rejects.toThrow(InvalidInputError)
-  expect(await countRows(t.sql, t.schema)).toEqual({ jobs: 0, ready: 0, leases: 0, finished: 0 })
-  // And the connection is still usable.
-  expect(await t.mill.enqueueMany(greet, numbers(6_000))).toHaveLength(6_000)
-})
+test(
+  'an invalid input far into a bulk enqueue undoes everything before it',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const inputs = numbers(12_000).map((input) => (input.n === 11_000 ? { n: 2_000_000 } : input))
+    await expect(t.mill.enqueueMany(greet, inputs)).rejects.toThrow(InvalidInputError)
+    expect(await countRows(t.sql, t.schema)).toEqual({ jobs: 0, ready: 0, leases: 0, finished: 0 })
+    // And the connection is still usable.
+    expect(await t.mill.enqueueMany(greet, numbers(6_000))).toHaveLength(6_000)
+  },
+)
 
 test('an error of the input generator is thrown to the caller, and nothing is written', async () => {
   await using t = await setup()
@@ -82,7 +86,7 @@ test('an error of the input generator is thrown to the caller, and nothing is wr
   expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 0 })
 })
 
-test('the generator of the inputs may enqueue jobs itself', async () => {
+test('the generator of the inputs may enqueue jobs itself', { tags: ['slow'] }, async () => {
   await using t = await setup()
   async function* inputs(): AsyncGenerator<{ n: number }, void> {
     yield* numbers(5_500)
@@ -111,32 +115,36 @@ test('options are the same for all jobs, or computed from the input and its inde
   ])
 })
 
-test('a repeated id returns kept, in the same statement, in a later one, and from before', async () => {
-  await using t = await setup()
-  const id = createId(NOON)
-  const known = createId(NOON)
-  await t.mill.enqueue(greet, { n: 0 }, { id: known })
-  const again = new Map([
-    [0, id],
-    [1, known],
-    [2, id],
-    [5_500, id],
-  ])
-  const results = await t.mill.enqueueMany(greet, numbers(6_000), (_input, index) => ({
-    id: again.get(index),
-  }))
-  const at = (index: number) => results[index]?.outcome
-  expect([at(0), at(1), at(2), at(3), at(5_500), at(5_999)]).toEqual([
-    'inserted',
-    'kept',
-    'kept',
-    'inserted',
-    'kept',
-    'inserted',
-  ])
-  expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 5_998, ready: 5_998 })
-  await assertEachJobInOneTable(t.sql, t.schema)
-})
+test(
+  'a repeated id returns kept, in the same statement, in a later one, and from before',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const id = createId(NOON)
+    const known = createId(NOON)
+    await t.mill.enqueue(greet, { n: 0 }, { id: known })
+    const again = new Map([
+      [0, id],
+      [1, known],
+      [2, id],
+      [5_500, id],
+    ])
+    const results = await t.mill.enqueueMany(greet, numbers(6_000), (_input, index) => ({
+      id: again.get(index),
+    }))
+    const at = (index: number) => results[index]?.outcome
+    expect([at(0), at(1), at(2), at(3), at(5_500), at(5_999)]).toEqual([
+      'inserted',
+      'kept',
+      'kept',
+      'inserted',
+      'kept',
+      'inserted',
+    ])
+    expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 5_998, ready: 5_998 })
+    await assertEachJobInOneTable(t.sql, t.schema)
+  },
+)
 
 test('an empty input creates no jobs and sends no statement', async () => {
   await using t = await setup()

@@ -41,29 +41,33 @@ test(
   },
 )
 
-test('if a worker dies after updating a schedule and before enqueueing its job, another one fires it', async () => {
-  await using t = await manualSetup()
-  await t.mill.schedule('s', { every: '1m', kind: keyed, input: { n: 1 } })
-  const other = await t.session()
-  await other.query('begin')
-  await t.mill.in(other).enqueue(keyed, { n: 0 })
-  await startUnrelatedWorker(t.mill)
-  t.clock.advance(MINUTE)
-  // The worker has updated the schedule, and its transaction waits for the job of another.
-  await untilBlocked(t.sql)
-  await t.sql.query(
-    `select pg_terminate_backend(pid) from pg_stat_activity
+test(
+  'if a worker dies after updating a schedule and before enqueueing its job, another one fires it',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    await t.mill.schedule('s', { every: '1m', kind: keyed, input: { n: 1 } })
+    const other = await t.session()
+    await other.query('begin')
+    await t.mill.in(other).enqueue(keyed, { n: 0 })
+    await startUnrelatedWorker(t.mill)
+    t.clock.advance(MINUTE)
+    // The worker has updated the schedule, and its transaction waits for the job of another.
+    await untilBlocked(t.sql)
+    await t.sql.query(
+      `select pg_terminate_backend(pid) from pg_stat_activity
      where datname = current_database() and cardinality(pg_blocking_pids(pid)) > 0`,
-  )
-  expect(await nextOf(t.mill, 's')).toBe(NOON + MINUTE)
-  await other.query('rollback')
-  await until(async () => {
-    t.clock.advance(SECOND)
-    return (await boundariesOf(t.mill, 's')).length === 1
-  })
-  expect(await boundariesOf(t.mill, 's')).toEqual([NOON + MINUTE])
-  await assertEachJobInOneTable(t.sql, t.schema)
-})
+    )
+    expect(await nextOf(t.mill, 's')).toBe(NOON + MINUTE)
+    await other.query('rollback')
+    await until(async () => {
+      t.clock.advance(SECOND)
+      return (await boundariesOf(t.mill, 's')).length === 1
+    })
+    expect(await boundariesOf(t.mill, 's')).toEqual([NOON + MINUTE])
+    await assertEachJobInOneTable(t.sql, t.schema)
+  },
+)
 
 test.each([
   ['plain', sweep, undefined],

@@ -112,28 +112,32 @@ test("with catchUp: 'skip' a schedule still fires if it is only slightly late", 
   expect(await boundariesOf(t.mill, 'hourly')).toEqual([NOON + 2 * HOUR])
 })
 
-test("with overlap: 'skip' a schedule fires again only when its last job has ended", async () => {
-  await using t = await manualSetup()
-  await t.mill.schedule('minutes', { every: '1m', kind: report, input, overlap: 'skip' })
-  await startUnrelatedWorker(t.mill)
-  const next = (): Promise<number | undefined> => nextOf(t.mill, 'minutes')
-  for (let minute = 1; minute <= 3; minute += 1) {
+test(
+  "with overlap: 'skip' a schedule fires again only when its last job has ended",
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    await t.mill.schedule('minutes', { every: '1m', kind: report, input, overlap: 'skip' })
+    await startUnrelatedWorker(t.mill)
+    const next = (): Promise<number | undefined> => nextOf(t.mill, 'minutes')
+    for (let minute = 1; minute <= 3; minute += 1) {
+      t.clock.advance(60 * SECOND)
+      await until(async () => (await next()) === NOON + (minute + 1) * 60 * SECOND)
+    }
+    expect(await boundariesOf(t.mill, 'minutes')).toEqual([NOON + 60 * SECOND])
+    const [held] = await t.mill.claim({ kinds: [report], limit: 1 })
     t.clock.advance(60 * SECOND)
-    await until(async () => (await next()) === NOON + (minute + 1) * 60 * SECOND)
-  }
-  expect(await boundariesOf(t.mill, 'minutes')).toEqual([NOON + 60 * SECOND])
-  const [held] = await t.mill.claim({ kinds: [report], limit: 1 })
-  t.clock.advance(60 * SECOND)
-  await until(async () => (await next()) === NOON + 5 * 60 * SECOND)
-  expect(await boundariesOf(t.mill, 'minutes')).toHaveLength(1)
-  await held?.complete()
-  t.clock.advance(60 * SECOND)
-  await until(async () => (await boundariesOf(t.mill, 'minutes')).length === 2)
-  expect(await boundariesOf(t.mill, 'minutes')).toEqual([
-    NOON + 60 * SECOND,
-    NOON + 5 * 60 * SECOND,
-  ])
-})
+    await until(async () => (await next()) === NOON + 5 * 60 * SECOND)
+    expect(await boundariesOf(t.mill, 'minutes')).toHaveLength(1)
+    await held?.complete()
+    t.clock.advance(60 * SECOND)
+    await until(async () => (await boundariesOf(t.mill, 'minutes')).length === 2)
+    expect(await boundariesOf(t.mill, 'minutes')).toEqual([
+      NOON + 60 * SECOND,
+      NOON + 5 * 60 * SECOND,
+    ])
+  },
+)
 
 test('more due schedules than one query returns are all fired', { tags: ['slow'] }, async () => {
   await using t = await manualSetup()

@@ -29,34 +29,42 @@ async function advanceTo(t: ManualSetup, minute: number): Promise<void> {
   await until(async () => (await nextOf(t.mill, 's')) === NOON + (minute + 1) * MINUTE)
 }
 
-test('fires with a dedup key are merged into the waiting job, and its journal says for which time', async () => {
-  await using t = await manualSetup()
-  const sum = defineJob('sum', { input, dedup: 'k' })
-  const { id } = await t.mill.enqueue(sum, { n: 1 })
-  await t.mill.schedule('s', { every: '1m', kind: sum, input: { n: 2 } })
-  await startUnrelatedWorker(t.mill)
-  await advanceTo(t, 1)
-  await advanceTo(t, 2)
-  expect(await t.mill.jobs.get(id)).toMatchObject({ input: { n: 2 }, schedule: null })
-  expect(await mergedFires(t)).toEqual([
-    { decision: 'replace', boundary: NOON + MINUTE },
-    { decision: 'replace', boundary: NOON + 2 * MINUTE },
-  ])
-  expect(await t.mill.schedules.list()).toMatchObject([
-    { lastJobId: id, lastFireAt: new Date(NOON + 2 * MINUTE) },
-  ])
-  expect((await countRows(t.sql, t.schema)).jobs).toBe(1)
-})
+test(
+  'fires with a dedup key are merged into the waiting job, and its journal says for which time',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const sum = defineJob('sum', { input, dedup: 'k' })
+    const { id } = await t.mill.enqueue(sum, { n: 1 })
+    await t.mill.schedule('s', { every: '1m', kind: sum, input: { n: 2 } })
+    await startUnrelatedWorker(t.mill)
+    await advanceTo(t, 1)
+    await advanceTo(t, 2)
+    expect(await t.mill.jobs.get(id)).toMatchObject({ input: { n: 2 }, schedule: null })
+    expect(await mergedFires(t)).toEqual([
+      { decision: 'replace', boundary: NOON + MINUTE },
+      { decision: 'replace', boundary: NOON + 2 * MINUTE },
+    ])
+    expect(await t.mill.schedules.list()).toMatchObject([
+      { lastJobId: id, lastFireAt: new Date(NOON + 2 * MINUTE) },
+    ])
+    expect((await countRows(t.sql, t.schema)).jobs).toBe(1)
+  },
+)
 
-test('the first fire with a dedup key creates a job, and later ones are merged into it', async () => {
-  await using t = await manualSetup()
-  const keep = defineJob('keep', { input, merge: 'keep' })
-  await t.mill.schedule('s', { every: '1m', kind: keep, input: { n: 1 }, dedup: 'k' })
-  await startUnrelatedWorker(t.mill)
-  for (const minute of [1, 2, 3]) await advanceTo(t, minute)
-  expect(await boundariesOf(t.mill, 's')).toEqual([NOON + MINUTE])
-  expect(await mergedFires(t)).toMatchObject([{ decision: 'keep' }, { decision: 'keep' }])
-})
+test(
+  'the first fire with a dedup key creates a job, and later ones are merged into it',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const keep = defineJob('keep', { input, merge: 'keep' })
+    await t.mill.schedule('s', { every: '1m', kind: keep, input: { n: 1 }, dedup: 'k' })
+    await startUnrelatedWorker(t.mill)
+    for (const minute of [1, 2, 3]) await advanceTo(t, minute)
+    expect(await boundariesOf(t.mill, 's')).toEqual([NOON + MINUTE])
+    expect(await mergedFires(t)).toMatchObject([{ decision: 'keep' }, { decision: 'keep' }])
+  },
+)
 
 test('each missed fire with a dedup key is merged once', async () => {
   await using t = await manualSetup()
@@ -76,32 +84,36 @@ test('each missed fire with a dedup key is merged once', async () => {
   expect(await mergedFires(t)).toHaveLength(3)
 })
 
-test('a kind with a merge function is only fired by workers that handle it', async () => {
-  await using t = await manualSetup()
-  const sum = defineJob('sum', {
-    input,
-    dedup: 'k',
-    merge: (existing, incoming) => ({ input: { n: existing.input.n + incoming.input.n } }),
-  })
-  await t.mill.queues.pause('default')
-  const { id } = await t.mill.enqueue(sum, { n: 1 })
-  await t.mill.schedule('s', { every: '1m', kind: sum, input: { n: 2 } })
-  await t.mill.schedule('beside', { every: '1m', kind: defineJob('beside') })
-  await startUnrelatedWorker(t.mill)
-  t.clock.advance(MINUTE)
-  await until(async () => (await boundariesOf(t.mill, 'beside')).length === 1)
-  expect(await nextOf(t.mill, 's')).toBe(NOON + MINUTE)
-  await using worker = t.mill.worker().handle(sum, () => undefined)
-  await worker.start()
-  await until(async () => (await nextOf(t.mill, 's')) === NOON + 2 * MINUTE)
-  expect(await t.mill.jobs.get(id)).toMatchObject({ input: { n: 3 } })
-  // With runNow it is merged by the client that registered it.
-  expect(await t.mill.schedules.runNow('s')).toMatchObject({ id, outcome: 'merged' })
-  expect(await t.mill.jobs.get(id)).toMatchObject({ input: { n: 5 } })
-  await using elsewhere = await manualSetup({ schema: t.schema })
-  const alone = await elsewhere.mill.schedules.runNow('s')
-  expect(alone).toMatchObject({ outcome: 'inserted', id: alone.asked })
-})
+test(
+  'a kind with a merge function is only fired by workers that handle it',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const sum = defineJob('sum', {
+      input,
+      dedup: 'k',
+      merge: (existing, incoming) => ({ input: { n: existing.input.n + incoming.input.n } }),
+    })
+    await t.mill.queues.pause('default')
+    const { id } = await t.mill.enqueue(sum, { n: 1 })
+    await t.mill.schedule('s', { every: '1m', kind: sum, input: { n: 2 } })
+    await t.mill.schedule('beside', { every: '1m', kind: defineJob('beside') })
+    await startUnrelatedWorker(t.mill)
+    t.clock.advance(MINUTE)
+    await until(async () => (await boundariesOf(t.mill, 'beside')).length === 1)
+    expect(await nextOf(t.mill, 's')).toBe(NOON + MINUTE)
+    await using worker = t.mill.worker().handle(sum, () => undefined)
+    await worker.start()
+    await until(async () => (await nextOf(t.mill, 's')) === NOON + 2 * MINUTE)
+    expect(await t.mill.jobs.get(id)).toMatchObject({ input: { n: 3 } })
+    // With runNow it is merged by the client that registered it.
+    expect(await t.mill.schedules.runNow('s')).toMatchObject({ id, outcome: 'merged' })
+    expect(await t.mill.jobs.get(id)).toMatchObject({ input: { n: 5 } })
+    await using elsewhere = await manualSetup({ schema: t.schema })
+    const alone = await elsewhere.mill.schedules.runNow('s')
+    expect(alone).toMatchObject({ outcome: 'inserted', id: alone.asked })
+  },
+)
 
 test('if a merge function throws, the fire creates a job of its own, and the error is logged', async () => {
   await using t = await manualSetup()

@@ -137,26 +137,30 @@ test('a cap for a pattern holds for each queue separately', { tags: ['slow'] }, 
   expect(runs.peak).toBe(4)
 })
 
-test('jobs of a kind at its cap stay in their queues, and are claimed when a slot of the kind is free', async () => {
-  await using t = await setup()
-  using runs = gate()
-  using lights = gate()
-  lights.open()
-  await t.mill.enqueueMany(heavy, names(60), (queue) => ({ queue }))
-  await t.mill
-    .worker({ queues: 'all', concurrency: 5 })
-    .handle(heavy, runs.enter, { concurrency: 2 })
-    .handle(visit, lights.enter)
-    .start()
-  await until(() => runs.now === 2)
-  await t.mill.enqueueMany(visit, names(60), (queue) => ({ queue }))
-  await until(() => lights.names.length === 60)
-  expect(runs.names).toHaveLength(2)
-  runs.open()
-  // Long before any poll.
-  await until(() => runs.names.length === 60, { ms: 10_000 })
-  expect(runs.peak).toBe(2)
-})
+test(
+  'jobs of a kind at its cap stay in their queues, and are claimed when a slot of the kind is free',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    using runs = gate()
+    using lights = gate()
+    lights.open()
+    await t.mill.enqueueMany(heavy, names(60), (queue) => ({ queue }))
+    await t.mill
+      .worker({ queues: 'all', concurrency: 5 })
+      .handle(heavy, runs.enter, { concurrency: 2 })
+      .handle(visit, lights.enter)
+      .start()
+    await until(() => runs.now === 2)
+    await t.mill.enqueueMany(visit, names(60), (queue) => ({ queue }))
+    await until(() => lights.names.length === 60)
+    expect(runs.names).toHaveLength(2)
+    runs.open()
+    // Long before any poll.
+    await until(() => runs.names.length === 60, { ms: 10_000 })
+    expect(runs.peak).toBe(2)
+  },
+)
 
 test(
   'a worker claims nothing from a paused queue until it is resumed',

@@ -52,7 +52,7 @@ test('while runs are short a worker claims more jobs than it has slots, and runs
   await assertRunsRecordedOnce(sql, schema)
 })
 
-test('short runs that were claimed together are settled together', async () => {
+test('short runs that were claimed together are settled together', { tags: ['slow'] }, async () => {
   await using bench = await manualSetup()
   const { mill, sql, schema } = bench
   const jobs = 1_500

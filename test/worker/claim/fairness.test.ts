@@ -12,6 +12,7 @@ const guest = defineJob('guest', { input: typed<number>() })
 // Prefetch depends on measured durations, so exact counts need the manual clock.
 test.each([1, 7, 16, 50])(
   'with %d slots three priorities that always have jobs run 12 : 3 : 1',
+  { tags: ['slow'] },
   async (concurrency) => {
     await using bench = await manualSetup()
     const { mill } = bench
@@ -170,7 +171,7 @@ test('where only one priority has jobs, claims use the simple statement', async 
   expect(statements.count('waiting_levels')).toBeLessThan(10)
 })
 
-test('two workers that rotate priorities leave no job behind', async () => {
+test('two workers that rotate priorities leave no job behind', { tags: ['slow'] }, async () => {
   await using bench = await setup()
   const { mill, sql, schema } = bench
   await fill(mill, [1, 5, 9], 700)

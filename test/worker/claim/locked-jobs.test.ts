@@ -28,6 +28,7 @@ const TOUCHES: readonly Touch[] = [
 
 test.each(TOUCHES)(
   'a claim skips jobs that other transactions have locked, and a later one takes them: $what',
+  { tags: ['slow'] },
   async ({ sessions, sql }) => {
     for (const end of ['rollback', 'commit']) {
       await using t = await setup()

@@ -36,30 +36,36 @@ function rowsOf(
   }).rows
 }
 
-test('the ranges stand for exactly the probes, and with one lane in their order', () => {
-  const moved = fc.array(fc.tuple(fc.nat(9), fc.nat(9), fc.nat(3)), { maxLength: 60 })
-  fc.assert(
-    fc.property(fc.nat(3), moved, (caps, marks) => {
-      const rows = rowsOf(caps, marks)
-      const expand = ({ probes }: { probes: string }) => {
-        const ranges: { queue: string; levels: number[]; lanes?: number[]; mark_due: string }[] =
-          JSON.parse(probes)
-        return ranges.flatMap(({ queue, levels, lanes = range(caps + 1), mark_due }) =>
-          levels.flatMap((level) =>
-            lanes.map((lane) => `${storedText(queue)} ${level} ${lane} ${mark_due}`),
-          ),
+test(
+  'the ranges stand for exactly the probes, and with one lane in their order',
+  { tags: ['slow'] },
+  () => {
+    const moved = fc.array(fc.tuple(fc.nat(9), fc.nat(9), fc.nat(3)), { maxLength: 60 })
+    fc.assert(
+      fc.property(fc.nat(3), moved, (caps, marks) => {
+        const rows = rowsOf(caps, marks)
+        const expand = ({ probes }: { probes: string }) => {
+          const ranges: { queue: string; levels: number[]; lanes?: number[]; mark_due: string }[] =
+            JSON.parse(probes)
+          return ranges.flatMap(({ queue, levels, lanes = range(caps + 1), mark_due }) =>
+            levels.flatMap((level) =>
+              lanes.map((lane) => `${storedText(queue)} ${level} ${lane} ${mark_due}`),
+            ),
+          )
+        }
+        const sent = expand(probeParams(rows))
+        const planned = rows.map(
+          ({ queue, level, lane, mark_due }) => `${storedText(queue)} ${level} ${lane} ${mark_due}`,
         )
-      }
-      const sent = expand(probeParams(rows))
-      const planned = rows.map(
-        ({ queue, level, lane, mark_due }) => `${storedText(queue)} ${level} ${lane} ${mark_due}`,
-      )
-      expect(caps === 0 ? sent : sent.toSorted()).toEqual(caps === 0 ? planned : planned.toSorted())
-      expect(expand(peekParams(rows)).toSorted()).toEqual(planned.toSorted())
-    }),
-    { seed: 29 },
-  )
-})
+        expect(caps === 0 ? sent : sent.toSorted()).toEqual(
+          caps === 0 ? planned : planned.toSorted(),
+        )
+        expect(expand(peekParams(rows)).toSorted()).toEqual(planned.toSorted())
+      }),
+      { seed: 29 },
+    )
+  },
+)
 
 test('1 100 probes with the same position take a few kilobytes', () => {
   const { probes, lanes } = probeParams(rowsOf(10, []))

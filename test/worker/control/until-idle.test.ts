@@ -108,7 +108,7 @@ test('it continues a workflow until that sleeps', { tags: ['slow'] }, async () =
   expect(await countRows(t.sql, t.schema)).toMatchObject({ ready: 2, finished: 2 })
 })
 
-test('it delivers all messages of an outbox key', async () => {
+test('it delivers all messages of an outbox key', { tags: ['slow'] }, async () => {
   await using t = await manualSetup({ wake: 'poll' })
   const outbox = defineOutbox('hooks', { message: typed<number>() })
   for (const n of numbers(4)) await t.mill.send(outbox, n, { key: 'a' })
@@ -147,17 +147,21 @@ test('it keeps to a fast rate, and leaves slow and held queues', { tags: ['slow'
   expect(ran.toSorted()).toEqual(['fast', 'fast', 'fast', 'fast', 'slow'])
 })
 
-test('it does not wait for the slot of a limit that another worker holds', async () => {
-  await using t = await manualSetup()
-  using runs = gate()
-  await t.mill.queues.limit('default', { concurrency: 1 })
-  await t.mill.enqueueMany(task, [1, 2])
-  const other = t.mill.worker().handle(task, () => runs.enter(''))
-  await other.start()
-  await until(() => runs.now === 1)
-  await t.mill.worker().handle(task, nothing).run(IDLE)
-  expect(await countRows(t.sql, t.schema)).toMatchObject({ ready: 1, leases: 1 })
-})
+test(
+  'it does not wait for the slot of a limit that another worker holds',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    using runs = gate()
+    await t.mill.queues.limit('default', { concurrency: 1 })
+    await t.mill.enqueueMany(task, [1, 2])
+    const other = t.mill.worker().handle(task, () => runs.enter(''))
+    await other.start()
+    await until(() => runs.now === 1)
+    await t.mill.worker().handle(task, nothing).run(IDLE)
+    expect(await countRows(t.sql, t.schema)).toMatchObject({ ready: 1, leases: 1 })
+  },
+)
 
 test('several such workers together leave nothing', { tags: ['slow'] }, async () => {
   await using t = await setup()

@@ -8,16 +8,20 @@ describe.each(['adds', 'removes'])('a deploy after the first run %s the names', 
     return run.enqueue(mail, input, isNamed ? { name } : {})
   }
 
-  test.each(['wait', 'pause'])('a call before a %s is written once', async (end) => {
-    const result = await complete(async (run) => {
-      await enqueue(run, 'welcome', 'welcome')
-      run.carry.next += 1
-      await run.step('step', () => 1)
-      if (end === 'wait') return run.sleep('sleep', '1s')
-      return run.number < 3 && run.pause({ for: '1s' })
-    })
-    expect(result).toEqual({ mails: ['welcome'], isWarned: true })
-  })
+  test.each(['wait', 'pause'])(
+    'a call before a %s is written once',
+    { tags: ['slow'] },
+    async (end) => {
+      const result = await complete(async (run) => {
+        await enqueue(run, 'welcome', 'welcome')
+        run.carry.next += 1
+        await run.step('step', () => 1)
+        if (end === 'wait') return run.sleep('sleep', '1s')
+        return run.number < 3 && run.pause({ for: '1s' })
+      })
+      expect(result).toEqual({ mails: ['welcome'], isWarned: true })
+    },
+  )
 
   test('a loop writes one job for each item, even for equal items', async () => {
     const items = ['a', 'b', 'c', 'b', 'a']

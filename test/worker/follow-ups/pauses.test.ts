@@ -4,7 +4,7 @@ import type { Campaign } from './campaign.ts'
 
 const pauseTwice = (run: Campaign) => ((run.carry.next += 1) < 3 ? run.pause({ for: '1s' }) : null)
 
-test('without steps, every pause writes its follow-ups', async () => {
+test('without steps, every pause writes its follow-ups', { tags: ['slow'] }, async () => {
   const result = await complete(async (run) => {
     await run.enqueue(mail, 'same')
     const end = pauseTwice(run)
@@ -36,7 +36,7 @@ test.each([
   expect(result).toEqual(expected)
 })
 
-test('identical calls after different steps are all written', async () => {
+test('identical calls after different steps are all written', { tags: ['slow'] }, async () => {
   const result = await complete(async (run) => {
     await run.step(`page ${run.carry.next}`, () => 1)
     await run.enqueue(mail, 'same')
@@ -57,7 +57,7 @@ test('a run that pauses earlier does not forget what is written', async () => {
   expect(mails).toEqual(['first', 'second'])
 })
 
-test('a workflow that restarts writes its follow-up again', async () => {
+test('a workflow that restarts writes its follow-up again', { tags: ['slow'] }, async () => {
   const { mails } = await complete(async (run) => {
     await run.enqueue(mail, 'same')
     await run.step('step', () => 1)

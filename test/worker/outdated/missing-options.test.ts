@@ -96,6 +96,7 @@ test.for([
   ['dedup', String],
 ] as const)(
   'only jobs from the SQL function enqueue cause a warning about %s',
+  { tags: ['slow'] },
   async ([option, value]) => {
     await using t = await setup()
     const kind: JobKind = defineJob('sync', { input, [option]: value })

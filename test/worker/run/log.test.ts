@@ -64,7 +64,7 @@ test('the log of all runs is complete when the job has ended, and can be followe
   )
 })
 
-test('a job keeps its newest 1 000 lines', async () => {
+test('a job keeps its newest 1 000 lines', { tags: ['slow'] }, async () => {
   await using t = await setup()
   const id = await start(t.mill, (run) => {
     for (let n = 1; n <= (run.number === 1 ? 5_000 : 400); n += 1) run.log(`${run.number}.${n}`)

@@ -145,6 +145,7 @@ test.each<[string, () => unknown, string]>([
   ['more than the server takes', () => 'x'.repeat(100_000_001), 'Store it elsewhere'],
 ])(
   'a declared result that cannot be written, %s, leaves the job completed, and the note says why',
+  { tags: ['slow'] },
   async (_what, create, why) => {
     const job = await ended((_input, run) => {
       run.note('mine')

@@ -89,7 +89,7 @@ test('when no job waits, no timer is left', () => {
   expect(clock.timers).toBe(1)
 })
 
-test('while jobs always wait, nothing is kept of those that started', () => {
+test('while jobs always wait, nothing is kept of those that started', { tags: ['slow'] }, () => {
   const { waiting, tracked } = createFixture(['first'])
   const early = liveHeap()
   for (let number = 0; number < JOBS; number += 1) {

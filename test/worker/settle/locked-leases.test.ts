@@ -27,31 +27,35 @@ test.each([
   ['a result', 'completed'],
   ['a keyed follow-up', 'completed'],
   ['an error', 'cancelled'],
-])('a locked lease delays only its own run, which ends with %s', async (ending, state) => {
-  await using t = await setup()
-  using held = gate()
-  await t.mill
-    .worker()
-    .handle(sync, async (name, run) => {
-      await held.enter(name)
-      if (ending === 'an error' && name === 'locked') throw new Error('refused')
-      if (ending === 'a keyed follow-up') void run.enqueue(next, undefined, { dedup: name })
-      return ending === 'a result' ? name : undefined
-    })
-    .start()
-  const locked = await t.mill.enqueue(sync, 'locked')
-  const other = await t.mill.enqueue(sync, 'other')
-  await until(() => held.now === 2)
-  const tx = await replacing(t, locked.id)
-  held.open()
-  const stateOf = async (id: string) => (await t.mill.jobs.get(id))?.state
-  await until(async () => (await stateOf(other.id)) === 'completed')
-  expect(await stateOf(locked.id)).toBe('running')
-  await tx.query('commit')
-  await until(async () => (await stateOf(locked.id)) === state)
-  expect(held.names).toHaveLength(2)
-  await assertRunsRecordedOnce(t.sql, t.schema)
-})
+])(
+  'a locked lease delays only its own run, which ends with %s',
+  { tags: ['slow'] },
+  async (ending, state) => {
+    await using t = await setup()
+    using held = gate()
+    await t.mill
+      .worker()
+      .handle(sync, async (name, run) => {
+        await held.enter(name)
+        if (ending === 'an error' && name === 'locked') throw new Error('refused')
+        if (ending === 'a keyed follow-up') void run.enqueue(next, undefined, { dedup: name })
+        return ending === 'a result' ? name : undefined
+      })
+      .start()
+    const locked = await t.mill.enqueue(sync, 'locked')
+    const other = await t.mill.enqueue(sync, 'other')
+    await until(() => held.now === 2)
+    const tx = await replacing(t, locked.id)
+    held.open()
+    const stateOf = async (id: string) => (await t.mill.jobs.get(id))?.state
+    await until(async () => (await stateOf(other.id)) === 'completed')
+    expect(await stateOf(locked.id)).toBe('running')
+    await tx.query('commit')
+    await until(async () => (await stateOf(locked.id)) === state)
+    expect(held.names).toHaveLength(2)
+    await assertRunsRecordedOnce(t.sql, t.schema)
+  },
+)
 
 async function twoHandles(t: Setup, strict: boolean) {
   const { id } = await t.mill.enqueue(sync, 'locked')

@@ -67,7 +67,7 @@ test.each([
   },
 )
 
-test('a settlement that did not commit is repeated until it has', async () => {
+test('a settlement that did not commit is repeated until it has', { tags: ['slow'] }, async () => {
   await using proxy = await proxyTo(await databaseOfFile())
   await using bench = await setup({ database: proxy.url })
   const { mill, sql, schema } = bench
