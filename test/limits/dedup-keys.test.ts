@@ -1,5 +1,7 @@
 import { expect, test } from 'vitest'
-import { defineJob, typed } from '../../src/index.ts'
+import { defineHandlers, defineJob, typed } from '../../src/index.ts'
+import { testMill } from '../../src/testing/index.ts'
+import { databaseOfFile } from '../support/file-database.ts'
 import { until } from '../support/until.ts'
 import { countOf, manualReplicas, SLOW } from './replicas.ts'
 
@@ -26,6 +28,26 @@ test('a paused job gives up its slot when a job with a newer input becomes due',
   await t.passUntil(() => started.length > 0, 5_000)
   expect(started).toEqual([2])
   expect(await t.mill.jobs.get(older.id)).toMatchObject({ supersededBy: newer.id })
+})
+
+test('a drain supersedes a paused slot holder when its successor is due', SLOW, async () => {
+  const sync = defineJob('sync', {
+    ...options,
+    dedup: () => 'key',
+    limits: { perGroup: { concurrency: 1, counts: 'jobs' } },
+  })
+  await using mill = await testMill({ database: await databaseOfFile() })
+  const older = await mill.enqueue(sync, 1)
+  const [handle] = await mill.claim({ kinds: [sync] })
+  const newer = await mill.enqueue(sync, 2, { delay: '5s' })
+  await handle?.pause({ for: '365d' })
+  const started: number[] = []
+  const handlers = defineHandlers().handle(sync, (input) => void started.push(input))
+  await mill.drain(handlers, { for: '4s' })
+  expect(await mill.jobs.get(older.id)).toMatchObject({ state: 'pending' })
+  await mill.drain(handlers, { for: '2s' })
+  expect(started).toEqual([2])
+  expect(await mill.jobs.get(older.id)).toMatchObject({ supersededBy: newer.id })
 })
 
 test('a rerun uses no tokens while the job before it waits for its batch', SLOW, async () => {

@@ -1,4 +1,5 @@
 import { toArrayLiteral } from '../../core/array-literal.ts'
+import { supersedeJobs } from '../../jobs/dedup/admission-statements.ts'
 import { releaseReruns } from '../../jobs/dedup/rerun-statements.ts'
 import { takeTurns } from '../../outbox/turn-statements.ts'
 import { dueFire, fireKeyed, firePlain } from '../../schedules/fire/fire.ts'
@@ -11,7 +12,7 @@ import { createRecovery } from '../../worker/maintenance/recovery.ts'
 import type { WorkerSetup } from '../../worker/options.ts'
 import type { WorkerContext } from '../../worker/worker-context.ts'
 import type { DrainAction } from './next-action.ts'
-import { createRelatives } from '../../jobs/workflow/relatives.ts'
+import { createRelatives, emitCancelled } from '../../jobs/workflow/relatives.ts'
 import { wakeSuspended } from '../../jobs/workflow/wake.ts'
 import { sizeAfter } from '../../worker/batch/batch-handler.ts'
 import { queueOf } from '../../core/stored-queue.ts'
@@ -99,6 +100,11 @@ export function createDrainActions({
       const firing = { executor, hintUntil, kinds, write: context.writeJob }
       if (row.dedup_key !== null) return (await fireKeyed(fire, firing)) !== undefined
       return (await firePlain([fire], lane, firing)).length > 0
+    },
+    async supersede(action) {
+      const superseded = await lane.run(supersedeJobs, { ids: toArrayLiteral([action.subject]) })
+      emitCancelled(events, superseded)
+      return isNew(action) || superseded.length > 0
     },
     // The statement that finds this action has performed it.
     offer: () => Promise.resolve(true),

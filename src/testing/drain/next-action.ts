@@ -4,7 +4,7 @@ import { HOLDS_TURN } from '../../outbox/turn-statements.ts'
 import { LEASE_GRACE_MS } from '../../worker/lease/lease-renewal.ts'
 import { toArrayLiteral } from '../../core/array-literal.ts'
 import type { Runner } from '../../database/connections/executor.ts'
-import { blockerOf, jobOf } from '../../jobs/dedup/key-rules.ts'
+import { blockerOf, jobOf, successorOf } from '../../jobs/dedup/key-rules.ts'
 import { IS_EARLY, isLive } from '../../jobs/workflow/signal-statements.ts'
 import { ALL_PRIORITIES } from '../../worker/claim/turns/ledger.ts'
 import type { Ledgers } from '../../worker/claim/turns/ledger.ts'
@@ -21,6 +21,7 @@ export interface DrainAction {
     | 'fire'
     | 'relatives'
     | 'wake'
+    | 'supersede'
     | 'offer'
     | 'run'
   /** When it is due, in milliseconds since the epoch. Never before now. */
@@ -64,6 +65,13 @@ export async function nextAction(
   })
   return action
 }
+
+// A pending job may keep the slot that its successor needs, so no claim supersedes it. Without a successor, it is checked again
+// when the next job of its key is due.
+const SUPERSEDE_AT = `case when ${successorOf('j', 'r', 'r.run > 0')} is not null then '-infinity' else (
+      select min(k.due_at) from millrace.ready k
+      where k.kind = r.kind and k.dedup_key = r.dedup_key and k.job_id <> r.job_id and k.due_at > $now::text::timestamptz
+    ) end`
 
 const firstJob = (condition: string): string => `
     select r.queue, r.priority, r.due_at, r.job_id
@@ -164,6 +172,14 @@ steps (type, rank, due_at, subject, detail) as (
     from millrace.signals s
     where s.is_new and not (${IS_EARLY}) and not exists (select from millrace.leases l where l.job_id = s.job_id)
     limit 1
+  )
+  union all (
+    select 'supersede', 9, ${SUPERSEDE_AT}, r.job_id, ''
+    from millrace.ready r
+    ${jobOf('r', 'j')}
+    where $keeps_limits::boolean and r.slot = 'own' and r.dedup_key is not null and r.reason is distinct from 'suspend'
+      and r.due_at > $now::text::timestamptz and r.due_at < 'infinity'
+      and ${sqlQueueOf('r.queue')} in (select l.queue from millrace.queue_limits l where ${countsJobs('l')})
   )
   union all
   select 'offer', 0, '-infinity', '', '' where millrace.offer_slots(null, 0) > 0
