@@ -34,12 +34,20 @@ export const READ_ID: Query = { name: 'transaction_id', text: `select ${ID} as i
 /** Part of the server's error, which is that of a failed cast. */
 export const OTHER_TRANSACTION = 'Millrace rejected a statement outside of its transaction'
 
+// With Kysely every statement is checked, and parsing it each time is slow.
+const checkedTexts = new Map<string, string | undefined>()
+
 /** Makes a query fail unless it runs in this transaction. Commands such as `savepoint` stay unchanged. */
 export function onlyInTransaction(query: Query, id: string): Query {
-  const ctes = asLastCte(query.text, 'pinned')
-  if (ctes === undefined) return query
-  const values = [...query.values, id]
-  const check = `(case ${ID} when $${values.length}::text then 'true' else '${OTHER_TRANSACTION}' end)::boolean`
-  const select = returnsRows(query.text) ? 'select * from pinned where' : 'select 1 where not'
-  return { ...query, text: `${ctes}\n${select} ${check}`, values }
+  if (!checkedTexts.has(query.text)) checkedTexts.set(query.text, withCheck(query))
+  const text = checkedTexts.get(query.text)
+  return text === undefined ? query : { ...query, text, values: [...query.values, id] }
+}
+
+function withCheck({ text, values }: Query): string | undefined {
+  const ctes = asLastCte(text, 'pinned')
+  if (ctes === undefined) return undefined
+  const check = `(case ${ID} when $${values.length + 1}::text then 'true' else '${OTHER_TRANSACTION}' end)::boolean`
+  const select = returnsRows(text) ? 'select * from pinned where' : 'select 1 where not'
+  return `${ctes}\n${select} ${check}`
 }
