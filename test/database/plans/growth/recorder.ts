@@ -102,6 +102,8 @@ export async function createRecorder(sql: Client): Promise<Recorder> {
         listen: (channel, handlers) => track(engine.listen(channel, handlers)),
       }),
     borrow: (client) => ({
+      // Without it, statements check their transaction's id, and cannot be replayed.
+      getTransactionStatus: () => 'T',
       async query(text, values) {
         const query = { name: nameOf(text), text, values: values.map(toValue) }
         return record(queryableOf(client), query, false)
