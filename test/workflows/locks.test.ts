@@ -64,8 +64,11 @@ test.each(['before', 'after'])(
   'a lock that is taken %s the suspension, around the promise of a helper, is released',
   async (when) => {
     await using t = await manualSetup()
+    using rerun = gate()
     let lock: Lock | undefined
     const id = await startFlow(t.mill, async (run) => {
+      // A late lock makes the job run again, which would take the lock before the test sees its release.
+      if (run.number > 1) await rerun.enter('')
       const approve = async () => [await run.waitFor('go')]
       const approval = approve()
       const taken = gate()
@@ -84,6 +87,7 @@ test.each(['before', 'after'])(
     }
     await until(async () => (await t.sql.query('select from locks where holder is null')).rowCount)
     await t.mill.signal(flow, id, 'go', 7)
+    rerun.open()
     expect(await endOf(t, id)).toEqual([7])
   },
 )
