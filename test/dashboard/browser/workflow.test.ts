@@ -68,6 +68,8 @@ describe('a workflow', () => {
     await endOf(at, id)
     await at.go(`/jobs/${id}`)
     await page.getByRole('button', { name: 'Retry', exact: true }).click()
+    await page.getByText('a workflow has continued after a failure').waitFor()
+    await page.getByRole('checkbox', { name: 'Retry anyway' }).check()
     await page.getByLabel('The retry does not undo them').getByText('notify').waitFor()
     await page.getByRole('dialog').getByRole('button', { name: 'Close' }).click()
 
