@@ -1,8 +1,8 @@
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
-import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { bundleProgram } from './bundle-program.ts'
 
 /** A torture program in its own process, on the built package. It ends with this process. */
 export interface TortureProcess {
@@ -58,10 +58,9 @@ export async function startProcess(
   settings: ProgramSettings,
   { shiftMs, folder = ROOT }: ProgramOptions = {},
 ): Promise<TortureProcess> {
-  const path = join(folder, 'test', 'torture', program)
+  const path = bundleProgram(folder, program)
   const loaded = shiftMs === undefined ? [] : ['--import', SHIFTED_CLOCK]
-  const runner = join(ROOT, 'scripts', 'run.mjs')
-  const child = spawn(process.execPath, [...loaded, runner, path, JSON.stringify(settings)], {
+  const child = spawn(process.execPath, [...loaded, path, JSON.stringify(settings)], {
     env: { ...process.env, SHIFT_MS: String(shiftMs ?? 0) },
     stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
   })

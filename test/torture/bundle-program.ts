@@ -1,0 +1,31 @@
+import { renameSync } from 'node:fs'
+import { join } from 'node:path'
+import { buildSync } from 'esbuild'
+
+const bundled = new Set<string>()
+
+/**
+ * Compiles a torture program once, and returns its path. Scenarios start hundreds of processes, and
+ * `scripts/run.mjs` would take a second of CPU in each.
+ */
+export function bundleProgram(packageFolder: string, program: string): string {
+  // Inside the package, so that `millrace` resolves to that version.
+  const path = join(packageFolder, 'build', 'torture', program.replace(/\.ts$/, '.mjs'))
+  if (bundled.has(path)) return path
+  // Another test may be starting the same program.
+  const outfile = `${path}.${process.pid}`
+  buildSync({
+    entryPoints: [join(packageFolder, 'test', 'torture', program)],
+    outfile,
+    bundle: true,
+    packages: 'external',
+    // The paths of tsconfig.json would map `millrace` to the source.
+    tsconfigRaw: {},
+    format: 'esm',
+    platform: 'node',
+    target: 'es2022',
+  })
+  renameSync(outfile, path)
+  bundled.add(path)
+  return path
+}
