@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { countRows, manualSetup } from '../support/mill.ts'
 import type { ManualSetup } from '../support/mill.ts'

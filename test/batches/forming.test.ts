@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { defineJob, RateLimited, typed } from '../../src/index.ts'
 import type { BatchOptions, JobKind, WorkerOptions } from '../../src/index.ts'
@@ -117,24 +118,20 @@ test('a batch takes one slot of its worker', async () => {
   expect(held.peak).toBe(3)
 })
 
-test(
-  'the concurrency of the handler counts batches, and leaves the other slots free',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await manualSetup()
-    using held = gate()
-    await t.mill.enqueueMany(index, numbers(50))
-    const worker = t.mill.worker({ concurrency: 3 }).handle(single, () => undefined)
-    await worker.handleMany(index, () => held.enter('batch'), { size: 10, concurrency: 2 }).start()
-    await until(() => held.now === 2)
-    await t.mill.enqueueMany(single, numbers(3))
-    await untilRows(t, 'finished', 3)
-    await untilRows(t, 'leases', 20)
-    held.open()
-    await untilRows(t, 'finished', 53)
-    expect(held.peak).toBe(2)
-  },
-)
+test('the concurrency of the handler counts batches, and leaves the other slots free', async () => {
+  await using t = await manualSetup()
+  using held = gate()
+  await t.mill.enqueueMany(index, numbers(50))
+  const worker = t.mill.worker({ concurrency: 3 }).handle(single, () => undefined)
+  await worker.handleMany(index, () => held.enter('batch'), { size: 10, concurrency: 2 }).start()
+  await until(() => held.now === 2)
+  await t.mill.enqueueMany(single, numbers(3))
+  await untilRows(t, 'finished', 3)
+  await untilRows(t, 'leases', 20)
+  held.open()
+  await untilRows(t, 'finished', 53)
+  expect(held.peak).toBe(2)
+})
 
 test('the cap of a queue counts jobs', async () => {
   await using t = await manualSetup()
@@ -144,36 +141,32 @@ test('the cap of a queue counts jobs', async () => {
   expect(sizes()).toEqual([4, 4, 2])
 })
 
-test(
-  'after each failure the batches of a job halve, so a bad job ends up alone',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await manualSetup()
-    const sizes: number[] = []
-    await t.mill.enqueueMany(index, numbers(8), {
-      retry: { failures: 4, backoff: { type: 'fixed', base: '30s' } },
-    })
-    const worker = t.mill.worker({ concurrency: 2 }).handleMany(
-      index,
-      (jobs) => {
-        if (!inputsOf(jobs).includes(5)) return
-        sizes.push(jobs.length)
-        throw new Error('5 is bad')
-      },
-      { size: 8 },
-    )
-    await worker.start()
-    for (const failures of [1, 2, 3]) {
-      await untilNudged(t, () => sizes.length === failures)
-      await untilRows(t, 'leases', 0)
-      t.clock.advance(45_000)
-    }
-    await untilNudged(t, () => sizes.length === 4)
-    await untilRows(t, 'finished', 8)
-    expect(sizes).toEqual([8, 4, 2, 1])
-    expect((await t.mill.jobs.dead().page()).items).toHaveLength(1)
-  },
-)
+test('after each failure the batches of a job halve, so a bad job ends up alone', async () => {
+  await using t = await manualSetup()
+  const sizes: number[] = []
+  await t.mill.enqueueMany(index, numbers(8), {
+    retry: { failures: 4, backoff: { type: 'fixed', base: '30s' } },
+  })
+  const worker = t.mill.worker({ concurrency: 2 }).handleMany(
+    index,
+    (jobs) => {
+      if (!inputsOf(jobs).includes(5)) return
+      sizes.push(jobs.length)
+      throw new Error('5 is bad')
+    },
+    { size: 8 },
+  )
+  await worker.start()
+  for (const failures of [1, 2, 3]) {
+    await untilNudged(t, () => sizes.length === failures)
+    await untilRows(t, 'leases', 0)
+    t.clock.advance(45_000)
+  }
+  await untilNudged(t, () => sizes.length === 4)
+  await untilRows(t, 'finished', 8)
+  expect(sizes).toEqual([8, 4, 2, 1])
+  expect((await t.mill.jobs.dead().page()).items).toHaveLength(1)
+})
 
 test(
   'a waiting batch of failed jobs does not make the worker claim a whole backlog',

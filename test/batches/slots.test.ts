@@ -1,3 +1,4 @@
+// @module-tag slow
 import { setImmediate } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
 import { defineJob, typed } from '../../src/index.ts'

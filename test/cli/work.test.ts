@@ -1,3 +1,4 @@
+// @module-tag slow
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { migrations } from 'millrace'
 import { millrace, millraceProcess, moduleFolder, startMillrace } from '../support/command-line.ts'
@@ -17,12 +18,9 @@ afterAll(() => database.drop())
 
 const run = (args: readonly string[]) => millrace([...args, '-d', database.url])
 
-test(
-  'work runs the handlers of a module until SIGTERM, then drains and exits 0',
-  { tags: ['slow'] },
-  async () => {
-    await using folder = await moduleFolder({
-      'handlers.mjs': `
+test('work runs the handlers of a module until SIGTERM, then drains and exits 0', async () => {
+  await using folder = await moduleFolder({
+    'handlers.mjs': `
       import { defineHandlers, defineJob, typed } from 'millrace'
       const flaky = defineJob('flaky', { input: typed(), result: typed(), retry: { failures: 3, backoff: { type: 'fixed', base: '10ms' } } })
       export const handlers = defineHandlers().handle(flaky, (input, run) => {
@@ -32,71 +30,60 @@ test(
       })
       export const options = { concurrency: 2 }
     `,
-    })
-    const { out } = await run(['enqueue', 'flaky', '{"n":21}'])
-    const [id = ''] = out.split(' ')
+  })
+  const { out } = await run(['enqueue', 'flaky', '{"n":21}'])
+  const [id = ''] = out.split(' ')
 
-    const worker = startMillrace([
-      'work',
-      '--queue',
-      'mail=5',
-      '--queue',
-      'default',
-      folder.path('handlers.mjs'),
-      '-d',
-      database.url,
-    ])
-    const ended = new Promise((resolve) => worker.on('close', resolve))
-    const job = await until(async () => {
-      const shown = await run(['jobs', 'show', id, '--json'])
-      const found = JSON.parse(shown.out)
-      return found.state === 'completed' ? found : undefined
-    })
-    worker.kill('SIGTERM')
+  const worker = startMillrace([
+    'work',
+    '--queue',
+    'mail=5',
+    '--queue',
+    'default',
+    folder.path('handlers.mjs'),
+    '-d',
+    database.url,
+  ])
+  const ended = new Promise((resolve) => worker.on('close', resolve))
+  const job = await until(async () => {
+    const shown = await run(['jobs', 'show', id, '--json'])
+    const found = JSON.parse(shown.out)
+    return found.state === 'completed' ? found : undefined
+  })
+  worker.kill('SIGTERM')
 
-    expect(await ended).toBe(0)
-    expect(job).toMatchObject({ run: 2, failures: 1, result: { twice: 42 } })
-    const journal = await run(['jobs', 'journal', id])
-    expect(journal.out).toMatch(/1 +retried .*the first run fails/)
-    expect(journal.out).toMatch(/2 +completed .*the second does not/)
-    const entries = await run(['jobs', 'journal', id, '--json'])
-    expect(
-      entries.out
-        .trimEnd()
-        .split('\n')
-        .map((line) => JSON.parse(line).outcome),
-    ).toEqual(['retried', 'completed'])
-    const shown = await run(['jobs', 'show', id])
-    expect(shown.out).toMatch(/^state +completed$/m)
-    expect(shown.out).toMatch(/^result +\{"twice":42\}$/m)
-  },
-)
+  expect(await ended).toBe(0)
+  expect(job).toMatchObject({ run: 2, failures: 1, result: { twice: 42 } })
+  const journal = await run(['jobs', 'journal', id])
+  expect(journal.out).toMatch(/1 +retried .*the first run fails/)
+  expect(journal.out).toMatch(/2 +completed .*the second does not/)
+  const entries = await run(['jobs', 'journal', id, '--json'])
+  expect(
+    entries.out
+      .trimEnd()
+      .split('\n')
+      .map((line) => JSON.parse(line).outcome),
+  ).toEqual(['retried', 'completed'])
+  const shown = await run(['jobs', 'show', id])
+  expect(shown.out).toMatch(/^state +completed$/m)
+  expect(shown.out).toMatch(/^result +\{"twice":42\}$/m)
+})
 
-test(
-  'work --once runs the due jobs and exits 0, although the module has a timer',
-  { tags: ['slow'] },
-  async () => {
-    await using folder = await moduleFolder({
-      'handlers.mjs': `
+test('work --once runs the due jobs and exits 0, although the module has a timer', async () => {
+  await using folder = await moduleFolder({
+    'handlers.mjs': `
       import { defineHandlers, defineJob } from 'millrace'
       setInterval(() => {}, 1000)
       export const handlers = defineHandlers().handle(defineJob('once'), () => {})
     `,
-    })
-    const [id = ''] = (await run(['enqueue', 'once'])).out.split(' ')
-    const worker = startMillrace([
-      'work',
-      '--once',
-      folder.path('handlers.mjs'),
-      '-d',
-      database.url,
-    ])
-    expect(await new Promise((resolve) => worker.on('close', resolve))).toBe(0)
-    expect((await run(['jobs', 'show', id])).out).toMatch(/^state +completed$/m)
-  },
-)
+  })
+  const [id = ''] = (await run(['enqueue', 'once'])).out.split(' ')
+  const worker = startMillrace(['work', '--once', folder.path('handlers.mjs'), '-d', database.url])
+  expect(await new Promise((resolve) => worker.on('close', resolve))).toBe(0)
+  expect((await run(['jobs', 'show', id])).out).toMatch(/^state +completed$/m)
+})
 
-test('a module may export a function that receives the client', { tags: ['slow'] }, async () => {
+test('a module may export a function that receives the client', async () => {
   await using folder = await moduleFolder({
     'handlers.mjs': `
       import { defineHandlers, defineJob, typed } from 'millrace'
@@ -172,12 +159,9 @@ test.skipIf(runsTypescript)(
   },
 )
 
-test(
-  'an unhandled rejection ends the command with its error, and its running jobs are named and released',
-  { tags: ['slow'] },
-  async () => {
-    await using folder = await moduleFolder({
-      'handlers.mjs': `
+test('an unhandled rejection ends the command with its error, and its running jobs are named and released', async () => {
+  await using folder = await moduleFolder({
+    'handlers.mjs': `
       import { defineHandlers, defineJob, typed } from 'millrace'
       const forgetful = defineJob('forgetful', { input: typed() })
       export const handlers = defineHandlers().handle(forgetful, () => {
@@ -185,23 +169,22 @@ test(
         return new Promise(() => undefined)
       })
     `,
-    })
-    const [id = ''] = (await run(['enqueue', 'forgetful', '1'])).out.split(' ')
-    const { code, err } = await millraceProcess([
-      'work',
-      folder.path('handlers.mjs'),
-      '-d',
-      database.url,
-    ])
-    expect(code).toBe(1)
-    expect(err).toContain(`forgetful ${id} (run 1)`)
-    expect(err).toMatch(/Error: nobody waits for this\n +at .*handlers\.mjs/)
-    const shown = JSON.parse((await run(['jobs', 'show', id, '--json'])).out)
-    expect(shown).toMatchObject({ state: 'pending', run: 1, failures: 0 })
-  },
-)
+  })
+  const [id = ''] = (await run(['enqueue', 'forgetful', '1'])).out.split(' ')
+  const { code, err } = await millraceProcess([
+    'work',
+    folder.path('handlers.mjs'),
+    '-d',
+    database.url,
+  ])
+  expect(code).toBe(1)
+  expect(err).toContain(`forgetful ${id} (run 1)`)
+  expect(err).toMatch(/Error: nobody waits for this\n +at .*handlers\.mjs/)
+  const shown = JSON.parse((await run(['jobs', 'show', id, '--json'])).out)
+  expect(shown).toMatchObject({ state: 'pending', run: 1, failures: 0 })
+})
 
-test('work runs a handler of batches', { tags: ['slow'] }, async () => {
+test('work runs a handler of batches', async () => {
   await using folder = await moduleFolder({
     'batches.mjs': `
       import { defineHandlers, defineJob, typed } from 'millrace'

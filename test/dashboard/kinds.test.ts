@@ -1,3 +1,4 @@
+// @module-tag slow
 import { defineJob, defineOutbox, typed } from 'millrace'
 import type { Worker } from 'millrace'
 import { expect, test } from 'vitest'

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { once } from 'node:events'
 import { defineJob, RateLimited, typed } from 'millrace'
 import type { Mill } from 'millrace'
@@ -27,38 +28,34 @@ function groupsIn({ text }: TestResponse): readonly string[] {
   return groups.map(({ group }) => group)
 }
 
-test(
-  'a queue has its declared limits beside the override, with author and reason',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await manualSetup()
-    const board = boardOf(t.mill, ADA)
-    await t.mill.enqueueMany(sync, ['acme', 'acme'])
-    await t.mill.claim({ kinds: [sync], limit: 2 })
-    const limits = { concurrency: null, rate: { limit: 100, per: '1m', burst: 5 } }
-    await board.post('api/queues/limit', { queue: 'sync', limits, why: 'slow partner' })
-    const rate = { limit: 100, per: 60_000, burst: 5 }
-    const status = {
-      declared: { concurrency: 50, perGroup: { concurrency: 1 } },
-      override: { concurrency: null, rate },
-      overrideBy: 'ada',
-      overrideWhy: 'slow partner',
-      effective: { rate, perGroup: { concurrency: 1 } },
-      heldUntil: null,
-      running: 1,
-      isWaiting: true,
-      uncountedWorkers: [],
-    }
-    const queues = [{ queue: 'sync', limits: status }]
-    expect((await board.get('api/queues')).json).toMatchObject({ queues })
-    expect((await board.get('api/overview')).json).toMatchObject({ limitedQueues: queues })
+test('a queue has its declared limits beside the override, with author and reason', async () => {
+  await using t = await manualSetup()
+  const board = boardOf(t.mill, ADA)
+  await t.mill.enqueueMany(sync, ['acme', 'acme'])
+  await t.mill.claim({ kinds: [sync], limit: 2 })
+  const limits = { concurrency: null, rate: { limit: 100, per: '1m', burst: 5 } }
+  await board.post('api/queues/limit', { queue: 'sync', limits, why: 'slow partner' })
+  const rate = { limit: 100, per: 60_000, burst: 5 }
+  const status = {
+    declared: { concurrency: 50, perGroup: { concurrency: 1 } },
+    override: { concurrency: null, rate },
+    overrideBy: 'ada',
+    overrideWhy: 'slow partner',
+    effective: { rate, perGroup: { concurrency: 1 } },
+    heldUntil: null,
+    running: 1,
+    isWaiting: true,
+    uncountedWorkers: [],
+  }
+  const queues = [{ queue: 'sync', limits: status }]
+  expect((await board.get('api/queues')).json).toMatchObject({ queues })
+  expect((await board.get('api/overview')).json).toMatchObject({ limitedQueues: queues })
 
-    await board.post('api/queues/limit', { queue: 'sync', limits: {} })
-    expect((await board.get('api/queues')).json).toMatchObject({
-      queues: [{ limits: { effective: status.declared, overrideBy: null } }],
-    })
-  },
-)
+  await board.post('api/queues/limit', { queue: 'sync', limits: {} })
+  expect((await board.get('api/queues')).json).toMatchObject({
+    queues: [{ limits: { effective: status.declared, overrideBy: null } }],
+  })
+})
 
 test('a group is paused, limited and resumed alone, and each change is recorded', async () => {
   await using t = await manualSetup()
@@ -156,7 +153,7 @@ test('a read-only viewer and a page of another site change no limit and no group
   expect((await viewer.post('api/queues/groups', { queue: 'sync' }, crossSite)).status).toBe(403)
 })
 
-test('lists and bulk changes with a group touch only that group', { tags: ['slow'] }, async () => {
+test('lists and bulk changes with a group touch only that group', async () => {
   await using t = await manualSetup()
   const board = boardOf(t.mill)
   await t.mill.enqueueMany(sync, ['acme', 'acme2', 'bolt'])
@@ -225,67 +222,63 @@ test.each<readonly [cause: string, prepare: (mill: Mill) => Promise<unknown>, re
   })
 })
 
-test(
-  'only a viewer who may see payloads sees the name of a group',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await manualSetup()
-    const { mill, clock } = t
-    const group = '-"grace" $& \n@example.org'
-    const flow = defineJob('flow', { queue: 'flows' })
-    await mill.enqueue(sync, group)
-    await hold(mill, 'group')
-    const { id } = await mill.enqueue(sync, group)
-    await mill.schedule('nightly', { every: '1d', kind: sync, input: group })
-    await mill.schedules.runNow('nightly')
-    await mill.queues.pause('sync', { group })
-    await mill.enqueue(defineJob('plain', { queue: 'plain' }), undefined, { group })
-    const parent = await mill.enqueue(flow, undefined, { group })
-    clock.advance(3_601_000)
-    let isRunning = false
-    const child = defineJob('child', { queue: 'flows', group })
-    const worker = mill
-      .worker({ queues: ['flows'] })
-      .handle(flow, (_input, run) => run.call(child, undefined))
-      .handle(child, async (_input, { signal }) => {
-        isRunning = true
-        await once(signal, 'abort')
-      })
-    await worker.start()
-    await until(() => isRunning)
-
-    // One dashboard for both viewers, since they share its cache.
-    const board = boardOf(mill, {
-      access: ({ headers }) => (headers.has('x-admin') ? 'operate' : 'view'),
+test('only a viewer who may see payloads sees the name of a group', async () => {
+  await using t = await manualSetup()
+  const { mill, clock } = t
+  const group = '-"grace" $& \n@example.org'
+  const flow = defineJob('flow', { queue: 'flows' })
+  await mill.enqueue(sync, group)
+  await hold(mill, 'group')
+  const { id } = await mill.enqueue(sync, group)
+  await mill.schedule('nightly', { every: '1d', kind: sync, input: group })
+  await mill.schedules.runNow('nightly')
+  await mill.queues.pause('sync', { group })
+  await mill.enqueue(defineJob('plain', { queue: 'plain' }), undefined, { group })
+  const parent = await mill.enqueue(flow, undefined, { group })
+  clock.advance(3_601_000)
+  let isRunning = false
+  const child = defineJob('child', { queue: 'flows', group })
+  const worker = mill
+    .worker({ queues: ['flows'] })
+    .handle(flow, (_input, run) => run.call(child, undefined))
+    .handle(child, async (_input, { signal }) => {
+      isRunning = true
+      await once(signal, 'abort')
     })
-    const routes = [
-      'overview',
-      'doctor',
-      'jobs',
-      `jobs/${id}`,
-      `jobs/${parent.id}/children`,
-      'workers',
-      'schedules',
-      'queues/next?queue=plain',
-      'queues/decisions?queue=sync',
-    ]
-    for (const route of routes) {
-      const shown = await board.get(`api/${route}`, { 'x-admin': '1' })
-      const hidden = await board.get(`api/${route}`)
-      expect([route, shown.text]).toEqual([route, expect.stringContaining('grace')])
-      expect([route, hidden.status, hidden.text]).toEqual([
-        route,
-        200,
-        expect.not.stringContaining('grace'),
-      ])
-      expect(shown.text).not.toContain('\\u001f')
-    }
-    expect((await board.get(`api/jobs/${id}`)).json).toMatchObject({ job: { group: null } })
-    expect((await board.post('api/queues/groups', { queue: 'sync' })).text).toContain('NO_PAYLOADS')
-    expect((await board.post('api/jobs/query', { group })).text).toContain('NO_PAYLOADS')
-    await worker.stop({ grace: 0 })
-  },
-)
+  await worker.start()
+  await until(() => isRunning)
+
+  // One dashboard for both viewers, since they share its cache.
+  const board = boardOf(mill, {
+    access: ({ headers }) => (headers.has('x-admin') ? 'operate' : 'view'),
+  })
+  const routes = [
+    'overview',
+    'doctor',
+    'jobs',
+    `jobs/${id}`,
+    `jobs/${parent.id}/children`,
+    'workers',
+    'schedules',
+    'queues/next?queue=plain',
+    'queues/decisions?queue=sync',
+  ]
+  for (const route of routes) {
+    const shown = await board.get(`api/${route}`, { 'x-admin': '1' })
+    const hidden = await board.get(`api/${route}`)
+    expect([route, shown.text]).toEqual([route, expect.stringContaining('grace')])
+    expect([route, hidden.status, hidden.text]).toEqual([
+      route,
+      200,
+      expect.not.stringContaining('grace'),
+    ])
+    expect(shown.text).not.toContain('\\u001f')
+  }
+  expect((await board.get(`api/jobs/${id}`)).json).toMatchObject({ job: { group: null } })
+  expect((await board.post('api/queues/groups', { queue: 'sync' })).text).toContain('NO_PAYLOADS')
+  expect((await board.post('api/jobs/query', { group })).text).toContain('NO_PAYLOADS')
+  await worker.stop({ grace: 0 })
+})
 
 test('an operator who may not see a group resumes it by one of its jobs', async () => {
   await using t = await manualSetup()

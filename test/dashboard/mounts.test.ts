@@ -1,3 +1,4 @@
+// @module-tag slow
 import { createServer } from 'node:http'
 import { connect } from 'node:net'
 import { text } from 'node:stream/consumers'
@@ -86,18 +87,14 @@ test('a proxy may replace the path', async () => {
   await assertUsable(`${outer}/ops/jobs`)
 })
 
-test(
-  'two processes behind a proxy that alternates need no session',
-  { tags: ['slow'] },
-  async () => {
-    const other = dashboard(mill, { access: () => 'operate' })
-    const servers = [board, other].map((each) =>
-      serve(createServer((request, response) => void each.node(request, response))),
-    )
-    const outer = await serve(createServer(proxy(await Promise.all(servers), ['', ''])))
-    for (let turn = 0; turn < 10; turn += 1) await assertUsable(`${outer}/jobs`)
-  },
-)
+test('two processes behind a proxy that alternates need no session', async () => {
+  const other = dashboard(mill, { access: () => 'operate' })
+  const servers = [board, other].map((each) =>
+    serve(createServer((request, response) => void each.node(request, response))),
+  )
+  const outer = await serve(createServer(proxy(await Promise.all(servers), ['', ''])))
+  for (let turn = 0; turn < 10; turn += 1) await assertUsable(`${outer}/jobs`)
+})
 
 test('a body over 1 MB is rejected, and the connection stays open', async () => {
   const address = await serve(

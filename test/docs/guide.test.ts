@@ -1,3 +1,4 @@
+// @module-tag slow
 import { existsSync, readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -65,7 +66,6 @@ test('the guide has programs that run', () => {
 
 test.each(runnable)(
   '%s runs unchanged, and prints what the page says',
-  { tags: ['slow'] },
   async (_location, { program, output }) => {
     const { code, out, err } = await runProgram(program)
     expect({ code, err }).toEqual({ code: 0, err: '' })

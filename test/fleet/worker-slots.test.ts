@@ -1,3 +1,4 @@
+// @module-tag slow
 import { setTimeout as pause } from 'node:timers/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { defineJob } from '../../src/index.ts'
@@ -56,7 +57,7 @@ test("another member's job starts before prefetched ones", async () => {
   expect(runs.started).toEqual(['acme', 'globex'])
 })
 
-test('ahead is a total', { tags: ['slow'] }, async () => {
+test('ahead is a total', async () => {
   const members = { acme: await freshMember(), globex: await freshMember() }
   const fleet = await setupFleet({ members }, stoppedClock())
   const runs = holdRuns()
@@ -131,7 +132,6 @@ test.each([
   },
 ])(
   'an unanswered claim loses its slot after a second, and its job $outcome',
-  { tags: ['slow'] },
   async ({ kind, table }) => {
     const clock = stoppedClock()
     const [acme, slow] = [await freshMember(), await freshMember()]
@@ -173,23 +173,19 @@ test.each([
   },
 )
 
-test(
-  'an idle member does not claim for the slots that another one frees',
-  { tags: ['slow'] },
-  async () => {
-    const members = { acme: await freshMember(), idle: await freshMember() }
-    const fleet = await setupFleet({ members }, stoppedClock())
-    const runs = holdRuns()
-    runs.endAll()
-    using statements = watchStatements(members.idle.schema)
-    await fill(fleet, 'acme', 100)
-    await fleet.worker({ concurrency: 1, ahead: 0 }).handle(task, runs.handler).start()
-    await runs.untilStarted(100)
-    expect(statements.count('claim_jobs')).toBeLessThan(10)
-  },
-)
+test('an idle member does not claim for the slots that another one frees', async () => {
+  const members = { acme: await freshMember(), idle: await freshMember() }
+  const fleet = await setupFleet({ members }, stoppedClock())
+  const runs = holdRuns()
+  runs.endAll()
+  using statements = watchStatements(members.idle.schema)
+  await fill(fleet, 'acme', 100)
+  await fleet.worker({ concurrency: 1, ahead: 0 }).handle(task, runs.handler).start()
+  await runs.untilStarted(100)
+  expect(statements.count('claim_jobs')).toBeLessThan(10)
+})
 
-test('a mixed backlog runs once, within all totals', { tags: ['slow'] }, async () => {
+test('a mixed backlog runs once, within all totals', async () => {
   const members = { a: await freshMember(), b: await freshMember(), c: await freshMember() }
   const fleet = await setupFleet({ members })
   const [capped, many] = [defineJob('capped'), defineJob('many')]

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { describe, expect, test } from 'vitest'
 import { defineJob, RateLimited } from '../../src/index.ts'
 import type { QueueLimits } from '../../src/index.ts'
@@ -184,7 +185,7 @@ describe('attention', () => {
   )
 })
 
-test('the doctor reports a queue with more groups than supported', { tags: ['slow'] }, async () => {
+test('the doctor reports a queue with more groups than supported', async () => {
   await using t = await manualSetup()
   const add = (from: number, to: number) =>
     t.sql.query(

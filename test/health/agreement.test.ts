@@ -1,3 +1,4 @@
+// @module-tag slow
 import { describe, expect, test } from 'vitest'
 import { defineJob } from 'millrace'
 import { metrics } from 'millrace/metrics'
@@ -106,45 +107,41 @@ describe('whether a job is due', () => {
     ['suspend', 0, 'suspended'],
     ['suspend', 1, 'due'],
     [null, 2, 'expired'],
-  ])(
-    'with the reason %s, after %i minutes it is %s',
-    { tags: ['slow'] },
-    async (reason, minutes, expected) => {
-      await using at = await manualSetup()
-      const { mill, sql, clock } = at
-      const { id } = await mill.enqueue(send, undefined, { delay: MINUTE, expires: 2 * MINUTE })
-      await sql.query('update ready set reason = $1', [reason])
-      clock.advance(minutes * MINUTE)
+  ])('with the reason %s, after %i minutes it is %s', async (reason, minutes, expected) => {
+    await using at = await manualSetup()
+    const { mill, sql, clock } = at
+    const { id } = await mill.enqueue(send, undefined, { delay: MINUTE, expires: 2 * MINUTE })
+    await sql.query('update ready set reason = $1', [reason])
+    clock.advance(minutes * MINUTE)
 
-      const { total } = await fetchJson(at, 'overview')
-      const { total: stats } = await mill.jobs.stats()
-      for (const name of NAMES) {
-        const body = { filter: { state: [name] }, dryRun: true }
-        const count = name === expected ? 1 : 0
-        expect({
-          name,
-          stats: Reflect.get(stats, name).value,
-          metrics: (await metric(at, `millrace_jobs{,state="${name}"}`)) || 0,
-          overview: total[name].value,
-          list: (await fetchJson(at, `jobs?state=${name}`)).items.length,
-          bulk: JSON.parse((await boardOf(mill).post('api/jobs/cancel', body)).text).matched,
-        }).toEqual({
-          name,
-          stats: count,
-          metrics: count,
-          overview: count,
-          list: count,
-          bulk: count,
-        })
-      }
-      const { reasons } = await mill.jobs.explain(id)
-      const findings = await mill.health.attention()
+    const { total } = await fetchJson(at, 'overview')
+    const { total: stats } = await mill.jobs.stats()
+    for (const name of NAMES) {
+      const body = { filter: { state: [name] }, dryRun: true }
+      const count = name === expected ? 1 : 0
       expect({
-        explain: !reasons.some(({ code }) => code === 'not-due' || code === 'expired'),
-        attention: findings.some(({ code }) => code === 'no-worker'),
-      }).toEqual({ explain: expected === 'due', attention: expected === 'due' })
-    },
-  )
+        name,
+        stats: Reflect.get(stats, name).value,
+        metrics: (await metric(at, `millrace_jobs{,state="${name}"}`)) || 0,
+        overview: total[name].value,
+        list: (await fetchJson(at, `jobs?state=${name}`)).items.length,
+        bulk: JSON.parse((await boardOf(mill).post('api/jobs/cancel', body)).text).matched,
+      }).toEqual({
+        name,
+        stats: count,
+        metrics: count,
+        overview: count,
+        list: count,
+        bulk: count,
+      })
+    }
+    const { reasons } = await mill.jobs.explain(id)
+    const findings = await mill.health.attention()
+    expect({
+      explain: !reasons.some(({ code }) => code === 'not-due' || code === 'expired'),
+      attention: findings.some(({ code }) => code === 'no-worker'),
+    }).toEqual({ explain: expected === 'due', attention: expected === 'due' })
+  })
 
   test('the filter of the library keeps the reason of a job that is due again', async () => {
     await using at = await manualSetup()

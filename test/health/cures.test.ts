@@ -1,3 +1,4 @@
+// @module-tag slow
 import { describe, expect, test } from 'vitest'
 import { defineHandlers, defineJob, GiveUp, RateLimited, typed } from 'millrace'
 import { cureParts } from '../../src/core/format/cure-parts.ts'
@@ -43,7 +44,7 @@ async function pendingInputs({ mill }: OpenScene): Promise<readonly unknown[]> {
   return (await mill.jobs.list({ state: 'pending' }).page()).items.map(({ input }) => input)
 }
 
-describe('the command of', { tags: ['slow'] }, () => {
+describe('the command of', () => {
   test('runs-fail retries all of a long outage, but no earlier failure and no job that gave up or is acknowledged', async () => {
     await using t = await openScene(8 * 60)
     await fail(t, 'earlier')
@@ -105,7 +106,7 @@ describe('the command of', { tags: ['slow'] }, () => {
   })
 })
 
-test('a release with a token leaves the lock to a later holder', { tags: ['slow'] }, async () => {
+test('a release with a token leaves the lock to a later holder', async () => {
   await using t = await openScene()
   const { mill } = t
   const token = await mill.withLock(

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { Client } from 'pg'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { diagnose, defineJob, migrations, open } from '../../src/index.ts'
@@ -103,29 +104,25 @@ test('a table that was changed manually is a finding', async () => {
   expect(finding.cure).toContain('add column "busy"')
 })
 
-test(
-  'a role with few privileges gets the checks it may run, and a list of what it lacks',
-  { tags: ['slow'] },
-  async () => {
-    await sql(`create role app login connection limit 5`)
-    const app = url.replace('postgres@', 'app@')
-    const noPrivileges = await expectFinding('rights-missing', diagnose(app))
-    expect(noPrivileges.cure).toMatch(/grants --role app$/)
+test('a role with few privileges gets the checks it may run, and a list of what it lacks', async () => {
+  await sql(`create role app login connection limit 5`)
+  const app = url.replace('postgres@', 'app@')
+  const noPrivileges = await expectFinding('rights-missing', diagnose(app))
+  expect(noPrivileges.cure).toMatch(/grants --role app$/)
 
-    await using tables = migrations(url)
-    await tables.grants('app')
-    await sql('revoke update on millrace.leases from app')
-    const somePrivileges = await expectFinding('rights-missing', diagnose(app))
-    expect(somePrivileges.message).toBe('the role may not write leases.')
+  await using tables = migrations(url)
+  await tables.grants('app')
+  await sql('revoke update on millrace.leases from app')
+  const somePrivileges = await expectFinding('rights-missing', diagnose(app))
+  expect(somePrivileges.message).toBe('the role may not write leases.')
 
-    await tables.grants('app')
-    const { findings, skipped } = await diagnose(app)
-    expect(findings.map(({ code, cure }) => [code, cure])).toEqual([
-      ['few-connections', 'alter role "app" connection limit 20'],
-    ])
-    expect(skipped).toEqual([expect.stringContaining('grant pg_read_all_stats to "app"')])
-  },
-)
+  await tables.grants('app')
+  const { findings, skipped } = await diagnose(app)
+  expect(findings.map(({ code, cure }) => [code, cure])).toEqual([
+    ['few-connections', 'alter role "app" connection limit 20'],
+  ])
+  expect(skipped).toEqual([expect.stringContaining('grant pg_read_all_stats to "app"')])
+})
 
 test('a database that rejects writes is a finding', async () => {
   await sql('alter database app set default_transaction_read_only = on')
@@ -141,7 +138,7 @@ test('commits that do not wait for the disk are a finding', async () => {
   expect(finding.cure).toBe('alter role "postgres" set synchronous_commit = on')
 })
 
-test('checkpoints forced by the WAL size are a finding', { tags: ['slow'] }, async () => {
+test('checkpoints forced by the WAL size are a finding', async () => {
   for (let count = 0; count < 3; count += 1) await sql('checkpoint')
   const finding = await until(() =>
     expectFinding('early-checkpoints', runDoctor({ earlyCheckpoints: 2 })),
@@ -168,7 +165,6 @@ test('a server clock that was set back is a finding', async () => {
 
 test.skipIf(pgBouncerVersion() === undefined)(
   'behind a pooler in transaction mode it says what is lost, and the other checks work',
-  { tags: ['slow'] },
   async () => {
     await using pooler = await startPgBouncer(url, { mode: 'transaction' })
     const diagnosis = await diagnose(pooler.url)
@@ -187,7 +183,7 @@ async function leftoverStatements(poolerUrl: string): Promise<readonly unknown[]
   return runSql(poolerUrl, `select name from pg_prepared_statements where name like 'doctor%'`)
 }
 
-test('notifications that do not arrive are a finding', { tags: ['slow'] }, async () => {
+test('notifications that do not arrive are a finding', async () => {
   await using proxy = await proxyTo(url)
   proxy.freeze('millrace listen')
   const finding = await expectFinding('no-notifications', runDoctor({}, {}, proxy.url))
@@ -209,31 +205,27 @@ test('a notification queue that fills up is a finding', async () => {
   expect(finding.message).toContain('a listening session')
 })
 
-test(
-  'the holder of an old snapshot is a finding: a session, or a prepared transaction',
-  { tags: ['slow'] },
-  async () => {
-    const report = new Client({ connectionString: url, application_name: 'report' })
-    await report.connect()
-    await report.query('begin isolation level repeatable read')
-    await report.query('select 1')
-    const { rows } = await report.query<{ pid: number }>('select pg_backend_pid() as pid')
-    const session = await expectFinding('old-snapshot', runDoctor({ snapshotMs: 0 }))
-    await report.end()
-    expect(session).toMatchObject({
-      subject: `session ${rows[0]?.pid}`,
-      message: expect.stringContaining(
-        'report (role postgres, idle in transaction) holds a snapshot',
-      ),
-      cure: `select pg_terminate_backend(${rows[0]?.pid})`,
-    })
+test('the holder of an old snapshot is a finding: a session, or a prepared transaction', async () => {
+  const report = new Client({ connectionString: url, application_name: 'report' })
+  await report.connect()
+  await report.query('begin isolation level repeatable read')
+  await report.query('select 1')
+  const { rows } = await report.query<{ pid: number }>('select pg_backend_pid() as pid')
+  const session = await expectFinding('old-snapshot', runDoctor({ snapshotMs: 0 }))
+  await report.end()
+  expect(session).toMatchObject({
+    subject: `session ${rows[0]?.pid}`,
+    message: expect.stringContaining(
+      'report (role postgres, idle in transaction) holds a snapshot',
+    ),
+    cure: `select pg_terminate_backend(${rows[0]?.pid})`,
+  })
 
-    await sql(`begin; create table forgotten (); prepare transaction 'half''done'`)
-    const prepared = await expectFinding('old-snapshot', runDoctor({ snapshotMs: 0 }))
-    await sql(`rollback prepared 'half''done'`)
-    expect(prepared.cure).toContain(`rollback prepared 'half''done'`)
-  },
-)
+  await sql(`begin; create table forgotten (); prepare transaction 'half''done'`)
+  const prepared = await expectFinding('old-snapshot', runDoctor({ snapshotMs: 0 }))
+  await sql(`rollback prepared 'half''done'`)
+  expect(prepared.cure).toContain(`rollback prepared 'half''done'`)
+})
 
 test('an unused replication slot that retains WAL is a finding', async () => {
   await sql(`select pg_create_physical_replication_slot('gone', true)`)
@@ -243,33 +235,29 @@ test('an unused replication slot that retains WAL is a finding', async () => {
   expect(finding.cure).toContain(`select pg_drop_replication_slot('gone')`)
 })
 
-test(
-  'dead rows that stay, and tables without autovacuum, are findings',
-  { tags: ['slow'] },
-  async () => {
-    await sql('alter table millrace.throttles set (autovacuum_enabled = false)')
-    await sql('alter table millrace.journal set (autovacuum_enabled = false)')
-    await sql(`insert into millrace.journal (job_id, at, run, failures, outcome)
+test('dead rows that stay, and tables without autovacuum, are findings', async () => {
+  await sql('alter table millrace.throttles set (autovacuum_enabled = false)')
+  await sql('alter table millrace.journal set (autovacuum_enabled = false)')
+  await sql(`insert into millrace.journal (job_id, at, run, failures, outcome)
     select 'x', now(), 1, 0, 'retried' from generate_series(1, 500)`)
-    await sql('delete from millrace.journal')
-    const finding = await until(() => expectFinding('dead-rows', runDoctor({ deadRows: 500 })))
-    const off = await expectFinding('autovacuum-off', runDoctor())
-    await sql('alter table millrace.journal reset (autovacuum_enabled)')
-    await sql('vacuum millrace.journal')
-    expect(finding).toMatchObject({
-      subject: 'millrace.journal',
-      cure: expect.stringMatching(/vacuum millrace.journal$/),
-    })
-    expect(off.cure).toBe('alter table millrace.journal reset (autovacuum_enabled)')
+  await sql('delete from millrace.journal')
+  const finding = await until(() => expectFinding('dead-rows', runDoctor({ deadRows: 500 })))
+  const off = await expectFinding('autovacuum-off', runDoctor())
+  await sql('alter table millrace.journal reset (autovacuum_enabled)')
+  await sql('vacuum millrace.journal')
+  expect(finding).toMatchObject({
+    subject: 'millrace.journal',
+    cure: expect.stringMatching(/vacuum millrace.journal$/),
+  })
+  expect(off.cure).toBe('alter table millrace.journal reset (autovacuum_enabled)')
 
-    await sql('alter system set autovacuum = off')
-    await sql('select pg_reload_conf()')
-    const all = await until(() => expectFinding('autovacuum-off', runDoctor()))
-    await sql('alter system reset autovacuum')
-    await sql('select pg_reload_conf()')
-    expect(all.subject).toBe('the server')
-  },
-)
+  await sql('alter system set autovacuum = off')
+  await sql('select pg_reload_conf()')
+  const all = await until(() => expectFinding('autovacuum-off', runDoctor()))
+  await sql('alter system reset autovacuum')
+  await sql('select pg_reload_conf()')
+  expect(all.subject).toBe('the server')
+})
 
 test('a lease that no worker takes over is a finding', async () => {
   const { id } = await mill.enqueue(visit)
@@ -289,7 +277,7 @@ test('jobs that no worker would claim when they are due are a finding', async ()
   ])
 })
 
-test('it works on an embedded database', { tags: ['slow'] }, async () => {
+test('it works on an embedded database', async () => {
   await using embedded = await open()
   const { findings, passed, skipped } = await embedded.health.diagnose()
   expect(findings).toEqual([])

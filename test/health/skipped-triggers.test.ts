@@ -1,3 +1,4 @@
+// @module-tag slow
 import { describe, expect, test } from 'vitest'
 import { defineJob, defineOutbox, GiveUp, typed } from '../../src/index.ts'
 import { setup } from '../support/mill.ts'
@@ -68,62 +69,54 @@ test('a message that has its position is retried without the trigger', async () 
   expect(await deliver(t, 2)).toEqual([1, 2])
 })
 
-test(
-  "the doctor's statements enable the trigger, and enqueue each skipped hook once",
-  { tags: ['slow'] },
-  async () => {
-    await using t = await setup()
-    const cancelled = async (kind: typeof order) => {
-      const { id } = await t.mill.enqueue(kind)
-      await t.mill.jobs.cancel(id)
-      return id
-    }
-    await cancelled(defineJob('order'))
-    await t.mill.jobs.applyOptions(order, { state: 'cancelled' })
-    const ids = [await cancelled(order)]
-    expect(await findingsOf(t)).toEqual([])
+test("the doctor's statements enable the trigger, and enqueue each skipped hook once", async () => {
+  await using t = await setup()
+  const cancelled = async (kind: typeof order) => {
+    const { id } = await t.mill.enqueue(kind)
+    await t.mill.jobs.cancel(id)
+    return id
+  }
+  await cancelled(defineJob('order'))
+  await t.mill.jobs.applyOptions(order, { state: 'cancelled' })
+  const ids = [await cancelled(order)]
+  expect(await findingsOf(t)).toEqual([])
 
-    await t.sql.query('alter table finished disable trigger all')
-    ids.push(await cancelled(order))
-    const { id } = await t.mill.enqueue(order)
-    await t.mill
-      .worker()
-      .handle(order, () => Promise.reject(new GiveUp('declined')))
-      .start()
-    await until(async () => (await t.mill.jobs.get(id))?.state === 'dead')
-    const findings = await findingsOf(t)
-    expect(findings.map(({ subject }) => subject)).toEqual(['finished', 'order'])
-    const [enable = '', repair = ''] = findings.map(({ cure }) => cure)
-    await expect(t.sql.query(repair)).rejects.toThrow('enable trigger')
-    await t.sql.query(enable)
-    const other = await t.session()
-    await Promise.all([t.sql.query(repair), other.query(repair)])
-    const { rows } = await t.sql.query(
-      `select payload ->> 'id' as id from jobs where kind = 'undo' order by 1`,
-    )
-    expect(rows.map((row) => row.id)).toEqual([...ids, id])
-    expect(await findingsOf(t)).toEqual([])
-  },
-)
+  await t.sql.query('alter table finished disable trigger all')
+  ids.push(await cancelled(order))
+  const { id } = await t.mill.enqueue(order)
+  await t.mill
+    .worker()
+    .handle(order, () => Promise.reject(new GiveUp('declined')))
+    .start()
+  await until(async () => (await t.mill.jobs.get(id))?.state === 'dead')
+  const findings = await findingsOf(t)
+  expect(findings.map(({ subject }) => subject)).toEqual(['finished', 'order'])
+  const [enable = '', repair = ''] = findings.map(({ cure }) => cure)
+  await expect(t.sql.query(repair)).rejects.toThrow('enable trigger')
+  await t.sql.query(enable)
+  const other = await t.session()
+  await Promise.all([t.sql.query(repair), other.query(repair)])
+  const { rows } = await t.sql.query(
+    `select payload ->> 'id' as id from jobs where kind = 'undo' order by 1`,
+  )
+  expect(rows.map((row) => row.id)).toEqual([...ids, id])
+  expect(await findingsOf(t)).toEqual([])
+})
 
-test(
-  "the doctor's statement puts stranded messages between the others",
-  { tags: ['slow'] },
-  async () => {
-    await using t = await setup()
-    for (const number of [1, 2, 3, 4, 5]) await t.mill.send(posts, number)
-    await t.sql.query(`
+test("the doctor's statement puts stranded messages between the others", async () => {
+  await using t = await setup()
+  for (const number of [1, 2, 3, 4, 5]) await t.mill.send(posts, number)
+  await t.sql.query(`
     delete from outbox_inbox;
     delete from outbox_line where job_id in (select id from jobs where payload::text in ('1', '3', '4'))`)
-    const [finding] = await findingsOf(t)
-    expect(finding).toMatchObject({ subject: "Ada's posts", level: 'error' })
-    for (const count of [3, 0])
-      expect((await t.sql.query(finding?.cure ?? '')).rows).toEqual([{ repair_outbox: count }])
-    await t.mill.send(posts, 6)
-    expect(await deliver(t, 6)).toEqual([1, 2, 3, 4, 5, 6])
-    expect(await findingsOf(t)).toEqual([])
-  },
-)
+  const [finding] = await findingsOf(t)
+  expect(finding).toMatchObject({ subject: "Ada's posts", level: 'error' })
+  for (const count of [3, 0])
+    expect((await t.sql.query(finding?.cure ?? '')).rows).toEqual([{ repair_outbox: count }])
+  await t.mill.send(posts, 6)
+  expect(await deliver(t, 6)).toEqual([1, 2, 3, 4, 5, 6])
+  expect(await findingsOf(t)).toEqual([])
+})
 
 test('the doctor reports a role whose sessions skip triggers', async () => {
   await using t = await setup()

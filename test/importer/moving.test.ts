@@ -1,3 +1,4 @@
+// @module-tag slow
 import { writeFile } from 'node:fs/promises'
 import { defineJob, defineOutbox, typed } from 'millrace'
 import { Client } from 'pg'
@@ -76,7 +77,7 @@ test('options choose the jobs, their kind and their priority', async () => {
   ])
 })
 
-test('a job that an old worker is just taking stays', { tags: ['slow'] }, async () => {
+test('a job that an old worker is just taking stays', async () => {
   await add('(id) values (1), (2)')
   const worker = new Client(fixture.url)
   await worker.connect()
@@ -97,7 +98,7 @@ test('if the old job cannot be deleted, the new one is not written', async () =>
   expect(await payloads()).toEqual([])
 })
 
-test('jobs that a backup brings back are not enqueued again', { tags: ['slow'] }, async () => {
+test('jobs that a backup brings back are not enqueued again', async () => {
   const backup = `(id, key, created_at) values (1, null, '2020-01-01'), (2, 'k', '2020-01-01')`
   await add(backup)
   await run()
@@ -120,25 +121,19 @@ test('an old job does not replace a newer one with its key, and is not debounced
   ).toHaveLength(2)
 })
 
-test(
-  'a schedule that already exists is unchanged, and one of another kind is not replaced',
-  { tags: ['slow'] },
-  async () => {
-    await sql(
-      `insert into graphile_worker.known_crontabs values ('a'), ('b'), ('c'), ('forgotten')`,
-    )
-    const file = `${module}.crontab`
-    await writeFile(file, ['a', 'b', 'c', 'd'].map((id) => `0 6 1 1 * sweep ?id=${id}\n`).join(''))
-    await mill.schedule('a', { every: '1h', kind: defineJob('sweep') })
-    await mill.schedule('b', { every: '1h', kind: defineJob('other') })
-    expect((await run('--crontab', file, '--no-schedules')).schedules).toEqual([])
-    await run('--crontab', file, '--dry-run')
-    const { schedules, warnings } = await run('--crontab', file)
-    expect(schedules.map(({ outcome }) => outcome)).toEqual(['moves', 'stays', 'moves', 'stays'])
-    expect(warnings[0]).toContain('forgotten')
-    expect((await mill.schedules.list()).map(({ cron }) => cron)).toEqual([null, null, '0 6 1 1 *'])
-  },
-)
+test('a schedule that already exists is unchanged, and one of another kind is not replaced', async () => {
+  await sql(`insert into graphile_worker.known_crontabs values ('a'), ('b'), ('c'), ('forgotten')`)
+  const file = `${module}.crontab`
+  await writeFile(file, ['a', 'b', 'c', 'd'].map((id) => `0 6 1 1 * sweep ?id=${id}\n`).join(''))
+  await mill.schedule('a', { every: '1h', kind: defineJob('sweep') })
+  await mill.schedule('b', { every: '1h', kind: defineJob('other') })
+  expect((await run('--crontab', file, '--no-schedules')).schedules).toEqual([])
+  await run('--crontab', file, '--dry-run')
+  const { schedules, warnings } = await run('--crontab', file)
+  expect(schedules.map(({ outcome }) => outcome)).toEqual(['moves', 'stays', 'moves', 'stays'])
+  expect(warnings[0]).toContain('forgotten')
+  expect((await mill.schedules.list()).map(({ cron }) => cron)).toEqual([null, null, '0 6 1 1 *'])
+})
 
 test('the name of the old schema may be any string', async () => {
   await add('(id) values (1)')
@@ -170,27 +165,23 @@ test('a role from which row security hides the jobs is rejected', async () => {
   await expect(run('-d', url.href, '--dry-run')).rejects.toThrow('Connect as its owner')
 })
 
-test(
-  'a named queue moves completely or not at all, and keeps its order',
-  { tags: ['slow'] },
-  async () => {
-    await add(
-      '(task_id, job_queue_id, payload, priority) select 3, 1, to_json(n), -n from generate_series(1, 20) n',
-    )
-    await add('(id, task_id, job_queue_id) values (99, 5, 1)')
-    expect(await run(module)).toMatchObject({ moved: 0, left: 21 })
-    await sql('delete from graphile_worker.jobs where id = 99')
-    const report = await run(module)
-    expect(report.jobs[0]?.notes.at(-1)).toMatchObject({ text: 'priority … (others)', count: 8 })
-    const seen: number[] = []
-    await using worker = mill
-      .worker()
-      .deliver(defineOutbox('ledger', { message: typed<number>() }), (n) => seen.push(n))
-    await worker.start()
-    await until(() => seen.length === 20)
-    expect(seen).toEqual(Array.from({ length: 20 }, (_, index) => 20 - index))
-  },
-)
+test('a named queue moves completely or not at all, and keeps its order', async () => {
+  await add(
+    '(task_id, job_queue_id, payload, priority) select 3, 1, to_json(n), -n from generate_series(1, 20) n',
+  )
+  await add('(id, task_id, job_queue_id) values (99, 5, 1)')
+  expect(await run(module)).toMatchObject({ moved: 0, left: 21 })
+  await sql('delete from graphile_worker.jobs where id = 99')
+  const report = await run(module)
+  expect(report.jobs[0]?.notes.at(-1)).toMatchObject({ text: 'priority … (others)', count: 8 })
+  const seen: number[] = []
+  await using worker = mill
+    .worker()
+    .deliver(defineOutbox('ledger', { message: typed<number>() }), (n) => seen.push(n))
+  await worker.start()
+  await until(() => seen.length === 20)
+  expect(seen).toEqual(Array.from({ length: 20 }, (_, index) => 20 - index))
+})
 
 const slow = { tags: ['slow'] }
 

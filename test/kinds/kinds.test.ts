@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { defineJob, defineOutbox, typed } from '../../src/index.ts'
 import type { HookInput, JobKind, Mill } from '../../src/index.ts'

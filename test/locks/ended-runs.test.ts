@@ -1,3 +1,4 @@
+// @module-tag slow
 import { hostname } from 'node:os'
 import { expect, test, vi } from 'vitest'
 import { defineJob } from '../../src/index.ts'

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { defineJob, RateLimited, typed } from 'millrace'
 import type { Mill, QueueLimits } from 'millrace'
 import { metrics } from 'millrace/metrics'
@@ -35,20 +36,16 @@ test.each<readonly [limits: QueueLimits, wanted: number]>([
   [{ concurrency: 5 }, 5],
   [{ perGroup: { concurrency: 3 } }, 5],
   [{ concurrency: 3, perGroup: { concurrency: 2 } }, 3],
-])(
-  'with %j a queue wants %d slots, and is limited once they are busy',
-  { tags: ['slow'] },
-  async (limits, wanted) => {
-    await using t = await manualSetup()
-    await fill(t.mill)
-    await t.mill.queues.limit('sync', limits)
-    expect(await gauges(t.mill)).toEqual({ limited: 0, wanted })
-    await claim(t.mill, 1)
-    expect(await gauges(t.mill)).toEqual({ limited: 0, wanted })
-    await claim(t.mill, 20)
-    expect(await gauges(t.mill)).toEqual({ limited: 1, wanted })
-  },
-)
+])('with %j a queue wants %d slots, and is limited once they are busy', async (limits, wanted) => {
+  await using t = await manualSetup()
+  await fill(t.mill)
+  await t.mill.queues.limit('sync', limits)
+  expect(await gauges(t.mill)).toEqual({ limited: 0, wanted })
+  await claim(t.mill, 1)
+  expect(await gauges(t.mill)).toEqual({ limited: 0, wanted })
+  await claim(t.mill, 20)
+  expect(await gauges(t.mill)).toEqual({ limited: 1, wanted })
+})
 
 test('a queue that runs all its jobs is not limited', async () => {
   await using t = await manualSetup()
@@ -58,22 +55,18 @@ test('a queue that runs all its jobs is not limited', async () => {
   expect(await gauges(t.mill)).toEqual({ limited: 0, wanted: 12 })
 })
 
-test(
-  'a rate wants the starts of the next second, and one slot while a job waits for it',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await manualSetup()
-    await fill(t.mill)
-    await t.mill.queues.limit('sync', { rate: { limit: 4, per: '1s', burst: 2 } })
-    expect(await gauges(t.mill)).toEqual({ limited: 0, wanted: 6 })
-    await t.mill.queues.limit('sync', { rate: { limit: 1, per: '10m' } })
-    for (const job of await claim(t.mill, 5)) await job.complete()
-    expect(await gauges(t.mill)).toEqual({ limited: 1, wanted: 1 })
-    // The next job may start, and no worker takes it.
-    t.clock.advance(601_000)
-    expect(await gauges(t.mill)).toEqual({ limited: 0, wanted: 1 })
-  },
-)
+test('a rate wants the starts of the next second, and one slot while a job waits for it', async () => {
+  await using t = await manualSetup()
+  await fill(t.mill)
+  await t.mill.queues.limit('sync', { rate: { limit: 4, per: '1s', burst: 2 } })
+  expect(await gauges(t.mill)).toEqual({ limited: 0, wanted: 6 })
+  await t.mill.queues.limit('sync', { rate: { limit: 1, per: '10m' } })
+  for (const job of await claim(t.mill, 5)) await job.complete()
+  expect(await gauges(t.mill)).toEqual({ limited: 1, wanted: 1 })
+  // The next job may start, and no worker takes it.
+  t.clock.advance(601_000)
+  expect(await gauges(t.mill)).toEqual({ limited: 0, wanted: 1 })
+})
 
 test.each([
   ['queue', { limited: 1, wanted: 0 }],
@@ -101,41 +94,33 @@ test.each([{}, { concurrency: 5 }])(
   },
 )
 
-test(
-  'the jobs of a paused group want no slots, and do not count as waiting long',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await manualSetup()
-    await fill(t.mill)
-    await t.mill.queues.pause('sync', { group: 'acme' })
-    expect(await gauges(t.mill)).toEqual({ limited: null, wanted: 2 })
-    await t.mill.queues.pause('sync', { group: 'bolt' })
-    t.clock.advance(600_000)
-    expect(await gauges(t.mill)).toEqual({ limited: null, wanted: 0 })
-    expect((await metrics(t.mill).text()).split('\n')).toEqual(
-      expect.arrayContaining([
-        'millrace_oldest_due_seconds{queue="sync",kind="sync"} 0',
-        'millrace_queue_paused{queue="sync"} 0',
-      ]),
-    )
-  },
-)
+test('the jobs of a paused group want no slots, and do not count as waiting long', async () => {
+  await using t = await manualSetup()
+  await fill(t.mill)
+  await t.mill.queues.pause('sync', { group: 'acme' })
+  expect(await gauges(t.mill)).toEqual({ limited: null, wanted: 2 })
+  await t.mill.queues.pause('sync', { group: 'bolt' })
+  t.clock.advance(600_000)
+  expect(await gauges(t.mill)).toEqual({ limited: null, wanted: 0 })
+  expect((await metrics(t.mill).text()).split('\n')).toEqual(
+    expect.arrayContaining([
+      'millrace_oldest_due_seconds{queue="sync",kind="sync"} 0',
+      'millrace_queue_paused{queue="sync"} 0',
+    ]),
+  )
+})
 
-test(
-  'a due job wants a slot behind thousands of groups that have only later jobs',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await manualSetup()
-    await t.mill.queues.limit('sync', { concurrency: 5 })
-    await t.mill.enqueueMany(
-      sync,
-      Array.from({ length: 2_500 }, (_, at) => `later-${at}`),
-      { delay: '1d' },
-    )
-    await t.mill.enqueue(sync, 'zenith')
-    expect(await gauges(t.mill)).toEqual({ limited: 0, wanted: 1 })
-  },
-)
+test('a due job wants a slot behind thousands of groups that have only later jobs', async () => {
+  await using t = await manualSetup()
+  await t.mill.queues.limit('sync', { concurrency: 5 })
+  await t.mill.enqueueMany(
+    sync,
+    Array.from({ length: 2_500 }, (_, at) => `later-${at}`),
+    { delay: '1d' },
+  )
+  await t.mill.enqueue(sync, 'zenith')
+  expect(await gauges(t.mill)).toEqual({ limited: 0, wanted: 1 })
+})
 
 test('a group is never a label', async () => {
   await using t = await manualSetup()

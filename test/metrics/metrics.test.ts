@@ -1,3 +1,4 @@
+// @module-tag slow
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { expect, test } from 'vitest'
@@ -35,45 +36,41 @@ async function fill({ mill, clock, sql }: ManualSetup): Promise<void> {
   await until(async () => (await sql.query('select 1 from rollups')).rows.length > 0)
 }
 
-test(
-  'the text has the jobs, runs, workers, queues, schedules and consumers',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await manualSetup()
-    await fill(t)
-    const lines = (await metrics(t.mill).text()).split('\n')
-    expect(lines).toEqual(
-      expect.arrayContaining([
-        '# TYPE millrace_jobs gauge',
-        'millrace_jobs{queue="mail",kind="visit",state="due"} 1',
-        'millrace_jobs{queue="mail",kind="visit",state="running"} 1',
-        'millrace_jobs{queue="mail",kind="visit",state="dead"} 1',
-        String.raw`millrace_jobs{queue="Größe",kind="odd \"name\"\\\n",state="due"} 1`,
-        'millrace_oldest_due_seconds{queue="mail",kind="visit"} 92.2',
-        // A program that calls `mill.claim` holds a job.
-        'millrace_claiming_workers{queue="mail",kind="visit"} 1',
-        String.raw`millrace_claiming_workers{queue="Größe",kind="odd \"name\"\\\n"} 0`,
-        'millrace_queue_paused{queue="mail"} 1',
-        'millrace_workers 0',
-        'millrace_worker_slots 0',
-        'millrace_jobs_enqueued_total{queue="mail",kind="visit"} 4',
-        'millrace_runs_total{queue="mail",kind="visit",outcome="completed"} 1',
-        'millrace_runs_total{queue="mail",kind="visit",outcome="failed"} 1',
-        'millrace_runs_lost_total{queue="mail",kind="visit"} 0',
-        'millrace_jobs_dead_total{queue="mail",kind="visit"} 1',
-        'millrace_run_seconds_bucket{queue="mail",kind="visit",le="0.1"} 0',
-        'millrace_run_seconds_bucket{queue="mail",kind="visit",le="0.25"} 2',
-        'millrace_run_seconds_bucket{queue="mail",kind="visit",le="+Inf"} 2',
-        'millrace_run_seconds_sum{queue="mail",kind="visit"} 0.4',
-        'millrace_run_seconds_count{queue="mail",kind="visit"} 2',
-        'millrace_wait_seconds_bucket{queue="mail",kind="visit",le="2.5"} 3',
-        'millrace_schedule_overdue_seconds{schedule="late"} 30',
-        'millrace_consumer_lag{stream="orders",consumer="totals"} 1',
-        '# TYPE millrace_halted_keys gauge',
-      ]),
-    )
-  },
-)
+test('the text has the jobs, runs, workers, queues, schedules and consumers', async () => {
+  await using t = await manualSetup()
+  await fill(t)
+  const lines = (await metrics(t.mill).text()).split('\n')
+  expect(lines).toEqual(
+    expect.arrayContaining([
+      '# TYPE millrace_jobs gauge',
+      'millrace_jobs{queue="mail",kind="visit",state="due"} 1',
+      'millrace_jobs{queue="mail",kind="visit",state="running"} 1',
+      'millrace_jobs{queue="mail",kind="visit",state="dead"} 1',
+      String.raw`millrace_jobs{queue="Größe",kind="odd \"name\"\\\n",state="due"} 1`,
+      'millrace_oldest_due_seconds{queue="mail",kind="visit"} 92.2',
+      // A program that calls `mill.claim` holds a job.
+      'millrace_claiming_workers{queue="mail",kind="visit"} 1',
+      String.raw`millrace_claiming_workers{queue="Größe",kind="odd \"name\"\\\n"} 0`,
+      'millrace_queue_paused{queue="mail"} 1',
+      'millrace_workers 0',
+      'millrace_worker_slots 0',
+      'millrace_jobs_enqueued_total{queue="mail",kind="visit"} 4',
+      'millrace_runs_total{queue="mail",kind="visit",outcome="completed"} 1',
+      'millrace_runs_total{queue="mail",kind="visit",outcome="failed"} 1',
+      'millrace_runs_lost_total{queue="mail",kind="visit"} 0',
+      'millrace_jobs_dead_total{queue="mail",kind="visit"} 1',
+      'millrace_run_seconds_bucket{queue="mail",kind="visit",le="0.1"} 0',
+      'millrace_run_seconds_bucket{queue="mail",kind="visit",le="0.25"} 2',
+      'millrace_run_seconds_bucket{queue="mail",kind="visit",le="+Inf"} 2',
+      'millrace_run_seconds_sum{queue="mail",kind="visit"} 0.4',
+      'millrace_run_seconds_count{queue="mail",kind="visit"} 2',
+      'millrace_wait_seconds_bucket{queue="mail",kind="visit",le="2.5"} 3',
+      'millrace_schedule_overdue_seconds{schedule="late"} 30',
+      'millrace_consumer_lag{stream="orders",consumer="totals"} 1',
+      '# TYPE millrace_halted_keys gauge',
+    ]),
+  )
+})
 
 test.skipIf(!hasPromtool)('promtool has no complaint about the text', async () => {
   await using t = await manualSetup()

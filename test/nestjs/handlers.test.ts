@@ -1,3 +1,4 @@
+// @module-tag slow
 import { Controller, Inject, Injectable, Scope } from '@nestjs/common'
 import type { ModuleMetadata } from '@nestjs/common'
 import { REQUEST } from '@nestjs/core'

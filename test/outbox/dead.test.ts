@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { typed } from '../../src/core/schema.ts'
 import { pruneJobs } from '../../src/jobs/retention-statements.ts'
@@ -49,28 +50,24 @@ async function send(
   await held.query('commit')
 }
 
-test(
-  'a key continues after a dead message; if that is retried, it is the next one of its key',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await bench()
-    t.rejected.add('a').add('c')
-    await send(t, continuing, 'abcd')
-    await until(() => t.names.length === 2)
-    expect(t.names.join('')).toBe('bd')
-    // Behind one that waits for an hour: messages retried now must come before those behind it.
-    const { id: e } = await t.mill.send(continuing, 'e', { delay: '1h' })
-    await t.mill.send(continuing, 'f')
-    t.rejected.clear()
-    const dead = ['c', 'a'].map((name) => t.ids.get(name) ?? '')
-    await t.mill.jobs.retry(dead)
-    await t.mill.jobs.cancel(e)
-    await until(() => t.names.length === 5)
-    expect(t.names.join('')).toBe('bdacf')
-    await until(async () => (await countRows(t.sql, t.schema)).finished === 6)
-    await assertEachJobInOneTable(t.sql, t.schema)
-  },
-)
+test('a key continues after a dead message; if that is retried, it is the next one of its key', async () => {
+  await using t = await bench()
+  t.rejected.add('a').add('c')
+  await send(t, continuing, 'abcd')
+  await until(() => t.names.length === 2)
+  expect(t.names.join('')).toBe('bd')
+  // Behind one that waits for an hour: messages retried now must come before those behind it.
+  const { id: e } = await t.mill.send(continuing, 'e', { delay: '1h' })
+  await t.mill.send(continuing, 'f')
+  t.rejected.clear()
+  const dead = ['c', 'a'].map((name) => t.ids.get(name) ?? '')
+  await t.mill.jobs.retry(dead)
+  await t.mill.jobs.cancel(e)
+  await until(() => t.names.length === 5)
+  expect(t.names.join('')).toBe('bdacf')
+  await until(async () => (await countRows(t.sql, t.schema)).finished === 6)
+  await assertEachJobInOneTable(t.sql, t.schema)
+})
 
 test("with onDead: 'halt' the key stops, others continue, and explain says so", async () => {
   await using t = await bench()
@@ -128,22 +125,18 @@ test('a skipped dead message lets its key continue; if it is retried later, it i
   expect(await t.mill.outboxes.skip(halting, 'k')).toBeNull()
 })
 
-test(
-  'a halted key continues within a second after its dead message was cleaned up',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await bench()
-    t.rejected.add('a')
-    await send(t, halting, 'ab')
-    await until(async () => (await t.mill.outboxes.halted()).length === 1)
-    await t.mill.jobs.cleanup({ finishedBefore: 0, state: 'dead' })
-    await until(() => t.names.length === 1)
-    expect(t.names).toEqual(['b'])
-    await until(async () => (await t.sql.query('select from outbox_line')).rows.length === 0)
-  },
-)
+test('a halted key continues within a second after its dead message was cleaned up', async () => {
+  await using t = await bench()
+  t.rejected.add('a')
+  await send(t, halting, 'ab')
+  await until(async () => (await t.mill.outboxes.halted()).length === 1)
+  await t.mill.jobs.cleanup({ finishedBefore: 0, state: 'dead' })
+  await until(() => t.names.length === 1)
+  expect(t.names).toEqual(['b'])
+  await until(async () => (await t.sql.query('select from outbox_line')).rows.length === 0)
+})
 
-test('a cancelled message does not halt its key', { tags: ['slow'] }, async () => {
+test('a cancelled message does not halt its key', async () => {
   await using t = await bench()
   const { id } = await t.mill.send(halting, 'a', { delay: '1h' })
   await t.mill.send(halting, 'b')
@@ -171,24 +164,20 @@ test('list counts the messages of each outbox: those that wait, run or are halte
   ])
 })
 
-test(
-  'list reads 20 000 messages at most, the same number of each outbox',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await setup()
-    await t.sql.query(
-      `insert into outbox_line (job_id, kind, key, due_at, halts)
+test('list reads 20 000 messages at most, the same number of each outbox', async () => {
+  await using t = await setup()
+  await t.sql.query(
+    `insert into outbox_line (job_id, kind, key, due_at, halts)
      select o || '-' || i, o, 'k' || i, now(), false
      from unnest(array['a', 'b']) o, generate_series(1, 10001) i`,
-    )
-    await t.sql.query(
-      `insert into ready (job_id, queue, kind, priority, due_at, lease_ms, run, failures, reason)
+  )
+  await t.sql.query(
+    `insert into ready (job_id, queue, kind, priority, due_at, lease_ms, run, failures, reason)
      select job_id, 'default', kind, 5, 'infinity', 1, 0, 0, 'line' from outbox_line`,
-    )
-    const capped = { value: 10_001, exact: false }
-    expect(await t.mill.outboxes.list()).toMatchObject([{ waiting: capped }, { waiting: capped }])
-  },
-)
+  )
+  const capped = { value: 10_001, exact: false }
+  expect(await t.mill.outboxes.list()).toMatchObject([{ waiting: capped }, { waiting: capped }])
+})
 
 /** A number that was counted to the end. */
 function exact(value: number) {

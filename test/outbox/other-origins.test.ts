@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { defineJob, defineOutbox, GiveUp, typed } from '../../src/index.ts'
 import { assertEachJobInOneTable, assertRunsRecordedOnce, setup } from '../support/mill.ts'

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, expectTypeOf, test } from 'vitest'
 import { ClosedError, defineJob, defineHandlers, GiveUp, jsonOf, typed } from 'millrace'
 import type { FollowEvent } from 'millrace'
@@ -41,29 +42,25 @@ test('the end has the state and the last progress, also for a late reader', asyn
   ])
 })
 
-test(
-  'a reader ends if its job is removed, unknown, of another kind, or replaced by one with its id',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await setup()
-    const id = await start(t.mill, (run) => {
-      run.emit(1)
-      return run.pause({ for: '1h' })
-    })
-    const removed = { type: 'end', state: 'removed' }
-    expect(await collect(t.mill.jobs.follow(defineJob('other'), id))).toMatchObject([removed])
-    const events: FollowEvent[] = []
-    for await (const event of t.mill.jobs.follow(id))
-      if (events.push(event) === 1) await until(async () => (await t.mill.jobs.remove(id)).applied)
-    expect(events).toMatchObject([{ data: 1 }, removed])
-    for (const unknown of [id, '\u0000'])
-      expect(await collect(t.mill.jobs.follow(unknown))).toMatchObject([removed])
-    await t.mill.enqueue(report, undefined, { id })
-    expect(await collect(t.mill.jobs.follow(id, { after: events[0]?.cursor }))).toMatchObject([
-      removed,
-    ])
-  },
-)
+test('a reader ends if its job is removed, unknown, of another kind, or replaced by one with its id', async () => {
+  await using t = await setup()
+  const id = await start(t.mill, (run) => {
+    run.emit(1)
+    return run.pause({ for: '1h' })
+  })
+  const removed = { type: 'end', state: 'removed' }
+  expect(await collect(t.mill.jobs.follow(defineJob('other'), id))).toMatchObject([removed])
+  const events: FollowEvent[] = []
+  for await (const event of t.mill.jobs.follow(id))
+    if (events.push(event) === 1) await until(async () => (await t.mill.jobs.remove(id)).applied)
+  expect(events).toMatchObject([{ data: 1 }, removed])
+  for (const unknown of [id, '\u0000'])
+    expect(await collect(t.mill.jobs.follow(unknown))).toMatchObject([removed])
+  await t.mill.enqueue(report, undefined, { id })
+  expect(await collect(t.mill.jobs.follow(id, { after: events[0]?.cursor }))).toMatchObject([
+    removed,
+  ])
+})
 
 test('a waiting reader stops at its signal, at return, and when the client closes', async () => {
   await using t = await setup()
@@ -79,7 +76,7 @@ test('a waiting reader stops at its signal, at return, and when the client close
   expect(await closed).toBeInstanceOf(ClosedError)
 })
 
-test('readers are told of the size limit, and hold only one page', { tags: ['slow'] }, async () => {
+test('readers are told of the size limit, and hold only one page', async () => {
   await using t = await setup()
   const id = await start(t.mill, (run) => {
     for (let n = 0; n < 100; n += 1) run.emit('x'.repeat(200_000))
@@ -106,31 +103,24 @@ test('the jobs of a batch have their own output', async () => {
   expect(await Promise.all(jobs.map(({ id }) => outputOf(t.mill, id)))).toEqual([[1], [2]])
 })
 
-test(
-  'transactions emit on the embedded database of the testing kit',
-  { tags: ['slow'] },
-  async () => {
-    const list = defineHandlers().handle(report, async (_input, run) => {
-      const write = async (): Promise<void> => {
-        run.emit(run.number)
-        if (run.number === 1) fail()
-      }
-      run.emit('before')
-      await (run.priority === 0 ? run.transaction('step', write) : run.transaction(write))
-    })
-    await using mill = await testMill()
-    const jobs = [
-      await mill.enqueue(report),
-      await mill.enqueue(report, undefined, { priority: 0 }),
-    ]
-    const outputs = Promise.all(jobs.map(({ id }) => outputOf(mill, id)))
-    await mill.drain(list, { for: '1m' })
-    expect(await outputs).toEqual([
-      ['before', 2],
-      ['before', 2],
-    ])
-  },
-)
+test('transactions emit on the embedded database of the testing kit', async () => {
+  const list = defineHandlers().handle(report, async (_input, run) => {
+    const write = async (): Promise<void> => {
+      run.emit(run.number)
+      if (run.number === 1) fail()
+    }
+    run.emit('before')
+    await (run.priority === 0 ? run.transaction('step', write) : run.transaction(write))
+  })
+  await using mill = await testMill()
+  const jobs = [await mill.enqueue(report), await mill.enqueue(report, undefined, { priority: 0 })]
+  const outputs = Promise.all(jobs.map(({ id }) => outputOf(mill, id)))
+  await mill.drain(list, { for: '1m' })
+  expect(await outputs).toEqual([
+    ['before', 2],
+    ['before', 2],
+  ])
+})
 
 test('runHandler reports typed chunks, and invalid calls', async () => {
   const dated = defineJob('dated', { output: jsonOf<Date>() })

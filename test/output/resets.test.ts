@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { defineJob, GiveUp, RateLimited, typed } from 'millrace'
 import { collect } from '../support/collect.ts'
@@ -95,21 +96,17 @@ test('a replay emits nothing again, also with a changing chunk, an added step an
   expect(events).toHaveLength(7)
 })
 
-test(
-  'a job without steps keeps the runs that pause, restart or complete',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await setup()
-    const id = await start(t.mill, (run) => {
-      run.emit(run.number)
-      if (run.number === 1) fail()
-      if (run.number === 3) throw new RateLimited(1)
-      if (run.number === 4) return run.restart()
-      return run.number < 7 && run.pause({ for: 1 })
-    })
-    expect(await outputOf(t.mill, id)).toEqual([2, 4, 5, 6, 7])
-  },
-)
+test('a job without steps keeps the runs that pause, restart or complete', async () => {
+  await using t = await setup()
+  const id = await start(t.mill, (run) => {
+    run.emit(run.number)
+    if (run.number === 1) fail()
+    if (run.number === 3) throw new RateLimited(1)
+    if (run.number === 4) return run.restart()
+    return run.number < 7 && run.pause({ for: 1 })
+  })
+  expect(await outputOf(t.mill, id)).toEqual([2, 4, 5, 6, 7])
+})
 
 test.each(['failure', 'crash'])(
   'a saved carry keeps the chunks that it covers after a %s',
@@ -135,7 +132,7 @@ test.each(['failure', 'crash'])(
   },
 )
 
-test('a shutdown discards the interrupted run', { tags: ['slow'] }, async () => {
+test('a shutdown discards the interrupted run', async () => {
   await using t = await setup()
   await using other = await setup({ schema: t.schema })
   const id = await start(other.mill, (run) => new Promise(() => run.emit('first')))
@@ -155,58 +152,50 @@ test('a restart keeps the chunks of its steps', async () => {
   expect(await outputOf(t.mill, id)).toEqual(['round', 1, 'round', 2, 'round', 3])
 })
 
-test(
-  'a retry from a step discards what it repeats, including children',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await setup()
-    let round = 1
-    await t.mill
-      .worker()
-      .handle(section, (n, run) => run.emit(`child${n}`))
-      .start()
-    const id = await start(t.mill, async (run) => {
-      await run.step('a', () => run.emit(`a${round}`))
-      run.emit('after a')
-      await run.step('b', () => run.emit(`b${round}`))
-      run.emit('after b')
-      await run.call(section, round)
-      if (round === 1) throw new GiveUp('rejected')
-    })
-    const first = await collect(t.mill.jobs.follow(id))
-    round = 2
-    await t.mill.jobs.retry(id, { from: 'b' })
-    const second = await collect(t.mill.jobs.follow(id, { after: first.at(-1)?.cursor }))
-    expect(keptOf([...first, ...second])).toEqual(['a1', 'after a', 'b2', 'after b', 'child2'])
-  },
-)
+test('a retry from a step discards what it repeats, including children', async () => {
+  await using t = await setup()
+  let round = 1
+  await t.mill
+    .worker()
+    .handle(section, (n, run) => run.emit(`child${n}`))
+    .start()
+  const id = await start(t.mill, async (run) => {
+    await run.step('a', () => run.emit(`a${round}`))
+    run.emit('after a')
+    await run.step('b', () => run.emit(`b${round}`))
+    run.emit('after b')
+    await run.call(section, round)
+    if (round === 1) throw new GiveUp('rejected')
+  })
+  const first = await collect(t.mill.jobs.follow(id))
+  round = 2
+  await t.mill.jobs.retry(id, { from: 'b' })
+  const second = await collect(t.mill.jobs.follow(id, { after: first.at(-1)?.cursor }))
+  expect(keptOf([...first, ...second])).toEqual(['a1', 'after a', 'b2', 'after b', 'child2'])
+})
 
-test(
-  'children on several workers write to their parent, and a reader keeps each chunk once',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await setup()
-    await using other = await setup({ schema: t.schema })
-    const numbers = Array.from({ length: 10 }, (_each, n) => n)
-    for (const { mill } of [t, other]) {
-      await mill
-        .worker({ concurrency: 3 })
-        .handle(section, async (child, run) => {
-          for (const n of numbers) {
-            await run.step(`${n}`, () => {
-              run.emit(child * 10 + n)
-              if (n === child && run.number === 1) fail()
-            })
-          }
-        })
-        .start()
-    }
-    const id = await start(t.mill, (run) => run.callMany(section, numbers))
-    const kept = (await outputOf(t.mill, id)).map(Number)
-    const byChild = numbers.flatMap((child) => kept.filter((n) => Math.floor(n / 10) === child))
-    expect(byChild).toEqual(Array.from({ length: 100 }, (_each, n) => n))
-  },
-)
+test('children on several workers write to their parent, and a reader keeps each chunk once', async () => {
+  await using t = await setup()
+  await using other = await setup({ schema: t.schema })
+  const numbers = Array.from({ length: 10 }, (_each, n) => n)
+  for (const { mill } of [t, other]) {
+    await mill
+      .worker({ concurrency: 3 })
+      .handle(section, async (child, run) => {
+        for (const n of numbers) {
+          await run.step(`${n}`, () => {
+            run.emit(child * 10 + n)
+            if (n === child && run.number === 1) fail()
+          })
+        }
+      })
+      .start()
+  }
+  const id = await start(t.mill, (run) => run.callMany(section, numbers))
+  const kept = (await outputOf(t.mill, id)).map(Number)
+  const byChild = numbers.flatMap((child) => kept.filter((n) => Math.floor(n / 10) === child))
+  expect(byChild).toEqual(Array.from({ length: 100 }, (_each, n) => n))
+})
 
 test('a cancelled job keeps its unfinished output', async () => {
   await using t = await setup()
@@ -250,26 +239,22 @@ test.each([
   expect(await outputOf(t.mill, id)).toEqual(kept)
 })
 
-test(
-  'the chunks of a dead child are discarded before a child with another input starts',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await setup()
-    let round = 1
-    await t.mill
-      .worker()
-      .handle(section, async (n, run) => {
-        await run.step('write', () => run.emit(n))
-        if (n === 1) throw new GiveUp('rejected')
-      })
-      .start()
-    const id = await start(t.mill, (run) => run.call(section, round))
-    expect(await outputOf(t.mill, id)).toEqual([1])
-    round = 2
-    await t.mill.jobs.retry(id, { from: 'section' })
-    const events = await collect(t.mill.jobs.follow(id))
-    expect(
-      keptOf(events.slice(0, events.findLastIndex(({ type }) => type === 'data') + 1)),
-    ).toEqual([2])
-  },
-)
+test('the chunks of a dead child are discarded before a child with another input starts', async () => {
+  await using t = await setup()
+  let round = 1
+  await t.mill
+    .worker()
+    .handle(section, async (n, run) => {
+      await run.step('write', () => run.emit(n))
+      if (n === 1) throw new GiveUp('rejected')
+    })
+    .start()
+  const id = await start(t.mill, (run) => run.call(section, round))
+  expect(await outputOf(t.mill, id)).toEqual([1])
+  round = 2
+  await t.mill.jobs.retry(id, { from: 'section' })
+  const events = await collect(t.mill.jobs.follow(id))
+  expect(keptOf(events.slice(0, events.findLastIndex(({ type }) => type === 'data') + 1))).toEqual([
+    2,
+  ])
+})

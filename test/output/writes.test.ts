@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import type { Run } from 'millrace'
 import { untilBlocked } from '../support/blocked.ts'
@@ -32,7 +33,7 @@ test.each<[string, (run: Run) => unknown]>([
   },
 )
 
-test('lost responses neither double nor lose a chunk', { tags: ['slow'] }, async () => {
+test('lost responses neither double nor lose a chunk', async () => {
   await using t = await setup()
   await using proxy = await proxyTo(t.url)
   await using proxied = await setup({ schema: t.schema, database: proxy.url })
@@ -50,7 +51,7 @@ test('lost responses neither double nor lose a chunk', { tags: ['slow'] }, async
   expect(output).toEqual(['first chunk', 'second'])
 })
 
-test('a rejected chunk holds back only its own job', { tags: ['slow'] }, async () => {
+test('a rejected chunk holds back only its own job', async () => {
   await using t = await setup()
   await t.sql.query(`alter table outputs add constraint picky check (content not like '%[0]%')`)
   const rejected = await t.mill.enqueue(report, undefined, { priority: 0 })

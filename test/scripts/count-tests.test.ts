@@ -1,3 +1,4 @@
+// @module-tag slow
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -49,7 +50,7 @@ function report({ passed, failed = 0, pending = 0, success = failed === 0 }: Cou
 
 const testFile = (name: string): string => join(packageFolder, 'test', name)
 
-test('every failure is printed again before the last line', { tags: ['slow'] }, () => {
+test('every failure is printed again before the last line', () => {
   const folder = mkdtempSync(join(tmpdir(), 'millrace-counts-'))
   const passed = { status: 'passed', fullName: 'holds', failureMessages: [] }
   const failed = { status: 'failed', fullName: 'is kept', failureMessages: ['gone\n  at x'] }

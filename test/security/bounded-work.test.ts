@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { checkOptions } from '../../src/core/options.ts'
 import { checkDuration } from '../../src/core/time/duration.ts'

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { createJobEvents } from '../../src/core/contracts/job-events.ts'
 import { createManualClock } from '../../src/core/time/manual-clock.ts'

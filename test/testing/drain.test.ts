@@ -1,3 +1,4 @@
+// @module-tag slow
 import { once } from 'node:events'
 import { Client } from 'pg'
 import { describe, expect, onTestFinished, test } from 'vitest'
@@ -8,78 +9,62 @@ import { gate } from '../support/gate.ts'
 import { afterMinutes, handlers, linesOf, now, ENVIRONMENTS, remind, welcome } from './shop.ts'
 
 describe.each(ENVIRONMENTS)('%s', (_environment, open) => {
-  test(
-    'a drain runs what is due, reports it, and leaves the clock alone',
-    { tags: ['slow'] },
-    async () => {
-      await using mill = await open()
-      const { id } = await mill.enqueue(welcome, 'ada')
-      await mill.enqueue(welcome, 'busy')
-      expect(await mill.drain(handlers)).toMatchObject([
-        { id, kind: 'welcome', run: 1, outcome: 'completed', note: 'sent to ada', error: null },
-        { outcome: 'retried', error: { message: 'no mail' }, dueAt: afterMinutes(10) },
-      ])
-      expect(mill.now).toEqual(now)
-      mill.advance(599_999)
-      expect(await mill.drain(handlers)).toEqual([])
-      mill.advance(afterMinutes(10))
-      expect(linesOf(await mill.drain(handlers))).toEqual(['10 busy completed'])
-    },
-  )
+  test('a drain runs what is due, reports it, and leaves the clock alone', async () => {
+    await using mill = await open()
+    const { id } = await mill.enqueue(welcome, 'ada')
+    await mill.enqueue(welcome, 'busy')
+    expect(await mill.drain(handlers)).toMatchObject([
+      { id, kind: 'welcome', run: 1, outcome: 'completed', note: 'sent to ada', error: null },
+      { outcome: 'retried', error: { message: 'no mail' }, dueAt: afterMinutes(10) },
+    ])
+    expect(mill.now).toEqual(now)
+    mill.advance(599_999)
+    expect(await mill.drain(handlers)).toEqual([])
+    mill.advance(afterMinutes(10))
+    expect(linesOf(await mill.drain(handlers))).toEqual(['10 busy completed'])
+  })
 
-  test(
-    'over a duration it follows retries and delays, each at its due time',
-    { tags: ['slow'] },
-    async () => {
-      await using mill = await open()
-      await mill.enqueueMany(welcome, ['busy', 'broken'])
-      expect(linesOf(await mill.drain(handlers, { for: '2d' }))).toEqual([
-        '0 busy retried',
-        '0 broken retried',
-        '10 busy completed',
-        '10 broken retried',
-        '20 broken dead',
-        '1450 busy completed',
-      ])
-      expect(mill.now).toEqual(afterMinutes(2_880))
-    },
-  )
+  test('over a duration it follows retries and delays, each at its due time', async () => {
+    await using mill = await open()
+    await mill.enqueueMany(welcome, ['busy', 'broken'])
+    expect(linesOf(await mill.drain(handlers, { for: '2d' }))).toEqual([
+      '0 busy retried',
+      '0 broken retried',
+      '10 busy completed',
+      '10 broken retried',
+      '20 broken dead',
+      '1450 busy completed',
+    ])
+    expect(mill.now).toEqual(afterMinutes(2_880))
+  })
 
-  test(
-    'jobs of all queues run by priority and age; paused queues and other kinds wait',
-    { tags: ['slow'] },
-    async () => {
-      await using mill = await open()
-      await mill.queues.pause('held')
-      await mill.enqueue(defineJob('other'))
-      for (const queue of ['z', 'held', 'a*']) await mill.enqueue(remind, queue, { queue })
-      await mill.enqueue(remind, 'urgent', { priority: 0 })
-      expect((await mill.drain(handlers)).map(({ input }) => input)).toEqual(['urgent', 'z', 'a*'])
-      await mill.queues.resume('held')
-      expect(linesOf(await mill.drain(handlers))).toEqual(['0 held completed'])
-    },
-  )
+  test('jobs of all queues run by priority and age; paused queues and other kinds wait', async () => {
+    await using mill = await open()
+    await mill.queues.pause('held')
+    await mill.enqueue(defineJob('other'))
+    for (const queue of ['z', 'held', 'a*']) await mill.enqueue(remind, queue, { queue })
+    await mill.enqueue(remind, 'urgent', { priority: 0 })
+    expect((await mill.drain(handlers)).map(({ input }) => input)).toEqual(['urgent', 'z', 'a*'])
+    await mill.queues.resume('held')
+    expect(linesOf(await mill.drain(handlers))).toEqual(['0 held completed'])
+  })
 
-  test(
-    'schedules fire at each of their times, the last instant included',
-    { tags: ['slow'] },
-    async () => {
-      await using mill = await open()
-      const keyed = defineJob('keyed', { input: typed<string>(), dedup: (name) => name })
-      await mill.schedule('hourly', { kind: remind, input: 'plain', cron: '0 * * * *' })
-      await mill.schedule('daily', { kind: keyed, input: 'keyed', cron: '30 13 * * *' })
-      const runs = await mill.drain([handlers, defineHandlers().handle(keyed, () => {})], {
-        for: '2h',
-      })
-      expect(linesOf(runs)).toEqual([
-        '60 plain completed',
-        '90 keyed completed',
-        '120 plain completed',
-      ])
-    },
-  )
+  test('schedules fire at each of their times, the last instant included', async () => {
+    await using mill = await open()
+    const keyed = defineJob('keyed', { input: typed<string>(), dedup: (name) => name })
+    await mill.schedule('hourly', { kind: remind, input: 'plain', cron: '0 * * * *' })
+    await mill.schedule('daily', { kind: keyed, input: 'keyed', cron: '30 13 * * *' })
+    const runs = await mill.drain([handlers, defineHandlers().handle(keyed, () => {})], {
+      for: '2h',
+    })
+    expect(linesOf(runs)).toEqual([
+      '60 plain completed',
+      '90 keyed completed',
+      '120 plain completed',
+    ])
+  })
 
-  test('messages of a key wait for the retry of the one before', { tags: ['slow'] }, async () => {
+  test('messages of a key wait for the retry of the one before', async () => {
     await using mill = await open()
     const retry = { backoff: { type: 'fixed', base: '1m', jitter: 0 } } as const
     const hooks = defineOutbox('hooks', { message: typed<string>(), retry })
@@ -96,21 +81,17 @@ describe.each(ENVIRONMENTS)('%s', (_environment, open) => {
     ])
   })
 
-  test(
-    'a rerun follows a run that completed in its own transaction',
-    { tags: ['slow'] },
-    async () => {
-      await using mill = await open()
-      const dedup = { key: () => 'one', scope: 'live', rerun: true } as const
-      const sync = defineJob('sync', { input: typed<number>(), result: typed<number>(), dedup })
-      await mill.enqueue(sync, 1)
-      const syncing = defineHandlers().handle(sync, async (count, run) => {
-        if (count === 1) await mill.enqueue(sync, 2)
-        return run.transaction(async () => count * 10)
-      })
-      expect(await mill.drain(syncing)).toMatchObject([{ result: 10 }, { result: 20 }])
-    },
-  )
+  test('a rerun follows a run that completed in its own transaction', async () => {
+    await using mill = await open()
+    const dedup = { key: () => 'one', scope: 'live', rerun: true } as const
+    const sync = defineJob('sync', { input: typed<number>(), result: typed<number>(), dedup })
+    await mill.enqueue(sync, 1)
+    const syncing = defineHandlers().handle(sync, async (count, run) => {
+      if (count === 1) await mill.enqueue(sync, 2)
+      return run.transaction(async () => count * 10)
+    })
+    expect(await mill.drain(syncing)).toMatchObject([{ result: 10 }, { result: 20 }])
+  })
 
   test('jobs expire, and those of a lost worker come back', async () => {
     await using mill = await open()
@@ -176,19 +157,15 @@ describe.each(ENVIRONMENTS)('%s', (_environment, open) => {
   })
 })
 
-test(
-  'a job that another session has locked is named, and runs once it is free',
-  { tags: ['slow'] },
-  async () => {
-    const database = await databaseOfFile()
-    await using mill = await testMill({ database })
-    const { id } = await mill.enqueue(remind, 'ada')
-    const other = new Client(database)
-    await other.connect()
-    onTestFinished(() => other.end())
-    await other.query(`begin; select from ${mill.schema}.ready for update`)
-    await expect(mill.drain(handlers)).rejects.toThrow(`cannot continue with job ${id}`)
-    await other.query('rollback')
-    expect(await mill.drain(handlers)).toMatchObject([{ id, run: 1 }])
-  },
-)
+test('a job that another session has locked is named, and runs once it is free', async () => {
+  const database = await databaseOfFile()
+  await using mill = await testMill({ database })
+  const { id } = await mill.enqueue(remind, 'ada')
+  const other = new Client(database)
+  await other.connect()
+  onTestFinished(() => other.end())
+  await other.query(`begin; select from ${mill.schema}.ready for update`)
+  await expect(mill.drain(handlers)).rejects.toThrow(`cannot continue with job ${id}`)
+  await other.query('rollback')
+  expect(await mill.drain(handlers)).toMatchObject([{ id, run: 1 }])
+})

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { defineJob, typed } from '../../src/index.ts'
 import { collect } from '../support/collect.ts'
@@ -35,7 +36,6 @@ test.each(['53300', 'XX000', '58000'])(
 
 test.each(['53300', 'XX000', '58000'])(
   'an enqueue whose connection is refused with %s is retried',
-  { tags: ['slow'] },
   async (code) => {
     let refusals = 0
     const refuse = (): Buffer | undefined => (refusals-- > 0 ? refusal(FULL, code) : undefined)

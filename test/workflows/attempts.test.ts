@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test, vi } from 'vitest'
 import { defineHandlers, defineJob, RetryIn, StepFailedError } from 'millrace'
 import type { Run, StepAttempt } from 'millrace'
@@ -216,7 +217,7 @@ test.each(['times out', 'is lost'])(
   },
 )
 
-test('a handler that hangs outside of steps is dead at its limit', { tags: ['slow'] }, async () => {
+test('a handler that hangs outside of steps is dead at its limit', async () => {
   await using t = await setup()
   const id = await startFlow(t.mill, (run) => run.step('a', () => 1).then(hang), {
     retry: fixed(1, 1),
@@ -240,23 +241,19 @@ test('run.defer runs at a wait, a failure and the end, the last one first', asyn
   expect(calls).toEqual([1, 2, 3].flatMap((run) => [`second ${run}`, `first ${run}`]))
 })
 
-test(
-  'the testing kit applies the defaults of a kind, and does not wait for a backoff in place',
-  { tags: ['slow'] },
-  async () => {
-    await using mill = await testMill({ database: await databaseOfFile() })
-    const order = defineJob('order', { steps: { retry: { failures: 4 } } })
-    const attempts: number[] = []
-    const { id } = await mill.enqueue(order)
-    await mill.drain(
-      defineHandlers().handle(order, (_input, run) =>
-        run.step('ship', (_key, { attempt }) => attempts.push(attempt) && fail()).catch(() => null),
-      ),
-    )
-    expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed', run: 1 })
-    expect(attempts).toEqual([1, 2, 3, 4])
-  },
-)
+test('the testing kit applies the defaults of a kind, and does not wait for a backoff in place', async () => {
+  await using mill = await testMill({ database: await databaseOfFile() })
+  const order = defineJob('order', { steps: { retry: { failures: 4 } } })
+  const attempts: number[] = []
+  const { id } = await mill.enqueue(order)
+  await mill.drain(
+    defineHandlers().handle(order, (_input, run) =>
+      run.step('ship', (_key, { attempt }) => attempts.push(attempt) && fail()).catch(() => null),
+    ),
+  )
+  expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed', run: 1 })
+  expect(attempts).toEqual([1, 2, 3, 4])
+})
 
 test.each([
   { retry: { crashes: 1 } },
@@ -295,18 +292,14 @@ test.each([
   },
 )
 
-test(
-  'a handler can compensate although its results have reached the limit',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await setup()
-    const id = await startFlow(t.mill, async (run) => {
-      try {
-        for (let page = 0; ; page += 1) await run.step(`page ${page}`, () => 'x'.repeat(250_000))
-      } catch {
-        return run.step('refund', () => 'refunded')
-      }
-    })
-    expect(await endOf(t, id)).toBe('refunded')
-  },
-)
+test('a handler can compensate although its results have reached the limit', async () => {
+  await using t = await setup()
+  const id = await startFlow(t.mill, async (run) => {
+    try {
+      for (let page = 0; ; page += 1) await run.step(`page ${page}`, () => 'x'.repeat(250_000))
+    } catch {
+      return run.step('refund', () => 'refunded')
+    }
+  })
+  expect(await endOf(t, id)).toBe('refunded')
+})

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test, vi } from 'vitest'
 import { z } from 'zod'
 import { defineJob, typed } from 'millrace'

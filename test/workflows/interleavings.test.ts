@@ -1,3 +1,4 @@
+// @module-tag slow
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { gate } from '../support/gate.ts'
@@ -30,71 +31,59 @@ async function holdFirstLinks(t: Setup) {
   }
 }
 
-test(
-  'the report of the last child is committed before that of the one before it',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await manualSetup()
-    await using other = await manualSetup({ schema: t.schema })
-    const id = await startFlow(t.mill, (run) => run.callMany(child, [1, 2]))
-    const [first = '', last = ''] = await childrenOf(t.sql, id, 2)
-    await untilSuspended(t.sql, id)
-    const held = await holdFirstLinks(t)
-    const slow = other.mill.jobs.cancel(first)
-    await held.untilWaiting(1)
-    await t.mill.jobs.cancel(last)
-    // Makes the worker scan the signals, and the parent check its children.
-    await t.sql.query('begin')
-    await t.mill.in(t.sql).signal(flow, id, 'other')
-    await t.sql.query('commit')
-    await until(async () => (t.clock.advance(20), (await t.mill.jobs.get(id))?.run === 2))
-    await untilSuspended(t.sql, id, 2)
-    await held.release()
-    await slow
+test('the report of the last child is committed before that of the one before it', async () => {
+  await using t = await manualSetup()
+  await using other = await manualSetup({ schema: t.schema })
+  const id = await startFlow(t.mill, (run) => run.callMany(child, [1, 2]))
+  const [first = '', last = ''] = await childrenOf(t.sql, id, 2)
+  await untilSuspended(t.sql, id)
+  const held = await holdFirstLinks(t)
+  const slow = other.mill.jobs.cancel(first)
+  await held.untilWaiting(1)
+  await t.mill.jobs.cancel(last)
+  // Makes the worker scan the signals, and the parent check its children.
+  await t.sql.query('begin')
+  await t.mill.in(t.sql).signal(flow, id, 'other')
+  await t.sql.query('commit')
+  await until(async () => (t.clock.advance(20), (await t.mill.jobs.get(id))?.run === 2))
+  await untilSuspended(t.sql, id, 2)
+  await held.release()
+  await slow
 
-    expect(await endOf(t, id)).toEqual({ completed: 0, dead: 0, cancelled: 2 })
-  },
-)
+  expect(await endOf(t, id)).toEqual({ completed: 0, dead: 0, cancelled: 2 })
+})
 
-test(
-  'a child is retried manually while its parent retries it: one waits for the other',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await setup()
-    const id = await startFlow(t.mill, (run) => run.call(child, 1))
-    const [childId = ''] = await childrenOf(t.sql, id)
-    await t.mill.jobs.cancel(id)
-    await endOf(t, childId)
-    const held = await holdFirstLinks(t)
-    await t.mill.jobs.retry(id)
-    await held.untilWaiting(1)
-    const manualRetry = t.mill.jobs.retry(childId)
-    await held.untilWaiting(2)
-    await held.release()
+test('a child is retried manually while its parent retries it: one waits for the other', async () => {
+  await using t = await setup()
+  const id = await startFlow(t.mill, (run) => run.call(child, 1))
+  const [childId = ''] = await childrenOf(t.sql, id)
+  await t.mill.jobs.cancel(id)
+  await endOf(t, childId)
+  const held = await holdFirstLinks(t)
+  await t.mill.jobs.retry(id)
+  await held.untilWaiting(1)
+  const manualRetry = t.mill.jobs.retry(childId)
+  await held.untilWaiting(2)
+  await held.release()
 
-    expect(await manualRetry).toMatchObject({ matched: 1, applied: 0 })
-  },
-)
+  expect(await manualRetry).toMatchObject({ matched: 1, applied: 0 })
+})
 
-test(
-  'a child that completes after it was cancelled is not started again when its record is gone',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await setup()
-    using slow = gate()
-    await workOnChildren(t.mill, () => slow.enter('once').then(() => 'a result'))
-    const id = await startFlow(t.mill, (run) => run.call(child, 1))
-    await untilSuspended(t.sql, id)
-    await until(() => slow.now)
-    await t.mill.jobs.cancel(id)
-    slow.open()
-    await deleteChildren(t)
-    await t.mill.jobs.retry(id)
+test('a child that completes after it was cancelled is not started again when its record is gone', async () => {
+  await using t = await setup()
+  using slow = gate()
+  await workOnChildren(t.mill, () => slow.enter('once').then(() => 'a result'))
+  const id = await startFlow(t.mill, (run) => run.call(child, 1))
+  await untilSuspended(t.sql, id)
+  await until(() => slow.now)
+  await t.mill.jobs.cancel(id)
+  slow.open()
+  await deleteChildren(t)
+  await t.mill.jobs.retry(id)
 
-    expect(await endOf(t, id)).toBe('a result')
-    expect(slow.names).toEqual(['once'])
-  },
-)
+  expect(await endOf(t, id)).toBe('a result')
+  expect(slow.names).toEqual(['once'])
+})
 
 test('callMany ends if it has neither children nor inputs after a retry', async () => {
   await using t = await setup()

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { defineJob, StepFailedError, typed } from 'millrace'
 import { untilBlocked } from '../support/blocked.ts'
@@ -139,24 +140,20 @@ test('backoffs in place do not make the run time out, so the step reaches its ow
   expect(attempts).toEqual([1, 2, 3, 4, 5])
 })
 
-test(
-  'errors outside of steps and failures of a step are counted separately',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await manualSetup()
-    const attempts: number[] = []
-    const id = await startFlow(t.mill, (run) => {
-      if (run.number === 1 || run.number === 4) fail()
-      return run
-        .step('poll', (_key, { attempt }) => attempts.push(attempt) && fail(), {
-          retry: fixed(100_000, 4),
-        })
-        .catch(inDoubt)
-    })
-    expect(await endBetweenRuns(t, id)).toEqual({ inDoubt: false })
-    expect(attempts).toEqual([1, 2, 3, 4])
-  },
-)
+test('errors outside of steps and failures of a step are counted separately', async () => {
+  await using t = await manualSetup()
+  const attempts: number[] = []
+  const id = await startFlow(t.mill, (run) => {
+    if (run.number === 1 || run.number === 4) fail()
+    return run
+      .step('poll', (_key, { attempt }) => attempts.push(attempt) && fail(), {
+        retry: fixed(100_000, 4),
+      })
+      .catch(inDoubt)
+  })
+  expect(await endBetweenRuns(t, id)).toEqual({ inDoubt: false })
+  expect(attempts).toEqual([1, 2, 3, 4])
+})
 
 test('a step that had lost a race when its worker crashed is not called again', async () => {
   await using t = await manualSetup()

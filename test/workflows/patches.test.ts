@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { defineHandlers, defineJob, GiveUp, RateLimited } from 'millrace'
 import type { Middleware, Run } from 'millrace'
@@ -23,22 +24,18 @@ const aroundWait: Release = async (run, step) => [
   await run.patched('top'),
 ]
 
-test(
-  'a patch is false before the wait of a job, and true after it',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await deploys()
-    await t.run(thenWait(draft))
-    expect(await t.run(aroundWait, 'go')).toEqual([false, false, false, true, false])
-    expect((await t.mill.jobs.steps(t.id).page()).items.map(({ name }) => name)).toEqual([
-      'draft',
-      'go',
-    ])
-    expect((await t.mill.jobs.log(t.id).page()).items.map(({ text }) => text)).toEqual(
-      ['top', 'second', 'polish'].map((name) => expect.stringContaining(`"${name}" is false`)),
-    )
-  },
-)
+test('a patch is false before the wait of a job, and true after it', async () => {
+  await using t = await deploys()
+  await t.run(thenWait(draft))
+  expect(await t.run(aroundWait, 'go')).toEqual([false, false, false, true, false])
+  expect((await t.mill.jobs.steps(t.id).page()).items.map(({ name }) => name)).toEqual([
+    'draft',
+    'go',
+  ])
+  expect((await t.mill.jobs.log(t.id).page()).items.map(({ text }) => text)).toEqual(
+    ['top', 'second', 'polish'].map((name) => expect.stringContaining(`"${name}" is false`)),
+  )
+})
 
 const branches: Release = (run, step) =>
   Promise.all([
@@ -153,19 +150,15 @@ test('a patch before the previous step is false if the replaced step may have be
 test.each([
   [true, polished],
   [false, draft],
-])(
-  'a patch stays %s after a retry from an earlier step',
-  { tags: ['slow'] },
-  async (expected, first) => {
-    await using t = await deploys()
-    await t.run(thenWait(first))
-    await t.run(async (run, step) => (await thenWait(polished)(run, step), giveUp()), 'go')
-    await t.mill.jobs.retry(t.id, { from: 'draft' })
-    expect(await t.run(polished)).toBe(expected)
-  },
-)
+])('a patch stays %s after a retry from an earlier step', async (expected, first) => {
+  await using t = await deploys()
+  await t.run(thenWait(first))
+  await t.run(async (run, step) => (await thenWait(polished)(run, step), giveUp()), 'go')
+  await t.mill.jobs.retry(t.id, { from: 'draft' })
+  expect(await t.run(polished)).toBe(expected)
+})
 
-test('a restart decides a patch again', { tags: ['slow'] }, async () => {
+test('a restart decides a patch again', async () => {
   await using t = await deploys()
   await t.run(thenWait(draft))
   const release: Release = async (run) => {
@@ -187,17 +180,13 @@ const loop =
     return seen.join(' ')
   }
 
-test(
-  'in a loop, each iteration keeps the path of the release that reached it first',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await deploys()
-    await t.run(loop(false))
-    for (const n of [0, 1, 2]) await t.run(loop(n !== 1), `go:${n}`)
-    expect(await t.run(loop(true), 'go:3')).toBe('false,false false,true false,false false,true')
-    expect(t.warnings).toEqual([])
-  },
-)
+test('in a loop, each iteration keeps the path of the release that reached it first', async () => {
+  await using t = await deploys()
+  await t.run(loop(false))
+  for (const n of [0, 1, 2]) await t.run(loop(n !== 1), `go:${n}`)
+  expect(await t.run(loop(true), 'go:3')).toBe('false,false false,true false,false false,true')
+  expect(t.warnings).toEqual([])
+})
 
 const addedAndRemoved: Release = async (run, step) => {
   await step('added')
@@ -207,7 +196,7 @@ const addedAndRemoved: Release = async (run, step) => {
   return [before, await run.patched('after')]
 }
 
-test('added and removed steps do not mislead a patch', { tags: ['slow'] }, async () => {
+test('added and removed steps do not mislead a patch', async () => {
   await using t = await deploys()
   await t.run(thenWait(draft))
   expect(await t.run(addedAndRemoved, 'go')).toEqual([false, true])

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { z } from 'zod'
 import { defineHandlers, defineJob, StepFailedError, typed } from 'millrace'
@@ -88,41 +89,33 @@ test('receives that wait at the same time get different signals', async () => {
   expect(await endOf(t, id)).toEqual([1, 2, 3])
 })
 
-test(
-  'a receive that has lost a race leaves the signal for the next one',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await manualSetup()
-    const id = await startFlow(t.mill, async (run) => {
-      const loser = run.receive('loser', ['go'], { timeout: '1s' }).then((event) => event?.data)
-      await Promise.race([loser, run.step('winner', () => 1)])
-      await run.step('send', async () => void (await t.mill.signal(flow, id, 'go', 'kept')))
-      await run.sleep('past the timeout', '2s')
-      return run.receive('next', ['go'], { timeout: 0 })
-    })
+test('a receive that has lost a race leaves the signal for the next one', async () => {
+  await using t = await manualSetup()
+  const id = await startFlow(t.mill, async (run) => {
+    const loser = run.receive('loser', ['go'], { timeout: '1s' }).then((event) => event?.data)
+    await Promise.race([loser, run.step('winner', () => 1)])
+    await run.step('send', async () => void (await t.mill.signal(flow, id, 'go', 'kept')))
+    await run.sleep('past the timeout', '2s')
+    return run.receive('next', ['go'], { timeout: 0 })
+  })
 
-    expect(await endOf(t, id)).toEqual({ signal: 'go', data: 'kept' })
-  },
-)
+  expect(await endOf(t, id)).toEqual({ signal: 'go', data: 'kept' })
+})
 
-test(
-  'a receive returns null at its timeout, and a retry keeps that',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await manualSetup()
-    let isDown = true
-    const id = await startFlow(t.mill, async (run) => {
-      const event = await run.receive('event', ['go'], { timeout: '1s' })
-      await run.step('go on', () => undefined)
-      return isDown ? fail() : { event }
-    })
-    expect(await endOf(t, id)).toBe('dead: Error: busy')
-    isDown = false
-    await t.mill.signal(flow, id, 'go', 1)
-    await t.mill.jobs.retry(id)
-    expect(await endOf(t, id)).toEqual({ event: null })
-  },
-)
+test('a receive returns null at its timeout, and a retry keeps that', async () => {
+  await using t = await manualSetup()
+  let isDown = true
+  const id = await startFlow(t.mill, async (run) => {
+    const event = await run.receive('event', ['go'], { timeout: '1s' })
+    await run.step('go on', () => undefined)
+    return isDown ? fail() : { event }
+  })
+  expect(await endOf(t, id)).toBe('dead: Error: busy')
+  isDown = false
+  await t.mill.signal(flow, id, 'go', 1)
+  await t.mill.jobs.retry(id)
+  expect(await endOf(t, id)).toEqual({ event: null })
+})
 
 test('a signal wakes a receive, also if a step or a waitFor of its name has ended', async () => {
   await using t = await setup()
@@ -141,29 +134,25 @@ test('a signal wakes a receive, also if a step or a waitFor of its name has ende
   expect(await endOf(t, id)).toEqual([0, { signal: 'go', data: 1 }, { signal: 'other', data: 2 }])
 })
 
-test(
-  'data that the schema rejects fails the run, and at the last failure reaches the handler',
-  { tags: ['slow'] },
-  async () => {
-    await using mill = await testMill({ database: await databaseOfFile() })
-    const options = { result: typed<unknown>(), retry: { failures: 3 } }
-    const sender = defineJob('cart', { ...options, signals: { add: typed<unknown>() } })
-    const cart = defineJob('cart', { ...options, signals: { add: z.number() } })
-    const { id } = await mill.enqueue(cart)
-    await mill.signal(sender, id, 'add', 'seven')
-    await mill.signal(sender, id, 'add', 8)
-    const runs = await mill.drain(
-      defineHandlers().handle(cart, async (_input, run) => {
-        const first = await run.receive('first', ['add']).catch((error: unknown) => error)
-        return [first instanceof StepFailedError, await run.receive('second', ['add'])]
-      }),
-      { for: '1h' },
-    )
+test('data that the schema rejects fails the run, and at the last failure reaches the handler', async () => {
+  await using mill = await testMill({ database: await databaseOfFile() })
+  const options = { result: typed<unknown>(), retry: { failures: 3 } }
+  const sender = defineJob('cart', { ...options, signals: { add: typed<unknown>() } })
+  const cart = defineJob('cart', { ...options, signals: { add: z.number() } })
+  const { id } = await mill.enqueue(cart)
+  await mill.signal(sender, id, 'add', 'seven')
+  await mill.signal(sender, id, 'add', 8)
+  const runs = await mill.drain(
+    defineHandlers().handle(cart, async (_input, run) => {
+      const first = await run.receive('first', ['add']).catch((error: unknown) => error)
+      return [first instanceof StepFailedError, await run.receive('second', ['add'])]
+    }),
+    { for: '1h' },
+  )
 
-    expect(runs.map(({ outcome }) => outcome)).toEqual(['retried', 'retried', 'completed'])
-    expect(runs.at(-1)?.result).toEqual([true, { signal: 'add', data: 8 }])
-  },
-)
+  expect(runs.map(({ outcome }) => outcome)).toEqual(['retried', 'retried', 'completed'])
+  expect(runs.at(-1)?.result).toEqual([true, { signal: 'add', data: 8 }])
+})
 
 test('an open receive takes the names of a later release', async () => {
   await using t = await setup()

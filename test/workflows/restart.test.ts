@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { z } from 'zod'
 import { defineHandlers, defineJob, typed } from 'millrace'
@@ -16,87 +17,75 @@ const loop = defineJob('loop', {
 })
 const notice = defineJob('notice', { input: typed<number>() })
 
-test(
-  'a restart has the new input, new keys and the initial carry, and keeps id and unread signals',
-  { tags: ['slow'] },
-  async () => {
-    await using mill = await testMill({ database: await databaseOfFile() })
-    const keys: string[] = []
-    const notices: number[] = []
-    const handlers = defineHandlers()
-      .handle(notice, (count) => void notices.push(count))
-      .handle(loop, async (items, run) => {
-        if (items.length === 3) return { items, carry: run.carry }
-        run.carry += 1
-        await run.checkpoint()
-        await run.step('work', (key) => void keys.push(key))
-        const { data } = await run.receive('next', ['item'])
-        await run.enqueue(notice, items.length)
-        return run.restart([...items, data])
-      })
-    const { id } = await mill.enqueue(loop, [])
-    for (const item of ['a', 'b', 'c']) await mill.signal(loop, id, 'item', item)
-    await mill.drain(handlers)
-
-    expect(await mill.jobs.get(id)).toMatchObject({ result: { items: ['a', 'b', 'c'], carry: 0 } })
-    expect(keys).toEqual([`${id}/work`, `${id}.1/work`, `${id}.2/work`])
-    expect(notices).toEqual([0, 1, 2])
-    expect((await mill.jobs.steps(id).page()).items).toEqual([])
-    expect((await mill.jobs.signals(id).page()).items).toEqual([])
-  },
-)
-
-test(
-  'a signal that waitFor has read is gone after a restart, and the next one counts',
-  { tags: ['slow'] },
-  async () => {
-    await using mill = await testMill({ database: await databaseOfFile() })
-    const { id } = await mill.enqueue(loop, [])
-    for (const item of ['a', 'a', 'b']) await mill.signal(loop, id, 'item', item)
-    await mill.drain(
-      defineHandlers().handle(loop, async (items, run) =>
-        items.length === 3 ? items : run.restart([...items, await run.waitFor('item')]),
-      ),
-    )
-    expect(await mill.jobs.get(id)).toMatchObject({ result: ['a', 'a', 'b'] })
-  },
-)
-
-test(
-  'the id of a read signal counts for seven days after a restart, and then takes no space',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await manualSetup()
-    const received: unknown[] = []
-    const id = await startFlow(t.mill, async (run) => {
-      const { data } = await run.receive('next', ['go'])
-      await run.step('note', () => void received.push(data))
-      return run.restart()
+test('a restart has the new input, new keys and the initial carry, and keeps id and unread signals', async () => {
+  await using mill = await testMill({ database: await databaseOfFile() })
+  const keys: string[] = []
+  const notices: number[] = []
+  const handlers = defineHandlers()
+    .handle(notice, (count) => void notices.push(count))
+    .handle(loop, async (items, run) => {
+      if (items.length === 3) return { items, carry: run.carry }
+      run.carry += 1
+      await run.checkpoint()
+      await run.step('work', (key) => void keys.push(key))
+      const { data } = await run.receive('next', ['item'])
+      await run.enqueue(notice, items.length)
+      return run.restart([...items, data])
     })
-    async function send(data: string, signalId: string, count: number) {
-      await t.mill.signal(flow, id, 'go', data, { id: signalId })
-      await until(async () => {
-        t.clock.advance(50)
-        return received.length === count && (await stepsOf(t.sql, id)).join() === 'next waiting'
-      })
-    }
-    await send('first', 'a', 1)
-    t.clock.advance(6 * 86_400_000)
-    await send('again', 'a', 1)
-    await send('second', 'b', 2)
-    t.clock.advance(2 * 86_400_000)
-    await send('third', 'c', 3)
+  const { id } = await mill.enqueue(loop, [])
+  for (const item of ['a', 'b', 'c']) await mill.signal(loop, id, 'item', item)
+  await mill.drain(handlers)
 
-    expect(received).toEqual(['first', 'second', 'third'])
-    const { rows } = await t.sql.query(
-      'select key, value from signals where not is_of_child order by key',
-    )
-    expect(rows).toEqual([
-      { key: 'id:2:go:b', value: null },
-      { key: 'id:2:go:c', value: null },
-    ])
-  },
-)
+  expect(await mill.jobs.get(id)).toMatchObject({ result: { items: ['a', 'b', 'c'], carry: 0 } })
+  expect(keys).toEqual([`${id}/work`, `${id}.1/work`, `${id}.2/work`])
+  expect(notices).toEqual([0, 1, 2])
+  expect((await mill.jobs.steps(id).page()).items).toEqual([])
+  expect((await mill.jobs.signals(id).page()).items).toEqual([])
+})
+
+test('a signal that waitFor has read is gone after a restart, and the next one counts', async () => {
+  await using mill = await testMill({ database: await databaseOfFile() })
+  const { id } = await mill.enqueue(loop, [])
+  for (const item of ['a', 'a', 'b']) await mill.signal(loop, id, 'item', item)
+  await mill.drain(
+    defineHandlers().handle(loop, async (items, run) =>
+      items.length === 3 ? items : run.restart([...items, await run.waitFor('item')]),
+    ),
+  )
+  expect(await mill.jobs.get(id)).toMatchObject({ result: ['a', 'a', 'b'] })
+})
+
+test('the id of a read signal counts for seven days after a restart, and then takes no space', async () => {
+  await using t = await manualSetup()
+  const received: unknown[] = []
+  const id = await startFlow(t.mill, async (run) => {
+    const { data } = await run.receive('next', ['go'])
+    await run.step('note', () => void received.push(data))
+    return run.restart()
+  })
+  async function send(data: string, signalId: string, count: number) {
+    await t.mill.signal(flow, id, 'go', data, { id: signalId })
+    await until(async () => {
+      t.clock.advance(50)
+      return received.length === count && (await stepsOf(t.sql, id)).join() === 'next waiting'
+    })
+  }
+  await send('first', 'a', 1)
+  t.clock.advance(6 * 86_400_000)
+  await send('again', 'a', 1)
+  await send('second', 'b', 2)
+  t.clock.advance(2 * 86_400_000)
+  await send('third', 'c', 3)
+
+  expect(received).toEqual(['first', 'second', 'third'])
+  const { rows } = await t.sql.query(
+    'select key, value from signals where not is_of_child order by key',
+  )
+  expect(rows).toEqual([
+    { key: 'id:2:go:b', value: null },
+    { key: 'id:2:go:c', value: null },
+  ])
+})
 
 test('a job that has restarted takes no merges, which would bring back its old keys', async () => {
   await using t = await setup()
@@ -157,7 +146,7 @@ test('runHandler reports a restart, and an invalid input makes the job dead', as
   })
 })
 
-test('a restart resets the count of crashes', { tags: ['slow'] }, async () => {
+test('a restart resets the count of crashes', async () => {
   await using mill = await testMill({ database: await databaseOfFile() })
   const handlers = defineHandlers().handle(loop, (items, run) =>
     items.length === 0 ? run.restart(['second']) : run.pause({ for: '1h' }),

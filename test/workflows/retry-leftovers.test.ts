@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { z } from 'zod'
 import { defineJob, GiveUp, typed } from 'millrace'
@@ -9,7 +10,6 @@ const SLOW = { failures: 3, backoff: { type: 'fixed', base: '50s' } } as const
 
 test.each([{ retry: SLOW }, {}])(
   'a retry does not attempt a step that the handler has left behind: %o',
-  { tags: ['slow'] },
   async (options) => {
     await using t = await setup()
     const effects: string[] = []
@@ -42,7 +42,7 @@ test.each([{ retry: SLOW }, {}])(
   },
 )
 
-test('a retry does not attempt a step that has lost a race', { tags: ['slow'] }, async () => {
+test('a retry does not attempt a step that has lost a race', async () => {
   await using t = await manualSetup()
   const effects: string[] = []
   let isUp = false
@@ -62,31 +62,23 @@ test('a retry does not attempt a step that has lost a race', { tags: ['slow'] },
   expect(effects).toEqual(['debit'])
 })
 
-test(
-  'a repeated call keeps its position among the steps for the next retry',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await setup()
-    await workOnChildren(t.mill, () => 1)
-    const id = await startFlow(t.mill, async (run) => {
-      await run.step('charge', () => 1)
-      await run.call(child, 1, { name: 'invoice' })
-      await run.step('ship', () => fail(new GiveUp('no')))
-    })
-    await endOf(t, id)
-    await t.mill.jobs.retry(id, { from: 'charge' })
-    await endOf(t, id)
+test('a repeated call keeps its position among the steps for the next retry', async () => {
+  await using t = await setup()
+  await workOnChildren(t.mill, () => 1)
+  const id = await startFlow(t.mill, async (run) => {
+    await run.step('charge', () => 1)
+    await run.call(child, 1, { name: 'invoice' })
+    await run.step('ship', () => fail(new GiveUp('no')))
+  })
+  await endOf(t, id)
+  await t.mill.jobs.retry(id, { from: 'charge' })
+  await endOf(t, id)
 
-    expect(await stepsOf(t.sql, id)).toEqual([
-      'charge completed',
-      'invoice completed',
-      'ship failed',
-    ])
-    expect((await t.mill.jobs.retry(id, { from: 'invoice', dryRun: true })).repeated).toEqual([
-      { kind: 'flow', step: 'invoice' },
-    ])
-  },
-)
+  expect(await stepsOf(t.sql, id)).toEqual(['charge completed', 'invoice completed', 'ship failed'])
+  expect((await t.mill.jobs.retry(id, { from: 'invoice', dryRun: true })).repeated).toEqual([
+    { kind: 'flow', step: 'invoice' },
+  ])
+})
 
 test.each(['waitFor', 'receive'])(
   'discardSignals makes a repeated %s get the next signal',

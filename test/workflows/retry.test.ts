@@ -1,3 +1,4 @@
+// @module-tag slow
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { defineHandlers, defineJob, GiveUp, typed } from 'millrace'
@@ -45,7 +46,7 @@ const possiblePart = anyPart.filter(
   ({ type, onFailure }) => type !== 'call-many' || onFailure !== 'notify and rethrow',
 )
 
-test('a retry repeats what the model says', { tags: ['slow'] }, async () => {
+test('a retry repeats what the model says', async () => {
   const database = await databaseOfFile()
   const samples = fc.sample(
     fc.tuple(
@@ -181,49 +182,45 @@ test('a child keeps a compensated failure when its parent is retried', async () 
   expect(calls).toEqual(['ship', 'refund'])
 })
 
-test(
-  'with from, only completed steps get new keys, and keep them until they complete again',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await setup()
-    let keys: string[] = []
-    let failing = 'ship'
-    const handler: FlowHandler = async (run) => {
-      for (const name of ['reserve', 'charge', 'ship'])
-        await run.step(
-          name,
-          (key) => keys.push(key.replace(run.id, 'id')) && (name !== failing || giveUp()),
-        )
-    }
-    const id = await startFlow(t.mill, handler)
+test('with from, only completed steps get new keys, and keep them until they complete again', async () => {
+  await using t = await setup()
+  let keys: string[] = []
+  let failing = 'ship'
+  const handler: FlowHandler = async (run) => {
+    for (const name of ['reserve', 'charge', 'ship'])
+      await run.step(
+        name,
+        (key) => keys.push(key.replace(run.id, 'id')) && (name !== failing || giveUp()),
+      )
+  }
+  const id = await startFlow(t.mill, handler)
+  await endOf(t, id)
+  async function retry(from?: string): Promise<readonly string[]> {
+    keys = []
+    await t.mill.jobs.retry(id, { from })
     await endOf(t, id)
-    async function retry(from?: string): Promise<readonly string[]> {
-      keys = []
-      await t.mill.jobs.retry(id, { from })
-      await endOf(t, id)
-      return keys
-    }
+    return keys
+  }
 
-    expect(await t.mill.jobs.retry(id, { from: 'charge', dryRun: true })).toEqual({
-      matched: 1,
-      applied: 0,
-      next: null,
-      repeated: [{ kind: 'flow', step: 'charge' }],
-    })
-    expect(await retry('charge')).toEqual(['id.1/charge', 'id/ship'])
-    failing = 'reserve'
-    expect(await retry('reserve')).toEqual(['id.2/reserve'])
-    expect(await stepsOf(t.sql, id)).toEqual(['reserve failed'])
-    expect((await t.mill.jobs.steps(id).page()).items).toHaveLength(1)
-    failing = ''
-    expect(await retry()).toEqual(['id.2/reserve', 'id.2/charge', 'id/ship'])
-    expect(await stepsOf(t.sql, id)).toEqual([
-      'reserve completed',
-      'charge completed',
-      'ship completed',
-    ])
-  },
-)
+  expect(await t.mill.jobs.retry(id, { from: 'charge', dryRun: true })).toEqual({
+    matched: 1,
+    applied: 0,
+    next: null,
+    repeated: [{ kind: 'flow', step: 'charge' }],
+  })
+  expect(await retry('charge')).toEqual(['id.1/charge', 'id/ship'])
+  failing = 'reserve'
+  expect(await retry('reserve')).toEqual(['id.2/reserve'])
+  expect(await stepsOf(t.sql, id)).toEqual(['reserve failed'])
+  expect((await t.mill.jobs.steps(id).page()).items).toHaveLength(1)
+  failing = ''
+  expect(await retry()).toEqual(['id.2/reserve', 'id.2/charge', 'id/ship'])
+  expect(await stepsOf(t.sql, id)).toEqual([
+    'reserve completed',
+    'charge completed',
+    'ship completed',
+  ])
+})
 
 test('an unknown step changes nothing, and jobs without the step are skipped', async () => {
   await using t = await setup()
@@ -247,33 +244,29 @@ test('an unknown step changes nothing, and jobs without the step are skipped', a
   expect(await t.mill.jobs.get(first)).toMatchObject({ state: 'dead', run: 1 })
 })
 
-test(
-  'a signal by key is stored for a dead workflow, unless the key has a newer job',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await setup()
-    const dedup = 'order 7'
-    const id = await startFlow(t.mill, (run) => (run.number === 1 ? giveUp() : run.waitFor('go')), {
-      dedup,
-    })
-    await endOf(t, id)
-    expect(await t.mill.signal(flow, { dedupKey: dedup }, 'go', 'kept')).toEqual({
-      matched: 0,
-      applied: 0,
-      stored: 1,
-    })
-    const newer = await t.mill.enqueue(flow, undefined, { dedup, delay: '1d' })
-    await t.mill.jobs.cancel(newer.id)
-    expect(await t.mill.signal(flow, { dedupKey: dedup }, 'other', 1)).toEqual({
-      matched: 0,
-      applied: 0,
-    })
-    expect(await t.mill.signal(flow, id, 'other', 1)).toEqual({ matched: 1, applied: 0, stored: 1 })
+test('a signal by key is stored for a dead workflow, unless the key has a newer job', async () => {
+  await using t = await setup()
+  const dedup = 'order 7'
+  const id = await startFlow(t.mill, (run) => (run.number === 1 ? giveUp() : run.waitFor('go')), {
+    dedup,
+  })
+  await endOf(t, id)
+  expect(await t.mill.signal(flow, { dedupKey: dedup }, 'go', 'kept')).toEqual({
+    matched: 0,
+    applied: 0,
+    stored: 1,
+  })
+  const newer = await t.mill.enqueue(flow, undefined, { dedup, delay: '1d' })
+  await t.mill.jobs.cancel(newer.id)
+  expect(await t.mill.signal(flow, { dedupKey: dedup }, 'other', 1)).toEqual({
+    matched: 0,
+    applied: 0,
+  })
+  expect(await t.mill.signal(flow, id, 'other', 1)).toEqual({ matched: 1, applied: 0, stored: 1 })
 
-    await t.mill.jobs.retry(id)
-    expect(await endOf(t, id)).toBe('kept')
-  },
-)
+  await t.mill.jobs.retry(id)
+  expect(await endOf(t, id)).toBe('kept')
+})
 
 test('a child that was cancelled with its parent keeps a signal for the retry', async () => {
   await using t = await setup()

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { manualSetup } from '../support/mill.ts'
 import { endOf, flow, workOn } from './flows.ts'

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { z } from 'zod'
 import { defineJob, InvalidInputError, WaitTimeoutError } from 'millrace'
@@ -85,33 +86,29 @@ test('a signal in a transaction: open for a minute, rolled back, committed, comm
   expect(await t.mill.jobs.get(id)).toMatchObject({ result: 'good', run: 2 })
 })
 
-test(
-  'signal and timeout in the same instant: one is recorded, and counts in every later run',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await manualSetup()
-    const seen = new Map<string, Set<unknown>>()
-    await workOn(t.mill, async (run) => {
-      const got = await run.waitFor('go', { timeout: '10s' }).catch(() => 'timed out')
-      seen.set(run.id, new Set([...(seen.get(run.id) ?? []), got]))
-      await run.waitFor('other')
-      return got
-    })
-    const ids = (
-      await t.mill.enqueueMany(
-        flow,
-        Array.from({ length: 20 }, () => undefined),
-      )
-    ).map(({ id }) => id)
-    for (const id of ids) await untilSuspended(t.sql, id)
-    t.clock.advance(10_000)
-    for (const id of ids) await t.mill.signal(flow, id, 'go', 'sent')
-    await until(() => (t.clock.advance(10), seen.size === ids.length))
-    for (const id of ids) await untilSuspended(t.sql, id, 2)
-    await t.mill.signal(flow, ids, 'other')
-    for (const id of ids) expect(new Set([await endOf(t, id)])).toEqual(seen.get(id))
-  },
-)
+test('signal and timeout in the same instant: one is recorded, and counts in every later run', async () => {
+  await using t = await manualSetup()
+  const seen = new Map<string, Set<unknown>>()
+  await workOn(t.mill, async (run) => {
+    const got = await run.waitFor('go', { timeout: '10s' }).catch(() => 'timed out')
+    seen.set(run.id, new Set([...(seen.get(run.id) ?? []), got]))
+    await run.waitFor('other')
+    return got
+  })
+  const ids = (
+    await t.mill.enqueueMany(
+      flow,
+      Array.from({ length: 20 }, () => undefined),
+    )
+  ).map(({ id }) => id)
+  for (const id of ids) await untilSuspended(t.sql, id)
+  t.clock.advance(10_000)
+  for (const id of ids) await t.mill.signal(flow, id, 'go', 'sent')
+  await until(() => (t.clock.advance(10), seen.size === ids.length))
+  for (const id of ids) await untilSuspended(t.sql, id, 2)
+  await t.mill.signal(flow, ids, 'other')
+  for (const id of ids) expect(new Set([await endOf(t, id)])).toEqual(seen.get(id))
+})
 
 test('a wait stays timed out when the signal arrives later', async () => {
   await using t = await setup()

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { manualSetup } from '../support/mill.ts'
 import type { ManualSetup } from '../support/mill.ts'
@@ -29,7 +30,7 @@ test('a job that was suspended during slow code continues after its worker has s
   expect(await t.mill.jobs.wait(id)).toMatchObject({ result: 'shipped' })
 })
 
-test('it also continues after its worker has died', { tags: ['slow'] }, async () => {
+test('it also continues after its worker has died', async () => {
   await using t = await manualSetup()
   const first = await workOn(t.mill, racing(never))
   const { id } = await t.mill.enqueue(flow)
@@ -63,20 +64,16 @@ test('a short sleep needs no record', async () => {
   expect((await t.sql.query('select from suspensions')).rowCount).toBe(0)
 })
 
-test(
-  'workers that live for less than a minute repeat a suspended run only three times',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await manualSetup()
-    const { id } = await t.mill.enqueue(flow)
-    for (const run of [1, 2, 3, 4]) {
-      const worker = await workOn(t.mill, (each) => each.waitFor('go'))
-      await untilSuspended(t.sql, id, run)
-      await worker.stop()
-    }
-    expect((await t.sql.query('select from suspensions')).rowCount).toBe(0)
-  },
-)
+test('workers that live for less than a minute repeat a suspended run only three times', async () => {
+  await using t = await manualSetup()
+  const { id } = await t.mill.enqueue(flow)
+  for (const run of [1, 2, 3, 4]) {
+    const worker = await workOn(t.mill, (each) => each.waitFor('go'))
+    await untilSuspended(t.sql, id, run)
+    await worker.stop()
+  }
+  expect((await t.sql.query('select from suspensions')).rowCount).toBe(0)
+})
 
 test('a worker of other kinds leaves the job suspended, and deletes the record of one that has ended', async () => {
   await using t = await manualSetup()

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { setTimeout as pause } from 'node:timers/promises'
 import { expect, test, vi } from 'vitest'
 import { defineJob } from 'millrace'
@@ -105,7 +106,6 @@ test.each<[string, FlowHandler]>([
 
 test.each([[[]], [[(_job, next) => next()]]] satisfies [Middleware[]][])(
   'a handler that resumes after its suspension is woken, and gets more time (%#)',
-  { tags: ['slow'] },
   async (middleware) => {
     await using t = await setup()
     await t.mill

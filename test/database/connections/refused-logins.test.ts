@@ -1,3 +1,4 @@
+// @module-tag slow
 import { once } from 'node:events'
 import { Pool } from 'pg'
 import { expect, test } from 'vitest'
@@ -47,43 +48,35 @@ test.each([
   ['sequence', '28000'],
   ['sequence', '08P01'],
   ['transaction', '28P01'],
-])(
-  'a consumer continues after logins for "%s" were refused with %s',
-  { tags: ['slow'] },
-  async (purpose, code) => {
-    await using t = await refusingSetup(code)
-    const seen: number[] = []
-    const consuming = t.mill.consume(orders, { as: 'a' }, async (events) => {
-      seen.push(...events.map(({ data }) => data.n))
-    })
-    const untilSaved = (offset: number): Promise<unknown> =>
-      Promise.race([consuming, until(async () => (await savedOffset(t.direct, 'a')) === offset)])
-    await t.direct.publish(orders, { n: 1 })
-    await untilSaved(1)
-    await Promise.all([
-      t.refuse(`millrace ${purpose}`),
-      t.direct.publish(orders, { n: 2 }),
-      untilSaved(2),
-    ])
-    expect(seen).toEqual([1, 2])
-  },
-)
+])('a consumer continues after logins for "%s" were refused with %s', async (purpose, code) => {
+  await using t = await refusingSetup(code)
+  const seen: number[] = []
+  const consuming = t.mill.consume(orders, { as: 'a' }, async (events) => {
+    seen.push(...events.map(({ data }) => data.n))
+  })
+  const untilSaved = (offset: number): Promise<unknown> =>
+    Promise.race([consuming, until(async () => (await savedOffset(t.direct, 'a')) === offset)])
+  await t.direct.publish(orders, { n: 1 })
+  await untilSaved(1)
+  await Promise.all([
+    t.refuse(`millrace ${purpose}`),
+    t.direct.publish(orders, { n: 2 }),
+    untilSaved(2),
+  ])
+  expect(seen).toEqual([1, 2])
+})
 
-test(
-  "a consumer continues after logins of the application's pool were refused",
-  { tags: ['slow'] },
-  async () => {
-    await using t = await refusingSetup()
-    const pool = new Pool({ connectionString: t.url, application_name: 'shop' })
-    pool.on('error', () => undefined)
-    const stop = new AbortController()
-    await t.direct.publish(orders, { n: 1 })
-    const options = { as: 'a', transaction: pool, signal: stop.signal }
-    await Promise.all([t.refuse('shop'), t.mill.consume(orders, options, async () => stop.abort())])
-    await pool.end()
-    expect(await savedOffset(t.direct, 'a')).toBe(1)
-  },
-)
+test("a consumer continues after logins of the application's pool were refused", async () => {
+  await using t = await refusingSetup()
+  const pool = new Pool({ connectionString: t.url, application_name: 'shop' })
+  pool.on('error', () => undefined)
+  const stop = new AbortController()
+  await t.direct.publish(orders, { n: 1 })
+  const options = { as: 'a', transaction: pool, signal: stop.signal }
+  await Promise.all([t.refuse('shop'), t.mill.consume(orders, options, async () => stop.abort())])
+  await pool.end()
+  expect(await savedOffset(t.direct, 'a')).toBe(1)
+})
 
 test('a subscription takes its name after refused logins', async () => {
   await using t = await refusingSetup()
@@ -101,7 +94,7 @@ test('the wait for an offset continues after refused logins', async () => {
   await refused
 })
 
-test('a listener listens again after a refused login', { tags: ['slow'] }, async () => {
+test('a listener listens again after a refused login', async () => {
   await using t = await refusingSetup()
   await using listener = t.mill.listen('news')
   await listener.ready()
@@ -109,7 +102,7 @@ test('a listener listens again after a refused login', { tags: ['slow'] }, async
   expect((await listener[Symbol.asyncIterator]().next()).value).toEqual({ type: 'resync' })
 })
 
-test('the wait for a lock continues after a refused login', { tags: ['slow'] }, async () => {
+test('the wait for a lock continues after a refused login', async () => {
   await using t = await refusingSetup()
   const held = await t.direct.lock('report', { ttl: '1h' })
   const waiting = t.mill.lock('report', { ttl: '1h' })
@@ -161,7 +154,7 @@ test('the wait for a job continues after refused logins', async () => {
   expect(job.state).toBe('cancelled')
 })
 
-test('streams follow continues after a refused login', { tags: ['slow'] }, async () => {
+test('streams follow continues after a refused login', async () => {
   await using t = await refusingSetup()
   await t.direct.streams.offset(orders, await t.direct.publish(orders, { n: 1 }))
   const args = ['streams', 'follow', 'orders', '--after', '0', '--limit', '2']

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { createHash } from 'node:crypto'
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -26,7 +27,6 @@ test.each([
   [`it's "$body$"`, '{{schema}}\\'],
 ])(
   'after another tool ran the exported files the check finds no problem: %j %j',
-  { tags: ['slow'] },
   async (schema, prefix) => {
     await using database = await freshDatabase()
     await using directory = await temporaryDirectory()
@@ -48,37 +48,29 @@ test.each([
   },
 )
 
-test(
-  'an exported file runs for a role that may not create schemas, if the schema exists',
-  { tags: ['slow'] },
-  async () => {
-    await using database = await freshDatabase()
-    await using directory = await temporaryDirectory()
-    const role = `tool_${database.name}`
-    await runSql(database.url, `create role ${role}; create schema millrace authorization ${role}`)
-    const [path = ''] = await exportMigrations(directory.path, createNamespace())
-    try {
-      await runSql(database.url, `set role ${role};\n${await readFile(path, 'utf8')}`)
-      expect(await runSql(database.url, 'select id from millrace.migrations')).toEqual([{ id: 1 }])
-    } finally {
-      await runSql(database.url, `drop owned by ${role} cascade; drop role ${role}`)
-    }
-  },
-)
+test('an exported file runs for a role that may not create schemas, if the schema exists', async () => {
+  await using database = await freshDatabase()
+  await using directory = await temporaryDirectory()
+  const role = `tool_${database.name}`
+  await runSql(database.url, `create role ${role}; create schema millrace authorization ${role}`)
+  const [path = ''] = await exportMigrations(directory.path, createNamespace())
+  try {
+    await runSql(database.url, `set role ${role};\n${await readFile(path, 'utf8')}`)
+    expect(await runSql(database.url, 'select id from millrace.migrations')).toEqual([{ id: 1 }])
+  } finally {
+    await runSql(database.url, `drop owned by ${role} cascade; drop role ${role}`)
+  }
+})
 
-test(
-  'the same release exports the same text again, and keeps existing files',
-  { tags: ['slow'] },
-  async () => {
-    await using directory = await temporaryDirectory()
-    const [path = ''] = await exportMigrations(directory.path, createNamespace())
-    const first = await readFile(path, 'utf8')
+test('the same release exports the same text again, and keeps existing files', async () => {
+  await using directory = await temporaryDirectory()
+  const [path = ''] = await exportMigrations(directory.path, createNamespace())
+  const first = await readFile(path, 'utf8')
 
-    await exportMigrations(directory.path, createNamespace())
+  await exportMigrations(directory.path, createNamespace())
 
-    expect(await readFile(path, 'utf8')).toBe(first)
-  },
-)
+  expect(await readFile(path, 'utf8')).toBe(first)
+})
 
 const digestOf = (texts: readonly string[]): string =>
   createHash('sha256').update(texts.join('')).digest('hex').slice(0, 16)
@@ -92,7 +84,6 @@ test.each([
   { release: '0.2.0', count: 45, digest: 'f30029331e8e0bc0' },
 ])(
   'the files of release $release are kept, since their tool may have their checksums',
-  { tags: ['slow'] },
   async ({ release, count, digest }) => {
     await using directory = await temporaryDirectory()
     const namespace = createNamespace()
@@ -135,66 +126,58 @@ test('the text of exported files does not change', async () => {
   expect(digestOf(await readAll(paths.slice(0, 45)))).toMatchInlineSnapshot(`"88f2be54b2e3fa32"`)
 })
 
-test(
-  'after the statements that a file lists, it builds no index on an existing table',
-  { tags: ['slow'] },
-  async () => {
-    await using database = await freshDatabase()
-    await using directory = await temporaryDirectory()
-    await using session = await sessionOn(database.url)
-    const indexes = () =>
-      session.query({
-        name: 'indexes',
-        values: [],
-        text: "select tablename, indexname from pg_indexes where schemaname = 'millrace'",
-      })
+test('after the statements that a file lists, it builds no index on an existing table', async () => {
+  await using database = await freshDatabase()
+  await using directory = await temporaryDirectory()
+  await using session = await sessionOn(database.url)
+  const indexes = () =>
+    session.query({
+      name: 'indexes',
+      values: [],
+      text: "select tablename, indexname from pg_indexes where schemaname = 'millrace'",
+    })
 
-    for (const text of await readAll(await exportMigrations(directory.path, createNamespace()))) {
-      expect(text).toContain('one transaction per file')
-      for (const [, sql = ''] of text.matchAll(/^-- {3}((?:begin|create) ?.*;)$/gm))
-        await session.execute(sql)
-      const existing = new Set((await indexes()).flatMap((row) => Object.values(row)))
-      await session.execute(text)
-      const built = (await indexes()).filter(
-        ({ tablename, indexname }) => existing.has(tablename) && !existing.has(indexname),
-      )
-      expect(built).toEqual([])
-    }
+  for (const text of await readAll(await exportMigrations(directory.path, createNamespace()))) {
+    expect(text).toContain('one transaction per file')
+    for (const [, sql = ''] of text.matchAll(/^-- {3}((?:begin|create) ?.*;)$/gm))
+      await session.execute(sql)
+    const existing = new Set((await indexes()).flatMap((row) => Object.values(row)))
+    await session.execute(text)
+    const built = (await indexes()).filter(
+      ({ tablename, indexname }) => existing.has(tablename) && !existing.has(indexname),
+    )
+    expect(built).toEqual([])
+  }
 
-    expect(await checkDatabase(session, createNamespace())).toEqual([])
-  },
-)
+  expect(await checkDatabase(session, createNamespace())).toEqual([])
+})
 
-test(
-  'behind a report, a file lets writers pass and retries, unless it shares its transaction',
-  { tags: ['slow'] },
-  async () => {
-    await using database = await freshDatabase()
-    await using directory = await temporaryDirectory()
-    await using tool = await sessionOn(database.url)
-    await using report = await sessionOn(database.url)
-    const namespace = createNamespace("it's $locks$", '%\\')
-    const texts = await readAll(await exportMigrations(directory.path, namespace))
-    const [previous = '', altersLeases = ''] = texts.slice(20)
-    await tool.execute(texts.slice(0, 20).join(''))
-    await report.execute(namespace.apply('begin; select from millrace.leases'))
+test('behind a report, a file lets writers pass and retries, unless it shares its transaction', async () => {
+  await using database = await freshDatabase()
+  await using directory = await temporaryDirectory()
+  await using tool = await sessionOn(database.url)
+  await using report = await sessionOn(database.url)
+  const namespace = createNamespace("it's $locks$", '%\\')
+  const texts = await readAll(await exportMigrations(directory.path, namespace))
+  const [previous = '', altersLeases = ''] = texts.slice(20)
+  await tool.execute(texts.slice(0, 20).join(''))
+  await report.execute(namespace.apply('begin; select from millrace.leases'))
 
-    await expect(tool.execute(previous + altersLeases)).rejects.toThrow('one transaction per file')
+  await expect(tool.execute(previous + altersLeases)).rejects.toThrow('one transaction per file')
 
-    await tool.execute(previous)
-    await tool.execute("begin; set local lock_timeout = '1h'")
-    const running = tool.execute(altersLeases)
-    const sleeping =
-      "select from pg_stat_activity where datname = current_database() and wait_event = 'PgSleep'"
-    await until(async () => (await runSql(database.url, sleeping)).length > 0)
-    await runSql(database.url, namespace.apply('update millrace.leases set run = run'))
-    await report.execute('commit')
-    await running
-    expect(await tool.query({ name: 'show', text: 'show lock_timeout', values: [] })).toEqual([
-      { lock_timeout: '1h' },
-    ])
-  },
-)
+  await tool.execute(previous)
+  await tool.execute("begin; set local lock_timeout = '1h'")
+  const running = tool.execute(altersLeases)
+  const sleeping =
+    "select from pg_stat_activity where datname = current_database() and wait_event = 'PgSleep'"
+  await until(async () => (await runSql(database.url, sleeping)).length > 0)
+  await runSql(database.url, namespace.apply('update millrace.leases set run = run'))
+  await report.execute('commit')
+  await running
+  expect(await tool.query({ name: 'show', text: 'show lock_timeout', values: [] })).toEqual([
+    { lock_timeout: '1h' },
+  ])
+})
 
 test('a different file with the same name is not overwritten', async () => {
   await using directory = await temporaryDirectory()
@@ -223,7 +206,7 @@ test.each<readonly [string, (text: string) => string]>([
   expect(await readFile(path, 'utf8')).toBe(changed)
 })
 
-test('exported files that ran with CRLF pass the check', { tags: ['slow'] }, async () => {
+test('exported files that ran with CRLF pass the check', async () => {
   await using database = await freshDatabase()
   await using directory = await temporaryDirectory()
   await using session = await sessionOn(database.url)

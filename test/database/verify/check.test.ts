@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { checkDatabase, inspectDatabase } from '../../../src/database/verify/check.ts'
 import { migrateUp } from '../../../src/database/migrate/migrate.ts'
@@ -83,31 +84,27 @@ test('"behind" names the current and the required version', async () => {
   ])
 })
 
-test(
-  'a newer database is rejected only if a migration says that this release cannot work with it',
-  { tags: ['slow'] },
-  async () => {
-    await using database = await setup()
-    const newest = await newestReleased()
-    const compatible = laterMigration(newest + 1, 'drop index millrace.ready_expiry', newest)
-    await migrateUp(database.session, namespace, { migrations: await withLater(compatible) })
-    expect(await database.problems()).toEqual([])
+test('a newer database is rejected only if a migration says that this release cannot work with it', async () => {
+  await using database = await setup()
+  const newest = await newestReleased()
+  const compatible = laterMigration(newest + 1, 'drop index millrace.ready_expiry', newest)
+  await migrateUp(database.session, namespace, { migrations: await withLater(compatible) })
+  expect(await database.problems()).toEqual([])
 
-    const incompatible = laterMigration(newest + 2, 'drop view millrace.errors')
-    await migrateUp(database.session, namespace, {
-      migrations: await withLater(compatible, incompatible),
-    })
-    await database.sql(`update millrace.migrations set release = '9.0.0' where id = ${newest + 2}`)
+  const incompatible = laterMigration(newest + 2, 'drop view millrace.errors')
+  await migrateUp(database.session, namespace, {
+    migrations: await withLater(compatible, incompatible),
+  })
+  await database.sql(`update millrace.migrations set release = '9.0.0' where id = ${newest + 2}`)
 
-    expect(await database.problems()).toEqual([
-      {
-        code: 'ahead',
-        what: expect.stringContaining(`is at version ${newest + 2}, release`),
-        command: 'npm install ./millrace-9.0.0.tgz',
-      },
-    ])
-  },
-)
+  expect(await database.problems()).toEqual([
+    {
+      code: 'ahead',
+      what: expect.stringContaining(`is at version ${newest + 2}, release`),
+      command: 'npm install ./millrace-9.0.0.tgz',
+    },
+  ])
+})
 
 test('an edited migration is named by its file', async () => {
   await using database = await setup()
@@ -253,7 +250,7 @@ test('missing privileges to read are a problem in the list, not an exception', a
   }
 })
 
-test('two namespaces are checked separately, even in one schema', { tags: ['slow'] }, async () => {
+test('two namespaces are checked separately, even in one schema', async () => {
   await using database = await setup()
   const others = [
     createNamespace('other'),
@@ -291,7 +288,7 @@ test.each([
   ['a USING b', ' USING '],
   ['MixedCase', 'Upper_'],
   [`${'é'.repeat(31)}x`, `${'ü'.repeat(17)}y`],
-])('unusual names work everywhere: %j %j', { tags: ['slow'] }, async (schema, prefix) => {
+])('unusual names work everywhere: %j %j', async (schema, prefix) => {
   const hostile = createNamespace(schema, prefix)
   await using database = await setup(hostile)
 

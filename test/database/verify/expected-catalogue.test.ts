@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { readCatalogue } from '../../../src/database/verify/catalogue.ts'
 import type { CatalogueObject } from '../../../src/database/verify/catalogue.ts'

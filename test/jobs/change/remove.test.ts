@@ -1,3 +1,4 @@
+// @module-tag slow
 import { readFileSync } from 'node:fs'
 import type { Client } from 'pg'
 import { describe, expect, test } from 'vitest'

@@ -1,3 +1,4 @@
+// @module-tag slow
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { z } from 'zod'
@@ -87,24 +88,20 @@ async function stateAfter(
   )
 }
 
-test(
-  'concurrent calls have the outcomes and leave the rows of serial calls',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await manualSetup()
-    const enqueue = ({ kind, options, ...value }: Call) =>
-      t.mill.enqueue<(typeof KINDS)[typeof kind]>(KINDS[kind], value, options).catch(String)
-    await fc.assert(
-      fc.asyncProperty(calls, async (all) => {
-        const serial: (EnqueueResult | string)[] = []
-        for (const call of all) serial.push(await enqueue(call))
-        const expected = await stateAfter(t, serial)
-        expect(await stateAfter(t, await Promise.all(all.map(enqueue)))).toEqual(expected)
-      }),
-      { seed: 29, numRuns: 15 },
-    )
-  },
-)
+test('concurrent calls have the outcomes and leave the rows of serial calls', async () => {
+  await using t = await manualSetup()
+  const enqueue = ({ kind, options, ...value }: Call) =>
+    t.mill.enqueue<(typeof KINDS)[typeof kind]>(KINDS[kind], value, options).catch(String)
+  await fc.assert(
+    fc.asyncProperty(calls, async (all) => {
+      const serial: (EnqueueResult | string)[] = []
+      for (const call of all) serial.push(await enqueue(call))
+      const expected = await stateAfter(t, serial)
+      expect(await stateAfter(t, await Promise.all(all.map(enqueue)))).toEqual(expected)
+    }),
+    { seed: 29, numRuns: 15 },
+  )
+})
 
 test.each(['replace', 'debounce', 'throttle', 'live', 'function'] as const)(
   '100 concurrent calls share a few statements, with one key and with many: %s',
@@ -145,7 +142,6 @@ test('a key that an open transaction holds delays only its own calls, which keep
 
 test.each(['place_keyed', 'merge_into_keys'])(
   'if the response to %s is lost, each call of the batch counts once',
-  { tags: ['slow'] },
   async (name) => {
     await using proxy = await proxyTo(await databaseOfFile())
     await using t = await setup({ database: proxy.url })
@@ -159,7 +155,7 @@ test.each(['place_keyed', 'merge_into_keys'])(
   },
 )
 
-test('two clients that merge into one key at once lose no call', { tags: ['slow'] }, async () => {
+test('two clients that merge into one key at once lose no call', async () => {
   await using t = await setup()
   await using other = await setup({ schema: t.schema })
   const callers = [t, other].flatMap(({ mill }) =>

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { typed } from '../../../src/core/schema.ts'
 import { defineJob } from '../../../src/jobs/define/kind.ts'
@@ -143,44 +144,40 @@ test('a worker that does not know of reruns makes them due too', async () => {
   )
 })
 
-test(
-  'a rerun enqueued by a client without notifications is due within a minute, whichever worker ended the run',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await manualSetup()
-    await using silent = await manualSetup({ schema: t.schema, wake: 'poll' })
-    const runs: number[] = []
-    await using worker = t.mill.worker().handle(build, ({ n }) => void runs.push(n))
-    const { id } = await t.mill.enqueue(build, { n: 1 })
-    await claimWithSql(t.sql, id)
-    await worker.start()
-    await until(() => isListening(t))
-    using statements = watchStatements(t.schema)
-    // Until it listened it polled each second, and may do so once more.
-    t.clock.advance(1_000)
-    await statements.quiet()
-    await silent.mill.enqueue(build, { n: 2 })
-    // As a worker that died before it could notify.
-    await t.sql.query(`
+test('a rerun enqueued by a client without notifications is due within a minute, whichever worker ended the run', async () => {
+  await using t = await manualSetup()
+  await using silent = await manualSetup({ schema: t.schema, wake: 'poll' })
+  const runs: number[] = []
+  await using worker = t.mill.worker().handle(build, ({ n }) => void runs.push(n))
+  const { id } = await t.mill.enqueue(build, { n: 1 })
+  await claimWithSql(t.sql, id)
+  await worker.start()
+  await until(() => isListening(t))
+  using statements = watchStatements(t.schema)
+  // Until it listened it polled each second, and may do so once more.
+  t.clock.advance(1_000)
+  await statements.quiet()
+  await silent.mill.enqueue(build, { n: 2 })
+  // As a worker that died before it could notify.
+  await t.sql.query(`
     with gone as (delete from leases returning *)
     insert into finished (job_id, state, kind, queue, run, failures, finished_at)
     select job_id, 'completed', kind, queue, run, failures, started_at from gone`)
-    const polls = statements.count('release_reruns')
-    t.clock.advance(60_000)
-    await until(() => statements.count('release_reruns') > polls)
-    // A rerun that becomes due starts at once, or with the next check a second later.
-    await until(
-      () => {
-        t.clock.advance(1_000)
-        return runs.length === 1
-      },
-      { every: 100 },
-    )
-    expect(runs).toEqual([2])
-  },
-)
+  const polls = statements.count('release_reruns')
+  t.clock.advance(60_000)
+  await until(() => statements.count('release_reruns') > polls)
+  // A rerun that becomes due starts at once, or with the next check a second later.
+  await until(
+    () => {
+      t.clock.advance(1_000)
+      return runs.length === 1
+    },
+    { every: 100 },
+  )
+  expect(runs).toEqual([2])
+})
 
-test('while no rerun waits, workers check for them once a minute', { tags: ['slow'] }, async () => {
+test('while no rerun waits, workers check for them once a minute', async () => {
   await using t = await manualSetup()
   using statements = watchStatements(t.schema)
   await using worker = t.mill.worker().handle(build, () => undefined)

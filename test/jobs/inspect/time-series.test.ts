@@ -1,3 +1,4 @@
+// @module-tag slow
 import type { Client } from 'pg'
 import { expect, test } from 'vitest'
 import { sum } from '../../../src/core/numbers.ts'
@@ -53,57 +54,53 @@ async function count({ sql }: ManualSetup, ageMs: number, names: readonly string
   )
 }
 
-test(
-  'every range has the same counts before and after workers sum them',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await manualSetup()
-    for (const ageMs of [-90_000, 20 * MINUTE, 5 * HOUR, 20 * HOUR, 6 * DAY, 29 * DAY, 89 * DAY]) {
-      await count(t, ageMs, ['mail', 'letter'], 1)
-      // An older worker counts a group as a queue.
-      await count(t, ageMs, ['mail\u001Facme', 'visit'], 10)
-      await count(t, ageMs, ['default', 'visit'], 100)
-    }
-    const scopes = [
-      {},
-      { queue: 'mail' },
-      { kind: 'visit' },
-      { queue: 'mail', kind: 'visit' },
-      { kind: 'none' },
-    ]
-    const read = () =>
-      Promise.all(
-        scopes.map((scope) =>
-          Promise.all(
-            TIME_RANGES.map(async (last) => {
-              const { steps } = await t.mill.jobs.timeSeries({ last, ...scope })
-              return steps.map(({ backlog: _backlog, ...counts }) => counts)
-            }),
-          ),
+test('every range has the same counts before and after workers sum them', async () => {
+  await using t = await manualSetup()
+  for (const ageMs of [-90_000, 20 * MINUTE, 5 * HOUR, 20 * HOUR, 6 * DAY, 29 * DAY, 89 * DAY]) {
+    await count(t, ageMs, ['mail', 'letter'], 1)
+    // An older worker counts a group as a queue.
+    await count(t, ageMs, ['mail\u001Facme', 'visit'], 10)
+    await count(t, ageMs, ['default', 'visit'], 100)
+  }
+  const scopes = [
+    {},
+    { queue: 'mail' },
+    { kind: 'visit' },
+    { queue: 'mail', kind: 'visit' },
+    { kind: 'none' },
+  ]
+  const read = () =>
+    Promise.all(
+      scopes.map((scope) =>
+        Promise.all(
+          TIME_RANGES.map(async (last) => {
+            const { steps } = await t.mill.jobs.timeSeries({ last, ...scope })
+            return steps.map(({ backlog: _backlog, ...counts }) => counts)
+          }),
         ),
-      )
-    const before = await read()
-    await maintain(t)
-    await maintain(t)
-    expect(await read()).toEqual(before)
-    expect(
-      before.map((ranges) => ranges.map((steps) => sum(steps.map(({ completed }) => completed)))),
-    ).toEqual([111, 11, 110, 10, 0].map((runs) => [2, 3, 4, 5, 6, 7].map((times) => times * runs)))
+      ),
+    )
+  const before = await read()
+  await maintain(t)
+  await maintain(t)
+  expect(await read()).toEqual(before)
+  expect(
+    before.map((ranges) => ranges.map((steps) => sum(steps.map(({ completed }) => completed)))),
+  ).toEqual([111, 11, 110, 10, 0].map((runs) => [2, 3, 4, 5, 6, 7].map((times) => times * runs)))
 
-    // The steps that have ended no longer need the rollups.
-    await t.sql.query('delete from rollup_hours')
-    const { steps, from } = await t.mill.jobs.timeSeries({ last: '90d', queue: 'mail' })
-    expect(from).toEqual(new Date(NOON - 12 * HOUR - 89 * DAY))
-    expect(steps[0]).toEqual({
-      enqueued: 6,
-      completed: 11,
-      failed: 4,
-      dead: 2,
-      waitMs: { p50: 22, p95: 22, p99: 22 },
-      backlog: null,
-    })
-  },
-)
+  // The steps that have ended no longer need the rollups.
+  await t.sql.query('delete from rollup_hours')
+  const { steps, from } = await t.mill.jobs.timeSeries({ last: '90d', queue: 'mail' })
+  expect(from).toEqual(new Date(NOON - 12 * HOUR - 89 * DAY))
+  expect(steps[0]).toEqual({
+    enqueued: 6,
+    completed: 11,
+    failed: 4,
+    dead: 2,
+    waitMs: { p50: 22, p95: 22, p99: 22 },
+    backlog: null,
+  })
+})
 
 test('the backlog is the peak of due jobs, 0 if none was due, and unknown while no worker ran', async () => {
   await using t = await manualSetup()
@@ -140,7 +137,7 @@ test('one worker samples each minute, and another takes over if it dies', async 
   expect(await backlogs(t, 1)).toEqual([1])
 })
 
-test('of too many backlogs the smallest are unknown, not 0', { tags: ['slow'] }, async () => {
+test('of too many backlogs the smallest are unknown, not 0', async () => {
   await using t = await manualSetup()
   await t.mill.enqueueMany(letter, [undefined, undefined])
   await Promise.all(

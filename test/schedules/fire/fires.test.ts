@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { defineJob, typed } from '../../../src/index.ts'
 import { manualSetup, NOON, countRows, setup } from '../../support/mill.ts'
@@ -58,7 +59,7 @@ test('a cron schedule fires at its time, not earlier, with its input and options
   ])
 })
 
-test('ten workers together fire each time once', { tags: ['slow'] }, async () => {
+test('ten workers together fire each time once', async () => {
   await using t = await manualSetup()
   for (let each = 0; each < 10; each += 1) await startUnrelatedWorker(t.mill)
   await t.mill.schedule('seconds', { every: '1s', kind: report, input })
@@ -112,34 +113,30 @@ test("with catchUp: 'skip' a schedule still fires if it is only slightly late", 
   expect(await boundariesOf(t.mill, 'hourly')).toEqual([NOON + 2 * HOUR])
 })
 
-test(
-  "with overlap: 'skip' a schedule fires again only when its last job has ended",
-  { tags: ['slow'] },
-  async () => {
-    await using t = await manualSetup()
-    await t.mill.schedule('minutes', { every: '1m', kind: report, input, overlap: 'skip' })
-    await startUnrelatedWorker(t.mill)
-    const next = (): Promise<number | undefined> => nextOf(t.mill, 'minutes')
-    for (let minute = 1; minute <= 3; minute += 1) {
-      t.clock.advance(60 * SECOND)
-      await until(async () => (await next()) === NOON + (minute + 1) * 60 * SECOND)
-    }
-    expect(await boundariesOf(t.mill, 'minutes')).toEqual([NOON + 60 * SECOND])
-    const [held] = await t.mill.claim({ kinds: [report], limit: 1 })
+test("with overlap: 'skip' a schedule fires again only when its last job has ended", async () => {
+  await using t = await manualSetup()
+  await t.mill.schedule('minutes', { every: '1m', kind: report, input, overlap: 'skip' })
+  await startUnrelatedWorker(t.mill)
+  const next = (): Promise<number | undefined> => nextOf(t.mill, 'minutes')
+  for (let minute = 1; minute <= 3; minute += 1) {
     t.clock.advance(60 * SECOND)
-    await until(async () => (await next()) === NOON + 5 * 60 * SECOND)
-    expect(await boundariesOf(t.mill, 'minutes')).toHaveLength(1)
-    await held?.complete()
-    t.clock.advance(60 * SECOND)
-    await until(async () => (await boundariesOf(t.mill, 'minutes')).length === 2)
-    expect(await boundariesOf(t.mill, 'minutes')).toEqual([
-      NOON + 60 * SECOND,
-      NOON + 5 * 60 * SECOND,
-    ])
-  },
-)
+    await until(async () => (await next()) === NOON + (minute + 1) * 60 * SECOND)
+  }
+  expect(await boundariesOf(t.mill, 'minutes')).toEqual([NOON + 60 * SECOND])
+  const [held] = await t.mill.claim({ kinds: [report], limit: 1 })
+  t.clock.advance(60 * SECOND)
+  await until(async () => (await next()) === NOON + 5 * 60 * SECOND)
+  expect(await boundariesOf(t.mill, 'minutes')).toHaveLength(1)
+  await held?.complete()
+  t.clock.advance(60 * SECOND)
+  await until(async () => (await boundariesOf(t.mill, 'minutes')).length === 2)
+  expect(await boundariesOf(t.mill, 'minutes')).toEqual([
+    NOON + 60 * SECOND,
+    NOON + 5 * 60 * SECOND,
+  ])
+})
 
-test('more due schedules than one query returns are all fired', { tags: ['slow'] }, async () => {
+test('more due schedules than one query returns are all fired', async () => {
   await using t = await manualSetup()
   for (let each = 0; each < 130; each += 1) {
     await t.mill.schedule(`schedule ${each}`, { cron: '0 13 * * *', kind: report, input })
@@ -151,7 +148,6 @@ test('more due schedules than one query returns are all fired', { tags: ['slow']
 
 test.each(['listen', 'poll'] as const)(
   'with the real clock a schedule fires in time, and its job runs (%s)',
-  { tags: ['slow'] },
   async (wake) => {
     await using t = await setup({ wake })
     await using other = await setup({ schema: t.schema, wake })

@@ -1,3 +1,4 @@
+// @module-tag slow
 import postgres from 'postgres'
 import { expect, test } from 'vitest'
 import { waiting } from '../../support/blocked.ts'
@@ -10,55 +11,51 @@ import { proxyTo } from '../../support/proxy.ts'
 import { numbered, orders, range, takeUntil } from '../../support/streams.ts'
 import { until } from '../../support/until.ts'
 
-test(
-  'if a consumer stalls in a batch and another takes over, its commit is rejected, and each event has its effect once',
-  { tags: ['slow'] },
-  async () => {
-    await using bench = await manualSetup()
-    const { mill, clock } = bench
-    const seen = await projection(bench)
-    await mill.publishMany(orders, numbered(1, 5))
-    const stop = new AbortController()
-    using stalled = gate()
-    let isStalling = true
-    const first = mill.consume(
-      orders,
-      { as: 'a', lease: '1s', signal: stop.signal },
-      async (events, tx) => {
-        await seen.write(tx, events, 'first')
-        if (isStalling) await stalled.enter('written')
-      },
+test('if a consumer stalls in a batch and another takes over, its commit is rejected, and each event has its effect once', async () => {
+  await using bench = await manualSetup()
+  const { mill, clock } = bench
+  const seen = await projection(bench)
+  await mill.publishMany(orders, numbered(1, 5))
+  const stop = new AbortController()
+  using stalled = gate()
+  let isStalling = true
+  const first = mill.consume(
+    orders,
+    { as: 'a', lease: '1s', signal: stop.signal },
+    async (events, tx) => {
+      await seen.write(tx, events, 'first')
+      if (isStalling) await stalled.enter('written')
+    },
+  )
+  await until(() => stalled.now === 1)
+  // As another process would do it. The first consumer notices it at the end of its batch.
+  await bench.sql.query(
+    `update consumers set token = token + 1, holder = 'another', lease_ends_at = to_timestamp($1::float8 / 1000) + interval '1 hour'`,
+    [clock.now()],
+  )
+  await bench.sql.query(
+    `insert into seen (event, by) select n, 'another' from generate_series(1, 5) n`,
+  )
+  await bench.sql.query(`update consumers set saved_offset = 5`)
+  isStalling = false
+  stalled.open()
+  // It is a standby again, and continues after the events of the other.
+  await until(async () => {
+    const { rows } = await bench.sql.query(
+      `select from pg_stat_activity where state = 'idle in transaction' and datname = current_database()`,
     )
-    await until(() => stalled.now === 1)
-    // As another process would do it. The first consumer notices it at the end of its batch.
-    await bench.sql.query(
-      `update consumers set token = token + 1, holder = 'another', lease_ends_at = to_timestamp($1::float8 / 1000) + interval '1 hour'`,
-      [clock.now()],
-    )
-    await bench.sql.query(
-      `insert into seen (event, by) select n, 'another' from generate_series(1, 5) n`,
-    )
-    await bench.sql.query(`update consumers set saved_offset = 5`)
-    isStalling = false
-    stalled.open()
-    // It is a standby again, and continues after the events of the other.
-    await until(async () => {
-      const { rows } = await bench.sql.query(
-        `select from pg_stat_activity where state = 'idle in transaction' and datname = current_database()`,
-      )
-      return rows.length === 0
-    })
-    await bench.sql.query('update consumers set holder = null, lease_ends_at = null')
-    await mill.publishMany(orders, numbered(6, 7))
-    await until(async () => {
-      clock.advance(1_000)
-      return (await seen.events()).length === 7
-    })
-    stop.abort()
-    await first
-    expect(await seen.events()).toEqual(range(1, 7))
-  },
-)
+    return rows.length === 0
+  })
+  await bench.sql.query('update consumers set holder = null, lease_ends_at = null')
+  await mill.publishMany(orders, numbered(6, 7))
+  await until(async () => {
+    clock.advance(1_000)
+    return (await seen.events()).length === 7
+  })
+  stop.abort()
+  await first
+  expect(await seen.events()).toEqual(range(1, 7))
+})
 
 test('if the offset cannot be saved, LeaseLostError is thrown inside the transaction of the caller’s library', async () => {
   await using bench = await setup()
@@ -151,26 +148,22 @@ test('a batch whose connection is lost before the commit is repeated', async () 
   expect(await seen.events()).toEqual([1, 2])
 })
 
-test(
-  'a batch that always idles longer than the lease fails with an error that says so, and is not repeated forever',
-  { tags: ['slow'] },
-  async () => {
-    await using bench = await setup()
-    const { mill, sql } = bench
-    await mill.publish(orders, { n: 1 })
-    let batches = 0
-    const consuming = mill.consume(orders, { as: 'a', lease: '500ms' }, async (_events, tx) => {
-      batches += 1
-      const { rows } = await tx.query<{ pid: number }>('select pg_backend_pid() as pid')
-      await until(async () => {
-        const backend = 'select from pg_stat_activity where pid = $1'
-        return (await sql.query(backend, [rows[0]?.pid])).rows.length === 0
-      })
+test('a batch that always idles longer than the lease fails with an error that says so, and is not repeated forever', async () => {
+  await using bench = await setup()
+  const { mill, sql } = bench
+  await mill.publish(orders, { n: 1 })
+  let batches = 0
+  const consuming = mill.consume(orders, { as: 'a', lease: '500ms' }, async (_events, tx) => {
+    batches += 1
+    const { rows } = await tx.query<{ pid: number }>('select pg_backend_pid() as pid')
+    await until(async () => {
+      const backend = 'select from pg_stat_activity where pid = $1'
+      return (await sql.query(backend, [rows[0]?.pid])).rows.length === 0
     })
-    await expect(consuming).rejects.toThrow(/option "lease" got 500: .*Pass a longer lease/)
-    expect(batches).toBe(2)
-  },
-)
+  })
+  await expect(consuming).rejects.toThrow(/option "lease" got 500: .*Pass a longer lease/)
+  expect(batches).toBe(2)
+})
 
 test('while the offset of a batch is not committed, a standby consumer neither blocks nor takes over', async () => {
   await using bench = await setup()

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { defineJob, typed } from '../../../src/index.ts'
 import { gate } from '../../support/gate.ts'
@@ -7,50 +8,42 @@ import { until } from '../../support/until.ts'
 const heavy = defineJob('heavy', { input: typed<string>() })
 const light = defineJob('light', { input: typed<string>() })
 
-test(
-  'a worker runs as many jobs at once as its concurrency allows, while many wait',
-  { tags: ['slow'] },
-  async () => {
-    await using bench = await setup()
-    const { mill } = bench
-    using runs = gate()
-    await mill.enqueueMany(light, inputs(200))
-    const worker = mill.worker({ concurrency: 7 }).handle(light, runs.enter)
-    await worker.start()
-    await until(() => runs.now === 7)
-    runs.open()
-    await until(() => runs.names.length === 200)
-    expect(runs.peak).toBe(7)
-  },
-)
+test('a worker runs as many jobs at once as its concurrency allows, while many wait', async () => {
+  await using bench = await setup()
+  const { mill } = bench
+  using runs = gate()
+  await mill.enqueueMany(light, inputs(200))
+  const worker = mill.worker({ concurrency: 7 }).handle(light, runs.enter)
+  await worker.start()
+  await until(() => runs.now === 7)
+  runs.open()
+  await until(() => runs.names.length === 200)
+  expect(runs.peak).toBe(7)
+})
 
-test(
-  'a kind at its own cap leaves the other slots to other kinds',
-  { tags: ['slow'] },
-  async () => {
-    await using bench = await setup()
-    const { mill } = bench
-    using heavies = gate()
-    using lights = gate()
-    await mill.enqueueMany(heavy, inputs(100), { priority: 'high' })
-    await mill.enqueueMany(light, inputs(100), { priority: 'low' })
-    const worker = mill
-      .worker({ concurrency: 8 })
-      .handle(heavy, heavies.enter, { concurrency: 3 })
-      .handle(light, lights.enter)
-    await worker.start()
-    await until(() => heavies.now === 3 && lights.now === 5)
-    lights.open()
-    // The capped kind starves no other, though its jobs come first.
-    await until(() => lights.names.length === 100)
-    expect(heavies.now).toBe(3)
-    heavies.open()
-    await until(() => heavies.names.length === 100)
-    expect([heavies.peak, lights.peak]).toEqual([3, 5])
-  },
-)
+test('a kind at its own cap leaves the other slots to other kinds', async () => {
+  await using bench = await setup()
+  const { mill } = bench
+  using heavies = gate()
+  using lights = gate()
+  await mill.enqueueMany(heavy, inputs(100), { priority: 'high' })
+  await mill.enqueueMany(light, inputs(100), { priority: 'low' })
+  const worker = mill
+    .worker({ concurrency: 8 })
+    .handle(heavy, heavies.enter, { concurrency: 3 })
+    .handle(light, lights.enter)
+  await worker.start()
+  await until(() => heavies.now === 3 && lights.now === 5)
+  lights.open()
+  // The capped kind starves no other, though its jobs come first.
+  await until(() => lights.names.length === 100)
+  expect(heavies.now).toBe(3)
+  heavies.open()
+  await until(() => heavies.names.length === 100)
+  expect([heavies.peak, lights.peak]).toEqual([3, 5])
+})
 
-test('other kinds do not starve a capped kind', { tags: ['slow'] }, async () => {
+test('other kinds do not starve a capped kind', async () => {
   await using bench = await setup()
   const { mill } = bench
   using heavies = gate()
@@ -116,7 +109,7 @@ test('the cap of a queue counts the jobs of all its kinds and priorities', async
   expect(mail.peak).toBe(2)
 })
 
-test('caps of kind and queue hold together', { tags: ['slow'] }, async () => {
+test('caps of kind and queue hold together', async () => {
   await using bench = await setup()
   const { mill } = bench
   using heavies = gate()

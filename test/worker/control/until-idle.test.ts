@@ -1,3 +1,4 @@
+// @module-tag slow
 import { setTimeout as pause } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { DatabaseError, defineJob, defineOutbox, InvalidOptionError } from '../../../src/index.ts'
@@ -64,27 +65,23 @@ test('it fires the schedules that are due at its start, and no later times', asy
   expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 2, finished: 2 })
 })
 
-test(
-  'it ends lost and expired jobs, runs their hooks, and deletes old records',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await manualSetup()
-    const onDead = defineJob('on-dead', { input: typed<unknown>() })
-    const expiring = defineJob('expiring', { whenDead: onDead })
-    const lost = defineJob('lost', { whenDead: onDead })
-    const brief = defineJob('brief', { keep: { completed: '1s' } })
-    await t.mill.enqueue(brief)
-    await t.mill.worker().handle(brief, nothing).run(IDLE)
-    await t.mill.enqueue(lost, undefined, { retry: { failures: 1 } })
-    await t.mill.enqueue(expiring, undefined, { expires: '1s' })
-    await t.mill.claim({ kinds: [lost] })
-    t.clock.leap(3_600_000)
-    await t.mill.worker().handle(onDead, nothing).run(IDLE)
-    expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 4, finished: 4 })
-  },
-)
+test('it ends lost and expired jobs, runs their hooks, and deletes old records', async () => {
+  await using t = await manualSetup()
+  const onDead = defineJob('on-dead', { input: typed<unknown>() })
+  const expiring = defineJob('expiring', { whenDead: onDead })
+  const lost = defineJob('lost', { whenDead: onDead })
+  const brief = defineJob('brief', { keep: { completed: '1s' } })
+  await t.mill.enqueue(brief)
+  await t.mill.worker().handle(brief, nothing).run(IDLE)
+  await t.mill.enqueue(lost, undefined, { retry: { failures: 1 } })
+  await t.mill.enqueue(expiring, undefined, { expires: '1s' })
+  await t.mill.claim({ kinds: [lost] })
+  t.clock.leap(3_600_000)
+  await t.mill.worker().handle(onDead, nothing).run(IDLE)
+  expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 4, finished: 4 })
+})
 
-test('it continues a workflow until that sleeps', { tags: ['slow'] }, async () => {
+test('it continues a workflow until that sleeps', async () => {
   await using t = await setup({ wake: 'poll' })
   const parent = defineJob('parent')
   const reached: string[] = []
@@ -108,7 +105,7 @@ test('it continues a workflow until that sleeps', { tags: ['slow'] }, async () =
   expect(await countRows(t.sql, t.schema)).toMatchObject({ ready: 2, finished: 2 })
 })
 
-test('it delivers all messages of an outbox key', { tags: ['slow'] }, async () => {
+test('it delivers all messages of an outbox key', async () => {
   await using t = await manualSetup({ wake: 'poll' })
   const outbox = defineOutbox('hooks', { message: typed<number>() })
   for (const n of numbers(4)) await t.mill.send(outbox, n, { key: 'a' })
@@ -132,7 +129,7 @@ test('a batch does not wait for more jobs', async () => {
   expect(sizes).toEqual([5, 2])
 })
 
-test('it keeps to a fast rate, and leaves slow and held queues', { tags: ['slow'] }, async () => {
+test('it keeps to a fast rate, and leaves slow and held queues', async () => {
   await using t = await setup()
   await t.mill.queues.limit('fast', { rate: { limit: 1, per: '100ms' } })
   await t.mill.queues.limit('slow', { rate: { limit: 1, per: '1h' } })
@@ -147,23 +144,19 @@ test('it keeps to a fast rate, and leaves slow and held queues', { tags: ['slow'
   expect(ran.toSorted()).toEqual(['fast', 'fast', 'fast', 'fast', 'slow'])
 })
 
-test(
-  'it does not wait for the slot of a limit that another worker holds',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await manualSetup()
-    using runs = gate()
-    await t.mill.queues.limit('default', { concurrency: 1 })
-    await t.mill.enqueueMany(task, [1, 2])
-    const other = t.mill.worker().handle(task, () => runs.enter(''))
-    await other.start()
-    await until(() => runs.now === 1)
-    await t.mill.worker().handle(task, nothing).run(IDLE)
-    expect(await countRows(t.sql, t.schema)).toMatchObject({ ready: 1, leases: 1 })
-  },
-)
+test('it does not wait for the slot of a limit that another worker holds', async () => {
+  await using t = await manualSetup()
+  using runs = gate()
+  await t.mill.queues.limit('default', { concurrency: 1 })
+  await t.mill.enqueueMany(task, [1, 2])
+  const other = t.mill.worker().handle(task, () => runs.enter(''))
+  await other.start()
+  await until(() => runs.now === 1)
+  await t.mill.worker().handle(task, nothing).run(IDLE)
+  expect(await countRows(t.sql, t.schema)).toMatchObject({ ready: 1, leases: 1 })
+})
 
-test('several such workers together leave nothing', { tags: ['slow'] }, async () => {
+test('several such workers together leave nothing', async () => {
   await using t = await setup()
   const parent = defineJob('parent', { limits: { concurrency: 3 }, queue: 'limited' })
   for (const _ of numbers(20)) await t.mill.enqueue(parent)
@@ -197,7 +190,7 @@ test('a signal stops it as any other worker', async () => {
   expect(await countRows(t.sql, t.schema)).toMatchObject({ ready: 1, finished: 1 })
 })
 
-test('it waits for a locked job, but not forever', { tags: ['slow'] }, async () => {
+test('it waits for a locked job, but not forever', async () => {
   const warnings: unknown[] = []
   const warn = (...values: unknown[]): void => void warnings.push(values)
   await using t = await setup({ logger: { ...console, warn } })
@@ -214,14 +207,14 @@ test('it waits for a locked job, but not forever', { tags: ['slow'] }, async () 
   expect(JSON.stringify(warnings)).toContain('the worker ends although a job of queue')
 })
 
-test('it rejects if its statements keep failing', { tags: ['slow'] }, async () => {
+test('it rejects if its statements keep failing', async () => {
   await using t = await setup()
   await t.sql.query('alter table ready rename to gone')
   await expect(t.mill.worker().handle(task, nothing).run(IDLE)).rejects.toThrow(DatabaseError)
   await t.sql.query('alter table gone rename to ready')
 })
 
-test('it ends on the frozen clock of the testing kit', { tags: ['slow'] }, async () => {
+test('it ends on the frozen clock of the testing kit', async () => {
   await using mill = await testMill()
   const limited = defineJob('limited', { queue: 'api', limits: { rate: { limit: 1, per: '1s' } } })
   await mill.enqueue(limited)

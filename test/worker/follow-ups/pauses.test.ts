@@ -1,10 +1,11 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { complete, mail } from './campaign.ts'
 import type { Campaign } from './campaign.ts'
 
 const pauseTwice = (run: Campaign) => ((run.carry.next += 1) < 3 ? run.pause({ for: '1s' }) : null)
 
-test('without steps, every pause writes its follow-ups', { tags: ['slow'] }, async () => {
+test('without steps, every pause writes its follow-ups', async () => {
   const result = await complete(async (run) => {
     await run.enqueue(mail, 'same')
     const end = pauseTwice(run)
@@ -36,7 +37,7 @@ test.each([
   expect(result).toEqual(expected)
 })
 
-test('identical calls after different steps are all written', { tags: ['slow'] }, async () => {
+test('identical calls after different steps are all written', async () => {
   const result = await complete(async (run) => {
     await run.step(`page ${run.carry.next}`, () => 1)
     await run.enqueue(mail, 'same')
@@ -57,7 +58,7 @@ test('a run that pauses earlier does not forget what is written', async () => {
   expect(mails).toEqual(['first', 'second'])
 })
 
-test('a workflow that restarts writes its follow-up again', { tags: ['slow'] }, async () => {
+test('a workflow that restarts writes its follow-up again', async () => {
   const { mails } = await complete(async (run) => {
     await run.enqueue(mail, 'same')
     await run.step('step', () => 1)

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { gate } from '../../support/gate.ts'
 import { complete, mail } from './campaign.ts'

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { randomUUID } from 'node:crypto'
 import { describe, expect, test } from 'vitest'
 import { defineJob, GiveUp, LeaseLostError, RateLimited, typed } from '../../../src/index.ts'

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { createId } from '../../../src/core/id.ts'
 import { defineJob, typed } from '../../../src/index.ts'
@@ -21,33 +22,29 @@ import { until } from '../../support/until.ts'
 
 const visit = defineJob('visit', { input: typed<string>(), retry: { failures: 1 } })
 
-test(
-  'jobs of a claim whose response was lost go back in a moment, without a failure',
-  { tags: ['slow'] },
-  async () => {
-    await using proxy = await proxyTo(await databaseOfFile())
-    await using bench = await setup({ database: proxy.url })
-    const { mill, sql, schema } = bench
-    const started: string[] = []
-    const worker = mill.worker().handle(visit, (name) => {
-      started.push(name)
-    })
-    const ids = await mill.enqueueMany(visit, ['a', 'b', 'c'])
-    const lost = proxy.dropResponse('claim_jobs')
-    await worker.start()
-    await lost
-    // Long before a lease ends: that would be a minute.
-    await until(() => started.length === 3)
-    await until(async () => (await countRows(sql, schema)).finished === 3)
+test('jobs of a claim whose response was lost go back in a moment, without a failure', async () => {
+  await using proxy = await proxyTo(await databaseOfFile())
+  await using bench = await setup({ database: proxy.url })
+  const { mill, sql, schema } = bench
+  const started: string[] = []
+  const worker = mill.worker().handle(visit, (name) => {
+    started.push(name)
+  })
+  const ids = await mill.enqueueMany(visit, ['a', 'b', 'c'])
+  const lost = proxy.dropResponse('claim_jobs')
+  await worker.start()
+  await lost
+  // Long before a lease ends: that would be a minute.
+  await until(() => started.length === 3)
+  await until(async () => (await countRows(sql, schema)).finished === 3)
 
-    expect(started.toSorted()).toEqual(['a', 'b', 'c'])
-    const journal = await collect(mill.jobs.journal(ids[0]?.id ?? ''))
-    expect(journal).toMatchObject([{ outcome: 'completed', run: 1, worker: worker.id }])
-    expect(await mill.jobs.get(ids[1]?.id ?? '')).toMatchObject({ state: 'completed', failures: 0 })
-    await assertEachJobInOneTable(sql, schema)
-    await assertRunsRecordedOnce(sql, schema)
-  },
-)
+  expect(started.toSorted()).toEqual(['a', 'b', 'c'])
+  const journal = await collect(mill.jobs.journal(ids[0]?.id ?? ''))
+  expect(journal).toMatchObject([{ outcome: 'completed', run: 1, worker: worker.id }])
+  expect(await mill.jobs.get(ids[1]?.id ?? '')).toMatchObject({ state: 'completed', failures: 0 })
+  await assertEachJobInOneTable(sql, schema)
+  await assertRunsRecordedOnce(sql, schema)
+})
 
 test('a worker that is stopped before its next claim puts back the jobs of a lost claim', async () => {
   await using proxy = await proxyTo(await databaseOfFile())
@@ -62,44 +59,40 @@ test('a worker that is stopped before its next claim puts back the jobs of a los
   expect(await countRows(sql, schema)).toMatchObject({ ready: 3, leases: 0 })
 })
 
-test(
-  'jobs of a lost claim that commits after the first search for it go back soon, even while every slot is taken',
-  { tags: ['slow'] },
-  async () => {
-    await using proxy = await proxyTo(await databaseOfFile())
-    await using bench = await setup({ database: proxy.url })
-    const { mill, sql, schema } = bench
-    using runs = gate()
-    using statements = watchStatements(schema)
-    const worker = mill.worker({ concurrency: 1 }).handle(visit, runs.enter)
-    await mill.enqueueMany(visit, ['a', 'b'])
-    // The claim waits inside the server for this lock, and outlives its connection.
-    const blocker = await bench.session()
-    // A transaction sees pg_stat_activity as it first read it, so another session checks.
-    const watcher = await bench.session()
-    await blocker.query('begin')
-    await blocker.query('lock table leases in share row exclusive mode')
-    await worker.start()
-    const claiming = `select from pg_stat_activity
+test('jobs of a lost claim that commits after the first search for it go back soon, even while every slot is taken', async () => {
+  await using proxy = await proxyTo(await databaseOfFile())
+  await using bench = await setup({ database: proxy.url })
+  const { mill, sql, schema } = bench
+  using runs = gate()
+  using statements = watchStatements(schema)
+  const worker = mill.worker({ concurrency: 1 }).handle(visit, runs.enter)
+  await mill.enqueueMany(visit, ['a', 'b'])
+  // The claim waits inside the server for this lock, and outlives its connection.
+  const blocker = await bench.session()
+  // A transaction sees pg_stat_activity as it first read it, so another session checks.
+  const watcher = await bench.session()
+  await blocker.query('begin')
+  await blocker.query('lock table leases in share row exclusive mode')
+  await worker.start()
+  const claiming = `select from pg_stat_activity
     where datname = current_database() and wait_event_type = 'Lock' and application_name = 'millrace claim'`
-    await until(async () => (await watcher.query(claiming)).rows.length === 1)
-    proxy.reset()
-    await until(async () => (await watcher.query(claiming)).rows.length === 2)
-    expect(statements.count('stray_leases')).toBeGreaterThan(0)
-    await blocker.query('commit')
+  await until(async () => (await watcher.query(claiming)).rows.length === 1)
+  proxy.reset()
+  await until(async () => (await watcher.query(claiming)).rows.length === 2)
+  expect(statements.count('stray_leases')).toBeGreaterThan(0)
+  await blocker.query('commit')
 
-    // Whichever of the two jobs the lost claim took, and whether it came first: it is pending again.
-    await until(() => runs.now === 1)
-    const returned = "select run from ready where reason = 'release'"
-    await expect.poll(async () => (await sql.query(returned)).rows).toEqual([{ run: 0 }])
-    expect((await sql.query('select from ready')).rows).toHaveLength(1)
-    expect(runs.names).toHaveLength(1)
-    runs.open()
-    await until(async () => (await countRows(sql, schema)).finished === 2)
-    await assertEachJobInOneTable(sql, schema)
-    await assertRunsRecordedOnce(sql, schema)
-  },
-)
+  // Whichever of the two jobs the lost claim took, and whether it came first: it is pending again.
+  await until(() => runs.now === 1)
+  const returned = "select run from ready where reason = 'release'"
+  await expect.poll(async () => (await sql.query(returned)).rows).toEqual([{ run: 0 }])
+  expect((await sql.query('select from ready')).rows).toHaveLength(1)
+  expect(runs.names).toHaveLength(1)
+  runs.open()
+  await until(async () => (await countRows(sql, schema)).finished === 2)
+  await assertEachJobInOneTable(sql, schema)
+  await assertRunsRecordedOnce(sql, schema)
+})
 
 test('a job that runs is not put back, though a lost claim was sent in the same millisecond', async () => {
   await using bench = await manualSetup()

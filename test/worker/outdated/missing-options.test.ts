@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { defineJob, defineOutbox, typed } from '../../../src/index.ts'
 import type { HookInput, JobKind, Mill } from '../../../src/index.ts'
@@ -96,7 +97,6 @@ test.for([
   ['dedup', String],
 ] as const)(
   'only jobs from the SQL function enqueue cause a warning about %s',
-  { tags: ['slow'] },
   async ([option, value]) => {
     await using t = await setup()
     const kind: JobKind = defineJob('sync', { input, [option]: value })

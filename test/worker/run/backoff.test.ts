@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { retryDelay } from '../../../src/core/backoff.ts'
 import { defineJob, RetryIn, typed } from '../../../src/index.ts'
@@ -64,48 +65,40 @@ test('with jitter each delay is determined by its job and number of failures, in
   )
 })
 
-test(
-  'a job is not run before it is due again, not even by a millisecond',
-  { tags: ['slow'] },
-  async () => {
-    await using bench = await manualSetup()
-    const { mill, clock } = bench
-    const kind = defineJob('fails', {
-      retry: { failures: 3, backoff: { type: 'fixed', base: '5s', jitter: 0 } },
-    })
-    let runs = 0
-    const worker = mill.worker().handle(kind, () => {
-      runs += 1
-      throw new Error('no')
-    })
-    using statements = watchStatements(bench.schema)
-    const { id } = await mill.enqueue(kind)
-    await worker.start()
-    for (const failures of [1, 2]) {
-      await until(async () => (await mill.jobs.get(id))?.failures === failures)
-      clock.advance(4_999)
-      await statements.quiet()
-      expect(runs).toBe(failures)
-      clock.advance(1)
-    }
-    await until(async () => (await mill.jobs.get(id))?.state === 'dead')
-    expect(runs).toBe(3)
-    expect(clock.now()).toBe(NOON + 10_000)
-  },
-)
+test('a job is not run before it is due again, not even by a millisecond', async () => {
+  await using bench = await manualSetup()
+  const { mill, clock } = bench
+  const kind = defineJob('fails', {
+    retry: { failures: 3, backoff: { type: 'fixed', base: '5s', jitter: 0 } },
+  })
+  let runs = 0
+  const worker = mill.worker().handle(kind, () => {
+    runs += 1
+    throw new Error('no')
+  })
+  using statements = watchStatements(bench.schema)
+  const { id } = await mill.enqueue(kind)
+  await worker.start()
+  for (const failures of [1, 2]) {
+    await until(async () => (await mill.jobs.get(id))?.failures === failures)
+    clock.advance(4_999)
+    await statements.quiet()
+    expect(runs).toBe(failures)
+    clock.advance(1)
+  }
+  await until(async () => (await mill.jobs.get(id))?.state === 'dead')
+  expect(runs).toBe(3)
+  expect(clock.now()).toBe(NOON + 10_000)
+})
 
-test(
-  'a handler that keeps requesting retries ends at the limit of failures',
-  { tags: ['slow'] },
-  async () => {
-    await using bench = await manualSetup()
-    const kind = defineJob('fails', { input: typed<undefined>(), retry: { failures: 4 } })
-    const delays = await delaysOf(bench, kind, () => {
-      throw new RetryIn('10m')
-    })
-    expect(delays).toEqual([600_000, 600_000, 600_000])
-  },
-)
+test('a handler that keeps requesting retries ends at the limit of failures', async () => {
+  await using bench = await manualSetup()
+  const kind = defineJob('fails', { input: typed<undefined>(), retry: { failures: 4 } })
+  const delays = await delaysOf(bench, kind, () => {
+    throw new RetryIn('10m')
+  })
+  expect(delays).toEqual([600_000, 600_000, 600_000])
+})
 
 test('the retry options stored with the job decide, not the current ones of the kind', async () => {
   await using bench = await manualSetup()

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { setTimeout as pause } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import * as z from 'zod'
@@ -51,38 +52,34 @@ async function runOnce(
   return { id, enqueued }
 }
 
-test(
-  'jobs that a run enqueues appear when it returns or pauses, in the same transaction',
-  { tags: ['slow'] },
-  async () => {
-    await using returned = await manualSetup()
-    const { id, enqueued } = await runOnce(returned, async (run) => {
-      await run.enqueue(next, 'a', { priority: 'high', delay: '1h' })
-      await run.enqueue(next, 'b')
-      const { rows } = await returned.sql.query(`select from jobs where kind <> 'first'`)
-      expect(rows).toEqual([])
-    })
-    expect(enqueued).toEqual([
-      ['next', 'a'],
-      ['next', 'b'],
-    ])
-    const { rows } = await returned.sql.query(
-      `select count(distinct xmin::text)::int as transactions
+test('jobs that a run enqueues appear when it returns or pauses, in the same transaction', async () => {
+  await using returned = await manualSetup()
+  const { id, enqueued } = await runOnce(returned, async (run) => {
+    await run.enqueue(next, 'a', { priority: 'high', delay: '1h' })
+    await run.enqueue(next, 'b')
+    const { rows } = await returned.sql.query(`select from jobs where kind <> 'first'`)
+    expect(rows).toEqual([])
+  })
+  expect(enqueued).toEqual([
+    ['next', 'a'],
+    ['next', 'b'],
+  ])
+  const { rows } = await returned.sql.query(
+    `select count(distinct xmin::text)::int as transactions
      from (select xmin from jobs where id <> $1 union all select xmin from finished) written`,
-      [id],
-    )
-    expect(rows).toEqual([{ transactions: 1 }])
-    const job = await returned.mill.jobs.list({ kind: 'next' }, { order: 'oldest' }).page()
-    expect(job.items[0]).toMatchObject({ priority: 2, dueAt: new Date(NOON + 3_600_000) })
+    [id],
+  )
+  expect(rows).toEqual([{ transactions: 1 }])
+  const job = await returned.mill.jobs.list({ kind: 'next' }, { order: 'oldest' }).page()
+  expect(job.items[0]).toMatchObject({ priority: 2, dueAt: new Date(NOON + 3_600_000) })
 
-    await using paused = await manualSetup()
-    const second = await runOnce(paused, async (run) => {
-      await run.enqueue(next, 'a')
-      return run.pause({ for: '1h' })
-    })
-    expect(second.enqueued).toEqual([['next', 'a']])
-  },
-)
+  await using paused = await manualSetup()
+  const second = await runOnce(paused, async (run) => {
+    await run.enqueue(next, 'a')
+    return run.pause({ for: '1h' })
+  })
+  expect(second.enqueued).toEqual([['next', 'a']])
+})
 
 test('jobs that a run enqueues do not appear when it fails', async () => {
   await using bench = await manualSetup()
@@ -99,7 +96,6 @@ test.each([
   ['with a key', keyed],
 ])(
   'a follow-up %s is not written when a cancel overrides the pause, but is after a return',
-  { tags: ['slow'] },
   async (_which, kind) => {
     await using paused = await manualSetup()
     const cancelled = await runOnce(paused, async (run) => {
@@ -222,19 +218,15 @@ test('hundreds of follow-ups of one run are all written', async () => {
   expect(enqueued).toHaveLength(700)
 })
 
-test(
-  'a settlement whose response was lost writes its follow-ups once',
-  { tags: ['slow'] },
-  async () => {
-    await using proxy = await proxyTo(await databaseOfFile())
-    await using bench = await setup({ database: proxy.url })
-    const lost = proxy.dropResponse('settle_runs')
-    const { id, enqueued } = await runOnce(bench, (run) => run.enqueue(next, 'a'))
-    await lost
-    expect(enqueued).toEqual([['next', 'a']])
-    expect(await bench.mill.jobs.get(id)).toMatchObject({ state: 'completed', run: 1 })
-  },
-)
+test('a settlement whose response was lost writes its follow-ups once', async () => {
+  await using proxy = await proxyTo(await databaseOfFile())
+  await using bench = await setup({ database: proxy.url })
+  const lost = proxy.dropResponse('settle_runs')
+  const { id, enqueued } = await runOnce(bench, (run) => run.enqueue(next, 'a'))
+  await lost
+  expect(enqueued).toEqual([['next', 'a']])
+  expect(await bench.mill.jobs.get(id)).toMatchObject({ state: 'completed', run: 1 })
+})
 
 test('enqueuing on a run that has ended is an error', async () => {
   await using bench = await manualSetup()

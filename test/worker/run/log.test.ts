@@ -1,3 +1,4 @@
+// @module-tag slow
 import { describe, expect, test, vi } from 'vitest'
 import { DatabaseError } from '../../../src/errors.ts'
 import { defineJob } from 'millrace'
@@ -64,7 +65,7 @@ test('the log of all runs is complete when the job has ended, and can be followe
   )
 })
 
-test('a job keeps its newest 1 000 lines', { tags: ['slow'] }, async () => {
+test('a job keeps its newest 1 000 lines', async () => {
   await using t = await setup()
   const id = await start(t.mill, (run) => {
     for (let n = 1; n <= (run.number === 1 ? 5_000 : 400); n += 1) run.log(`${run.number}.${n}`)
@@ -172,7 +173,7 @@ describe('the writer', () => {
     expect(sent).toEqual([[1, 2]])
   })
 
-  test('bounds its memory and the size of a statement', { tags: ['slow'] }, async () => {
+  test('bounds its memory and the size of a statement', async () => {
     const { sent, writer, append, onFailure } = writerWith()
     for (let job = 0; job < 40; job += 1) append(1, `J${job}`, 'x'.repeat(999_000))
     await writer.flush()

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { defineJob, InvalidOptionError, typed } from '../../../src/index.ts'
 import type { HandlerReturn, JobRecord, JournalEntry, Run } from '../../../src/index.ts'

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import * as z from 'zod'
 import { defineJob, typed } from '../../../src/index.ts'
@@ -145,7 +146,6 @@ test.each<[string, () => unknown, string]>([
   ['more than the server takes', () => 'x'.repeat(100_000_001), 'Store it elsewhere'],
 ])(
   'a declared result that cannot be written, %s, leaves the job completed, and the note says why',
-  { tags: ['slow'] },
   async (_what, create, why) => {
     const job = await ended((_input, run) => {
       run.note('mine')
@@ -215,29 +215,25 @@ test('a note is truncated to 8 kB with a marker, and cleaned of what the server 
   expect(job.note).toMatch(/^\uFFFDéé.*truncated\]$/s)
 })
 
-test(
-  'many runs at once settle with notes and attachments of a megabyte',
-  { tags: ['slow'] },
-  async () => {
-    await using bench = await setup()
-    const { mill, sql } = bench
-    const worker = mill.worker({ concurrency: 20 }).handle(once, (_input, run) => {
-      run.attach('a'.repeat(1e6))
-      return 'b'.repeat(1e6)
-    })
-    await mill.enqueueMany(
-      once,
-      Array.from({ length: 20 }, () => 'x'),
-    )
-    await worker.start()
-    await until(async () => (await sql.query('select from finished')).rows.length === 20)
-    const { rows } = await sql.query(
-      `select count(*)::int as right from finished
+test('many runs at once settle with notes and attachments of a megabyte', async () => {
+  await using bench = await setup()
+  const { mill, sql } = bench
+  const worker = mill.worker({ concurrency: 20 }).handle(once, (_input, run) => {
+    run.attach('a'.repeat(1e6))
+    return 'b'.repeat(1e6)
+  })
+  await mill.enqueueMany(
+    once,
+    Array.from({ length: 20 }, () => 'x'),
+  )
+  await worker.start()
+  await until(async () => (await sql.query('select from finished')).rows.length === 20)
+  const { rows } = await sql.query(
+    `select count(*)::int as right from finished
      where length(result::text) = 1000002 and length(attachment::text) = 1000002`,
-    )
-    expect(rows).toEqual([{ right: 20 }])
-  },
-)
+  )
+  expect(rows).toEqual([{ right: 20 }])
+})
 
 function circularObject(): object {
   const self: { me?: unknown } = {}

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { defineJob, defineOutbox, GiveUp, typed } from '../../../src/index.ts'
 import type { Run } from '../../../src/index.ts'
@@ -75,22 +76,18 @@ test.each<[string, Handler]>([
   expect(await runWithBroken(t, 'carries', handler)).toMatchObject({ state: 'dead', failures: 1 })
 })
 
-test(
-  'a handle throws a table error, and can complete its job after the repair',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await manualSetup()
-    await t.sql.query("alter table finished add constraint broken check (state <> 'completed')")
-    await t.mill.enqueue(child)
-    const [handle] = await t.mill.claim({ kinds: [child] })
+test('a handle throws a table error, and can complete its job after the repair', async () => {
+  await using t = await manualSetup()
+  await t.sql.query("alter table finished add constraint broken check (state <> 'completed')")
+  await t.mill.enqueue(child)
+  const [handle] = await t.mill.claim({ kinds: [child] })
 
-    await expect(handle?.complete()).rejects.toMatchObject({ sqlstate: '23514' })
-    await t.sql.query('alter table finished drop constraint broken')
-    expect(await handle?.complete()).toBe(true)
-  },
-)
+  await expect(handle?.complete()).rejects.toMatchObject({ sqlstate: '23514' })
+  await t.sql.query('alter table finished drop constraint broken')
+  expect(await handle?.complete()).toBe(true)
+})
 
-test('an at-most-once job is not repeated after a table error', { tags: ['slow'] }, async () => {
+test('an at-most-once job is not repeated after a table error', async () => {
   await using t = await manualSetup()
   await t.mill.queues.set('default', { retry: { crashes: 1 } })
   expect(await runWithBroken(t, 'carries', checkpoint)).toMatchObject({ state: 'dead' })

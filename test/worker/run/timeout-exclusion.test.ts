@@ -1,3 +1,4 @@
+// @module-tag slow
 import { setTimeout as pause } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { defineHandlers, defineJob, defineOutbox, typed } from '../../../src/index.ts'
@@ -147,7 +148,7 @@ test('a job without a limit or a live key fails at once', async () => {
   expect(calls.now).toBeGreaterThan(0)
 })
 
-test('a drain does not wait for a clock that stands still', { tags: ['slow'] }, async () => {
+test('a drain does not wait for a clock that stands still', async () => {
   await using mill = await testMill()
   const { id } = await mill.enqueue(limited, undefined, { retry: { failures: 1 } })
   await mill.drain(defineHandlers().handle(limited, () => new Promise(() => mill.advance('10s'))))

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { completeAlikeRuns, completeRuns } from '../../../src/worker/settle/complete-statements.ts'
 import { settleRuns } from '../../../src/worker/settle/settle-statements.ts'

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { defineJob } from 'millrace'
 import { Pool } from 'pg'
 import { expect, onTestFinished, test, vi } from 'vitest'

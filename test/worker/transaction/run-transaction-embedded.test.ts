@@ -1,3 +1,4 @@
+// @module-tag slow
 import type { PGlite } from '@electric-sql/pglite'
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest'
 import { DatabaseError, defineJob, open, typed } from '../../../src/index.ts'
@@ -89,45 +90,37 @@ test.each(['ours', 'theirs'])(
   },
 )
 
-test(
-  'an enqueue outside the open transaction fails soon and names mill.in(tx); tx.enqueue works',
-  { tags: ['slow'] },
-  async () => {
-    const other = defineJob('other', { input: typed<string>() })
-    let thrown: unknown
-    const worker = mill.worker().handle(book, async (_name, run) => {
-      await run.transaction(async (tx) => {
-        thrown = await thrownBy(mill.enqueue(other, 'beside'))
-        await tx.enqueue(other, 'inside')
-      })
+test('an enqueue outside the open transaction fails soon and names mill.in(tx); tx.enqueue works', async () => {
+  const other = defineJob('other', { input: typed<string>() })
+  let thrown: unknown
+  const worker = mill.worker().handle(book, async (_name, run) => {
+    await run.transaction(async (tx) => {
+      thrown = await thrownBy(mill.enqueue(other, 'beside'))
+      await tx.enqueue(other, 'inside')
     })
-    const { id } = await mill.enqueue(book, 'x')
-    await worker.start()
-    await until(async () => (await mill.jobs.get(id))?.state === 'completed')
-    expect(thrown).toBeInstanceOf(DatabaseError)
-    expect(thrown).toMatchObject({ message: expect.stringContaining('mill.in(tx)') })
-    const { items } = await mill.jobs.list({ kind: other }).page()
-    expect(items.map(({ input }) => input)).toEqual(['inside'])
-    await worker.stop()
-  },
-)
+  })
+  const { id } = await mill.enqueue(book, 'x')
+  await worker.start()
+  await until(async () => (await mill.jobs.get(id))?.state === 'completed')
+  expect(thrown).toBeInstanceOf(DatabaseError)
+  expect(thrown).toMatchObject({ message: expect.stringContaining('mill.in(tx)') })
+  const { items } = await mill.jobs.list({ kind: other }).page()
+  expect(items.map(({ input }) => input)).toEqual(['inside'])
+  await worker.stop()
+})
 
-test(
-  'on PGlite a timeout ends a transaction that waits for nothing, and the connection is free',
-  { tags: ['slow'] },
-  async () => {
-    const slow = defineJob('slow', { timeout: '200ms', retry: { failures: 1 } })
-    const worker = mill.worker().handle(slow, async (_input, run) => {
-      await run.transaction(async (tx) => {
-        await tx.query(INSERT, [run.id, run.number])
-        await new Promise(() => undefined)
-      })
+test('on PGlite a timeout ends a transaction that waits for nothing, and the connection is free', async () => {
+  const slow = defineJob('slow', { timeout: '200ms', retry: { failures: 1 } })
+  const worker = mill.worker().handle(slow, async (_input, run) => {
+    await run.transaction(async (tx) => {
+      await tx.query(INSERT, [run.id, run.number])
+      await new Promise(() => undefined)
     })
-    const { id } = await mill.enqueue(slow)
-    await worker.start()
-    await until(async () => (await mill.jobs.get(id))?.state === 'dead')
-    expect(await mill.jobs.get(id)).toMatchObject({ error: { code: 'RUN_TIMEOUT' } })
-    expect(await effectsOf(id)).toEqual([])
-    await worker.stop()
-  },
-)
+  })
+  const { id } = await mill.enqueue(slow)
+  await worker.start()
+  await until(async () => (await mill.jobs.get(id))?.state === 'dead')
+  expect(await mill.jobs.get(id)).toMatchObject({ error: { code: 'RUN_TIMEOUT' } })
+  expect(await effectsOf(id)).toEqual([])
+  await worker.stop()
+})

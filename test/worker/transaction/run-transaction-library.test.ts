@@ -1,3 +1,4 @@
+// @module-tag slow
 import postgres from 'postgres'
 import { expect, test } from 'vitest'
 import { defineJob, InvalidOptionError } from '../../../src/index.ts'

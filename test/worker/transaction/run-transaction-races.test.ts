@@ -1,3 +1,4 @@
+// @module-tag slow
 import { Pool } from 'pg'
 import { expect, onTestFinished, test } from 'vitest'
 import type { Transaction } from '../../../src/index.ts'
@@ -101,35 +102,31 @@ test.each(['handler', 'statement', 'step'])(
   },
 )
 
-test(
-  'a forced cancel that cannot end a transaction of the application says so, and stays requested',
-  { tags: ['slow'] },
-  async () => {
-    await using bench = await setup()
-    const { mill, url } = bench
-    const pool = new Pool({ connectionString: url }).on('error', () => undefined)
-    onTestFinished(() => pool.end())
-    const done = await effects(bench)
-    using runs = gate()
-    const worker = mill.worker().handle(book, (_input, run) =>
-      run.transaction(pool, async (tx) => {
-        await tx.query(done.insert, [run.id, run.number])
-        await runs.enter('written')
-      }),
-    )
-    const { id } = await mill.enqueue(book, 'x')
-    await worker.start()
-    await until(() => runs.now === 1)
-    await expect(mill.jobs.cancel(id, { force: true })).rejects.toMatchObject({ sqlstate: '55P03' })
-    expect(await mill.jobs.get(id)).toMatchObject({ cancelRequestedAt: expect.any(Date) })
-    expect(worker.running).toEqual([])
+test('a forced cancel that cannot end a transaction of the application says so, and stays requested', async () => {
+  await using bench = await setup()
+  const { mill, url } = bench
+  const pool = new Pool({ connectionString: url }).on('error', () => undefined)
+  onTestFinished(() => pool.end())
+  const done = await effects(bench)
+  using runs = gate()
+  const worker = mill.worker().handle(book, (_input, run) =>
+    run.transaction(pool, async (tx) => {
+      await tx.query(done.insert, [run.id, run.number])
+      await runs.enter('written')
+    }),
+  )
+  const { id } = await mill.enqueue(book, 'x')
+  await worker.start()
+  await until(() => runs.now === 1)
+  await expect(mill.jobs.cancel(id, { force: true })).rejects.toMatchObject({ sqlstate: '55P03' })
+  expect(await mill.jobs.get(id)).toMatchObject({ cancelRequestedAt: expect.any(Date) })
+  expect(worker.running).toEqual([])
 
-    runs.open()
-    expect(await mill.jobs.cancel(id, { force: true })).toMatchObject({ applied: 1 })
-    expect(await done.runs()).toEqual([])
-    await worker.stop()
-  },
-)
+  runs.open()
+  expect(await mill.jobs.cancel(id, { force: true })).toMatchObject({ applied: 1 })
+  expect(await done.runs()).toEqual([])
+  await worker.stop()
+})
 
 test('while a transaction is open its lease and all others are renewed in time', async () => {
   await using bench = await manualSetup()
@@ -160,27 +157,23 @@ test('while a transaction is open its lease and all others are renewed in time',
   await worker.stop()
 })
 
-test(
-  'when the response to a commit is lost, the client checks it and reports the transaction as committed',
-  { tags: ['slow'] },
-  async () => {
-    await using proxy = await proxyTo(await databaseOfFile())
-    await using bench = await setup({ database: proxy.url })
-    let lost: Promise<void> | undefined
-    let result: unknown
-    const { job, runs } = await bookOnce(bench, async (run, done) => {
-      result = await run.transaction(async (tx) => {
-        await tx.query(done.insert, [run.id, run.number])
-        lost = proxy.dropResponse('commit')
-        return 'there'
-      })
+test('when the response to a commit is lost, the client checks it and reports the transaction as committed', async () => {
+  await using proxy = await proxyTo(await databaseOfFile())
+  await using bench = await setup({ database: proxy.url })
+  let lost: Promise<void> | undefined
+  let result: unknown
+  const { job, runs } = await bookOnce(bench, async (run, done) => {
+    result = await run.transaction(async (tx) => {
+      await tx.query(done.insert, [run.id, run.number])
+      lost = proxy.dropResponse('commit')
+      return 'there'
     })
-    await lost
-    expect(result).toBe('there')
-    expect(runs).toEqual([1])
-    expect(job).toMatchObject({ state: 'completed', run: 1, failures: 0 })
-  },
-)
+  })
+  await lost
+  expect(result).toBe('there')
+  expect(runs).toEqual([1])
+  expect(job).toMatchObject({ state: 'completed', run: 1, failures: 0 })
+})
 
 test('a connection that is lost before the commit leaves no effect, and the job runs again', async () => {
   await using bench = await manualSetup()

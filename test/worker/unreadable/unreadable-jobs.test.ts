@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import * as z from 'zod'
 import { defineJob, defineOutbox, typed } from '../../../src/index.ts'
@@ -62,94 +63,86 @@ test('a job that a worker of another release cannot read waits for one that can,
   await assertRunsRecordedOnce(sql, schema)
 })
 
-test(
-  'a new required field kills none of the jobs that wait, and is reported once',
-  { tags: ['slow'] },
-  async () => {
-    await using bench = await manualSetup()
-    const { mill, clock, sql, schema } = bench
-    const next = defineJob('mail', {
-      input: z.object({ to: z.string(), locale: z.string() }),
-      retry,
-    })
-    using logged = notices(schema)
-    await mill.enqueueMany(
-      loose,
-      Array.from({ length: 300 }, () => ({ to: 'ada' })),
-    )
-    for (const ms of [0, 1_000, 2_000]) {
-      clock.advance(ms)
-      await rejectAll(bench, next)
-    }
-    const { rows } = await sql.query('select run, failures, count(*)::int from ready group by 1, 2')
-    expect(rows).toEqual([{ run: 3, failures: 0, count: 300 }])
-    const warnings = logged.messages.filter((message) => message.includes('"mail"'))
-    // One of each worker.
-    expect(warnings).toHaveLength(3)
-    expect(warnings[0]).toContain('cannot be read by this worker')
-    await assertEachJobInOneTable(sql, schema)
-    // Fixed: the field has a default.
-    const fixed = defineJob('mail', {
-      input: z.object({ to: z.string(), locale: z.string().default('en') }),
-    })
-    const worker = mill.worker({ concurrency: 50 }).handle(fixed, () => undefined)
-    await worker.start()
-    clock.advance(4_000)
-    await until(
-      async () =>
-        (await sql.query(`select from finished where state = 'completed'`)).rowCount === 300,
-    )
-  },
-)
+test('a new required field kills none of the jobs that wait, and is reported once', async () => {
+  await using bench = await manualSetup()
+  const { mill, clock, sql, schema } = bench
+  const next = defineJob('mail', {
+    input: z.object({ to: z.string(), locale: z.string() }),
+    retry,
+  })
+  using logged = notices(schema)
+  await mill.enqueueMany(
+    loose,
+    Array.from({ length: 300 }, () => ({ to: 'ada' })),
+  )
+  for (const ms of [0, 1_000, 2_000]) {
+    clock.advance(ms)
+    await rejectAll(bench, next)
+  }
+  const { rows } = await sql.query('select run, failures, count(*)::int from ready group by 1, 2')
+  expect(rows).toEqual([{ run: 3, failures: 0, count: 300 }])
+  const warnings = logged.messages.filter((message) => message.includes('"mail"'))
+  // One of each worker.
+  expect(warnings).toHaveLength(3)
+  expect(warnings[0]).toContain('cannot be read by this worker')
+  await assertEachJobInOneTable(sql, schema)
+  // Fixed: the field has a default.
+  const fixed = defineJob('mail', {
+    input: z.object({ to: z.string(), locale: z.string().default('en') }),
+  })
+  const worker = mill.worker({ concurrency: 50 }).handle(fixed, () => undefined)
+  await worker.start()
+  clock.advance(4_000)
+  await until(
+    async () =>
+      (await sql.query(`select from finished where state = 'completed'`)).rowCount === 300,
+  )
+})
 
-test(
-  'a worker of a fixed release runs at its start the jobs that were unreadable for hours, and no others early',
-  { tags: ['slow'] },
-  async () => {
-    await using bench = await manualSetup()
-    const { mill, clock, sql } = bench
-    // A failure of a run waits as it should, and so does a job that is due later.
-    const failed = await mill.enqueue(loose, { to: 'eve' }, { retry: { failures: 2 } })
-    const failing = mill.worker().handle(loose, () => {
-      throw new Error('no')
-    })
-    await failing.start()
-    await until(async () => (await mill.jobs.get(failed.id))?.failures === 1)
-    await failing.stop()
-    await mill.enqueue(loose, { to: 'ian' }, { delay: '1h' })
-    const rejected = await mill.enqueueMany(loose, [
-      { to: 'ada', cc: 'bob' },
-      { to: 'bob', cc: 'ada' },
-    ])
-    await rejectAll(bench, strict)
-    const late = new Date(clock.now() + 3_600_000)
-    await sql.query('update ready set due_at = $1', [late])
+test('a worker of a fixed release runs at its start the jobs that were unreadable for hours, and no others early', async () => {
+  await using bench = await manualSetup()
+  const { mill, clock, sql } = bench
+  // A failure of a run waits as it should, and so does a job that is due later.
+  const failed = await mill.enqueue(loose, { to: 'eve' }, { retry: { failures: 2 } })
+  const failing = mill.worker().handle(loose, () => {
+    throw new Error('no')
+  })
+  await failing.start()
+  await until(async () => (await mill.jobs.get(failed.id))?.failures === 1)
+  await failing.stop()
+  await mill.enqueue(loose, { to: 'ian' }, { delay: '1h' })
+  const rejected = await mill.enqueueMany(loose, [
+    { to: 'ada', cc: 'bob' },
+    { to: 'bob', cc: 'ada' },
+  ])
+  await rejectAll(bench, strict)
+  const late = new Date(clock.now() + 3_600_000)
+  await sql.query('update ready set due_at = $1', [late])
 
-    // One that cannot read them either leaves them.
-    using statements = watchStatements(bench.schema)
-    const another = mill.worker().handle(strict, () => undefined)
-    await another.start()
-    await until(() => {
-      clock.advance(100)
-      return statements.count('refused_inputs') === 1
-    })
-    await another.stop()
-    const { rows } = await sql.query('select distinct due_at from ready')
-    expect(rows).toEqual([{ due_at: late }])
+  // One that cannot read them either leaves them.
+  using statements = watchStatements(bench.schema)
+  const another = mill.worker().handle(strict, () => undefined)
+  await another.start()
+  await until(() => {
+    clock.advance(100)
+    return statements.count('refused_inputs') === 1
+  })
+  await another.stop()
+  const { rows } = await sql.query('select distinct due_at from ready')
+  expect(rows).toEqual([{ due_at: late }])
 
-    const seen: string[] = []
-    await mill
-      .worker()
-      .handle(loose, ({ to }) => void seen.push(to))
-      .start()
-    await until(() => {
-      clock.advance(100)
-      return seen.length === rejected.length
-    })
-    expect(seen.toSorted()).toEqual(['ada', 'bob'])
-    expect(clock.now()).toBeLessThan(late.getTime() - 1_800_000)
-  },
-)
+  const seen: string[] = []
+  await mill
+    .worker()
+    .handle(loose, ({ to }) => void seen.push(to))
+    .start()
+  await until(() => {
+    clock.advance(100)
+    return seen.length === rejected.length
+  })
+  expect(seen.toSorted()).toEqual(['ada', 'bob'])
+  expect(clock.now()).toBeLessThan(late.getTime() - 1_800_000)
+})
 
 test('so does a worker on a pattern, in queues that none of its own names lead to', async () => {
   await using bench = await manualSetup()
