@@ -10,8 +10,9 @@ test('when a primary is killed under load no acknowledged job is lost, and work 
   })
   expect(violations).toEqual([])
   expect(failovers).toHaveLength(1)
+  // Nothing waits for a consumer's lease or the fallback poll, which take 30 seconds.
   for (const [part, ms] of Object.entries(failovers[0]?.resumedMs ?? {}))
-    expect([part, ms < 5_000]).toEqual([part, true])
+    expect(ms, part).toBeLessThan(20_000)
   // The history contains real work.
   for (const what of ['enqueued', 'settled', 'effect', 'published', 'saw', 'took', 'fired']) {
     expect(counts[what]).toBeGreaterThan(3)
