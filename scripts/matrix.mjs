@@ -2,7 +2,7 @@
 // oldest dependencies. The servers have their own package and lock file, so that `npm ci` stays small. Their folder
 // reaches the tests as MILLRACE_TEST_NATIVE. CI passes `--short`.
 import { spawnSync } from 'node:child_process'
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { dirname, join } from 'node:path'
 import { lowestFolder } from './lowest.mjs'
@@ -33,6 +33,10 @@ const NO_PGLITE = [
   '--exclude=test/environments/embedded*.test.ts',
 ]
 const LONG = '--config=vitest.long.config.ts'
+// The long tests are in projects, to which Vitest does not apply `--exclude`.
+const SERVER_ENVIRONMENTS = readdirSync(join(packageFolder, 'test', 'environments'))
+  .filter((name) => !name.startsWith('embedded'))
+  .map((name) => `test/environments/${name}`)
 const matrixFolder = join(packageFolder, 'test', 'matrix')
 
 run('npm', ['ci', '--no-audit', '--no-fund'], { cwd: matrixFolder })
@@ -47,7 +51,7 @@ for (const name of SERVERS) {
   if (isShort) testOn(name, native, BETWEEN.has(name) ? OF_BETWEEN : OF_VERSION)
   else {
     testOn(name, native, ['test/database', 'test/environments', 'test/jobs/add-job', ...NO_PGLITE])
-    testOn(`${name}-long`, native, [LONG, 'test/environments', ...NO_PGLITE])
+    testOn(`${name}-long`, native, [LONG, ...SERVER_ENVIRONMENTS])
   }
 }
 if (!isShort) {
