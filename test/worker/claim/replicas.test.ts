@@ -70,6 +70,20 @@ test('one of many replicas claims a new job', { tags: ['slow'] }, async () => {
   expect(sent.count('claim_jobs')).toBe(3)
 })
 
+test('replicas do not check for new jobs of a queue at its limit', { tags: ['slow'] }, async () => {
+  await using t = await manualSetup()
+  await t.mill.queues.limit('default', { rate: { limit: 1, per: '1h' } })
+  await setupReplicas(t, () => undefined)
+  using sent = watchStatements(t.schema)
+  for (let job = 0; job < 30; job += 1) {
+    await enqueueInTransaction(t)
+    await sent.quiet()
+    t.clock.advance(1_000)
+  }
+  // A worker checks until it has found the limit exhausted.
+  expect(sent.count('next_due_by_queue')).toBeLessThan(5 * WORKERS)
+})
+
 /** Replicas on a queue with serial keys. Returns a function that enqueues a job for each of some new keys. */
 async function serialReplicas(...[t, ...rest]: Parameters<typeof setupReplicas>) {
   await t.mill.queues.limit('default', { perGroup: { concurrency: 1 } })

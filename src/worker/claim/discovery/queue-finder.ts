@@ -16,7 +16,7 @@ import { dueProbes, nextDueByQueue, seekQueues } from './peek-statements.ts'
 import type { FoundJob, SearchStart } from './peek-statements.ts'
 import type { ServedQueues } from './served-queues.ts'
 import type { StoredQueue } from '../../../core/stored-queue.ts'
-import { hasGroup } from '../../../core/stored-queue.ts'
+import { hasGroup, queueOf } from '../../../core/stored-queue.ts'
 
 /**
  * Tells a claimer which queues to probe. A worker with a few named queues probes them all (`createNamedQueues`). One that
@@ -107,6 +107,10 @@ export function createQueueFinder(served: ServedQueues, options: DiscoveryOption
   let nextRefreshAt = 0
   let nextPollAt = 0
   for (const queue of served.names ?? []) due.add(queue, clock.now())
+
+  /** Then no replica takes an announced job either, so a check for it would be wasted. */
+  const isAtLimit = (queue: StoredQueue): boolean =>
+    limits !== undefined && (limits.waits.has(queue) || limits.waits.has(queueOf(queue)))
 
   /** Without notifications it queries the named queues each second. A search through many groups is too rare for them. */
   async function pollNamed(): Promise<void> {
@@ -235,7 +239,8 @@ export function createQueueFinder(served: ServedQueues, options: DiscoveryOption
     markQueueDue(queue, dueAt, isLeft) {
       positions.markQueueDue(queue, dueAt)
       // A worker that waits for a rate is idle, but its next claim must know of an urgent job.
-      if (isLeft === true && !due.isContested(queue)) leftToReplicas.push(queue)
+      if (isLeft === true && !due.isContested(queue) && !isAtLimit(queue))
+        leftToReplicas.push(queue)
       else due.add(queue, dueAt)
     },
     isSearching: true,
