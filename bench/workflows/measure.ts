@@ -29,7 +29,7 @@ export interface Bench {
 }
 
 // A contender that loses work would otherwise be waited for without end.
-const LIMIT_MS = 120_000
+const LIMIT_MS = 300_000
 
 const at = (path: string): string => new URL(path, import.meta.url).href
 
