@@ -12,7 +12,7 @@ test('when a primary is killed under load no acknowledged job is lost, and work 
   expect(failovers).toHaveLength(1)
   // Nothing waits for a consumer's lease or the fallback poll, which take 30 seconds.
   for (const [part, ms] of Object.entries(failovers[0]?.resumedMs ?? {}))
-    expect(ms, part).toBeLessThan(20_000)
+    expect(ms, `${part} resumes`).toBeLessThan(20_000)
   // The history contains real work.
   for (const what of ['enqueued', 'settled', 'effect', 'published', 'saw', 'took', 'fired']) {
     expect(counts[what]).toBeGreaterThan(3)
