@@ -108,7 +108,7 @@ export function createQueueFinder(served: ServedQueues, options: DiscoveryOption
   let nextPollAt = 0
   for (const queue of served.names ?? []) due.add(queue, clock.now())
 
-  /** Then no replica takes an announced job either, so a check for it would be wasted. */
+  /** The limit also stops the replicas, so checking whether one took a new job would be wasted. */
   const isAtLimit = (queue: StoredQueue): boolean =>
     limits !== undefined && (limits.waits.has(queue) || limits.waits.has(queueOf(queue)))
 
