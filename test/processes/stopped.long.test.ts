@@ -39,7 +39,7 @@ test('a worker suspended past its leases first checks the clock, aborts its lost
   const since = first.messages.slice(before).flatMap(({ statement }) => statement ?? [])
   // It first sends what it was about to send when it was suspended: queries, at most.
   const sampled = since.indexOf('sample_clock')
-  expect(['next_due', 'poll_all', 'lapsed_leases']).toEqual(
+  expect(['next_due', 'poll_all', 'lapsed_leases', 'cancelled_runs']).toEqual(
     expect.arrayContaining(since.slice(0, Math.max(0, sampled))),
   )
   expect(sampled).not.toBe(-1)
