@@ -10,8 +10,6 @@ import { watchStatements } from '../support/statements.ts'
 import { until } from '../support/until.ts'
 import { firstOutcomes, index, inputsOf, numbers, single, untilRows } from './support.ts'
 
-const SLOW = { tags: ['slow'] }
-
 /** Starts a worker that notes the inputs of each call. */
 async function collectCalls(
   { mill }: Setup,
@@ -41,7 +39,7 @@ test('without within, the due jobs start at once, in order and in batches of siz
   expect(calls).toEqual([[0, 1, 2], [3, 4, 5], [6]])
 })
 
-test('a backlog gives full batches, also if a claim cannot fill all slots', SLOW, async () => {
+test('a backlog gives full batches, also if a claim cannot fill all slots', async () => {
   await using t = await manualSetup()
   await t.mill.enqueueMany(index, numbers(1_200))
   const { sizes } = await collectCalls(t, { size: 600 })
@@ -79,7 +77,7 @@ test('a batch that becomes full does not wait for within', async () => {
   expect(calls).toEqual([[0, 1, 2]])
 })
 
-test('leases are renewed while a batch waits for more jobs', SLOW, async () => {
+test('leases are renewed while a batch waits for more jobs', async () => {
   await using t = await manualSetup()
   const { calls } = await collectCalls(t, { size: 3, within: '6s' })
   await t.mill.enqueue(index, 0, { lease: '3s' })
@@ -168,28 +166,24 @@ test('after each failure the batches of a job halve, so a bad job ends up alone'
   expect((await t.mill.jobs.dead().page()).items).toHaveLength(1)
 })
 
-test(
-  'a waiting batch of failed jobs does not make the worker claim a whole backlog',
-  SLOW,
-  async () => {
-    await using t = await manualSetup()
-    using held = gate()
-    using statements = watchStatements(t.schema)
-    await t.mill.enqueue(index, 0)
-    await t.sql.query('update ready set failures = 1')
-    const worker = t.mill.worker({ concurrency: 1 })
-    await worker.handleMany(index, () => held.enter('batch'), { size: 10, within: '1m' }).start()
-    await untilRows(t, 'leases', 1)
-    await t.mill.enqueueMany(index, numbers(200, 1))
-    await until(() => held.now === 1)
-    await statements.quiet(50)
-    expect((await t.sql.query('select from leases')).rowCount).toBeLessThanOrEqual(20)
-  },
-)
+test('a waiting batch of failed jobs does not make the worker claim a whole backlog', async () => {
+  await using t = await manualSetup()
+  using held = gate()
+  using statements = watchStatements(t.schema)
+  await t.mill.enqueue(index, 0)
+  await t.sql.query('update ready set failures = 1')
+  const worker = t.mill.worker({ concurrency: 1 })
+  await worker.handleMany(index, () => held.enter('batch'), { size: 10, within: '1m' }).start()
+  await untilRows(t, 'leases', 1)
+  await t.mill.enqueueMany(index, numbers(200, 1))
+  await until(() => held.now === 1)
+  await statements.quiet(50)
+  expect((await t.sql.query('select from leases')).rowCount).toBeLessThanOrEqual(20)
+})
 
 const tenant = defineJob('tenant', { input: typed<number>(), group: (n) => `g${n % 40}` })
 
-test('with perGroup all jobs of a batch have one group, and batches are full', SLOW, async () => {
+test('with perGroup all jobs of a batch have one group, and batches are full', async () => {
   await using t = await manualSetup()
   const calls: string[] = []
   await t.mill.enqueueMany(tenant, numbers(400))
@@ -243,7 +237,7 @@ test('a limit of concurrency counts each job of a batch', async () => {
   await untilNudged(t, async () => (await t.sql.query('select from finished')).rowCount === 20)
 })
 
-test('with perGroup the batches of a limited queue are full too', SLOW, async () => {
+test('with perGroup the batches of a limited queue are full too', async () => {
   await using t = await manualSetup()
   await t.mill.queues.limit('default', { perGroup: { concurrency: 100 } })
   for (const group of ['a', 'b', 'c', 'd']) await t.mill.enqueueMany(index, numbers(100), { group })
@@ -280,29 +274,25 @@ test('a batch that throws RateLimited holds its group with one statement', async
   expect(statements.count('hold_queue')).toBe(1)
 })
 
-test(
-  'a worker that waits for a batch to fill does not poll, and leaks no timers',
-  SLOW,
-  async () => {
-    await using t = await manualSetup()
-    using statements = watchStatements(t.schema)
-    const worker = t.mill.worker({ concurrency: 2 }).handle(single, () => undefined)
-    await worker.handleMany(index, () => undefined, { size: 5, within: '1m' }).start()
-    await statements.quiet(100)
-    const idleTimers = t.clock.timers
-    await t.mill.enqueueMany(index, numbers(200))
-    await untilRows(t, 'finished', 200)
-    await t.mill.enqueue(index, 200)
-    await untilRows(t, 'leases', 1)
-    await statements.quiet(100)
-    const before = statements.names.length
-    for (let step = 0; step < 10; step += 1) {
-      t.clock.advance(20)
-      await statements.quiet(10)
-    }
-    const polls = statements.names.slice(before).filter((name) => /claim|next_due/.test(name))
-    // On a slow machine, one round of each kind may come late.
-    expect(polls.length).toBeLessThanOrEqual(4)
-    expect(t.clock.timers).toBeLessThan(idleTimers + 20)
-  },
-)
+test('a worker that waits for a batch to fill does not poll, and leaks no timers', async () => {
+  await using t = await manualSetup()
+  using statements = watchStatements(t.schema)
+  const worker = t.mill.worker({ concurrency: 2 }).handle(single, () => undefined)
+  await worker.handleMany(index, () => undefined, { size: 5, within: '1m' }).start()
+  await statements.quiet(100)
+  const idleTimers = t.clock.timers
+  await t.mill.enqueueMany(index, numbers(200))
+  await untilRows(t, 'finished', 200)
+  await t.mill.enqueue(index, 200)
+  await untilRows(t, 'leases', 1)
+  await statements.quiet(100)
+  const before = statements.names.length
+  for (let step = 0; step < 10; step += 1) {
+    t.clock.advance(20)
+    await statements.quiet(10)
+  }
+  const polls = statements.names.slice(before).filter((name) => /claim|next_due/.test(name))
+  // On a slow machine, one round of each kind may come late.
+  expect(polls.length).toBeLessThanOrEqual(4)
+  expect(t.clock.timers).toBeLessThan(idleTimers + 20)
+})

@@ -10,8 +10,6 @@ import { watchStatements } from '../support/statements.ts'
 import { until } from '../support/until.ts'
 import { firstOutcomes, index, numbers, single, untilRows } from './support.ts'
 
-const SLOW = { tags: ['slow'] }
-
 const refuse: Middleware = ({ input, run }, next) => {
   if (input === 100) throw new Error('denied')
   return input === 101 ? run.pause({ for: '1h' }) : next()
@@ -131,7 +129,7 @@ describe('several kinds in one worker', () => {
     { concurrency: 1, ahead: 0 },
     { concurrency: 4 },
     { concurrency: 4, queues: { default: 3 } },
-  ])('no backlog keeps the other kinds waiting, with %j', SLOW, async (options) => {
+  ])('no backlog keeps the other kinds waiting, with %j', async (options) => {
     await using t = await setup()
     const kinds = [single, index, other]
     const left = new Map(kinds.map(({ name }) => [String(name), 600]))
@@ -152,7 +150,7 @@ describe('several kinds in one worker', () => {
     expect(leastServed).toBeGreaterThanOrEqual(10)
   })
 
-  test('each kind goes on as soon as a slot is free, without a timer', SLOW, async () => {
+  test('each kind goes on as soon as a slot is free, without a timer', async () => {
     await using t = await manualSetup()
     await t.mill.enqueueMany(single, numbers(300))
     await t.mill.enqueueMany(index, numbers(300))
@@ -165,7 +163,7 @@ describe('several kinds in one worker', () => {
     expect(worker.running).toEqual([])
   })
 
-  test('a batch kind without jobs adds few claims to a backlog of another kind', SLOW, async () => {
+  test('a batch kind without jobs adds few claims to a backlog of another kind', async () => {
     await using t = await manualSetup()
     using statements = watchStatements(t.schema)
     await t.mill.enqueueMany(single, numbers(50))

@@ -183,9 +183,7 @@ test('a named queue moves completely or not at all, and keeps its order', async 
   expect(seen).toEqual(Array.from({ length: 20 }, (_, index) => 20 - index))
 })
 
-const slow = { tags: ['slow'] }
-
-test('a job of the crontab loses _cron only if its kind rejects that', slow, async () => {
+test('a job of the crontab loses _cron only if its kind rejects that', async () => {
   const cron = '"_cron":{"ts":"2030-01-01T00:00:00.000Z","backfilled":false}'
   await add(
     `(task_id, payload) values (1, '{"n":1,${cron}}'), (2, '{${cron}}'), (5, '{"n":2,${cron}}'), (5, '{"n":3,"_cron":1}')`,
@@ -196,7 +194,7 @@ test('a job of the crontab loses _cron only if its kind rejects that', slow, asy
   expect(await payloads()).toEqual([`{"n":1,${cron}}`, 'null', '{"n":2}'])
 })
 
-test('a job that is due later stays if it would hold back its key in an outbox', slow, async () => {
+test('a job that is due later stays if it would hold back its key in an outbox', async () => {
   await add(`(task_id, job_queue_id, run_at) values (3, 1, '2100-01-01'), (3, null, '2100-01-01')`)
   const report = await run(module)
   expect(report).toMatchObject({ moved: 1, left: 1 })
@@ -204,22 +202,18 @@ test('a job that is due later stays if it would hold back its key in an outbox',
   expect(await run(module, '--ignore', 'order')).toMatchObject({ moved: 1, left: 0 })
 })
 
-test(
-  'a named queue stays unless its groups run one at a time, or the user ignores that',
-  slow,
-  async () => {
-    await add('(task_id, job_queue_id) values (9, 1)')
-    expect(reasons(await run(module))).toBe(
-      'sync 1 a named queue runs one at a time. In the module, give its kind a queue and limits: { perGroup: { concurrency: 1 } }, or make it an outbox for a strict order. To move it as it is: --ignore order',
-    )
-    expect((await run(module, '--ignore', 'order')).jobs[0]?.notes).toMatchObject([
-      { text: 'ignored: a named queue runs one at a time' },
-    ])
-    expect(await groups()).toEqual([null])
-  },
-)
+test('a named queue stays unless its groups run one at a time, or the user ignores that', async () => {
+  await add('(task_id, job_queue_id) values (9, 1)')
+  expect(reasons(await run(module))).toBe(
+    'sync 1 a named queue runs one at a time. In the module, give its kind a queue and limits: { perGroup: { concurrency: 1 } }, or make it an outbox for a strict order. To move it as it is: --ignore order',
+  )
+  expect((await run(module, '--ignore', 'order')).jobs[0]?.notes).toMatchObject([
+    { text: 'ignored: a named queue runs one at a time' },
+  ])
+  expect(await groups()).toEqual([null])
+})
 
-test('the jobs of a named queue move only if all get the same group', slow, async () => {
+test('the jobs of a named queue move only if all get the same group', async () => {
   await add(
     `(id, task_id, job_queue_id, payload) values (1, 8, 1, '{"of":"a"}'), (2, 8, 1, '{"of":"a"}')`,
   )
@@ -232,29 +226,25 @@ test('the jobs of a named queue move only if all get the same group', slow, asyn
   expect(await groups()).toEqual(['a', 'a'])
 })
 
-test('a key that is too long for a group needs a kind that computes its group', slow, async () => {
+test('a key that is too long for a group needs a kind that computes its group', async () => {
   await add(`(task_id, job_queue_id, payload) values (6, 2, '{"of":"a"}')`)
   expect(reasons(await run(module))).toMatch(/1 to 200 bytes.*a function as group.*--ignore order/)
   expect(await run(module, '--kind', 'debit=audit')).toMatchObject({ code: 0, moved: 1 })
   expect(await groups()).toEqual(['a'])
 })
 
-test(
-  'a line of the crontab with a named queue becomes a schedule with that group',
-  slow,
-  async () => {
-    await sql(`insert into graphile_worker.known_crontabs values ('credit'), ('sweep')`)
-    const file = `${module}.crontab`
-    await writeFile(file, '0 6 1 1 * credit ?queue=bank\n0 6 1 1 * sweep ?queue=bank')
-    expect((await run(module, '--crontab', file)).schedules).toMatchObject([
-      { outcome: 'moves', queue: 'accounts' },
-      { outcome: 'stays', notes: [expect.stringContaining('concurrency: 1 } }. To move it')] },
-    ])
-    expect(await mill.schedules.list()).toMatchObject([{ queue: 'accounts', group: 'bank' }])
-  },
-)
+test('a line of the crontab with a named queue becomes a schedule with that group', async () => {
+  await sql(`insert into graphile_worker.known_crontabs values ('credit'), ('sweep')`)
+  const file = `${module}.crontab`
+  await writeFile(file, '0 6 1 1 * credit ?queue=bank\n0 6 1 1 * sweep ?queue=bank')
+  expect((await run(module, '--crontab', file)).schedules).toMatchObject([
+    { outcome: 'moves', queue: 'accounts' },
+    { outcome: 'stays', notes: [expect.stringContaining('concurrency: 1 } }. To move it')] },
+  ])
+  expect(await mill.schedules.list()).toMatchObject([{ queue: 'accounts', group: 'bank' }])
+})
 
-test('the report warns if live workers would run the jobs without the limits', slow, async () => {
+test('the report warns if live workers would run the jobs without the limits', async () => {
   await add('(task_id, job_queue_id) values (6, 1)')
   const options = { input: typed<unknown>(), queue: 'accounts' }
   const limits = { perGroup: { concurrency: 1 } }

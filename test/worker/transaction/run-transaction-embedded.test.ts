@@ -57,7 +57,7 @@ test('on the one connection of PGlite effects and settlement commit together, in
 
 test.each(['ours', 'theirs'])(
   'on PGlite leases count as renewed while a transaction (%s) holds the connection, and no lost lease is reported',
-  { tags: ['slow'], timeout: 60_000 },
+  { timeout: 60_000 },
   async (whose) => {
     using runs = gate()
     const signals: AbortSignal[] = []
