@@ -1,39 +1,43 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { defineJob, open, RateLimited } from 'millrace'
+import { now } from './log.ts'
 import type { Operator } from './operator.ts'
 
+/** A later stop leaves the worker too little of the batch's minute, so the scenario is repeated once. */
+const MAX_STOP_MS = 40_000
+
 /** Jobs wait a minute for their batch, on a worker that gets no notifications. A cancellation and a hold must stop them. */
-export async function stopWaitingJobs({
-  mill,
-  pool,
-  member,
-  trial,
-  until,
-}: Operator): Promise<void> {
-  const queue = `${trial.name}-waiting`
+export async function stopWaitingJobs(operator: Operator, attempt = 1): Promise<void> {
+  const { mill, pool, member, trial, until } = operator
+  const queue = `${trial.name}-waiting-${attempt}`
   const options = { queue, lease: '10m', limits: { concurrency: 10 } } as const
   const [index, sync] = [defineJob(`${queue}-index`, options), defineJob(`${queue}-sync`, options)]
   const database = member.isDistributed ? member.url : pool
   await using polling = await open(database, { schema: member.schema, wake: 'poll', logger: false })
-  let hasRun = false
+  let ranAt: number | undefined
   await polling
     .worker()
-    .handleMany(index, () => void (hasRun = true), { size: 10, within: '1m' })
+    .handleMany(index, () => void (ranAt = now()), { size: 10, within: '1m' })
     .start()
-  async function hold(): Promise<void> {
-    await mill.enqueue(sync)
-    await until(async () => {
-      const [handle] = await mill.claim({ kinds: [sync] })
-      return (await handle?.retry({ error: new RateLimited('1h') })) === true
-    })
-  }
-  for (const stop of [(id: string) => mill.jobs.cancel(id), hold]) {
+  // A first claim takes many statements. On a busy machine, they must not use up the batch's minute.
+  await mill.enqueue(sync)
+  let hold: (() => Promise<unknown>) | undefined
+  await until(async () => {
+    const [handle] = await mill.claim({ kinds: [sync] })
+    hold = handle && (() => handle.retry({ error: new RateLimited('1h') }))
+    return hold !== undefined
+  })
+  for (const stop of ['cancel', 'hold']) {
+    const since = now()
     const { id } = await mill.enqueue(index)
     const isClaimed = async (): Promise<boolean> => (await mill.jobs.get(id))?.state === 'running'
     await until(isClaimed)
-    await stop(id)
+    await (stop === 'cancel' ? mill.jobs.cancel(id) : hold?.())
+    const stopMs = now() - since
+    if (stopMs > MAX_STOP_MS && attempt === 1) return stopWaitingJobs(operator, 2)
     await until(async () => !(await isClaimed()))
-    if (hasRun) throw new Error('a batch ran a job that was cancelled or on hold')
+    if (ranAt !== undefined)
+      throw new Error(`a batch ran after ${ranAt - since} ms, despite a ${stop} after ${stopMs} ms`)
   }
 }
 
