@@ -34,7 +34,7 @@ export async function stopWaitingJobs(operator: Operator, attempt = 1): Promise<
     await until(isClaimed)
     await (stop === 'cancel' ? mill.jobs.cancel(id) : hold?.())
     const stopMs = now() - since
-    if (stopMs > MAX_STOP_MS && attempt === 1) return stopWaitingJobs(operator, 2)
+    if (stopMs > MAX_STOP_MS && attempt === 1) return await stopWaitingJobs(operator, 2)
     await until(async () => !(await isClaimed()))
     if (ranAt !== undefined)
       throw new Error(`a batch ran after ${ranAt - since} ms, despite a ${stop} after ${stopMs} ms`)
