@@ -83,7 +83,7 @@ test('one of two servers is killed: the tenants of the other continue, and no jo
     let problems = ''
     child.stdout.on('data', (chunk: Buffer) => (out += chunk.toString()))
     child.stderr.on('data', (chunk: Buffer) => (problems += chunk.toString()))
-    const ended = once(child, 'exit')
+    const ended = once(child, 'close')
     return {
       process: child,
       lines: () => out.split('\n').slice(0, -1),

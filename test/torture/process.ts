@@ -103,7 +103,8 @@ export async function startProcess(
 /** The first message of the child; it never arrives when the child ended before. */
 async function nameOf(child: ChildProcess): Promise<string> {
   const gone = new AbortController()
-  child.once('exit', () => gone.abort(new Error('the process ended before it was ready')))
+  // In a busy parent, `exit` can precede a message that the child has sent. `close` cannot.
+  child.once('close', () => gone.abort(new Error('the process ended before it was ready')))
   const [message] = await once(child, 'message', { signal: gone.signal })
   return String(message)
 }
