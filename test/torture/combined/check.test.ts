@@ -246,6 +246,23 @@ test('an older input may run again after a retry by id, but not after a retry by
   expect(after('bulk-retry')).toContain('newest-input-wins')
 })
 
+test('a job repeats a follow-up only if a merge has started it over', () => {
+  const call = { what: 'followed-up', label: followUp.label } as const
+  const paused = [a.start, a.did(call), a.did({ what: 'pausing', item: 1 })]
+  const facts = [...paused, again.start, again.did(call), runOf('a', 3, 1).start]
+  const rulesWith = (...between: readonly Entry[]) => {
+    const journal: readonly Entry[] = [
+      { outcome: 'paused', run: 1, at: 0 },
+      ...between,
+      { outcome: 'released', run: 2, at: 0 },
+      { outcome: 'completed', run: 3, at: 0 },
+    ]
+    return violatedRules({ facts, jobs: [{ run: 3, journal, followUps: [followUp, followUp] }] })
+  }
+  expect(rulesWith()).toContain('follow-ups-once')
+  expect(rulesWith({ outcome: 'merged', at: 0 })).not.toContain('follow-ups-once')
+})
+
 test('a trial that nothing happened to covers no event', () => {
   const calm = history({ ...healthy, facts: [...healthy.facts, a.exposed] })
   const covered = DIMENSIONS.event.filter((event) =>

@@ -1,5 +1,5 @@
 import { countEntries, finalRun, has, pairsOf, runsOf } from '../history.ts'
-import type { ObservedRun, Rule } from '../history.ts'
+import type { ObservedJob, ObservedRun, Rule } from '../history.ts'
 import { ITEMS, LAST_ITEM } from '../kinds.ts'
 import { only } from '../log.ts'
 
@@ -75,24 +75,16 @@ export const EFFECT_RULES: Readonly<Record<string, Rule>> = {
   *'follow-ups-once'(history) {
     const { trial, jobs } = history
     for (const job of jobs) {
-      const writers = runsOf(history, job.id).filter(
-        (run) =>
-          run.entry?.outcome === 'completed' ||
-          (has(run, 'pausing') && run.entry?.outcome === 'paused'),
-      )
-      if (writers.length === 0 && job.followUps.length > 0) {
+      const runs = runsOf(history, job.id)
+      if (!runs.some(isWriter) && job.followUps.length > 0) {
         yield `${job.id} wrote follow-ups, but never paused or completed`
       }
       for (const { label, revision } of job.followUps) {
         const { length } = job.followUps.filter(
           (each) => each.label === label && each.revision === revision,
         )
-        const calls = writers
-          .filter((run) => run.revision === revision)
-          .flatMap((run) => only(run.facts, 'followed-up'))
-          .filter((call) => call.label === label)
-        // Without steps, each pause writes its own. One that a carry kept has no such call.
-        const expected = trial.workflow === 'none' ? Math.max(1, calls.length) : 1
+        const own = runs.filter((run) => run.revision === revision)
+        const expected = trial.workflow === 'none' ? expectedWrites(job, own, label) : 1
         if (length !== expected)
           yield `${job.id} wrote "${label}" ${length} times instead of ${expected}`
       }
@@ -131,6 +123,24 @@ export const EFFECT_RULES: Readonly<Record<string, Rule>> = {
       if (left > 0) yield `${left} descendants are left`
     }
   },
+}
+
+function isWriter(run: ObservedRun): boolean {
+  const outcome = run.entry?.outcome
+  return outcome === 'completed' || (outcome === 'paused' && has(run, 'pausing'))
+}
+
+/** Without steps, each pause writes its own follow-ups. One that a carry kept has no call in its writer. */
+function expectedWrites(job: ObservedJob, runs: readonly ObservedRun[], label: string): number {
+  const countCalls = (some: readonly ObservedRun[]): number =>
+    some.flatMap((run) => only(run.facts, 'followed-up')).filter((call) => call.label === label)
+      .length
+  // A merge can start the job over with the same revision.
+  const lastMerge = job.journal.findLastIndex(({ outcome }) => outcome === 'merged')
+  const later = runs.filter(({ entry }) => entry && job.journal.indexOf(entry) > lastMerge)
+  const writers = later.filter(isWriter)
+  const isKept = writers.length > 0 && countCalls(writers) === 0 && countCalls(later) > 0
+  return Math.max(1, countCalls(runs.filter(isWriter)) + Number(isKept))
 }
 
 function successiveRuns(runs: readonly ObservedRun[]): ReturnType<typeof pairsOf<ObservedRun>> {
