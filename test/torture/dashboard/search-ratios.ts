@@ -13,6 +13,8 @@ interface SearchCase {
 
 const PAGE_SIZE = 50
 const MAX_RATIO = 3
+// One round can take over a minute.
+const MAX_ROUNDS = 5
 
 const newest = (condition: string): string =>
   `select id from jobs where ${condition} order by id desc limit ${PAGE_SIZE}`
@@ -51,7 +53,7 @@ export async function compareSearches(
   for (const { what, filter, plain } of CASES) {
     const pairs: (readonly [ours: number, plain: number])[] = []
     // The first round loads tables into memory and does not count.
-    for (let round = 0; round <= rounds; round += 1) {
+    for (let round = 0; round <= Math.min(rounds, MAX_ROUNDS); round += 1) {
       const start = performance.now()
       const found = await searchPage(board, filter)
       const middle = performance.now()
