@@ -3,7 +3,7 @@ import { LongestFirst } from './test/support/longest-first.ts'
 import { isShortRun } from './test/support/short-run.ts'
 import config, { CITUS_TESTS } from './vitest.config.ts'
 
-// CI has 45 minutes. These mostly install and run other tools, and check no guarantee about jobs.
+// CI leaves these out to save time. They mostly install and run other tools, and check no guarantee about jobs.
 const FULL_RUN_ONLY = [
   'test/bench/**',
   'test/cli/demo.*',
