@@ -13,7 +13,7 @@ interface SearchCase {
 
 const PAGE_SIZE = 50
 const MAX_RATIO = 3
-// One round can take over a minute.
+// One round can take half a minute.
 const MAX_ROUNDS = 5
 
 const newest = (condition: string): string =>
