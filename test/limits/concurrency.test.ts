@@ -25,7 +25,6 @@ test.each([
   { concurrency: 5, perGroup: 1 },
 ])(
   'three workers stay within $concurrency runs and $perGroup of a group while jobs arrive, fail, pause and commit',
-  SLOW,
   async ({ concurrency, perGroup }) => {
     await using t = await setupReplicas()
     const runs = overlap()

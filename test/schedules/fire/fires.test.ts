@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, test } from 'vitest'
 import { defineJob, typed } from '../../../src/index.ts'
 import { manualSetup, NOON, countRows, setup } from '../../support/mill.ts'

@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, test } from 'vitest'
 import { gate } from '../../support/gate.ts'
 import { complete, mail } from './campaign.ts'

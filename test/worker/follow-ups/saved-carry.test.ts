@@ -1,4 +1,3 @@
-// @module-tag slow
 import { randomUUID } from 'node:crypto'
 import { describe, expect, test } from 'vitest'
 import { defineJob, GiveUp, LeaseLostError, RateLimited, typed } from '../../../src/index.ts'

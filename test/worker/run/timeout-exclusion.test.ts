@@ -1,4 +1,3 @@
-// @module-tag slow
 import { setTimeout as pause } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { defineHandlers, defineJob, defineOutbox, typed } from '../../../src/index.ts'

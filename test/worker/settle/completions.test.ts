@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, test } from 'vitest'
 import { completeAlikeRuns, completeRuns } from '../../../src/worker/settle/complete-statements.ts'
 import { settleRuns } from '../../../src/worker/settle/settle-statements.ts'
@@ -37,7 +36,7 @@ const CASES: Readonly<Record<string, Complete>> = {
     lane.run(completeAlikeRuns, { ids: `{${ids.join(',')}}`, run: RUN, keep_ms: keepMs, worker }),
 }
 
-/** What is left of four leases: two of ours, one with a key, one of another run, one of another worker. A fifth is gone. */
+/** What is left of five leases: two of ours, one with a key, two of other runs, one of another worker. A sixth is gone. */
 async function outcome(t: ManualSetup, complete: Complete, keepMs: number | null) {
   await using executor = await executorOn(t, t.clock)
   const ours = { kind: 'visit', worker, run: RUN, failures: 1 }
@@ -46,6 +45,7 @@ async function outcome(t: ManualSetup, complete: Complete, keepMs: number | null
     plain: ours,
     keyed: { ...ours, dedupKey: 'a key' },
     earlier: { ...ours, run: 1 },
+    later: { ...ours, run: 3 },
     others: { ...ours, worker: 'host:2:other' },
     gone: ours,
   })) {
@@ -85,7 +85,7 @@ test.each([null, 0, 60_000])(
       applied: 2,
       told: ['keyed'],
       named: ['plain', 'keyed'],
-      left: ['earlier', 'others'],
+      left: ['earlier', 'later', 'others'],
       kept: [{ job_id: 'keyed' }, { job_id: 'plain' }],
     })
     for (const other of others) expect(other).toEqual(general)

@@ -1,4 +1,3 @@
-// @module-tag slow
 import { Pool } from 'pg'
 import { expect, onTestFinished, test } from 'vitest'
 import type { Transaction } from '../../../src/index.ts'
