@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { defineHandlers, defineJob, GiveUp, open, typed } from 'millrace'
 import type { Mill, Run } from 'millrace'
 import { testMill } from 'millrace/testing'
-import { databaseOfFile } from '../support/file-database.ts'
+import { poolOfFile } from '../support/file-database.ts'
 import { setup } from '../support/mill.ts'
 import { until } from '../support/until.ts'
 import { child, childrenOf, fail, flow, untilSuspended, workOn } from '../workflows/flows.ts'
@@ -15,7 +15,7 @@ const ship = defineJob('ship', ONCE)
 type OrderRun = Run<typeof order>
 
 const SHIPMENTS = { kind: 'ship' } as const
-const newMill = async () => testMill({ database: await databaseOfFile() })
+const newMill = async () => testMill({ database: await poolOfFile() })
 const children = defineHandlers()
   .handle(pack, (_input, run) => run.call(ship, undefined))
   .handle(ship, () => fail())

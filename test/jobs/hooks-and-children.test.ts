@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { defineHandlers, defineJob, typed } from 'millrace'
 import type { HookInput, Mill } from 'millrace'
 import { testMill } from 'millrace/testing'
-import { databaseOfFile } from '../support/file-database.ts'
+import { poolOfFile } from '../support/file-database.ts'
 import { until } from '../support/until.ts'
 import { fail } from '../workflows/flows.ts'
 
@@ -12,7 +12,7 @@ const order = defineJob('order', { input: typed<string>(), whenDead: refund, ...
 const parent = defineJob('parent', ONCE)
 
 const AN_HOUR = { for: '1h' } as const
-const newMill = async () => testMill({ database: await databaseOfFile() })
+const newMill = async () => testMill({ database: await poolOfFile() })
 const refunding = defineHandlers().handle(refund, () => undefined)
 const idOf = async (mill: Mill, kind: string) =>
   (await mill.jobs.list({ kind }).page()).items[0]?.id

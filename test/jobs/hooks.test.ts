@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { defineHandlers, defineJob, GiveUp, typed } from 'millrace'
 import type { HookInput, Mill } from 'millrace'
 import { testMill } from 'millrace/testing'
-import { databaseOfFile } from '../support/file-database.ts'
+import { poolOfFile } from '../support/file-database.ts'
 import { manualSetup, setup } from '../support/mill.ts'
 import { until } from '../support/until.ts'
 import { fail } from '../workflows/flows.ts'
@@ -24,7 +24,7 @@ const parent = defineJob('parent', { retry: { failures: 1 } })
 
 const hooksOf = async (mill: Mill) => (await mill.jobs.list({ kind: 'refund' }).page()).items
 const AN_HOUR = { for: '1h' } as const
-const newMill = async () => testMill({ database: await databaseOfFile() })
+const newMill = async () => testMill({ database: await poolOfFile() })
 const failingWorkflow = defineHandlers().handle(order, async (_input, run) => {
   await run.step('charge', () => 'R-7')
   fail()

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { defineHandlers, defineJob, typed } from '../../src/index.ts'
 import { testMill } from '../../src/testing/index.ts'
-import { databaseOfFile } from '../support/file-database.ts'
+import { poolOfFile } from '../support/file-database.ts'
 import { until } from '../support/until.ts'
 import { countOf, manualReplicas, SLOW } from './replicas.ts'
 
@@ -36,7 +36,7 @@ test('a drain supersedes a paused slot holder when its successor is due', SLOW, 
     dedup: () => 'key',
     limits: { perGroup: { concurrency: 1, counts: 'jobs' } },
   })
-  await using mill = await testMill({ database: await databaseOfFile() })
+  await using mill = await testMill({ database: await poolOfFile() })
   const older = await mill.enqueue(sync, 1)
   const [handle] = await mill.claim({ kinds: [sync] })
   const newer = await mill.enqueue(sync, 2, { delay: '5s' })

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { defineHandlers, defineJob, RateLimited, typed } from '../../src/index.ts'
 import type { QueueLimits } from '../../src/index.ts'
 import { testMill } from '../../src/testing/index.ts'
-import { databaseOfFile } from '../support/file-database.ts'
+import { poolOfFile } from '../support/file-database.ts'
 import { until } from '../support/until.ts'
 import { heldRuns, manualReplicas, occurrences, range, repeated, SLOW } from './replicas.ts'
 
@@ -222,7 +222,7 @@ test('mill.claim follows an override, and its removal', SLOW, async () => {
 })
 
 test('a drain follows both options', SLOW, async () => {
-  await using t = await testMill({ database: await databaseOfFile() })
+  await using t = await testMill({ database: await poolOfFile() })
   const kind = kindWith(BOTH)
   const started: string[] = []
   await t.enqueueMany(kind, [...repeated('large', 2), ...repeated('small', 10)])

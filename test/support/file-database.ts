@@ -1,9 +1,10 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Client } from 'pg'
 import { expect, onTestFinished } from 'vitest'
+import type { PgPool } from '../../src/database/connect.ts'
 import { freshDatabase } from './database.ts'
 import type { FreshDatabase } from './database.ts'
-import { endKeptClients, keepClient, keptClient, keptProcessIds } from './kept-clients.ts'
+import { endKeptClients, keepClient, keptClient, keptProcessIds, poolOfKept } from './kept-clients.ts'
 import { schemaOf, SCHEMAS, TEMPLATE } from './migrated-template.ts'
 import { databaseFingerprint, emptySchema, schemaFingerprint } from './schema-reuse.ts'
 
@@ -39,6 +40,11 @@ let current: { readonly file: string | undefined; readonly database: Promise<Sha
 /** The URL of the database of this test file. No other file uses it at the same time. */
 export async function databaseOfFile(): Promise<string> {
   return (await currentDatabase()).url
+}
+
+/** The same database, on connections that later tests reuse. */
+export async function poolOfFile(): Promise<PgPool> {
+  return poolOfKept(await databaseOfFile())
 }
 
 /** The name of a schema that no test has used. The first ones are migrated. */

@@ -35,7 +35,7 @@ export function schemaFingerprint(client: Client, schema: string): Promise<strin
 export function databaseFingerprint(client: Client): Promise<string> {
   return hashOf(
     client,
-    `${objectsIn(`nspname !~ '^(t_\\d+$|pg_|information_schema$)'`)}
+    `${objectsIn(`nspname !~ '^(t_\\d+$|millrace_test_\\d+$|pg_|information_schema$)'`)}
     union all select xmin::text from pg_event_trigger
     union all select xmin::text from pg_default_acl where defaclnamespace = 0
     union all select xmin::text from pg_database where datname = current_database()

@@ -2,7 +2,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { defineHandlers, defineJob } from '../../src/index.ts'
 import type { JobKind } from '../../src/index.ts'
 import { testMill } from '../../src/testing/index.ts'
-import { databaseOfFile } from '../support/file-database.ts'
+import { poolOfFile } from '../support/file-database.ts'
 
 const previous = defineJob('order')
 const moved = defineJob('order', { queue: 'shop' })
@@ -14,7 +14,7 @@ test(
   'a drain with `queues` does not run a job that a new limit has left in the former queue',
   slow,
   async () => {
-    await using mill = await testMill({ database: await databaseOfFile(), logger: false })
+    await using mill = await testMill({ database: await poolOfFile(), logger: false })
     await mill.enqueue(previous)
     await expect(mill.drain(handlersOf(limited), { queues: ['shop'] })).rejects.toThrow(
       /"default".*apply-options order/,
@@ -24,7 +24,7 @@ test(
 )
 
 test('a job runs in a queue that its call chose, unless `queues` leaves it out', slow, async () => {
-  await using mill = await testMill({ database: await databaseOfFile() })
+  await using mill = await testMill({ database: await poolOfFile() })
   await mill.enqueue(limited, undefined, { queue: 'urgent' })
   await expect(mill.drain(handlersOf(limited), { queues: ['shop'] })).rejects.toThrow(/"urgent"/)
   expect(await mill.drain(handlersOf(limited))).toHaveLength(1)
@@ -34,7 +34,7 @@ test.for([moved, limited])(
   'without `queues` the jobs run, and a warning is printed (%#)',
   slow,
   async (kind) => {
-    await using mill = await testMill({ database: await databaseOfFile() })
+    await using mill = await testMill({ database: await poolOfFile() })
     const write = vi.spyOn(process.stderr, 'write').mockReturnValue(true)
     onTestFinished(() => write.mockRestore())
     await mill.enqueueMany(previous, [undefined, undefined])

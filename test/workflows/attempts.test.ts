@@ -3,7 +3,7 @@ import { expect, test, vi } from 'vitest'
 import { defineHandlers, defineJob, RetryIn, StepFailedError } from 'millrace'
 import type { Run, StepAttempt } from 'millrace'
 import { testMill } from 'millrace/testing'
-import { databaseOfFile } from '../support/file-database.ts'
+import { poolOfFile } from '../support/file-database.ts'
 import { gate } from '../support/gate.ts'
 import { manualSetup, NOON, setup } from '../support/mill.ts'
 import type { Setup } from '../support/mill.ts'
@@ -242,7 +242,7 @@ test('run.defer runs at a wait, a failure and the end, the last one first', asyn
 })
 
 test('the testing kit applies the defaults of a kind, and does not wait for a backoff in place', async () => {
-  await using mill = await testMill({ database: await databaseOfFile() })
+  await using mill = await testMill({ database: await poolOfFile() })
   const order = defineJob('order', { steps: { retry: { failures: 4 } } })
   const attempts: number[] = []
   const { id } = await mill.enqueue(order)
@@ -283,7 +283,7 @@ test.each([
 ])(
   'a step without options that %s its second argument gets it, or the fix',
   async (_how, fn, end) => {
-    await using mill = await testMill({ database: await databaseOfFile() })
+    await using mill = await testMill({ database: await poolOfFile() })
     const order = defineJob('order', { retry: { failures: 1 } })
     const { id } = await mill.enqueue(order)
     await mill.drain(defineHandlers().handle(order, (_input, run) => run.step('ship', fn)))

@@ -2,7 +2,7 @@ import { defineHandlers } from 'millrace'
 import type { Handlers, Run } from 'millrace'
 import { replayJob, testMill } from 'millrace/testing'
 import type { ReplayReport, TestMill } from 'millrace/testing'
-import { databaseOfFile } from '../support/file-database.ts'
+import { poolOfFile } from '../support/file-database.ts'
 import { child, flow } from './flows.ts'
 import type { Flow } from './flows.ts'
 
@@ -26,7 +26,7 @@ export async function deploys(): Promise<Deploys> {
   const warnings: string[] = []
   const warn = (...parts: unknown[]): void => void warnings.push(JSON.stringify(parts))
   const logger = { debug() {}, info() {}, warn, error() {} }
-  const mill = await testMill({ database: await databaseOfFile(), logger })
+  const mill = await testMill({ database: await poolOfFile(), logger })
   const { id } = await mill.enqueue(flow)
   const handlersOf = (release: Release): Handlers<string> =>
     defineHandlers()

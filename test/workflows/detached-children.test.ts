@@ -3,7 +3,7 @@ import { defineHandlers, defineJob, GiveUp, typed } from 'millrace'
 import type { HookInput } from 'millrace'
 import { testMill } from 'millrace/testing'
 import { collect } from '../support/collect.ts'
-import { databaseOfFile } from '../support/file-database.ts'
+import { poolOfFile } from '../support/file-database.ts'
 import { setup } from '../support/mill.ts'
 import {
   child,
@@ -29,7 +29,7 @@ const order = defineJob('order', {
  * between, and waits for a child of its own.
  */
 async function afterDetach({ isLive = false, isHookBroken = false } = {}) {
-  const mill = await testMill({ database: await databaseOfFile() })
+  const mill = await testMill({ database: await poolOfFile() })
   const jobsOf = (kind?: string) => collect(mill.jobs.list(kind === undefined ? {} : { kind }))
   const refunds: string[] = []
   let customer = 'old'

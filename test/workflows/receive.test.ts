@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { z } from 'zod'
 import { defineHandlers, defineJob, StepFailedError, typed } from 'millrace'
 import { testMill } from 'millrace/testing'
-import { databaseOfFile } from '../support/file-database.ts'
+import { poolOfFile } from '../support/file-database.ts'
 import { manualSetup, setup } from '../support/mill.ts'
 import { until } from '../support/until.ts'
 import {
@@ -135,7 +135,7 @@ test('a signal wakes a receive, also if a step or a waitFor of its name has ende
 })
 
 test('data that the schema rejects fails the run, and at the last failure reaches the handler', async () => {
-  await using mill = await testMill({ database: await databaseOfFile() })
+  await using mill = await testMill({ database: await poolOfFile() })
   const options = { result: typed<unknown>(), retry: { failures: 3 } }
   const sender = defineJob('cart', { ...options, signals: { add: typed<unknown>() } })
   const cart = defineJob('cart', { ...options, signals: { add: z.number() } })

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { z } from 'zod'
 import { defineHandlers, defineJob, typed } from 'millrace'
 import { runHandler, testMill } from 'millrace/testing'
-import { databaseOfFile } from '../support/file-database.ts'
+import { poolOfFile } from '../support/file-database.ts'
 import { manualSetup, setup } from '../support/mill.ts'
 import { until } from '../support/until.ts'
 import { startFlow, child, childrenOf, endOf, flow, stepsOf, untilSuspended } from './flows.ts'
@@ -18,7 +18,7 @@ const loop = defineJob('loop', {
 const notice = defineJob('notice', { input: typed<number>() })
 
 test('a restart has the new input, new keys and the initial carry, and keeps id and unread signals', async () => {
-  await using mill = await testMill({ database: await databaseOfFile() })
+  await using mill = await testMill({ database: await poolOfFile() })
   const keys: string[] = []
   const notices: number[] = []
   const handlers = defineHandlers()
@@ -44,7 +44,7 @@ test('a restart has the new input, new keys and the initial carry, and keeps id 
 })
 
 test('a signal that waitFor has read is gone after a restart, and the next one counts', async () => {
-  await using mill = await testMill({ database: await databaseOfFile() })
+  await using mill = await testMill({ database: await poolOfFile() })
   const { id } = await mill.enqueue(loop, [])
   for (const item of ['a', 'a', 'b']) await mill.signal(loop, id, 'item', item)
   await mill.drain(
@@ -147,7 +147,7 @@ test('runHandler reports a restart, and an invalid input makes the job dead', as
 })
 
 test('a restart resets the count of crashes', async () => {
-  await using mill = await testMill({ database: await databaseOfFile() })
+  await using mill = await testMill({ database: await poolOfFile() })
   const handlers = defineHandlers().handle(loop, (items, run) =>
     items.length === 0 ? run.restart(['second']) : run.pause({ for: '1h' }),
   )

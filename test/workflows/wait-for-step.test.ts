@@ -11,7 +11,7 @@ import {
   WaitTimeoutError,
 } from 'millrace'
 import { testMill } from 'millrace/testing'
-import { databaseOfFile } from '../support/file-database.ts'
+import { poolOfFile } from '../support/file-database.ts'
 import { gate } from '../support/gate.ts'
 import { manualSetup, setup } from '../support/mill.ts'
 import { watchStatements } from '../support/statements.ts'
@@ -167,7 +167,7 @@ test(
   'in the testing kit a drain ends a wait that started before it',
   { tags: ['slow'] },
   async () => {
-    await using mill = await testMill({ database: await databaseOfFile() })
+    await using mill = await testMill({ database: await poolOfFile() })
     const handlers = defineHandlers().handle(flow, async (_input, run) => {
       await run.step('reserve', () => 7)
       await run.waitFor('go')

@@ -3,7 +3,7 @@ import { defineHandlers, defineJob, GiveUp, typed } from 'millrace'
 import type { HookInput, Mill } from 'millrace'
 import { testMill } from 'millrace/testing'
 import { createLeftoverPruning } from '../../../src/worker/maintenance/cleaner.ts'
-import { databaseOfFile } from '../../support/file-database.ts'
+import { poolOfFile } from '../../support/file-database.ts'
 import { setup } from '../../support/mill.ts'
 import { fail } from '../../workflows/flows.ts'
 import { runnerOf } from './runner.ts'
@@ -20,7 +20,7 @@ const ONE = { matched: 1, applied: 1, next: null }
 const ordering = defineHandlers().handle(order, (name, run) => run.call(pack, name))
 const packing = defineHandlers().handle(pack, (name, run) => run.callMany(label, [name, name]))
 const labelling = defineHandlers().handle(label, (name) => name)
-const newMill = async () => testMill({ database: await databaseOfFile() })
+const newMill = async () => testMill({ database: await poolOfFile() })
 const jobsOf = async (mill: Mill) => (await mill.jobs.list().page()).items
 
 describe('remove with descendants', { tags: ['slow'] }, () => {

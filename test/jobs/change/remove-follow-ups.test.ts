@@ -3,7 +3,7 @@ import { defineHandlers, defineJob, typed } from 'millrace'
 import { testMill } from 'millrace/testing'
 import { SEARCH } from '../../../src/core/contracts/job-search.ts'
 import type { Candidate } from '../../../src/core/contracts/job-search.ts'
-import { databaseOfFile } from '../../support/file-database.ts'
+import { poolOfFile } from '../../support/file-database.ts'
 
 const mail = defineJob('mail', { input: typed<{ to: string }>(), dedup: { key: ({ to }) => to } })
 const news = defineJob('news', { carry: { sent: 0 }, retry: { failures: 1 } })
@@ -23,7 +23,7 @@ const search = (text: string) => ({
 })
 
 test('remove reports a job that has saved a matching follow-up', { tags: ['slow'] }, async () => {
-  await using mill = await testMill({ database: await databaseOfFile() })
+  await using mill = await testMill({ database: await poolOfFile() })
   const { id } = await mill.enqueue(news)
   await mill.drain(handlers)
 
@@ -52,7 +52,7 @@ test('remove reports a job that has saved a matching follow-up', { tags: ['slow'
 })
 
 test('remove reports the jobs whose carry has the data', { tags: ['slow'] }, async () => {
-  await using mill = await testMill({ database: await databaseOfFile() })
+  await using mill = await testMill({ database: await poolOfFile() })
   const digest = defineJob('digest', { input: typed<number>(), carry: { to: '' } })
   const jobs = await mill.enqueueMany(digest, [...READERS.keys()])
   await mill.drain(
@@ -70,7 +70,7 @@ test('remove reports the jobs whose carry has the data', { tags: ['slow'] }, asy
 })
 
 test('remove reports copies and their copies, and keeps them', { tags: ['slow'] }, async () => {
-  await using mill = await testMill({ database: await databaseOfFile() })
+  await using mill = await testMill({ database: await poolOfFile() })
   const { id } = await mill.enqueue(mail, { to: 'ada' })
   const first = await mill.jobs.copy(id)
   const second = await mill.jobs.copy(first.id)
@@ -88,7 +88,7 @@ test('remove reports copies and their copies, and keeps them', { tags: ['slow'] 
 })
 
 test('a text filter without a kind removes written follow-ups', { tags: ['slow'] }, async () => {
-  await using mill = await testMill({ database: await databaseOfFile() })
+  await using mill = await testMill({ database: await poolOfFile() })
   const signUp = defineJob('sign-up', { input: typed<string>() })
   await mill.enqueue(signUp, 'ada')
   await mill.drain(defineHandlers().handle(signUp, (to, run) => run.enqueue(mail, { to })))

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { defineHandlers, defineJob, RetryIn, typed } from '../../../src/index.ts'
 import { testMill } from '../../../src/testing/index.ts'
-import { databaseOfFile } from '../../support/file-database.ts'
+import { poolOfFile } from '../../support/file-database.ts'
 import { assertEachJobInOneTable, manualSetup, setup } from '../../support/mill.ts'
 import { until } from '../../support/until.ts'
 import { claimOnly, completeAll } from './claims.ts'
@@ -73,7 +73,7 @@ test('jobs that are retried together run one at a time, the oldest first', async
 })
 
 test('a manual retry waits for a suspended workflow of its key', async () => {
-  await using mill = await testMill({ database: await databaseOfFile() })
+  await using mill = await testMill({ database: await poolOfFile() })
   const steps: string[] = []
   const handlers = defineHandlers().handle(sync, async (n, run) => {
     await run.step('start', () => void steps.push(`start ${n}`))

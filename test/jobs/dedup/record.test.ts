@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { defineHandlers, defineJob, GiveUp, InvalidOptionError, typed } from 'millrace'
 import { testMill } from 'millrace/testing'
 import { untilBlocked } from '../../support/blocked.ts'
-import { databaseOfFile } from '../../support/file-database.ts'
+import { poolOfFile } from '../../support/file-database.ts'
 import { gate } from '../../support/gate.ts'
 import { assertEachJobInOneTable, countRows, setup } from '../../support/mill.ts'
 import { proxyTo } from '../../support/proxy.ts'
@@ -181,7 +181,7 @@ test(
   'in the testing kit a schedule creates no job while the record exists',
   { tags: ['slow'] },
   async () => {
-    await using mill = await testMill({ database: await databaseOfFile() })
+    await using mill = await testMill({ database: await poolOfFile() })
     const handlers = defineHandlers().handle(ship, () => {})
     await mill.schedule('ship', { kind: ship, input: A, every: '1m' })
     const runs = await mill.drain(handlers, { for: '5m' })

@@ -13,7 +13,7 @@ import type { JobKind } from 'millrace'
 import { runHandler, testMill } from 'millrace/testing'
 import { notices } from '../../support/notices.ts'
 import { prepareJob } from '../../../src/jobs/enqueue/new-job.ts'
-import { databaseOfFile } from '../../support/file-database.ts'
+import { poolOfFile } from '../../support/file-database.ts'
 
 const at = new Date('2030-01-31T12:00:00Z')
 const ISO = at.toISOString()
@@ -86,7 +86,7 @@ test(
   'the functions of a kind, its handler and the checks of a test get the JSON',
   { tags: ['slow'] },
   async () => {
-    await using mill = await testMill({ database: await databaseOfFile() })
+    await using mill = await testMill({ database: await poolOfFile() })
     const seen: unknown[] = []
     const remind = defineJob('remind', {
       input: jsonOf<{ at: Date; price?: Money }>(),
@@ -119,7 +119,7 @@ test(
 )
 
 test('schedules, children, follow-ups and restarts take a Date', { tags: ['slow'] }, async () => {
-  await using mill = await testMill({ database: await databaseOfFile() })
+  await using mill = await testMill({ database: await poolOfFile() })
   const seen: string[] = []
   const child = defineJob('child', { input: jsonOf<Date>() })
   const parent = defineJob('parent', { input: jsonOf<{ at: Date; round: number }>() })
@@ -141,7 +141,7 @@ test(
   'results, signals, messages and events take a Date, without a warning',
   { tags: ['slow'] },
   async () => {
-    await using mill = await testMill({ database: await databaseOfFile() })
+    await using mill = await testMill({ database: await poolOfFile() })
     using warnings = notices(mill.schema)
     const dated = jsonOf<{ at: Date }>()
     const child = defineJob('child', { result: dated })

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { defineHandlers, defineJob, typed } from 'millrace'
 import type { Run } from 'millrace'
 import { runHandler, testMill } from 'millrace/testing'
-import { databaseOfFile } from '../../support/file-database.ts'
+import { poolOfFile } from '../../support/file-database.ts'
 import { setup } from '../../support/mill.ts'
 import { until } from '../../support/until.ts'
 import { fail } from '../../workflows/flows.ts'
@@ -22,7 +22,7 @@ const factsOf = ({ failureLimit, isLastAttempt, createdAt, dueAt, priority, dedu
 })
 
 test('a run knows the facts of its job', { tags: ['slow'] }, async () => {
-  await using mill = await testMill({ database: await databaseOfFile() })
+  await using mill = await testMill({ database: await poolOfFile() })
   const createdAt = mill.now
   const after = (ms: number) => new Date(createdAt.getTime() + ms)
   await mill.enqueue(sync, 'a', { delay: '1h', priority: 1, dedup: 'user-7' })
