@@ -1,7 +1,7 @@
 import { once } from 'node:events'
-import { existsSync, statfsSync } from 'node:fs'
 import { createServer } from 'node:net'
 import type { TestProject } from 'vitest/node'
+import { memoryFolder } from './memory-folder.ts'
 import type { TestServer } from './postgres-server.ts'
 
 declare module 'vitest' {
@@ -55,14 +55,4 @@ const SETTINGS = {
   wal_init_zero: 'off',
   // Dropping a database or a table scans all buffers.
   shared_buffers: '48MB',
-}
-
-const MEMORY_FOLDER = '/dev/shm'
-const MIN_FREE_BYTES = 4e9
-
-/** Tests copy and drop hundreds of databases, which is cheaper in memory. Containers often have too little of it. */
-function memoryFolder(): string | undefined {
-  if (!existsSync(MEMORY_FOLDER)) return undefined
-  const { bavail, bsize } = statfsSync(MEMORY_FOLDER)
-  return bavail * bsize >= MIN_FREE_BYTES ? MEMORY_FOLDER : undefined
 }

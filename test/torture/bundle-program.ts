@@ -1,6 +1,7 @@
 import { renameSync } from 'node:fs'
 import { join } from 'node:path'
 import { buildSync } from 'esbuild'
+import type { BuildOptions } from 'esbuild'
 
 const bundled = new Set<string>()
 
@@ -8,9 +9,14 @@ const bundled = new Set<string>()
  * Compiles a torture program once, and returns its path. Scenarios start hundreds of processes, and
  * `scripts/run.mjs` would take a second of CPU in each.
  */
-export function bundleProgram(packageFolder: string, program: string): string {
+export function bundleProgram(
+  packageFolder: string,
+  program: string,
+  options: BuildOptions = {},
+): string {
+  const extension = options.format === 'cjs' ? '.cjs' : '.mjs'
   // Inside the package, so that `millrace` resolves to that version.
-  const path = join(packageFolder, 'build', 'torture', program.replace(/\.ts$/, '.mjs'))
+  const path = join(packageFolder, 'build', 'torture', program.replace(/\.ts$/, extension))
   if (bundled.has(path)) return path
   // Another test may be starting the same program.
   const outfile = `${path}.${process.pid}`
@@ -24,6 +30,7 @@ export function bundleProgram(packageFolder: string, program: string): string {
     format: 'esm',
     platform: 'node',
     target: 'es2022',
+    ...options,
   })
   renameSync(outfile, path)
   bundled.add(path)
