@@ -1,17 +1,18 @@
 import { execFileSync } from 'node:child_process'
-import { existsSync, mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { defineJob, defineOutbox, defineStream, diagnose, open, typed } from 'millrace'
 import type { Mill } from 'millrace'
 import { collect } from '../support/collect.ts'
+import { findSystemPostgres } from '../support/installed.ts'
 import { startServer } from '../support/postgres-server.ts'
 import { runSql } from '../support/sql.ts'
 import { until } from '../support/until.ts'
 
 // `pg_dump` refuses servers that are newer than itself, so both come from one installation.
-const NATIVE = '/usr/lib/postgresql/15'
+const NATIVE = findSystemPostgres() ?? ''
 const pgTool = (name: string, ...args: readonly string[]) =>
   execFileSync(join(NATIVE, 'bin', name), args, { stdio: 'pipe' })
 
@@ -44,7 +45,7 @@ async function offsets(mill: Mill, limit: number): Promise<readonly (readonly [s
   return seen
 }
 
-test.skipIf(!existsSync(NATIVE))(
+test.skipIf(NATIVE === '')(
   'after a restore to an earlier time everything continues as docs/reference/recovery.md says',
   async () => {
     await using server = await startServer({ native: NATIVE })
@@ -101,7 +102,7 @@ test.skipIf(!existsSync(NATIVE))(
 
 const posts = defineOutbox('posts', { message: typed<number>(), key: () => 'ada' })
 
-test.skipIf(!existsSync(NATIVE))('a data-only restore keeps the order of an outbox', async () => {
+test.skipIf(NATIVE === '')('a data-only restore keeps the order of an outbox', async () => {
   await using server = await startServer({ native: NATIVE })
   const url = await server.createDatabase('shop')
   await using source = await open(url, { migrate: 'auto', logger: false })

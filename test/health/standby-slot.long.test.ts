@@ -1,19 +1,20 @@
 import { execFileSync } from 'node:child_process'
-import { existsSync, mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Client } from 'pg'
 import { expect, test } from 'vitest'
 import { diagnose, migrations } from 'millrace'
+import { findSystemPostgres } from '../support/installed.ts'
 import { chownTo, serverAccount } from '../support/postgres-binaries.ts'
 import { startServer } from '../support/postgres-server.ts'
 import { runSql } from '../support/sql.ts'
 import { until } from '../support/until.ts'
 
 // `pg_basebackup` copies only servers of its own version.
-const NATIVE = '/usr/lib/postgresql/15'
+const NATIVE = findSystemPostgres() ?? ''
 
-test.skipIf(!existsSync(NATIVE))(
+test.skipIf(NATIVE === '')(
   'the doctor says that a server is a standby, and that the slot of one that is gone holds a snapshot',
   async () => {
     await using primary = await startServer({ native: NATIVE })

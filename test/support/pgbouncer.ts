@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { checkInstalled } from './installed.ts'
 import { chownTo, serverAccount } from './postgres-binaries.ts'
 import { freePort } from './postgres-server.ts'
 
@@ -30,7 +31,9 @@ const PATHS = `${process.env['PATH'] ?? ''}:/usr/sbin:/usr/local/sbin`
 export function pgBouncerVersion(): readonly [major: number, minor: number] | undefined {
   const { stdout } = spawnSync('pgbouncer', ['--version'], { env: { PATH: PATHS } })
   const [, major, minor] = /PgBouncer (\d+)\.(\d+)/.exec(String(stdout ?? '')) ?? []
-  return major === undefined ? undefined : [Number(major), Number(minor)]
+  return checkInstalled('pgbouncer', major !== undefined)
+    ? [Number(major), Number(minor)]
+    : undefined
 }
 
 /** Starts one in front of the server of this URL. */

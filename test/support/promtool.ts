@@ -1,7 +1,8 @@
 import { spawnSync } from 'node:child_process'
+import { hasProgram } from './installed.ts'
 
 /** Whether `promtool` of Prometheus is installed. Without it, its checks are skipped. */
-export const hasPromtool: boolean = spawnSync('promtool', ['--version']).status === 0
+export const hasPromtool: boolean = hasProgram('promtool')
 
 /** Runs promtool, and returns what it says, with its exit code if that is not 0. */
 export function promtool(words: readonly string[], input = ''): string {

@@ -1,14 +1,14 @@
-import { spawnSync } from 'node:child_process'
 import { beforeAll, describe } from 'vitest'
 import { startRedis } from '../../../bench/compare/redis-server.ts'
 import type { RedisServer } from '../../../bench/compare/redis-server.ts'
 import { installPeers } from '../../importer/peers.ts'
 import type { Peers } from '../../importer/peers.ts'
+import { hasProgram } from '../../support/installed.ts'
 import { testScenarios } from '../test-scenarios.ts'
 import { bullmqScenarios } from './scenarios.ts'
 import { openBullmq } from './side.ts'
 
-const hasRedis = spawnSync('redis-server', ['--version']).status === 0
+const hasRedis = hasProgram('redis-server')
 const INSTALL_TIMEOUT_MS = 600_000
 
 describe.runIf(hasRedis)('on Redis', () => {

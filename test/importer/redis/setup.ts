@@ -1,4 +1,3 @@
-import { spawnSync } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdir, symlink } from 'node:fs/promises'
@@ -7,13 +6,14 @@ import { text } from 'node:stream/consumers'
 import { startRedis } from '../../../bench/compare/redis-server.ts'
 import { startMillrace } from '../../support/command-line.ts'
 import type { ProgramResult } from '../../support/in-process.ts'
+import { hasProgram } from '../../support/installed.ts'
 import { createFixture } from '../fixture.ts'
 import type { Fixture } from '../fixture.ts'
 import type { Peers } from '../peers.ts'
 import { startProxy } from './proxy.ts'
 import type { Point, Stop } from './proxy.ts'
 
-export const hasRedis: boolean = spawnSync('redis-server', ['--version']).status === 0
+export const hasRedis: boolean = hasProgram('redis-server')
 
 /** An object of BullMQ or ioredis, whose types are not installed. */
 type Untyped = ReturnType<Peers['load']>
