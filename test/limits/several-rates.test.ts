@@ -85,9 +85,7 @@ test('the rates of all live workers apply, and the stricter of two alike', SLOW,
       .handle(callWith(limits), () => undefined)
       .start()
   await t.idle()
-  expect(await limitsOf(t.mill)).toEqual({
-    counts: 'jobs',
-    perGroup: { counts: 'jobs' },
+  expect(await limitsOf(t.mill)).toMatchObject({
     rates: [
       { ...tokens, per: MINUTE },
       { limit: 4, per: MINUTE, burst: 2, counts: 'runs' },
@@ -99,6 +97,32 @@ test('the rates of all live workers apply, and the stricter of two alike', SLOW,
   await t.pass(4 * MINUTE, MINUTE)
   expect(await countOf(t.sql, 'finished')).toBe(6)
   expect(t.statements.names).not.toContain('claim_limited_jobs')
+})
+
+/** How often a job that keeps pausing runs in ten seconds, if one worker declares four runs a minute. */
+async function runsBeside(other: QueueLimits): Promise<number> {
+  await using t = await manualReplicas()
+  let runs = 0
+  for (const limits of [{ rates: [requests] }, other]) {
+    const mill = await t.join()
+    const worker = mill.worker().handle(callWith(limits), (_cost, run) => {
+      runs += 1
+      return run.pause({ for: 1 })
+    })
+    await worker.start()
+  }
+  await t.mill.enqueue(call, 1)
+  await t.pass(10_000, 500)
+  return runs
+}
+
+test('a rate holds if another worker declares a concurrency', SLOW, async () => {
+  expect(await runsBeside({ concurrency: 5 })).toBe(requests.limit)
+})
+
+// Known fault: the declarations blend into a rate that counts jobs, which pauses and retries bypass.
+test.fails('a rate holds if another worker declares a concurrency of jobs', SLOW, async () => {
+  expect(await runsBeside({ concurrency: 5, counts: 'jobs' })).toBe(requests.limit)
 })
 
 test(

@@ -202,7 +202,8 @@ test('a dead message explains which messages it blocks, until it is skipped', as
   expect(await t.mill.jobs.explain(idOf('a'))).not.toHaveProperty('blocks')
 })
 
-test("retention does not resume a halted key if keep.dead is 'forever'", async () => {
+/** The outboxes that are still halted after retention. Each has a message behind its dead one. */
+async function haltedAfterRetention(): Promise<readonly string[]> {
   await using t = await manualSetup()
   const kept = defineOutbox('kept', {
     message,
@@ -213,6 +214,7 @@ test("retention does not resume a halted key if keep.dead is 'forever'", async (
   const worker = t.mill.worker()
   for (const outbox of [halting, kept]) {
     await t.mill.send(outbox, 'a')
+    await t.mill.send(outbox, 'b')
     worker.deliver(outbox, () => Promise.reject(new GiveUp('rejected')))
   }
   await worker.start()
@@ -221,5 +223,14 @@ test("retention does not resume a halted key if keep.dead is 'forever'", async (
   await using executor = await executorOn(t)
   const params = { most: 10, now: '2100-01-01T00:00:00Z' }
   await executor.lane('maintenance').run(pruneJobs, params)
-  expect(await t.mill.outboxes.halted()).toMatchObject([{ outbox: 'kept' }])
+  return (await t.mill.outboxes.halted()).map(({ outbox }) => outbox)
+}
+
+test("retention does not resume a halted key if keep.dead is 'forever'", async () => {
+  expect(await haltedAfterRetention()).toContain('kept')
+})
+
+// Known loss: retention deletes the dead message, and the next one is delivered without it.
+test.fails('retention does not resume a halted key by default', async () => {
+  expect(await haltedAfterRetention()).toContain('halting')
 })

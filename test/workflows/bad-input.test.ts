@@ -115,7 +115,6 @@ test.each<[string, (run: Run<Flow>, mill: Mill) => unknown, RegExp]>([
     /Make it a step/,
   ],
   ['an unknown signal', (run) => call(run.waitFor, 'constructor'), /only these signals: go, other/],
-  ['a negative sleep', (run) => run.sleep('a', -1), /InvalidOptionError.*-1/],
   ['an endless sleep', (run) => run.sleep('a', Infinity), /InvalidOptionError.*Infinity/],
   ['an invalid date', (run) => run.sleep('a', new Date('soon')), /Invalid Date/],
   [
@@ -157,6 +156,20 @@ test.each<[string, (run: Run<Flow>, mill: Mill) => unknown, RegExp]>([
   const id = await startFlow(t.mill, (run) => handler(run, t.mill))
   expect(await endOf(t, id)).toMatch(error)
   expect(await outcomesOf(t.sql, id)).toEqual(['dead 1'])
+})
+
+async function endAfterSleep(ms: number): Promise<unknown> {
+  await using t = await setup()
+  return await endOf(t, await startFlow(t.mill, (run) => run.sleep('a', ms).then(one)))
+}
+
+test('a workflow continues after a sleep of zero', async () => {
+  expect(await endAfterSleep(0)).toBe(1)
+})
+
+// Known loss: the job dies, and `dueAt - Date.now()` is negative in every replay.
+test.fails('a workflow continues after a negative sleep', async () => {
+  expect(await endAfterSleep(-1)).toBe(1)
 })
 
 test('the worker warns of a sleep that the handler has not awaited', async () => {

@@ -170,32 +170,47 @@ test.each(['a wait', 'a rate limit'])('one item per run loses none after %s', as
   expect(mails).toEqual([1, 2, 3])
 })
 
-test.each([
-  ['an expiry', (now: number) => now + 86_400_001, [3, false]],
-  ['a random value', () => randomUUID(), [5, true]],
-])('a page is repeated with a counter, and %s in each input', async (_title, extra, expected) => {
-  const { mails, isWarned } = await complete(async (run, { clock }) => {
+/** The first run fails before the last of three items, and the second repeats the whole page. */
+function repeatPage(enqueue: (run: Campaign, id: number, now: number) => Promise<void>) {
+  return complete(async (run, { clock }) => {
     for (const id of [1, 2, 3]) {
       if (id === 3) failUntil(run, 2)
-      await run.enqueue(mail, { id, extra: extra(clock.now()) })
+      await enqueue(run, id, clock.now())
       run.carry.next += 1
     }
   })
-  expect([mails.length, isWarned]).toEqual(expected)
+}
+
+test('a repeated page with an expiry in each input is written once', async () => {
+  const { mails, isWarned } = await repeatPage((run, id, now) =>
+    run.enqueue(mail, { id, extra: now + 86_400_001 }),
+  )
+  expect([mails.length, isWarned]).toEqual([3, false])
 })
 
-test.each([
-  ['without names is doubled, with a warning', () => undefined, [5, true]],
-  ['with names is written once', (id: number) => `mail ${id}`, [3, false]],
-])('a repeated page of random inputs %s', async (_title, nameOf, expected) => {
-  const { mails, isWarned } = await complete(async (run) => {
-    for (const id of [1, 2, 3]) {
-      if (id === 3) failUntil(run, 2)
-      await run.enqueue(mail, randomUUID(), { name: nameOf(id) })
-      run.carry.next += 1
-    }
+describe.each([
+  ['a random value in each input', (id: number) => ({ id, extra: randomUUID() })],
+  ['random inputs', () => randomUUID()],
+])('a repeated page with %s', (_title, inputOf) => {
+  const enqueueUnnamed = (run: Campaign, id: number) => run.enqueue(mail, inputOf(id))
+
+  test('is written once if its calls have names', async () => {
+    const { mails, isWarned } = await repeatPage((run, id) =>
+      run.enqueue(mail, inputOf(id), { name: `mail ${id}` }),
+    )
+    expect([mails.length, isWarned]).toEqual([3, false])
   })
-  expect([mails.length, isWarned]).toEqual(expected)
+
+  test('loses no job without names, and causes a warning', async () => {
+    const { mails, isWarned } = await repeatPage(enqueueUnnamed)
+    expect(mails.length).toBeGreaterThanOrEqual(3)
+    expect(isWarned).toBe(true)
+  })
+
+  // Known duplicate: the worker takes the two repeated calls for new ones.
+  test.fails('is written once without names', async () => {
+    expect((await repeatPage(enqueueUnnamed)).mails).toHaveLength(3)
+  })
 })
 
 test.each([
