@@ -158,7 +158,7 @@ test.each([
     await until(() => share instanceof Share && share.room === 1)
     await fill(fleet, 'acme', 1, kind)
     clock.advance(999)
-    await statements.quiet(50)
+    await statements.stalled(50)
     expect(runs.started).toEqual(['slow'])
     clock.advance(1)
     await runs.untilStarted(2)

@@ -180,7 +180,7 @@ test('a hold also recalls the jobs of a claim that is in flight', SLOW, async ()
   t.runs.endAll()
   await untilBlocked(t.sql, 1)
   await hold()
-  await t.statements.quiet()
+  await t.statements.stalled()
   const before = t.runs.started.length
   await session.query('rollback')
   await t.idle()

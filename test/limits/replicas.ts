@@ -1,7 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Client } from 'pg'
 import { connect } from '../../src/client.ts'
-import { statementChannel } from '../../src/core/contracts/telemetry.ts'
 import type { ManualClock } from '../../src/core/time/manual-clock.ts'
 import type { Clock } from '../../src/core/time/clock.ts'
 import { createEngine } from '../../src/database/connect.ts'
@@ -79,18 +78,9 @@ function replicasOn(base: Setup, sharedClock: Clock | undefined): Replicas {
   const { schema } = base
   const statements = watchStatements(schema)
   const mills: Mill[] = []
-  const inFlight = new Set<unknown>()
-  const onStart = (context: unknown): void => {
-    if (schemaOf(context) === schema) inFlight.add(context)
-  }
-  const onEnd = (context: unknown): void => void inFlight.delete(context)
-  statementChannel.start.subscribe(onStart)
-  statementChannel.asyncEnd.subscribe(onEnd)
 
   async function close(): Promise<void> {
     statements[Symbol.dispose]()
-    statementChannel.start.unsubscribe(onStart)
-    statementChannel.asyncEnd.unsubscribe(onEnd)
     await Promise.all(mills.map((mill) => mill.close()))
     await base.close()
   }
@@ -104,12 +94,7 @@ function replicasOn(base: Setup, sharedClock: Clock | undefined): Replicas {
       mills.push(mill)
       return mill
     },
-    async idle() {
-      for (let seen = -1; seen !== statements.names.length; await pause(IDLE_MS)) {
-        await until(() => inFlight.size === 0, { every: 1 })
-        seen = statements.names.length
-      }
-    },
+    idle: () => statements.quiet(IDLE_MS),
     async listening(count) {
       const listeners = `pg_stat_activity where datname = current_database() and state = 'idle' and application_name = 'millrace listen'`
       await until(async () => (await countOf(base.sql, listeners)) >= count)
@@ -122,10 +107,6 @@ function replicasOn(base: Setup, sharedClock: Clock | undefined): Replicas {
     close,
     [Symbol.asyncDispose]: close,
   }
-}
-
-function schemaOf(context: unknown): unknown {
-  return Reflect.get(Object(Reflect.get(Object(context), 'origin')), 'schema')
 }
 
 /** `from`: a table, and maybe a condition. */

@@ -23,7 +23,7 @@ async function heldWhileBlocked(
   await worker.start()
   await enqueue?.()
   await untilBlocked(t.sql)
-  await statements.quiet()
+  await statements.stalled()
   const { leases } = await countRows(t.sql, t.schema)
   await blocker.query('rollback')
   await untilRows(t, 'finished', JOBS)

@@ -30,7 +30,7 @@ test('a worker whose runs are written one by one, because their follow-ups have 
   await worker.start()
   await until(() => done >= 2_000)
   await until(async () => (await countRows(sql, schema)).leases === done)
-  await statements.quiet()
+  await statements.stalled()
   expect(done).toBeLessThan(JOBS)
   await other.query('rollback')
 }, 300_000)
