@@ -3,6 +3,7 @@ import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { RecordedError } from '../../src/core/recorded-error.ts'
 import { recordError } from '../../src/core/recorded-error.ts'
+import { cpuMs } from '../support/cpu-time.ts'
 
 const LIMIT = 32_000
 
@@ -170,9 +171,9 @@ describe('large errors are truncated', () => {
 
   test('an object with a million properties is not slow', { tags: ['slow'] }, () => {
     const wide = Object.fromEntries(Array.from({ length: 1_000_000 }, (_, index) => [index, index]))
-    const startedAt = performance.now()
+    const startedAt = cpuMs()
     expect(bytesOf(recordError(wide))).toBeLessThanOrEqual(LIMIT)
-    expect(performance.now() - startedAt).toBeLessThan(5_000)
+    expect(cpuMs() - startedAt).toBeLessThan(5_000)
   })
 })
 

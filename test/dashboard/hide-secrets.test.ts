@@ -3,6 +3,7 @@ import { expect, test } from 'vitest'
 import { errorKey } from 'millrace'
 import { hideInJson } from '../../src/dashboard/secrets/hide-in-json.ts'
 import { hideInText } from '../../src/dashboard/secrets/hide-in-text.ts'
+import { cpuMs } from '../support/cpu-time.ts'
 
 test.each<readonly [what: string, stored: string, shown: string]>([
   ['a password', '{"password":"pw"}', '{"password":"hidden"}'],
@@ -160,12 +161,12 @@ test('long strings are processed quickly', { tags: ['slow'] }, () => {
       each.repeat(50_000),
     ),
   )
-  const startedAt = performance.now()
+  const startedAt = cpuMs()
   for (const text of texts) {
     hideInText(text)
     hideInJson(JSON.stringify({ text }))
   }
-  expect(performance.now() - startedAt).toBeLessThan(5_000)
+  expect(cpuMs() - startedAt).toBeLessThan(5_000)
 })
 
 test.each([

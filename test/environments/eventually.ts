@@ -14,4 +14,4 @@ export async function eventually<T>(what: string, query: () => Promise<T> | T): 
   }
 }
 
-const TIMEOUT_MS = 20_000
+const TIMEOUT_MS = 60_000

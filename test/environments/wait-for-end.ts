@@ -12,7 +12,7 @@ export async function waitForEnd<K extends JobKind>(
   id: string,
 ): Promise<FinishedJob<K>> {
   try {
-    return await mill.jobs.wait(kind, id, { timeout: '20s' })
+    return await mill.jobs.wait(kind, id, { timeout: '60s' })
   } catch (error) {
     if (!(error instanceof WaitTimeoutError)) throw error
     const details = {

@@ -27,6 +27,6 @@ export async function openScene(minutes = 0): Promise<OpenScene> {
 /** Waits until `attention()` reports these rules: the client writes its counts in the background. */
 export function untilRules({ mill }: Scene, ...rules: readonly string[]): Promise<void> {
   return expect
-    .poll(async () => (await mill.health.attention()).map(({ rule }) => rule), { timeout: 10_000 })
+    .poll(async () => (await mill.health.attention()).map(({ rule }) => rule))
     .toEqual(rules)
 }

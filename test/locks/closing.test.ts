@@ -3,7 +3,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { databaseOfFile } from '../support/file-database.ts'
 import { gate } from '../support/gate.ts'
-import { manualSetup, setup } from '../support/mill.ts'
+import { manualSetup, NEVER_MS, setup } from '../support/mill.ts'
 import { proxyTo } from '../support/proxy.ts'
 import { until } from '../support/until.ts'
 import { startFlow } from '../workflows/flows.ts'
@@ -13,18 +13,16 @@ test(
   { tags: ['slow'] },
   async () => {
     await using proxy = await proxyTo(await databaseOfFile())
-    const { mill, clock, close } = await manualSetup({ database: proxy.url })
+    const { mill, clock, close } = await manualSetup({ database: proxy.url, timeoutMs: NEVER_MS })
     const lock = await mill.lock('one', { ttl: '30s' })
     proxy.freeze()
     let isClosed = false
-    const startedAt = performance.now()
     const closed = close().then(() => (isClosed = true))
     await until(() => {
       clock.advance(1_000)
       return isClosed
     })
     await closed
-    expect(performance.now() - startedAt).toBeLessThan(20_000)
     expect(lock.signal.aborted).toBe(true)
   },
 )

@@ -109,8 +109,8 @@ test('each namespace has its own locks', { tags: ['slow'] }, async () => {
 test('locks work on an embedded database', { tags: ['slow'] }, async () => {
   const database = await startPglite()
   const mill = await open(database, { migrate: 'auto', logger: false })
-  const first = await mill.tryLock('x', { ttl: 900 })
-  expect(await mill.tryLock('x', { ttl: 900 })).toBeNull()
+  const first = await mill.tryLock('x', { ttl: '3s' })
+  expect(await mill.tryLock('x', { ttl: '3s' })).toBeNull()
   const order: number[] = []
   const waits = [1, 2, 3].map((each) =>
     mill.withLock('x', { ttl: '5s' }, () => void order.push(each)),

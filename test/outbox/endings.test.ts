@@ -3,6 +3,7 @@ import { expect, test } from 'vitest'
 import { typed } from '../../src/core/schema.ts'
 import { defineJob } from '../../src/jobs/define/kind.ts'
 import { defineOutbox } from '../../src/outbox/outbox.ts'
+import { manualReplicas } from '../limits/replicas.ts'
 import { gate } from '../support/gate.ts'
 import { assertEachJobInOneTable, manualSetup, countRows, setup } from '../support/mill.ts'
 import type { Setup } from '../support/mill.ts'
@@ -25,19 +26,17 @@ async function endSilently(t: Setup, from: 'ready' | 'leases', state: string): P
 }
 
 test('if a worker dies after a delivery, another one delivers the next message of the key within a second', async () => {
-  await using t = await setup()
+  await using t = await manualReplicas()
   const names: string[] = []
   await t.mill.send(mails, 'a', { delay: '1h' })
   await t.mill.send(mails, 'b')
   await using worker = t.mill.worker().deliver(mails, (name) => void names.push(name))
   await worker.start()
   await until(async () => (await t.sql.query('select from outbox_heads')).rows.length === 1)
-  const startedAt = performance.now()
   await endSilently(t, 'ready', 'completed')
+  await t.pass(1_000)
   await until(() => names.length === 1)
   expect(names).toEqual(['b'])
-  // An upper bound for slow machines; workers check every second.
-  expect(performance.now() - startedAt).toBeLessThan(10_000)
 })
 
 test('if the first message of a key is cancelled by force its run does not count, and the next one is delivered', async () => {
@@ -96,16 +95,15 @@ test('a message released at shutdown is still the first one of its key', async (
 })
 
 test('without hints messages are delivered one after another, without waiting for a poll', async () => {
-  await using t = await setup({ wake: 'poll' })
+  await using t = await manualReplicas({ wake: 'poll' })
   const names: string[] = []
   await using worker = t.mill.worker({ poll: '1s' }).deliver(mails, (name) => void names.push(name))
   await worker.start()
   const all = Array.from({ length: 30 }, (_, nth) => String(nth))
   await Promise.all(all.map((name) => t.mill.send(mails, name)))
-  const startedAt = performance.now()
+  await t.pass(1_000)
   await until(() => names.length === all.length)
   expect(names).toEqual(all)
-  expect(performance.now() - startedAt).toBeLessThan(15_000)
 })
 
 test('a worker that listens finds what was sent without hints at its next poll', async () => {

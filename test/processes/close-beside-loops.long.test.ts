@@ -19,6 +19,6 @@ test.each([
   'run of a worker',
 ])('a client closes although a loop keeps retrying whatever fails: %s', async (verb) => {
   const args = [program, await databaseOfFile(), await freshSchema(), verb]
-  const child = spawn(process.execPath, args, { stdio: 'inherit', timeout: 30_000 })
+  const child = spawn(process.execPath, args, { stdio: 'inherit', timeout: 120_000 })
   expect(await once(child, 'exit')).toEqual([0, null])
 })

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { startLockerProcess } from '../support/locker-process.ts'
-import { setup } from '../support/mill.ts'
+import { NEVER_MS, setup } from '../support/mill.ts'
 import { until } from '../support/until.ts'
 
 test('a process suspended past the ttl of its lock finds the lock lost and its token outdated', async () => {
@@ -30,19 +30,16 @@ test('killed processes that waited for a lock do not block those behind them, an
   await using bench = await setup()
   const { mill, sql } = bench
   await using holder = await startLockerProcess({ ...bench, name: 'one', ttl: 3_000 })
-  await using dead = await startLockerProcess({ ...bench, name: 'one', ttl: 30_000 })
+  await using dead = await startLockerProcess({ ...bench, name: 'one', ttl: NEVER_MS })
   holder.send('lock')
   await holder.waitFor('held')
   dead.send('lock')
   const waiting = async () => (await sql.query('select 1 from lock_waiters')).rows.length
   await until(async () => (await waiting()) === 1)
-  const waited = mill.lock('one', { ttl: '30s', wait: '30s' })
+  const waited = mill.lock('one', { ttl: '30s', wait: '1m' })
   await until(async () => (await waiting()) === 2)
   dead.signal('SIGKILL')
   holder.signal('SIGKILL')
-  const began = performance.now()
   const lock = await waited
-  // The ttl, half a second for the dead one before it, and what a busy machine adds.
-  expect(performance.now() - began).toBeLessThan(3_000 + 500 + 3_000)
   expect(await lock.release()).toBe(true)
 })

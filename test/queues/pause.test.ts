@@ -4,6 +4,7 @@ import { defineJob, typed } from '../../src/index.ts'
 import { createQueueSettings } from '../../src/queues/queue-settings.ts'
 import { createManualClock } from '../../src/core/time/manual-clock.ts'
 import type { Runner } from '../../src/database/connections/executor.ts'
+import { manualReplicas } from '../limits/replicas.ts'
 import { gate } from '../support/gate.ts'
 import { executorOn } from '../support/executor.ts'
 import { beforeEach } from '../support/lane.ts'
@@ -47,47 +48,31 @@ test('active runs continue when their queue is paused', async () => {
 })
 
 // These tests mostly wait, so they run in parallel.
-test.concurrent.each(['listen', 'poll'] as const)(
+test.each(['listen', 'poll'] as const)(
   'another client notices a pause and a resume within a second (%s)',
   { tags: ['slow'] },
   async (wake) => {
-    await using t = await setup({ wake })
-    await using other = await setup({ schema: t.schema, wake })
+    await using t = await manualReplicas({ wake })
+    const other = await t.join({ wake })
     const started: string[] = []
     const worker = t.mill.worker().handle(visit, (name) => {
       started.push(name)
     })
     await worker.start()
-    await other.mill.enqueue(visit, 'first')
-    await until(() => started.length === 1)
-    const delays: number[] = []
-    for (let round = 0; round < 3; round += 1) {
-      await other.mill.queues.pause('default')
-      // One second, and more on a busy machine. Then the pause is known, so nothing is claimed.
-      await until(async () => (await elapsed(t, 'default')) > 1_200)
-      const before = started.length
-      await other.mill.enqueue(visit, 'held')
-      await until(async () => (await countRows(t.sql, t.schema)).ready === 1)
-      expect(started).toHaveLength(before)
-      const resumed = performance.now()
-      await other.mill.queues.resume('default')
-      await until(() => started.length > before)
-      delays.push(performance.now() - resumed)
+    await other.enqueue(visit, 'first')
+    await t.passUntil(() => started.length === 1, 250)
+    for (let round = 1; round <= 3; round += 1) {
+      await other.queues.pause('default')
+      await t.pass(1_000, 250)
+      await other.enqueue(visit, 'held')
+      await t.pass(1_000, 250)
+      expect(started).toHaveLength(round)
+      await other.queues.resume('default')
+      await t.pass(1_000, 250)
+      await until(() => started.length > round)
     }
-    expect(Math.max(...delays)).toBeLessThan(5_000)
-    if (process.env['MEASURE'] === 'yes') process.stdout.write(`${wake}: ${delays.join(' ')} ms\n`)
   },
 )
-
-/** How long the queue has been paused, by the database's clock. */
-async function elapsed({ sql }: Awaited<ReturnType<typeof setup>>, queue: string): Promise<number> {
-  const { rows } = await sql.query<{ ms: number }>(
-    `select (extract(epoch from clock_timestamp() - paused_at) * 1000)::float8 as ms
-     from queues where queue = $1`,
-    [queue],
-  )
-  return rows[0]?.ms ?? 0
-}
 
 test(
   'a new worker knows of pauses made while its client had no worker',

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { defineJob, UnknownScheduleError } from '../../src/index.ts'
+import { manualReplicas } from '../limits/replicas.ts'
 import { manualSetup, NOON, setup } from '../support/mill.ts'
 import { until } from '../support/until.ts'
 import { boundariesOf, nextOf, startUnrelatedWorker } from './fire/fired.ts'
@@ -146,7 +147,7 @@ test('prune removes all schedules that are not listed, or only those with a pref
 })
 
 // These tests mostly wait, so they run in parallel.
-test.concurrent.each([
+test.each([
   ['listen', 'listen'],
   ['poll', 'poll'],
   ['listen', 'poll'],
@@ -154,26 +155,31 @@ test.concurrent.each([
   'every worker notices a new schedule, a pause, a change and a removal within a second (%s, changed by a client with %s)',
   { tags: ['slow'] },
   async (wake, others) => {
-    await using t = await setup({ wake })
-    await using other = await setup({ schema: t.schema, wake: others })
+    await using t = await manualReplicas({ wake })
+    const other = await t.join({ wake: others })
     await startUnrelatedWorker(t.mill)
     const fired = async (): Promise<number> => (await boundariesOf(t.mill, 's')).length
-    const nothingFor = async (ms: number): Promise<void> => {
+    async function expectFire(): Promise<void> {
       const before = await fired()
-      const end = performance.now() + ms
-      await until(() => performance.now() > end)
+      await t.pass(SECOND, 250)
+      await until(async () => (await fired()) > before)
+    }
+    async function expectNoFire(): Promise<void> {
+      const before = await fired()
+      await t.pass(2 * SECOND, 500)
       expect(await fired()).toBe(before)
     }
-    await other.mill.schedule('s', { every: '1d', kind: sweep })
-    await other.mill.schedule('s', { every: '100ms', kind: sweep })
-    await until(async () => (await fired()) >= 2, { ms: 2_500 })
-    await other.mill.schedules.pause('s')
+    if (wake === 'listen') await t.listening(1)
+    await other.schedule('s', { every: '1d', kind: sweep })
+    await t.idle()
+    await other.schedule('s', { every: '100ms', kind: sweep })
+    await expectFire()
+    await other.schedules.pause('s')
     // From then on: a fire that was in flight has finished when pause() resolves.
-    await nothingFor(1_200)
-    await other.mill.schedules.resume('s')
-    const resumed = await fired()
-    await until(async () => (await fired()) > resumed, { ms: 2_500 })
-    await other.mill.schedules.remove('s')
-    await nothingFor(500)
+    await expectNoFire()
+    await other.schedules.resume('s')
+    await expectFire()
+    await other.schedules.remove('s')
+    await expectNoFire()
   },
 )

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { z } from 'zod'
 import { defineJob, InvalidInputError, InvalidNameError, typed } from '../../src/index.ts'
+import { cpuMs } from '../support/cpu-time.ts'
 import { manualSetup, NOON, setup } from '../support/mill.ts'
 import { watchStatements } from '../support/statements.ts'
 import { until } from '../support/until.ts'
@@ -156,11 +157,11 @@ test.each<readonly [what: string, options: object, message: string]>([
 ])('%s is rejected before any statement is sent', async (_what, options, message) => {
   await using t = await setup()
   using statements = watchStatements(t.schema)
-  const startedAt = performance.now()
+  const startedAt = cpuMs()
   // @ts-expect-error: most of these do not compile
   await expect(t.mill.schedule('s', { kind: sweep, ...options })).rejects.toThrow(message)
   // No search takes long. The longest one is for a date that does not exist.
-  expect(performance.now() - startedAt).toBeLessThan(5_000)
+  expect(cpuMs() - startedAt).toBeLessThan(5_000)
   expect(statements.names).toEqual([])
 })
 

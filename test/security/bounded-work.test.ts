@@ -12,6 +12,7 @@ import { createNamespace } from '../../src/database/namespace.ts'
 import { decodeEvents } from '../../src/jobs/events/event-text.ts'
 import { checkCron } from '../../src/schedules/time/cron.ts'
 import { isZone } from '../../src/schedules/time/zone.ts'
+import { cpuMs } from '../support/cpu-time.ts'
 
 // A million characters that make a badly written regular expression backtrack.
 const MILLION = 1_000_000
@@ -35,8 +36,6 @@ const HOSTILE = [
 
 // Linear work on a million characters takes some milliseconds, quadratic work takes minutes.
 const TIME_LIMIT_MS = 2_000
-// Unlike elapsed time, it does not depend on other processes.
-const cpuMs = (): number => process.cpuUsage().user / 1_000
 
 test.each(HOSTILE)(
   'a million characters of %j are parsed or rejected quickly, wherever text is read',

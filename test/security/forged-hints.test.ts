@@ -50,7 +50,7 @@ test('forged notifications only change when a client polls', async () => {
   const events = t.mill.jobs.events()[Symbol.asyncIterator]()
   await forge(t)
   const { id } = await t.mill.enqueue(greet)
-  await t.mill.jobs.wait(greet, id, { timeout: '20s' })
+  await t.mill.jobs.wait(greet, id)
   await forge(t)
   await worker.stop()
   await events.return?.()

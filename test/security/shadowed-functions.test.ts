@@ -84,7 +84,7 @@ test("statements of the application in a run's transaction use the role's search
     })
   })
   await worker.start()
-  await t.mill.jobs.wait(visit, id, { timeout: '20s' })
+  await t.mill.jobs.wait(visit, id)
   await worker.stop()
   expect(await runSql(t.url, 'select id from public.visits')).toEqual([{ id }])
 })

@@ -8,7 +8,12 @@ import { RULES } from '../jobs/add-job/random-calls.ts'
 import type { Input } from '../jobs/add-job/random-calls.ts'
 import { untilBlocked } from '../support/blocked.ts'
 import { gate } from '../support/gate.ts'
-import { assertEachJobInOneTable, assertRunsRecordedOnce, setup } from '../support/mill.ts'
+import {
+  assertEachJobInOneTable,
+  assertRunsRecordedOnce,
+  manualSetup,
+  setup,
+} from '../support/mill.ts'
 import type { Setup } from '../support/mill.ts'
 import { claimWithSql, retryWithSql } from '../support/transitions.ts'
 import { until } from '../support/until.ts'
@@ -62,7 +67,7 @@ test.each([null, '7'])('%j is rejected as an id', async (id) => {
 })
 
 test('the commit aborts the handler', async () => {
-  await using t = await setup()
+  await using t = await manualSetup()
   let isRunning = false
   const id = await startFlow(t.mill, async ({ signal }) => {
     isRunning = true
@@ -71,10 +76,12 @@ test('the commit aborts the handler', async () => {
   })
   await until(() => isRunning)
   await cancelJob(t.sql, id)
-  expect(await t.mill.jobs.wait(id, { timeout: '5s' })).toMatchObject({
-    state: 'cancelled',
-    by: 'ada',
-  })
+  await expect
+    .poll(() => t.mill.jobs.get(id))
+    .toMatchObject({
+      state: 'cancelled',
+      by: 'ada',
+    })
 })
 
 test.each([

@@ -1,7 +1,7 @@
 import { PGlite } from '@electric-sql/pglite'
 import { expect, test } from 'vitest'
 import { open } from 'millrace'
-import { setup } from '../support/mill.ts'
+import { manualSetup, setup } from '../support/mill.ts'
 import { until } from '../support/until.ts'
 import { endOf, flow, startFlow, untilSuspended, workOn } from '../workflows/flows.ts'
 import { JOB_STATES, KEY, storedJobs } from './job-states.ts'
@@ -42,12 +42,12 @@ test.each([
   ['null,', undefined],
   ['', undefined],
 ])('a suspended workflow receives the data (%s)', async (argument, data) => {
-  await using t = await setup()
+  await using t = await manualSetup()
   const id = await startFlow(t.mill, async (run) => ({ data: await run.waitFor('go') }))
   await untilSuspended(t.sql, id)
   await t.sql.query(`select send_signal('flow', 'go', ${argument} job_id => $1)`, [id])
-  // Shorter than the poll for signals.
-  await t.mill.jobs.wait(id, { timeout: '4s' })
+  // The clock stands still, so no poll finds the signal.
+  await expect.poll(() => t.mill.jobs.get(id)).toMatchObject({ state: 'completed' })
   expect(await endOf(t, id)).toEqual({ data })
 })
 

@@ -33,10 +33,15 @@ export interface ManualSetup extends Setup {
 export interface SetupOptions extends OpenOptions {
   /** What the client connects to: the URL of a proxy, a pool. Default the file's database. */
   readonly database?: Database | undefined
+  /** Replaces the statement timeouts of the client, which run in real time even on a manual clock. */
+  readonly timeoutMs?: number | undefined
 }
 
 /** Where a manual clock starts: 2025-06-15T12:00:00Z. */
 export const NOON: number = Date.UTC(2025, 5, 15, 12)
+
+/** Longer than any test may take, so a test fails if it depends on this timeout. */
+export const NEVER_MS = 3_600_000
 
 /** A client on the database's clock, in a fresh schema. Pass `schema` to join an existing one. */
 export async function setup(options: SetupOptions = {}): Promise<Setup> {
@@ -52,14 +57,20 @@ export async function manualSetup(options: SetupOptions = {}): Promise<ManualSet
 async function build(options: SetupOptions, clock: ManualClock | undefined): Promise<Setup> {
   const url = await databaseOfFile()
   const taken = options.schema === undefined ? await takeSchema() : undefined
-  const { database: target = poolOfKept(url), schema = taken?.name ?? '', ...rest } = options
+  const {
+    database: target = poolOfKept(url),
+    schema = taken?.name ?? '',
+    timeoutMs,
+    ...rest
+  } = options
   const settings = { migrate: 'auto', logger: false, ...rest, schema } as const
   const isChecked = taken?.isMigrated === true && Object.keys(options).length === 0
-  const mill = await connect(
-    await createEngine(target),
-    { ...openSettings(settings, false), isChecked },
-    clock,
-  )
+  const engine = await createEngine(target)
+  if (timeoutMs !== undefined) {
+    const openSession = engine.connect.bind(engine)
+    engine.connect = (sessionOptions) => openSession({ ...sessionOptions, timeoutMs })
+  }
+  const mill = await connect(engine, { ...openSettings(settings, false), isChecked }, clock)
   const config: ClientConfig = { connectionString: url }
   const clients: Client[] = []
   const session = async (): Promise<Client> => {

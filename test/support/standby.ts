@@ -133,13 +133,10 @@ async function untilStreaming(primary: TestServer, isSynchronous: boolean): Prom
   const names = isSynchronous ? 'standby' : ''
   await runSql(primary.url(), `alter system set synchronous_standby_names = '${names}'`)
   await runSql(primary.url(), 'select pg_reload_conf()')
-  await until(
-    async () => {
-      const [row] = await runSql(primary.url(), 'select sync_state from pg_stat_replication')
-      return row?.['sync_state'] === (isSynchronous ? 'sync' : 'async')
-    },
-    { ms: 30_000 },
-  )
+  await until(async () => {
+    const [row] = await runSql(primary.url(), 'select sync_state from pg_stat_replication')
+    return row?.['sync_state'] === (isSynchronous ? 'sync' : 'async')
+  })
 }
 
 /** Stops replication, so that the standby lags behind when its primary is killed. */

@@ -37,7 +37,7 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8, 9, 10])(
     })
     await worker.start()
     const enqueued = await bench.mill.enqueueMany(charge, numbers)
-    for (const { id } of enqueued) await bench.mill.jobs.wait(charge, id, { timeout: '30s' })
+    for (const { id } of enqueued) await bench.mill.jobs.wait(charge, id)
     expect({ enqueued: JOBS, calls, records: await records(bench) }).toEqual({
       enqueued: JOBS,
       calls: JOBS,
@@ -72,7 +72,7 @@ test.each([
   await role.fill()
   for (const purpose of lost) await role.takeOver(purpose)
   runs.open()
-  for (const { id } of enqueued) await bench.mill.jobs.wait(charge, id, { timeout: '30s' })
+  for (const { id } of enqueued) await bench.mill.jobs.wait(charge, id)
   expect({ calls, records: await records(bench) }).toEqual({ calls: JOBS, records: JOBS })
 })
 
@@ -98,6 +98,6 @@ test('run.transaction gets one of two connections, and the rest of the worker sh
   })
   await worker.start()
   const enqueued = await bench.mill.enqueueMany(charge, numbers)
-  for (const { id } of enqueued) await bench.mill.jobs.wait(charge, id, { timeout: '30s' })
+  for (const { id } of enqueued) await bench.mill.jobs.wait(charge, id)
   expect(await records(bench)).toBe(JOBS)
 })

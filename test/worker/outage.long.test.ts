@@ -6,6 +6,7 @@ import { createEngine } from '../../src/database/connect.ts'
 import type { Engine } from '../../src/database/database.ts'
 import { defineJob, typed } from '../../src/index.ts'
 import { openSettings } from '../../src/open-options.ts'
+import { manualReplicas } from '../limits/replicas.ts'
 import { repeatUntilStopped } from '../support/repeat.ts'
 import {
   assertEachJobInOneTable,
@@ -59,7 +60,28 @@ test('when all server processes are ended under load again and again, the worker
   expect(rows).toEqual([{ other: 0, unexplained: 0 }])
 }, 180_000)
 
-test('when PostgreSQL is gone for ten seconds under load, the worker resumes at once and every job runs once', async () => {
+test('a worker resumes within two seconds after a long outage', async () => {
+  await using t = await manualReplicas()
+  let isDown = false
+  await using proxy = await proxyTo(t.url, { refuse: () => (isDown ? Buffer.alloc(0) : undefined) })
+  await using proxied = await t.join({ url: proxy.url })
+  await proxied
+    .worker()
+    .handle(visit, () => undefined)
+    .start()
+  await t.listening(1)
+  await t.idle()
+  isDown = true
+  proxy.reset()
+  const { id } = await t.mill.enqueue(visit, 1)
+  await t.pass(35_000, 5_000)
+  expect(await t.mill.jobs.get(id)).toMatchObject({ state: 'pending' })
+  isDown = false
+  await t.pass(2_000, 500)
+  await t.completed(1)
+})
+
+test('when PostgreSQL is gone for ten seconds under load, the worker resumes and every job runs once', async () => {
   await using server = await startServer({ settings: { max_connections: '50' } })
   await using bench = await setup({ database: server.url() })
   const { mill, schema } = bench
@@ -80,10 +102,6 @@ test('when PostgreSQL is gone for ten seconds under load, the worker resumes at 
   await pause(OUTAGE_MS)
   const before = ends
   await server.start()
-  const backAt = performance.now()
-  await until(() => ends > before, { ms: 60_000 })
-  expect(performance.now() - backAt).toBeLessThan(MAX_RESUME_MS)
-
   await until(() => ends > before + 100, { ms: 60_000 })
   await producing.stop()
   await using observer = await connectObserver(server.url(), schema)
@@ -144,8 +162,6 @@ function withShortTimeout(engine: Engine): Engine {
 }
 
 const OUTAGE_MS = 10_000
-// The target is two seconds; the rest allows for a busy machine.
-const MAX_RESUME_MS = 2_000 + 3_000
 
 /** A session that reads the tables of a server of its own. */
 async function connectObserver(

@@ -5,6 +5,7 @@ import { collect } from '../support/collect.ts'
 import { setup } from '../support/mill.ts'
 import { proxyTo } from '../support/proxy.ts'
 import { refusal } from '../support/refusal.ts'
+import { watchStatements } from '../support/statements.ts'
 
 const pay = defineJob('pay', {
   input: typed<number>(),
@@ -58,10 +59,11 @@ test('an enqueue whose password is refused fails at once', async () => {
   await using proxied = await setup({ database: proxy.url, schema: bench.schema })
   isChanged = true
   proxy.reset()
-  const startedAt = performance.now()
+  using statements = watchStatements(bench.schema)
   await expect(proxied.mill.enqueue(pay, 5)).rejects.toMatchObject({
     sqlstate: '28P01',
     retryable: false,
   })
-  expect(performance.now() - startedAt).toBeLessThan(5_000)
+  // One attempt may still find the connection that was reset.
+  expect(statements.names.filter((name) => name.startsWith('enqueue')).length).toBeOneOf([1, 2])
 })

@@ -66,6 +66,7 @@ export function useBrowser(): BrowserFixture {
       ...options,
     })
     cleanups.push(() => context.close())
+    context.setDefaultTimeout(60_000)
     const page = await context.newPage()
     pages.push(page)
     const { origin } = new URL(address)

@@ -10,7 +10,6 @@ import { HOSTILE } from './hostile.ts'
 
 const { show, onCleanup } = useBrowser()
 const feed = defineJob('import-feed', { retry: { failures: 1 } })
-const POLL = { timeout: 20_000 }
 
 /** A run that ignores its signal, and ends when the test says so. */
 async function startRun(mill: Mill): Promise<{ run: Run; end: () => void }> {
@@ -54,14 +53,14 @@ test('the log follows a run without gaps, and the keyboard reaches its earlier l
 
   await write(mill, run, numbered(80, 200))
   run.progress(3, 4, 'reading prices')
-  await expect.poll(lines, POLL).toEqual(numbered(30, 200))
+  await expect.poll(lines).toEqual(numbered(30, 200))
   await expect.poll(isAtEnd).toBe(true)
   await page.getByText('reading prices').waitFor()
 
   await page.getByRole('button', { name: 'Show earlier lines' }).press('Enter')
   await expect.poll(lines).toEqual(numbered(0, 200))
   await write(mill, run, ['line 200'])
-  await expect.poll(lines, POLL).toEqual(numbered(0, 201))
+  await expect.poll(lines).toEqual(numbered(0, 201))
   expect(await isAtEnd()).toBe(false)
   await page.getByRole('button', { name: 'Go to the end' }).press('Enter')
   await expect.poll(isAtEnd).toBe(true)
@@ -69,7 +68,7 @@ test('the log follows a run without gaps, and the keyboard reaches its earlier l
 
   run.log('line 201')
   end()
-  await expect.poll(lines, POLL).toEqual(numbered(0, 202))
+  await expect.poll(lines).toEqual(numbered(0, 202))
 })
 
 test('a read-only viewer sees the progress, and neither its message nor the log', async () => {

@@ -8,6 +8,7 @@ import type { Purpose } from '../../../src/database/connections/lane-traits.ts'
 import { createNamespace } from '../../../src/database/namespace.ts'
 import type { Statement } from '../../../src/database/statement.ts'
 import { databaseOfFile } from '../../support/file-database.ts'
+import { NEVER_MS } from '../../support/mill.ts'
 import { proxyTo } from '../../support/proxy.ts'
 import type { Proxy } from '../../support/proxy.ts'
 import { watchStatements } from '../../support/statements.ts'
@@ -39,7 +40,7 @@ async function setup(): Promise<Fixture> {
     origin: { schema: 'proof', prefix: '' },
     clock: skipping,
     databaseClock: skipping,
-    timeoutMs: 30_000,
+    timeoutMs: NEVER_MS,
     prepare: true,
   })
   return {
@@ -59,7 +60,7 @@ async function setup(): Promise<Fixture> {
 }
 
 test(
-  'an idle connection that the network dropped is noticed within seconds, and the statement uses a new one',
+  'an idle connection that the network dropped is noticed by the check, and the statement uses a new one',
   { tags: ['slow'] },
   async () => {
     await using t = await setup()
@@ -67,10 +68,9 @@ test(
     await lane.run(selectOne, {})
     t.proxy.killSilently()
     t.advance(60_000)
-    const startedAt = performance.now()
     const results = await Promise.all([lane.run(selectOne, {}), lane.run(selectOne, {})])
     expect(results).toEqual([[{ one: 1 }], [{ one: 1 }]])
-    expect(performance.now() - startedAt).toBeLessThan(10_000)
+    // After three seconds, the response watchdog would have opened a third one.
     expect(t.proxy.connections).toBe(2)
   },
 )

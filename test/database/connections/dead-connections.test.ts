@@ -7,6 +7,7 @@ import type { Purpose } from '../../../src/database/connections/lane-traits.ts'
 import type { Statement } from '../../../src/database/statement.ts'
 import { executorOn } from '../../support/executor.ts'
 import { databaseOfFile } from '../../support/file-database.ts'
+import { NEVER_MS } from '../../support/mill.ts'
 import { proxyTo } from '../../support/proxy.ts'
 import type { Proxy } from '../../support/proxy.ts'
 import { until } from '../../support/until.ts'
@@ -57,18 +58,16 @@ test(
 )
 
 test(
-  'lanes close within seconds, even with a statement in flight on a dead connection',
+  'lanes close without waiting for the timeout of a statement on a dead connection',
   { tags: ['slow'] },
   async () => {
-    await using fixture = await silentLanes(60_000)
+    await using fixture = await silentLanes(NEVER_MS)
     const lane = fixture.lane('read')
     await lane.run(selectOne, {})
     fixture.proxy.freeze()
     const running = lane.run(selectOne, {}).catch((error: unknown) => error)
     await until(() => fixture.proxy.deadConnections > 0)
-    const startedAt = performance.now()
     await fixture.close()
-    expect(performance.now() - startedAt).toBeLessThan(15_000)
     expect(await running).toMatchObject({ statement: 'selectOne', outcomeUnknown: true })
   },
 )

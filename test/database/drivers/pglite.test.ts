@@ -1,7 +1,7 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { hostname, tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { setTimeout as pause } from 'node:timers/promises'
+import { setImmediate, setTimeout as pause } from 'node:timers/promises'
 import type { PGlite } from '@electric-sql/pglite'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest'
 import type { Engine, Session } from '../../../src/database/database.ts'
@@ -41,13 +41,16 @@ describe("on the caller's instance", () => {
       const startedAt = performance.now()
       await instance.transaction(async (tx) => {
         await tx.query('insert into taken (id) values (1)')
-        const error = await failure(session.query(insert(2)))
+        const failed = failure(session.query(insert(2)))
+        // The timers of one process fire in order, however late they are.
+        await setImmediate()
+        expect(await Promise.race([failed, pause(6_000, 'late')])).not.toBe('late')
+        const error = await failed
         expect(error.message).toContain('mill.in(tx)')
         expect(error).toMatchObject({ retryable: false, outcomeUnknown: false })
       })
       const took = performance.now() - startedAt
       expect(took).toBeGreaterThan(4_900)
-      expect(took).toBeLessThan(8_000)
       await session.query(query('select 1'))
       expect(await ids()).toEqual([{ id: 1 }])
     },

@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { Engine, Session } from '../../../src/database/database.ts'
 import { databaseUrl, freshDatabase, type FreshDatabase } from '../../support/database.ts'
+import { NEVER_MS } from '../../support/mill.ts'
 import { proxyTo } from '../../support/proxy.ts'
 import { runSql } from '../../support/sql.ts'
 import { until } from '../../support/until.ts'
@@ -104,10 +105,10 @@ export function serverFailures(engineOn: (url: string) => Engine): void {
       expect(await runSql(database.url, 'select from public.kept where id = 2')).toEqual([])
     })
 
-    test('a commit whose response is lost has an unknown outcome', async () => {
+    test('a commit whose response is lost has an unknown outcome', { tags: ['slow'] }, async () => {
       await using proxy = await proxyTo(database.url)
       await using engine = engineOn(proxy.url)
-      const session = await engine.connect({ ...OPTIONS, timeoutMs: 500 })
+      const session = await engine.connect({ ...OPTIONS, timeoutMs: 1_500 })
       const attempt = session.transaction(async (transaction) => {
         await transaction.query(query('insert into public.kept values (3)'))
         proxy.freeze()
@@ -120,24 +121,24 @@ export function serverFailures(engineOn: (url: string) => Engine): void {
     })
 
     test(
-      'a query without a response in time ends the session, and the server soon cancels it',
+      'a query without a response in time ends the session, and the server cancels it',
       { tags: ['slow'] },
       async () => {
         await using engine = engineOn(database.url)
-        const session = await engine.connect({ ...OPTIONS, timeoutMs: 200 })
+        const session = await engine.connect({ ...OPTIONS, timeoutMs: 1_500 })
         const pid = await pidOf(session)
-        const error = await failure(session.query(query('select pg_sleep(60)', [], 'slow')))
+        const error = await failure(session.query(query('select pg_sleep(3600)', [], 'slow')))
         expect(error).toMatchObject({
           sqlstate: null,
           retryable: true,
           outcomeUnknown: true,
           statement: 'slow',
         })
-        expect(error.message).toContain('no response after 200 ms')
+        expect(error.message).toContain('no response after 1500 ms')
         expect(session.isLost).toBe(true)
         const alive = () =>
           runSql(database.url, 'select from pg_stat_activity where pid = $1', [pid])
-        await expect.poll(alive, { timeout: 5_000 }).toEqual([])
+        await expect.poll(alive).toEqual([])
       },
     )
 
@@ -156,22 +157,20 @@ export function serverFailures(engineOn: (url: string) => Engine): void {
     })
 
     test(
-      'a statement lost by the network fails within seconds, and its server process is terminated',
+      'a statement lost by the network fails before its timeout, and its server process is terminated',
       { tags: ['slow'] },
       async () => {
         await using proxy = await proxyTo(database.url)
         await using engine = engineOn(proxy.url)
-        const session = await engine.connect({ ...OPTIONS, timeoutMs: 30_000 })
+        const session = await engine.connect({ ...OPTIONS, timeoutMs: NEVER_MS })
         const pid = await pidOf(session)
         proxy.killSilently()
-        const startedAt = performance.now()
         const error = await failure(session.query(backendPid))
-        expect(performance.now() - startedAt).toBeLessThan(15_000)
         expect(error).toMatchObject({ statement: 'pid', retryable: true, outcomeUnknown: true })
         expect(session).toMatchObject({ isLost: true, hasTimedOut: true })
         const alive = () =>
           runSql(database.url, 'select from pg_stat_activity where pid = $1', [pid])
-        await expect.poll(alive, { timeout: 5_000 }).toEqual([])
+        await expect.poll(alive).toEqual([])
       },
     )
 

@@ -4,6 +4,7 @@ import { createNodePostgresEngine } from '../../../src/database/drivers/node-pos
 import { HINTS_FIT } from '../../../src/database/notifier/notification-queue.ts'
 import { defineJob, defineOutbox, defineStream, open, typed } from '../../../src/index.ts'
 import type { Mill } from '../../../src/index.ts'
+import { manualReplicas } from '../../limits/replicas.ts'
 import { allStatements } from '../../support/all-statements.ts'
 import { startServer } from '../../support/postgres-server.ts'
 import type { TestServer } from '../../support/postgres-server.ts'
@@ -70,7 +71,7 @@ test('statements that only send hints succeed while the notification queue is fu
   expect((await mill.jobs.cancel(dead)).applied).toBe(1)
   await mill.withLock('report', { ttl: '30s' }, () => Promise.resolve())
   await other.query(`select millrace.enqueue('receipt')`)
-  const ended = await mill.jobs.wait(order, dead, { timeout: '5s' })
+  const ended = await mill.jobs.wait(order, dead)
   expect(ended.state).toBe('cancelled')
 })
 
@@ -90,7 +91,8 @@ test(
   { tags: ['slow'] },
   async () => {
     const warnings: string[] = []
-    await using elsewhere = await open(server.url(), { logger: warningsInto(warnings) })
+    await using t = await manualReplicas({ database: server.url(), schema: 'millrace' })
+    const elsewhere = await t.join({ url: server.url(), logger: warningsInto(warnings) })
     const ran: number[] = []
     const worker = elsewhere.worker().handle(order, async (number, run) => {
       await run.enqueue(receipt)
@@ -98,14 +100,15 @@ test(
       return number
     })
     await worker.start()
-    await mill.enqueue(order, 100)
+    await t.idle()
+    await t.mill.enqueue(order, 100)
     await until(() => ran.includes(100))
     await fill()
-    const startedAt = performance.now()
-    const { id } = await mill.enqueue(order, 101)
-    expect(await mill.jobs.wait(order, id, { timeout: '20s' })).toMatchObject({ result: 101 })
-    expect(performance.now() - startedAt).toBeLessThan(10_000)
+    const { id } = await t.mill.enqueue(order, 101)
+    await t.pass(4_000, 500)
     await until(() => warnings.length > 0)
+    await t.pass(2_000, 500)
+    await expect.poll(() => t.mill.jobs.get(id)).toMatchObject({ result: 101 })
     expect(warnings).toEqual([
       expect.stringMatching(/notifications is \d+ % full.*select pg_notification_queue_usage\(\)/),
     ])
@@ -125,7 +128,7 @@ test('a client that opens while the notification queue fills warns, too', async 
     .worker()
     .handle(receipt, () => undefined)
     .start()
-  await until(() => warnings.length > 0, { ms: 20_000 })
+  await until(() => warnings.length > 0)
   expect(warnings).toEqual([expect.stringMatching(/notifications is \d+ % full/)])
 })
 

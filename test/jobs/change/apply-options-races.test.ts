@@ -158,13 +158,10 @@ test(
       mill.jobs.applyOptions(limited),
       ...jobs.map(({ id }) => mill.signal(order, id, 'packed', true)),
     ])
-    await until(
-      async () => {
-        await mill.jobs.applyOptions(ship)
-        return (await collect(mill.jobs.list({ state: 'completed' }))).length === 80
-      },
-      { ms: 20_000 },
-    )
+    await until(async () => {
+      await mill.jobs.applyOptions(ship)
+      return (await collect(mill.jobs.list({ state: 'completed' }))).length === 80
+    })
 
     expect(effects.toSorted()).toEqual(
       names.flatMap((name) => [`charge ${name}`, `ship ${name}`]).toSorted(),
@@ -199,9 +196,7 @@ test(
       )
       applied += (await t.mill.jobs.applyOptions(kind)).applied
     }
-    await until(async () => (await t.sql.query('select from finished')).rowCount === 500, {
-      ms: 20_000,
-    })
+    await until(async () => (await t.sql.query('select from finished')).rowCount === 500)
     expect(runs).toHaveLength(500)
     expect((await t.mill.jobs.count({ state: 'dead' })).value).toBe(applied)
     await assertEachJobInOneTable(t.sql, t.schema)

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { defineJob, InvalidOptionError, typed } from '../../../src/index.ts'
 import type { Reschedule } from '../../../src/index.ts'
+import { manualReplicas } from '../../limits/replicas.ts'
 import { collect } from '../../support/collect.ts'
 import { assertEachJobInOneTable, manualSetup, NOON, setup } from '../../support/mill.ts'
 import { claimWithSql } from '../../support/transitions.ts'
@@ -34,7 +35,7 @@ test.each<readonly [what: string, to: Reschedule, dueAt: number, priority: numbe
 })
 
 test('a reschedule wakes a sleeping worker', async () => {
-  await using t = await setup()
+  await using t = await manualReplicas()
   const { mill } = t
   const started: string[] = []
   const worker = mill.worker().handle(visit, (name) => {
@@ -42,8 +43,10 @@ test('a reschedule wakes a sleeping worker', async () => {
   })
   const { id } = await mill.enqueue(visit, 'x', { delay: '1h' })
   await worker.start()
+  await t.listening(1)
+  await t.idle()
   await mill.jobs.reschedule(id, { delay: 0 })
-  await until(() => started.length === 1, { ms: 10_000 })
+  await until(() => started.length === 1)
 })
 
 test('the new priority stays when the job ends and is retried', async () => {

@@ -10,6 +10,7 @@ import type { FireRow } from '../../../src/schedules/fire/fire-statements.ts'
 import { dueFire } from '../../../src/schedules/fire/fire.ts'
 import { getSchedule } from '../../../src/schedules/statements.ts'
 import { untilBlocked } from '../../support/blocked.ts'
+import { cpuMs } from '../../support/cpu-time.ts'
 import { executorOn } from '../../support/executor.ts'
 import { databaseOfFile } from '../../support/file-database.ts'
 import { assertEachJobInOneTable, manualSetup, NOON, countRows, setup } from '../../support/mill.ts'
@@ -165,11 +166,11 @@ test('a schedule resumed after a month fires at its next time, and does not catc
   await t.mill.schedules.pause('s')
   t.clock.advance(30 * 86_400_000)
   await startUnrelatedWorker(t.mill)
-  const startedAt = performance.now()
+  const startedAt = cpuMs()
   await t.mill.schedules.resume('s')
   t.clock.advance(5 * SECOND)
   await until(async () => (await boundariesOf(t.mill, 's')).length === 1)
-  expect(performance.now() - startedAt).toBeLessThan(5_000)
+  expect(cpuMs() - startedAt).toBeLessThan(5_000)
   expect((await countRows(t.sql, t.schema)).jobs).toBe(1)
 })
 

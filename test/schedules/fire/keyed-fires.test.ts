@@ -6,7 +6,13 @@ import { createEnqueuer } from '../../../src/jobs/enqueue/enqueuer.ts'
 import { createFireLoop } from '../../../src/schedules/fire/fire-loop.ts'
 import { untilBlocked } from '../../support/blocked.ts'
 import { executorOn } from '../../support/executor.ts'
-import { assertEachJobInOneTable, manualSetup, NOON, countRows } from '../../support/mill.ts'
+import {
+  assertEachJobInOneTable,
+  countRows,
+  manualSetup,
+  NEVER_MS,
+  NOON,
+} from '../../support/mill.ts'
 import type { ManualSetup } from '../../support/mill.ts'
 import { notices } from '../../support/notices.ts'
 import { until } from '../../support/until.ts'
@@ -182,13 +188,18 @@ test('a dedup key that is locked by an open transaction delays only its own sche
 })
 
 test('while an open transaction locks the key of many schedules, those without a key fire in time', async () => {
-  await using t = await manualSetup()
+  await using t = await manualSetup({ timeoutMs: NEVER_MS })
   const sum = defineJob('sum', { input, dedup: 'k' })
   const names = ['one', 'two', 'three', 'four', 'five', 'six']
   for (const name of names) {
     await t.mill.schedule(name, { every: '1m', kind: sum, input: { n: 1 } })
   }
   await t.mill.schedule('plain', { every: '1m', kind: defineJob('plain') })
+  // Without their lock timeout, the fires with a key wait until the commit.
+  await t.sql.query(`
+    create function wait_forever() returns trigger language plpgsql as
+      'begin set local lock_timeout = 0; return null; end';
+    create trigger wait_forever after update on schedules execute function wait_forever()`)
   const other = await t.session()
   await other.query('begin')
   await t.mill.in(other).enqueue(sum, { n: 0 })
@@ -196,7 +207,7 @@ test('while an open transaction locks the key of many schedules, those without a
   t.clock.advance(MINUTE)
   await untilBlocked(t.sql)
   t.clock.advance(MINUTE)
-  await until(async () => (await boundariesOf(t.mill, 'plain')).length === 2, { ms: 2_500 })
+  await until(async () => (await boundariesOf(t.mill, 'plain')).length === 2)
   await other.query('commit')
   await until(async () => {
     t.clock.advance(1_000)

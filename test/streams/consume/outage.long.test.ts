@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import type { ManualClock } from '../../../src/core/time/manual-clock.ts'
 import type { Mill } from '../../../src/index.ts'
 import { databaseOfFile } from '../../support/file-database.ts'
 import { manualSetup, setup } from '../../support/mill.ts'
@@ -73,15 +74,13 @@ test.each<[string, Reading]>([
       bench.clock.advance(10)
       return stop.signal.aborted
     })
-    const end = ended.then(() => 'ended')
-    const isOver = Promise.race([end, until(() => bench.clock.advance(10), { ms: 10_000 })])
-    expect(await isOver).toBe('ended')
+    await expectEndWithin(bench.clock, 10_000, ended)
   },
 )
 
 test('a client closes at once while a batch waits for a connection that it cannot get', async () => {
   await using proxy = await proxyTo(await databaseOfFile())
-  await using bench = await setup({ database: proxy.url })
+  await using bench = await manualSetup({ database: proxy.url })
   using logged = notices(bench.schema)
   await bench.mill.publish(orders, { n: 1 })
   const ended = bench.mill.consume(orders, { as: 'free' }, async () => {
@@ -89,10 +88,12 @@ test('a client closes at once while a batch waits for a connection that it canno
     proxy.reset()
   })
   ended.catch(() => undefined)
-  await until(() => logged.messages.length > 0)
-  const closed = bench.mill.close().then(() => 'closed')
+  await until(() => {
+    bench.clock.advance(10)
+    return logged.messages.length > 0
+  })
   // Well before the time limit of a running batch.
-  expect(await Promise.race([closed, until(() => false, { ms: 10_000 })])).toBe('closed')
+  await expectEndWithin(bench.clock, 10_000, bench.mill.close())
   await expect(ended).resolves.not.toThrow()
 })
 
@@ -108,3 +109,14 @@ test('a consumer that begins at the end of a stream begins there even if its con
   await mill.publish(orders, { n: 2 })
   expect((await taking).map(({ offset }) => offset)).toEqual([2])
 })
+
+/** Moves the clock by at most `ms`, and waits until `work` resolves. */
+async function expectEndWithin(
+  clock: ManualClock,
+  ms: number,
+  work: Promise<unknown>,
+): Promise<void> {
+  const deadline = clock.now() + ms
+  const ticker = setInterval(() => clock.advance(Math.min(10, deadline - clock.now())), 10)
+  await work.finally(() => clearInterval(ticker))
+}

@@ -6,13 +6,13 @@ test('when processes, networks and the server fail for a short time, no job is l
   const report = await chaos({
     seed: 20,
     durationMs: 10_000,
+    minFaults: 6,
     workers: 2,
     producers: 1,
     intervalMs: 60,
     isShort: true,
   })
   expect(report.violations).toEqual([])
-  expect(report.faults.length).toBeGreaterThan(5)
   expect(
     recoveriesOf(report.faults, report.facts).some(({ overlapping }) => overlapping.count > 0),
   ).toBe(true)

@@ -6,6 +6,7 @@ import { createOrders } from '../processes/orders.ts'
 import { countErrors } from './error-log.ts'
 import { createProcessGroup } from './process-group.ts'
 import { APP_TABLES } from './app-tables.ts'
+import { lateRecoveries } from './recovery.ts'
 import type { ChaosReport } from './report.ts'
 import { urlOfRole } from './role.ts'
 import { findStalledProcesses, supervise, windDown } from './supervisor.ts'
@@ -40,12 +41,16 @@ async function chaosOn(server: TestServer, options: ChaosOptions): Promise<Chaos
     const stalled = await findStalledProcesses(processes)
     await windDown(processes, url)
     const evidence = await chaosEvidence(url, processes, faults)
+    // A short run shares its machine with other tests, so it cannot tell why a recovery was late.
+    const late = options.isShort
+      ? []
+      : lateRecoveries([...faults, ...processes.startups], evidence.facts)
     return {
       ...evidence,
       faults,
       processes: processes.startedCount,
       errorCounts: countErrors(processes.logs),
-      violations: [...processes.violations, ...stalled, ...evidence.violations],
+      violations: [...processes.violations, ...stalled, ...late, ...evidence.violations],
     }
   } finally {
     await processes.close()

@@ -13,7 +13,6 @@ import { enqueuesOf, executionsOf, tableFacts } from '../processes/convert-facts
 import { FOLLOWERS } from './consumers.ts'
 import type { ProcessGroup, InjectedFault } from './process-group.ts'
 import { invariantViolations } from './invariants.ts'
-import { lateRecoveries } from './recovery.ts'
 
 /** The logs and table contents at the end, and the violations in them. */
 export interface ChaosEvidence {
@@ -29,7 +28,7 @@ export interface ChaosEvidence {
 
 export async function chaosEvidence(
   url: string,
-  { logs, shutdowns, startups }: Pick<ProcessGroup, 'logs' | 'shutdowns' | 'startups'>,
+  { logs, shutdowns }: Pick<ProcessGroup, 'logs' | 'shutdowns'>,
   faults: readonly InjectedFault[],
 ): Promise<ChaosEvidence> {
   const logged = logs.flatMap(readFacts)
@@ -57,7 +56,6 @@ export async function chaosEvidence(
       ...checkHistory(facts),
       ...(await taskViolations(url, { jobs, records, logged, interruptions, starved })),
       ...(await invariantViolations(url, facts)),
-      ...lateRecoveries([...faults, ...startups], facts),
       ...stream.violations,
       ...outbox.violations,
     ],

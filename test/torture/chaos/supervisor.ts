@@ -25,7 +25,9 @@ export interface ChaosOptions {
   readonly producers: number
   /** Milliseconds between two steps of a producer. */
   readonly intervalMs: number
-  /** Leaves out the faults in which only a timeout detects a dead connection. */
+  /** Extends the duration until there have been this many faults. Default 0. */
+  readonly minFaults?: number | undefined
+  /** Leaves out the faults in which only a timeout detects a dead connection, and the deadline for recoveries. */
   readonly isShort: boolean
   /** The budget of each process. Default: none. */
   readonly connections?: number | undefined
@@ -51,11 +53,12 @@ export async function supervise(
   for (let count = 0; count < options.workers; count += 1) await processes.start('worker', 0)
   for (let count = 0; count < options.producers; count += 1) await processes.start('producer', 0)
 
-  const { seed, durationMs, isShort } = options
+  const { seed, durationMs, isShort, minFaults = 0 } = options
   const end = performance.now() + durationMs
   const onProcesses = processFaults({ processes, inBackground })
   const onServer = serverFaults(target.server, target.database)
-  const loop = { end, onFault: (fault: InjectedFault) => void faults.push(fault) }
+  const isOver = (): boolean => performance.now() >= end && faults.length >= minFaults
+  const loop = { isOver, onFault: (fault: InjectedFault) => void faults.push(fault) }
   await Promise.all([
     injectFaults(onProcesses, {
       ...loop,
@@ -76,7 +79,7 @@ export async function supervise(
 
 interface FaultLoop {
   readonly random: Random
-  readonly end: number
+  readonly isOver: () => boolean
   readonly pauses: readonly [number, number]
   readonly isShort: boolean
   /** The budget of each process. Default: none. */
@@ -88,9 +91,9 @@ async function injectFaults(
   injectors: ReadonlyMap<string, FaultInjector>,
   loop: FaultLoop,
 ): Promise<void> {
-  const { random, end, pauses, isShort } = loop
+  const { random, isOver, pauses, isShort } = loop
   const names = [...injectors.keys()].filter((name) => !isShort || name !== 'blackhole')
-  while (performance.now() < end) {
+  while (!isOver()) {
     await pause(between(random, ...pauses))
     const name = pick(
       random,

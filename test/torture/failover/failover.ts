@@ -24,6 +24,7 @@ export interface FailoverOptions {
   /** Milliseconds of load before each kill and after the last. */
   readonly betweenMs: number
   readonly leaseMs: number
+  readonly consumerLeaseMs?: number | undefined
   /** Default false. Otherwise the primary is stopped, like an unreachable host. */
   readonly isHung?: boolean | undefined
   /** Default true. Otherwise the negative control: what is acknowledged is lost. */

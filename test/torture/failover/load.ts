@@ -28,6 +28,7 @@ const moves = defineStream(STREAM, { data: typed<{ n: number }>() })
 export interface LoadOptions {
   readonly seed: number
   readonly leaseMs: number
+  readonly consumerLeaseMs?: number | undefined
 }
 
 /**
@@ -55,9 +56,13 @@ export async function startLoad(url: string, options: LoadOptions): Promise<Fail
     runLockHolder({ mill: producer, emit: createEmitter('holder 1'), signal: over.signal }),
     runLockHolder({ mill: other, emit: createEmitter('holder 2'), signal: over.signal }),
   ]
+  const lease = options.consumerLeaseMs
   const readers = [
-    runSubscriber({ mill: workerMill, emit: createEmitter('reader'), signal: reading.signal }),
-    runConsumer({ mill: other, emit: createEmitter('totals'), signal: reading.signal }),
+    runSubscriber(
+      { mill: workerMill, emit: createEmitter('reader'), signal: reading.signal },
+      lease,
+    ),
+    runConsumer({ mill: other, emit: createEmitter('totals'), signal: reading.signal }, lease),
   ]
 
   return {
@@ -137,11 +142,11 @@ async function runLockHolder({ mill, emit, signal }: LoopContext): Promise<void>
   }
 }
 
-async function runSubscriber({ mill, emit, signal }: LoopContext): Promise<void> {
+async function runSubscriber({ mill, emit, signal }: LoopContext, lease?: number): Promise<void> {
   emit({ what: 'follows', consumer: 'reader', stream: STREAM, isOnce: false })
   while (!signal.aborted) {
     try {
-      const options = { as: 'reader', from: 'start', signal } as const
+      const options = { as: 'reader', from: 'start', lease, signal } as const
       for await (const { offset, id } of mill.subscribe(moves, options)) {
         emit({ what: 'saw', consumer: 'reader', stream: STREAM, event: id, offset })
       }
@@ -152,15 +157,19 @@ async function runSubscriber({ mill, emit, signal }: LoopContext): Promise<void>
 }
 
 /** Its effects are committed with its offset, and what it consumed is read from those rows. */
-async function runConsumer({ mill, emit, signal }: LoopContext): Promise<void> {
+async function runConsumer({ mill, emit, signal }: LoopContext, lease?: number): Promise<void> {
   emit({ what: 'follows', consumer: 'totals', stream: STREAM, isOnce: true })
   while (!signal.aborted) {
     try {
-      await mill.consume(moves, { as: 'totals', from: 'start', signal }, async (events, tx) => {
-        for (const { offset, id } of events) {
-          await tx.query('insert into totals (event_offset, event) values ($1, $2)', [offset, id])
-        }
-      })
+      await mill.consume(
+        moves,
+        { as: 'totals', from: 'start', lease, signal },
+        async (events, tx) => {
+          for (const { offset, id } of events) {
+            await tx.query('insert into totals (event_offset, event) values ($1, $2)', [offset, id])
+          }
+        },
+      )
     } catch {
       await pause(50)
     }

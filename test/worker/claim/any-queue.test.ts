@@ -1,6 +1,7 @@
 // @module-tag slow
 import { describe, expect, test } from 'vitest'
 import { defineJob, typed } from '../../../src/index.ts'
+import { manualReplicas } from '../../limits/replicas.ts'
 import { gate } from '../../support/gate.ts'
 import {
   assertEachJobInOneTable,
@@ -127,7 +128,7 @@ test('a cap for a pattern holds for each queue separately', async () => {
 })
 
 test('jobs of a kind at its cap stay in their queues, and are claimed when a slot of the kind is free', async () => {
-  await using t = await setup()
+  await using t = await manualReplicas()
   using runs = gate()
   using lights = gate()
   lights.open()
@@ -139,17 +140,18 @@ test('jobs of a kind at its cap stay in their queues, and are claimed when a slo
     .start()
   await until(() => runs.now === 2)
   await t.mill.enqueueMany(visit, names(60), (queue) => ({ queue }))
-  await until(() => lights.names.length === 60)
+  await t.passUntil(() => lights.names.length === 60, 100)
   expect(runs.names).toHaveLength(2)
   runs.open()
   // Long before any poll.
-  await until(() => runs.names.length === 60, { ms: 10_000 })
+  await t.pass(2_000, 500)
+  await until(() => runs.names.length === 60)
   expect(runs.peak).toBe(2)
 })
 
 test('a worker claims nothing from a paused queue until it is resumed', async () => {
-  await using t = await setup()
-  await using other = await setup({ schema: t.schema })
+  await using t = await manualSetup()
+  await using other = await manualSetup({ schema: t.schema })
   const started: string[] = []
   await t.mill.queues.pause('b')
   await t.mill
@@ -163,7 +165,7 @@ test('a worker claims nothing from a paused queue until it is resumed', async ()
   await statements.quiet()
   expect(started.toSorted()).toEqual(['a', 'c'])
   await other.mill.queues.resume('b')
-  await until(() => started.includes('b'), { ms: 10_000 })
+  await until(() => started.includes('b'))
 })
 
 test('a job that is due later starts on time, also behind jobs that were just claimed', async () => {

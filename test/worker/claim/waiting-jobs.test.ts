@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { defineJob, typed } from '../../../src/index.ts'
-import { assertEachJobInOneTable, countRows, setup } from '../../support/mill.ts'
+import { assertEachJobInOneTable, countRows, manualSetup } from '../../support/mill.ts'
 import { watchStatements } from '../../support/statements.ts'
 import { until } from '../../support/until.ts'
 
@@ -12,7 +12,7 @@ test(
   'a worker drains 20 000 jobs that waited before its start at full speed at once',
   { tags: ['slow'], timeout: 300_000 },
   async () => {
-    await using t = await setup()
+    await using t = await manualSetup()
     const { mill, schema } = t
     using statements = watchStatements(schema)
     let done = 0
@@ -23,20 +23,15 @@ test(
       visit,
       Array.from({ length: JOBS }, (_, number) => number),
     )
-    const startedAt = performance.now()
     await worker.start()
     await until(() => done === JOBS, { ms: 120_000 })
 
     // Full speed: claims return as many jobs as there are slots for, and more, and none waits for a
-    // poll.
+    // poll, because the clock stands still.
     expect(statements.count('claim_jobs')).toBeGreaterThan(0)
     expect(statements.count('claim_jobs')).toBeLessThan(JOBS / SLOTS)
-    expect(performance.now() - startedAt).toBeLessThan(MAX_DURATION_MS)
     await worker.stop()
     expect(await countRows(t.sql, schema)).toMatchObject({ ready: 0, leases: 0, finished: JOBS })
     await assertEachJobInOneTable(t.sql, schema)
   },
 )
-
-// It takes two seconds; at one claim per poll it would take a hundred minutes.
-const MAX_DURATION_MS = 60_000

@@ -2,6 +2,8 @@
 import { expect, test } from 'vitest'
 import { createId } from '../../../src/core/id.ts'
 import { defineJob, typed } from '../../../src/index.ts'
+import { manualReplicas } from '../../limits/replicas.ts'
+import type { ManualReplicas } from '../../limits/replicas.ts'
 import { manualSetup, setup } from '../../support/mill.ts'
 import type { Setup, SetupOptions } from '../../support/mill.ts'
 import { watchStatements } from '../../support/statements.ts'
@@ -11,13 +13,13 @@ import { until } from '../../support/until.ts'
 const visit = defineJob('visit', { input: typed<string>() })
 const LISTENER_OR_NOT = [{ wake: 'listen' }, { wake: 'poll' }] as const
 
-interface Bench extends Setup {
+interface Bench extends ManualReplicas {
   readonly started: readonly string[]
 }
 
 /** An idle worker whose scan positions were moved forward by a first job. */
 async function idleWorker(options: SetupOptions = {}): Promise<Bench> {
-  const bench = await setup(options)
+  const bench = await manualReplicas(options)
   const started: string[] = []
   const worker = bench.mill.worker().handle(visit, (name) => {
     started.push(name)
@@ -26,15 +28,16 @@ async function idleWorker(options: SetupOptions = {}): Promise<Bench> {
   await worker.start()
   await until(() => started.length === 1)
   if (options.wake !== 'poll') await until(() => isListening(bench))
+  await bench.idle()
   return { ...bench, started }
 }
 
-test('a sleeping worker wakes for a new job long before its next poll', async () => {
+test('a sleeping worker wakes for a new job without a poll', async () => {
   await using bench = await idleWorker()
   using statements = watchStatements(bench.schema)
   await statements.quiet()
   await bench.mill.enqueue(visit, 'second')
-  await until(() => bench.started.includes('second'), { ms: 10_000 })
+  await until(() => bench.started.includes('second'))
 })
 
 test('a worker wakes at the earliest due time of its queues, not before', async () => {
@@ -67,16 +70,22 @@ test('a worker wakes at the earliest due time of its queues, not before', async 
 })
 
 test('a job that is due later than a timer can wait does not make the worker spin', async () => {
-  await using bench = await idleWorker()
+  // Only real timers overflow.
+  await using bench = await setup()
+  const started: string[] = []
+  await bench.mill
+    .worker()
+    .handle(visit, (name) => void started.push(name))
+    .start()
+  await until(() => isListening(bench))
   using statements = watchStatements(bench.schema)
   await bench.mill.enqueue(visit, 'far', { delay: '52w' })
   await bench.mill.enqueue(visit, 'near')
-  await until(() => bench.started.includes('near'))
+  await until(() => started.includes('near'))
   await statements.quiet(500)
 })
 
-// These tests mostly wait, so they run concurrently.
-test.concurrent.each(LISTENER_OR_NOT)(
+test.each(LISTENER_OR_NOT)(
   'due rows that an open transaction locked start soon after it rolls back, with $wake',
   async (options) => {
     await using bench = await idleWorker(options)
@@ -86,10 +95,11 @@ test.concurrent.each(LISTENER_OR_NOT)(
     await sql.query('begin')
     await sql.query('select from ready for update')
     // Enough empty claims that the retry delay has reached its maximum.
-    await until(() => statements.count('claim_jobs') > 12, { ms: 30_000 })
+    await bench.passUntil(() => statements.count('claim_jobs') > 12, 500)
     expect(started).toEqual(['first'])
     await sql.query('rollback')
-    await until(() => started.includes('locked'), { ms: 5_000 })
+    await bench.pass(2_000, 500)
+    await until(() => started.includes('locked'))
   },
 )
 
@@ -100,11 +110,12 @@ test.each(LISTENER_OR_NOT)(
     const { mill, sql, started } = bench
     await sql.query('begin')
     await mill.in(sql).enqueue(visit, 'late')
-    await until(() => isOld(bench))
+    await bench.pass(1_000)
     await mill.enqueue(visit, 'meanwhile')
-    await until(() => started.includes('meanwhile'))
+    await bench.passUntil(() => started.includes('meanwhile'), 250)
     await sql.query('commit')
-    await until(() => started.includes('late'), { ms: 10_000 })
+    await bench.pass(5_000, 500)
+    await until(() => started.includes('late'))
   },
 )
 
@@ -113,17 +124,18 @@ test('a job that commits late is found while a stream of others keeps the worker
   const { mill, sql, started } = bench
   await sql.query('begin')
   await mill.in(sql).enqueue(visit, 'late')
-  await until(() => isOld(bench))
-  const stream = repeatUntilStopped(() =>
-    mill.enqueueMany(
+  await bench.pass(1_000)
+  const stream = repeatUntilStopped(() => {
+    bench.clock.advance(50)
+    return mill.enqueueMany(
       visit,
       Array.from({ length: 50 }, () => 'more'),
-    ),
-  )
+    )
+  })
   try {
     await until(() => started.length > 500)
     await sql.query('commit')
-    await until(() => started.includes('late'), { ms: 15_000 })
+    await until(() => started.includes('late'))
   } finally {
     await stream.stop()
   }
@@ -134,11 +146,12 @@ test('a job that commits late is found while others are always due within a seco
   const { mill, sql, started } = bench
   await sql.query('begin')
   await mill.in(sql).enqueue(visit, 'late')
-  await until(() => isOld(bench))
+  await bench.pass(1_000)
   const delays = Array.from({ length: 50 }, (_, index) => index * 400)
   for (const delay of delays) await mill.enqueue(visit, 'tick', { delay })
   await sql.query('commit')
-  await until(() => started.includes('late'), { ms: 15_000 })
+  await bench.pass(5_000, 400)
+  await until(() => started.includes('late'))
   expect(started.filter((name) => name === 'tick').length).toBeLessThan(delays.length)
 })
 
@@ -177,7 +190,8 @@ test.each(LISTENER_OR_NOT)(
     await insertUnannouncedJob(sql)
     // With a listener it would be found by the poll, after 30 s; other jobs that are claimed bring it forward.
     if (wake === 'listen') await mill.enqueue(visit, 'another', { delay: 100 })
-    await until(() => started.includes('old'), { ms: 15_000 })
+    await bench.pass(5_000, 250)
+    await until(() => started.includes('old'))
   },
 )
 
@@ -202,14 +216,6 @@ async function isListening({ sql }: Setup): Promise<boolean> {
      where application_name = 'millrace listen' and state = 'idle' and datname = current_database()`,
   )
   return rows.length > 0
-}
-
-/** Whether the open transaction of the test's session is older than the scan positions. */
-async function isOld({ sql }: Setup): Promise<boolean> {
-  const { rows } = await sql.query<{ old: boolean }>(
-    `select clock_timestamp() - now() > interval '1 second' as old`,
-  )
-  return rows[0]?.old === true
 }
 
 test('a job from a producer whose clock is a little ahead costs one claim, and does not start early', async () => {

@@ -154,7 +154,7 @@ test.each(Object.entries(places))('pause in %s waits only for other runs', async
   const fromOutside = worker.pause()
   expect(await isPending(fromOutside)).toBe(true)
   runs.open()
-  await until(() => seen.length > 0, { ms: 3_000 })
+  await until(() => seen.length > 0)
   await fromOutside
   expect(new Set(seen)).toEqual(new Set([0]))
   expect(await countRows(t.sql, t.schema)).toMatchObject({ leases: 0 })

@@ -176,12 +176,9 @@ test('a settlement that cannot reach the database rejects after its time limit',
   handle?.complete().catch((error: unknown) => {
     end = error
   })
-  await until(
-    () => {
-      t.clock.advance(1_000)
-      return end !== undefined
-    },
-    { ms: 10_000 },
-  )
+  await until(() => {
+    t.clock.advance(1_000)
+    return end !== undefined
+  })
   expect(end).toMatchObject({ name: 'DatabaseError', retryable: true })
 })

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { CancelledError, defineJob, LeaseLostError, typed } from '../../../src/index.ts'
 import type { Run } from '../../../src/index.ts'
+import { manualReplicas } from '../../limits/replicas.ts'
 import { manualSetup, setup } from '../../support/mill.ts'
 import type { Setup } from '../../support/mill.ts'
 import { notices } from '../../support/notices.ts'
@@ -12,15 +13,15 @@ const LISTENER_OR_NOT = [{ wake: 'listen' }, { wake: 'poll' }] as const
 
 interface StartedRun {
   readonly id: string
-  /** When its signal aborted, and why. */
-  readonly aborted: Promise<{ readonly at: number; readonly reason: unknown }>
+  /** Why its signal aborted. */
+  readonly aborted: Promise<{ readonly reason: unknown }>
 }
 
 /** A run that continues until its signal aborts. */
 async function startRun({ mill }: Setup): Promise<StartedRun> {
-  let onAborted: ((aborted: { at: number; reason: unknown }) => void) | undefined
+  let onAborted: ((aborted: { reason: unknown }) => void) | undefined
   let hasStarted = false
-  const aborted = new Promise<{ at: number; reason: unknown }>((resolve) => {
+  const aborted = new Promise<{ reason: unknown }>((resolve) => {
     onAborted = resolve
   })
   const worker = mill.worker().handle(visit, async (_input, run: Run) => {
@@ -28,11 +29,11 @@ async function startRun({ mill }: Setup): Promise<StartedRun> {
     await new Promise<void>((resolve) => {
       run.signal.addEventListener('abort', () => resolve(), { once: true })
     })
-    onAborted?.({ at: performance.now(), reason: run.signal.reason })
+    onAborted?.({ reason: run.signal.reason })
     run.signal.throwIfAborted()
   })
-  await worker.start()
   const { id } = await mill.enqueue(visit, 'x')
+  await worker.start()
   await until(() => hasStarted)
   return { id, aborted }
 }
@@ -46,21 +47,21 @@ async function isListening({ sql }: Setup): Promise<boolean> {
 }
 
 test.each(LISTENER_OR_NOT)(
-  'a run is aborted within a second or two after another client cancelled it, with $wake',
+  'a run is aborted within a second after another client cancelled it, with $wake',
   { tags: ['slow'] },
   async (options) => {
-    await using bench = await setup(options)
+    await using bench = await manualReplicas(options)
     await using other = await setup({ schema: bench.schema })
     const { id, aborted } = await startRun(bench)
     if (options.wake === 'listen') await until(() => isListening(bench))
+    await bench.idle()
 
-    const cancelledAt = performance.now()
     await other.mill.jobs.cancel(id, { by: 'ada' })
-    const { at, reason } = await aborted
+    if (options.wake === 'poll') await bench.pass(1_000)
+    const { reason } = await aborted
 
     expect(reason).toBeInstanceOf(CancelledError)
     expect(reason).toMatchObject({ id, by: 'ada' })
-    expect(at - cancelledAt).toBeLessThan(5_000)
     expect(await other.mill.jobs.wait(id)).toMatchObject({ state: 'cancelled', by: 'ada' })
   },
 )
@@ -69,17 +70,17 @@ test.each(LISTENER_OR_NOT)(
   'a run whose job was cancelled by force is aborted as soon, with $wake',
   { tags: ['slow'] },
   async (options) => {
-    await using bench = await setup(options)
+    await using bench = await manualReplicas(options)
     await using other = await setup({ schema: bench.schema })
     const { id, aborted } = await startRun(bench)
     if (options.wake === 'listen') await until(() => isListening(bench))
+    await bench.idle()
 
-    const cancelledAt = performance.now()
     await other.mill.jobs.cancel(id, { force: true })
-    const { at, reason } = await aborted
+    if (options.wake === 'poll') await bench.pass(1_000)
+    const { reason } = await aborted
 
     expect(reason).toBeInstanceOf(LeaseLostError)
-    expect(at - cancelledAt).toBeLessThan(5_000)
     expect(await other.mill.jobs.get(id)).toMatchObject({ state: 'cancelled', run: 1 })
   },
 )

@@ -247,7 +247,8 @@ test(
       const id = await insertLease(sql, { kind: 'quick', endsAt: clock.now() + ends })
       const end = clock.now() + ends
       await until(async () => {
-        clock.advance(50)
+        clock.advance(250)
+        await statements.quiet(10)
         return (await collect(mill.jobs.journal(id))).length > 0
       })
       const [entry] = await collect(mill.jobs.journal(id))

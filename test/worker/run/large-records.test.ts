@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { defineJob, typed } from '../../../src/index.ts'
 import { gate } from '../../support/gate.ts'
-import { setup } from '../../support/mill.ts'
+import { NEVER_MS, setup } from '../../support/mill.ts'
 import { runSql } from '../../support/sql.ts'
 import { until } from '../../support/until.ts'
 
@@ -10,7 +10,7 @@ const small = defineJob('small')
 const LONG = 'x'.repeat(200_000)
 
 test('a large result that takes long to write delays the end of no other job', async () => {
-  await using bench = await setup()
+  await using bench = await setup({ timeoutMs: NEVER_MS })
   const { mill, sql } = bench
   using ends = gate()
   const worker = mill
@@ -34,7 +34,7 @@ test('a large result that takes long to write delays the end of no other job', a
   await until(async () => (await waiting(bench.url)) > 0)
   const others = await Promise.all([mill.enqueue(small), mill.enqueue(small)])
   for (const each of others) {
-    expect((await mill.jobs.wait(each.id, { timeout: '20s' })).state).toBe('completed')
+    expect((await mill.jobs.wait(each.id)).state).toBe('completed')
   }
   await sql.query('commit')
   expect(await mill.jobs.wait(big, id)).toMatchObject({ state: 'completed', result: LONG })

@@ -5,7 +5,7 @@ import { recordError } from '../../../src/core/recorded-error.ts'
 import { logText } from '../../../src/worker/run/log-writer.ts'
 import { noteText } from '../../../src/worker/run/run.ts'
 import { liveHeap } from '../../support/heap.ts'
-import { countRows, manualSetup, setup } from '../../support/mill.ts'
+import { countRows, manualSetup, NEVER_MS, setup } from '../../support/mill.ts'
 import type { Setup } from '../../support/mill.ts'
 import { until } from '../../support/until.ts'
 
@@ -88,9 +88,9 @@ test(
 )
 
 test('a write that hangs does not stop the worker', { tags: ['slow'] }, async () => {
-  await using t = await setup()
+  await using t = await setup({ timeoutMs: NEVER_MS })
   const { unblock } = await startBlocked(t, 50, (run) => run.log('a'))
-  await until(async () => (await finished(t)) === 50, { ms: 20_000 })
+  await until(async () => (await finished(t)) === 50)
   await unblock()
   await until(async () => (await t.sql.query('select from logs')).rowCount === 50)
 })

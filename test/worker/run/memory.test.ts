@@ -38,7 +38,7 @@ test(
     await drained(JOBS)
     // Under 10 bytes when this test was written; an id that is kept takes 50, a run a kilobyte and more. The last
     // batch may be written and its response still be on its way.
-    await expect.poll(() => (liveHeap() - early) / JOBS, { timeout: 10_000 }).toBeLessThan(30)
+    await expect.poll(() => (liveHeap() - early) / JOBS).toBeLessThan(30)
     await worker.stop()
   },
 )

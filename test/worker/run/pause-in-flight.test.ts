@@ -29,7 +29,7 @@ test('jobs of a queue that is paused during their claim go back, and none of the
   await untilBlocked(sql)
   await mill.queues.pause('default')
   await other.query('rollback')
-  await until(async () => (await countRows(sql, schema)).ready === JOBS, { ms: 5_000 })
+  await until(async () => (await countRows(sql, schema)).ready === JOBS)
   expect(done).toBe(4)
   await worker.stop()
   await assertEachJobInOneTable(sql, schema)

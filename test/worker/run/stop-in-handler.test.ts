@@ -62,7 +62,7 @@ test('jobs that wait behind a run that stops the worker go back, and none starts
   void stopped?.then(() => {
     isStopped = true
   })
-  await until(() => isStopped, { ms: 5_000 })
+  await until(() => isStopped)
   expect(late, 'runs that started after the stop').toBe(0)
   expect(await countRows(sql, schema)).toMatchObject({ ready: 18, leases: 0, finished: 2 })
   await assertRunsRecordedOnce(sql, schema)

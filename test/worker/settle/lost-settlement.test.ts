@@ -142,7 +142,7 @@ test(
       log.messages.some((message) => message.startsWith('a run could not be settled')),
     )
     await sql.query('drop trigger full_disk on finished')
-    await until(async () => (await countRows(sql, schema)).finished === 1, { ms: 25_000 })
+    await until(async () => (await countRows(sql, schema)).finished === 1)
     expect(calls).toBe(2)
     // Its own worker put it back: a lease in its name that it does not run.
     expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed', run: 2, failures: 0 })

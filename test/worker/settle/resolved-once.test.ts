@@ -44,7 +44,7 @@ test(
     void worker.stop({ grace: 0 }).then(() => {
       isStopped = true
     })
-    await until(() => isStopped, { ms: 5_000 })
+    await until(() => isStopped)
     expect(await countRows(sql, schema)).toMatchObject({ finished: 2, ready: 0, leases: 1 })
     const jobs = await Promise.all(enqueued.map(({ id }) => mill.jobs.get(id)))
     expect(jobs).toMatchObject([
@@ -82,6 +82,6 @@ test(
     await until(() => done >= 2_000)
     await until(async () => (await countRows(sql, schema)).leases === done)
     await other.query('rollback')
-    await until(async () => (await countRows(sql, schema)).finished === JOBS + 1, { ms: 10_000 })
+    await until(async () => (await countRows(sql, schema)).finished === JOBS + 1)
   },
 )

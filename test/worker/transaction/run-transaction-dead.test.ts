@@ -2,7 +2,12 @@ import { expect, test } from 'vitest'
 import { defineJob, defineStream, typed } from '../../../src/index.ts'
 import { effects } from '../../support/effects.ts'
 import { databaseOfFile } from '../../support/file-database.ts'
-import { assertEachJobInOneTable, assertRunsRecordedOnce, setup } from '../../support/mill.ts'
+import {
+  assertEachJobInOneTable,
+  assertRunsRecordedOnce,
+  NEVER_MS,
+  setup,
+} from '../../support/mill.ts'
 import { proxyTo } from '../../support/proxy.ts'
 import type { Proxy } from '../../support/proxy.ts'
 import { until } from '../../support/until.ts'
@@ -123,7 +128,7 @@ test(
   { tags: ['slow'] },
   async () => {
     await using proxy = await proxyTo(await databaseOfFile())
-    await using bench = await setup({ database: proxy.url })
+    await using bench = await setup({ database: proxy.url, timeoutMs: NEVER_MS })
     const { mill } = bench
     const longLease = defineJob('patient', { input: typed<string>(), lease: '10m' })
     let isDead = false
@@ -137,10 +142,8 @@ test(
     await mill.enqueue(longLease, 'x')
     await worker.start()
     await until(() => isDead)
-    const startedAt = performance.now()
     await worker.stop({ grace: 0 })
-    await mill.close()
-    expect(performance.now() - startedAt).toBeLessThan(15_000)
+    await expect(mill.close()).resolves.toBeUndefined()
   },
 )
 
