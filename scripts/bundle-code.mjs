@@ -15,9 +15,10 @@ import { packageFolder } from './tools.mjs'
  */
 export async function bundleCode(dist, entryPoints) {
   const sources = entryPoints.map((entryPoint) => `src/${entryPoint}.ts`)
-  await bundle([...sources, 'src/cli/main.ts'], { dir: dist, format: 'es', extension: 'js' })
+  // The internals share the chunks of the entry points, so that both have the same classes and state.
+  const modules = [...sources, 'src/cli/main.ts', 'scripts/internals.ts']
+  await bundle(modules, { dir: dist, format: 'es', extension: 'js' })
   await bundle(sources, { dir: dist, format: 'cjs', extension: 'cjs' })
-  await bundle(['scripts/internals.ts'], { dir: dist, format: 'es', extension: 'js' })
 }
 
 /**
@@ -43,7 +44,6 @@ async function bundle(sources, { dir, format, extension }) {
     format,
     entryFileNames: `[name].${extension}`,
     chunkFileNames: `parts/[name].${extension}`,
-    codeSplitting: sources.length > 1,
     comments: format === 'es',
     // Enough for stack traces. The bundles are readable, so the sources are not shipped again.
     sourcemap: true,
