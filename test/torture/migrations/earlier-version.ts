@@ -42,7 +42,15 @@ export function earlierVersions(): readonly EarlierVersion[] {
 const MIN_VERSION = 2
 
 const FIRST_RELEASE = '501e3d8d810a0940b5dfae4d7eb4bc41e0b1bdaa'
-const LAST_RELEASE = '417aaf645091551af3262a5954b182d191c156a6'
+const SECOND_RELEASE = '417aaf645091551af3262a5954b182d191c156a6'
+/** Release 0.3.0. When you replace it, keep its commit in `RELEASES`. */
+export const LAST_RELEASE = 'd379894157e1d03c21e4b79cf10905f7b6f34dbe'
+const RELEASES = [FIRST_RELEASE, SECOND_RELEASE, LAST_RELEASE]
+
+/** The releases that the history has, oldest first. */
+export function releases(): readonly EarlierVersion[] {
+  return RELEASES.flatMap((commit) => versionAt(commit) ?? [])
+}
 
 /** Undefined if the history does not have it, as in a shallow clone. */
 export function lastRelease(): EarlierVersion | undefined {
@@ -56,10 +64,12 @@ export function firstRelease(): EarlierVersion | undefined {
 
 /** Release 0.2.0, which locks dedup keys only with advisory locks. */
 export function releaseBeforeRowLocks(): EarlierVersion | undefined {
-  return versionAt('417aaf645091551af3262a5954b182d191c156a6')
+  return versionAt(SECOND_RELEASE)
 }
 
-function versionAt(commit: string): EarlierVersion | undefined {
+/** The version at a commit, tag or branch. Undefined if the history does not have it. */
+export function versionAt(revision: string): EarlierVersion | undefined {
+  const commit = git(['rev-parse', '--verify', `${revision}^{commit}`]).trim()
   const newest = migrationsOf(commit).length
   return newest === 0 ? undefined : { newest, commit }
 }
@@ -86,6 +96,15 @@ export function builtVersion({ newest, commit }: EarlierVersion): string {
   return folder
 }
 
+/** Writes these paths of a commit into a new folder. */
+export function checkOut(commit: string, paths: readonly string[], folder: string): void {
+  mkdirSync(folder, { recursive: true })
+  const packed = run('git', ['archive', '--format=tar', commit, ...paths])
+  run('tar', ['-xf', '-', '-C', folder], { input: packed })
+  // Uses the installed packages, which are a newer superset of those in its lock file.
+  symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'))
+}
+
 const root = fileURLToPath(new URL('../../../', import.meta.url))
 const MIGRATIONS = 'src/database/migrations'
 
@@ -93,13 +112,9 @@ const MIGRATIONS = 'src/database/migrations'
 // concurrently.
 function build(commit: string, folder: string): void {
   const temporary = `${folder}-${process.pid}`
-  mkdirSync(temporary, { recursive: true })
   try {
     const files = ['src', 'scripts', 'package.json', 'tsconfig.json', 'tsconfig.build.json']
-    const packed = run('git', ['archive', '--format=tar', commit, ...files])
-    run('tar', ['-xf', '-', '-C', temporary], { input: packed })
-    // Uses the installed packages, which are a newer superset of those in its lock file.
-    symlinkSync(join(root, 'node_modules'), join(temporary, 'node_modules'))
+    checkOut(commit, files, temporary)
     run(process.execPath, ['scripts/build.mjs'], { cwd: temporary })
     if (!existsSync(folder)) renameSync(temporary, folder)
   } finally {

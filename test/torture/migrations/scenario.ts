@@ -3,8 +3,8 @@ import type { TestServer } from '../../support/postgres-server.ts'
 import {
   earlierVersions,
   firstRelease,
-  lastRelease,
   NO_HISTORY,
+  releases,
   thisVersion,
 } from './earlier-version.ts'
 import { formatUnderLoad, isClean, rolloutText } from './report.ts'
@@ -41,18 +41,18 @@ export async function migrationsUnderLoad(
   }
 }
 
-/** From the first and the last release to this version and back, with each workload. Returns whether all passed. */
+/** From each release to this version and back, with each workload. Returns whether all passed. */
 export async function rollouts(
   options: Pick<RolloutOptions, 'seed' | 'jobs'>,
   print: (line: string) => void,
 ): Promise<boolean> {
+  if (firstRelease() === undefined) throw new Error(NO_HISTORY)
   const server = await startDurableServer()
   try {
     let hasPassed = true
-    for (const from of [firstRelease(), lastRelease()]) {
-      if (from === undefined) throw new Error(NO_HISTORY)
+    for (const from of releases()) {
       for (const [name, createWorkload] of WORKLOADS) {
-        const url = await server.createDatabase(`${name}_${from.newest}`)
+        const url = await server.createDatabase(`${name}_${from.commit.slice(0, 12)}`)
         const report = await rollOutAndBack(url, { ...options, from, createWorkload })
         print(rolloutText(`${name} from version ${from.newest}`, report))
         hasPassed &&= report.violations.length === 0
