@@ -1,0 +1,57 @@
+// Runs the last release's tests of the public API against the current build, and lists the differences:
+// `npm run test:release -- [--release <commit>] [part of a test file's path]...`
+import { mkdtempSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { parseArgs } from 'node:util'
+import { LAST_RELEASE, thisVersion, versionAt } from '../torture/migrations/earlier-version.ts'
+import { compare } from './comparison.ts'
+import { writeControlProject, writeCurrentProject } from './projects.ts'
+import { createReport } from './report.ts'
+import { runTests } from './run-tests.ts'
+
+// Vite has set it to `development` to load this program, and Vitest would keep that.
+process.env['NODE_ENV'] = 'test'
+
+try {
+  process.exitCode = await main()
+} catch (error) {
+  process.stderr.write(`The comparison failed. ${String(error)}\n`)
+  process.exitCode = 2
+}
+
+async function main(): Promise<number> {
+  const { values, positionals: filters } = parseArgs({
+    options: { release: { type: 'string', default: LAST_RELEASE } },
+    allowPositionals: true,
+  })
+  const release = versionAt(values.release)
+  if (release === undefined) {
+    throw new Error(
+      `the git history has no release ${values.release}. In a shallow clone, run: git fetch --unshallow`,
+    )
+  }
+  const folder = mkdtempSync(join(thisVersion().folder, 'build', 'release-'))
+  process.on('exit', () => rmSync(folder, { recursive: true, force: true }))
+  const current = join(folder, 'current')
+  const control = join(folder, 'control')
+
+  const selection = writeCurrentProject(current, release, filters)
+  const comparison = await compare(selection.files, {
+    current(files) {
+      print(`Running ${files.length} files of ${release.commit.slice(0, 8)} on the current build`)
+      return runTests(current, files)
+    },
+    release(files) {
+      print(`Running the files with failures on the release: ${files.join(' ')}`)
+      writeControlProject(control, release, selection)
+      return runTests(control, files)
+    },
+  })
+  const { text, exitCode } = createReport(comparison, selection.leftOut)
+  print(text)
+  return exitCode
+}
+
+function print(line: string): void {
+  process.stdout.write(`${line}\n`)
+}
