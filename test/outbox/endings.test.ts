@@ -33,6 +33,9 @@ test('if a worker dies after a delivery, another one delivers the next message o
   await using worker = t.mill.worker().deliver(mails, (name) => void names.push(name))
   await worker.start()
   await until(async () => (await t.sql.query('select from outbox_heads')).rows.length === 1)
+  // A worker also scans when it begins to listen.
+  await t.listening(1)
+  await t.statements.quiet()
   await endSilently(t, 'ready', 'completed')
   await t.pass(1_000)
   await until(() => names.length === 1)

@@ -64,17 +64,17 @@ test('a worker resumes within two seconds after a long outage', async () => {
   await using t = await manualReplicas()
   let isDown = false
   await using proxy = await proxyTo(t.url, { refuse: () => (isDown ? Buffer.alloc(0) : undefined) })
-  await using proxied = await t.join({ url: proxy.url })
+  // A listener that reconnects would wake the worker, and hide a long backoff.
+  await using proxied = await t.join({ url: proxy.url, wake: 'poll' })
   await proxied
     .worker()
     .handle(visit, () => undefined)
     .start()
-  await t.listening(1)
   await t.idle()
   isDown = true
   proxy.reset()
   const { id } = await t.mill.enqueue(visit, 1)
-  await t.pass(35_000, 5_000)
+  await t.pass(50_000, 5_000)
   expect(await t.mill.jobs.get(id)).toMatchObject({ state: 'pending' })
   isDown = false
   await t.pass(2_000, 500)

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { databaseOfFile } from '../../support/file-database.ts'
+import { setup } from '../../support/mill.ts'
 import { proxyTo } from '../../support/proxy.ts'
 import { useBrowser } from './fixture.ts'
 import { hasNoBrowser } from './chromium.ts'
@@ -12,7 +13,7 @@ test.skipIf(hasNoBrowser)(
   async () => {
     const database = await proxyTo(await databaseOfFile())
     onCleanup(() => database.close())
-    const { mill, page } = await show({
+    const { schema, page } = await show({
       database: database.url,
       fill: (mill) => mill.enqueueMany(charge, orders(2)),
     })
@@ -22,9 +23,12 @@ test.skipIf(hasNoBrowser)(
     database.reset()
     await page.getByText(/^Not updated since/).waitFor()
     expect(await due.innerText()).toBe('2')
+    // Before the database is back, so that the dashboard cannot cache the old number again.
+    await using direct = await setup({ schema })
+    await direct.mill.enqueueMany(charge, orders(2))
     database.thaw()
-    await mill.enqueueMany(charge, orders(2))
     await page.getByRole('button', { name: 'Try again' }).click()
-    await expect.poll(() => due.innerText()).toBe('4')
+    // The dashboard and the page each back off for up to a minute.
+    await expect.poll(() => due.innerText(), { timeout: 180_000 }).toBe('4')
   },
 )
