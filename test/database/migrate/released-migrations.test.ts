@@ -1,0 +1,13 @@
+import { createHash } from 'node:crypto'
+import { expect, test } from 'vitest'
+import { releasedMigrations } from '../../../src/database/migration-files.ts'
+
+// Databases store these checksums, and open() rejects a difference. Add a row for each release, and never change one.
+test.each([
+  { release: '0.1.0', newest: 21, hash: 'b66cb011c2f95aec' },
+  { release: '0.2.0', newest: 45, hash: '3822cbba6bc44fa1' },
+  { release: '0.3.0', newest: 71, hash: '5498a9e697f6ffe8' },
+])('the migrations of release $release are unchanged', async ({ newest, hash }) => {
+  const checksums = (await releasedMigrations()).slice(0, newest).map(({ checksum }) => checksum)
+  expect(createHash('sha256').update(checksums.join()).digest('hex').slice(0, 16)).toBe(hash)
+})
