@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, test } from 'vitest'
 import { countRows, manualSetup } from '../support/mill.ts'
 import type { ManualSetup } from '../support/mill.ts'

@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, test } from 'vitest'
 import { defineJob, RateLimited, typed } from '../../src/index.ts'
 import type { BatchOptions, JobKind, WorkerOptions } from '../../src/index.ts'
@@ -39,13 +38,17 @@ test('without within, the due jobs start at once, in order and in batches of siz
   expect(calls).toEqual([[0, 1, 2], [3, 4, 5], [6]])
 })
 
-test('a backlog gives full batches, also if a claim cannot fill all slots', async () => {
-  await using t = await manualSetup()
-  await t.mill.enqueueMany(index, numbers(1_200))
-  const { sizes } = await collectCalls(t, { size: 600 })
-  await untilRows(t, 'finished', 1_200)
-  expect(sizes()).toEqual([600, 600])
-})
+test(
+  'a backlog gives full batches, also if a claim cannot fill all slots',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    await t.mill.enqueueMany(index, numbers(1_200))
+    const { sizes } = await collectCalls(t, { size: 600 })
+    await untilRows(t, 'finished', 1_200)
+    expect(sizes()).toEqual([600, 600])
+  },
+)
 
 test('a batch starts when its first job has waited for within, and its jobs start then', async () => {
   await using t = await manualSetup()
@@ -77,7 +80,7 @@ test('a batch that becomes full does not wait for within', async () => {
   expect(calls).toEqual([[0, 1, 2]])
 })
 
-test('leases are renewed while a batch waits for more jobs', async () => {
+test('leases are renewed while a batch waits for more jobs', { tags: ['slow'] }, async () => {
   await using t = await manualSetup()
   const { calls } = await collectCalls(t, { size: 3, within: '6s' })
   await t.mill.enqueue(index, 0, { lease: '3s' })
@@ -103,7 +106,7 @@ test('at a shutdown the jobs of a batch that has not started are released', asyn
   expect(t.clock.timers).toBe(0)
 })
 
-test('a batch takes one slot of its worker', async () => {
+test('a batch takes one slot of its worker', { tags: ['slow'] }, async () => {
   await using t = await manualSetup()
   using held = gate()
   await t.mill.enqueueMany(index, numbers(50))
@@ -116,20 +119,24 @@ test('a batch takes one slot of its worker', async () => {
   expect(held.peak).toBe(3)
 })
 
-test('the concurrency of the handler counts batches, and leaves the other slots free', async () => {
-  await using t = await manualSetup()
-  using held = gate()
-  await t.mill.enqueueMany(index, numbers(50))
-  const worker = t.mill.worker({ concurrency: 3 }).handle(single, () => undefined)
-  await worker.handleMany(index, () => held.enter('batch'), { size: 10, concurrency: 2 }).start()
-  await until(() => held.now === 2)
-  await t.mill.enqueueMany(single, numbers(3))
-  await untilRows(t, 'finished', 3)
-  await untilRows(t, 'leases', 20)
-  held.open()
-  await untilRows(t, 'finished', 53)
-  expect(held.peak).toBe(2)
-})
+test(
+  'the concurrency of the handler counts batches, and leaves the other slots free',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    using held = gate()
+    await t.mill.enqueueMany(index, numbers(50))
+    const worker = t.mill.worker({ concurrency: 3 }).handle(single, () => undefined)
+    await worker.handleMany(index, () => held.enter('batch'), { size: 10, concurrency: 2 }).start()
+    await until(() => held.now === 2)
+    await t.mill.enqueueMany(single, numbers(3))
+    await untilRows(t, 'finished', 3)
+    await untilRows(t, 'leases', 20)
+    held.open()
+    await untilRows(t, 'finished', 53)
+    expect(held.peak).toBe(2)
+  },
+)
 
 test('the cap of a queue counts jobs', async () => {
   await using t = await manualSetup()
@@ -166,63 +173,79 @@ test('after each failure the batches of a job halve, so a bad job ends up alone'
   expect((await t.mill.jobs.dead().page()).items).toHaveLength(1)
 })
 
-test('a waiting batch of failed jobs does not make the worker claim a whole backlog', async () => {
-  await using t = await manualSetup()
-  using held = gate()
-  using statements = watchStatements(t.schema)
-  await t.mill.enqueue(index, 0)
-  await t.sql.query('update ready set failures = 1')
-  const worker = t.mill.worker({ concurrency: 1 })
-  await worker.handleMany(index, () => held.enter('batch'), { size: 10, within: '1m' }).start()
-  await untilRows(t, 'leases', 1)
-  await t.mill.enqueueMany(index, numbers(200, 1))
-  await until(() => held.now === 1)
-  await statements.quiet(50)
-  expect((await t.sql.query('select from leases')).rowCount).toBeLessThanOrEqual(20)
-})
+test(
+  'a waiting batch of failed jobs does not make the worker claim a whole backlog',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    using held = gate()
+    using statements = watchStatements(t.schema)
+    await t.mill.enqueue(index, 0)
+    await t.sql.query('update ready set failures = 1')
+    const worker = t.mill.worker({ concurrency: 1 })
+    await worker.handleMany(index, () => held.enter('batch'), { size: 10, within: '1m' }).start()
+    await untilRows(t, 'leases', 1)
+    await t.mill.enqueueMany(index, numbers(200, 1))
+    await until(() => held.now === 1)
+    await statements.quiet(50)
+    expect((await t.sql.query('select from leases')).rowCount).toBeLessThanOrEqual(20)
+  },
+)
 
 const tenant = defineJob('tenant', { input: typed<number>(), group: (n) => `g${n % 40}` })
 
-test('with perGroup all jobs of a batch have one group, and batches are full', async () => {
-  await using t = await manualSetup()
-  const calls: string[] = []
-  await t.mill.enqueueMany(tenant, numbers(400))
-  const worker = t.mill.worker({ concurrency: 3 }).handleMany(
-    tenant,
-    (jobs, { group }) => {
-      calls.push(`${group} ${jobs.filter(({ run }) => run.group === group).length}`)
-    },
-    { size: 5, perGroup: true },
-  )
-  await worker.start()
-  await untilRows(t, 'finished', 400)
-  const round = numbers(40).map((n) => `g${n} 5`)
-  expect(calls.toSorted()).toEqual([...round, ...round].toSorted())
-})
+test(
+  'with perGroup all jobs of a batch have one group, and batches are full',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const calls: string[] = []
+    await t.mill.enqueueMany(tenant, numbers(400))
+    const worker = t.mill.worker({ concurrency: 3 }).handleMany(
+      tenant,
+      (jobs, { group }) => {
+        calls.push(`${group} ${jobs.filter(({ run }) => run.group === group).length}`)
+      },
+      { size: 5, perGroup: true },
+    )
+    await worker.start()
+    await untilRows(t, 'finished', 400)
+    const round = numbers(40).map((n) => `g${n} 5`)
+    expect(calls.toSorted()).toEqual([...round, ...round].toSorted())
+  },
+)
 
-test('with perGroup a batch starts early if another group has jobs and no slot', async () => {
-  await using t = await manualSetup()
-  await t.mill.enqueueMany(tenant, numbers(6))
-  const options = { kind: tenant, size: 5, perGroup: true, within: '1m' } as const
-  const { calls } = await collectCalls(t, options, { concurrency: 2 })
-  await until(() => calls.length >= 4)
-  await untilRows(t, 'ready', 0)
-  expect(calls.every((call) => call.length === 1)).toBe(true)
-})
+test(
+  'with perGroup a batch starts early if another group has jobs and no slot',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    await t.mill.enqueueMany(tenant, numbers(6))
+    const options = { kind: tenant, size: 5, perGroup: true, within: '1m' } as const
+    const { calls } = await collectCalls(t, options, { concurrency: 2 })
+    await until(() => calls.length >= 4)
+    await untilRows(t, 'ready', 0)
+    expect(calls.every((call) => call.length === 1)).toBe(true)
+  },
+)
 
-test('without perGroup a batch mixes groups, and has no group itself', async () => {
-  await using t = await manualSetup()
-  const calls: unknown[] = []
-  await t.mill.enqueueMany(tenant, numbers(20))
-  const worker = t.mill.worker({ concurrency: 1 })
-  worker.handleMany(tenant, (jobs, { group }) => void calls.push([jobs.length, group]), {
-    size: 20,
-    within: '1m',
-  })
-  await worker.start()
-  await untilRows(t, 'finished', 20)
-  expect(calls).toEqual([[20, undefined]])
-})
+test(
+  'without perGroup a batch mixes groups, and has no group itself',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const calls: unknown[] = []
+    await t.mill.enqueueMany(tenant, numbers(20))
+    const worker = t.mill.worker({ concurrency: 1 })
+    worker.handleMany(tenant, (jobs, { group }) => void calls.push([jobs.length, group]), {
+      size: 20,
+      within: '1m',
+    })
+    await worker.start()
+    await untilRows(t, 'finished', 20)
+    expect(calls).toEqual([[20, undefined]])
+  },
+)
 
 test('a limit of concurrency counts each job of a batch', async () => {
   await using t = await manualSetup()
@@ -237,7 +260,7 @@ test('a limit of concurrency counts each job of a batch', async () => {
   await untilNudged(t, async () => (await t.sql.query('select from finished')).rowCount === 20)
 })
 
-test('with perGroup the batches of a limited queue are full too', async () => {
+test('with perGroup the batches of a limited queue are full too', { tags: ['slow'] }, async () => {
   await using t = await manualSetup()
   await t.mill.queues.limit('default', { perGroup: { concurrency: 100 } })
   for (const group of ['a', 'b', 'c', 'd']) await t.mill.enqueueMany(index, numbers(100), { group })
@@ -274,25 +297,29 @@ test('a batch that throws RateLimited holds its group with one statement', async
   expect(statements.count('hold_queue')).toBe(1)
 })
 
-test('a worker that waits for a batch to fill does not poll, and leaks no timers', async () => {
-  await using t = await manualSetup()
-  using statements = watchStatements(t.schema)
-  const worker = t.mill.worker({ concurrency: 2 }).handle(single, () => undefined)
-  await worker.handleMany(index, () => undefined, { size: 5, within: '1m' }).start()
-  await statements.quiet(100)
-  const idleTimers = t.clock.timers
-  await t.mill.enqueueMany(index, numbers(200))
-  await untilRows(t, 'finished', 200)
-  await t.mill.enqueue(index, 200)
-  await untilRows(t, 'leases', 1)
-  await statements.quiet(100)
-  const before = statements.names.length
-  for (let step = 0; step < 10; step += 1) {
-    t.clock.advance(20)
-    await statements.quiet(10)
-  }
-  const polls = statements.names.slice(before).filter((name) => /claim|next_due/.test(name))
-  // On a slow machine, one round of each kind may come late.
-  expect(polls.length).toBeLessThanOrEqual(4)
-  expect(t.clock.timers).toBeLessThan(idleTimers + 20)
-})
+test(
+  'a worker that waits for a batch to fill does not poll, and leaks no timers',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    using statements = watchStatements(t.schema)
+    const worker = t.mill.worker({ concurrency: 2 }).handle(single, () => undefined)
+    await worker.handleMany(index, () => undefined, { size: 5, within: '1m' }).start()
+    await statements.quiet(100)
+    const idleTimers = t.clock.timers
+    await t.mill.enqueueMany(index, numbers(200))
+    await untilRows(t, 'finished', 200)
+    await t.mill.enqueue(index, 200)
+    await untilRows(t, 'leases', 1)
+    await statements.quiet(100)
+    const before = statements.names.length
+    for (let step = 0; step < 10; step += 1) {
+      t.clock.advance(20)
+      await statements.quiet(10)
+    }
+    const polls = statements.names.slice(before).filter((name) => /claim|next_due/.test(name))
+    // On a slow machine, one round of each kind may come late.
+    expect(polls.length).toBeLessThanOrEqual(4)
+    expect(t.clock.timers).toBeLessThan(idleTimers + 20)
+  },
+)

@@ -13,33 +13,29 @@ test.each([
   expect(sizes.map((_size, failures) => sizeAfter(failures, 100, limit))).toEqual(sizes)
 })
 
-test(
-  'with few attempts a bad job still ends no other job of its batch',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await setup()
-    const index = defineJob('index', {
-      input: typed<number>(),
-      retry: { failures: 3, backoff: { type: 'fixed', base: 1, jitter: 0 } },
-    })
-    await t.mill.enqueueMany(
+test('with few attempts a bad job still ends no other job of its batch', async () => {
+  await using t = await setup()
+  const index = defineJob('index', {
+    input: typed<number>(),
+    retry: { failures: 3, backoff: { type: 'fixed', base: 1, jitter: 0 } },
+  })
+  await t.mill.enqueueMany(
+    index,
+    Array.from({ length: 100 }, (_each, number) => number),
+  )
+  await t.mill
+    .worker()
+    .handleMany(
       index,
-      Array.from({ length: 100 }, (_each, number) => number),
+      (jobs) => {
+        if (jobs.some(({ input }) => input === 42)) throw new Error('a bad document')
+      },
+      { size: 100 },
     )
-    await t.mill
-      .worker()
-      .handleMany(
-        index,
-        (jobs) => {
-          if (jobs.some(({ input }) => input === 42)) throw new Error('a bad document')
-        },
-        { size: 100 },
-      )
-      .start()
+    .start()
 
-    await until(async () => (await t.sql.query('select from finished')).rowCount === 100)
+  await until(async () => (await t.sql.query('select from finished')).rowCount === 100)
 
-    const { rows } = await t.sql.query(`select payload from all_jobs where state = 'dead'`)
-    expect(rows).toEqual([{ payload: 42 }])
-  },
-)
+  const { rows } = await t.sql.query(`select payload from all_jobs where state = 'dead'`)
+  expect(rows).toEqual([{ payload: 42 }])
+})

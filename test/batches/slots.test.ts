@@ -1,4 +1,3 @@
-// @module-tag slow
 import { setImmediate } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
 import { defineJob, typed } from '../../src/index.ts'
@@ -68,22 +67,26 @@ async function advanceUntil(t: ManualSetup, isDone: () => Promise<boolean>): Pro
 
 const never = (): Promise<void> => new Promise(() => undefined)
 
-test.each(Object.entries(SCENARIOS))('the worker has all its slots after %s', async (_, run) => {
-  await using t = await manualSetup()
-  using held = gate()
-  const worker = t.mill
-    .worker({ concurrency: 2, ahead: 0, middleware: [refuse] })
-    .handle(probe, () => held.enter('probe'))
-    .handleMany(index, never, { size: 4, within: '1m' })
-    .handleMany(strictInWorker, never, { size: 4 })
-  await worker.start()
-  await run(t)
-  await untilRows(t, 'leases', 0)
-  // A slot too few never fills, and a slot too many shows as a lease.
-  await t.mill.enqueueMany(probe, numbers(5))
-  await until(() => held.now === 2)
-  expect((await t.sql.query('select from leases')).rowCount).toBe(2)
-})
+test.each(Object.entries(SCENARIOS))(
+  'the worker has all its slots after %s',
+  { tags: ['slow'] },
+  async (_, run) => {
+    await using t = await manualSetup()
+    using held = gate()
+    const worker = t.mill
+      .worker({ concurrency: 2, ahead: 0, middleware: [refuse] })
+      .handle(probe, () => held.enter('probe'))
+      .handleMany(index, never, { size: 4, within: '1m' })
+      .handleMany(strictInWorker, never, { size: 4 })
+    await worker.start()
+    await run(t)
+    await untilRows(t, 'leases', 0)
+    // A slot too few never fills, and a slot too many shows as a lease.
+    await t.mill.enqueueMany(probe, numbers(5))
+    await until(() => held.now === 2)
+    expect((await t.sql.query('select from leases')).rowCount).toBe(2)
+  },
+)
 
 test('when the grace period is over, the jobs of a batch that hangs are released', async () => {
   await using t = await manualSetup()
@@ -97,31 +100,35 @@ test('when the grace period is over, the jobs of a batch that hangs are released
   expect(worker.running).toEqual([])
 })
 
-test('explain and attention count a batch as one slot of its worker', async () => {
-  await using t = await manualSetup()
-  using held = gate()
-  await t.mill.enqueueMany(index, numbers(20), { lease: '1h' })
-  const worker = t.mill.worker({ concurrency: 2 })
-  await worker.handleMany(index, () => held.enter('batch'), { size: 20, concurrency: 1 }).start()
-  await until(() => held.now === 1)
-  const { id } = await t.mill.enqueue(index, 20)
-  await untilRows(t, 'workers', 1)
-  t.clock.leap(61_000)
-  await until(async () => {
-    const { rowCount } = await t.sql.query('select from workers where busy = 1')
-    if (rowCount === 0) t.clock.leap(1_000)
-    return rowCount === 1
-  })
-  expect((await t.mill.jobs.explain(id)).reasons).toEqual([])
-  expect(await t.mill.health.attention()).toEqual([])
-  await t.sql.query('update workers set busy = 2')
-  expect((await t.mill.jobs.explain(id)).reasons).toEqual([
-    { code: 'worker-full', running: 2, cap: 2 },
-  ])
-  expect(await t.mill.health.attention()).toMatchObject([{ code: 'workers-full' }])
-})
+test(
+  'explain and attention count a batch as one slot of its worker',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    using held = gate()
+    await t.mill.enqueueMany(index, numbers(20), { lease: '1h' })
+    const worker = t.mill.worker({ concurrency: 2 })
+    await worker.handleMany(index, () => held.enter('batch'), { size: 20, concurrency: 1 }).start()
+    await until(() => held.now === 1)
+    const { id } = await t.mill.enqueue(index, 20)
+    await untilRows(t, 'workers', 1)
+    t.clock.leap(61_000)
+    await until(async () => {
+      const { rowCount } = await t.sql.query('select from workers where busy = 1')
+      if (rowCount === 0) t.clock.leap(1_000)
+      return rowCount === 1
+    })
+    expect((await t.mill.jobs.explain(id)).reasons).toEqual([])
+    expect(await t.mill.health.attention()).toEqual([])
+    await t.sql.query('update workers set busy = 2')
+    expect((await t.mill.jobs.explain(id)).reasons).toEqual([
+      { code: 'worker-full', running: 2, cap: 2 },
+    ])
+    expect(await t.mill.health.attention()).toMatchObject([{ code: 'workers-full' }])
+  },
+)
 
-describe('several kinds in one worker', () => {
+describe('several kinds in one worker', { tags: ['slow'] }, () => {
   const other = defineJob('other', { input: typed<number>(), group: (n) => `g${n % 3}` })
 
   test.each<WorkerOptions>([

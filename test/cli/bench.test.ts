@@ -1,3 +1,4 @@
+// @module-tag slow
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { millrace } from '../support/command-line.ts'
 import { databaseUrl, freshDatabase } from '../support/database.ts'
@@ -15,34 +16,30 @@ afterAll(() => database.drop())
 
 const TINY = ['--jobs', '40', '--concurrency', '3']
 
-test(
-  'the benchmark measures every phase in a temporary schema, and drops it at the end',
-  { tags: ['slow'] },
-  async () => {
-    const { code, out, err } = await millrace(['bench', '-d', database.url, '--json', ...TINY])
+test('the benchmark measures every phase in a temporary schema, and drops it at the end', async () => {
+  const { code, out, err } = await millrace(['bench', '-d', database.url, '--json', ...TINY])
 
-    expect({ code, err }).toEqual({ code: 0, err: '' })
-    const report: Report = JSON.parse(out)
-    expect(report.schema).toMatch(/^millrace_bench_[0-9a-f]{12}$/)
-    expect(report.phases.map(({ name, jobs }) => [name, jobs])).toEqual([
-      ['one-by-one', 1],
-      ['callers', 20],
-      ['bulk', 40],
-      ['drain-default', 61],
-      ['drain', 40],
-    ])
-    for (const { jobsPerSecond, bound } of report.phases) {
-      expect(jobsPerSecond).toBeGreaterThan(0)
-      expect(bound).not.toBe('')
-    }
-    expect(report.latency.jobs).toBe(40)
-    expect(report.latency.p50).toBeGreaterThan(0)
-    expect(report.latency.p99).toBeGreaterThanOrEqual(report.latency.p50)
-    expect(report.commitMs).toBeGreaterThan(0)
-    expect(await schemasOf(database.url)).toEqual(['millrace', 'public'])
-    expect(await runSql(database.url, 'select precious from millrace.jobs')).toEqual([])
-  },
-)
+  expect({ code, err }).toEqual({ code: 0, err: '' })
+  const report: Report = JSON.parse(out)
+  expect(report.schema).toMatch(/^millrace_bench_[0-9a-f]{12}$/)
+  expect(report.phases.map(({ name, jobs }) => [name, jobs])).toEqual([
+    ['one-by-one', 1],
+    ['callers', 20],
+    ['bulk', 40],
+    ['drain-default', 61],
+    ['drain', 40],
+  ])
+  for (const { jobsPerSecond, bound } of report.phases) {
+    expect(jobsPerSecond).toBeGreaterThan(0)
+    expect(bound).not.toBe('')
+  }
+  expect(report.latency.jobs).toBe(40)
+  expect(report.latency.p50).toBeGreaterThan(0)
+  expect(report.latency.p99).toBeGreaterThanOrEqual(report.latency.p50)
+  expect(report.commitMs).toBeGreaterThan(0)
+  expect(await schemasOf(database.url)).toEqual(['millrace', 'public'])
+  expect(await runSql(database.url, 'select precious from millrace.jobs')).toEqual([])
+})
 
 interface Report {
   readonly schema: string
@@ -56,24 +53,20 @@ interface Report {
   readonly latency: { readonly jobs: number; readonly p50: number; readonly p99: number }
 }
 
-test(
-  'without --json the benchmark prints a table and where it measured',
-  { tags: ['slow'] },
-  async () => {
-    const env = { DATABASE_URL: withPassword(database.url), MILLRACE_SCHEMA: 'millrace' }
+test('without --json the benchmark prints a table and where it measured', async () => {
+  const env = { DATABASE_URL: withPassword(database.url), MILLRACE_SCHEMA: 'millrace' }
 
-    const { code, out, err } = await millrace(['bench', ...TINY], { env })
+  const { code, out, err } = await millrace(['bench', ...TINY], { env })
 
-    expect(code).toBe(0)
-    expect(err).toMatch(/in the new schema millrace_bench_[0-9a-f]+/)
-    for (const line of ['enqueue, one by one', 'run, 3 at once', 'p99', 'round trip']) {
-      expect(out).toContain(line)
-    }
-    expect(out + err).not.toContain('secret')
-  },
-)
+  expect(code).toBe(0)
+  expect(err).toMatch(/in the new schema millrace_bench_[0-9a-f]+/)
+  for (const line of ['enqueue, one by one', 'run, 3 at once', 'p99', 'round trip']) {
+    expect(out).toContain(line)
+  }
+  expect(out + err).not.toContain('secret')
+})
 
-test('a benchmark that fails drops its schema', { tags: ['slow'] }, async () => {
+test('a benchmark that fails drops its schema', async () => {
   await using other = await freshDatabase()
   await runSql(other.url, REJECT_TABLES)
 
@@ -92,23 +85,19 @@ end $$;
 create event trigger refuse on ddl_command_end when tag in ('CREATE TABLE')
 execute function refuse()`
 
-test(
-  'a schema that cannot be dropped is reported, with the command that drops it',
-  { tags: ['slow'] },
-  async () => {
-    await using other = await freshDatabase()
-    await runSql(other.url, REJECT_DROPS)
+test('a schema that cannot be dropped is reported, with the command that drops it', async () => {
+  await using other = await freshDatabase()
+  await runSql(other.url, REJECT_DROPS)
 
-    const { code, err } = await millrace(['bench', '-d', other.url, ...TINY])
+  const { code, err } = await millrace(['bench', '-d', other.url, ...TINY])
 
-    const [schema] = await schemasOf(other.url)
-    expect(code).toBe(4)
-    expect(err).toContain(
-      `DATABASE: the schema "${String(schema)}" could not be dropped: nothing goes here`,
-    )
-    expect(err).toContain(`Run: drop schema ${String(schema)} cascade`)
-  },
-)
+  const [schema] = await schemasOf(other.url)
+  expect(code).toBe(4)
+  expect(err).toContain(
+    `DATABASE: the schema "${String(schema)}" could not be dropped: nothing goes here`,
+  )
+  expect(err).toContain(`Run: drop schema ${String(schema)} cascade`)
+})
 
 const REJECT_DROPS = `
 create function refuse() returns event_trigger language plpgsql as $$

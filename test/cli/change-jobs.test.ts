@@ -1,3 +1,4 @@
+// @module-tag slow
 import { userInfo } from 'node:os'
 import { expect, test } from 'vitest'
 import { GiveUp, defineHandlers, defineJob, open, typed } from 'millrace'
@@ -25,29 +26,25 @@ async function setup(): Promise<Fixture> {
 const visit = defineJob('visit', { input: typed<string>() })
 const UNKNOWN = '01ARZ3NDEKTSV4RRFFQ69G5FAV'
 
-test(
-  'jobs cancel cancels jobs by id or by filter, and prints how many',
-  { tags: ['slow'] },
-  async () => {
-    await using fixture = await setup()
-    const { mill, run } = fixture
-    const { id } = await mill.enqueue(visit, 'a')
-    await mill.enqueueMany(visit, ['b', 'c'], { queue: 'mail' })
+test('jobs cancel cancels jobs by id or by filter, and prints how many', async () => {
+  await using fixture = await setup()
+  const { mill, run } = fixture
+  const { id } = await mill.enqueue(visit, 'a')
+  await mill.enqueueMany(visit, ['b', 'c'], { queue: 'mail' })
 
-    const one = await run('jobs', 'cancel', id, UNKNOWN, '--by', 'ada', '--why', 'no use')
-    const dry = await run('jobs', 'cancel', '--queue', 'mail', '--dry-run')
-    const many = await run('jobs', 'cancel', '--queue', 'mail', '--json')
-    const again = await run('jobs', 'cancel', id)
+  const one = await run('jobs', 'cancel', id, UNKNOWN, '--by', 'ada', '--why', 'no use')
+  const dry = await run('jobs', 'cancel', '--queue', 'mail', '--dry-run')
+  const many = await run('jobs', 'cancel', '--queue', 'mail', '--json')
+  const again = await run('jobs', 'cancel', id)
 
-    expect(one).toEqual({ code: 0, out: 'cancelled, or asked to stop: 1 of 1\n', err: '' })
-    expect(dry).toMatchObject({ code: 0, out: '2 matched, none changed\n' })
-    expect(JSON.parse(many.out)).toMatchObject({ matched: 2, applied: 2 })
-    expect(again).toMatchObject({ code: 1, out: 'cancelled, or asked to stop: 0 of 1\n' })
-    expect(await mill.jobs.get(id)).toMatchObject({ state: 'cancelled', by: 'ada', why: 'no use' })
-  },
-)
+  expect(one).toEqual({ code: 0, out: 'cancelled, or asked to stop: 1 of 1\n', err: '' })
+  expect(dry).toMatchObject({ code: 0, out: '2 matched, none changed\n' })
+  expect(JSON.parse(many.out)).toMatchObject({ matched: 2, applied: 2 })
+  expect(again).toMatchObject({ code: 1, out: 'cancelled, or asked to stop: 0 of 1\n' })
+  expect(await mill.jobs.get(id)).toMatchObject({ state: 'cancelled', by: 'ada', why: 'no use' })
+})
 
-test('jobs retry runs ended jobs again', { tags: ['slow'] }, async () => {
+test('jobs retry runs ended jobs again', async () => {
   await using fixture = await setup()
   const { mill, run } = fixture
   const { id } = await mill.enqueue(visit, 'a')
@@ -69,28 +66,24 @@ test('jobs reschedule moves pending jobs', async () => {
   expect(await mill.jobs.get(id)).toMatchObject({ dueAt: new Date('2100-01-01'), priority: 2 })
 })
 
-test(
-  'jobs wait shows how a job ended, and exits 1 unless it completed in time',
-  { tags: ['slow'] },
-  async () => {
-    await using fixture = await setup()
-    const { mill, run } = fixture
-    const { id } = await mill.enqueue(visit, 'a')
-    const late = await run('jobs', 'wait', id, '--timeout', '100ms')
-    await using worker = mill.worker().use(defineHandlers().handle(visit, () => undefined))
-    await worker.start()
-    const done = await run('jobs', 'wait', id, '--json')
-    await mill.jobs.cancel((await mill.enqueue(visit, 'b', { delay: '1h', id: UNKNOWN })).id)
+test('jobs wait shows how a job ended, and exits 1 unless it completed in time', async () => {
+  await using fixture = await setup()
+  const { mill, run } = fixture
+  const { id } = await mill.enqueue(visit, 'a')
+  const late = await run('jobs', 'wait', id, '--timeout', '100ms')
+  await using worker = mill.worker().use(defineHandlers().handle(visit, () => undefined))
+  await worker.start()
+  const done = await run('jobs', 'wait', id, '--json')
+  await mill.jobs.cancel((await mill.enqueue(visit, 'b', { delay: '1h', id: UNKNOWN })).id)
 
-    expect(late).toMatchObject({ code: 1, out: '' })
-    expect(late.err).toContain('WAIT_TIMEOUT')
-    expect(done.code).toBe(0)
-    expect(JSON.parse(done.out)).toMatchObject({ id, state: 'completed' })
-    expect(await run('jobs', 'wait', UNKNOWN)).toMatchObject({ code: 1 })
-  },
-)
+  expect(late).toMatchObject({ code: 1, out: '' })
+  expect(late.err).toContain('WAIT_TIMEOUT')
+  expect(done.code).toBe(0)
+  expect(JSON.parse(done.out)).toMatchObject({ id, state: 'completed' })
+  expect(await run('jobs', 'wait', UNKNOWN)).toMatchObject({ code: 1 })
+})
 
-test('cleanup removes records of ended jobs', { tags: ['slow'] }, async () => {
+test('cleanup removes records of ended jobs', async () => {
   await using fixture = await setup()
   const { mill, run } = fixture
   const jobs = await mill.enqueueMany(visit, ['a', 'b'])
@@ -122,43 +115,39 @@ test.each([
   expect(err).toContain(why)
 })
 
-test(
-  'jobs remove needs a confirmation for a filter, and is audited',
-  { tags: ['slow'] },
-  async () => {
-    await using fixture = await setup()
-    const { mill, run } = fixture
-    const { id } = await mill.enqueue(visit, 'a')
-    await mill.enqueueMany(visit, ['b', 'b', 'c'])
+test('jobs remove needs a confirmation for a filter, and is audited', async () => {
+  await using fixture = await setup()
+  const { mill, run } = fixture
+  const { id } = await mill.enqueue(visit, 'a')
+  await mill.enqueueMany(visit, ['b', 'b', 'c'])
 
-    expect(await run('jobs', 'remove', '--input', '"b"')).toMatchObject({
-      code: 2,
-      err: expect.stringMatching(/2 jobs.*--yes/),
-    })
-    expect(await run('jobs', 'remove', '--input', '{a}')).toMatchObject({
-      code: 2,
-      err: expect.stringMatching(/--input.*not valid JSON/),
-    })
-    expect((await run('jobs', 'remove', '--input', '"b"', '--yes', '--by', 'ada')).out).toBe(
-      'removed 2 of 2\n',
-    )
-    expect((await run('jobs', 'count', '--up-to', '1')).out).toBe('1+\n')
-    expect((await run('jobs', 'remove', id)).code).toBe(0)
-    expect((await run('jobs', 'remove', id)).code).toBe(1)
-    expect((await run('decisions', '--jobs')).out).toMatch(/remove-jobs +\w+ +2 +ada/)
-    const [byId] = (await mill.decisions.list({ what: 'remove-jobs' }).page()).items
-    expect(byId?.by).toBe(userInfo().username)
+  expect(await run('jobs', 'remove', '--input', '"b"')).toMatchObject({
+    code: 2,
+    err: expect.stringMatching(/2 jobs.*--yes/),
+  })
+  expect(await run('jobs', 'remove', '--input', '{a}')).toMatchObject({
+    code: 2,
+    err: expect.stringMatching(/--input.*not valid JSON/),
+  })
+  expect((await run('jobs', 'remove', '--input', '"b"', '--yes', '--by', 'ada')).out).toBe(
+    'removed 2 of 2\n',
+  )
+  expect((await run('jobs', 'count', '--up-to', '1')).out).toBe('1+\n')
+  expect((await run('jobs', 'remove', id)).code).toBe(0)
+  expect((await run('jobs', 'remove', id)).code).toBe(1)
+  expect((await run('decisions', '--jobs')).out).toMatch(/remove-jobs +\w+ +2 +ada/)
+  const [byId] = (await mill.decisions.list({ what: 'remove-jobs' }).page()).items
+  expect(byId?.by).toBe(userInfo().username)
 
-    await mill.claim({ kinds: [visit] })
-    expect(await run('jobs', 'remove', '--input', '"c"', '--yes')).toMatchObject({
-      code: 1,
-      out: 'removed 0 of 1\n',
-      err: expect.stringContaining('running'),
-    })
-  },
-)
+  await mill.claim({ kinds: [visit] })
+  expect(await run('jobs', 'remove', '--input', '"c"', '--yes')).toMatchObject({
+    code: 1,
+    out: 'removed 0 of 1\n',
+    err: expect.stringContaining('running'),
+  })
+})
 
-test('jobs are moved to another queue, and a cancel is undone', { tags: ['slow'] }, async () => {
+test('jobs are moved to another queue, and a cancel is undone', async () => {
   await using fixture = await setup()
   const { mill, run } = fixture
   const at = new Date('2100-01-01Z')
@@ -180,54 +169,46 @@ test('jobs are moved to another queue, and a cancel is undone', { tags: ['slow']
   ])
 })
 
-test(
-  'jobs log --follow prints each line once, as text, until the job has ended',
-  { tags: ['slow'] },
-  async () => {
-    await using fixture = await setup()
-    const { mill, run } = fixture
-    const { id } = await mill.enqueue(visit, 'a')
-    const following = run('jobs', 'log', id, '--follow')
-    await mill
-      .worker()
-      .handle(visit, (_input, { log, number, pause }) => {
-        log(`\u001B[2J${number}`)
-        return number === 1 ? pause({ for: 400 }) : undefined
-      })
-      .start()
+test('jobs log --follow prints each line once, as text, until the job has ended', async () => {
+  await using fixture = await setup()
+  const { mill, run } = fixture
+  const { id } = await mill.enqueue(visit, 'a')
+  const following = run('jobs', 'log', id, '--follow')
+  await mill
+    .worker()
+    .handle(visit, (_input, { log, number, pause }) => {
+      log(`\u001B[2J${number}`)
+      return number === 1 ? pause({ for: 400 }) : undefined
+    })
+    .start()
 
-    const { code, out } = await following
+  const { code, out } = await following
 
-    expect([code, out.replaceAll(/^\S+ +/gm, '')]).toEqual([
-      0,
-      'run 1  \\u001b[2J1\nrun 2  \\u001b[2J2\n',
-    ])
-    expect((await run('jobs', 'log', UNKNOWN)).code).toBe(1)
-  },
-)
+  expect([code, out.replaceAll(/^\S+ +/gm, '')]).toEqual([
+    0,
+    'run 1  \\u001b[2J1\nrun 2  \\u001b[2J2\n',
+  ])
+  expect((await run('jobs', 'log', UNKNOWN)).code).toBe(1)
+})
 
-test(
-  'journal and explain show the last run and the error of a dead job',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await setup()
-    const dead = await t.mill.enqueue(visit, 'a')
-    const cancelled = await t.mill.enqueue(visit, 'b')
-    await t.mill.jobs.cancel(cancelled.id)
-    const worker = t.mill.worker().handle(visit, () => Promise.reject(new GiveUp('no such page')))
-    await worker.run({ until: 'idle' })
-    await t.mill.jobs.retry(dead.id)
-    await t.mill
-      .worker()
-      .handle(visit, () => Promise.reject(new GiveUp('still missing')))
-      .run({ until: 'idle' })
+test('journal and explain show the last run and the error of a dead job', async () => {
+  await using t = await setup()
+  const dead = await t.mill.enqueue(visit, 'a')
+  const cancelled = await t.mill.enqueue(visit, 'b')
+  await t.mill.jobs.cancel(cancelled.id)
+  const worker = t.mill.worker().handle(visit, () => Promise.reject(new GiveUp('no such page')))
+  await worker.run({ until: 'idle' })
+  await t.mill.jobs.retry(dead.id)
+  await t.mill
+    .worker()
+    .handle(visit, () => Promise.reject(new GiveUp('still missing')))
+    .run({ until: 'idle' })
 
-    const { out } = await t.run('jobs', 'journal', dead.id)
+  const { out } = await t.run('jobs', 'journal', dead.id)
 
-    expect(out).toMatch(/1 +dead +\d+ ms +\S+:\d+\S* +no such page/)
-    expect(out).toMatch(/2 +dead +\d+ ms +\S+:\d+\S* +still missing/)
-    expect((await t.run('jobs', 'explain', dead.id)).out).toContain('error: still missing')
-    const { items } = await t.mill.jobs.journal(cancelled.id).page()
-    expect(items).toEqual([expect.not.objectContaining({ lastRun: expect.anything() })])
-  },
-)
+  expect(out).toMatch(/1 +dead +\d+ ms +\S+:\d+\S* +no such page/)
+  expect(out).toMatch(/2 +dead +\d+ ms +\S+:\d+\S* +still missing/)
+  expect((await t.run('jobs', 'explain', dead.id)).out).toContain('error: still missing')
+  const { items } = await t.mill.jobs.journal(cancelled.id).page()
+  expect(items).toEqual([expect.not.objectContaining({ lastRun: expect.anything() })])
+})

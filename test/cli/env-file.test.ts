@@ -1,3 +1,4 @@
+// @module-tag slow
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -62,32 +63,28 @@ test.each<readonly [string, string | Buffer]>([
   expect(await run('statements')).toMatchObject({ code: 0, err: '' })
 })
 
-test(
-  'database, schema and prefix come from the file, and are named without the password',
-  { tags: ['slow'] },
-  async () => {
-    await using database = await freshDatabase()
-    const url = database.url.replace('@', ':secret@')
-    writeFileSync('.env', `DATABASE_URL=${url}\nMILLRACE_SCHEMA=app\nMILLRACE_PREFIX=q_\n`)
-    const notice = `Using database ${url.replace('secret', '***')}, schema app, prefix q_ from .env`
-    const status = async (flags: string, env = {}): Promise<unknown> =>
-      JSON.parse((await run(`migrate status --json${flags}`, env)).out)
+test('database, schema and prefix come from the file, and are named without the password', async () => {
+  await using database = await freshDatabase()
+  const url = database.url.replace('@', ':secret@')
+  writeFileSync('.env', `DATABASE_URL=${url}\nMILLRACE_SCHEMA=app\nMILLRACE_PREFIX=q_\n`)
+  const notice = `Using database ${url.replace('secret', '***')}, schema app, prefix q_ from .env`
+  const status = async (flags: string, env = {}): Promise<unknown> =>
+    JSON.parse((await run(`migrate status --json${flags}`, env)).out)
 
-    expect((await run('migrate status')).err).toBe(`${notice}\n`)
-    expect(JSON.parse((await run('migrate status --json')).err)).toEqual({ notice })
-    expect(await status('')).toMatchObject({ schema: 'app', prefix: 'q_' })
-    expect(await status(' -s own', { MILLRACE_PREFIX: '' })).toMatchObject({
-      schema: 'own',
-      prefix: '',
-    })
-    // The file says nothing about a database that is specified elsewhere.
-    expect(await status(` -d ${url}`)).toMatchObject({ schema: 'millrace', prefix: '' })
-    expect(await status('', { DATABASE_URL: url })).toMatchObject({
-      schema: 'millrace',
-      prefix: '',
-    })
-  },
-)
+  expect((await run('migrate status')).err).toBe(`${notice}\n`)
+  expect(JSON.parse((await run('migrate status --json')).err)).toEqual({ notice })
+  expect(await status('')).toMatchObject({ schema: 'app', prefix: 'q_' })
+  expect(await status(' -s own', { MILLRACE_PREFIX: '' })).toMatchObject({
+    schema: 'own',
+    prefix: '',
+  })
+  // The file says nothing about a database that is specified elsewhere.
+  expect(await status(` -d ${url}`)).toMatchObject({ schema: 'millrace', prefix: '' })
+  expect(await status('', { DATABASE_URL: url })).toMatchObject({
+    schema: 'millrace',
+    prefix: '',
+  })
+})
 
 test('an empty flag or variable does not fall back to the file', async () => {
   writeFileSync('.env', 'DATABASE_URL=./data')
@@ -101,19 +98,15 @@ test('a directory named .env is ignored', async () => {
   expect((await run('stats')).err).toContain('no database is specified')
 })
 
-test(
-  'commands that write SQL take only the namespace, and the demo takes nothing',
-  { tags: ['slow'] },
-  async () => {
-    writeFileSync('.env', 'DATABASE_URL=unusable\nMILLRACE_SCHEMA=app')
-    for (const line of ['migrate export --to sql', 'migrate grants --role web --dry-run']) {
-      expect(await run(line)).toMatchObject({ code: 0, err: 'Using schema app from .env\n' })
-    }
-    expect((await run('demo --remove')).err).toMatch(/^INVALID_OPTION.*specify the server/)
-  },
-)
+test('commands that write SQL take only the namespace, and the demo takes nothing', async () => {
+  writeFileSync('.env', 'DATABASE_URL=unusable\nMILLRACE_SCHEMA=app')
+  for (const line of ['migrate export --to sql', 'migrate grants --role web --dry-run']) {
+    expect(await run(line)).toMatchObject({ code: 0, err: 'Using schema app from .env\n' })
+  }
+  expect((await run('demo --remove')).err).toMatch(/^INVALID_OPTION.*specify the server/)
+})
 
-test('a worker checks the environment that the file names', { tags: ['slow'] }, async () => {
+test('a worker checks the environment that the file names', async () => {
   await using database = await freshDatabase()
   writeFileSync('.env', `DATABASE_URL=${database.url}\nMILLRACE_ENVIRONMENT=staging`)
   await run('migrate up')
@@ -121,17 +114,13 @@ test('a worker checks the environment that the file names', { tags: ['slow'] }, 
   expect((await run('work worker.js')).err).toContain('WRONG_ENVIRONMENT')
 })
 
-test(
-  '.\\data is the directory ./data, which only a command that writes creates',
-  { tags: ['slow'] },
-  async () => {
-    writeFileSync('.env', 'DATABASE_URL=.\\data')
-    expect((await run('stats')).err).toContain('there is no embedded database')
-    expect((await run('migrate up')).code).toBe(0)
-    expect(existsSync('data/PG_VERSION')).toBe(true)
-    expect((await run('stats')).code).toBe(0)
-  },
-)
+test('.\\data is the directory ./data, which only a command that writes creates', async () => {
+  writeFileSync('.env', 'DATABASE_URL=.\\data')
+  expect((await run('stats')).err).toContain('there is no embedded database')
+  expect((await run('migrate up')).code).toBe(0)
+  expect(existsSync('data/PG_VERSION')).toBe(true)
+  expect((await run('stats')).code).toBe(0)
+})
 
 test.each([
   'postgres://app:se@c/ret@a,b/shop',

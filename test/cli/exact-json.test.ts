@@ -1,3 +1,4 @@
+// @module-tag slow
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
@@ -37,55 +38,47 @@ async function inputOf(id: string): Promise<string> {
   return String((await mill.jobs.get(id))?.input)
 }
 
-test(
-  'a job keeps its input as the exact text, and every command prints that',
-  { tags: ['slow'] },
-  async () => {
-    const id = await enqueued(['odd', ODD])
+test('a job keeps its input as the exact text, and every command prints that', async () => {
+  const id = await enqueued(['odd', ODD])
 
-    expect(await inputOf(id)).toBe(ODD)
-    for (const args of [
-      ['show', id],
-      ['show', id, '--json'],
-      ['list', '--kind', 'odd', '--json'],
-    ]) {
-      const { out } = await run(['jobs', ...args])
-      expect(out).toContain(ODD)
-    }
-  },
-)
+  expect(await inputOf(id)).toBe(ODD)
+  for (const args of [
+    ['show', id],
+    ['show', id, '--json'],
+    ['list', '--kind', 'odd', '--json'],
+  ]) {
+    const { out } = await run(['jobs', ...args])
+    expect(out).toContain(ODD)
+  }
+})
 
-test(
-  'results, carries and attachments are printed exactly as stored',
-  { tags: ['slow'] },
-  async () => {
-    const nothing: unknown = null
-    const kind = defineJob('leaves', {
-      input: typed<null>(),
-      result: typed<unknown>(),
-      carry: nothing,
-    })
-    const { id } = await mill.enqueue(kind, null)
-    const texts = ['{"result":1.0}', '{"attachment":9007199254740993}', '{"carry":1e400}']
-    const [result, attachment, carry] = texts.map((text) => new JsonText(text))
-    const handlers = defineHandlers().handle(kind, (_input, handled) => {
-      handled.attach(attachment)
-      handled.carry = carry
-      if (handled.number === 1) handled.pause({ for: '1ms' })
-      return result
-    })
-    await using worker = mill.worker().use(handlers)
-    await worker.start()
+test('results, carries and attachments are printed exactly as stored', async () => {
+  const nothing: unknown = null
+  const kind = defineJob('leaves', {
+    input: typed<null>(),
+    result: typed<unknown>(),
+    carry: nothing,
+  })
+  const { id } = await mill.enqueue(kind, null)
+  const texts = ['{"result":1.0}', '{"attachment":9007199254740993}', '{"carry":1e400}']
+  const [result, attachment, carry] = texts.map((text) => new JsonText(text))
+  const handlers = defineHandlers().handle(kind, (_input, handled) => {
+    handled.attach(attachment)
+    handled.carry = carry
+    if (handled.number === 1) handled.pause({ for: '1ms' })
+    return result
+  })
+  await using worker = mill.worker().use(handlers)
+  await worker.start()
 
-    const waited = await run(['jobs', 'wait', id, '--json'])
-    const journal = await run(['jobs', 'journal', id, '--json'])
+  const waited = await run(['jobs', 'wait', id, '--json'])
+  const journal = await run(['jobs', 'journal', id, '--json'])
 
-    for (const text of texts) expect(waited.out).toContain(text)
-    expect(journal.out.split(texts[1] ?? '')).toHaveLength(3)
-  },
-)
+  for (const text of texts) expect(waited.out).toContain(text)
+  expect(journal.out.split(texts[1] ?? '')).toHaveLength(3)
+})
 
-test('an event keeps its data as the exact text', { tags: ['slow'] }, async () => {
+test('an event keeps its data as the exact text', async () => {
   await run(['streams', 'publish', 'odd', ODD])
   const [event] = await mill.streams.read(defineStream('odd', { data: typed<unknown>() }))
   expect(String(event?.data)).toBe(ODD)
@@ -94,28 +87,24 @@ test('an event keeps its data as the exact text', { tags: ['slow'] }, async () =
   expect((await run(['streams', 'read', 'odd'])).out).toContain(ODD)
 })
 
-test('a schedule passes the exact text of its input to its jobs', { tags: ['slow'] }, async () => {
+test('a schedule passes the exact text of its input to its jobs', async () => {
   await run(['schedules', 'set', 'odd', 'fired', ODD, '--cron', '@daily'])
   const { out } = await run(['schedules', 'run', 'odd', '--json'])
   const { id }: { id: string } = JSON.parse(out)
   expect(await inputOf(id)).toBe(ODD)
 })
 
-test(
-  'JSON of several lines is printed as one line in a list, and is still the same JSON',
-  { tags: ['slow'] },
-  async () => {
-    const id = await enqueued(['lines', '-'], '{\r\n\t"a": 1.0,\r\n\t"b": [1,\n2]\r\n}\r\n')
+test('JSON of several lines is printed as one line in a list, and is still the same JSON', async () => {
+  const id = await enqueued(['lines', '-'], '{\r\n\t"a": 1.0,\r\n\t"b": [1,\n2]\r\n}\r\n')
 
-    expect(await inputOf(id)).toBe('{\r\n\t"a": 1.0,\r\n\t"b": [1,\n2]\r\n}')
-    const list = await run(['jobs', 'list', '--kind', 'lines', '--json'])
-    const show = await run(['jobs', 'show', id, '--json'])
-    expect(list.out.trimEnd().split('\n')).toHaveLength(1)
-    for (const { out } of [list, show]) {
-      expect(JSON.parse(out)).toMatchObject({ id, input: { a: 1, b: [1, 2] } })
-    }
-  },
-)
+  expect(await inputOf(id)).toBe('{\r\n\t"a": 1.0,\r\n\t"b": [1,\n2]\r\n}')
+  const list = await run(['jobs', 'list', '--kind', 'lines', '--json'])
+  const show = await run(['jobs', 'show', id, '--json'])
+  expect(list.out.trimEnd().split('\n')).toHaveLength(1)
+  for (const { out } of [list, show]) {
+    expect(JSON.parse(out)).toMatchObject({ id, input: { a: 1, b: [1, 2] } })
+  }
+})
 
 const UNICODE_JSON = '{"city":"Zürich ☕ 東京 😀"}'
 const utf16 = Buffer.from(`\uFEFF${UNICODE_JSON}\r\n`, 'utf16le')
@@ -163,7 +152,6 @@ describe('standard input', () => {
 
 test.runIf(process.platform === 'linux')(
   'arguments that are not UTF-8 are rejected, but a typed U+FFFD is accepted',
-  { tags: ['slow'] },
   async () => {
     expect(await inputOf(await enqueued(['typed', '"\uFFFD"']))).toBe('"\uFFFD"')
     const main = new URL('../../dist/cli/main.js', import.meta.url).pathname

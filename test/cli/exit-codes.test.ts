@@ -1,3 +1,4 @@
+// @module-tag slow
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { millrace, millraceProcess, startMillrace } from '../support/command-line.ts'
@@ -79,7 +80,7 @@ test('--version prints the version of package.json', async () => {
   expect((await millrace(['--version'])).out).toBe(`${manifest.version}\n`)
 })
 
-test('output is coloured only if the environment enables it', { tags: ['slow'] }, async () => {
+test('output is coloured only if the environment enables it', async () => {
   const escape = '\u001b['
   const args = ['migrate', 'status', ...nowhere]
 
@@ -89,7 +90,7 @@ test('output is coloured only if the environment enables it', { tags: ['slow'] }
   expect((await millraceProcess(args, { env })).err).not.toContain(escape)
 })
 
-test('a closed output pipe is not an error', { tags: ['slow'] }, async () => {
+test('a closed output pipe is not an error', async () => {
   const child = startMillrace(['--help'])
   child.stdout.destroy()
 

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { execFileSync } from 'node:child_process'
 import { defineJob, GiveUp, open, RateLimited, typed } from 'millrace'
 import { expect, onTestFinished, test } from 'vitest'
@@ -6,7 +7,6 @@ import { runSql } from '../support/sql.ts'
 import { freshNamespace } from './namespace.ts'
 
 const sync = defineJob('sync', { input: typed<string>(), queue: 'sync', group: (tenant) => tenant })
-const slow = { tags: ['slow'] }
 
 async function setup(tenants: readonly string[]) {
   const { url, schema, args } = await freshNamespace()
@@ -21,7 +21,7 @@ async function setup(tenants: readonly string[]) {
   return { mill, ids, run, records, url, schema }
 }
 
-test('enqueue and schedules set take a group and a cost', slow, async () => {
+test('enqueue and schedules set take a group and a cost', async () => {
   const { run, records, url, schema } = await setup([])
   const [id] = (await run('enqueue sync -q sync --group acme --cost 7')).out.split(' ')
   await run('schedules set hourly sync --every 1h -q sync --group bolt --cost 8')
@@ -36,7 +36,7 @@ test('enqueue and schedules set take a group and a cost', slow, async () => {
   ).toEqual([{ cost: '7' }, { cost: '8' }])
 })
 
-test('--group selects the jobs that are listed and changed', slow, async () => {
+test('--group selects the jobs that are listed and changed', async () => {
   const { mill, run, records } = await setup(['acme', 'bolt', 'core'])
   expect((await run('jobs list --group acme')).out).toMatch(
     /queue +group +state.*\n.* sync +acme +pending.*\n$/,
@@ -52,7 +52,7 @@ test('--group selects the jobs that are listed and changed', slow, async () => {
   )
 })
 
-test('queues pause and resume --group leave the queue and other groups alone', slow, async () => {
+test('queues pause and resume --group leave the queue and other groups alone', async () => {
   const { ids, run, records } = await setup(['acme', 'bolt'])
   expect(await run('queues pause sync --group acme --by ada')).toEqual({
     code: 0,
@@ -71,7 +71,7 @@ test('queues pause and resume --group leave the queue and other groups alone', s
   expect((await run('queues pause sync --group acne')).err).toContain('has the group "acne"')
 })
 
-test('queues groups is paged, and a command finds a group on any page', slow, async () => {
+test('queues groups is paged, and a command finds a group on any page', async () => {
   const tenants = Array.from({ length: 2_100 }, (_, index) => `t${1_000 + index}`)
   // JavaScript and PostgreSQL sort these two differently.
   const { mill, run, records } = await setup([...tenants, '\uFF21', '😀'])
@@ -91,7 +91,7 @@ test('queues groups is paged, and a command finds a group on any page', slow, as
 
 const HOSTILE = ['--json', `it's "a" $(b) \\`, ' ', '-', 'a\u001B[2J\n\t\u009B\u202Eb']
 
-test('no command lets a group control the terminal, or shows how it is stored', slow, async () => {
+test('no command lets a group control the terminal, or shows how it is stored', async () => {
   const group = HOSTILE.join('')
   const { ids, run, records } = await setup([group])
   const option = `--group=${group}`
@@ -121,7 +121,7 @@ test('no command lets a group control the terminal, or shows how it is stored', 
   expect(await records('jobs list', option)).toMatchObject([{ group }])
 })
 
-test.each(HOSTILE)('the cure for a hold of the group %j works as printed', slow, async (group) => {
+test.each(HOSTILE)('the cure for a hold of the group %j works as printed', async (group) => {
   const { mill, run, url } = await setup([group])
   const [handle] = await mill.claim({ kinds: [sync], limit: 1 })
   await handle?.retry({ error: new RateLimited('1d') })
@@ -164,7 +164,7 @@ test.each([
   })
 })
 
-test('the largest backlog comes first, and its limit is named', slow, async () => {
+test('the largest backlog comes first, and its limit is named', async () => {
   const { mill, run, records } = await setup(['acme', 'bolt', 'bolt', 'bolt'])
   await mill.queues.limit('sync', { perGroup: { rate: { limit: 1, per: '1h' } } })
   await mill.claim({ kinds: [sync], limit: 2 })
@@ -175,7 +175,7 @@ test('the largest backlog comes first, and its limit is named', slow, async () =
   expect((await run('queues list')).out).toMatch(/drains at\n.* rate of group bolt +\d{4}-/)
 })
 
-test('the dead jobs of a group are acknowledged, and rows show their errors', slow, async () => {
+test('the dead jobs of a group are acknowledged, and rows show their errors', async () => {
   const { mill, run } = await setup(['acme', 'bolt'])
   for (const job of await mill.claim({ kinds: [sync], limit: 2 }))
     await job.retry({

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { defineHandlers, defineJob, open, RateLimited, typed } from 'millrace'
 import { expect, onTestFinished, test } from 'vitest'
 import { millrace } from '../support/command-line.ts'
@@ -14,7 +15,6 @@ const sync = defineJob('sync', {
     perGroup: { concurrency: 2 },
   },
 })
-const slow = { tags: ['slow'] }
 
 /** The limits are declared. One job of acme runs, and one is due. */
 async function setup() {
@@ -28,7 +28,7 @@ async function setup() {
   return { mill, handle, run, json }
 }
 
-test('queues limit keeps the limits that it does not get, and prints all', slow, async () => {
+test('queues limit keeps the limits that it does not get, and prints all', async () => {
   const { run, json } = await setup()
   expect((await run('queues limit sync --rate 100/1m')).err).toContain('had a burst of 10')
   await run('queues limit sync --group-rate 5/s --group-burst 2')
@@ -52,7 +52,7 @@ group rate         5/1s burst 2  -                5/1s burst 2
   expect((await json('queues limit sync --reset')).override).toEqual({})
 })
 
-test('queues limit without a limit changes nothing', slow, async () => {
+test('queues limit without a limit changes nothing', async () => {
   const { mill, json } = await setup()
   await mill.queues.limit('sync', { concurrency: 5 }, { by: 'ada' })
   expect((await json('queues limit sync')).override).toEqual({ concurrency: 5 })
@@ -61,7 +61,7 @@ test('queues limit without a limit changes nothing', slow, async () => {
   expect((await mill.decisions.list().page()).items).toHaveLength(2)
 })
 
-test('queues limit --group changes the override of that group only', slow, async () => {
+test('queues limit --group changes the override of that group only', async () => {
   const { mill, run, json } = await setup()
   await run('queues limit sync --group acme --rate 30/10s --burst 3')
   expect(await run('queues limit sync --group acme --concurrency 10 --by ada')).toEqual({
@@ -88,7 +88,7 @@ rate         30/10s burst 3  -          30/10s burst 3
   expect((await mill.queues.list())[0]?.limits?.override).toEqual({})
 })
 
-test('an override for an unknown queue or group is stored, with a warning', slow, async () => {
+test('an override for an unknown queue or group is stored, with a warning', async () => {
   const { mill, run } = await setup()
   expect(await run('queues limit snyc --concurrency 5')).toMatchObject({
     code: 0,
@@ -101,7 +101,7 @@ test('an override for an unknown queue or group is stored, with a warning', slow
   expect((await mill.queues.groups('sync').page()).items).toHaveLength(2)
 })
 
-test('queues list shows limits and a hold, and queues resume ends the hold', slow, async () => {
+test('queues list shows limits and a hold, and queues resume ends the hold', async () => {
   const { handle, run } = await setup()
   await run('queues limit sync --concurrency 12 --by ada --why slow')
   expect((await run('queues list')).out).toMatch(
@@ -113,7 +113,7 @@ test('queues list shows limits and a hold, and queues resume ends the hold', slo
   expect((await run('queues list')).out).not.toContain('held until')
 })
 
-test('a worker uses a limit that the command raises', slow, async () => {
+test('a worker uses a limit that the command raises', async () => {
   const { mill, run } = await setup()
   await run('queues limit sync --concurrency 1')
   const started: string[] = []
@@ -152,7 +152,7 @@ test.each<readonly [args: string, error: string]>([
   })
 })
 
-test('queues limit sets several rates, and what the limits count', slow, async () => {
+test('queues limit sets several rates, and what the limits count', async () => {
   const { run } = await setup()
   const { out } = await run('queues limit sync --rates 500runs/1m,9000cost/1d --group-counts jobs')
   expect(out).toMatch(/^rates +500 runs\/1m, 9000 cost\/1d +- +500 runs/m)
@@ -161,7 +161,7 @@ test('queues limit sets several rates, and what the limits count', slow, async (
   expect((await run('queues limit sync --rates 90000/1m')).err).toContain('runs or cost')
 })
 
-test('queues limit changes each option of turns separately', slow, async () => {
+test('queues limit changes each option of turns separately', async () => {
   const { run } = await setup()
   const turnsAfter = async (flags: string): Promise<unknown> =>
     JSON.parse((await run(`queues limit sync --json ${flags}`)).out).override.turns

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { migrations, open } from 'millrace'
 import type { Mill } from 'millrace'
@@ -25,27 +26,23 @@ afterAll(async () => {
 const run = (args: readonly string[], input?: string) =>
   millrace([...args, '-d', database.url, '-s', schema], { input })
 
-test(
-  'locks list shows the holder of each lock, and release takes the lock away',
-  { tags: ['slow'] },
-  async () => {
-    expect(await run(['locks', 'list'])).toEqual({ code: 0, out: 'no locks\n', err: '' })
-    const lock = await mill.tryLock('a b', { ttl: '10m' })
-    const { out } = await run(['locks', 'list'])
-    expect(out).toMatch(/^lock +owner +token +since +until +waiting\na b +\S+:\d+ +\d{16} +/)
-    const json = await run(['locks', 'list', '--json'])
-    expect(JSON.parse(json.out)).toMatchObject({ name: 'a b', token: lock?.token, waiting: 0 })
-    expect((await run(['locks', 'list', '--after', 'a b'])).out).toBe('no locks\n')
+test('locks list shows the holder of each lock, and release takes the lock away', async () => {
+  expect(await run(['locks', 'list'])).toEqual({ code: 0, out: 'no locks\n', err: '' })
+  const lock = await mill.tryLock('a b', { ttl: '10m' })
+  const { out } = await run(['locks', 'list'])
+  expect(out).toMatch(/^lock +owner +token +since +until +waiting\na b +\S+:\d+ +\d{16} +/)
+  const json = await run(['locks', 'list', '--json'])
+  expect(JSON.parse(json.out)).toMatchObject({ name: 'a b', token: lock?.token, waiting: 0 })
+  expect((await run(['locks', 'list', '--after', 'a b'])).out).toBe('no locks\n')
 
-    expect(await run(['locks', 'release', 'a b'])).toMatchObject({ code: 0, out: 'a b released\n' })
-    const again = await run(['locks', 'release', 'a b', '--json'])
-    expect(again).toMatchObject({ code: 1, err: '' })
-    expect(JSON.parse(again.out)).toEqual({ name: 'a b', released: false })
-    expect(await lock?.renew()).toBe(false)
-  },
-)
+  expect(await run(['locks', 'release', 'a b'])).toMatchObject({ code: 0, out: 'a b released\n' })
+  const again = await run(['locks', 'release', 'a b', '--json'])
+  expect(again).toMatchObject({ code: 1, err: '' })
+  expect(JSON.parse(again.out)).toEqual({ name: 'a b', released: false })
+  expect(await lock?.renew()).toBe(false)
+})
 
-test('listen prints what notify sends, as text and as JSON', { tags: ['slow'] }, async () => {
+test('listen prints what notify sends, as text and as JSON', async () => {
   const namespaceArgs = ['-d', database.url, '-s', schema]
   const child = startMillrace(['listen', 'prices', '--json', '--count', '3', ...namespaceArgs])
   const plain = startMillrace(['listen', 'prices', ...namespaceArgs])

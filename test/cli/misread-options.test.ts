@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { hostOption } from '../../src/cli/input/values.ts'
 import { millrace } from '../support/command-line.ts'
@@ -36,22 +37,18 @@ test.each([
   expect(result).toMatchObject({ code: 0, err: '' })
 })
 
-test(
-  'the command line sets a crash limit, and says which defaults it replaces',
-  { tags: ['slow'] },
-  async () => {
-    const { args } = await freshNamespace()
-    const run = (line: string) => millrace([...line.split(' '), ...args])
-    await run('queues set sms --failures 1 --crashes 1')
-    expect((await run('queues list')).out).toContain('"crashes":1')
-    expect((await run('queues set sms --failures 1')).err).toContain(
-      'replaced {"retry":{"failures":1,"crashes":1}}',
-    )
+test('the command line sets a crash limit, and says which defaults it replaces', async () => {
+  const { args } = await freshNamespace()
+  const run = (line: string) => millrace([...line.split(' '), ...args])
+  await run('queues set sms --failures 1 --crashes 1')
+  expect((await run('queues list')).out).toContain('"crashes":1')
+  expect((await run('queues set sms --failures 1')).err).toContain(
+    'replaced {"retry":{"failures":1,"crashes":1}}',
+  )
 
-    const [id] = (await run('enqueue sms --crashes 3')).out.split(' ')
-    expect(JSON.parse((await run(`jobs show ${id} --json`)).out)).toMatchObject({ crashLimit: 3 })
-  },
-)
+  const [id] = (await run('enqueue sms --crashes 3')).out.split(' ')
+  expect(JSON.parse((await run(`jobs show ${id} --json`)).out)).toMatchObject({ crashLimit: 3 })
+})
 
 test('an empty host does not mean all interfaces', () => {
   expect(() => hostOption('')).toThrow('expected an address')

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { migrations, statements } from 'millrace'
 import { millrace } from '../support/command-line.ts'
@@ -11,26 +12,22 @@ test('statements lists all names, and needs no database', async () => {
   expect(out.trimEnd().split('\n')).toEqual(statements().map(({ name }) => name))
 })
 
-test(
-  'the printed SQL runs in psql unchanged, in the schema that was named',
-  { tags: ['slow'] },
-  async () => {
-    await using database = await freshDatabase()
-    await using tables = migrations(database.url, { schema: 'work', prefix: 'my_' })
-    await tables.up()
+test('the printed SQL runs in psql unchanged, in the schema that was named', async () => {
+  await using database = await freshDatabase()
+  await using tables = migrations(database.url, { schema: 'work', prefix: 'my_' })
+  await tables.up()
 
-    const { out } = await millrace(['statements', 'pause_queue', '-s', 'work', '-p', 'my_'])
-    expect(out).toMatch(/^-- \$1 queue, \$2 now, \$3 by, \$4 why\nprepare pause_queue as\n/)
-    expect(out).toContain('insert into "work"."my_queues"')
-    await runSql(
-      database.url,
-      `${out}execute pause_queue ('mail', '2030-01-01T00:00:00Z', 'ada', null)`,
-    )
+  const { out } = await millrace(['statements', 'pause_queue', '-s', 'work', '-p', 'my_'])
+  expect(out).toMatch(/^-- \$1 queue, \$2 now, \$3 by, \$4 why\nprepare pause_queue as\n/)
+  expect(out).toContain('insert into "work"."my_queues"')
+  await runSql(
+    database.url,
+    `${out}execute pause_queue ('mail', '2030-01-01T00:00:00Z', 'ada', null)`,
+  )
 
-    const list = await millrace(['statements', 'read_queues', '-s', 'work', '-p', 'my_'])
-    expect(await runSql(database.url, list.out)).toMatchObject([{ queue: 'mail' }])
-  },
-)
+  const list = await millrace(['statements', 'read_queues', '-s', 'work', '-p', 'my_'])
+  expect(await runSql(database.url, list.out)).toMatchObject([{ queue: 'mail' }])
+})
 
 test('statements --json prints one line per statement, or one document for a single statement', async () => {
   const all = await millrace(['statements', '--json'])

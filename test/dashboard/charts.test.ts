@@ -1,3 +1,4 @@
+// @module-tag slow
 import { defineJob } from 'millrace'
 import { expect, test } from 'vitest'
 import { setup } from '../support/mill.ts'

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { describe, expect, test } from 'vitest'
 import type { FailuresResponse } from '../../src/dashboard/api-types/overview.ts'
 import type { JobPageResponse, LogLineResponse } from '../../src/dashboard/api-types/jobs.ts'
@@ -51,7 +52,7 @@ const TEXTS: readonly (readonly [stored: string, shown?: string])[] = [
 const stored = TEXTS.map(([text]) => text)
 const shown = TEXTS.map(([text, redacted = text]) => redacted)
 
-describe('the log of a job', { tags: ['slow'] }, () => {
+describe('the log of a job', () => {
   test('has no secrets and all else, as has the progress message', async () => {
     await using t = await setup()
     const id = await startLogging(t.mill, stored.toReversed())
@@ -99,25 +100,21 @@ describe('the log of a job', { tags: ['slow'] }, () => {
   })
 })
 
-test(
-  'the code and the causes of an error have no secrets and all else',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await setup()
-    const board = boardOf(t.mill, { access: () => 'view' })
-    for (const [text, expected = text] of TEXTS) {
-      const cause = Object.assign(new Error(text), { code: text, status: 503 })
-      const id = await die(t.mill, Object.assign(new Error(text, { cause }), { code: text }))
-      const page = await board.get(`api/jobs/${id}`)
-      const error = { message: expected, code: expected, status: 503 }
-      expect(page.json).toMatchObject({
-        job: { error },
-        journal: { items: [{ error: { ...error, causes: [error] } }] },
-      })
-      expect(page.text).not.toContain('s3cr3t')
-    }
-  },
-)
+test('the code and the causes of an error have no secrets and all else', async () => {
+  await using t = await setup()
+  const board = boardOf(t.mill, { access: () => 'view' })
+  for (const [text, expected = text] of TEXTS) {
+    const cause = Object.assign(new Error(text), { code: text, status: 503 })
+    const id = await die(t.mill, Object.assign(new Error(text, { cause }), { code: text }))
+    const page = await board.get(`api/jobs/${id}`)
+    const error = { message: expected, code: expected, status: 503 }
+    expect(page.json).toMatchObject({
+      job: { error },
+      journal: { items: [{ error: { ...error, causes: [error] } }] },
+    })
+    expect(page.text).not.toContain('s3cr3t')
+  }
+})
 
 test('a group of failures shows no part of a secret', async () => {
   await using t = await setup()
@@ -135,31 +132,27 @@ test('a group of failures shows no part of a secret', async () => {
 test.each([
   ['the default', {}],
   ['a custom', { redact: () => 'hidden' }],
-])(
-  'with %s redact, the error of a group retries exactly its jobs',
-  { tags: ['slow'] },
-  async (_title, options) => {
-    await using t = await setup()
-    for (const fields of [
-      {},
-      { status: 401 },
-      { status: 503 },
-      { status: 503 },
-      { code: 'token=a' },
-      { code: 'token=b' },
-    ]) {
-      await die(t.mill, Object.assign(new Error('refused'), fields))
-    }
-    const board = boardOf(t.mill, options)
-    const { groups }: FailuresResponse = Object((await board.get('api/failures')).json)
-    expect(groups).toHaveLength(5)
-    for (const { error, dead, example } of groups) {
-      const { json } = await board.post('api/jobs/retry', { filter: { state: ['dead'], error } })
-      expect(json).toMatchObject({ applied: dead })
-      expect(await t.mill.jobs.get(example)).toMatchObject({ state: 'pending' })
-    }
-  },
-)
+])('with %s redact, the error of a group retries exactly its jobs', async (_title, options) => {
+  await using t = await setup()
+  for (const fields of [
+    {},
+    { status: 401 },
+    { status: 503 },
+    { status: 503 },
+    { code: 'token=a' },
+    { code: 'token=b' },
+  ]) {
+    await die(t.mill, Object.assign(new Error('refused'), fields))
+  }
+  const board = boardOf(t.mill, options)
+  const { groups }: FailuresResponse = Object((await board.get('api/failures')).json)
+  expect(groups).toHaveLength(5)
+  for (const { error, dead, example } of groups) {
+    const { json } = await board.post('api/jobs/retry', { filter: { state: ['dead'], error } })
+    expect(json).toMatchObject({ applied: dead })
+    expect(await t.mill.jobs.get(example)).toMatchObject({ state: 'pending' })
+  }
+})
 
 test('a filter does not confirm a guess of a hidden code', async () => {
   await using t = await setup()

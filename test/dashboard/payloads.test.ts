@@ -1,3 +1,4 @@
+// @module-tag slow
 import { defineHandlers, defineJob, defineStream, typed } from 'millrace'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { boardOf, openBoard } from './board.ts'
@@ -53,19 +54,15 @@ test.each<
   ['operate', 'view', false],
   ['operate', 'operate', true],
   ['never', 'operate', false],
-])(
-  'with payloads: %s those who may %s see them: %s',
-  { tags: ['slow'] },
-  async (payloads, level, sees) => {
-    const board = boardOf(open.mill, { payloads, access: () => level })
-    const responses = await Promise.all(ROUTES().map((route) => board.get(route)))
-    expect(responses.map(({ status }) => status)).toEqual(responses.map(() => 200))
-    expect(responses.some(({ text }) => text.includes(PERSON))).toBe(sees)
-    expect((await board.get('api/session')).json).toMatchObject({ seesPayloads: sees })
-    const search = await board.post('api/jobs/query', { text: PERSON })
-    expect(search.status).toBe(sees ? 200 : 403)
-  },
-)
+])('with payloads: %s those who may %s see them: %s', async (payloads, level, sees) => {
+  const board = boardOf(open.mill, { payloads, access: () => level })
+  const responses = await Promise.all(ROUTES().map((route) => board.get(route)))
+  expect(responses.map(({ status }) => status)).toEqual(responses.map(() => 200))
+  expect(responses.some(({ text }) => text.includes(PERSON))).toBe(sees)
+  expect((await board.get('api/session')).json).toMatchObject({ seesPayloads: sees })
+  const search = await board.post('api/jobs/query', { text: PERSON })
+  expect(search.status).toBe(sees ? 200 : 403)
+})
 
 test('redact changes what leaves the server, and leaves the rest as it is stored', async () => {
   const calls = new Set<string>()

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { defineJob, typed } from 'millrace'
 import { hideSecrets } from 'millrace/dashboard'
 import type { DashboardOptions } from 'millrace/dashboard'
@@ -180,29 +181,25 @@ test('a preview has no part of a secret that is cut off', async () => {
   expect(text).not.toContain('k3y')
 })
 
-test(
-  'pages end at the same jobs however many hidden values a guess matches',
-  { tags: ['slow'] },
-  async () => {
-    await using fixture = await manualSetup()
-    const board = boardOf(fixture.mill)
-    const inputs = Array.from({ length: 2_600 }, (_each, at) => ({
-      password: 'aaa',
-      note: at % 500 === 0 ? 'aaa bbb' : '',
-    }))
-    await board.mill.enqueueMany(signUp, inputs)
-    async function walk(search: string): Promise<readonly unknown[]> {
-      const pages: unknown[] = []
-      let cursor: unknown = null
-      do {
-        const { json } = await board.post('api/jobs/query', { search, cursor, limit: 2 })
-        pages.push({ ...Object(json), search: undefined })
-        cursor = Object(json).next
-      } while (cursor !== null)
-      return pages
-    }
-    const pages = await walk('aaa')
-    expect(pages).toHaveLength(3)
-    expect(pages).toEqual(await walk('bbb'))
-  },
-)
+test('pages end at the same jobs however many hidden values a guess matches', async () => {
+  await using fixture = await manualSetup()
+  const board = boardOf(fixture.mill)
+  const inputs = Array.from({ length: 2_600 }, (_each, at) => ({
+    password: 'aaa',
+    note: at % 500 === 0 ? 'aaa bbb' : '',
+  }))
+  await board.mill.enqueueMany(signUp, inputs)
+  async function walk(search: string): Promise<readonly unknown[]> {
+    const pages: unknown[] = []
+    let cursor: unknown = null
+    do {
+      const { json } = await board.post('api/jobs/query', { search, cursor, limit: 2 })
+      pages.push({ ...Object(json), search: undefined })
+      cursor = Object(json).next
+    } while (cursor !== null)
+    return pages
+  }
+  const pages = await walk('aaa')
+  expect(pages).toHaveLength(3)
+  expect(pages).toEqual(await walk('bbb'))
+})

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { randomBytes } from 'node:crypto'
 import { defineJob, JsonText, typed } from 'millrace'
 import { afterAll, beforeAll, expect, test } from 'vitest'
@@ -162,30 +163,26 @@ test('a row has one line of its input, and only the start of a large one', async
   expect((await board.get('api/queues/next?queue=default')).text).toContain('Lovelace')
 })
 
-test(
-  'a search goes on over many windows and large inputs, and misses no job',
-  { tags: ['slow'] },
-  async () => {
-    await using other = await manualSetup()
-    const large = randomBytes(150_000).toString('base64')
-    const inputs = Array.from({ length: 2_500 }, (_each, at) => ({
-      customerId: at % 100,
-      ...(at % 150 === 7 && { large }),
-    }))
-    await other.mill.enqueueMany(sync, inputs)
-    const from = boardOf(other.mill)
-    const search = 'customerId=7'
-    for (const filter of [{ search }, { search, state: ['pending'], order: 'newest' }]) {
-      const first = await query({ ...filter, limit: 22 }, from)
-      const rest = await query({ ...filter, cursor: first.next }, from)
-      expect([first.items.length, rest.items.length, rest.next]).toEqual([22, 3, null])
-      expect((first.looked?.count ?? 0) + (rest.looked?.count ?? 0)).toBe(2_500)
-    }
-    expect((await from.post('api/jobs/cancel', { filter: { search } })).json).toMatchObject({
-      applied: 25,
-    })
-    expect(
-      (await query({ state: ['completed', 'cancelled'], kind: ['sync'] }, from)).items,
-    ).toHaveLength(25)
-  },
-)
+test('a search goes on over many windows and large inputs, and misses no job', async () => {
+  await using other = await manualSetup()
+  const large = randomBytes(150_000).toString('base64')
+  const inputs = Array.from({ length: 2_500 }, (_each, at) => ({
+    customerId: at % 100,
+    ...(at % 150 === 7 && { large }),
+  }))
+  await other.mill.enqueueMany(sync, inputs)
+  const from = boardOf(other.mill)
+  const search = 'customerId=7'
+  for (const filter of [{ search }, { search, state: ['pending'], order: 'newest' }]) {
+    const first = await query({ ...filter, limit: 22 }, from)
+    const rest = await query({ ...filter, cursor: first.next }, from)
+    expect([first.items.length, rest.items.length, rest.next]).toEqual([22, 3, null])
+    expect((first.looked?.count ?? 0) + (rest.looked?.count ?? 0)).toBe(2_500)
+  }
+  expect((await from.post('api/jobs/cancel', { filter: { search } })).json).toMatchObject({
+    applied: 25,
+  })
+  expect(
+    (await query({ state: ['completed', 'cancelled'], kind: ['sync'] }, from)).items,
+  ).toHaveLength(25)
+})

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { GiveUp } from 'millrace'
 import { setup } from '../support/mill.ts'
@@ -13,7 +14,7 @@ import {
 } from '../workflows/flows.ts'
 import { boardOf } from './board.ts'
 
-test('values, errors and names of steps obey payloads and redact', { tags: ['slow'] }, async () => {
+test('values, errors and names of steps obey payloads and redact', async () => {
   await using at = await setup()
   const { mill } = at
   await workOnChildren(mill, () => 'diagnosis')
@@ -40,31 +41,27 @@ test('values, errors and names of steps obey payloads and redact', { tags: ['slo
   }
 })
 
-test(
-  'an operator sends a signal; a viewer, bad data and an unknown job are rejected',
-  { tags: ['slow'] },
-  async () => {
-    await using at = await setup()
-    const id = await startFlow(at.mill, (run) => run.waitFor('go:1'))
-    await untilSuspended(at.sql, id)
-    const send = (more: object, level: 'view' | 'operate' = 'operate') =>
-      boardOf(at.mill, { access: () => level }).post('api/jobs/signal', {
-        id,
-        name: 'go:1',
-        ...more,
-      })
+test('an operator sends a signal; a viewer, bad data and an unknown job are rejected', async () => {
+  await using at = await setup()
+  const id = await startFlow(at.mill, (run) => run.waitFor('go:1'))
+  await untilSuspended(at.sql, id)
+  const send = (more: object, level: 'view' | 'operate' = 'operate') =>
+    boardOf(at.mill, { access: () => level }).post('api/jobs/signal', {
+      id,
+      name: 'go:1',
+      ...more,
+    })
 
-    expect((await send({}, 'view')).status).toBe(403)
-    expect((await send({ id: '0'.repeat(26) })).status).toBe(404)
-    for (const bad of [{ data: '{' }, { data: {} }, { name: ' ' }, { name: 'a\0' }]) {
-      expect((await send(bad)).status).toBe(400)
-    }
-    expect((await at.sql.query('select from signals')).rowCount).toBe(0)
-    expect((await send({ data: '[7]' })).json).toMatchObject({ applied: 1 })
-    expect(await endOf(at, id)).toEqual([7])
-    expect((await send({})).json).toMatchObject({ matched: 1, applied: 0 })
-  },
-)
+  expect((await send({}, 'view')).status).toBe(403)
+  expect((await send({ id: '0'.repeat(26) })).status).toBe(404)
+  for (const bad of [{ data: '{' }, { data: {} }, { name: ' ' }, { name: 'a\0' }]) {
+    expect((await send(bad)).status).toBe(400)
+  }
+  expect((await at.sql.query('select from signals')).rowCount).toBe(0)
+  expect((await send({ data: '[7]' })).json).toMatchObject({ applied: 1 })
+  expect(await endOf(at, id)).toEqual([7])
+  expect((await send({})).json).toMatchObject({ matched: 1, applied: 0 })
+})
 
 test('a signal that is sent again with its signalId is stored once', async () => {
   await using at = await setup()

@@ -13,33 +13,28 @@ async function untilClaimed(fleet: Fleet, member: string): Promise<void> {
   await until(async () => (await mill.jobs.get(id))?.state !== 'pending')
 }
 
-test(
-  "batches that wait for jobs keep only half of the slots from another member's job",
-  { tags: ['slow'] },
-  async () => {
-    const members = { a: await freshMember(), b: await freshMember(), c: await freshMember() }
-    const fleet = await setupFleet({ members }, stoppedClock())
-    const runs = holdRuns()
-    runs.endAll()
-    await fleet
-      .worker({ concurrency: 2 })
-      .handleMany(mail, runs.handler, { size: 10, within: '1m' })
-      .handle(task, runs.handler)
-      .start()
-    await untilClaimed(fleet, 'a')
-    await untilClaimed(fleet, 'b')
-    await fill(fleet, 'c', 1)
-    await runs.untilStarted(2)
-    expect(runs.started.map(String).toSorted()).toEqual([expect.stringMatching(/a|b/), 'c'])
-  },
-)
+test("batches that wait for jobs keep only half of the slots from another member's job", async () => {
+  const members = { a: await freshMember(), b: await freshMember(), c: await freshMember() }
+  const fleet = await setupFleet({ members }, stoppedClock())
+  const runs = holdRuns()
+  runs.endAll()
+  await fleet
+    .worker({ concurrency: 2 })
+    .handleMany(mail, runs.handler, { size: 10, within: '1m' })
+    .handle(task, runs.handler)
+    .start()
+  await untilClaimed(fleet, 'a')
+  await untilClaimed(fleet, 'b')
+  await fill(fleet, 'c', 1)
+  await runs.untilStarted(2)
+  expect(runs.started.map(String).toSorted()).toEqual([expect.stringMatching(/a|b/), 'c'])
+})
 
 test.each([
   { cap: 'handler', concurrency: 1, max: 10 },
   { cap: 'queue', concurrency: 10, max: 2 },
 ])(
   'the waits of batches do not add up while members wait for the cap of a $cap',
-  { tags: ['slow'] },
   async ({ concurrency, max }) => {
     const members = {
       a: await freshMember(),
@@ -64,27 +59,23 @@ test.each([
   },
 )
 
-test(
-  "a new job still waits for others while another member waits for its handler's cap",
-  { tags: ['slow'] },
-  async () => {
-    const fleet = await setupFleet({}, stoppedClock())
-    const sizes: number[] = []
-    const runs = holdRuns()
-    await fleet
-      .worker()
-      .handleMany(mail, (jobs) => void sizes.push(jobs.length), {
-        size: 2,
-        within: '1m',
-        concurrency: 1,
-      })
-      .handle(task, runs.handler)
-      .start()
-    await untilClaimed(fleet, 'acme')
-    await fill(fleet, 'globex', 1, mail)
-    await fill(fleet, 'globex', 1)
-    await runs.untilStarted(1)
-    await fill(fleet, 'acme', 1, mail)
-    await expect.poll(() => sizes).toEqual([2])
-  },
-)
+test("a new job still waits for others while another member waits for its handler's cap", async () => {
+  const fleet = await setupFleet({}, stoppedClock())
+  const sizes: number[] = []
+  const runs = holdRuns()
+  await fleet
+    .worker()
+    .handleMany(mail, (jobs) => void sizes.push(jobs.length), {
+      size: 2,
+      within: '1m',
+      concurrency: 1,
+    })
+    .handle(task, runs.handler)
+    .start()
+  await untilClaimed(fleet, 'acme')
+  await fill(fleet, 'globex', 1, mail)
+  await fill(fleet, 'globex', 1)
+  await runs.untilStarted(1)
+  await fill(fleet, 'acme', 1, mail)
+  await expect.poll(() => sizes).toEqual([2])
+})

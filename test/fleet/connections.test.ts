@@ -1,3 +1,4 @@
+// @module-tag slow
 import { Client, Pool } from 'pg'
 import { expect, onTestFinished, test } from 'vitest'
 import { createSharedDatabase } from '../../src/client.ts'
@@ -76,87 +77,70 @@ const startWorker = (mill: Mill): Promise<unknown> =>
     .handle(ship, (_, run) => run.transaction(async () => undefined))
     .start()
 
-test(
-  'members on a pool have one connection for each purpose, and keep none for their start checks',
-  { tags: ['slow'] },
-  async () => {
-    const url = await databaseOfFile()
-    // Earlier test files may have left idle connections with the names of lanes.
-    await endKeptClients()
-    const pool = new Pool({ connectionString: url })
-    onTestFinished(() => pool.end())
-    const schemas = [await freshSchema(), await freshSchema(), await freshSchema()]
-    const mills = await Promise.all(schemas.map(await share(pool, { startCheck: 'full' })))
-    for (const mill of mills) await startWorker(mill).then(() => runOne(mill))
-    await until(async () => {
-      const names = await connectionNames(url)
-      expect(names).toContain('millrace listen')
-      expect(names).not.toContain('millrace check')
-      const lanes = names.filter((name) => name !== 'millrace transaction')
-      expect(lanes).toEqual([...new Set(lanes)])
-      return true
-    })
-  },
-)
+test('members on a pool have one connection for each purpose, and keep none for their start checks', async () => {
+  const url = await databaseOfFile()
+  // Earlier test files may have left idle connections with the names of lanes.
+  await endKeptClients()
+  const pool = new Pool({ connectionString: url })
+  onTestFinished(() => pool.end())
+  const schemas = [await freshSchema(), await freshSchema(), await freshSchema()]
+  const mills = await Promise.all(schemas.map(await share(pool, { startCheck: 'full' })))
+  for (const mill of mills) await startWorker(mill).then(() => runOne(mill))
+  await until(async () => {
+    const names = await connectionNames(url)
+    expect(names).toContain('millrace listen')
+    expect(names).not.toContain('millrace check')
+    const lanes = names.filter((name) => name !== 'millrace transaction')
+    expect(lanes).toEqual([...new Set(lanes)])
+    return true
+  })
+})
 
-test(
-  'after one member has closed, another is still woken by notifications',
-  { tags: ['slow'] },
-  async () => {
-    const url = await databaseOfFile()
-    const [first, second] = [await freshSchema(), await freshSchema()]
-    // The clock stands still, so nothing polls.
-    const clock = createManualClock(Date.now())
-    const connect = await share(url, {}, clock)
-    const [acme, globex] = [await connect(first), await connect(second)]
-    const producer = await (await share(url, {}, clock))(second)
-    for (const mill of [acme, globex]) await startWorker(mill)
-    await runOne(producer)
-    await acme.close()
-    await expect(acme.jobs.stats()).rejects.toThrow(ClosedError)
-    await runOne(producer)
-    await runOne(producer)
-    const reopened = await connect(first)
-    await startWorker(reopened)
-    await runOne(reopened)
-  },
-)
+test('after one member has closed, another is still woken by notifications', async () => {
+  const url = await databaseOfFile()
+  const [first, second] = [await freshSchema(), await freshSchema()]
+  // The clock stands still, so nothing polls.
+  const clock = createManualClock(Date.now())
+  const connect = await share(url, {}, clock)
+  const [acme, globex] = [await connect(first), await connect(second)]
+  const producer = await (await share(url, {}, clock))(second)
+  for (const mill of [acme, globex]) await startWorker(mill)
+  await runOne(producer)
+  await acme.close()
+  await expect(acme.jobs.stats()).rejects.toThrow(ClosedError)
+  await runOne(producer)
+  await runOne(producer)
+  const reopened = await connect(first)
+  await startWorker(reopened)
+  await runOne(reopened)
+})
 
-test(
-  'with the smallest budget, a handler opens another member inside its transaction',
-  { tags: ['slow'] },
-  async () => {
-    const [first, second] = [await freshSchema(), await freshSchema()]
-    const connect = await share(await databaseOfFile(), { connections: 4 })
-    const acme = await connect(first)
-    let globex: Mill | undefined
-    await acme
-      .worker()
-      .handle(ship, (_, run) => run.transaction(async () => void (globex = await connect(second))))
-      .start()
-    await runOne(acme)
-    expect(await globex?.enqueue(ship, 1)).toHaveProperty('id')
-  },
-)
+test('with the smallest budget, a handler opens another member inside its transaction', async () => {
+  const [first, second] = [await freshSchema(), await freshSchema()]
+  const connect = await share(await databaseOfFile(), { connections: 4 })
+  const acme = await connect(first)
+  let globex: Mill | undefined
+  await acme
+    .worker()
+    .handle(ship, (_, run) => run.transaction(async () => void (globex = await connect(second))))
+    .start()
+  await runOne(acme)
+  expect(await globex?.enqueue(ship, 1)).toHaveProperty('id')
+})
 
-test(
-  "the input of one member's enqueueMany may call that of another",
-  { tags: ['slow'] },
-  async () => {
-    const [first, second] = [await freshSchema(), await freshSchema()]
-    const connect = await share(await databaseOfFile())
-    const [acme, globex] = [await connect(first), await connect(second)]
-    async function* inputs(inner?: Mill): AsyncGenerator<number> {
-      yield* range(5_001)
-      await inner?.enqueueMany(ship, inputs())
-    }
-    expect(await acme.enqueueMany(ship, inputs(globex))).toHaveLength(5_001)
-  },
-)
+test("the input of one member's enqueueMany may call that of another", async () => {
+  const [first, second] = [await freshSchema(), await freshSchema()]
+  const connect = await share(await databaseOfFile())
+  const [acme, globex] = [await connect(first), await connect(second)]
+  async function* inputs(inner?: Mill): AsyncGenerator<number> {
+    yield* range(5_001)
+    await inner?.enqueueMany(ship, inputs())
+  }
+  expect(await acme.enqueueMany(ship, inputs(globex))).toHaveLength(5_001)
+})
 
 test.for(['locked', 'locked behind a pooler', 'on a silent server'])(
   'while a member is %s for 60 seconds, another keeps its lease',
-  { tags: ['slow'] },
   async (fault, { skip }) => {
     const isPooled = fault.endsWith('pooler')
     if (isPooled && pgBouncerVersion() === undefined) skip()
@@ -230,36 +214,32 @@ test('a member that is locked at its start does not keep another from opening', 
   expect(await acme.enqueue(ship, 1)).toHaveProperty('id')
 })
 
-test(
-  'an outage is logged once for all members, and they work again afterwards',
-  { tags: ['slow'] },
-  async () => {
-    const schemas = [await freshSchema(), await freshSchema(), await freshSchema()]
-    let isDown = false
-    const fields = Buffer.from('SFATAL\0C57P03\0Mthe database system is starting up\0\0')
-    const refusal = Buffer.concat([Buffer.from([69, 0, 0, 0, fields.length + 4]), fields])
-    const proxy = await proxyTo(await databaseOfFile(), {
-      refuse: () => (isDown ? refusal : undefined),
-    })
-    onTestFinished(() => proxy.close())
-    const warnings: string[] = []
-    const warn = (facts: object, message: string): void =>
-      void ('error' in facts && warnings.push(message))
-    const logger = { error: warn, warn, info() {}, debug() {} }
-    const mills = await Promise.all(schemas.map(await share(proxy.url, { logger })))
-    for (const mill of mills) await startWorker(mill).then(() => runOne(mill))
-    isDown = true
-    const before = proxy.connections
-    proxy.reset()
-    await until(() => proxy.connections > before + 8)
-    const logged = [...warnings]
-    isDown = false
-    await Promise.all(mills.map(runOne))
-    expect(logged).toEqual([expect.stringContaining('All members in that database')])
-  },
-)
+test('an outage is logged once for all members, and they work again afterwards', async () => {
+  const schemas = [await freshSchema(), await freshSchema(), await freshSchema()]
+  let isDown = false
+  const fields = Buffer.from('SFATAL\0C57P03\0Mthe database system is starting up\0\0')
+  const refusal = Buffer.concat([Buffer.from([69, 0, 0, 0, fields.length + 4]), fields])
+  const proxy = await proxyTo(await databaseOfFile(), {
+    refuse: () => (isDown ? refusal : undefined),
+  })
+  onTestFinished(() => proxy.close())
+  const warnings: string[] = []
+  const warn = (facts: object, message: string): void =>
+    void ('error' in facts && warnings.push(message))
+  const logger = { error: warn, warn, info() {}, debug() {} }
+  const mills = await Promise.all(schemas.map(await share(proxy.url, { logger })))
+  for (const mill of mills) await startWorker(mill).then(() => runOne(mill))
+  isDown = true
+  const before = proxy.connections
+  proxy.reset()
+  await until(() => proxy.connections > before + 8)
+  const logged = [...warnings]
+  isDown = false
+  await Promise.all(mills.map(runOne))
+  expect(logged).toEqual([expect.stringContaining('All members in that database')])
+})
 
-test('members share an embedded database', { tags: ['slow'] }, async () => {
+test('members share an embedded database', async () => {
   const connect = await share(undefined, { migrate: 'auto' })
   const [acme, globex] = await Promise.all([connect('millrace'), connect('globex')])
   for (const mill of [acme, globex]) await startWorker(mill).then(() => runOne(mill))
@@ -267,40 +247,36 @@ test('members share an embedded database', { tags: ['slow'] }, async () => {
   await expect(runOne(globex)).resolves.toBeUndefined()
 })
 
-test(
-  'an enqueue that has waited for a lock writes no expired lease, which others would recover as a crash',
-  { tags: ['slow'] },
-  async () => {
-    const [url, schema] = [await databaseOfFile(), await freshSchema()]
-    const clock = createManualClock(Date.now())
-    const mill = await (await share(url, { wake: 'listen' }, clock))(schema)
-    await mill
-      .worker()
-      .handle(ship, () => undefined)
-      .start()
-    // Until the worker is idle, so that the insert would give it the job.
-    const statements = `select from pg_stat_activity where datname = current_database() and application_name = 'millrace enqueue' and strpos(query, $1) > 0`
-    const isDirect = async (): Promise<boolean> =>
-      (await runSql(url, statements, [`into ${quoted(schema)}."leases"`])).length > 0
-    await until(() => runOne(mill).then(isDirect))
-    const alter = `alter table ${quoted(schema)}.leases`
-    await runSql(
-      url,
-      `${alter} add constraint recent check (started_at > '${new Date(clock.now()).toISOString()}')`,
-    )
-    onTestFinished(async () => void (await runSql(url, `${alter} drop constraint recent`)))
-    const unlock = await lockTables(url, schema)
-    const enqueued = mill.enqueue(ship, 1, { lease: '3s' })
-    const isWaiting = async (condition: string): Promise<boolean> =>
-      (await runSql(url, `${statements} and wait_event_type = 'Lock' and ${condition}`, [schema]))
-        .length > 0
-    await until(() => isWaiting('true'))
-    clock.advance(4_000)
-    await until(() => isWaiting(`query not like '%into ${quoted(schema)}."leases"%'`))
-    await unlock()
-    const { id } = await enqueued
-    await until(async () =>
-      expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed', run: 1 }),
-    )
-  },
-)
+test('an enqueue that has waited for a lock writes no expired lease, which others would recover as a crash', async () => {
+  const [url, schema] = [await databaseOfFile(), await freshSchema()]
+  const clock = createManualClock(Date.now())
+  const mill = await (await share(url, { wake: 'listen' }, clock))(schema)
+  await mill
+    .worker()
+    .handle(ship, () => undefined)
+    .start()
+  // Until the worker is idle, so that the insert would give it the job.
+  const statements = `select from pg_stat_activity where datname = current_database() and application_name = 'millrace enqueue' and strpos(query, $1) > 0`
+  const isDirect = async (): Promise<boolean> =>
+    (await runSql(url, statements, [`into ${quoted(schema)}."leases"`])).length > 0
+  await until(() => runOne(mill).then(isDirect))
+  const alter = `alter table ${quoted(schema)}.leases`
+  await runSql(
+    url,
+    `${alter} add constraint recent check (started_at > '${new Date(clock.now()).toISOString()}')`,
+  )
+  onTestFinished(async () => void (await runSql(url, `${alter} drop constraint recent`)))
+  const unlock = await lockTables(url, schema)
+  const enqueued = mill.enqueue(ship, 1, { lease: '3s' })
+  const isWaiting = async (condition: string): Promise<boolean> =>
+    (await runSql(url, `${statements} and wait_event_type = 'Lock' and ${condition}`, [schema]))
+      .length > 0
+  await until(() => isWaiting('true'))
+  clock.advance(4_000)
+  await until(() => isWaiting(`query not like '%into ${quoted(schema)}."leases"%'`))
+  await unlock()
+  const { id } = await enqueued
+  await until(async () =>
+    expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed', run: 1 }),
+  )
+})

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { inspect } from 'node:util'
 import { expect, test, vi } from 'vitest'
 import {
@@ -181,57 +182,49 @@ test('a handler can use the fleet while it closes', async () => {
   expect(id).toBeDefined()
 })
 
-test(
-  'a member without tables is reported once, and opens at a refresh',
-  { tags: ['slow'] },
-  async () => {
-    await using empty = await freshDatabase()
-    const warnings: string[] = []
-    const fleet = await setupFleet({
-      members: { late: { database: empty.url } },
-      logger: warningsInto(warnings),
-    })
-    await expect(fleet.get('late')).rejects.toThrow(/migrate up .*--member late/)
-    await fleet.refresh()
-    expect(fleet.list()).toEqual([
-      { name: 'late', state: 'failed', error: expect.any(NotMigratedError) },
-    ])
-    expect(warnings).toHaveLength(1)
-    await using tables = migrations(empty.url)
-    await tables.up()
-    await fleet.refresh()
-    expect(fleet.list()).toEqual([{ name: 'late', state: 'open' }])
-    await fleet.close()
-  },
-)
+test('a member without tables is reported once, and opens at a refresh', async () => {
+  await using empty = await freshDatabase()
+  const warnings: string[] = []
+  const fleet = await setupFleet({
+    members: { late: { database: empty.url } },
+    logger: warningsInto(warnings),
+  })
+  await expect(fleet.get('late')).rejects.toThrow(/migrate up .*--member late/)
+  await fleet.refresh()
+  expect(fleet.list()).toEqual([
+    { name: 'late', state: 'failed', error: expect.any(NotMigratedError) },
+  ])
+  expect(warnings).toHaveLength(1)
+  await using tables = migrations(empty.url)
+  await tables.up()
+  await fleet.refresh()
+  expect(fleet.list()).toEqual([{ name: 'late', state: 'open' }])
+  await fleet.close()
+})
 
-test(
-  'a database that is down at the start gets one warning, and its members open when it is back',
-  { tags: ['slow'] },
-  async () => {
-    await using down = await freshDatabase(DEFAULT_TEMPLATE)
-    const allow = async (isAllowed: boolean) =>
-      runSql(await postgresUrl(), `alter database ${down.name} allow_connections ${isAllowed}`)
-    await allow(false)
-    const clock = createManualClock(NOON)
-    const warnings: string[] = []
-    const members = {
-      a: { database: down.url },
-      b: { database: down.url, schema: 'b' },
-      up: await freshMember(),
-    }
-    const fleet = await setupFleet({ members, logger: warningsInto(warnings) }, clock)
-    await fleet
-      .worker()
-      .handle(ship, () => undefined)
-      .start()
-    await fleet.refresh()
-    await expect(fleet.get('a')).rejects.toThrow(DatabaseError)
-    expect(fleet.list().map(({ state }) => state)).toEqual(['failed', 'failed', 'open'])
-    expect(warnings).toEqual([expect.stringContaining('cannot be reached')])
-    await allow(true)
-    clock.advance(5_000)
-    await expect.poll(() => fleet.list()[0]).toEqual({ name: 'a', state: 'open' })
-    await fleet.close()
-  },
-)
+test('a database that is down at the start gets one warning, and its members open when it is back', async () => {
+  await using down = await freshDatabase(DEFAULT_TEMPLATE)
+  const allow = async (isAllowed: boolean) =>
+    runSql(await postgresUrl(), `alter database ${down.name} allow_connections ${isAllowed}`)
+  await allow(false)
+  const clock = createManualClock(NOON)
+  const warnings: string[] = []
+  const members = {
+    a: { database: down.url },
+    b: { database: down.url, schema: 'b' },
+    up: await freshMember(),
+  }
+  const fleet = await setupFleet({ members, logger: warningsInto(warnings) }, clock)
+  await fleet
+    .worker()
+    .handle(ship, () => undefined)
+    .start()
+  await fleet.refresh()
+  await expect(fleet.get('a')).rejects.toThrow(DatabaseError)
+  expect(fleet.list().map(({ state }) => state)).toEqual(['failed', 'failed', 'open'])
+  expect(warnings).toEqual([expect.stringContaining('cannot be reached')])
+  await allow(true)
+  clock.advance(5_000)
+  await expect.poll(() => fleet.list()[0]).toEqual({ name: 'a', state: 'open' })
+  await fleet.close()
+})

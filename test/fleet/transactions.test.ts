@@ -1,3 +1,4 @@
+// @module-tag slow
 import { Client } from 'pg'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { defineJob, defineOutbox, defineStream, InvalidOptionError, typed } from 'millrace'
@@ -18,7 +19,6 @@ import { startPair } from '../support/standby.ts'
 import { watchStatements } from '../support/statements.ts'
 import { freshMember, setupFleet } from './setup.ts'
 
-const SLOW = { tags: ['slow'] }
 const FOREIGN = 'another server or database than member "acme"'
 const ship = defineJob('ship')
 const keyed = defineJob('keyed', { input: typed<string>(), dedup: (input) => input })
@@ -129,37 +129,33 @@ test('the check costs no statement, and one transaction serves several members',
   expect(statements.names).not.toContain('database_identity')
 })
 
-test(
-  'every statement is valid with the check, or is a command that writes no row',
-  SLOW,
-  async () => {
-    const namespace = createNamespace()
-    // Other test files define statements too.
-    const listed = new Set(definedStatements())
-    const statements = (await allStatements()).filter((each) => listed.has(each))
-    expect(statements.length).toBeGreaterThan(100)
-    const unchecked = new Set<string>()
-    await commit(own.url, async (client) => {
-      for (const statement of statements) {
-        const guarded = withIdentity(statement)
-        if (guarded === undefined) unchecked.add(statement.text.split(/\s/)[0] ?? '')
-        else
-          await client
-            .query(`prepare "${statement.name}" as ${render(guarded, namespace)}`)
-            .catch((cause: unknown) => {
-              throw new Error(statement.name, { cause })
-            })
-      }
-    })
-    expect(
-      [...unchecked].filter(
-        (word) => !/^(?:lock|savepoint|release|rollback|set|vacuum|analyze)$/.test(word),
-      ),
-    ).toEqual([])
-  },
-)
+test('every statement is valid with the check, or is a command that writes no row', async () => {
+  const namespace = createNamespace()
+  // Other test files define statements too.
+  const listed = new Set(definedStatements())
+  const statements = (await allStatements()).filter((each) => listed.has(each))
+  expect(statements.length).toBeGreaterThan(100)
+  const unchecked = new Set<string>()
+  await commit(own.url, async (client) => {
+    for (const statement of statements) {
+      const guarded = withIdentity(statement)
+      if (guarded === undefined) unchecked.add(statement.text.split(/\s/)[0] ?? '')
+      else
+        await client
+          .query(`prepare "${statement.name}" as ${render(guarded, namespace)}`)
+          .catch((cause: unknown) => {
+            throw new Error(statement.name, { cause })
+          })
+    }
+  })
+  expect(
+    [...unchecked].filter(
+      (word) => !/^(?:lock|savepoint|release|rollback|set|vacuum|analyze)$/.test(word),
+    ),
+  ).toEqual([])
+})
 
-test('a copy of the server is rejected, and the restarted server is not', SLOW, async () => {
+test('a copy of the server is rejected, and the restarted server is not', async () => {
   // Both start from the same data directory, so they have the same system identifier.
   await using server = await startServer()
   await using copy = await startServer()
@@ -174,7 +170,7 @@ test('a copy of the server is rejected, and the restarted server is not', SLOW, 
   expect(await runSql(copy.url(), WRITTEN)).toEqual([])
 })
 
-test('the first transaction after a failover is accepted', SLOW, async () => {
+test('the first transaction after a failover is accepted', async () => {
   await using pair = await startPair()
   await using mill = await openMember(pair.url('postgres'))
   await pair.failOver()
@@ -184,7 +180,6 @@ test('the first transaction after a failover is accepted', SLOW, async () => {
 
 test.skipIf(pgBouncerVersion() === undefined)(
   'a transaction through a pooler is accepted',
-  SLOW,
   async () => {
     await using pooler = await startPgBouncer(own.url, { mode: 'transaction' })
     const mill = await openMember(own.url)
@@ -193,7 +188,7 @@ test.skipIf(pgBouncerVersion() === undefined)(
   },
 )
 
-test('two embedded databases are distinguished', SLOW, async () => {
+test('two embedded databases are distinguished', async () => {
   const [one, two] = [await startPglite(), await startPglite()]
   onTestFinished(async () => void (await Promise.all([one.close(), two.close()])))
   const fleet = await setupFleet({

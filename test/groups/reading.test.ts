@@ -1,3 +1,4 @@
+// @module-tag slow
 import { describe, expect, test } from 'vitest'
 import { defineJob, defineOutbox, typed } from '../../src/index.ts'
 import type { JobFilter, Mill } from '../../src/index.ts'
@@ -25,33 +26,29 @@ async function inputs(mill: Mill, filter: JobFilter): Promise<readonly unknown[]
 const claimAll = (mill: Mill) => mill.claim({ kinds: [sync], queues: ['sync*'], limit: 100 })
 
 describe('filters', () => {
-  test(
-    'queue includes its groups, and group matches in every queue, in all states',
-    { tags: ['slow'] },
-    async () => {
-      await using t = await manualSetup()
-      async function expectMatches(): Promise<void> {
-        expect(await inputs(t.mill, { queue: 'sync' })).toEqual(['sync/', 'sync/acme', 'sync/bolt'])
-        expect(await inputs(t.mill, { group: 'acme' })).toEqual([
-          'sync/acme',
-          'sync\t/acme',
-          'sync 2/acme',
-        ])
-        expect(await inputs(t.mill, { queue: 'sync', group: ['bolt', 'x'] })).toEqual(['sync/bolt'])
-        expect(await inputs(t.mill, { group: [] })).toEqual([])
-      }
-      await fill(t.mill)
-      await expectMatches()
-      const handles = await claimAll(t.mill)
-      await expectMatches()
-      await Promise.all(handles.map((handle) => handle.fail(new Error('never'))))
-      await expectMatches()
-      expect(await collect(t.mill.jobs.dead({ queue: 'sync' }))).toHaveLength(3)
-      expect(await collect(t.mill.jobs.dead({ queue: 'sync', group: 'acme' }))).toMatchObject([
-        { queue: 'sync', group: 'acme' },
+  test('queue includes its groups, and group matches in every queue, in all states', async () => {
+    await using t = await manualSetup()
+    async function expectMatches(): Promise<void> {
+      expect(await inputs(t.mill, { queue: 'sync' })).toEqual(['sync/', 'sync/acme', 'sync/bolt'])
+      expect(await inputs(t.mill, { group: 'acme' })).toEqual([
+        'sync/acme',
+        'sync\t/acme',
+        'sync 2/acme',
       ])
-    },
-  )
+      expect(await inputs(t.mill, { queue: 'sync', group: ['bolt', 'x'] })).toEqual(['sync/bolt'])
+      expect(await inputs(t.mill, { group: [] })).toEqual([])
+    }
+    await fill(t.mill)
+    await expectMatches()
+    const handles = await claimAll(t.mill)
+    await expectMatches()
+    await Promise.all(handles.map((handle) => handle.fail(new Error('never'))))
+    await expectMatches()
+    expect(await collect(t.mill.jobs.dead({ queue: 'sync' }))).toHaveLength(3)
+    expect(await collect(t.mill.jobs.dead({ queue: 'sync', group: 'acme' }))).toMatchObject([
+      { queue: 'sync', group: 'acme' },
+    ])
+  })
 
   test('reschedule, signal, cancel and retry change only the jobs that match', async () => {
     await using t = await manualSetup()

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { readFileSync } from 'node:fs'
 import { defineJob } from 'millrace'
 import { expect, test } from 'vitest'

@@ -4,6 +4,7 @@ import type { Mill, Run } from 'millrace'
 import { testMill } from 'millrace/testing'
 import { poolOfFile } from '../support/file-database.ts'
 import { setup } from '../support/mill.ts'
+import { slowUnless } from '../support/tags.ts'
 import { until } from '../support/until.ts'
 import { child, childrenOf, fail, flow, untilSuspended, workOn } from '../workflows/flows.ts'
 
@@ -65,9 +66,10 @@ const REACTIONS: Record<string, (run: OrderRun, error: unknown) => unknown> = {
 describe.each([
   { level: 'child', called: ship },
   { level: 'grandchild', called: pack },
-])('a retry by filter of a $level', { tags: ['slow'] }, ({ called }) => {
+])('a retry by filter of a $level', ({ called }) => {
   test.each(Object.entries(REACTIONS))(
     'skips it if the workflow catches the failure and %s, also after its deletion',
+    slowUnless(called === pack),
     async (_name, reaction) => {
       await using mill = await newMill()
       const { id } = await mill.enqueue(order)
@@ -82,18 +84,22 @@ describe.each([
     },
   )
 
-  test('skips it after a cleanup of the workflow, and a retry by id does not', async () => {
-    await using mill = await newMill()
-    const { id } = await mill.enqueue(order)
-    await mill.drain([ordering(called, refund), children])
-    await mill.jobs.cleanup({ state: 'completed', finishedBefore: new Date(8e12) })
+  test(
+    'skips it after a cleanup of the workflow, and a retry by id does not',
+    { tags: ['slow'] },
+    async () => {
+      await using mill = await newMill()
+      const { id } = await mill.enqueue(order)
+      await mill.drain([ordering(called, refund), children])
+      await mill.jobs.cleanup({ state: 'completed', finishedBefore: new Date(8e12) })
 
-    expect(await mill.jobs.get(id)).toBeNull()
-    expect(await mill.jobs.retry({ state: 'dead' })).toMatchObject({ applied: 0 })
-    expect(await mill.jobs.retry(await idOf(mill, 'ship'))).toMatchObject({ applied: 1 })
-    await mill.drain(children)
-    await expectSkipped(mill, id)
-  })
+      expect(await mill.jobs.get(id)).toBeNull()
+      expect(await mill.jobs.retry({ state: 'dead' })).toMatchObject({ applied: 0 })
+      expect(await mill.jobs.retry(await idOf(mill, 'ship'))).toMatchObject({ applied: 1 })
+      await mill.drain(children)
+      await expectSkipped(mill, id)
+    },
+  )
 
   test('skips it and a workflow that ran a step and rethrew, unless forced', async () => {
     await using mill = await newMill()
@@ -116,6 +122,7 @@ describe.each([
 
   test.each([true, false])(
     'skips the caller of a workflow that rethrew only after a refund: %s',
+    { tags: ['slow'] },
     async (refunds) => {
       await using mill = await newMill()
       const checkout = defineJob('checkout', ONCE)

@@ -31,35 +31,31 @@ const failingWorkflow = defineHandlers().handle(order, async (_input, run) => {
 })
 const refunding = defineHandlers().handle(refund, () => undefined)
 
-test(
-  'a dead job enqueues its hook with the options of that kind, and a completed one does not',
-  { tags: ['slow'] },
-  async () => {
-    await using mill = await newMill()
-    await mill.queues.set('money', { lease: '5s' })
-    await mill.enqueue(order, 'good')
-    const { id } = await mill.enqueue(order, 'bad \u0000 "text"')
-    await mill.drain(
-      defineHandlers().handle(order, (input) => input === 'good' || fail(new GiveUp('no'))),
-    )
+test('a dead job enqueues its hook with the options of that kind, and a completed one does not', async () => {
+  await using mill = await newMill()
+  await mill.queues.set('money', { lease: '5s' })
+  await mill.enqueue(order, 'good')
+  const { id } = await mill.enqueue(order, 'bad \u0000 "text"')
+  await mill.drain(
+    defineHandlers().handle(order, (input) => input === 'good' || fail(new GiveUp('no'))),
+  )
 
-    const hooks = await hooksOf(mill)
-    expect(hooks).toMatchObject([{ queue: 'money', priority: 2, failureLimit: 2, dedupKey: null }])
-    const error = expect.objectContaining({ name: 'GiveUp', message: 'no' })
-    expect((await mill.enqueued(refund))[0]).toEqual({
-      id,
-      kind: 'order',
-      input: 'bad \u0000 "text"',
-      reason: 'gave-up',
-      error,
-    })
-    expect(await mill.jobs.get(id)).toMatchObject({ hook: hooks[0]?.id })
-    const [handle] = await mill.claim({ kinds: [refund], queues: ['money'] })
-    expect(await mill.jobs.get(handle?.id ?? '')).toMatchObject({
-      leaseEndsAt: new Date(mill.now.getTime() + 5_000),
-    })
-  },
-)
+  const hooks = await hooksOf(mill)
+  expect(hooks).toMatchObject([{ queue: 'money', priority: 2, failureLimit: 2, dedupKey: null }])
+  const error = expect.objectContaining({ name: 'GiveUp', message: 'no' })
+  expect((await mill.enqueued(refund))[0]).toEqual({
+    id,
+    kind: 'order',
+    input: 'bad \u0000 "text"',
+    reason: 'gave-up',
+    error,
+  })
+  expect(await mill.jobs.get(id)).toMatchObject({ hook: hooks[0]?.id })
+  const [handle] = await mill.claim({ kinds: [refund], queues: ['money'] })
+  expect(await mill.jobs.get(handle?.id ?? '')).toMatchObject({
+    leaseEndsAt: new Date(mill.now.getTime() + 5_000),
+  })
+})
 
 test.each<[string, string, (mill: Mill, start: () => Promise<unknown>) => Promise<unknown>]>([
   [
@@ -91,7 +87,7 @@ test.each<[string, string, (mill: Mill, start: () => Promise<unknown>) => Promis
     },
   ],
   ['end of the parent', 'cancelled', (mill) => mill.enqueue(parent)],
-])('a hook runs once: %s', { tags: ['slow'] }, async (_cause, reason, endJob) => {
+])('a hook runs once: %s', async (_cause, reason, endJob) => {
   await using at = await manualSetup()
   const reasons: string[] = []
   await at.mill
@@ -147,53 +143,45 @@ test('the record stays until its hook has completed', { tags: ['slow'] }, async 
   expect(await deleted()).toBe(1)
 })
 
-test(
-  'a retry skips a workflow while its hook is unfinished, and afterwards needs force',
-  { tags: ['slow'] },
-  async () => {
-    await using mill = await newMill()
-    const { id } = await mill.enqueue(order, 'x')
-    await mill.drain(failingWorkflow)
-    const skipped = (reason: string) => ({
-      matched: 1,
-      applied: 0,
-      next: null,
-      skipped: 1,
-      blocked: [{ id, reason }],
-    })
-    expect(await mill.jobs.retry(id, { force: true })).toEqual(skipped('hook-unfinished'))
-    await mill.drain(refunding)
-    expect(await mill.jobs.retry({ state: 'dead' })).toEqual(skipped('hook-has-run'))
-    await mill.jobs.cleanup({ kind: 'refund', finishedBefore: new Date(8e12) })
-    expect(await mill.jobs.retry(id, { dryRun: true })).toEqual(skipped('hook-has-run'))
-    expect(await mill.jobs.retry(id, { force: true })).toEqual({
-      matched: 1,
-      applied: 1,
-      next: null,
-    })
-  },
-)
+test('a retry skips a workflow while its hook is unfinished, and afterwards needs force', async () => {
+  await using mill = await newMill()
+  const { id } = await mill.enqueue(order, 'x')
+  await mill.drain(failingWorkflow)
+  const skipped = (reason: string) => ({
+    matched: 1,
+    applied: 0,
+    next: null,
+    skipped: 1,
+    blocked: [{ id, reason }],
+  })
+  expect(await mill.jobs.retry(id, { force: true })).toEqual(skipped('hook-unfinished'))
+  await mill.drain(refunding)
+  expect(await mill.jobs.retry({ state: 'dead' })).toEqual(skipped('hook-has-run'))
+  await mill.jobs.cleanup({ kind: 'refund', finishedBefore: new Date(8e12) })
+  expect(await mill.jobs.retry(id, { dryRun: true })).toEqual(skipped('hook-has-run'))
+  expect(await mill.jobs.retry(id, { force: true })).toEqual({
+    matched: 1,
+    applied: 1,
+    next: null,
+  })
+})
 
-test(
-  'a plain job is retried after its hook, and its dead hook is not retried with it or later',
-  { tags: ['slow'] },
-  async () => {
-    await using mill = await newMill()
-    const { id } = await mill.enqueue(order, 'x')
-    await mill.drain(
-      defineHandlers()
-        .handle(order, () => fail())
-        .handle(refund, () => fail()),
-      AN_HOUR,
-    )
-    const blocked = [{ id: (await hooksOf(mill))[0]?.id, reason: 'hook-obsolete' }]
+test('a plain job is retried after its hook, and its dead hook is not retried with it or later', async () => {
+  await using mill = await newMill()
+  const { id } = await mill.enqueue(order, 'x')
+  await mill.drain(
+    defineHandlers()
+      .handle(order, () => fail())
+      .handle(refund, () => fail()),
+    AN_HOUR,
+  )
+  const blocked = [{ id: (await hooksOf(mill))[0]?.id, reason: 'hook-obsolete' }]
 
-    expect(await mill.jobs.retry({ state: 'dead' })).toMatchObject({ applied: 1, blocked })
-    expect(await mill.jobs.get(id)).toMatchObject({ state: 'pending' })
-    expect(await mill.jobs.retry({ state: 'dead' })).toMatchObject({ applied: 0, blocked })
-    expect(await mill.jobs.retry({ state: 'dead' }, { force: true })).toMatchObject({ applied: 1 })
-  },
-)
+  expect(await mill.jobs.retry({ state: 'dead' })).toMatchObject({ applied: 1, blocked })
+  expect(await mill.jobs.get(id)).toMatchObject({ state: 'pending' })
+  expect(await mill.jobs.retry({ state: 'dead' })).toMatchObject({ applied: 0, blocked })
+  expect(await mill.jobs.retry({ state: 'dead' }, { force: true })).toMatchObject({ applied: 1 })
+})
 
 test.each(['job', 'hook'])(
   'of a job and its hook that are retried at once, only the first is: the %s',

@@ -31,47 +31,39 @@ async function startLegacy(t: Setup, concurrency?: number): Promise<void> {
     update legacy_limits set declared_at = now() - interval '1 hour'`)
 }
 
-test(
-  'one-off processes remove nothing of a paused worker, and alone they change a kind',
-  SLOW,
-  async () => {
-    await using t = await setupReplicas()
-    const worker = await start(t.mill, call({ concurrency: 1 }))
-    await worker.pause()
-    const seen: unknown[] = []
-    const look = async (): Promise<void> =>
-      void seen.push([(await t.mill.kinds.get('call'))?.limits, await limitsOf(t.mill)])
-    await t.mill.enqueue(call())
-    await t.mill.worker().handle(call(), look).run({ until: 'idle' })
-    const other = await t.join()
-    await other.claim({ kinds: [call()] })
-    await look()
-    await other.close()
-    await worker.stop()
-    await look()
-    await t.mill.claim({ kinds: [call({ concurrency: 8 })] })
-    await look()
-    expect(seen).toEqual([1, 1, 1, 8].map((concurrency) => [{ concurrency }, { concurrency }]))
-  },
-)
+test('one-off processes remove nothing of a paused worker, and alone they change a kind', async () => {
+  await using t = await setupReplicas()
+  const worker = await start(t.mill, call({ concurrency: 1 }))
+  await worker.pause()
+  const seen: unknown[] = []
+  const look = async (): Promise<void> =>
+    void seen.push([(await t.mill.kinds.get('call'))?.limits, await limitsOf(t.mill)])
+  await t.mill.enqueue(call())
+  await t.mill.worker().handle(call(), look).run({ until: 'idle' })
+  const other = await t.join()
+  await other.claim({ kinds: [call()] })
+  await look()
+  await other.close()
+  await worker.stop()
+  await look()
+  await t.mill.claim({ kinds: [call({ concurrency: 8 })] })
+  await look()
+  expect(seen).toEqual([1, 1, 1, 8].map((concurrency) => [{ concurrency }, { concurrency }]))
+})
 
-test(
-  'a worker drops the limit of a killed one within a minute, and then reports twice a minute',
-  SLOW,
-  async () => {
-    await using t = await manualReplicas()
-    await using executor = await executorOn(t, t.clock)
-    await start(t.mill, call({ concurrency: 5 }))
-    await startProcess(executor, [call({ concurrency: 1 }, 'other')])
-    await t.pass(30_000, 5_000)
-    expect(await limitsOf(t.mill)).toEqual({ concurrency: 1 })
-    await t.pass(25_000, 5_000)
-    expect(await limitsOf(t.mill)).toEqual({ concurrency: 5 })
-    const before = t.statements.count('publish_kinds')
-    await t.pass(60_000, 5_000)
-    expect(t.statements.count('publish_kinds') - before).toBe(2)
-  },
-)
+test('a worker drops the limit of a killed one within a minute, and then reports twice a minute', async () => {
+  await using t = await manualReplicas()
+  await using executor = await executorOn(t, t.clock)
+  await start(t.mill, call({ concurrency: 5 }))
+  await startProcess(executor, [call({ concurrency: 1 }, 'other')])
+  await t.pass(30_000, 5_000)
+  expect(await limitsOf(t.mill)).toEqual({ concurrency: 1 })
+  await t.pass(25_000, 5_000)
+  expect(await limitsOf(t.mill)).toEqual({ concurrency: 5 })
+  const before = t.statements.count('publish_kinds')
+  await t.pass(60_000, 5_000)
+  expect(t.statements.count('publish_kinds') - before).toBe(2)
+})
 
 test('a worker that counted as dead gets its limit back with its next report', async () => {
   await using t = await manualSetup()
@@ -126,24 +118,20 @@ test('workers that start together agree on the strictest limit', SLOW, async () 
   expect(rows.map(({ version }) => version)).toEqual([1, 2, 3])
 })
 
-test(
-  'a date that differs at each start neither makes a declaration new nor fills the table',
-  SLOW,
-  async () => {
-    await using t = await manualSetup()
-    await using executor = await executorOn(t, t.clock)
-    const old = (): JobKind => defineJob('call', { expires: new Date(t.clock.now() + 60_000) })
-    await startProcess(executor, [old()])
-    await startProcess(executor, [defineJob('call', { timeout: 1_000 })])
-    for (const _ of range(60)) {
-      t.clock.advance(1)
-      const restarted = await startProcess(executor, [old()])
-      expect((await t.mill.kinds.get('call'))?.options).toEqual({ timeout: 1_000 })
-      await restarted.close()
-    }
-    expect(await countOf(t.sql, 'kind_declarations')).toBe(51)
-  },
-)
+test('a date that differs at each start neither makes a declaration new nor fills the table', async () => {
+  await using t = await manualSetup()
+  await using executor = await executorOn(t, t.clock)
+  const old = (): JobKind => defineJob('call', { expires: new Date(t.clock.now() + 60_000) })
+  await startProcess(executor, [old()])
+  await startProcess(executor, [defineJob('call', { timeout: 1_000 })])
+  for (const _ of range(60)) {
+    t.clock.advance(1)
+    const restarted = await startProcess(executor, [old()])
+    expect((await t.mill.kinds.get('call'))?.options).toEqual({ timeout: 1_000 })
+    await restarted.close()
+  }
+  expect(await countOf(t.sql, 'kind_declarations')).toBe(51)
+})
 
 test.each([undefined, 5])(
   'release 0.2.0 with limit %s loosens nothing until the rollback is complete',

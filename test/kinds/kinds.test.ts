@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, test } from 'vitest'
 import { defineJob, defineOutbox, typed } from '../../src/index.ts'
 import type { HookInput, JobKind, Mill } from '../../src/index.ts'

@@ -73,34 +73,30 @@ test(
   },
 )
 
-test(
-  'every way in which a run ends frees its slot, and the next job starts without a poll',
-  SLOW,
-  async () => {
-    await using t = await manualReplicas()
-    const started: string[] = []
-    await t.mill.queues.limit('api', { concurrency: 1 })
-    const ways = ['return', 'fail', 'pause', 'sleep', 'commit', 'cancel', 'last']
-    for (const way of ways) {
-      await t.mill.enqueue(call, way)
-      t.clock.advance(1)
-    }
-    await t.mill
-      .worker()
-      .handle(call, async (way, run) => {
-        started.push(way)
-        if (way === 'fail') throw new Error('no')
-        if (way === 'pause') return run.pause({ for: '1h' })
-        if (way === 'sleep') await run.sleep('nap', '1h')
-        if (way === 'commit') await run.transaction(async () => undefined)
-        if (way === 'cancel') await t.mill.jobs.cancel(run.id)
-        return undefined
-      })
-      .start()
-    await until(() => started.length === ways.length)
-    expect(started).toEqual(ways)
-  },
-)
+test('every way in which a run ends frees its slot, and the next job starts without a poll', async () => {
+  await using t = await manualReplicas()
+  const started: string[] = []
+  await t.mill.queues.limit('api', { concurrency: 1 })
+  const ways = ['return', 'fail', 'pause', 'sleep', 'commit', 'cancel', 'last']
+  for (const way of ways) {
+    await t.mill.enqueue(call, way)
+    t.clock.advance(1)
+  }
+  await t.mill
+    .worker()
+    .handle(call, async (way, run) => {
+      started.push(way)
+      if (way === 'fail') throw new Error('no')
+      if (way === 'pause') return run.pause({ for: '1h' })
+      if (way === 'sleep') await run.sleep('nap', '1h')
+      if (way === 'commit') await run.transaction(async () => undefined)
+      if (way === 'cancel') await t.mill.jobs.cancel(run.id)
+      return undefined
+    })
+    .start()
+  await until(() => started.length === ways.length)
+  expect(started).toEqual(ways)
+})
 
 test(
   'a job that is enqueued while the only slot is being freed starts without a poll',
@@ -168,7 +164,7 @@ test(
   },
 )
 
-test('a first limit counts the 50 jobs that run, and prefetched jobs go back', SLOW, async () => {
+test('a first limit counts the 50 jobs that run, and prefetched jobs go back', async () => {
   await using t = await setupReplicas()
   using runs = heldRuns()
   let quick = 0
@@ -214,7 +210,7 @@ test(
   },
 )
 
-test('the limit of one group replaces perGroup for it, and null lifts it', SLOW, async () => {
+test('the limit of one group replaces perGroup for it, and null lifts it', async () => {
   await using t = await setupReplicas()
   using runs = heldRuns()
   await t.mill.queues.limit('api', PER_KEY)
@@ -316,27 +312,22 @@ test('a slot that another client frees is used within a second', SLOW, async () 
   await t.completed(2)
 })
 
-test(
-  'mill.claim keeps the limits, also beside another client, and returns fewer jobs',
-  SLOW,
-  async () => {
-    await using t = await manualReplicas()
-    await t.mill.queues.limit('api', { concurrency: 5, perGroup: { concurrency: 2 } })
-    for (const group of ['a', 'b', 'c'])
-      await t.mill.enqueueMany(call, repeated(group, 5), { group })
-    const options = { kinds: [call], limit: 10, lease: 3_600_000 }
-    const mills = [t.mill, await t.join()]
-    const handles = (await Promise.all(mills.map((mill) => mill.claim(options)))).flat()
-    const groups = handles.map(({ group }) => group)
-    expect(
-      ['a', 'b', 'c'].map((group) => occurrences(groups, group)).toSorted((a, b) => a - b),
-    ).toEqual([1, 2, 2])
-    expect(handles[0]?.leaseEndsAt.getTime()).toBe(t.clock.now() + 3_600_000)
-    expect(await t.mill.claim(options)).toEqual([])
-    await handles[0]?.complete()
-    expect(await t.mill.claim(options)).toHaveLength(1)
-  },
-)
+test('mill.claim keeps the limits, also beside another client, and returns fewer jobs', async () => {
+  await using t = await manualReplicas()
+  await t.mill.queues.limit('api', { concurrency: 5, perGroup: { concurrency: 2 } })
+  for (const group of ['a', 'b', 'c']) await t.mill.enqueueMany(call, repeated(group, 5), { group })
+  const options = { kinds: [call], limit: 10, lease: 3_600_000 }
+  const mills = [t.mill, await t.join()]
+  const handles = (await Promise.all(mills.map((mill) => mill.claim(options)))).flat()
+  const groups = handles.map(({ group }) => group)
+  expect(
+    ['a', 'b', 'c'].map((group) => occurrences(groups, group)).toSorted((a, b) => a - b),
+  ).toEqual([1, 2, 2])
+  expect(handles[0]?.leaseEndsAt.getTime()).toBe(t.clock.now() + 3_600_000)
+  expect(await t.mill.claim(options)).toEqual([])
+  await handles[0]?.complete()
+  expect(await t.mill.claim(options)).toHaveLength(1)
+})
 
 test.each([
   { concurrency: 10, stepMs: 300 },

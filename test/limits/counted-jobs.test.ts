@@ -49,7 +49,6 @@ const FAMILIES = ['a', 'b'].flatMap((name) =>
 
 test.each([PER_KEY, SERIAL])(
   'workflows with descendants run one after another: %j',
-  SLOW,
   async (limits) => {
     await using t = await setupReplicas()
     const log: string[] = []
@@ -96,7 +95,7 @@ test.each([PER_KEY, SERIAL, DAILY])(
   },
 )
 
-test('a job keeps its slot through a pause, a hold, a failure and a restart', SLOW, async () => {
+test('a job keeps its slot through a pause, a hold, a failure and a restart', async () => {
   await using t = await manualReplicas()
   const runs: string[] = []
   await t.mill.queues.limit('orders', PER_KEY)
@@ -116,7 +115,7 @@ test('a job keeps its slot through a pause, a hold, a failure and a restart', SL
   expect(runs).toEqual([...repeated('first', 4), 'restarted', 'second'])
 })
 
-test('a job keeps its slot through a crash', SLOW, async () => {
+test('a job keeps its slot through a crash', async () => {
   await using t = await manualSetup()
   await holding(t.mill)
   const runs: string[] = []
@@ -140,7 +139,7 @@ test.each<readonly [string, (mill: Mill, id: string) => Promise<unknown>]>([
     },
   ],
   ['counting runs again', (mill) => mill.queues.limit('orders', { concurrency: 1 })],
-])('%s frees the slot', SLOW, async (_name, change) => {
+])('%s frees the slot', async (_name, change) => {
   await using t = await manualSetup()
   await change(t.mill, (await holding(t.mill)).first)
   expect(await inputs(t.mill)).toEqual(['second'])
@@ -236,7 +235,7 @@ test('a child that has taken a slot before its parent does not block it', SLOW, 
   expect(await countOf(t.sql, 'finished')).toBe(0)
 })
 
-test('children of a parent without a group take the slots of their groups', SLOW, async () => {
+test('children of a parent without a group take the slots of their groups', async () => {
   await using t = await setupReplicas()
   const log: string[] = []
   const dispatch = defineJob('dispatch', { queue: 'orders', limits: PER_KEY })

@@ -41,23 +41,19 @@ async function prune(t: ManualReplicas): Promise<void> {
       .run(pruneLimits, { most: 100, now: instantText(t.clock.now()) })
 }
 
-test(
-  'declared limits hold from the first claim on, for all kinds of the queue, and a producer writes none',
-  SLOW,
-  async () => {
-    await using t = await manualReplicas()
-    using runs = heldRuns()
-    const declaring = defineJob('declaring', { input, queue: 'api', limits: { concurrency: 2 } })
-    await t.mill.enqueueMany(call, repeated('x', 5))
-    await t.mill.enqueueMany(declaring, repeated('x', 5))
-    expect(await countOf(t.sql, 'queue_limits')).toBe(0)
-    await t.mill.worker().handle(call, runs.hold).handle(declaring, runs.hold).start()
-    await t.mill.enqueue(call, 'at the start')
-    await until(() => runs.started.length >= 2)
-    await t.idle()
-    expect(runs.started).toHaveLength(2)
-  },
-)
+test('declared limits hold from the first claim on, for all kinds of the queue, and a producer writes none', async () => {
+  await using t = await manualReplicas()
+  using runs = heldRuns()
+  const declaring = defineJob('declaring', { input, queue: 'api', limits: { concurrency: 2 } })
+  await t.mill.enqueueMany(call, repeated('x', 5))
+  await t.mill.enqueueMany(declaring, repeated('x', 5))
+  expect(await countOf(t.sql, 'queue_limits')).toBe(0)
+  await t.mill.worker().handle(call, runs.hold).handle(declaring, runs.hold).start()
+  await t.mill.enqueue(call, 'at the start')
+  await until(() => runs.started.length >= 2)
+  await t.idle()
+  expect(runs.started).toHaveLength(2)
+})
 
 test('two kinds of a worker with different limits for one queue fail at start(), which names both', async () => {
   await using t = await manualReplicas()

@@ -50,7 +50,7 @@ test('a drain supersedes a paused slot holder when its successor is due', SLOW, 
   expect(await mill.jobs.get(older.id)).toMatchObject({ supersededBy: newer.id })
 })
 
-test('a rerun uses no tokens while the job before it waits for its batch', SLOW, async () => {
+test('a rerun uses no tokens while the job before it waits for its batch', async () => {
   const index = defineJob('index', {
     ...options,
     dedup: { key: () => 'key', scope: 'live', rerun: true },

@@ -195,23 +195,19 @@ test.each([{}, { perGroup: { concurrency: 5 } }])(
   },
 )
 
-test(
-  'the limits of the queue apply to jobs without a group, and perGroup does not',
-  SLOW,
-  async () => {
-    await using t = await setupReplicas()
-    using runs = heldRuns()
-    await t.mill.queues.limit('sync', {
-      concurrency: 3,
-      perGroup: { concurrency: 1, rate: { limit: 1, per: '1h' } },
-    })
-    await t.mill.enqueueMany(plain, repeated('none', 10))
-    await t.mill.worker().handle(plain, runs.hold).start()
-    await until(() => runs.started.length >= 3)
-    await t.idle()
-    expect(runs.started).toHaveLength(3)
-  },
-)
+test('the limits of the queue apply to jobs without a group, and perGroup does not', async () => {
+  await using t = await setupReplicas()
+  using runs = heldRuns()
+  await t.mill.queues.limit('sync', {
+    concurrency: 3,
+    perGroup: { concurrency: 1, rate: { limit: 1, per: '1h' } },
+  })
+  await t.mill.enqueueMany(plain, repeated('none', 10))
+  await t.mill.worker().handle(plain, runs.hold).start()
+  await until(() => runs.started.length >= 3)
+  await t.idle()
+  expect(runs.started).toHaveLength(3)
+})
 
 test(
   'pausing a queue pauses its groups, and resuming it leaves a paused group paused',

@@ -63,40 +63,36 @@ test.each([
   },
 )
 
-test(
-  'RateLimited uses no failure, keeps the carry, and puts the job behind those that are due',
-  SLOW,
-  async () => {
-    await using t = await manualReplicas()
-    const paged = defineJob('paged', {
-      input,
-      queue: 'api',
-      carry: { page: 0 },
-      retry: { failures: 1 },
-      limits: { concurrency: 1 },
+test('RateLimited uses no failure, keeps the carry, and puts the job behind those that are due', async () => {
+  await using t = await manualReplicas()
+  const paged = defineJob('paged', {
+    input,
+    queue: 'api',
+    carry: { page: 0 },
+    retry: { failures: 1 },
+    limits: { concurrency: 1 },
+  })
+  const started: unknown[] = []
+  await t.mill.enqueue(paged, 'refused')
+  t.clock.advance(1)
+  await t.mill.enqueue(paged, 'behind')
+  await t.mill
+    .worker()
+    .handle(paged, (name, run) => {
+      started.push([name, run.carry.page, run.failures])
+      run.carry.page += 1
+      if (name === 'refused' && run.carry.page < 3) throw new RateLimited('1s')
     })
-    const started: unknown[] = []
-    await t.mill.enqueue(paged, 'refused')
-    t.clock.advance(1)
-    await t.mill.enqueue(paged, 'behind')
-    await t.mill
-      .worker()
-      .handle(paged, (name, run) => {
-        started.push([name, run.carry.page, run.failures])
-        run.carry.page += 1
-        if (name === 'refused' && run.carry.page < 3) throw new RateLimited('1s')
-      })
-      .start()
-    await t.passUntil(() => started.length === 4, 500)
-    expect(started).toEqual([
-      ['refused', 0, 0],
-      ['behind', 0, 0],
-      ['refused', 1, 0],
-      ['refused', 2, 0],
-    ])
-    await t.completed(2)
-  },
-)
+    .start()
+  await t.passUntil(() => started.length === 4, 500)
+  expect(started).toEqual([
+    ['refused', 0, 0],
+    ['behind', 0, 0],
+    ['refused', 1, 0],
+    ['refused', 2, 0],
+  ])
+  await t.completed(2)
+})
 
 test(
   'a job that fails and is rate limited by turns is dead at its last failure',
@@ -179,7 +175,7 @@ test('a handle that has ended its job sets no hold', async () => {
   expect(await t.mill.claim({ kinds: [call] })).toHaveLength(1)
 })
 
-test('a hold in the past lasts 100 ms, and one of over 7 days lasts 7 days', SLOW, async () => {
+test('a hold in the past lasts 100 ms, and one of over 7 days lasts 7 days', async () => {
   await using t = await manualReplicas()
   const { id } = await t.mill.enqueue(call, 'x')
   await t.mill

@@ -146,7 +146,7 @@ test('prefetched jobs do not exceed a lowered concurrency of their groups', SLOW
   await until(async () => (await countOf(t.sql, crowded)) === 0)
 })
 
-test('no prefetched job starts in a hold that another client has set', SLOW, async () => {
+test('no prefetched job starts in a hold that another client has set', async () => {
   await using t = await backlog()
   const hold = await prepareHold(t)
   await startPrefetching(t)

@@ -62,7 +62,7 @@ test.each([
   },
   { what: 'without the lock the limit is exceeded', change: 'no lock', leases: 4 },
   { what: 'with the snapshot of the statement the limit is exceeded', change: 'stable', leases: 4 },
-])('$what', SLOW, async ({ change, leases }) => {
+])('$what', async ({ change, leases }) => {
   await using t = await manualReplicas()
   await t.mill.queues.limit('api', { concurrency: 2 })
   // Each claims its own kind, so that they do not meet at rows.

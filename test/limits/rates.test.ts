@@ -208,7 +208,7 @@ test.each([{ group: 'a' }, {}])(
   },
 )
 
-test('each group has a rate of its own', SLOW, async () => {
+test('each group has a rate of its own', async () => {
   await using t = await setupReplicas()
   const groups = ['a', 'b', 'c']
   await t.mill.queues.limit('api', { perGroup: { rate: { limit: 4, per: 200 } } })

@@ -23,7 +23,6 @@ async function started(mill: Mill): Promise<number> {
 
 test.each(['queue', 'each group', 'one group'])(
   'requests and tokens both limit the %s',
-  SLOW,
   async (scope) => {
     await using t = await manualSetup()
     const limits = { rates: [requests, tokens] }
@@ -71,7 +70,7 @@ test(
   },
 )
 
-test('the rates of all live workers apply, and the stricter of two alike', SLOW, async () => {
+test('the rates of all live workers apply, and the stricter of two alike', async () => {
   await using t = await manualReplicas()
   const declarations: readonly QueueLimits[] = [
     { rates: [daily, requests], perGroup: { counts: 'runs' } },

@@ -208,36 +208,32 @@ test.each([
   },
 )
 
-test(
-  'a transaction step that throws RateLimited is rolled back, and a step beside it is recorded',
-  SLOW,
-  async () => {
-    await using t = await manualReplicas()
-    using runs = heldRuns()
-    await t.mill.enqueue(flow, 'x')
-    let attempts = 0
-    await t.mill
-      .worker()
-      .handle(flow, async (name, run) => {
-        await Promise.all([
-          run.step('beside', () => runs.hold('beside')),
-          run.transaction(
-            'write',
-            async (tx) => {
-              await tx.enqueue(child, name)
-              attempts += 1
-              if (attempts === 1) throw new RateLimited('1s')
-            },
-            { retry: { failures: 1 } },
-          ),
-        ])
-      })
-      .start()
-    await until(() => attempts === 1 && runs.running.length === 1)
-    await t.idle()
-    runs.endAll()
-    await t.passUntil(() => countOf(t.sql, `finished where state = 'completed'`), 500)
-    expect(runs.started).toEqual(['beside'])
-    expect(await countOf(t.sql, `jobs where kind = 'child'`)).toBe(1)
-  },
-)
+test('a transaction step that throws RateLimited is rolled back, and a step beside it is recorded', async () => {
+  await using t = await manualReplicas()
+  using runs = heldRuns()
+  await t.mill.enqueue(flow, 'x')
+  let attempts = 0
+  await t.mill
+    .worker()
+    .handle(flow, async (name, run) => {
+      await Promise.all([
+        run.step('beside', () => runs.hold('beside')),
+        run.transaction(
+          'write',
+          async (tx) => {
+            await tx.enqueue(child, name)
+            attempts += 1
+            if (attempts === 1) throw new RateLimited('1s')
+          },
+          { retry: { failures: 1 } },
+        ),
+      ])
+    })
+    .start()
+  await until(() => attempts === 1 && runs.running.length === 1)
+  await t.idle()
+  runs.endAll()
+  await t.passUntil(() => countOf(t.sql, `finished where state = 'completed'`), 500)
+  expect(runs.started).toEqual(['beside'])
+  expect(await countOf(t.sql, `jobs where kind = 'child'`)).toBe(1)
+})

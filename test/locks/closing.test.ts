@@ -27,31 +27,27 @@ test(
   },
 )
 
-test(
-  'a closing client releases only the locks whose code has ended',
-  { tags: ['slow'] },
-  async () => {
-    const t = await setup()
-    await using other = await setup({ schema: t.schema })
-    using work = gate()
-    const options = { ttl: '1h' } as const
-    const calls = Promise.allSettled([
-      t.mill.withLock('function', options, () => work.enter('')),
-      t.mill.withLock('obeys', options, ({ signal }) =>
-        Promise.race([work.enter(''), once(signal, 'abort')]).then(() => pause(1)),
-      ),
-    ])
-    await startFlow(t.mill, async () => {
-      await using _lock = await t.mill.lock('handler', options)
-      await work.enter('')
-    })
-    await until(() => work.now === 3)
-    await t.close()
+test('a closing client releases only the locks whose code has ended', async () => {
+  const t = await setup()
+  await using other = await setup({ schema: t.schema })
+  using work = gate()
+  const options = { ttl: '1h' } as const
+  const calls = Promise.allSettled([
+    t.mill.withLock('function', options, () => work.enter('')),
+    t.mill.withLock('obeys', options, ({ signal }) =>
+      Promise.race([work.enter(''), once(signal, 'abort')]).then(() => pause(1)),
+    ),
+  ])
+  await startFlow(t.mill, async () => {
+    await using _lock = await t.mill.lock('handler', options)
+    await work.enter('')
+  })
+  await until(() => work.now === 3)
+  await t.close()
 
-    const held = await other.mill.locks.list()
-    expect(held.map(({ name }) => name).toSorted()).toEqual(['function', 'handler'])
-    work.open()
-    const lost = { reason: { code: 'LOCK_LOST' } }
-    expect(await calls).toMatchObject([lost, lost])
-  },
-)
+  const held = await other.mill.locks.list()
+  expect(held.map(({ name }) => name).toSorted()).toEqual(['function', 'handler'])
+  work.open()
+  const lost = { reason: { code: 'LOCK_LOST' } }
+  expect(await calls).toMatchObject([lost, lost])
+})

@@ -1,4 +1,3 @@
-// @module-tag slow
 import { hostname } from 'node:os'
 import { expect, test, vi } from 'vitest'
 import { defineJob } from '../../src/index.ts'
@@ -167,7 +166,7 @@ test.each<[string, Place, Ending]>([
   ['a cancelled run', afterAbort, (t, { id }) => t.mill.jobs.cancel(id)],
   ['a run in its grace period', afterAbort, (_, { worker }) => worker.stop({ grace: '1m' })],
   ['a deferred function', within((work, run) => new Promise(() => run.defer(work))), timeOut],
-])('%s can take a lock to clean up', async (_, place, end) => {
+])('%s can take a lock to clean up', { tags: ['slow'] }, async (_, place, end) => {
   await using t = await manualSetup()
   let outcome: string | undefined
   const started = await start(t, place, async () => {

@@ -10,35 +10,39 @@ import { until } from '../support/until.ts'
 
 const DAY = 86_400_000
 
-test('locks.list() shows the holder and expiry of each lock, and how many clients wait', async () => {
-  await using t = await manualSetup()
-  const a = await t.mill.tryLock('a', { ttl: '1m' })
-  await t.mill.tryLock('b', { ttl: '2m' })
-  const gone = await t.mill.tryLock('gone', { ttl: '2m' })
-  await gone?.release()
-  await t.mill.tryLock('over', { ttl: 1, renew: false })
-  t.clock.advance(1)
-  const waited = t.mill.lock('a', { ttl: '1m' }).catch(() => null)
-  await until(async () => (await t.mill.locks.list())[0]?.waiting === 1)
-  const listed = await t.mill.locks.list()
-  expect(listed.map(({ name, waiting }) => [name, waiting])).toEqual([
-    ['a', 1],
-    ['b', 0],
-  ])
-  expect(listed[0]).toMatchObject({
-    owner: expect.stringMatching(new RegExp(`:${process.pid}$`)),
-    token: a?.token,
-    acquiredAt: new Date(t.clock.now() - 1),
-    expiresAt: a?.expiresAt,
-  })
-  expect((await t.mill.locks.list({ after: 'a' })).map(({ name }) => name)).toEqual(['b'])
-  expect(await t.mill.locks.list({ limit: 1 })).toHaveLength(1)
-  expect(await t.mill.locks.list({ limit: 0 })).toEqual([])
-  await expect(t.mill.locks.list({ limit: 1_001 })).rejects.toThrow('up to 1000')
-  await expect(t.mill.locks.list({ limit: 0.5 })).rejects.toThrow('an integer')
-  await t.mill.close()
-  await waited
-})
+test(
+  'locks.list() shows the holder and expiry of each lock, and how many clients wait',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const a = await t.mill.tryLock('a', { ttl: '1m' })
+    await t.mill.tryLock('b', { ttl: '2m' })
+    const gone = await t.mill.tryLock('gone', { ttl: '2m' })
+    await gone?.release()
+    await t.mill.tryLock('over', { ttl: 1, renew: false })
+    t.clock.advance(1)
+    const waited = t.mill.lock('a', { ttl: '1m' }).catch(() => null)
+    await until(async () => (await t.mill.locks.list())[0]?.waiting === 1)
+    const listed = await t.mill.locks.list()
+    expect(listed.map(({ name, waiting }) => [name, waiting])).toEqual([
+      ['a', 1],
+      ['b', 0],
+    ])
+    expect(listed[0]).toMatchObject({
+      owner: expect.stringMatching(new RegExp(`:${process.pid}$`)),
+      token: a?.token,
+      acquiredAt: new Date(t.clock.now() - 1),
+      expiresAt: a?.expiresAt,
+    })
+    expect((await t.mill.locks.list({ after: 'a' })).map(({ name }) => name)).toEqual(['b'])
+    expect(await t.mill.locks.list({ limit: 1 })).toHaveLength(1)
+    expect(await t.mill.locks.list({ limit: 0 })).toEqual([])
+    await expect(t.mill.locks.list({ limit: 1_001 })).rejects.toThrow('up to 1000')
+    await expect(t.mill.locks.list({ limit: 0.5 })).rejects.toThrow('an integer')
+    await t.mill.close()
+    await waited
+  },
+)
 
 test('a lock released with locks.release() goes to the waiting client, and a listening holder is notified at once', async () => {
   await using t = await setup()
@@ -63,31 +67,35 @@ test('a lock released with locks.release() goes to the waiting client, and a lis
   await listening
 })
 
-test('locks that were free for a day and abandoned waits are removed, others are not', async () => {
-  await using t = await manualSetup()
-  await using executor = await executorOn(t, t.clock)
-  const lane = executor.lane('maintenance')
-  const old = await t.mill.tryLock('old', { ttl: '1s' })
-  await old?.release()
-  await t.sql.query('insert into lock_waiters values ($1, $2, $3)', [
-    'old',
-    'dead',
-    new Date(t.clock.now()),
-  ])
-  t.clock.advance(DAY)
-  await t.mill.tryLock('held', { ttl: '1h' })
-  const names = async () => (await t.sql.query('select name from locks order by 1')).rows
-  expect(await deleteOldLocks(lane, 10)).toBe(0)
-  expect(await names()).toEqual([{ name: 'held' }, { name: 'old' }])
-  t.clock.advance(1)
-  expect(await deleteOldLocks(lane, 10)).toBe(1)
-  expect(await names()).toEqual([{ name: 'held' }])
-  expect((await t.sql.query('select 1 from lock_waiters')).rows).toEqual([])
-  const again = await t.mill.tryLock('old', { ttl: '1s' })
-  expect(again?.token).toBeGreaterThan(old?.token ?? Infinity)
-})
+test(
+  'locks that were free for a day and abandoned waits are removed, others are not',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    await using executor = await executorOn(t, t.clock)
+    const lane = executor.lane('maintenance')
+    const old = await t.mill.tryLock('old', { ttl: '1s' })
+    await old?.release()
+    await t.sql.query('insert into lock_waiters values ($1, $2, $3)', [
+      'old',
+      'dead',
+      new Date(t.clock.now()),
+    ])
+    t.clock.advance(DAY)
+    await t.mill.tryLock('held', { ttl: '1h' })
+    const names = async () => (await t.sql.query('select name from locks order by 1')).rows
+    expect(await deleteOldLocks(lane, 10)).toBe(0)
+    expect(await names()).toEqual([{ name: 'held' }, { name: 'old' }])
+    t.clock.advance(1)
+    expect(await deleteOldLocks(lane, 10)).toBe(1)
+    expect(await names()).toEqual([{ name: 'held' }])
+    expect((await t.sql.query('select 1 from lock_waiters')).rows).toEqual([])
+    const again = await t.mill.tryLock('old', { ttl: '1s' })
+    expect(again?.token).toBeGreaterThan(old?.token ?? Infinity)
+  },
+)
 
-test('a worker removes old locks', async () => {
+test('a worker removes old locks', { tags: ['slow'] }, async () => {
   await using t = await manualSetup()
   const lock = await t.mill.tryLock('old', { ttl: '1s' })
   await lock?.release()

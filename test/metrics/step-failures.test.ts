@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { metrics } from 'millrace/metrics'
 import { createNamespace } from '../../src/database/namespace.ts'
@@ -24,25 +25,21 @@ async function runWorkflow(options: SetupOptions): Promise<void> {
   expect(await endOf(at, id)).toBe('done')
 }
 
-test(
-  'the failed attempts of all workers are summed, and survive the summing of rollups',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await setup()
-    await Promise.all([runWorkflow({ schema: t.schema }), runWorkflow({ schema: t.schema })])
-    const expected = [{ kind: 'flow', completed: 2, failed: 0, stepFailures: 10 }]
-    expect(await t.mill.jobs.totals()).toMatchObject(expected)
+test('the failed attempts of all workers are summed, and survive the summing of rollups', async () => {
+  await using t = await setup()
+  await Promise.all([runWorkflow({ schema: t.schema }), runWorkflow({ schema: t.schema })])
+  const expected = [{ kind: 'flow', completed: 2, failed: 0, stepFailures: 10 }]
+  expect(await t.mill.jobs.totals()).toMatchObject(expected)
 
-    const params = { before: '2999-01-01T00:00:00Z', most: 1_000 }
-    const { text, values } = bind(sumRollups, params, createNamespace(t.schema))
-    await t.sql.query(text, [...values])
-    const totals = await t.mill.jobs.totals()
-    expect(totals).toMatchObject(expected)
-    expect(totals[0]?.runs.buckets.reduce((sum, count) => sum + count)).toBe(2)
-    const exposed = await metrics(t.mill).text()
-    expect(exposed).toContain('millrace_step_failures_total{queue="default",kind="flow"} 10\n')
-  },
-)
+  const params = { before: '2999-01-01T00:00:00Z', most: 1_000 }
+  const { text, values } = bind(sumRollups, params, createNamespace(t.schema))
+  await t.sql.query(text, [...values])
+  const totals = await t.mill.jobs.totals()
+  expect(totals).toMatchObject(expected)
+  expect(totals[0]?.runs.buckets.reduce((sum, count) => sum + count)).toBe(2)
+  const exposed = await metrics(t.mill).text()
+  expect(exposed).toContain('millrace_step_failures_total{queue="default",kind="flow"} 10\n')
+})
 
 test('an attempt that a shutdown interrupts is not counted', async () => {
   await using t = await setup()

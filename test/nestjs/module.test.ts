@@ -1,3 +1,4 @@
+// @module-tag slow
 import { Inject } from '@nestjs/common'
 import { ClosedError, defineJob, open, typed } from 'millrace'
 import type { Middleware, Mill, Run } from 'millrace'

@@ -3,6 +3,7 @@ import { defineJob, open, typed } from 'millrace'
 import type { JobKind } from 'millrace'
 import { expect, test } from 'vitest'
 import { setup } from '../support/mill.ts'
+import { slowUnless } from '../support/tags.ts'
 import { warningsInto } from '../support/warnings.ts'
 import { OPTIONS, WAITING_INPUT } from './options.ts'
 import type { OptionCase } from './options.ts'
@@ -79,26 +80,37 @@ test.each(FORMS)('the table of %s options lists the tested origins', (form) => {
   expect(tableOf(form).map(([name]) => name)).toEqual(['Origin', ...Object.keys(ORIGINS)])
 })
 
-test.for(Object.entries(ORIGINS))(
-  '%s treats each option as the reference says',
-  { tags: ['slow'] },
-  async ([name, create]) => {
-    await using t = await setup()
-    const { url, schema, sql } = t
-    const warnings: string[] = []
-    await using mill = await open(url, { schema, logger: warningsInto(warnings) })
-    const worker = mill.worker()
-    for (const { kind } of CELLS) worker.handle(kind, () => undefined)
-    await worker.start()
-    await worker.stop()
+const QUICK_ORIGINS = new Set([
+  '`enqueue`',
+  '`enqueueMany`',
+  'Hook',
+  '`mill.schedule`',
+  'SQL `add_job`',
+  'CLI `enqueue --declared`',
+])
 
-    const context = { mill, sql, url, schema, args: ['-d', url, '-s', schema], warnings }
-    const observed: Record<string, string> = {}
-    for (const { title, option, kind } of CELLS) {
-      const isMoot = option.name === 'merge' && SAME_JOB.has(name)
-      observed[title] = isMoot ? 'n/a' : await observe(create, option, { ...context, kind })
-    }
-    expect(Object.values(observed)).not.toContain('ignores')
-    expect(observed).toEqual(documented(name))
-  },
-)
+for (const [name, create] of Object.entries(ORIGINS)) {
+  test(
+    `${name} treats each option as the reference says`,
+    slowUnless(QUICK_ORIGINS.has(name)),
+    async () => {
+      await using t = await setup()
+      const { url, schema, sql } = t
+      const warnings: string[] = []
+      await using mill = await open(url, { schema, logger: warningsInto(warnings) })
+      const worker = mill.worker()
+      for (const { kind } of CELLS) worker.handle(kind, () => undefined)
+      await worker.start()
+      await worker.stop()
+
+      const context = { mill, sql, url, schema, args: ['-d', url, '-s', schema], warnings }
+      const observed: Record<string, string> = {}
+      for (const { title, option, kind } of CELLS) {
+        const isMoot = option.name === 'merge' && SAME_JOB.has(name)
+        observed[title] = isMoot ? 'n/a' : await observe(create, option, { ...context, kind })
+      }
+      expect(Object.values(observed)).not.toContain('ignores')
+      expect(observed).toEqual(documented(name))
+    },
+  )
+}

@@ -41,7 +41,7 @@ test('a pause, a cancel and a release at a shutdown are not errors; a dead job i
   expect(new Set(ends)).toEqual(new Set(expected))
 })
 
-test('what a run enqueues is traced to the run', async () => {
+test('what a run enqueues is traced to the run', { tags: ['slow'] }, async () => {
   await using otel = startOpenTelemetry()
   await using t = await setup({ tracing: tracing({ parent: true }) })
   const worker = t.mill
@@ -61,79 +61,95 @@ test('what a run enqueues is traced to the run', async () => {
   expect(new Set(last)).toEqual(new Set(made.map((span) => span.spanContext().spanId)))
 })
 
-test('a delivery can propagate its span to the other service, and keeps its key', async () => {
-  await using otel = startOpenTelemetry()
-  propagation.setGlobalPropagator(new W3CTraceContextPropagator())
-  await using t = await setup({ tracing: tracing() })
-  const webhooks = defineOutbox('webhooks', { message: typed<string>() })
-  const headers: Record<string, string> = {}
-  const worker = t.mill.worker().deliver(webhooks, (_message, { key }) => {
-    headers['key'] = String(key)
-    propagation.inject(context.active(), headers)
-  })
-  await worker.start()
-  const { id } = await t.mill.send(webhooks, 'paid', { key: 'order-7' })
-  await t.mill.jobs.wait(id)
-  const { traceId, spanId } = otel.span('process webhooks').spanContext()
-  expect(headers).toEqual({ key: 'order-7', traceparent: `00-${traceId}-${spanId}-01` })
-  const [link] = otel.span('process webhooks').links
-  expect(link?.context.spanId).toBe(otel.span('send webhooks').spanContext().spanId)
-})
+test(
+  'a delivery can propagate its span to the other service, and keeps its key',
+  { tags: ['slow'] },
+  async () => {
+    await using otel = startOpenTelemetry()
+    propagation.setGlobalPropagator(new W3CTraceContextPropagator())
+    await using t = await setup({ tracing: tracing() })
+    const webhooks = defineOutbox('webhooks', { message: typed<string>() })
+    const headers: Record<string, string> = {}
+    const worker = t.mill.worker().deliver(webhooks, (_message, { key }) => {
+      headers['key'] = String(key)
+      propagation.inject(context.active(), headers)
+    })
+    await worker.start()
+    const { id } = await t.mill.send(webhooks, 'paid', { key: 'order-7' })
+    await t.mill.jobs.wait(id)
+    const { traceId, spanId } = otel.span('process webhooks').spanContext()
+    expect(headers).toEqual({ key: 'order-7', traceparent: `00-${traceId}-${spanId}-01` })
+    const [link] = otel.span('process webhooks').links
+    expect(link?.context.spanId).toBe(otel.span('send webhooks').spanContext().spanId)
+  },
+)
 
-test('a claim has a span, and its handles the context of their enqueue', async () => {
-  await using otel = startOpenTelemetry()
-  propagation.setGlobalPropagator(new W3CTraceContextPropagator())
-  await using t = await setup({ tracing: tracing() })
-  expect(await t.mill.claim({ kinds: [visit] })).toEqual([])
-  await t.mill.enqueue(visit, 1)
-  const [handle] = await t.mill.claim({ kinds: [visit] })
-  const sent = otel.span('send visit').spanContext()
-  const enqueued = propagation.extract(ROOT_CONTEXT, handle?.trace ?? {})
-  expect(trace.getSpanContext(enqueued)?.spanId).toBe(sent.spanId)
-  const received = otel.span('receive visit')
-  expect(received.links.map((link) => link.context.spanId)).toEqual([sent.spanId])
-  expect(received.attributes).toMatchObject({ 'messaging.message.id': handle?.id })
-  expect(Math.abs(received.startTime[0] * 1_000 - Date.now())).toBeLessThan(60_000)
-  await handle?.complete()
-})
+test(
+  'a claim has a span, and its handles the context of their enqueue',
+  { tags: ['slow'] },
+  async () => {
+    await using otel = startOpenTelemetry()
+    propagation.setGlobalPropagator(new W3CTraceContextPropagator())
+    await using t = await setup({ tracing: tracing() })
+    expect(await t.mill.claim({ kinds: [visit] })).toEqual([])
+    await t.mill.enqueue(visit, 1)
+    const [handle] = await t.mill.claim({ kinds: [visit] })
+    const sent = otel.span('send visit').spanContext()
+    const enqueued = propagation.extract(ROOT_CONTEXT, handle?.trace ?? {})
+    expect(trace.getSpanContext(enqueued)?.spanId).toBe(sent.spanId)
+    const received = otel.span('receive visit')
+    expect(received.links.map((link) => link.context.spanId)).toEqual([sent.spanId])
+    expect(received.attributes).toMatchObject({ 'messaging.message.id': handle?.id })
+    expect(Math.abs(received.startTime[0] * 1_000 - Date.now())).toBeLessThan(60_000)
+    await handle?.complete()
+  },
+)
 
-test('with `settle` each statement that records runs has a span with links to their enqueues', async () => {
-  await using otel = startOpenTelemetry()
-  await using t = await setup({ tracing: tracing({ settle: true }) })
-  await t.mill
-    .worker()
-    .handle(visit, () => undefined)
-    .start()
-  const { id } = await t.mill.enqueue(visit, 1)
-  await t.mill.jobs.wait(id)
-  const settled = await until(() => otel.spans('settle default')[0])
-  const sent = otel.span('send visit').spanContext()
-  expect(settled.links.map((link) => link.context.spanId)).toEqual([sent.spanId])
-})
+test(
+  'with `settle` each statement that records runs has a span with links to their enqueues',
+  { tags: ['slow'] },
+  async () => {
+    await using otel = startOpenTelemetry()
+    await using t = await setup({ tracing: tracing({ settle: true }) })
+    await t.mill
+      .worker()
+      .handle(visit, () => undefined)
+      .start()
+    const { id } = await t.mill.enqueue(visit, 1)
+    await t.mill.jobs.wait(id)
+    const settled = await until(() => otel.spans('settle default')[0])
+    const sent = otel.span('send visit').spanContext()
+    expect(settled.links.map((link) => link.context.spanId)).toEqual([sent.spanId])
+  },
+)
 
-test('metrics count jobs and have the durations of calls and runs in seconds', async () => {
-  await using otel = startOpenTelemetry()
-  await using t = await setup({ tracing: tracing() })
-  await t.mill
-    .worker()
-    .handle(visit, () => undefined)
-    .start()
-  await t.mill.enqueueMany(visit, [1, 2, 3])
-  await until(() => otel.spans('process visit').length === 3)
-  const points = (await otel.metrics()).map(({ descriptor, dataPoints: [point] }) => [
-    descriptor.name,
-    descriptor.unit,
-    typeof point?.value === 'object' && 'count' in point.value ? point.value.count : point?.value,
-  ])
-  expect(points).toEqual([
-    ['messaging.client.sent.messages', '{message}', 3],
-    ['messaging.client.consumed.messages', '{message}', 3],
-    ['messaging.client.operation.duration', 's', 1],
-    ['messaging.process.duration', 's', 3],
-  ])
-})
+test(
+  'metrics count jobs and have the durations of calls and runs in seconds',
+  { tags: ['slow'] },
+  async () => {
+    await using otel = startOpenTelemetry()
+    await using t = await setup({ tracing: tracing() })
+    await t.mill
+      .worker()
+      .handle(visit, () => undefined)
+      .start()
+    await t.mill.enqueueMany(visit, [1, 2, 3])
+    await until(() => otel.spans('process visit').length === 3)
+    const points = (await otel.metrics()).map(({ descriptor, dataPoints: [point] }) => [
+      descriptor.name,
+      descriptor.unit,
+      typeof point?.value === 'object' && 'count' in point.value ? point.value.count : point?.value,
+    ])
+    expect(points).toEqual([
+      ['messaging.client.sent.messages', '{message}', 3],
+      ['messaging.client.consumed.messages', '{message}', 3],
+      ['messaging.client.operation.duration', 's', 1],
+      ['messaging.process.duration', 's', 3],
+    ])
+  },
+)
 
-test('a failed enqueue has its error', async () => {
+test('a failed enqueue has its error', { tags: ['slow'] }, async () => {
   await using otel = startOpenTelemetry()
   await using t = await setup({ tracing: tracing() })
   await expect(t.mill.enqueueMany(visit, inputs())).rejects.toThrow('no more')
@@ -142,7 +158,7 @@ test('a failed enqueue has its error', async () => {
   expect(sent.status).toEqual({ code: 2, message: 'no more' })
 })
 
-test('invalid options are rejected', async () => {
+test('invalid options are rejected', { tags: ['slow'] }, async () => {
   // @ts-expect-error no such option
   expect(() => tracing({ parents: true })).toThrow(InvalidOptionError)
   // @ts-expect-error not a boolean
@@ -165,7 +181,7 @@ function aborted(signal: AbortSignal): Promise<never> {
   })
 }
 
-test('each attempt of a step has a span inside that of its run', async () => {
+test('each attempt of a step has a span inside that of its run', { tags: ['slow'] }, async () => {
   await using otel = startOpenTelemetry()
   await using t = await setup({ tracing: tracing() })
   const retry = { failures: 2, backoff: { type: 'fixed', base: 1 } } as const

@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, test } from 'vitest'
 import { typed } from '../../src/core/schema.ts'
 import { pruneJobs } from '../../src/jobs/retention-statements.ts'
@@ -87,7 +86,7 @@ test("with onDead: 'halt' the key stops, others continue, and explain says so", 
   expect(report.summary).toContain('mill.outboxes.skip()')
 })
 
-test('if no worker delivers a message, explain says that first', async () => {
+test('if no worker delivers a message, explain says that first', { tags: ['slow'] }, async () => {
   await using t = await setup()
   const { id } = await t.mill.send(continuing, 'a')
   const { summary, reasons } = await t.mill.jobs.explain(id)
@@ -109,34 +108,42 @@ test('a halted key continues with the dead message when that is retried', async 
   expect(await t.mill.outboxes.halted()).toEqual([])
 })
 
-test('a skipped dead message lets its key continue; if it is retried later, it is the next one', async () => {
-  await using t = await bench()
-  t.rejected.add('b').add('d')
-  await send(t, halting, 'abcde')
-  await until(async () => (await t.mill.outboxes.halted()).length === 1)
-  expect(await t.mill.outboxes.skip('halting', 'k')).toEqual({ id: t.ids.get('b') })
-  await until(async () => (await t.mill.outboxes.halted())[0]?.id === t.ids.get('d'))
-  expect(t.names.join('')).toBe('ac')
-  t.rejected.clear()
-  await t.mill.jobs.retry(t.ids.get('b') ?? '')
-  await t.mill.jobs.retry(t.ids.get('d') ?? '')
-  await until(() => t.names.length === 5)
-  expect(t.names.join('')).toBe('acbde')
-  expect(await t.mill.outboxes.skip(halting, 'k')).toBeNull()
-})
+test(
+  'a skipped dead message lets its key continue; if it is retried later, it is the next one',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await bench()
+    t.rejected.add('b').add('d')
+    await send(t, halting, 'abcde')
+    await until(async () => (await t.mill.outboxes.halted()).length === 1)
+    expect(await t.mill.outboxes.skip('halting', 'k')).toEqual({ id: t.ids.get('b') })
+    await until(async () => (await t.mill.outboxes.halted())[0]?.id === t.ids.get('d'))
+    expect(t.names.join('')).toBe('ac')
+    t.rejected.clear()
+    await t.mill.jobs.retry(t.ids.get('b') ?? '')
+    await t.mill.jobs.retry(t.ids.get('d') ?? '')
+    await until(() => t.names.length === 5)
+    expect(t.names.join('')).toBe('acbde')
+    expect(await t.mill.outboxes.skip(halting, 'k')).toBeNull()
+  },
+)
 
-test('a halted key continues within a second after its dead message was cleaned up', async () => {
-  await using t = await bench()
-  t.rejected.add('a')
-  await send(t, halting, 'ab')
-  await until(async () => (await t.mill.outboxes.halted()).length === 1)
-  await t.mill.jobs.cleanup({ finishedBefore: 0, state: 'dead' })
-  await until(() => t.names.length === 1)
-  expect(t.names).toEqual(['b'])
-  await until(async () => (await t.sql.query('select from outbox_line')).rows.length === 0)
-})
+test(
+  'a halted key continues within a second after its dead message was cleaned up',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await bench()
+    t.rejected.add('a')
+    await send(t, halting, 'ab')
+    await until(async () => (await t.mill.outboxes.halted()).length === 1)
+    await t.mill.jobs.cleanup({ finishedBefore: 0, state: 'dead' })
+    await until(() => t.names.length === 1)
+    expect(t.names).toEqual(['b'])
+    await until(async () => (await t.sql.query('select from outbox_line')).rows.length === 0)
+  },
+)
 
-test('a cancelled message does not halt its key', async () => {
+test('a cancelled message does not halt its key', { tags: ['slow'] }, async () => {
   await using t = await bench()
   const { id } = await t.mill.send(halting, 'a', { delay: '1h' })
   await t.mill.send(halting, 'b')
@@ -146,61 +153,73 @@ test('a cancelled message does not halt its key', async () => {
   expect(t.names).toEqual(['b'])
 })
 
-test('list counts the messages of each outbox: those that wait, run or are halted', async () => {
-  await using t = await bench()
-  expect(await t.mill.outboxes.list()).toEqual([])
-  t.rejected.add('b')
-  await send(t, halting, 'abcd')
-  await t.mill.send(continuing, 'later', { delay: '1h' })
-  await t.mill.send(continuing, 'behind')
-  await t.mill.send(continuing, 'other', { delay: '1h', key: 'other' })
-  await until(async () => {
-    const all = await t.mill.outboxes.list()
-    return all[1]?.halted.value === 1 && all[0]?.keys.value === 2
-  })
-  expect(await t.mill.outboxes.list()).toEqual([
-    { outbox: 'going', waiting: exact(3), running: 0, keys: exact(2), halted: exact(0) },
-    { outbox: 'halting', waiting: exact(2), running: 0, keys: exact(1), halted: exact(1) },
-  ])
-})
+test(
+  'list counts the messages of each outbox: those that wait, run or are halted',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await bench()
+    expect(await t.mill.outboxes.list()).toEqual([])
+    t.rejected.add('b')
+    await send(t, halting, 'abcd')
+    await t.mill.send(continuing, 'later', { delay: '1h' })
+    await t.mill.send(continuing, 'behind')
+    await t.mill.send(continuing, 'other', { delay: '1h', key: 'other' })
+    await until(async () => {
+      const all = await t.mill.outboxes.list()
+      return all[1]?.halted.value === 1 && all[0]?.keys.value === 2
+    })
+    expect(await t.mill.outboxes.list()).toEqual([
+      { outbox: 'going', waiting: exact(3), running: 0, keys: exact(2), halted: exact(0) },
+      { outbox: 'halting', waiting: exact(2), running: 0, keys: exact(1), halted: exact(1) },
+    ])
+  },
+)
 
-test('list reads 20 000 messages at most, the same number of each outbox', async () => {
-  await using t = await setup()
-  await t.sql.query(
-    `insert into outbox_line (job_id, kind, key, due_at, halts)
+test(
+  'list reads 20 000 messages at most, the same number of each outbox',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    await t.sql.query(
+      `insert into outbox_line (job_id, kind, key, due_at, halts)
      select o || '-' || i, o, 'k' || i, now(), false
      from unnest(array['a', 'b']) o, generate_series(1, 10001) i`,
-  )
-  await t.sql.query(
-    `insert into ready (job_id, queue, kind, priority, due_at, lease_ms, run, failures, reason)
+    )
+    await t.sql.query(
+      `insert into ready (job_id, queue, kind, priority, due_at, lease_ms, run, failures, reason)
      select job_id, 'default', kind, 5, 'infinity', 1, 0, 0, 'line' from outbox_line`,
-  )
-  const capped = { value: 10_001, exact: false }
-  expect(await t.mill.outboxes.list()).toMatchObject([{ waiting: capped }, { waiting: capped }])
-})
+    )
+    const capped = { value: 10_001, exact: false }
+    expect(await t.mill.outboxes.list()).toMatchObject([{ waiting: capped }, { waiting: capped }])
+  },
+)
 
 /** A number that was counted to the end. */
 function exact(value: number) {
   return { value, exact: true }
 }
 
-test('a dead message explains which messages it blocks, until it is skipped', async () => {
-  await using t = await bench()
-  const idOf = (name: string): string => t.ids.get(name) ?? ''
-  t.rejected.add('a').add('x')
-  await send(t, halting, 'abcd')
-  await send(t, continuing, 'xy')
-  await until(async () => (await t.mill.jobs.count({ state: 'dead' })).value === 2)
-  await t.mill.jobs.cancel(idOf('b'))
-  await t.mill.jobs.acknowledge(idOf('a'))
-  expect(await t.mill.jobs.explain(idOf('a'))).toMatchObject({
-    summary: expect.stringContaining('it blocks 2 later messages of its key'),
-    blocks: { waiting: { value: 2, exact: true }, next: idOf('c') },
-  })
-  expect(await t.mill.jobs.explain(idOf('x'))).not.toHaveProperty('blocks')
-  await t.mill.outboxes.skip(halting, 'k')
-  expect(await t.mill.jobs.explain(idOf('a'))).not.toHaveProperty('blocks')
-})
+test(
+  'a dead message explains which messages it blocks, until it is skipped',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await bench()
+    const idOf = (name: string): string => t.ids.get(name) ?? ''
+    t.rejected.add('a').add('x')
+    await send(t, halting, 'abcd')
+    await send(t, continuing, 'xy')
+    await until(async () => (await t.mill.jobs.count({ state: 'dead' })).value === 2)
+    await t.mill.jobs.cancel(idOf('b'))
+    await t.mill.jobs.acknowledge(idOf('a'))
+    expect(await t.mill.jobs.explain(idOf('a'))).toMatchObject({
+      summary: expect.stringContaining('it blocks 2 later messages of its key'),
+      blocks: { waiting: { value: 2, exact: true }, next: idOf('c') },
+    })
+    expect(await t.mill.jobs.explain(idOf('x'))).not.toHaveProperty('blocks')
+    await t.mill.outboxes.skip(halting, 'k')
+    expect(await t.mill.jobs.explain(idOf('a'))).not.toHaveProperty('blocks')
+  },
+)
 
 /** The outboxes that are still halted after retention. Each has a message behind its dead one. */
 async function haltedAfterRetention(): Promise<readonly string[]> {
@@ -226,11 +245,15 @@ async function haltedAfterRetention(): Promise<readonly string[]> {
   return (await t.mill.outboxes.halted()).map(({ outbox }) => outbox)
 }
 
-test("retention does not resume a halted key if keep.dead is 'forever'", async () => {
-  expect(await haltedAfterRetention()).toContain('kept')
-})
+test(
+  "retention does not resume a halted key if keep.dead is 'forever'",
+  { tags: ['slow'] },
+  async () => {
+    expect(await haltedAfterRetention()).toContain('kept')
+  },
+)
 
 // Known loss: retention deletes the dead message, and the next one is delivered without it.
-test.fails('retention does not resume a halted key by default', async () => {
+test.fails('retention does not resume a halted key by default', { tags: ['slow'] }, async () => {
   expect(await haltedAfterRetention()).toContain('halting')
 })

@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, test } from 'vitest'
 import { typed } from '../../src/core/schema.ts'
 import { defineJob } from '../../src/jobs/define/kind.ts'
@@ -25,46 +24,57 @@ async function endSilently(t: Setup, from: 'ready' | 'leases', state: string): P
   )
 }
 
-test('if a worker dies after a delivery, another one delivers the next message of the key within a second', async () => {
-  await using t = await manualReplicas()
-  const names: string[] = []
-  await t.mill.send(mails, 'a', { delay: '1h' })
-  await t.mill.send(mails, 'b')
-  await using worker = t.mill.worker().deliver(mails, (name) => void names.push(name))
-  await worker.start()
-  await until(async () => (await t.sql.query('select from outbox_heads')).rows.length === 1)
-  // A worker also scans when it begins to listen.
-  await t.listening(1)
-  await t.statements.quiet()
-  await endSilently(t, 'ready', 'completed')
-  await t.pass(1_000)
-  await until(() => names.length === 1)
-  expect(names).toEqual(['b'])
-})
+test(
+  'if a worker dies after a delivery, another one delivers the next message of the key within a second',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualReplicas()
+    const names: string[] = []
+    await t.mill.send(mails, 'a', { delay: '1h' })
+    await t.mill.send(mails, 'b')
+    await using worker = t.mill.worker().deliver(mails, (name) => void names.push(name))
+    await worker.start()
+    await until(async () => (await t.sql.query('select from outbox_heads')).rows.length === 1)
+    // A worker also scans when it begins to listen.
+    await t.listening(1)
+    await t.statements.quiet()
+    await endSilently(t, 'ready', 'completed')
+    await t.pass(1_000)
+    await until(() => names.length === 1)
+    expect(names).toEqual(['b'])
+  },
+)
 
-test('if the first message of a key is cancelled by force its run does not count, and the next one is delivered', async () => {
-  await using t = await setup()
-  const runs = gate()
-  await using worker = t.mill.worker().deliver(mails, (name) => runs.enter(name))
-  await worker.start()
-  const { id } = await t.mill.send(mails, 'a')
-  await t.mill.send(mails, 'b')
-  await until(() => runs.now === 1)
-  await t.mill.jobs.cancel(id, { force: true })
-  await until(() => runs.names.length === 2)
-  expect(runs.names).toEqual(['a', 'b'])
-  runs.open()
-  await until(async () => (await countRows(t.sql, t.schema)).finished === 2)
-  expect(await t.mill.jobs.get(id)).toMatchObject({ state: 'cancelled' })
-})
+test(
+  'if the first message of a key is cancelled by force its run does not count, and the next one is delivered',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const runs = gate()
+    await using worker = t.mill.worker().deliver(mails, (name) => runs.enter(name))
+    await worker.start()
+    const { id } = await t.mill.send(mails, 'a')
+    await t.mill.send(mails, 'b')
+    await until(() => runs.now === 1)
+    await t.mill.jobs.cancel(id, { force: true })
+    await until(() => runs.names.length === 2)
+    expect(runs.names).toEqual(['a', 'b'])
+    runs.open()
+    await until(async () => (await countRows(t.sql, t.schema)).finished === 2)
+    expect(await t.mill.jobs.get(id)).toMatchObject({ state: 'cancelled' })
+  },
+)
 
-test('a message whose lease expired is recovered; if that makes it dead, the next one of its key is delivered', async () => {
-  await using t = await setup()
-  const names: string[] = []
-  const { id } = await t.mill.send(mails, 'lost')
-  await t.mill.send(mails, 'next')
-  // Delivered by a worker that was killed an hour ago.
-  await t.sql.query(`
+test(
+  'a message whose lease expired is recovered; if that makes it dead, the next one of its key is delivered',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const names: string[] = []
+    const { id } = await t.mill.send(mails, 'lost')
+    await t.mill.send(mails, 'next')
+    // Delivered by a worker that was killed an hour ago.
+    await t.sql.query(`
     with gone as (delete from ready where job_id = '${id}' returning *),
     expired as (
       insert into leases (job_id, worker, queue, kind, started_at, lease_ends_at, due_at, lease_ms, run, failures, priority, dedup_key)
@@ -72,14 +82,15 @@ test('a message whose lease expired is recovered; if that makes it dead, the nex
       from gone
     )
     insert into outbox_heads (kind, key, job_id) values ('mails', 'k', '${id}')`)
-  await using worker = t.mill.worker().deliver(mails, (name) => void names.push(name))
-  await worker.start()
-  await until(() => names.length === 1)
-  expect(names).toEqual(['next'])
-  expect(await t.mill.jobs.get(id)).toMatchObject({ state: 'dead', reason: 'failed' })
-  await until(async () => (await countRows(t.sql, t.schema)).finished === 2)
-  await assertEachJobInOneTable(t.sql, t.schema)
-})
+    await using worker = t.mill.worker().deliver(mails, (name) => void names.push(name))
+    await worker.start()
+    await until(() => names.length === 1)
+    expect(names).toEqual(['next'])
+    expect(await t.mill.jobs.get(id)).toMatchObject({ state: 'dead', reason: 'failed' })
+    await until(async () => (await countRows(t.sql, t.schema)).finished === 2)
+    await assertEachJobInOneTable(t.sql, t.schema)
+  },
+)
 
 test('a message released at shutdown is still the first one of its key', async () => {
   await using t = await setup()
@@ -97,68 +108,88 @@ test('a message released at shutdown is still the first one of its key', async (
   expect(names).toEqual(['a', 'b'])
 })
 
-test('without hints messages are delivered one after another, without waiting for a poll', async () => {
-  await using t = await manualReplicas({ wake: 'poll' })
-  const names: string[] = []
-  await using worker = t.mill.worker({ poll: '1s' }).deliver(mails, (name) => void names.push(name))
-  await worker.start()
-  const all = Array.from({ length: 30 }, (_, nth) => String(nth))
-  await Promise.all(all.map((name) => t.mill.send(mails, name)))
-  await t.pass(1_000)
-  await until(() => names.length === all.length)
-  expect(names).toEqual(all)
-})
+test(
+  'without hints messages are delivered one after another, without waiting for a poll',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualReplicas({ wake: 'poll' })
+    const names: string[] = []
+    await using worker = t.mill
+      .worker({ poll: '1s' })
+      .deliver(mails, (name) => void names.push(name))
+    await worker.start()
+    const all = Array.from({ length: 30 }, (_, nth) => String(nth))
+    await Promise.all(all.map((name) => t.mill.send(mails, name)))
+    await t.pass(1_000)
+    await until(() => names.length === all.length)
+    expect(names).toEqual(all)
+  },
+)
 
-test('a worker that listens finds what was sent without hints at its next poll', async () => {
-  await using t = await manualSetup()
-  await using other = await manualSetup({ schema: t.schema, wake: 'poll' })
-  using watched = watchStatements(t.schema)
-  const names: string[] = []
-  await using worker = t.mill.worker({ poll: '5s' }).deliver(mails, (name) => void names.push(name))
-  await worker.start()
-  // Once at its start, and once when it begins to listen.
-  await until(() => watched.count('take_turns') >= 2)
-  await watched.quiet()
-  await other.mill.send(mails, 'unannounced')
-  t.clock.advance(5_000)
-  await until(() => names.length === 1)
-})
+test(
+  'a worker that listens finds what was sent without hints at its next poll',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    await using other = await manualSetup({ schema: t.schema, wake: 'poll' })
+    using watched = watchStatements(t.schema)
+    const names: string[] = []
+    await using worker = t.mill
+      .worker({ poll: '5s' })
+      .deliver(mails, (name) => void names.push(name))
+    await worker.start()
+    // Once at its start, and once when it begins to listen.
+    await until(() => watched.count('take_turns') >= 2)
+    await watched.quiet()
+    await other.mill.send(mails, 'unannounced')
+    t.clock.advance(5_000)
+    await until(() => names.length === 1)
+  },
+)
 
-test('rows in outbox_line of dead and cancelled messages are deleted with their records', async () => {
-  await using t = await setup()
-  const { id } = await t.mill.send(mails, 'a', { delay: '1h' })
-  await t.mill.send(mails, 'b', { delay: '1h' })
-  const first = t.mill.worker().deliver(mails, () => undefined)
-  await first.start()
-  await until(async () => (await t.sql.query('select from outbox_heads')).rows.length === 1)
-  await t.mill.jobs.cancel(id)
-  const isOver = async (): Promise<number> =>
-    (await t.sql.query('select from outbox_line where is_over')).rows.length
-  await until(async () => (await isOver()) === 1)
-  await first.stop()
-  await t.mill.jobs.cleanup({ finishedBefore: 0 })
-  expect(await isOver()).toBe(1)
-  await using second = t.mill.worker().deliver(mails, () => undefined)
-  await second.start()
-  await until(async () => (await isOver()) === 0)
-})
+test(
+  'rows in outbox_line of dead and cancelled messages are deleted with their records',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const { id } = await t.mill.send(mails, 'a', { delay: '1h' })
+    await t.mill.send(mails, 'b', { delay: '1h' })
+    const first = t.mill.worker().deliver(mails, () => undefined)
+    await first.start()
+    await until(async () => (await t.sql.query('select from outbox_heads')).rows.length === 1)
+    await t.mill.jobs.cancel(id)
+    const isOver = async (): Promise<number> =>
+      (await t.sql.query('select from outbox_line where is_over')).rows.length
+    await until(async () => (await isOver()) === 1)
+    await first.stop()
+    await t.mill.jobs.cleanup({ finishedBefore: 0 })
+    expect(await isOver()).toBe(1)
+    await using second = t.mill.worker().deliver(mails, () => undefined)
+    await second.start()
+    await until(async () => (await isOver()) === 0)
+  },
+)
 
-test('a worker without outbox handlers sends no statements about outboxes', async () => {
-  await using t = await setup()
-  using watched = watchStatements(t.schema)
-  const plain = defineJob('plain', { input: typed<string>() })
-  await using worker = t.mill.worker().handle(plain, () => undefined)
-  await worker.start()
-  await t.mill.send(mails, 'nobody delivers it')
-  await t.mill.enqueue(plain, 'a job')
-  await until(async () => (await countRows(t.sql, t.schema)).finished === 1)
-  await watched.quiet()
-  expect(watched.names).toContain('complete_alike_runs')
-  expect(watched.count('take_turns')).toBe(0)
-  expect(watched.count('ended_heads')).toBe(0)
-})
+test(
+  'a worker without outbox handlers sends no statements about outboxes',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    using watched = watchStatements(t.schema)
+    const plain = defineJob('plain', { input: typed<string>() })
+    await using worker = t.mill.worker().handle(plain, () => undefined)
+    await worker.start()
+    await t.mill.send(mails, 'nobody delivers it')
+    await t.mill.enqueue(plain, 'a job')
+    await until(async () => (await countRows(t.sql, t.schema)).finished === 1)
+    await watched.quiet()
+    expect(watched.names).toContain('complete_alike_runs')
+    expect(watched.count('take_turns')).toBe(0)
+    expect(watched.count('ended_heads')).toBe(0)
+  },
+)
 
-test('messages without a key need no statement for their order', async () => {
+test('messages without a key need no statement for their order', { tags: ['slow'] }, async () => {
   await using t = await setup()
   using watched = watchStatements(t.schema)
   await using worker = t.mill.worker().deliver(loose, () => undefined)
@@ -172,67 +203,79 @@ test('messages without a key need no statement for their order', async () => {
   expect(watched.count('take_turns')).toBe(turns)
 })
 
-test('many messages that arrive at once are put in order without pauses between the statements', async () => {
-  await using t = await setup()
-  using watched = watchStatements(t.schema)
-  const held = await t.session()
-  await held.query('begin')
-  for (let nth = 0; nth < 1_000; nth += 1) {
-    await t.mill.in(held).send(mails, String(nth), { key: `key ${nth % 500}` })
-  }
-  await held.query('commit')
-  const last = new Map<string, number>()
-  const disorder: string[] = []
-  await using worker = t.mill.worker({ concurrency: 50 }).deliver(mails, (name, { key }) => {
-    if ((last.get(key ?? '') ?? -1) > Number(name)) disorder.push(name)
-    last.set(key ?? '', Number(name))
-  })
-  await worker.start()
-  await until(async () => (await countRows(t.sql, t.schema)).finished === 1_000)
-  expect(disorder).toEqual([])
-  expect(last.size).toBe(500)
-  expect(watched.count('take_turns')).toBeGreaterThan(5)
-  await until(async () => (await t.sql.query('select from outbox_heads')).rows.length === 0)
-  expect((await t.sql.query('select from outbox_line')).rows).toEqual([])
-})
+test(
+  'many messages that arrive at once are put in order without pauses between the statements',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    using watched = watchStatements(t.schema)
+    const held = await t.session()
+    await held.query('begin')
+    for (let nth = 0; nth < 1_000; nth += 1) {
+      await t.mill.in(held).send(mails, String(nth), { key: `key ${nth % 500}` })
+    }
+    await held.query('commit')
+    const last = new Map<string, number>()
+    const disorder: string[] = []
+    await using worker = t.mill.worker({ concurrency: 50 }).deliver(mails, (name, { key }) => {
+      if ((last.get(key ?? '') ?? -1) > Number(name)) disorder.push(name)
+      last.set(key ?? '', Number(name))
+    })
+    await worker.start()
+    await until(async () => (await countRows(t.sql, t.schema)).finished === 1_000)
+    expect(disorder).toEqual([])
+    expect(last.size).toBe(500)
+    expect(watched.count('take_turns')).toBeGreaterThan(5)
+    await until(async () => (await t.sql.query('select from outbox_heads')).rows.length === 0)
+    expect((await t.sql.query('select from outbox_line')).rows).toEqual([])
+  },
+)
 
-test('a message that expires while it waits, or when it is the first of its key, lets the next one follow', async () => {
-  await using t = await manualSetup()
-  const names: string[] = []
-  await t.mill.queues.set('default', { expires: '90s' })
-  await t.mill.send(mails, 'head', { delay: '2m' })
-  await t.mill.send(mails, 'waits')
-  await t.mill.queues.set('default', { expires: '1h' })
-  await t.mill.send(mails, 'last')
-  await using worker = t.mill.worker().deliver(mails, (name) => void names.push(name))
-  await worker.start()
-  await until(async () => (await t.sql.query('select from outbox_heads')).rows.length === 1)
-  await until(
-    () => {
-      t.clock.advance(1_000)
-      return names.length === 1
-    },
-    { every: 20 },
-  )
-  expect(names).toEqual(['last'])
-  await until(async () => (await countRows(t.sql, t.schema)).finished === 3)
-})
+test(
+  'a message that expires while it waits, or when it is the first of its key, lets the next one follow',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const names: string[] = []
+    await t.mill.queues.set('default', { expires: '90s' })
+    await t.mill.send(mails, 'head', { delay: '2m' })
+    await t.mill.send(mails, 'waits')
+    await t.mill.queues.set('default', { expires: '1h' })
+    await t.mill.send(mails, 'last')
+    await using worker = t.mill.worker().deliver(mails, (name) => void names.push(name))
+    await worker.start()
+    await until(async () => (await t.sql.query('select from outbox_heads')).rows.length === 1)
+    await until(
+      () => {
+        t.clock.advance(1_000)
+        return names.length === 1
+      },
+      { every: 20 },
+    )
+    expect(names).toEqual(['last'])
+    await until(async () => (await countRows(t.sql, t.schema)).finished === 3)
+  },
+)
 
-test('many cancelled messages in a row are skipped without pauses', async () => {
-  await using t = await setup()
-  const held = await t.session()
-  await held.query('begin')
-  for (let nth = 0; nth < 400; nth += 1) await t.mill.in(held).send(mails, String(nth))
-  await held.query('commit')
-  await t.mill.send(mails, 'last')
-  await t.mill.jobs.cancel({ kind: 'mails', createdBefore: await middleOf(t) })
-  const names: string[] = []
-  await using worker = t.mill.worker().deliver(mails, (name) => void names.push(name))
-  await worker.start()
-  await until(() => names.includes('last'))
-  // One that was created in the same millisecond may not have been cancelled.
-  expect(names.length).toBeLessThan(10)
-})
+test(
+  'many cancelled messages in a row are skipped without pauses',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const held = await t.session()
+    await held.query('begin')
+    for (let nth = 0; nth < 400; nth += 1) await t.mill.in(held).send(mails, String(nth))
+    await held.query('commit')
+    await t.mill.send(mails, 'last')
+    await t.mill.jobs.cancel({ kind: 'mails', createdBefore: await middleOf(t) })
+    const names: string[] = []
+    await using worker = t.mill.worker().deliver(mails, (name) => void names.push(name))
+    await worker.start()
+    await until(() => names.includes('last'))
+    // One that was created in the same millisecond may not have been cancelled.
+    expect(names.length).toBeLessThan(10)
+  },
+)
 
 /** Between the last message and those before it. */
 async function middleOf(t: Setup): Promise<Date> {

@@ -96,7 +96,7 @@ test('messages of one key are delivered one at a time, messages of different key
   expect(runs.peak).toBe(2)
 })
 
-test('a failed message is retried before the next one of its key', { tags: ['slow'] }, async () => {
+test('a failed message is retried before the next one of its key', async () => {
   await using t = await manualSetup()
   const tries: string[] = []
   await using worker = t.mill.worker().deliver(mails, (name, { failures }) => {

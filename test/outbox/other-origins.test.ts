@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, test } from 'vitest'
 import { defineJob, defineOutbox, GiveUp, typed } from '../../src/index.ts'
 import { assertEachJobInOneTable, assertRunsRecordedOnce, setup } from '../support/mill.ts'
@@ -98,40 +97,48 @@ test('a job from another origin halts its key when it dies, and so does its copy
   expect(await t.mill.outboxes.halted()).toMatchObject([{ id: copy.id }])
 })
 
-test('a corrected copy of a message that halts its key says how to get it delivered', async () => {
-  await using t = await setup()
-  const delivered = await delivering(t)
-  const { id } = await t.mill.send(letters, 'ada bad')
-  await t.mill.jobs.wait(id)
-  const { warnings } = await t.mill.jobs.copy(id, { input: 'ada good' })
-  expect(warnings).toEqual([
-    expect.stringMatching(`${id} halts.*outboxes.skip`),
-    expect.stringContaining('can overtake it'),
-  ])
-  await t.mill.outboxes.skip(letters, 'ada')
-  await until(() => delivered.includes('ada: ada good'))
-  const again = await t.mill.jobs.copy(id, { input: 'ada again', kind: letters })
-  expect(again.warnings).toBeUndefined()
-  await until(() => delivered.includes('ada: ada again'))
-})
+test(
+  'a corrected copy of a message that halts its key says how to get it delivered',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const delivered = await delivering(t)
+    const { id } = await t.mill.send(letters, 'ada bad')
+    await t.mill.jobs.wait(id)
+    const { warnings } = await t.mill.jobs.copy(id, { input: 'ada good' })
+    expect(warnings).toEqual([
+      expect.stringMatching(`${id} halts.*outboxes.skip`),
+      expect.stringContaining('can overtake it'),
+    ])
+    await t.mill.outboxes.skip(letters, 'ada')
+    await until(() => delivered.includes('ada: ada good'))
+    const again = await t.mill.jobs.copy(id, { input: 'ada again', kind: letters })
+    expect(again.warnings).toBeUndefined()
+    await until(() => delivered.includes('ada: ada again'))
+  },
+)
 
-test('a job from another origin holds no slot while it waits for its turn', async () => {
-  await using t = await setup()
-  const limited = defineOutbox('limited', {
-    message: typed<string>(),
-    key: () => 'k',
-    queue: 'limited',
-    limits: { concurrency: 1, counts: 'jobs' },
-  })
-  const delivered: string[] = []
-  const { id } = await t.mill.send(limited, 'first', { delay: '1h' })
-  await t.mill.jobs.copy(id, { input: 'copy' })
-  await t.mill
-    .worker()
-    .deliver(limited, (letter) => delivered.push(letter))
-    .start()
-  await until(async () => (await t.sql.query('select from outbox_line')).rowCount === 2)
-  await t.mill.jobs.reschedule(id, { delay: 0 })
-  await until(() => delivered.length === 2)
-  expect(delivered).toEqual(['first', 'copy'])
-})
+test(
+  'a job from another origin holds no slot while it waits for its turn',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const limited = defineOutbox('limited', {
+      message: typed<string>(),
+      key: () => 'k',
+      queue: 'limited',
+      limits: { concurrency: 1, counts: 'jobs' },
+    })
+    const delivered: string[] = []
+    const { id } = await t.mill.send(limited, 'first', { delay: '1h' })
+    await t.mill.jobs.copy(id, { input: 'copy' })
+    await t.mill
+      .worker()
+      .deliver(limited, (letter) => delivered.push(letter))
+      .start()
+    await until(async () => (await t.sql.query('select from outbox_line')).rowCount === 2)
+    await t.mill.jobs.reschedule(id, { delay: 0 })
+    await until(() => delivered.length === 2)
+    expect(delivered).toEqual(['first', 'copy'])
+  },
+)

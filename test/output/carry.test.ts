@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, test } from 'vitest'
 import { defineJob, typed } from 'millrace'
 import type { Run } from 'millrace'
@@ -46,6 +45,7 @@ test.each<[string, (run: Run) => unknown]>([
   ['a new wait', (run) => run.sleep(`wait ${Number(run.carry)}`, 20)],
 ])(
   'a workflow that pauses stores an equal chunk for each carry, if %s follows',
+  { tags: ['slow'] },
   async (_name, work) => {
     const text = await textOf(async (run) => {
       await step(run, 'a')
@@ -57,17 +57,21 @@ test.each<[string, (run: Run) => unknown]>([
   },
 )
 
-test('a chunk before the first use of the carry is stored once, even if it varies', async () => {
-  const text = await textOf(async (run) => {
-    run.emit(run.number)
-    while (Number(run.carry) < 3) {
-      run.emit('.')
-      await step(run, `step ${Number(run.carry)}`)
-      if (advance(run) < 3) fail()
-    }
-  })
-  expect(text).toBe('1...')
-})
+test(
+  'a chunk before the first use of the carry is stored once, even if it varies',
+  { tags: ['slow'] },
+  async () => {
+    const text = await textOf(async (run) => {
+      run.emit(run.number)
+      while (Number(run.carry) < 3) {
+        run.emit('.')
+        await step(run, `step ${Number(run.carry)}`)
+        if (advance(run) < 3) fail()
+      }
+    })
+    expect(text).toBe('1...')
+  },
+)
 
 test('an equal chunk between the same steps is stored once, whatever the carry is', async () => {
   const text = await textOf(async (run) => {

@@ -70,23 +70,19 @@ test(
   },
 )
 
-test(
-  'the chunks are erased with the record, and the resets follow a concurrent batch',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await setup()
-    const { id, child, resume } = await completeParent(t)
-    const other = await t.session()
-    await other.query('begin')
-    await other.query(
-      `insert into outputs select $1, max(position) + 1, 0, false, false, 'child', 1, 'w', '[["data","s",null,0,["late"]]]' from outputs`,
-      [id],
-    )
-    const removing = t.mill.jobs.remove(child)
-    await Promise.race([removing, untilBlocked(t.sql)])
-    expect(await secretRows(t)).toBe(0)
-    await other.query('commit')
-    await removing
-    expect(await resume()).toEqual([...OTHERS, 'late'])
-  },
-)
+test('the chunks are erased with the record, and the resets follow a concurrent batch', async () => {
+  await using t = await setup()
+  const { id, child, resume } = await completeParent(t)
+  const other = await t.session()
+  await other.query('begin')
+  await other.query(
+    `insert into outputs select $1, max(position) + 1, 0, false, false, 'child', 1, 'w', '[["data","s",null,0,["late"]]]' from outputs`,
+    [id],
+  )
+  const removing = t.mill.jobs.remove(child)
+  await Promise.race([removing, untilBlocked(t.sql)])
+  expect(await secretRows(t)).toBe(0)
+  await other.query('commit')
+  await removing
+  expect(await resume()).toEqual([...OTHERS, 'late'])
+})

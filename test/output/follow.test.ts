@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, expectTypeOf, test } from 'vitest'
 import { ClosedError, defineJob, defineHandlers, GiveUp, jsonOf, typed } from 'millrace'
 import type { FollowEvent } from 'millrace'
@@ -28,55 +27,67 @@ test.each(['listen', 'poll'] as const)(
   },
 )
 
-test('the end has the state and the last progress, also for a late reader', async () => {
-  await using t = await setup()
-  const id = await start(t.mill, (run) => {
-    run.progress(3, 4, 'nearly')
-    throw new GiveUp('no')
-  })
-  await t.mill.jobs.wait(id)
-  const progress = { done: 3, total: 4, message: 'nearly' }
-  expect(await collect(t.mill.jobs.follow(id))).toMatchObject([
-    { type: 'progress', progress },
-    { type: 'end', state: 'dead', reason: 'gave-up', progress, isTruncated: false },
-  ])
-})
+test(
+  'the end has the state and the last progress, also for a late reader',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const id = await start(t.mill, (run) => {
+      run.progress(3, 4, 'nearly')
+      throw new GiveUp('no')
+    })
+    await t.mill.jobs.wait(id)
+    const progress = { done: 3, total: 4, message: 'nearly' }
+    expect(await collect(t.mill.jobs.follow(id))).toMatchObject([
+      { type: 'progress', progress },
+      { type: 'end', state: 'dead', reason: 'gave-up', progress, isTruncated: false },
+    ])
+  },
+)
 
-test('a reader ends if its job is removed, unknown, of another kind, or replaced by one with its id', async () => {
-  await using t = await setup()
-  const id = await start(t.mill, (run) => {
-    run.emit(1)
-    return run.pause({ for: '1h' })
-  })
-  const removed = { type: 'end', state: 'removed' }
-  expect(await collect(t.mill.jobs.follow(defineJob('other'), id))).toMatchObject([removed])
-  const events: FollowEvent[] = []
-  for await (const event of t.mill.jobs.follow(id))
-    if (events.push(event) === 1) await until(async () => (await t.mill.jobs.remove(id)).applied)
-  expect(events).toMatchObject([{ data: 1 }, removed])
-  for (const unknown of [id, '\u0000'])
-    expect(await collect(t.mill.jobs.follow(unknown))).toMatchObject([removed])
-  await t.mill.enqueue(report, undefined, { id })
-  expect(await collect(t.mill.jobs.follow(id, { after: events[0]?.cursor }))).toMatchObject([
-    removed,
-  ])
-})
+test(
+  'a reader ends if its job is removed, unknown, of another kind, or replaced by one with its id',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const id = await start(t.mill, (run) => {
+      run.emit(1)
+      return run.pause({ for: '1h' })
+    })
+    const removed = { type: 'end', state: 'removed' }
+    expect(await collect(t.mill.jobs.follow(defineJob('other'), id))).toMatchObject([removed])
+    const events: FollowEvent[] = []
+    for await (const event of t.mill.jobs.follow(id))
+      if (events.push(event) === 1) await until(async () => (await t.mill.jobs.remove(id)).applied)
+    expect(events).toMatchObject([{ data: 1 }, removed])
+    for (const unknown of [id, '\u0000'])
+      expect(await collect(t.mill.jobs.follow(unknown))).toMatchObject([removed])
+    await t.mill.enqueue(report, undefined, { id })
+    expect(await collect(t.mill.jobs.follow(id, { after: events[0]?.cursor }))).toMatchObject([
+      removed,
+    ])
+  },
+)
 
-test('a waiting reader stops at its signal, at return, and when the client closes', async () => {
-  await using t = await setup()
-  const { id } = await t.mill.enqueue(report)
-  expect(() => t.mill.jobs.follow(id, { after: 'nonsense' })).toThrow('cursor')
-  const closed = collect(t.mill.jobs.follow(id)).catch((error: unknown) => error)
-  const iterator = t.mill.jobs.follow(id)[Symbol.asyncIterator]()
-  const next = iterator.next()
-  expect(await collect(t.mill.jobs.follow(id, { signal: AbortSignal.timeout(20) }))).toEqual([])
-  await iterator.return?.()
-  expect((await next).done).toBe(true)
-  await t.mill.close()
-  expect(await closed).toBeInstanceOf(ClosedError)
-})
+test(
+  'a waiting reader stops at its signal, at return, and when the client closes',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const { id } = await t.mill.enqueue(report)
+    expect(() => t.mill.jobs.follow(id, { after: 'nonsense' })).toThrow('cursor')
+    const closed = collect(t.mill.jobs.follow(id)).catch((error: unknown) => error)
+    const iterator = t.mill.jobs.follow(id)[Symbol.asyncIterator]()
+    const next = iterator.next()
+    expect(await collect(t.mill.jobs.follow(id, { signal: AbortSignal.timeout(20) }))).toEqual([])
+    await iterator.return?.()
+    expect((await next).done).toBe(true)
+    await t.mill.close()
+    expect(await closed).toBeInstanceOf(ClosedError)
+  },
+)
 
-test('readers are told of the size limit, and hold only one page', async () => {
+test('readers are told of the size limit, and hold only one page', { tags: ['slow'] }, async () => {
   await using t = await setup()
   const id = await start(t.mill, (run) => {
     for (let n = 0; n < 100; n += 1) run.emit('x'.repeat(200_000))
@@ -92,7 +103,7 @@ test('readers are told of the size limit, and hold only one page', async () => {
   expect(types).toEqual(['data', 'data', 'end'])
 })
 
-test('the jobs of a batch have their own output', async () => {
+test('the jobs of a batch have their own output', { tags: ['slow'] }, async () => {
   await using t = await setup()
   const kind = defineJob('many', { input: typed<number>(), output: typed<number>() })
   const jobs = await t.mill.enqueueMany(kind, [1, 2])
@@ -103,26 +114,33 @@ test('the jobs of a batch have their own output', async () => {
   expect(await Promise.all(jobs.map(({ id }) => outputOf(t.mill, id)))).toEqual([[1], [2]])
 })
 
-test('transactions emit on the embedded database of the testing kit', async () => {
-  const list = defineHandlers().handle(report, async (_input, run) => {
-    const write = async (): Promise<void> => {
-      run.emit(run.number)
-      if (run.number === 1) fail()
-    }
-    run.emit('before')
-    await (run.priority === 0 ? run.transaction('step', write) : run.transaction(write))
-  })
-  await using mill = await testMill()
-  const jobs = [await mill.enqueue(report), await mill.enqueue(report, undefined, { priority: 0 })]
-  const outputs = Promise.all(jobs.map(({ id }) => outputOf(mill, id)))
-  await mill.drain(list, { for: '1m' })
-  expect(await outputs).toEqual([
-    ['before', 2],
-    ['before', 2],
-  ])
-})
+test(
+  'transactions emit on the embedded database of the testing kit',
+  { tags: ['slow'] },
+  async () => {
+    const list = defineHandlers().handle(report, async (_input, run) => {
+      const write = async (): Promise<void> => {
+        run.emit(run.number)
+        if (run.number === 1) fail()
+      }
+      run.emit('before')
+      await (run.priority === 0 ? run.transaction('step', write) : run.transaction(write))
+    })
+    await using mill = await testMill()
+    const jobs = [
+      await mill.enqueue(report),
+      await mill.enqueue(report, undefined, { priority: 0 }),
+    ]
+    const outputs = Promise.all(jobs.map(({ id }) => outputOf(mill, id)))
+    await mill.drain(list, { for: '1m' })
+    expect(await outputs).toEqual([
+      ['before', 2],
+      ['before', 2],
+    ])
+  },
+)
 
-test('runHandler reports typed chunks, and invalid calls', async () => {
+test('runHandler reports typed chunks, and invalid calls', { tags: ['slow'] }, async () => {
   const dated = defineJob('dated', { output: jsonOf<Date>() })
   const silent = defineJob('silent')
   const list = defineHandlers()
@@ -138,16 +156,20 @@ test('runHandler reports typed chunks, and invalid calls', async () => {
   expect(() => defineJob('child', { emitTo: 'parent' })).toThrow('together with output')
 })
 
-test('a job that never ran ends as cancelled, superseded or expired', async () => {
-  await using t = await setup()
-  const { id } = await t.mill.enqueue(report)
-  await t.mill.jobs.cancel(id)
-  const events = t.mill.jobs.follow(id)
-  expect(await collect(events)).toMatchObject([
-    { state: 'cancelled', reason: null, progress: null },
-  ])
-  await t.sql.query('update finished set superseded_by = job_id')
-  expect(await collect(events)).toMatchObject([{ state: 'cancelled', reason: 'superseded' }])
-  await t.sql.query(`update finished set state = 'dead', reason = 'expired'`)
-  expect(await collect(events)).toMatchObject([{ state: 'dead', reason: 'expired' }])
-})
+test(
+  'a job that never ran ends as cancelled, superseded or expired',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const { id } = await t.mill.enqueue(report)
+    await t.mill.jobs.cancel(id)
+    const events = t.mill.jobs.follow(id)
+    expect(await collect(events)).toMatchObject([
+      { state: 'cancelled', reason: null, progress: null },
+    ])
+    await t.sql.query('update finished set superseded_by = job_id')
+    expect(await collect(events)).toMatchObject([{ state: 'cancelled', reason: 'superseded' }])
+    await t.sql.query(`update finished set state = 'dead', reason = 'expired'`)
+    expect(await collect(events)).toMatchObject([{ state: 'dead', reason: 'expired' }])
+  },
+)

@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, test } from 'vitest'
 import { defineJob, GiveUp, RateLimited, typed } from 'millrace'
 import { collect } from '../support/collect.ts'
@@ -174,28 +173,32 @@ test('a retry from a step discards what it repeats, including children', async (
   expect(keptOf([...first, ...second])).toEqual(['a1', 'after a', 'b2', 'after b', 'child2'])
 })
 
-test('children on several workers write to their parent, and a reader keeps each chunk once', async () => {
-  await using t = await setup()
-  await using other = await setup({ schema: t.schema })
-  const numbers = Array.from({ length: 10 }, (_each, n) => n)
-  for (const { mill } of [t, other]) {
-    await mill
-      .worker({ concurrency: 3 })
-      .handle(section, async (child, run) => {
-        for (const n of numbers) {
-          await run.step(`${n}`, () => {
-            run.emit(child * 10 + n)
-            if (n === child && run.number === 1) fail()
-          })
-        }
-      })
-      .start()
-  }
-  const id = await start(t.mill, (run) => run.callMany(section, numbers))
-  const kept = (await outputOf(t.mill, id)).map(Number)
-  const byChild = numbers.flatMap((child) => kept.filter((n) => Math.floor(n / 10) === child))
-  expect(byChild).toEqual(Array.from({ length: 100 }, (_each, n) => n))
-})
+test(
+  'children on several workers write to their parent, and a reader keeps each chunk once',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    await using other = await setup({ schema: t.schema })
+    const numbers = Array.from({ length: 10 }, (_each, n) => n)
+    for (const { mill } of [t, other]) {
+      await mill
+        .worker({ concurrency: 3 })
+        .handle(section, async (child, run) => {
+          for (const n of numbers) {
+            await run.step(`${n}`, () => {
+              run.emit(child * 10 + n)
+              if (n === child && run.number === 1) fail()
+            })
+          }
+        })
+        .start()
+    }
+    const id = await start(t.mill, (run) => run.callMany(section, numbers))
+    const kept = (await outputOf(t.mill, id)).map(Number)
+    const byChild = numbers.flatMap((child) => kept.filter((n) => Math.floor(n / 10) === child))
+    expect(byChild).toEqual(Array.from({ length: 100 }, (_each, n) => n))
+  },
+)
 
 test('a cancelled job keeps its unfinished output', async () => {
   await using t = await setup()

@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, test } from 'vitest'
 import type { Run } from 'millrace'
 import { untilBlocked } from '../support/blocked.ts'
@@ -51,7 +50,7 @@ test('lost responses neither double nor lose a chunk', async () => {
   expect(output).toEqual(['first chunk', 'second'])
 })
 
-test('a rejected chunk holds back only its own job', async () => {
+test('a rejected chunk holds back only its own job', { tags: ['slow'] }, async () => {
   await using t = await setup()
   await t.sql.query(`alter table outputs add constraint picky check (content not like '%[0]%')`)
   const rejected = await t.mill.enqueue(report, undefined, { priority: 0 })
@@ -63,7 +62,7 @@ test('a rejected chunk holds back only its own job', async () => {
   expect(await outputOf(t.mill, rejected.id)).toEqual([0])
 })
 
-test('jobs share their writes, and readers their reads', async () => {
+test('jobs share their writes, and readers their reads', { tags: ['slow'] }, async () => {
   await using t = await setup()
   using sent = watchStatements(t.schema)
   const jobs = await t.mill.enqueueMany(report, Array.from({ length: 50 }))

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { defineJob, RateLimited, typed } from 'millrace'
 import type { GroupListOptions } from 'millrace'
 import { expect, test } from 'vitest'

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { createNamespace } from '../../src/database/namespace.ts'
 import { bind } from '../../src/database/statement.ts'

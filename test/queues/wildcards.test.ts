@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { readTargets } from '../../src/health/targets.ts'
 import { defineJob } from '../../src/index.ts'

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { defineJob, UnknownScheduleError } from '../../src/index.ts'
 import { manualReplicas } from '../limits/replicas.ts'
@@ -53,7 +54,7 @@ test('a schedule resumed exactly at a fire time fires at the next one', async ()
   expect(await nextOf(t.mill, 's')).toBe(NOON + 30 * MINUTE)
 })
 
-test('next returns the coming fire times', { tags: ['slow'] }, async () => {
+test('next returns the coming fire times', async () => {
   await using t = await manualSetup()
   await t.mill.schedule('s', { cron: '30 2 * * *', timezone: 'Europe/Berlin', kind: sweep })
   expect(await t.mill.schedules.next('s', 2)).toEqual([
@@ -68,33 +69,29 @@ test('next returns the coming fire times', { tags: ['slow'] }, async () => {
   await expect(t.mill.schedules.next('s', 1.5)).rejects.toThrow('an integer')
 })
 
-test(
-  'runNow enqueues a job besides the regular fires, even if paused or twice in a millisecond',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await manualSetup()
-    const { mill, clock } = t
-    await mill.schedule('s', { every: '1s', kind: sweep })
-    await mill.schedule('minutes', { cron: '* * * * *', kind: sweep })
-    const { id, outcome } = await mill.schedules.runNow('s')
-    expect(outcome).toBe('inserted')
-    expect(await mill.jobs.get(id)).toMatchObject({
-      kind: 'sweep',
-      schedule: { name: 's', boundary: new Date(NOON + 1) },
-    })
-    expect(await mill.schedules.list()).toMatchObject([
-      { name: 'minutes' },
-      { lastJobId: id, lastFireAt: new Date(NOON + 1), nextFireAt: new Date(NOON + SECOND) },
-    ])
-    await mill.schedules.pause('minutes')
-    await Promise.all([1, 2, 3].map(() => mill.schedules.runNow('minutes')))
-    expect(await boundariesOf(mill, 'minutes')).toEqual([NOON + 1, NOON + 2, NOON + 3])
-    await startUnrelatedWorker(mill)
-    clock.advance(SECOND)
-    await until(async () => (await boundariesOf(mill, 's')).length === 2)
-    expect(await boundariesOf(mill, 's')).toEqual([NOON + 1, NOON + SECOND])
-  },
-)
+test('runNow enqueues a job besides the regular fires, even if paused or twice in a millisecond', async () => {
+  await using t = await manualSetup()
+  const { mill, clock } = t
+  await mill.schedule('s', { every: '1s', kind: sweep })
+  await mill.schedule('minutes', { cron: '* * * * *', kind: sweep })
+  const { id, outcome } = await mill.schedules.runNow('s')
+  expect(outcome).toBe('inserted')
+  expect(await mill.jobs.get(id)).toMatchObject({
+    kind: 'sweep',
+    schedule: { name: 's', boundary: new Date(NOON + 1) },
+  })
+  expect(await mill.schedules.list()).toMatchObject([
+    { name: 'minutes' },
+    { lastJobId: id, lastFireAt: new Date(NOON + 1), nextFireAt: new Date(NOON + SECOND) },
+  ])
+  await mill.schedules.pause('minutes')
+  await Promise.all([1, 2, 3].map(() => mill.schedules.runNow('minutes')))
+  expect(await boundariesOf(mill, 'minutes')).toEqual([NOON + 1, NOON + 2, NOON + 3])
+  await startUnrelatedWorker(mill)
+  clock.advance(SECOND)
+  await until(async () => (await boundariesOf(mill, 's')).length === 2)
+  expect(await boundariesOf(mill, 's')).toEqual([NOON + 1, NOON + SECOND])
+})
 
 test('runNow enqueues even if the last job has not ended, and its job then counts as the last one', async () => {
   await using t = await manualSetup()
@@ -153,7 +150,6 @@ test.each([
   ['listen', 'poll'],
 ] as const)(
   'every worker notices a new schedule, a pause, a change and a removal within a second (%s, changed by a client with %s)',
-  { tags: ['slow'] },
   async (wake, others) => {
     await using t = await manualReplicas({ wake })
     const other = await t.join({ wake: others })

@@ -7,6 +7,7 @@ import { requireExistingDatabase } from '../../src/cli/input/config.ts'
 import { describeValue } from '../../src/errors.ts'
 import { millrace } from '../support/command-line.ts'
 import { freshDatabase } from '../support/database.ts'
+import { slowUnless } from '../support/tags.ts'
 
 const SECRET = /plum|kiwi/
 const url = 'postgres://app:plumkiwi@127.0.0.1:1/shop'
@@ -131,19 +132,21 @@ test('other values are shown unchanged, and a program can still read a hidden on
   expect(new InvalidOptionError('url', url, 'it is unknown.').value).toBe(url)
 })
 
-test.each(['stats', 'doctor', 'migrate up', 'bench', 'demo'])(
-  'millrace %s does not print a pasted password',
-  { tags: ['slow'] },
-  async (command) => {
-    for (const text of PASTED) {
-      const { code, out, err } = await millrace([...command.split(' '), '--database', text])
-      expect(code).toBeGreaterThan(0)
-      expect(out + err).not.toMatch(SECRET)
-    }
-  },
-)
+for (const command of ['stats', 'doctor', 'migrate up', 'bench', 'demo']) {
+  test(
+    `millrace ${command} does not print a pasted password`,
+    slowUnless(command === 'doctor'),
+    async () => {
+      for (const text of PASTED) {
+        const { code, out, err } = await millrace([...command.split(' '), '--database', text])
+        expect(code).toBeGreaterThan(0)
+        expect(out + err).not.toMatch(SECRET)
+      }
+    },
+  )
+}
 
-test('a command does not print a URL in the wrong position', { tags: ['slow'] }, async () => {
+test('a command does not print a URL in the wrong position', async () => {
   await using database = await freshDatabase()
   await millrace(['migrate', 'up', '-d', database.url])
   for (const start of [

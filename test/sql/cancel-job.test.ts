@@ -15,6 +15,7 @@ import {
   setup,
 } from '../support/mill.ts'
 import type { Setup } from '../support/mill.ts'
+import { slowUnless } from '../support/tags.ts'
 import { claimWithSql, retryWithSql } from '../support/transitions.ts'
 import { until } from '../support/until.ts'
 import {
@@ -42,24 +43,35 @@ async function begin(t: Setup): Promise<Client> {
   return tx
 }
 
-test.each(Object.entries(JOB_STATES))(
-  'cancel_job writes what jobs.cancel does if the job is %s, and nothing after a rollback',
-  { tags: ['slow'] },
-  async (_state, arrange) => {
-    await using control = await setup()
-    const { applied } = await control.mill.jobs.cancel(await arrange(control), request)
-    await using t = await setup()
-    const id = await arrange(t)
-    const before = await storedJobs(t.sql)
-    await t.sql.query('begin; savepoint undone')
-    await cancelJob(t.sql, id)
-    await t.sql.query('rollback to undone; commit')
-    expect(await storedJobs(t.sql)).toEqual(before)
+const QUICK_STATES = new Set([
+  'due',
+  'hooked',
+  'running',
+  'suspended',
+  'the parent of a running and a pending child',
+  'a child',
+])
 
-    expect(await cancelJob(t.sql, id)).toBe(applied === 1)
-    expect(await storedJobs(t.sql)).toEqual(await storedJobs(control.sql))
-  },
-)
+for (const [state, arrange] of Object.entries(JOB_STATES)) {
+  test(
+    `cancel_job writes what jobs.cancel does if the job is ${state}, and nothing after a rollback`,
+    slowUnless(QUICK_STATES.has(state)),
+    async () => {
+      await using control = await setup()
+      const { applied } = await control.mill.jobs.cancel(await arrange(control), request)
+      await using t = await setup()
+      const id = await arrange(t)
+      const before = await storedJobs(t.sql)
+      await t.sql.query('begin; savepoint undone')
+      await cancelJob(t.sql, id)
+      await t.sql.query('rollback to undone; commit')
+      expect(await storedJobs(t.sql)).toEqual(before)
+
+      expect(await cancelJob(t.sql, id)).toBe(applied === 1)
+      expect(await storedJobs(t.sql)).toEqual(await storedJobs(control.sql))
+    },
+  )
+}
 
 test.each([null, '7'])('%j is rejected as an id', async (id) => {
   await using t = await setup()
@@ -144,6 +156,7 @@ async function returnToPending({ sql }: Setup, id: string): Promise<void> {
 describe.each(['running', 'pending again'])('if the cancelled job is %s', (state) => {
   test.each(['pending', 'pending, keep', 'live', 'rerun', 'throttle', 'debounce'])(
     'an enqueue of the same transaction creates a new job (%s)',
+    { tags: ['slow'] },
     async (rule) => {
       await using t = await setup()
       const kind = defineJob('sync', { input: typed<Input>(), ...RULES[rule] })

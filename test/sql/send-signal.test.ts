@@ -2,37 +2,42 @@ import { PGlite } from '@electric-sql/pglite'
 import { expect, test } from 'vitest'
 import { open } from 'millrace'
 import { manualSetup, setup } from '../support/mill.ts'
+import { slowUnless } from '../support/tags.ts'
 import { until } from '../support/until.ts'
 import { endOf, flow, startFlow, untilSuspended, workOn } from '../workflows/flows.ts'
 import { JOB_STATES, KEY, storedJobs } from './job-states.ts'
 
 const NAME = 'other:é 📦'
 
-test.each(Object.entries(JOB_STATES))(
-  'send_signal writes what mill.signal does if the job is %s',
-  { tags: ['slow'] },
-  async (_state, arrange) => {
-    await using control = await setup()
-    await using t = await setup()
-    const [controlId, id] = [await arrange(control), await arrange(t)]
-    for (const [argument, value, which] of [
-      ['job_id', id, controlId],
-      ['dedup_key', KEY, { dedupKey: KEY }],
-    ] as const) {
-      for (const [data, signalId] of [undefined, undefined, argument, argument].entries()) {
-        const { applied } = await control.mill.signal(flow, which, NAME, data, { id: signalId })
-        const { rows } = await t.sql.query(
-          `select send_signal('flow', $1, $2, ${argument} => $3, signal_id => $4) as applied`,
-          [NAME, data, value, signalId],
-        )
-        expect(rows).toEqual([{ applied }])
+const QUICK_STATES = new Set(['running', 'suspended', 'completed'])
+
+for (const [state, arrange] of Object.entries(JOB_STATES)) {
+  test(
+    `send_signal writes what mill.signal does if the job is ${state}`,
+    slowUnless(QUICK_STATES.has(state)),
+    async () => {
+      await using control = await setup()
+      await using t = await setup()
+      const [controlId, id] = [await arrange(control), await arrange(t)]
+      for (const [argument, value, which] of [
+        ['job_id', id, controlId],
+        ['dedup_key', KEY, { dedupKey: KEY }],
+      ] as const) {
+        for (const [data, signalId] of [undefined, undefined, argument, argument].entries()) {
+          const { applied } = await control.mill.signal(flow, which, NAME, data, { id: signalId })
+          const { rows } = await t.sql.query(
+            `select send_signal('flow', $1, $2, ${argument} => $3, signal_id => $4) as applied`,
+            [NAME, data, value, signalId],
+          )
+          expect(rows).toEqual([{ applied }])
+        }
       }
-    }
-    // Outside a transaction, mill.signal wakes the job itself. Otherwise a worker does.
-    for (const { sql } of [t, control]) await sql.query('update ready set reason = null')
-    expect(await storedJobs(t.sql)).toEqual(await storedJobs(control.sql))
-  },
-)
+      // Outside a transaction, mill.signal wakes the job itself. Otherwise a worker does.
+      for (const { sql } of [t, control]) await sql.query('update ready set reason = null')
+      expect(await storedJobs(t.sql)).toEqual(await storedJobs(control.sql))
+    },
+  )
+}
 
 test.each([
   [`'{"a": 1}',`, { a: 1 }],
@@ -73,7 +78,7 @@ test.each([
   [`'flow', 'go', dedup_key => ''`, 'dedup_key has 0 bytes'],
   [`'flow', 'go', dedup_key => 'k', signal_id => repeat('é', 501)`, 'signal_id has 1002 bytes'],
   [`'flow', 'go', 'yes', dedup_key => 'k'`, 'type json'],
-])('send_signal(%s) is rejected', async (args, message) => {
+])('send_signal(%s) is rejected', { tags: ['slow'] }, async (args, message) => {
   await using t = await setup()
   await workOn(t.mill, () => undefined)
   await until(() => t.mill.kinds.get('flow'))

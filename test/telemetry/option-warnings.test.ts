@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { defineJob, defineOutbox, typed } from '../../src/index.ts'
 import type { Mill, WorkerOptions } from '../../src/index.ts'

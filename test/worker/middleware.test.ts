@@ -65,27 +65,31 @@ test('middleware of the worker, the list and the handler nest in this order, aro
   expect(seen.join(' ')).toBe('list own eve /own /list')
 })
 
-test('without middleware the worker gets the handler function itself', () => {
+test('without middleware the worker gets the handler function itself', { tags: ['slow'] }, () => {
   const handler = vi.fn<() => string>()
   const list = defineHandlers({ middleware: [] }).handle(greet, handler)
   expect(handledKindsOf(list).get('greet')?.handler).toBe(handler)
   expect(withMiddleware(handledKind(greet, handler), []).handler).toBe(handler)
 })
 
-test('handlers that run at once each see the context of their own job', async () => {
-  await using bench = await setup()
-  const user = new AsyncLocalStorage<unknown>()
-  const seen: Record<string, unknown> = {}
-  const worker = bench.mill.worker({ middleware: [({ input }, next) => user.run(input, next)] })
-  worker.handle(other, async (name) => {
-    await until(() => worker.running.length === 2 || Object.keys(seen).length > 0)
-    seen[name] = user.getStore()
-  })
-  await bench.mill.enqueueMany(other, ['ada', 'bob'])
-  await worker.start()
-  await until(() => Object.keys(seen).length === 2)
-  expect(seen).toEqual({ ada: 'ada', bob: 'bob' })
-})
+test(
+  'handlers that run at once each see the context of their own job',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await setup()
+    const user = new AsyncLocalStorage<unknown>()
+    const seen: Record<string, unknown> = {}
+    const worker = bench.mill.worker({ middleware: [({ input }, next) => user.run(input, next)] })
+    worker.handle(other, async (name) => {
+      await until(() => worker.running.length === 2 || Object.keys(seen).length > 0)
+      seen[name] = user.getStore()
+    })
+    await bench.mill.enqueueMany(other, ['ada', 'bob'])
+    await worker.start()
+    await until(() => Object.keys(seen).length === 2)
+    expect(seen).toEqual({ ada: 'ada', bob: 'bob' })
+  },
+)
 
 const down = new Error('the mail server is down')
 
@@ -106,7 +110,7 @@ test.each<[string, Handler<typeof greet>]>([
   expect(report.mock.calls).toEqual([[down]])
 })
 
-test('middleware can replace the error', async () => {
+test('middleware can replace the error', { tags: ['slow'] }, async () => {
   const ended = await runWith(
     (_, next) => next().catch(() => Promise.reject(new GiveUp('no such user'))),
     () => Promise.reject(down),
@@ -114,18 +118,22 @@ test('middleware can replace the error', async () => {
   expect(ended).toMatchObject(failedWith('no such user'))
 })
 
-test('the result and the error of the handler count even if middleware does not await them', async () => {
-  const { job } = await runWith(
-    (_, next) => void next(),
-    (name) => nextTurn(`hello ${name}`),
-  )
-  expect(job).toMatchObject({ state: 'completed', result: 'hello ada' })
-  const failed = await runWith(
-    (_, next) => nextTurn(void next()),
-    () => Promise.reject(down),
-  )
-  expect(failed).toMatchObject(failedWith('is down'))
-})
+test(
+  'the result and the error of the handler count even if middleware does not await them',
+  { tags: ['slow'] },
+  async () => {
+    const { job } = await runWith(
+      (_, next) => void next(),
+      (name) => nextTurn(`hello ${name}`),
+    )
+    expect(job).toMatchObject({ state: 'completed', result: 'hello ada' })
+    const failed = await runWith(
+      (_, next) => nextTurn(void next()),
+      () => Promise.reject(down),
+    )
+    expect(failed).toMatchObject(failedWith('is down'))
+  },
+)
 
 test('a run whose middleware throws early ends only after its handler', async () => {
   const { runs } = await runWith(
@@ -139,17 +147,21 @@ test('a run whose middleware throws early ends only after its handler', async ()
   expect(runs).toMatchObject([{ note: 'the handler ended', error: { message: down.message } }])
 })
 
-test('a run fails if middleware forgets next(), and a late call does not start the handler', async () => {
-  const handler = vi.fn<() => string>()
-  const kept: (() => Promise<unknown>)[] = []
-  expect(await runWith((_, next) => kept.push(next), handler)).toMatchObject(
-    failedWith('without calling next()'),
-  )
-  await expect(kept[0]?.()).rejects.toThrow('before it returns')
-  expect(handler).not.toHaveBeenCalled()
-})
+test(
+  'a run fails if middleware forgets next(), and a late call does not start the handler',
+  { tags: ['slow'] },
+  async () => {
+    const handler = vi.fn<() => string>()
+    const kept: (() => Promise<unknown>)[] = []
+    expect(await runWith((_, next) => kept.push(next), handler)).toMatchObject(
+      failedWith('without calling next()'),
+    )
+    await expect(kept[0]?.()).rejects.toThrow('before it returns')
+    expect(handler).not.toHaveBeenCalled()
+  },
+)
 
-test('a second next() does not call the handler again', async () => {
+test('a second next() does not call the handler again', { tags: ['slow'] }, async () => {
   const handler = vi.fn<() => Promise<string>>().mockRejectedValue(down)
   expect(await runWith((_, call) => call().catch(call), handler)).toMatchObject(
     failedWith('only once'),
@@ -157,12 +169,16 @@ test('a second next() does not call the handler again', async () => {
   expect(handler).toHaveBeenCalledOnce()
 })
 
-test('both middleware and the handler inside it can pause the job', async () => {
-  const { runs } = await runWith(pauseOnce, (name, run) =>
-    run.number === 2 ? run.pause({ for: '1ms' }) : name,
-  )
-  expect(runs.map(({ outcome }) => outcome)).toEqual(['paused', 'paused', 'completed'])
-})
+test(
+  'both middleware and the handler inside it can pause the job',
+  { tags: ['slow'] },
+  async () => {
+    const { runs } = await runWith(pauseOnce, (name, run) =>
+      run.number === 2 ? run.pause({ for: '1ms' }) : name,
+    )
+    expect(runs.map(({ outcome }) => outcome)).toEqual(['paused', 'paused', 'completed'])
+  },
+)
 
 test('a committed run.transaction stands although middleware throws afterwards', async () => {
   const { job } = await runWith(
@@ -172,23 +188,28 @@ test('a committed run.transaction stands although middleware throws afterwards',
   expect(job).toMatchObject({ state: 'completed', result: 'ada' })
 })
 
-test('messages of an outbox keep their order when middleware pauses them', async () => {
-  await using bench = await setup()
-  const hooks = defineOutbox('hooks', { message: typed<string>() })
-  const seen: string[] = []
-  for (const message of ['a', 'b']) await bench.mill.send(hooks, message, { key: 'one' })
-  await bench.mill
-    .worker()
-    .deliver(hooks, (message, { number }) => seen.push(message + number), {
-      middleware: [pauseOnce],
-    })
-    .start()
-  await until(() => seen.length === 2)
-  expect(seen).toEqual(['a2', 'b2'])
-})
+test(
+  'messages of an outbox keep their order when middleware pauses them',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await setup()
+    const hooks = defineOutbox('hooks', { message: typed<string>() })
+    const seen: string[] = []
+    for (const message of ['a', 'b']) await bench.mill.send(hooks, message, { key: 'one' })
+    await bench.mill
+      .worker()
+      .deliver(hooks, (message, { number }) => seen.push(message + number), {
+        middleware: [pauseOnce],
+      })
+      .start()
+    await until(() => seen.length === 2)
+    expect(seen).toEqual(['a2', 'b2'])
+  },
+)
 
 test.each([[pauseOnce], [[undefined]], [null], ['sentry']])(
   'middleware %o is rejected at once',
+  { tags: ['slow'] },
   async (middleware) => {
     await using bench = await setup()
     const options = Object({ middleware })

@@ -163,41 +163,37 @@ test('an AbortError before any stop is a failure like others', async () => {
   await until(async () => (await mill.jobs.get(id))?.state === 'dead')
 })
 
-test(
-  'a worker claims nothing after its stop, and jobs of a claim in progress go back',
-  { tags: ['slow'] },
-  async () => {
-    await using bench = await manualSetup()
-    const { mill, sql, schema } = bench
-    const started: string[] = []
-    const worker = mill.worker().handle(visit, (name) => {
-      started.push(name)
-      return name
-    })
-    await worker.start()
-    using statements = watchStatements(schema)
-    await statements.quiet()
-    // The claim takes the rows and waits for this lock before it can take the leases.
-    const blocker = await bench.session()
-    await blocker.query('begin')
-    await blocker.query('lock table leases in share row exclusive mode')
-    // In bulk, since an idle worker would start a single one as it is written.
-    const [enqueued] = await mill.enqueueMany(visit, ['x'])
-    const id = enqueued?.id ?? ''
-    const claiming = `select from pg_stat_activity
+test('a worker claims nothing after its stop, and jobs of a claim in progress go back', async () => {
+  await using bench = await manualSetup()
+  const { mill, sql, schema } = bench
+  const started: string[] = []
+  const worker = mill.worker().handle(visit, (name) => {
+    started.push(name)
+    return name
+  })
+  await worker.start()
+  using statements = watchStatements(schema)
+  await statements.quiet()
+  // The claim takes the rows and waits for this lock before it can take the leases.
+  const blocker = await bench.session()
+  await blocker.query('begin')
+  await blocker.query('lock table leases in share row exclusive mode')
+  // In bulk, since an idle worker would start a single one as it is written.
+  const [enqueued] = await mill.enqueueMany(visit, ['x'])
+  const id = enqueued?.id ?? ''
+  const claiming = `select from pg_stat_activity
     where datname = current_database() and wait_event_type = 'Lock' and application_name = 'millrace claim'`
-    await until(async () => (await sql.query(claiming)).rows.length === 1)
-    const stopped = worker.stop()
-    await blocker.query('commit')
-    await stopped
-    await mill.enqueue(visit, 'y')
+  await until(async () => (await sql.query(claiming)).rows.length === 1)
+  const stopped = worker.stop()
+  await blocker.query('commit')
+  await stopped
+  await mill.enqueue(visit, 'y')
 
-    expect(started).toEqual([])
-    expect(await countRows(sql, schema)).toMatchObject({ ready: 2, leases: 0 })
-    expect(await collect(mill.jobs.journal(id))).toEqual([])
-    await assertEachJobInOneTable(sql, schema)
-  },
-)
+  expect(started).toEqual([])
+  expect(await countRows(sql, schema)).toMatchObject({ ready: 2, leases: 0 })
+  expect(await collect(mill.jobs.journal(id))).toEqual([])
+  await assertEachJobInOneTable(sql, schema)
+})
 
 test('closing the client during a stop does not cut the runs short', async () => {
   await using bench = await setup()

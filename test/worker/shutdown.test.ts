@@ -15,24 +15,20 @@ async function request(signal: AbortSignal, error: unknown = canceled) {
   throw error
 }
 
-test(
-  "a library's own abort error releases the job, and stays in the journal",
-  { tags: ['slow'] },
-  async () => {
-    await using bench = await manualSetup()
-    const { mill, sql } = bench
-    const { id } = await mill.enqueue(post)
-    const worker = mill.worker().handle(post, (_, run) => request(run.signal))
-    await worker.start()
-    await until(() => worker.running.length)
-    await worker.stop()
-    expect(await mill.jobs.get(id)).toMatchObject({ state: 'pending', run: 1, failures: 0 })
-    expect(await collect(mill.jobs.journal(id))).toMatchObject([
-      { outcome: 'released', interruption: { name: 'CanceledError', message: 'canceled' } },
-    ])
-    expect((await sql.query('select * from errors')).rows).toEqual([])
-  },
-)
+test("a library's own abort error releases the job, and stays in the journal", async () => {
+  await using bench = await manualSetup()
+  const { mill, sql } = bench
+  const { id } = await mill.enqueue(post)
+  const worker = mill.worker().handle(post, (_, run) => request(run.signal))
+  await worker.start()
+  await until(() => worker.running.length)
+  await worker.stop()
+  expect(await mill.jobs.get(id)).toMatchObject({ state: 'pending', run: 1, failures: 0 })
+  expect(await collect(mill.jobs.journal(id))).toMatchObject([
+    { outcome: 'released', interruption: { name: 'CanceledError', message: 'canceled' } },
+  ])
+  expect((await sql.query('select * from errors')).rows).toEqual([])
+})
 
 test.each([new GiveUp('gone'), new RetryIn('1h')])(
   '$name counts during a shutdown too',

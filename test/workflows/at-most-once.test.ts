@@ -152,29 +152,25 @@ test.each([
   expect(await endOf(t, await startFlow(t.mill, handler))).toEqual(end)
 })
 
-test(
-  'a manual retry repeats the step only after its failure was reported',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await setup()
-    const { pay, called } = createPayment(obey)
-    const id = await startFlow(t.mill, (run) =>
-      run.step('pay', (_key, { signal }) => pay(signal), ONCE),
-    )
-    await called()
-    await t.mill.jobs.cancel(id)
-    expect(await endOf(t, id)).toBe('cancelled')
+test('a manual retry repeats the step only after its failure was reported', async () => {
+  await using t = await setup()
+  const { pay, called } = createPayment(obey)
+  const id = await startFlow(t.mill, (run) =>
+    run.step('pay', (_key, { signal }) => pay(signal), ONCE),
+  )
+  await called()
+  await t.mill.jobs.cancel(id)
+  expect(await endOf(t, id)).toBe('cancelled')
 
-    await t.mill.jobs.retry(id)
-    expect(await endOf(t, id)).toMatch(/^dead.*Check whether it took effect/)
-    expect(pay).toHaveBeenCalledOnce()
-    expect((await t.mill.jobs.retry({ state: 'dead' })).blocked).toMatchObject([
-      { id, isInDoubt: true },
-    ])
-    await t.mill.jobs.retry(id)
-    expect(await endOf(t, id)).toBe('paid')
-  },
-)
+  await t.mill.jobs.retry(id)
+  expect(await endOf(t, id)).toMatch(/^dead.*Check whether it took effect/)
+  expect(pay).toHaveBeenCalledOnce()
+  expect((await t.mill.jobs.retry({ state: 'dead' })).blocked).toMatchObject([
+    { id, isInDoubt: true },
+  ])
+  await t.mill.jobs.retry(id)
+  expect(await endOf(t, id)).toBe('paid')
+})
 
 test('a new input is not merged into a job whose step is in doubt', async () => {
   await using t = await setup()

@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, test, vi } from 'vitest'
 import { defineHandlers, defineJob, RetryIn, StepFailedError } from 'millrace'
 import type { Run, StepAttempt } from 'millrace'
@@ -28,36 +27,40 @@ const untilFailed = ({ sql }: Setup, failures: number) =>
   )
 const inDoubt = (error: unknown) => error instanceof StepFailedError && { inDoubt: error.inDoubt }
 
-test('other branches continue during the backoff of a step, and do not reset its count', async () => {
-  await using t = await manualSetup()
-  const calls: number[] = []
-  const id = await startFlow(
-    t.mill,
-    (run) => {
-      const items = Array.from({ length: 8 }).keys()
-      async function lane(): Promise<void> {
-        for (const item of items)
-          await run
-            .step(`item ${item}`, () => calls.push(item) && (item > 0 || fail()))
-            .catch(() => null)
-      }
-      return Promise.all([lane(), lane()])
-    },
-    { retry: fixed(HOUR, 2) },
-  )
-  await untilRetrying(t)
-  expect(calls).toEqual([0, 1, 2, 3, 4, 5, 6, 7])
-  expect((await t.mill.jobs.steps(id).page()).items[0]).toMatchObject({
-    outcome: 'waiting',
-    failures: 1,
-    until: new Date(NOON + HOUR),
-    error: { message: 'busy' },
-  })
-  await t.mill.jobs.reschedule(id, { delay: 0 })
-  await endOf(t, id)
-  expect(calls.slice(8)).toEqual([0])
-  expect(await outcomesOf(t.sql, id)).toEqual(['retried 1', 'rescheduled 1', 'completed 1'])
-})
+test(
+  'other branches continue during the backoff of a step, and do not reset its count',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const calls: number[] = []
+    const id = await startFlow(
+      t.mill,
+      (run) => {
+        const items = Array.from({ length: 8 }).keys()
+        async function lane(): Promise<void> {
+          for (const item of items)
+            await run
+              .step(`item ${item}`, () => calls.push(item) && (item > 0 || fail()))
+              .catch(() => null)
+        }
+        return Promise.all([lane(), lane()])
+      },
+      { retry: fixed(HOUR, 2) },
+    )
+    await untilRetrying(t)
+    expect(calls).toEqual([0, 1, 2, 3, 4, 5, 6, 7])
+    expect((await t.mill.jobs.steps(id).page()).items[0]).toMatchObject({
+      outcome: 'waiting',
+      failures: 1,
+      until: new Date(NOON + HOUR),
+      error: { message: 'busy' },
+    })
+    await t.mill.jobs.reschedule(id, { delay: 0 })
+    await endOf(t, id)
+    expect(calls.slice(8)).toEqual([0])
+    expect(await outcomesOf(t.sql, id)).toEqual(['retried 1', 'rescheduled 1', 'completed 1'])
+  },
+)
 
 test.each([
   ['in a new run', undefined, 'a signal'],
@@ -66,6 +69,7 @@ test.each([
   ['in place', fixed(30_000), 'a deadline'],
 ])(
   'a step that would be retried %s %o loses to %s, and is not called again',
+  { tags: ['slow'] },
   async (_how, retry, winner) => {
     await using t = await manualSetup()
     using refund = gate()
@@ -94,74 +98,86 @@ test.each([
   },
 )
 
-test('a signal that wakes the job does not shorten the backoff of a step', async () => {
-  await using t = await manualSetup()
-  let calls = 0
-  const id = await startFlow(t.mill, (run) =>
-    Promise.all([
-      run.waitFor('go'),
-      run.step('ship', () => ++calls > 1 || fail(new RetryIn('2h'))),
-    ]),
-  )
-  await untilRetrying(t)
-  await t.mill.signal(flow, id, 'go', 7)
-  await untilRetrying(t, 2)
-  expect(calls).toBe(1)
-  expect(await t.mill.jobs.get(id)).toMatchObject({
-    waiting: 'retrying',
-    failures: 1,
-    dueAt: new Date(NOON + 2 * HOUR),
-  })
-  t.clock.leap(2 * HOUR)
-  expect(await endOf(t, id)).toEqual([7, true])
-})
-
-test('a step with retry is attempted in place, beyond the limit of the job, and finally runs', async () => {
-  await using t = await setup()
-  const seen: unknown[] = []
-  const id = await startFlow(t.mill, async (run) => {
-    await run.step('plain', (...args: unknown[]) => seen.push(args.length))
-    await run
-      .step('ship', (_key, { attempt }) => seen.push(attempt) && (attempt === 5 || fail()), {
-        retry: fixed(1, 5),
-      })
-      .finally(() => seen.push('finally'))
-    return run.number
-  })
-  expect(await endOf(t, id)).toBe(1)
-  expect(seen).toEqual([1, 1, 2, 3, 4, 5, 'finally'])
-  expect((await t.mill.jobs.steps(id).page()).items[1]).toMatchObject({
-    outcome: 'completed',
-    failures: 4,
-    until: null,
-    error: null,
-  })
-})
-
-test('a backoff over a minute frees the slot, and a shutdown uses up no attempt', async () => {
-  await using t = await manualSetup()
-  const attempts: string[] = []
-  const handler = (run: Run<Flow>) =>
-    run.step(
-      'ship',
-      (_key, { attempt }) => {
-        attempts.push(`${attempt} in run ${run.number}`)
-        return attempt === 3 || fail(new RetryIn(attempt === 1 ? '50s' : '1h'))
-      },
-      { retry: {} },
+test(
+  'a signal that wakes the job does not shorten the backoff of a step',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    let calls = 0
+    const id = await startFlow(t.mill, (run) =>
+      Promise.all([
+        run.waitFor('go'),
+        run.step('ship', () => ++calls > 1 || fail(new RetryIn('2h'))),
+      ]),
     )
-  const worker = await workOn(t.mill, handler)
-  const { id } = await t.mill.enqueue(flow)
-  await untilFailed(t, 1)
-  await worker.stop({ grace: '1h' })
-  t.clock.leap(50_000)
-  await workOn(t.mill, handler)
-  await untilRetrying(t, 2)
-  t.clock.leap(HOUR)
+    await untilRetrying(t)
+    await t.mill.signal(flow, id, 'go', 7)
+    await untilRetrying(t, 2)
+    expect(calls).toBe(1)
+    expect(await t.mill.jobs.get(id)).toMatchObject({
+      waiting: 'retrying',
+      failures: 1,
+      dueAt: new Date(NOON + 2 * HOUR),
+    })
+    t.clock.leap(2 * HOUR)
+    expect(await endOf(t, id)).toEqual([7, true])
+  },
+)
 
-  expect(await endOf(t, id)).toBe(true)
-  expect(attempts).toEqual(['1 in run 1', '2 in run 2', '3 in run 3'])
-})
+test(
+  'a step with retry is attempted in place, beyond the limit of the job, and finally runs',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const seen: unknown[] = []
+    const id = await startFlow(t.mill, async (run) => {
+      await run.step('plain', (...args: unknown[]) => seen.push(args.length))
+      await run
+        .step('ship', (_key, { attempt }) => seen.push(attempt) && (attempt === 5 || fail()), {
+          retry: fixed(1, 5),
+        })
+        .finally(() => seen.push('finally'))
+      return run.number
+    })
+    expect(await endOf(t, id)).toBe(1)
+    expect(seen).toEqual([1, 1, 2, 3, 4, 5, 'finally'])
+    expect((await t.mill.jobs.steps(id).page()).items[1]).toMatchObject({
+      outcome: 'completed',
+      failures: 4,
+      until: null,
+      error: null,
+    })
+  },
+)
+
+test(
+  'a backoff over a minute frees the slot, and a shutdown uses up no attempt',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const attempts: string[] = []
+    const handler = (run: Run<Flow>) =>
+      run.step(
+        'ship',
+        (_key, { attempt }) => {
+          attempts.push(`${attempt} in run ${run.number}`)
+          return attempt === 3 || fail(new RetryIn(attempt === 1 ? '50s' : '1h'))
+        },
+        { retry: {} },
+      )
+    const worker = await workOn(t.mill, handler)
+    const { id } = await t.mill.enqueue(flow)
+    await untilFailed(t, 1)
+    await worker.stop({ grace: '1h' })
+    t.clock.leap(50_000)
+    await workOn(t.mill, handler)
+    await untilRetrying(t, 2)
+    t.clock.leap(HOUR)
+
+    expect(await endOf(t, id)).toBe(true)
+    expect(attempts).toEqual(['1 in run 1', '2 in run 2', '3 in run 3'])
+  },
+)
 
 test('the timeout of a step aborts its signal, and the step stays in doubt', async () => {
   await using t = await setup()
@@ -217,7 +233,7 @@ test.each(['times out', 'is lost'])(
   },
 )
 
-test('a handler that hangs outside of steps is dead at its limit', async () => {
+test('a handler that hangs outside of steps is dead at its limit', { tags: ['slow'] }, async () => {
   await using t = await setup()
   const id = await startFlow(t.mill, (run) => run.step('a', () => 1).then(hang), {
     retry: fixed(1, 1),
@@ -226,51 +242,63 @@ test('a handler that hangs outside of steps is dead at its limit', async () => {
   expect(await endOf(t, id)).toContain('dead: RunTimeoutError')
 })
 
-test('run.defer runs at a wait, a failure and the end, the last one first', async () => {
-  await using t = await setup()
-  const calls: string[] = []
-  const id = await startFlow(t.mill, async (run) => {
-    run.defer(() => calls.push(`first ${run.number}`))
-    run.defer(() => Promise.resolve(calls.push(`second ${run.number}`)).then(() => fail()))
-    await run.step('ship', () => run.number > 1 || fail())
-    return run.waitFor('go')
-  })
-  await until(() => calls.length === 4)
-  await t.mill.signal(flow, id, 'go', 7)
-  expect(await endOf(t, id)).toBe(7)
-  expect(calls).toEqual([1, 2, 3].flatMap((run) => [`second ${run}`, `first ${run}`]))
-})
+test(
+  'run.defer runs at a wait, a failure and the end, the last one first',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const calls: string[] = []
+    const id = await startFlow(t.mill, async (run) => {
+      run.defer(() => calls.push(`first ${run.number}`))
+      run.defer(() => Promise.resolve(calls.push(`second ${run.number}`)).then(() => fail()))
+      await run.step('ship', () => run.number > 1 || fail())
+      return run.waitFor('go')
+    })
+    await until(() => calls.length === 4)
+    await t.mill.signal(flow, id, 'go', 7)
+    expect(await endOf(t, id)).toBe(7)
+    expect(calls).toEqual([1, 2, 3].flatMap((run) => [`second ${run}`, `first ${run}`]))
+  },
+)
 
-test('the testing kit applies the defaults of a kind, and does not wait for a backoff in place', async () => {
-  await using mill = await testMill({ database: await poolOfFile() })
-  const order = defineJob('order', { steps: { retry: { failures: 4 } } })
-  const attempts: number[] = []
-  const { id } = await mill.enqueue(order)
-  await mill.drain(
-    defineHandlers().handle(order, (_input, run) =>
-      run.step('ship', (_key, { attempt }) => attempts.push(attempt) && fail()).catch(() => null),
-    ),
-  )
-  expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed', run: 1 })
-  expect(attempts).toEqual([1, 2, 3, 4])
-})
+test(
+  'the testing kit applies the defaults of a kind, and does not wait for a backoff in place',
+  { tags: ['slow'] },
+  async () => {
+    await using mill = await testMill({ database: await poolOfFile() })
+    const order = defineJob('order', { steps: { retry: { failures: 4 } } })
+    const attempts: number[] = []
+    const { id } = await mill.enqueue(order)
+    await mill.drain(
+      defineHandlers().handle(order, (_input, run) =>
+        run.step('ship', (_key, { attempt }) => attempts.push(attempt) && fail()).catch(() => null),
+      ),
+    )
+    expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed', run: 1 })
+    expect(attempts).toEqual([1, 2, 3, 4])
+  },
+)
 
 test.each([
   { retry: { crashes: 1 } },
   { retry: { failures: 0 } },
   { timeout: 'soon' },
   { retries: 3 },
-])('the step options %o are rejected', (steps) => {
+])('the step options %o are rejected', { tags: ['slow'] }, (steps) => {
   expect(() => defineJob('order', { steps: Object(steps) })).toThrow(/crashes|failures|timeout/)
 })
 
-test('a function with a default for its second parameter still compiles, and gets that default', async () => {
-  await using t = await setup()
-  const id = await startFlow(t.mill, (run) =>
-    run.step('charge', (_key: string, cents: number = 500) => cents),
-  )
-  expect(await endOf(t, id)).toBe(500)
-})
+test(
+  'a function with a default for its second parameter still compiles, and gets that default',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const id = await startFlow(t.mill, (run) =>
+      run.step('charge', (_key: string, cents: number = 500) => cents),
+    )
+    expect(await endOf(t, id)).toBe(500)
+  },
+)
 
 test.each([
   ['destructures', (_key: string, { signal }: StepAttempt) => signal.aborted, /^completed/],
@@ -282,6 +310,7 @@ test.each([
   ],
 ])(
   'a step without options that %s its second argument gets it, or the fix',
+  { tags: ['slow'] },
   async (_how, fn, end) => {
     await using mill = await testMill({ database: await poolOfFile() })
     const order = defineJob('order', { retry: { failures: 1 } })
@@ -292,14 +321,18 @@ test.each([
   },
 )
 
-test('a handler can compensate although its results have reached the limit', async () => {
-  await using t = await setup()
-  const id = await startFlow(t.mill, async (run) => {
-    try {
-      for (let page = 0; ; page += 1) await run.step(`page ${page}`, () => 'x'.repeat(250_000))
-    } catch {
-      return run.step('refund', () => 'refunded')
-    }
-  })
-  expect(await endOf(t, id)).toBe('refunded')
-})
+test(
+  'a handler can compensate although its results have reached the limit',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const id = await startFlow(t.mill, async (run) => {
+      try {
+        for (let page = 0; ; page += 1) await run.step(`page ${page}`, () => 'x'.repeat(250_000))
+      } catch {
+        return run.step('refund', () => 'refunded')
+      }
+    })
+    expect(await endOf(t, id)).toBe('refunded')
+  },
+)

@@ -19,30 +19,23 @@ import type { FlowHandler } from './flows.ts'
 
 const numbers = (length: number) => Array.from({ length }, (_none, index) => index)
 
-test(
-  'a parent gets the result of its child, and holds no slot meanwhile',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await setup()
-    const silent = defineJob('silent', { dedup: 'one' })
-    await t.mill
-      .worker({ concurrency: 1 })
-      .handle(child, (number) => number * 2)
-      .handle(silent, () => 'not stored')
-      .handle(flow, async (_input, run) => {
-        const both = await Promise.all([
-          run.call(silent),
-          run.call(silent, undefined, { name: 'b' }),
-        ])
-        return [await run.call(child, 21), ...both.map((each) => typeof each)]
-      })
-      .start()
-    const { id } = await t.mill.enqueue(flow)
+test('a parent gets the result of its child, and holds no slot meanwhile', async () => {
+  await using t = await setup()
+  const silent = defineJob('silent', { dedup: 'one' })
+  await t.mill
+    .worker({ concurrency: 1 })
+    .handle(child, (number) => number * 2)
+    .handle(silent, () => 'not stored')
+    .handle(flow, async (_input, run) => {
+      const both = await Promise.all([run.call(silent), run.call(silent, undefined, { name: 'b' })])
+      return [await run.call(child, 21), ...both.map((each) => typeof each)]
+    })
+    .start()
+  const { id } = await t.mill.enqueue(flow)
 
-    expect(await endOf(t, id)).toEqual([42, 'undefined', 'undefined'])
-    expect((await t.sql.query('select from jobs')).rowCount).toBe(4)
-  },
-)
+  expect(await endOf(t, id)).toEqual([42, 'undefined', 'undefined'])
+  expect((await t.sql.query('select from jobs')).rowCount).toBe(4)
+})
 
 test(
   'callMany counts how its children ended, over several chunks, and reads its inputs once',

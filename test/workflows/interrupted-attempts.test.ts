@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, test } from 'vitest'
 import { defineJob, StepFailedError, typed } from 'millrace'
 import { untilBlocked } from '../support/blocked.ts'
@@ -88,7 +87,7 @@ test.each([
   expect(attempts.get(id)).toEqual([1, 1, 2])
 })
 
-test('a step stays in doubt after a manual retry', async () => {
+test('a step stays in doubt after a manual retry', { tags: ['slow'] }, async () => {
   await using t = await setup()
   let isRetried = false
   const id = await startFlow(t.mill, (run) =>
@@ -102,95 +101,117 @@ test('a step stays in doubt after a manual retry', async () => {
   expect(await endOf(t, id)).toEqual({ inDoubt: true })
 })
 
-test('the timeout of a run counts only for the step that it interrupts', async () => {
-  await using t = await manualSetup()
-  const attempts: number[] = []
-  const id = await startFlow(
-    t.mill,
-    (run) =>
-      Promise.all([
-        run.step('hangs', hang, { retry: { failures: 1 } }).catch(inDoubt),
-        run.step('flaky', (_key, { attempt }) => attempts.push(attempt) > 2 || fail(), {
-          retry: fixed(30_000, 8),
-        }),
-      ]),
-    { timeout: '2s' },
-  )
-  await until(async () => (await t.sql.query('select from steps')).rowCount === 2)
-  t.clock.advance(2_000)
+test(
+  'the timeout of a run counts only for the step that it interrupts',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const attempts: number[] = []
+    const id = await startFlow(
+      t.mill,
+      (run) =>
+        Promise.all([
+          run.step('hangs', hang, { retry: { failures: 1 } }).catch(inDoubt),
+          run.step('flaky', (_key, { attempt }) => attempts.push(attempt) > 2 || fail(), {
+            retry: fixed(30_000, 8),
+          }),
+        ]),
+      { timeout: '2s' },
+    )
+    await until(async () => (await t.sql.query('select from steps')).rowCount === 2)
+    t.clock.advance(2_000)
 
-  expect(await endBetweenRuns(t, id)).toEqual([{ inDoubt: true }, true])
-  expect(attempts).toEqual([1, 2, 3])
-})
+    expect(await endBetweenRuns(t, id)).toEqual([{ inDoubt: true }, true])
+    expect(attempts).toEqual([1, 2, 3])
+  },
+)
 
-test('backoffs in place do not make the run time out, so the step reaches its own limit', async () => {
-  await using t = await manualSetup()
-  const attempts: number[] = []
-  const id = await startFlow(
-    t.mill,
-    (run) =>
-      run
-        .step('ship', (_key, { attempt }) => attempts.push(attempt) && fail(), {
-          retry: fixed(3_000, 5),
+test(
+  'backoffs in place do not make the run time out, so the step reaches its own limit',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const attempts: number[] = []
+    const id = await startFlow(
+      t.mill,
+      (run) =>
+        run
+          .step('ship', (_key, { attempt }) => attempts.push(attempt) && fail(), {
+            retry: fixed(3_000, 5),
+          })
+          .catch(() => 'refunded'),
+      { timeout: '4s', retry: fixed(1, 2) },
+    )
+    expect(await endBetweenRuns(t, id)).toBe('refunded')
+    expect(attempts).toEqual([1, 2, 3, 4, 5])
+  },
+)
+
+test(
+  'errors outside of steps and failures of a step are counted separately',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const attempts: number[] = []
+    const id = await startFlow(t.mill, (run) => {
+      if (run.number === 1 || run.number === 4) fail()
+      return run
+        .step('poll', (_key, { attempt }) => attempts.push(attempt) && fail(), {
+          retry: fixed(100_000, 4),
         })
-        .catch(() => 'refunded'),
-    { timeout: '4s', retry: fixed(1, 2) },
-  )
-  expect(await endBetweenRuns(t, id)).toBe('refunded')
-  expect(attempts).toEqual([1, 2, 3, 4, 5])
-})
+        .catch(inDoubt)
+    })
+    expect(await endBetweenRuns(t, id)).toEqual({ inDoubt: false })
+    expect(attempts).toEqual([1, 2, 3, 4])
+  },
+)
 
-test('errors outside of steps and failures of a step are counted separately', async () => {
-  await using t = await manualSetup()
-  const attempts: number[] = []
-  const id = await startFlow(t.mill, (run) => {
-    if (run.number === 1 || run.number === 4) fail()
-    return run
-      .step('poll', (_key, { attempt }) => attempts.push(attempt) && fail(), {
-        retry: fixed(100_000, 4),
-      })
-      .catch(inDoubt)
-  })
-  expect(await endBetweenRuns(t, id)).toEqual({ inDoubt: false })
-  expect(attempts).toEqual([1, 2, 3, 4])
-})
+test(
+  'a step that had lost a race when its worker crashed is not called again',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const calls: string[] = []
+    const handler: FlowHandler = async (run) => {
+      await Promise.race([
+        run.step('card', () => calls.push('card') && hang()),
+        run.step('deadline', () => 1),
+      ])
+      return run.step('debit', () => calls.push('debit') > 2 || hang())
+    }
+    const id = await startFlow(t.mill, handler)
+    await until(() => calls.length === 2)
+    await loseWorker(t, handler)
 
-test('a step that had lost a race when its worker crashed is not called again', async () => {
-  await using t = await manualSetup()
-  const calls: string[] = []
-  const handler: FlowHandler = async (run) => {
-    await Promise.race([
-      run.step('card', () => calls.push('card') && hang()),
-      run.step('deadline', () => 1),
-    ])
-    return run.step('debit', () => calls.push('debit') > 2 || hang())
-  }
-  const id = await startFlow(t.mill, handler)
-  await until(() => calls.length === 2)
-  await loseWorker(t, handler)
+    expect(await endOf(t, id)).toBe(true)
+    expect(calls).toEqual(['card', 'debit', 'debit'])
+  },
+)
 
-  expect(await endOf(t, id)).toBe(true)
-  expect(calls).toEqual(['card', 'debit', 'debit'])
-})
+test(
+  'a new input replaces the backoff and the failures of a step',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const sync = defineJob('sync', {
+      input: typed<number>(),
+      dedup: 'key',
+      retry: fixed(3_600_000, 3),
+    })
+    await t.mill
+      .worker()
+      .handle(sync, (input, run) => run.step('push', () => input === 2 || fail()))
+      .start()
+    const { id } = await t.mill.enqueue(sync, 1)
+    await until(
+      async () => (await t.sql.query(`select from ready where reason = 'retry'`)).rowCount,
+    )
+    await t.mill.enqueue(sync, 2)
 
-test('a new input replaces the backoff and the failures of a step', async () => {
-  await using t = await setup()
-  const sync = defineJob('sync', {
-    input: typed<number>(),
-    dedup: 'key',
-    retry: fixed(3_600_000, 3),
-  })
-  await t.mill
-    .worker()
-    .handle(sync, (input, run) => run.step('push', () => input === 2 || fail()))
-    .start()
-  const { id } = await t.mill.enqueue(sync, 1)
-  await until(async () => (await t.sql.query(`select from ready where reason = 'retry'`)).rowCount)
-  await t.mill.enqueue(sync, 2)
-
-  expect(await t.mill.jobs.wait(id)).toMatchObject({ state: 'completed' })
-  expect((await t.mill.jobs.steps(id).page()).items[0]?.failures).toBeUndefined()
-})
+    expect(await t.mill.jobs.wait(id)).toMatchObject({ state: 'completed' })
+    expect((await t.mill.jobs.steps(id).page()).items[0]?.failures).toBeUndefined()
+  },
+)
 
 test('a shutdown releases a run only after the result of its step is written', async () => {
   await using t = await manualSetup()

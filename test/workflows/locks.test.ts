@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, test } from 'vitest'
 import { defineJob } from 'millrace'
 import type { Lock, Run } from 'millrace'

@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, test } from 'vitest'
 import { defineHandlers, defineJob, GiveUp, RateLimited } from 'millrace'
 import type { Middleware, Run } from 'millrace'
@@ -43,7 +42,7 @@ const branches: Release = (run, step) =>
     thenWait(polished)(run, step),
   ])
 
-test('each branch has its own point', async () => {
+test('each branch has its own point', { tags: ['slow'] }, async () => {
   await using t = await deploys()
   await t.run((run, step) => Promise.all([run.waitFor('other'), thenWait(draft)(run, step)]))
   await t.run(branches, 'other')
@@ -53,7 +52,7 @@ test('each branch has its own point', async () => {
 const race: Release = (run, step) =>
   Promise.race([step('a').then(() => run.patched('p')), step('b')])
 
-test('a patch does not change the winner of a race', async () => {
+test('a patch does not change the winner of a race', { tags: ['slow'] }, async () => {
   await using t = await deploys()
   await t.run(thenWait((_, step) => Promise.all([step('a'), step('b')])))
   expect(await t.run(race, 'go')).toBe(false)
@@ -76,12 +75,16 @@ test.each<[string, Release, boolean]>([
     (run, step) => step('draft').then(() => run.waitFor('go', { timeout: 100 })),
     false,
   ],
-])('a patch is decided in the retry of a job that died of %s', async (_, old, expected) => {
-  await using t = await deploys()
-  expect(await t.run(old)).toBe('dead')
-  await t.mill.jobs.retry(t.id)
-  expect(await t.run(polished)).toBe(expected)
-})
+])(
+  'a patch is decided in the retry of a job that died of %s',
+  { tags: ['slow'] },
+  async (_, old, expected) => {
+    await using t = await deploys()
+    expect(await t.run(old)).toBe('dead')
+    await t.mill.jobs.retry(t.id)
+    expect(await t.run(polished)).toBe(expected)
+  },
+)
 
 const inDoubt: Release = async (run) => [
   await run.patched('p'),
@@ -108,6 +111,7 @@ test('a patch is true after a lost run, and the step after it stays in doubt', a
 
 test.each([false, true])(
   'a new job gets a patch although its runs ended just before it (open wait: %s)',
+  { tags: ['slow'] },
   async (hasWait) => {
     await using t = await deploys()
     const release: Release = async (run, step) => {
@@ -125,27 +129,35 @@ test.each([false, true])(
   },
 )
 
-test('a new job gets both of two parallel patches if only one was recorded', async () => {
-  await using t = await deploys()
-  await t.run((run) => run.patched('b').then(interrupt))
-  await loseRun(t)
-  expect(await t.run((run) => Promise.all([run.patched('a'), run.patched('b')]))).toEqual([
-    true,
-    true,
-  ])
-})
+test(
+  'a new job gets both of two parallel patches if only one was recorded',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await deploys()
+    await t.run((run) => run.patched('b').then(interrupt))
+    await loseRun(t)
+    expect(await t.run((run) => Promise.all([run.patched('a'), run.patched('b')]))).toEqual([
+      true,
+      true,
+    ])
+  },
+)
 
-test('a patch before the previous step is false if the replaced step may have been running', async () => {
-  await using t = await deploys()
-  await t.run((_, step) => step('draft').then(interrupt))
-  await loseRun(t)
-  await t.run(async (run, step) => {
-    const isPatched = await run.patched('new provider')
-    await step('draft')
-    await step(isPatched ? 'new' : 'old')
-  })
-  expect(t.effects).toEqual(['draft', 'old'])
-})
+test(
+  'a patch before the previous step is false if the replaced step may have been running',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await deploys()
+    await t.run((_, step) => step('draft').then(interrupt))
+    await loseRun(t)
+    await t.run(async (run, step) => {
+      const isPatched = await run.patched('new provider')
+      await step('draft')
+      await step(isPatched ? 'new' : 'old')
+    })
+    expect(t.effects).toEqual(['draft', 'old'])
+  },
+)
 
 test.each([
   [true, polished],
@@ -180,13 +192,17 @@ const loop =
     return seen.join(' ')
   }
 
-test('in a loop, each iteration keeps the path of the release that reached it first', async () => {
-  await using t = await deploys()
-  await t.run(loop(false))
-  for (const n of [0, 1, 2]) await t.run(loop(n !== 1), `go:${n}`)
-  expect(await t.run(loop(true), 'go:3')).toBe('false,false false,true false,false false,true')
-  expect(t.warnings).toEqual([])
-})
+test(
+  'in a loop, each iteration keeps the path of the release that reached it first',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await deploys()
+    await t.run(loop(false))
+    for (const n of [0, 1, 2]) await t.run(loop(n !== 1), `go:${n}`)
+    expect(await t.run(loop(true), 'go:3')).toBe('false,false false,true false,false false,true')
+    expect(t.warnings).toEqual([])
+  },
+)
 
 const addedAndRemoved: Release = async (run, step) => {
   await step('added')
@@ -196,7 +212,7 @@ const addedAndRemoved: Release = async (run, step) => {
   return [before, await run.patched('after')]
 }
 
-test('added and removed steps do not mislead a patch', async () => {
+test('added and removed steps do not mislead a patch', { tags: ['slow'] }, async () => {
   await using t = await deploys()
   await t.run(thenWait(draft))
   expect(await t.run(addedAndRemoved, 'go')).toEqual([false, true])
@@ -205,7 +221,7 @@ test('added and removed steps do not mislead a patch', async () => {
 test.each<[string, Release, number]>([
   ['warns if it takes the old path', draft, 1],
   ['is silent if it keeps the new path', (_, step) => step('draft').then(() => step('polish')), 0],
-])('code without the patch of a job %s', async (_, release, count) => {
+])('code without the patch of a job %s', { tags: ['slow'] }, async (_, release, count) => {
   await using t = await deploys()
   await t.run(thenWait(polished))
   await t.run(thenWait(release), 'go')
@@ -241,30 +257,38 @@ const skipsByCarry = (results: unknown[], atTop?: (run: Run<typeof paged>) => un
       return run.pause({ for: '1s' })
     })
 
-test('a patch that follows a read of the carry stops the job until it is moved', async () => {
-  await using t = await deploys()
-  const { id } = await t.mill.enqueue(paged)
-  await t.mill.drain(skipsByCarry(t.effects), { for: '1m' })
-  expect(t.effects).toEqual([])
-  expect(await t.mill.jobs.get(id)).toMatchObject({
-    lastError: { message: expect.stringContaining('before it reads run.carry') },
-  })
-  await t.mill.drain(
-    skipsByCarry(t.effects, (run) => run.patched('p')),
-    { for: '2h' },
-  )
-  expect(await t.mill.jobs.get(id)).toMatchObject({ state: 'completed' })
-})
+test(
+  'a patch that follows a read of the carry stops the job until it is moved',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await deploys()
+    const { id } = await t.mill.enqueue(paged)
+    await t.mill.drain(skipsByCarry(t.effects), { for: '1m' })
+    expect(t.effects).toEqual([])
+    expect(await t.mill.jobs.get(id)).toMatchObject({
+      lastError: { message: expect.stringContaining('before it reads run.carry') },
+    })
+    await t.mill.drain(
+      skipsByCarry(t.effects, (run) => run.patched('p')),
+      { for: '2h' },
+    )
+    expect(await t.mill.jobs.get(id)).toMatchObject({ state: 'completed' })
+  },
+)
 
 const readsCarry: Middleware = ({ run }, next) => (JSON.stringify(run.carry), next())
 
-test('a new job that skips steps by its carry gets a patch, also if middleware reads the carry', async () => {
-  await using t = await deploys()
-  await t.mill.enqueue(paged)
-  const handlers = skipsByCarry(t.effects, (run) => run.patched('p'))
-  await t.mill.drain(handlers, { for: '1m', middleware: [readsCarry] })
-  expect(t.effects).toEqual([true])
-})
+test(
+  'a new job that skips steps by its carry gets a patch, also if middleware reads the carry',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await deploys()
+    await t.mill.enqueue(paged)
+    const handlers = skipsByCarry(t.effects, (run) => run.patched('p'))
+    await t.mill.drain(handlers, { for: '1m', middleware: [readsCarry] })
+    expect(t.effects).toEqual([true])
+  },
+)
 
 test('the first run already fails if it reads a carry before a patch', async () => {
   const handlers = defineHandlers()

@@ -48,7 +48,7 @@ test.each([
   ['a step is renamed', steps('charge'), steps('pay'), ['charge', 'pay']],
   ['a step is renamed with renamedFrom', steps('charge'), renamed, ['charge']],
   ['the release with renamedFrom comes first', renamed, steps('charge'), ['charge']],
-])('two releases at once: %s', { tags: ['slow'] }, async (_change, one, other, effects) => {
+])('two releases at once: %s', async (_change, one, other, effects) => {
   const turns = await inTurns(one, other, one, other)
   expect(turns.effects).toEqual(effects)
   expect(turns.seen).toHaveLength(4)

@@ -1,4 +1,3 @@
-// @module-tag slow
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { defineHandlers, defineJob, GiveUp, typed } from 'millrace'
@@ -46,7 +45,7 @@ const possiblePart = anyPart.filter(
   ({ type, onFailure }) => type !== 'call-many' || onFailure !== 'notify and rethrow',
 )
 
-test('a retry repeats what the model says', async () => {
+test('a retry repeats what the model says', { tags: ['slow'] }, async () => {
   const database = await databaseOfFile()
   const samples = fc.sample(
     fc.tuple(
@@ -111,6 +110,7 @@ const SAGAS: readonly (readonly [string, (cause: unknown) => Error, boolean])[] 
 
 test.each(SAGAS)(
   'a job of an earlier release that ran a step after its failure and %s',
+  { tags: ['slow'] },
   async (_how, thrown, isRepeated) => {
     await using t = await setup()
     const calls: string[] = []
@@ -154,18 +154,22 @@ test('a failure stays recorded if the job is cancelled while the next step has n
   expect(calls).toEqual(['card', 'debit', 'debit'])
 })
 
-test('all parallel steps that failed are repeated if nothing followed them', async () => {
-  await using t = await setup()
-  const id = await startFlow(t.mill, async (run) => {
-    const all = await Promise.allSettled(
-      ['a', 'b'].map((name) => run.step(name, () => run.number > 1 || giveUp())),
-    )
-    return all.every(({ status }) => status === 'fulfilled') || giveUp()
-  })
-  await endOf(t, id)
-  await t.mill.jobs.retry(id)
-  expect(await endOf(t, id)).toBe(true)
-})
+test(
+  'all parallel steps that failed are repeated if nothing followed them',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const id = await startFlow(t.mill, async (run) => {
+      const all = await Promise.allSettled(
+        ['a', 'b'].map((name) => run.step(name, () => run.number > 1 || giveUp())),
+      )
+      return all.every(({ status }) => status === 'fulfilled') || giveUp()
+    })
+    await endOf(t, id)
+    await t.mill.jobs.retry(id)
+    expect(await endOf(t, id)).toBe(true)
+  },
+)
 
 test('a child keeps a compensated failure when its parent is retried', async () => {
   await using t = await setup()
@@ -222,66 +226,81 @@ test('with from, only completed steps get new keys, and keep them until they com
   ])
 })
 
-test('an unknown step changes nothing, and jobs without the step are skipped', async () => {
-  await using t = await setup()
-  let jobs = 0
-  const first = await startFlow(t.mill, (run) =>
-    run.step(`step ${Math.min(2, (jobs += 1))}`, giveUp),
-  )
-  await endOf(t, first)
-  const { id: second } = await t.mill.enqueue(flow)
-  await endOf(t, second)
+test(
+  'an unknown step changes nothing, and jobs without the step are skipped',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    let jobs = 0
+    const first = await startFlow(t.mill, (run) =>
+      run.step(`step ${Math.min(2, (jobs += 1))}`, giveUp),
+    )
+    await endOf(t, first)
+    const { id: second } = await t.mill.enqueue(flow)
+    await endOf(t, second)
 
-  await expect(t.mill.jobs.retry({ state: 'dead' }, { from: 'step 3' })).rejects.toThrow(
-    'The steps are "step 1", "step 2".',
-  )
-  expect(await t.mill.jobs.retry({ state: 'dead' }, { from: 'step 2' })).toEqual({
-    matched: 2,
-    applied: 1,
-    skipped: 1,
-    next: null,
-  })
-  expect(await t.mill.jobs.get(first)).toMatchObject({ state: 'dead', run: 1 })
-})
+    await expect(t.mill.jobs.retry({ state: 'dead' }, { from: 'step 3' })).rejects.toThrow(
+      'The steps are "step 1", "step 2".',
+    )
+    expect(await t.mill.jobs.retry({ state: 'dead' }, { from: 'step 2' })).toEqual({
+      matched: 2,
+      applied: 1,
+      skipped: 1,
+      next: null,
+    })
+    expect(await t.mill.jobs.get(first)).toMatchObject({ state: 'dead', run: 1 })
+  },
+)
 
-test('a signal by key is stored for a dead workflow, unless the key has a newer job', async () => {
-  await using t = await setup()
-  const dedup = 'order 7'
-  const id = await startFlow(t.mill, (run) => (run.number === 1 ? giveUp() : run.waitFor('go')), {
-    dedup,
-  })
-  await endOf(t, id)
-  expect(await t.mill.signal(flow, { dedupKey: dedup }, 'go', 'kept')).toEqual({
-    matched: 0,
-    applied: 0,
-    stored: 1,
-  })
-  const newer = await t.mill.enqueue(flow, undefined, { dedup, delay: '1d' })
-  await t.mill.jobs.cancel(newer.id)
-  expect(await t.mill.signal(flow, { dedupKey: dedup }, 'other', 1)).toEqual({
-    matched: 0,
-    applied: 0,
-  })
-  expect(await t.mill.signal(flow, id, 'other', 1)).toEqual({ matched: 1, applied: 0, stored: 1 })
+test(
+  'a signal by key is stored for a dead workflow, unless the key has a newer job',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const dedup = 'order 7'
+    const id = await startFlow(t.mill, (run) => (run.number === 1 ? giveUp() : run.waitFor('go')), {
+      dedup,
+    })
+    await endOf(t, id)
+    expect(await t.mill.signal(flow, { dedupKey: dedup }, 'go', 'kept')).toEqual({
+      matched: 0,
+      applied: 0,
+      stored: 1,
+    })
+    const newer = await t.mill.enqueue(flow, undefined, { dedup, delay: '1d' })
+    await t.mill.jobs.cancel(newer.id)
+    expect(await t.mill.signal(flow, { dedupKey: dedup }, 'other', 1)).toEqual({
+      matched: 0,
+      applied: 0,
+    })
+    expect(await t.mill.signal(flow, id, 'other', 1)).toEqual({ matched: 1, applied: 0, stored: 1 })
 
-  await t.mill.jobs.retry(id)
-  expect(await endOf(t, id)).toBe('kept')
-})
+    await t.mill.jobs.retry(id)
+    expect(await endOf(t, id)).toBe('kept')
+  },
+)
 
-test('a child that was cancelled with its parent keeps a signal for the retry', async () => {
-  await using t = await setup()
-  const waiter = defineJob('waiter', { signals: { go: typed<number>() }, result: typed<number>() })
-  await t.mill
-    .worker()
-    .handle(waiter, (_input, run) => run.waitFor('go'))
-    .start()
-  const id = await startFlow(t.mill, (run) => run.call(waiter))
-  const [childId = ''] = await childrenOf(t.sql, id)
-  for (const each of [id, childId]) await untilSuspended(t.sql, each)
-  await t.mill.jobs.cancel(id)
-  expect(await endOf(t, childId)).toBe('cancelled')
+test(
+  'a child that was cancelled with its parent keeps a signal for the retry',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const waiter = defineJob('waiter', {
+      signals: { go: typed<number>() },
+      result: typed<number>(),
+    })
+    await t.mill
+      .worker()
+      .handle(waiter, (_input, run) => run.waitFor('go'))
+      .start()
+    const id = await startFlow(t.mill, (run) => run.call(waiter))
+    const [childId = ''] = await childrenOf(t.sql, id)
+    for (const each of [id, childId]) await untilSuspended(t.sql, each)
+    await t.mill.jobs.cancel(id)
+    expect(await endOf(t, childId)).toBe('cancelled')
 
-  expect(await t.mill.signal(waiter, childId, 'go', 7)).toMatchObject({ stored: 1 })
-  await t.mill.jobs.retry(id)
-  expect(await endOf(t, id)).toBe(7)
-})
+    expect(await t.mill.signal(waiter, childId, 'go', 7)).toMatchObject({ stored: 1 })
+    await t.mill.jobs.retry(id)
+    expect(await endOf(t, id)).toBe(7)
+  },
+)

@@ -34,7 +34,7 @@ test('a schema gives the first run and a replay the same value', async () => {
   expect(seen).toEqual([values, values])
 })
 
-test('a slow schema does not change the winner of a race', async () => {
+test('a slow schema does not change the winner of a race', { tags: ['slow'] }, async () => {
   await using t = await setup()
   const other = await t.session()
   const slow = z.number().refine(async () => other.query('select pg_sleep(0.03)'))
@@ -80,7 +80,7 @@ test('a result option that is not a schema is rejected before the call', async (
   expect(charge).not.toHaveBeenCalled()
 })
 
-test('the total for results grows with maxPayload', async () => {
+test('the total for results grows with maxPayload', { tags: ['slow'] }, async () => {
   const handlers = handlersOf(async (run) => {
     for (let page = 0; ; page += 1) await run.step(`page ${page}`, () => 'x'.repeat(399_998))
   })
@@ -182,7 +182,7 @@ test.each<[string, unknown, string[]]>([
   ],
   ['a shadowed getter', Object.create(new Reply(), { text: { value: '', enumerable: true } }), []],
   ['toJSON', Object.assign(new Reply(), { toJSON: () => 'stored' }), []],
-])('the warnings for a step result with %s', async (_what, value, expected) => {
+])('the warnings for a step result with %s', { tags: ['slow'] }, async (_what, value, expected) => {
   const { lines, logger } = createLog()
   await using t = await setup({ logger })
   await endOf(t, await startFlow(t.mill, (run) => run.step('ask', () => value)))
@@ -191,6 +191,7 @@ test.each<[string, unknown, string[]]>([
 
 test.each([new Reply(), () => new Reply()])(
   'the initial carry %o logs a warning',
+  { tags: ['slow'] },
   async (carry) => {
     const { lines, logger } = createLog()
     await using t = await setup({ logger })

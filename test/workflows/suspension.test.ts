@@ -1,4 +1,3 @@
-// @module-tag slow
 import { setTimeout as pause } from 'node:timers/promises'
 import { expect, test, vi } from 'vitest'
 import { defineJob } from 'millrace'
@@ -50,33 +49,37 @@ test('a sleep suspends the run: no lease, no failures, and neither catch nor fin
   expect(blocks).toEqual(['finally in run 3'])
 })
 
-test('code outside a step takes long beside a wait: the run is suspended, and the next run does it again', async () => {
-  await using t = await setup()
-  using slow = gate()
-  const resolvedRuns: number[] = []
-  const id = await startFlow(t.mill, async (run) => {
-    const outside = async () => {
-      await slow.enter(`run ${run.number}`)
-      const calls = [
-        run.step('late', () => run.number),
-        run.checkpoint(),
-        run.history(),
-        run.enqueue(child, 1),
-      ]
-      await Promise.race(calls).finally(() => resolvedRuns.push(run.number))
-      return calls[0]
-    }
-    return Promise.all([run.waitFor('go'), outside()])
-  })
-  await untilSuspended(t.sql, id)
-  await t.mill.queues.pause('default')
-  slow.open()
-  await t.mill.signal(flow, id, 'go', 'sent')
-  await t.mill.queues.resume('default')
+test(
+  'code outside a step takes long beside a wait: the run is suspended, and the next run does it again',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    using slow = gate()
+    const resolvedRuns: number[] = []
+    const id = await startFlow(t.mill, async (run) => {
+      const outside = async () => {
+        await slow.enter(`run ${run.number}`)
+        const calls = [
+          run.step('late', () => run.number),
+          run.checkpoint(),
+          run.history(),
+          run.enqueue(child, 1),
+        ]
+        await Promise.race(calls).finally(() => resolvedRuns.push(run.number))
+        return calls[0]
+      }
+      return Promise.all([run.waitFor('go'), outside()])
+    })
+    await untilSuspended(t.sql, id)
+    await t.mill.queues.pause('default')
+    slow.open()
+    await t.mill.signal(flow, id, 'go', 'sent')
+    await t.mill.queues.resume('default')
 
-  expect(await endOf(t, id)).toEqual(['sent', 2])
-  expect([slow.names, resolvedRuns]).toEqual([['run 1', 'run 2'], [2]])
-})
+    expect(await endOf(t, id)).toEqual(['sent', 2])
+    expect([slow.names, resolvedRuns]).toEqual([['run 1', 'run 2'], [2]])
+  },
+)
 
 test.each<[string, FlowHandler]>([
   ['race', (run) => Promise.race([run.waitFor('go'), run.sleep('short', 1).then(() => null)])],
@@ -93,19 +96,24 @@ test.each<[string, FlowHandler]>([
     'all that has failed',
     (run) => Promise.all([run.waitFor('go'), run.waitFor('other', { timeout: 0 })]).catch(String),
   ],
-])('the loser of a Promise.%s does not suspend the code after it', async (_what, race) => {
-  await using t = await setup()
-  const id = await startFlow(t.mill, async (run) => {
-    await race(run)
-    // Real time, as the time before a suspension is.
-    await pause(50)
-    return run.number
-  })
-  expect(await endOf(t, id)).toBe(1)
-})
+])(
+  'the loser of a Promise.%s does not suspend the code after it',
+  { tags: ['slow'] },
+  async (_what, race) => {
+    await using t = await setup()
+    const id = await startFlow(t.mill, async (run) => {
+      await race(run)
+      // Real time, as the time before a suspension is.
+      await pause(50)
+      return run.number
+    })
+    expect(await endOf(t, id)).toBe(1)
+  },
+)
 
 test.each([[[]], [[(_job, next) => next()]]] satisfies [Middleware[]][])(
   'a handler that resumes after its suspension is woken, and gets more time (%#)',
+  { tags: ['slow'] },
   async (middleware) => {
     await using t = await setup()
     await t.mill
@@ -125,29 +133,37 @@ test.each([[[]], [[(_job, next) => next()]]] satisfies [Middleware[]][])(
   },
 )
 
-test('a wait that the handler has not awaited yet does not suspend the run', async () => {
-  await using t = await setup()
-  const id = await startFlow(t.mill, async (run) => {
-    void run.waitFor('go')
-    await until(async () => (await stepsOf(t.sql, run.id)).length)
-    await pause(50)
-    return run.number
-  })
-  expect(await endOf(t, id)).toBe(1)
-})
+test(
+  'a wait that the handler has not awaited yet does not suspend the run',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const id = await startFlow(t.mill, async (run) => {
+      void run.waitFor('go')
+      await until(async () => (await stepsOf(t.sql, run.id)).length)
+      await pause(50)
+      return run.number
+    })
+    expect(await endOf(t, id)).toBe(1)
+  },
+)
 
-test('the loser of a race suspends the run when the handler awaits it later', async () => {
-  await using t = await setup()
-  const id = await startFlow(t.mill, async (run) => {
-    const signal = run.waitFor('go')
-    await Promise.race([signal, run.step('quick', () => 1)])
-    await pause(30)
-    return [await signal]
-  })
-  await untilSuspended(t.sql, id)
-  await t.mill.signal(flow, id, 'go', 7)
-  expect(await endOf(t, id)).toEqual([7])
-})
+test(
+  'the loser of a race suspends the run when the handler awaits it later',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const id = await startFlow(t.mill, async (run) => {
+      const signal = run.waitFor('go')
+      await Promise.race([signal, run.step('quick', () => 1)])
+      await pause(30)
+      return [await signal]
+    })
+    await untilSuspended(t.sql, id)
+    await t.mill.signal(flow, id, 'go', 7)
+    expect(await endOf(t, id)).toEqual([7])
+  },
+)
 
 test('run.enqueue before a wait enqueues once, and the carry is kept', async () => {
   await using t = await manualSetup()
@@ -169,24 +185,28 @@ test('run.enqueue before a wait enqueues once, and the carry is kept', async () 
   ])
 })
 
-test('timeout limits one run, and the step that outlasts it is not recorded', async () => {
-  await using t = await manualSetup()
-  using slow = gate()
-  const afterStep = vi.fn<(run: Run<Flow>) => number>((run) => run.number)
-  const handler: FlowHandler = async (run) => {
-    await run.sleep('a day', '1d')
-    await run.step('slow', () => slow.enter(''))
-    return afterStep(run)
-  }
-  const id = await startFlow(t.mill, handler, { timeout: '15s' })
-  await untilSuspended(t.sql, id)
-  t.clock.leap(DAY)
-  await until(() => (t.clock.advance(10), slow.now))
-  t.clock.advance(15_000)
-  slow.open()
+test(
+  'timeout limits one run, and the step that outlasts it is not recorded',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    using slow = gate()
+    const afterStep = vi.fn<(run: Run<Flow>) => number>((run) => run.number)
+    const handler: FlowHandler = async (run) => {
+      await run.sleep('a day', '1d')
+      await run.step('slow', () => slow.enter(''))
+      return afterStep(run)
+    }
+    const id = await startFlow(t.mill, handler, { timeout: '15s' })
+    await untilSuspended(t.sql, id)
+    t.clock.leap(DAY)
+    await until(() => (t.clock.advance(10), slow.now))
+    t.clock.advance(15_000)
+    slow.open()
 
-  expect(await endOf(t, id)).toBe(3)
-  expect(afterStep).toHaveBeenCalledOnce()
-  expect(slow.names).toHaveLength(2)
-  expect(await stepsOf(t.sql, id)).toEqual(['a day completed', 'slow completed'])
-})
+    expect(await endOf(t, id)).toBe(3)
+    expect(afterStep).toHaveBeenCalledOnce()
+    expect(slow.names).toHaveLength(2)
+    expect(await stepsOf(t.sql, id)).toEqual(['a day completed', 'slow completed'])
+  },
+)

@@ -19,56 +19,48 @@ async function bookings({ sql, schema }: Setup) {
   }
 }
 
-test(
-  'the writes of a named transaction happen once, on a connection of the worker or of a library',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await setup()
-    const { insert, all } = await bookings(t)
-    const sql = postgres(t.url, { max: 1 })
-    const id = await startFlow(t.mill, async (run) => {
-      const results = await Promise.all([
-        run.transaction('own', async (tx) => {
-          await tx.query(insert, [`own in run ${run.number}`])
-          return run.number === 2 || fail()
-        }),
-        run.transaction('library', sql, async (tx) => {
-          await tx.unsafe(insert, [`library in run ${run.number}`])
-          return 7
-        }),
-      ])
-      return run.number === 3 ? results : fail()
-    })
-    expect(await endOf(t, id)).toEqual([true, 7])
-    expect(await all()).toEqual(['library in run 1', 'own in run 2'])
-    await sql.end()
-  },
-)
+test('the writes of a named transaction happen once, on a connection of the worker or of a library', async () => {
+  await using t = await setup()
+  const { insert, all } = await bookings(t)
+  const sql = postgres(t.url, { max: 1 })
+  const id = await startFlow(t.mill, async (run) => {
+    const results = await Promise.all([
+      run.transaction('own', async (tx) => {
+        await tx.query(insert, [`own in run ${run.number}`])
+        return run.number === 2 || fail()
+      }),
+      run.transaction('library', sql, async (tx) => {
+        await tx.unsafe(insert, [`library in run ${run.number}`])
+        return 7
+      }),
+    ])
+    return run.number === 3 ? results : fail()
+  })
+  expect(await endOf(t, id)).toEqual([true, 7])
+  expect(await all()).toEqual(['library in run 1', 'own in run 2'])
+  await sql.end()
+})
 
-test(
-  'the response to the commit is lost: the step counts, also at its last attempt',
-  { tags: ['slow'] },
-  async () => {
-    await using proxy = await proxyTo(await databaseOfFile())
-    await using t = await setup({ database: proxy.url })
-    const { insert, all } = await bookings(t)
-    let lost: Promise<void> | undefined
-    const id = await startFlow(
-      t.mill,
-      (run) =>
-        run.transaction('book', async (tx) => {
-          await tx.query(insert, ['once'])
-          lost = proxy.dropResponse('commit')
-          return 'booked'
-        }),
-      { retry: { failures: 1 } },
-    )
+test('the response to the commit is lost: the step counts, also at its last attempt', async () => {
+  await using proxy = await proxyTo(await databaseOfFile())
+  await using t = await setup({ database: proxy.url })
+  const { insert, all } = await bookings(t)
+  let lost: Promise<void> | undefined
+  const id = await startFlow(
+    t.mill,
+    (run) =>
+      run.transaction('book', async (tx) => {
+        await tx.query(insert, ['once'])
+        lost = proxy.dropResponse('commit')
+        return 'booked'
+      }),
+    { retry: { failures: 1 } },
+  )
 
-    expect(await endOf(t, id)).toBe('booked')
-    await lost
-    expect(await all()).toEqual(['once'])
-  },
-)
+  expect(await endOf(t, id)).toBe('booked')
+  await lost
+  expect(await all()).toEqual(['once'])
+})
 
 test('a commit that the server rejects is a failure of the step', { tags: ['slow'] }, async () => {
   await using t = await setup()

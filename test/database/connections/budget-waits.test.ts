@@ -15,37 +15,33 @@ const orders = defineStream('orders', { data: typed<number>() })
 test.each<[string, (run: Run, work: () => Promise<void>) => Promise<void>]>([
   ['a job', (run, work) => run.transaction(work)],
   ['a step', (run, work) => run.transaction('book', work, { timeout: '4s' })],
-])(
-  'the timeout of %s stands still while it waits for a connection',
-  { tags: ['slow'] },
-  async (_, transact) => {
-    await using t = await manualSetup({ connections: 4 })
-    using log = notices(t.schema)
-    using first = gate()
-    using second = gate()
-    let waiter: Run | undefined
-    await t.mill
-      .worker()
-      .handle(holder, (_input, run) => run.transaction(() => first.enter('')))
-      .handle(book, (_input, run) => transact((waiter = run), () => second.enter('')))
-      .start()
-    await t.mill.enqueue(holder)
-    await until(() => first.now === 1)
-    const { id } = await t.mill.enqueue(book)
-    await until(() => waiter)
-    const deadline = Number(waiter?.deadline)
-    await until(() => (t.clock.advance(1), Number(waiter?.deadline) > deadline))
-    t.clock.advance(10_000)
-    expect(log.messages.join()).toContain('has waited a second')
+])('the timeout of %s stands still while it waits for a connection', async (_, transact) => {
+  await using t = await manualSetup({ connections: 4 })
+  using log = notices(t.schema)
+  using first = gate()
+  using second = gate()
+  let waiter: Run | undefined
+  await t.mill
+    .worker()
+    .handle(holder, (_input, run) => run.transaction(() => first.enter('')))
+    .handle(book, (_input, run) => transact((waiter = run), () => second.enter('')))
+    .start()
+  await t.mill.enqueue(holder)
+  await until(() => first.now === 1)
+  const { id } = await t.mill.enqueue(book)
+  await until(() => waiter)
+  const deadline = Number(waiter?.deadline)
+  await until(() => (t.clock.advance(1), Number(waiter?.deadline) > deadline))
+  t.clock.advance(10_000)
+  expect(log.messages.join()).toContain('has waited a second')
 
-    first.open()
-    await until(() => second.now === 1)
-    expect(Number(waiter?.deadline)).toBe(deadline + 10_001)
-    expect(await t.mill.jobs.get(id)).toMatchObject({ state: 'running', run: 1 })
-    t.clock.advance(4_000)
-    expect(await endOf(t, id)).toMatch(/^dead: .*timeout/i)
-  },
-)
+  first.open()
+  await until(() => second.now === 1)
+  expect(Number(waiter?.deadline)).toBe(deadline + 10_001)
+  expect(await t.mill.jobs.get(id)).toMatchObject({ state: 'running', run: 1 })
+  t.clock.advance(4_000)
+  expect(await endOf(t, id)).toMatch(/^dead: .*timeout/i)
+})
 
 test('a run whose own transaction blocks its next one still times out', async () => {
   await using t = await manualSetup({ connections: 4 })
@@ -78,7 +74,6 @@ test(
 
 test.each(['handler', 'consumer'])(
   'a session that the server has ended returns its permit, although its %s hangs',
-  { tags: ['slow'] },
   async (user) => {
     await using t = await manualSetup({ connections: 4 })
     using hung = gate()
@@ -108,36 +103,32 @@ test.each(['handler', 'consumer'])(
   },
 )
 
-test(
-  'a deadlock of a lock and the only connection costs one failure',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await setup({ connections: 4 })
-    const { mill } = t
-    using locked = gate()
-    const withLock = (work: () => Promise<void>) => mill.withLock('account', { ttl: '1m' }, work)
-    const worker = mill
-      .worker()
-      .handle(holder, (_, run) => run.transaction(() => withLock(async () => undefined)))
-      .handle(book, (_, run) =>
-        withLock(() => locked.enter('').then(() => run.transaction(async () => undefined))),
-      )
-    await worker.start()
-    const outer = await mill.enqueue(book, undefined, { timeout: '1m' })
-    await until(() => locked.now === 1)
-    const inner = await mill.enqueueMany(holder, [undefined, undefined, undefined], { lease: '3s' })
-    await until(async () => (await mill.locks.list())[0]?.waiting)
-    locked.open()
+test('a deadlock of a lock and the only connection costs one failure', async () => {
+  await using t = await setup({ connections: 4 })
+  const { mill } = t
+  using locked = gate()
+  const withLock = (work: () => Promise<void>) => mill.withLock('account', { ttl: '1m' }, work)
+  const worker = mill
+    .worker()
+    .handle(holder, (_, run) => run.transaction(() => withLock(async () => undefined)))
+    .handle(book, (_, run) =>
+      withLock(() => locked.enter('').then(() => run.transaction(async () => undefined))),
+    )
+  await worker.start()
+  const outer = await mill.enqueue(book, undefined, { timeout: '1m' })
+  await until(() => locked.now === 1)
+  const inner = await mill.enqueueMany(holder, [undefined, undefined, undefined], { lease: '3s' })
+  await until(async () => (await mill.locks.list())[0]?.waiting)
+  locked.open()
 
-    const jobs = await Promise.all([outer, ...inner].map(({ id }) => mill.jobs.wait(id)))
-    expect(jobs.map(({ state, run }) => `${state} ${run}`).toSorted()).toEqual([
-      'completed 1',
-      'completed 1',
-      'completed 1',
-      'completed 2',
-    ])
-  },
-)
+  const jobs = await Promise.all([outer, ...inner].map(({ id }) => mill.jobs.wait(id)))
+  expect(jobs.map(({ state, run }) => `${state} ${run}`).toSorted()).toEqual([
+    'completed 1',
+    'completed 1',
+    'completed 1',
+    'completed 2',
+  ])
+})
 
 test('jobs that take a lock before the only connection do not deadlock', async () => {
   await using t = await setup({ connections: 4 })

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { inspect } from 'node:util'
@@ -84,7 +85,7 @@ test('a URL that a .env file has cut off, or has not expanded, says so', async (
   await expect(open('postgres://app@127.0.0.1:${PORT}/shop')).rejects.toThrow('not expanded')
 })
 
-test('a missing password is distinguished from a wrong one', { tags: ['slow'] }, async () => {
+test('a missing password is distinguished from a wrong one', async () => {
   await using server = await startServer()
   const rules = join(server.directory, 'data', 'pg_hba.conf')
   writeFileSync(

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { describe } from 'vitest'
 import { createPgliteEngine } from '../../../src/database/drivers/pglite/pglite.ts'
 import { startPglite } from '../../support/pglite.ts'

@@ -1,3 +1,4 @@
+// @module-tag slow
 import postgres from 'postgres'
 import { describe } from 'vitest'
 import { createPostgresJsEngine } from '../../../src/database/drivers/postgres-js/postgres-js.ts'

@@ -241,3 +241,18 @@ test.each([
     expect(await t.received()).toEqual(['late'])
   },
 )
+
+// A manual clock turns the relay off, so relay.test.ts checks how soon this happens.
+test('an idle worker relays the hint that a dead holder has left', async () => {
+  await using t = await deferring()
+  await t.mill
+    .worker()
+    .handle(ship, () => undefined)
+    .start()
+  await t.tx.query("begin; select send_hint('left')")
+  expect((await t.tx.query('select from deferred_hints')).rows).toHaveLength(1)
+  await t.tx.query('commit')
+  await t.expireLease()
+  await until(async () => (await t.sql.query('select from deferred_hints')).rows.length === 0)
+  expect(await t.received()).toContain('left')
+})

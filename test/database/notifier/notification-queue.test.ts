@@ -1,3 +1,4 @@
+// @module-tag slow
 import { Client } from 'pg'
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest'
 import { createNodePostgresEngine } from '../../../src/database/drivers/node-postgres/node-postgres.ts'
@@ -86,34 +87,30 @@ test("an application's transaction that enqueues, publishes and sends commits wh
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'pending' })
 })
 
-test(
-  'without hints a worker in another process finds jobs within seconds, and warns with the remedy',
-  { tags: ['slow'] },
-  async () => {
-    const warnings: string[] = []
-    await using t = await manualReplicas({ database: server.url(), schema: 'millrace' })
-    const elsewhere = await t.join({ url: server.url(), logger: warningsInto(warnings) })
-    const ran: number[] = []
-    const worker = elsewhere.worker().handle(order, async (number, run) => {
-      await run.enqueue(receipt)
-      ran.push(number)
-      return number
-    })
-    await worker.start()
-    await t.idle()
-    await t.mill.enqueue(order, 100)
-    await until(() => ran.includes(100))
-    await fill()
-    const { id } = await t.mill.enqueue(order, 101)
-    await t.pass(4_000, 500)
-    await until(() => warnings.length > 0)
-    await t.pass(2_000, 500)
-    await expect.poll(() => t.mill.jobs.get(id)).toMatchObject({ result: 101 })
-    expect(warnings).toEqual([
-      expect.stringMatching(/notifications is \d+ % full.*select pg_notification_queue_usage\(\)/),
-    ])
-  },
-)
+test('without hints a worker in another process finds jobs within seconds, and warns with the remedy', async () => {
+  const warnings: string[] = []
+  await using t = await manualReplicas({ database: server.url(), schema: 'millrace' })
+  const elsewhere = await t.join({ url: server.url(), logger: warningsInto(warnings) })
+  const ran: number[] = []
+  const worker = elsewhere.worker().handle(order, async (number, run) => {
+    await run.enqueue(receipt)
+    ran.push(number)
+    return number
+  })
+  await worker.start()
+  await t.idle()
+  await t.mill.enqueue(order, 100)
+  await until(() => ran.includes(100))
+  await fill()
+  const { id } = await t.mill.enqueue(order, 101)
+  await t.pass(4_000, 500)
+  await until(() => warnings.length > 0)
+  await t.pass(2_000, 500)
+  await expect.poll(() => t.mill.jobs.get(id)).toMatchObject({ result: 101 })
+  expect(warnings).toEqual([
+    expect.stringMatching(/notifications is \d+ % full.*select pg_notification_queue_usage\(\)/),
+  ])
+})
 
 test('a client that opens while the notification queue fills warns, too', async () => {
   await idle.query('begin')

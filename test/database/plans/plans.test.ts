@@ -1,3 +1,4 @@
+// @module-tag slow
 import { describe, expect, test } from 'vitest'
 import { PLAN_SETTINGS } from '../../../src/database/database.ts'
 import type { Query } from '../../../src/database/database.ts'
@@ -17,24 +18,20 @@ const SIZES = [1, 1_000, 100_000]
 const MODES: readonly PlanMode[] = ['force_custom_plan', 'force_generic_plan']
 
 describe.each(SIZES)('hot statements use the expected index, with %d rows', (rows) => {
-  test('without statistics', { tags: ['slow'], timeout: 120_000 }, async () => {
+  test('without statistics', { timeout: 120_000 }, async () => {
     await using t = await pinnedSetup()
     await fill(t, rows)
     expect(await findPlanProblems(t, rows)).toEqual([])
   })
 
-  test(
-    'with statistics of empty tables, and with fresh ones',
-    { tags: ['slow'], timeout: 120_000 },
-    async () => {
-      await using t = await pinnedSetup()
-      await analyze(t)
-      await fill(t, rows)
-      expect(await findPlanProblems(t, rows)).toEqual([])
-      await analyze(t)
-      expect(await findPlanProblems(t, rows)).toEqual([])
-    },
-  )
+  test('with statistics of empty tables, and with fresh ones', { timeout: 120_000 }, async () => {
+    await using t = await pinnedSetup()
+    await analyze(t)
+    await fill(t, rows)
+    expect(await findPlanProblems(t, rows)).toEqual([])
+    await analyze(t)
+    expect(await findPlanProblems(t, rows)).toEqual([])
+  })
 })
 
 test('the scan position of a claim is an index condition, so dead entries before it are not read', async () => {

@@ -5,6 +5,7 @@ import type { Handle, JobKind } from 'millrace'
 import { createId } from '../../../src/core/id.ts'
 import { assertEachJobInOneTable, setup } from '../../support/mill.ts'
 import type { Setup } from '../../support/mill.ts'
+import { slowUnless } from '../../support/tags.ts'
 import { claimWithSql } from '../../support/transitions.ts'
 import { until } from '../../support/until.ts'
 import { seededRandom } from '../../torture/random.ts'
@@ -99,9 +100,10 @@ const STEP = `
 
 const CASES = Object.entries(RULES).map(([name, rule], index) => ({ name, rule, index }))
 
-describe.each(CASES)('$name', { tags: ['slow'] }, ({ rule, index }) => {
+describe.each(CASES)('$name', ({ name, rule, index }) => {
   test.each(SEEDS)(
     'add_job and enqueue write the same rows from the same state (seed %i)',
+    { tags: ['slow'] },
     async (seed) => {
       await using t = await setup()
       const random = seededRandom(seed * 100 + index)
@@ -130,9 +132,13 @@ describe.each(CASES)('$name', { tags: ['slow'] }, ({ rule, index }) => {
     },
   )
 
-  test('concurrent calls through both leave the jobs that calls through TypeScript leave', async () => {
-    expect(await race(rule, 3)).toEqual(await race(rule, 0))
-  })
+  test(
+    'concurrent calls through both leave the jobs that calls through TypeScript leave',
+    slowUnless(name === 'live' || name === 'record'),
+    async () => {
+      expect(await race(rule, 3)).toEqual(await race(rule, 0))
+    },
+  )
 })
 
 /** Four callers enqueue each key at once. Returns what does not depend on who wins. */

@@ -41,22 +41,26 @@ test('an acknowledgement belongs to one death, and is audited once', async () =>
   expect(await jobs.acknowledge(id)).toMatchObject({ applied: 1 })
 })
 
-test('a filter acknowledges only its dead jobs, and its steps share an audit entry', async () => {
-  await using t = await manualSetup()
-  await t.mill.enqueueMany(charge, [1, 2, 3])
-  await t.mill.enqueue(mail, 1)
-  await t.mill.jobs.cancel((await t.mill.enqueue(charge, 4)).id)
-  await failDueJobs(t)
-  const { next } = await t.mill.jobs.acknowledge({ kind: charge }, { limit: 2 })
-  await t.mill.jobs.acknowledge({ kind: charge }, { cursor: next })
-  const dead = await collect(t.mill.jobs.dead())
-  expect(dead.filter((job) => !job.acknowledged)).toMatchObject([{ kind: 'mail' }])
-  expect(await auditOf(t)).toMatchObject([{ name: 'charge', jobId: null, count: 3 }])
-  await expect(t.mill.jobs.acknowledge({})).rejects.toThrow('matches every job')
-  await expect(t.mill.jobs.acknowledge({ state: 'dead', kind: undefined })).rejects.toThrow(
-    'pass a value',
-  )
-})
+test(
+  'a filter acknowledges only its dead jobs, and its steps share an audit entry',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    await t.mill.enqueueMany(charge, [1, 2, 3])
+    await t.mill.enqueue(mail, 1)
+    await t.mill.jobs.cancel((await t.mill.enqueue(charge, 4)).id)
+    await failDueJobs(t)
+    const { next } = await t.mill.jobs.acknowledge({ kind: charge }, { limit: 2 })
+    await t.mill.jobs.acknowledge({ kind: charge }, { cursor: next })
+    const dead = await collect(t.mill.jobs.dead())
+    expect(dead.filter((job) => !job.acknowledged)).toMatchObject([{ kind: 'mail' }])
+    expect(await auditOf(t)).toMatchObject([{ name: 'charge', jobId: null, count: 3 }])
+    await expect(t.mill.jobs.acknowledge({})).rejects.toThrow('matches every job')
+    await expect(t.mill.jobs.acknowledge({ state: 'dead', kind: undefined })).rejects.toThrow(
+      'pass a value',
+    )
+  },
+)
 
 test('a job that dies during the call is left out', { tags: ['slow'] }, async () => {
   await using t = await manualSetup()
@@ -73,15 +77,19 @@ test('a job that dies during the call is left out', { tags: ['slow'] }, async ()
   expect(await auditOf(t)).toMatchObject([{ name: 'jobs', count: 501 }])
 })
 
-test('a locked job delays no other, and keeps the acknowledgement that commits first', async () => {
-  await using t = await setup()
-  const ids = (await t.mill.enqueueMany(charge, [1, 2])).map(({ id }) => id)
-  await failDueJobs(t)
-  await t.sql.query('begin')
-  await t.sql.query('update finished set acknowledged_at = now() where job_id = $1', [ids[0]])
-  const result = t.mill.jobs.acknowledge(ids)
-  await until(async () => (await auditOf(t)).length === 1)
-  await t.sql.query('commit')
-  expect(await result).toMatchObject({ matched: 2, applied: 1 })
-  expect(await auditOf(t)).toMatchObject([{ count: 1 }])
-})
+test(
+  'a locked job delays no other, and keeps the acknowledgement that commits first',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const ids = (await t.mill.enqueueMany(charge, [1, 2])).map(({ id }) => id)
+    await failDueJobs(t)
+    await t.sql.query('begin')
+    await t.sql.query('update finished set acknowledged_at = now() where job_id = $1', [ids[0]])
+    const result = t.mill.jobs.acknowledge(ids)
+    await until(async () => (await auditOf(t)).length === 1)
+    await t.sql.query('commit')
+    expect(await result).toMatchObject({ matched: 2, applied: 1 })
+    expect(await auditOf(t)).toMatchObject([{ count: 1 }])
+  },
+)

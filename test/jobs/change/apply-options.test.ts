@@ -256,7 +256,7 @@ test('the messages of a key keep their order across the move', SLOW, async () =>
   expect(delivered).toEqual(['c', 'b', 'a'])
 })
 
-test('many jobs change in chunks, and a cursor continues a limited call', SLOW, async () => {
+test('many jobs change in chunks, and a cursor continues a limited call', async () => {
   await using t = await manualSetup()
   await t.mill.enqueueMany(
     before,
@@ -277,7 +277,7 @@ test.each<readonly [unknown[], RegExp]>([
   [[moved, { kind: 'other' }], /first argument/],
   [[moved, {}, { force: 'no' }], /true or false/],
   [[moved, {}, { dryrun: true }], /dryrun/],
-])('invalid arguments are refused: %j', async (args, message) => {
+])('invalid arguments are refused: %j', SLOW, async (args, message) => {
   await using t = await manualSetup()
   await expect(Reflect.apply(t.mill.jobs.applyOptions, null, args)).rejects.toThrow(message)
 })

@@ -23,12 +23,13 @@ const labelling = defineHandlers().handle(label, (name) => name)
 const newMill = async () => testMill({ database: await poolOfFile() })
 const jobsOf = async (mill: Mill) => (await mill.jobs.list().page()).items
 
-describe('remove with descendants', { tags: ['slow'] }, () => {
+describe('remove with descendants', () => {
   test.each([
     { on: 'PostgreSQL', open: newMill },
     { on: 'PGlite', open: () => testMill() },
   ])(
     'deletes all levels of the selected workflow, as its dry run says, on $on',
+    { tags: ['slow'] },
     async ({ open }) => {
       await using mill = await open()
       await mill.enqueueMany(order, ['ada', 'grace'])
@@ -94,7 +95,7 @@ describe('remove with descendants', { tags: ['slow'] }, () => {
   })
 })
 
-describe('remove without descendants', { tags: ['slow'] }, () => {
+describe('remove without descendants', () => {
   test.each([
     { kind: order, handlers: [labelling], left: 3 },
     // The parent has a copy of its result.
@@ -112,7 +113,7 @@ describe('remove without descendants', { tags: ['slow'] }, () => {
     expect(new Set(result.leftIds)).toEqual(new Set((await jobsOf(mill)).map(({ id }) => id)))
   })
 
-  test('reports nothing if a later chunk deletes the children', async () => {
+  test('reports nothing if a later chunk deletes the children', { tags: ['slow'] }, async () => {
     await using mill = await newMill()
     await mill.enqueue(order, 'ada')
     await mill.drain(
@@ -126,35 +127,38 @@ describe('remove without descendants', { tags: ['slow'] }, () => {
     })
   })
 
-  test('leaves links by which the id finds the descendants, until those are deleted', async () => {
-    await using t = await setup()
-    const { mill, sql } = t
-    await mill
-      .worker()
-      .handle(order, (name, run) => run.call(pack, name))
-      .handle(pack, (name, run) => run.call(label, name))
-      .handle(label, (name) => name)
-      .start()
-    const { id } = await mill.enqueue(order, 'ada')
-    await mill.jobs.wait(id)
-    await mill.jobs.remove({ kind: [order, pack] })
-    const prune = createLeftoverPruning(runnerOf(t))
-    expect(await prune()).toBe(0)
+  test(
+    'leaves links by which the id finds the descendants, until those are deleted',
+    { tags: ['slow'] },
+    async () => {
+      await using t = await setup()
+      const { mill, sql } = t
+      await mill
+        .worker()
+        .handle(order, (name, run) => run.call(pack, name))
+        .handle(pack, (name, run) => run.call(label, name))
+        .handle(label, (name) => name)
+        .start()
+      const { id } = await mill.enqueue(order, 'ada')
+      await mill.jobs.wait(id)
+      await mill.jobs.remove({ kind: [order, pack] })
+      const prune = createLeftoverPruning(runnerOf(t))
+      expect(await prune()).toBe(0)
 
-    expect(await mill.jobs.remove(id, ALL)).toEqual({
-      matched: 0,
-      applied: 0,
-      next: null,
-      descendants: 1,
-    })
-    await prune()
-    expect((await sql.query('select from former_children')).rowCount).toBe(0)
-  })
+      expect(await mill.jobs.remove(id, ALL)).toEqual({
+        matched: 0,
+        applied: 0,
+        next: null,
+        descendants: 1,
+      })
+      await prune()
+      expect((await sql.query('select from former_children')).rowCount).toBe(0)
+    },
+  )
 })
 
 test.each([false, true])(
   'remove finds the hooks from before a retry, descendants: %s',
-  { tags: ['slow'] },
   async (descendants) => {
     await using mill = await newMill()
     const dying = defineHandlers().handle(label, () => fail(new GiveUp('no ink')))

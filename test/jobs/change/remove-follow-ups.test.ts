@@ -22,7 +22,7 @@ const search = (text: string) => ({
   [SEARCH]: { prefilter: {}, accepts: ({ input }: Candidate) => input.includes(text) },
 })
 
-test('remove reports a job that has saved a matching follow-up', { tags: ['slow'] }, async () => {
+test('remove reports a job that has saved a matching follow-up', async () => {
   await using mill = await testMill({ database: await poolOfFile() })
   const { id } = await mill.enqueue(news)
   await mill.drain(handlers)
@@ -69,7 +69,7 @@ test('remove reports the jobs whose carry has the data', { tags: ['slow'] }, asy
     expect(await mill.jobs.remove(filter)).not.toHaveProperty('left')
 })
 
-test('remove reports copies and their copies, and keeps them', { tags: ['slow'] }, async () => {
+test('remove reports copies and their copies, and keeps them', async () => {
   await using mill = await testMill({ database: await poolOfFile() })
   const { id } = await mill.enqueue(mail, { to: 'ada' })
   const first = await mill.jobs.copy(id)

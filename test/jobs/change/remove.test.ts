@@ -1,4 +1,3 @@
-// @module-tag slow
 import { readFileSync } from 'node:fs'
 import type { Client } from 'pg'
 import { describe, expect, test } from 'vitest'
@@ -91,31 +90,37 @@ test('no row of a removed job is left, and other jobs stay whole', async () => {
   await assertEachJobInOneTable(t.sql, t.schema)
 })
 
-test('a call has one audit record with who and how many, which only a caller who asks for it gets', async () => {
-  await using t = await setup()
-  await t.mill.enqueueMany(
-    mail,
-    Array.from({ length: 501 }, () => ({ to: 'a' })),
-  )
-  await t.mill.queues.pause('default')
+test(
+  'a call has one audit record with who and how many, which only a caller who asks for it gets',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    await t.mill.enqueueMany(
+      mail,
+      Array.from({ length: 501 }, () => ({ to: 'a' })),
+    )
+    await t.mill.queues.pause('default')
 
-  expect(await t.mill.jobs.remove({ kind: 'mail' }, { dryRun: true })).toMatchObject({
-    matched: 501,
-    applied: 0,
-  })
-  expect(await t.mill.jobs.remove({ kind: 'mail' }, { by: 'ada' })).toMatchObject({
-    matched: 501,
-    applied: 501,
-  })
-  expect(await t.mill.jobs.remove({ kind: 'mail' }, { by: 'bob' })).toMatchObject({ matched: 0 })
+    expect(await t.mill.jobs.remove({ kind: 'mail' }, { dryRun: true })).toMatchObject({
+      matched: 501,
+      applied: 0,
+    })
+    expect(await t.mill.jobs.remove({ kind: 'mail' }, { by: 'ada' })).toMatchObject({
+      matched: 501,
+      applied: 501,
+    })
+    expect(await t.mill.jobs.remove({ kind: 'mail' }, { by: 'bob' })).toMatchObject({ matched: 0 })
 
-  const { decisions } = t.mill
-  expect((await decisions.list({ what: 'remove-jobs' }).page()).items).toMatchObject([
-    { by: 'ada', count: 501 },
-  ])
-  expect((await decisions.list({ limit: 1 }).page()).items).toMatchObject([{ what: 'pause-queue' }])
-  expect((await decisions.list({ what: 'all' }).page()).items).toHaveLength(2)
-})
+    const { decisions } = t.mill
+    expect((await decisions.list({ what: 'remove-jobs' }).page()).items).toMatchObject([
+      { by: 'ada', count: 501 },
+    ])
+    expect((await decisions.list({ limit: 1 }).page()).items).toMatchObject([
+      { what: 'pause-queue' },
+    ])
+    expect((await decisions.list({ what: 'all' }).page()).items).toHaveLength(2)
+  },
+)
 
 test('steps with a cursor remove pending and ended jobs alike', async () => {
   await using t = await setup()
@@ -173,7 +178,7 @@ test.each([
   [{ input: { to: undefined } }, /input\.to is undefined/],
   [{ text: ' ' }, /blank/],
   [undefined, /expected an object/],
-])('the filter %j is rejected', async (filter, message) => {
+])('the filter %j is rejected', { tags: ['slow'] }, async (filter, message) => {
   await using t = await setup()
   await t.mill.enqueue(mail, { to: 'a' })
   // @ts-expect-error -- as a JavaScript caller may
@@ -183,7 +188,7 @@ test.each([
 })
 
 describe('nothing keeps waiting for a removed job', () => {
-  test('jobs.wait throws', async () => {
+  test('jobs.wait throws', { tags: ['slow'] }, async () => {
     await using t = await setup()
     const { id } = await t.mill.enqueue(mail, { to: 'a' })
     const waiting = t.mill.jobs.wait(id).catch((error: Error) => error.name)
@@ -191,7 +196,7 @@ describe('nothing keeps waiting for a removed job', () => {
     expect(await waiting).toBe('UnknownJobError')
   })
 
-  test('its parent sees it as cancelled', async () => {
+  test('its parent sees it as cancelled', { tags: ['slow'] }, async () => {
     await using t = await setup()
     const id = await startFlow(t.mill, (run) =>
       run.call(child, 1).catch((error: Error) => error.message),
@@ -201,7 +206,7 @@ describe('nothing keeps waiting for a removed job', () => {
     expect(await endOf(t, id)).toMatch(/cancelled/)
   })
 
-  test('its parent gets its result if it had completed', async () => {
+  test('its parent gets its result if it had completed', { tags: ['slow'] }, async () => {
     await using t = await setup()
     const id = await startFlow(t.mill, (run) => run.call(child, 1))
     await untilSuspended(t.sql, id)
@@ -233,25 +238,29 @@ describe('nothing keeps waiting for a removed job', () => {
     expect((await t.sql.query('select from children')).rowCount).toBe(0)
   })
 
-  test('if the caller dies after the delete, the next worker cancels the children', async () => {
-    await using t = await setup()
-    const worker = t.mill.worker().handle(flow, (_input, run) => run.call(child, 1))
-    await worker.start()
-    const { id } = await t.mill.enqueue(flow)
-    await untilSuspended(t.sql, id)
-    await worker.stop()
-    const [orphan = ''] = await childrenOf(t.sql, id)
-    await runnerOf(t).run(removeJobs, { ids: `{${id}}`, states: '{pending}', ...NO_DECISION })
+  test(
+    'if the caller dies after the delete, the next worker cancels the children',
+    { tags: ['slow'] },
+    async () => {
+      await using t = await setup()
+      const worker = t.mill.worker().handle(flow, (_input, run) => run.call(child, 1))
+      await worker.start()
+      const { id } = await t.mill.enqueue(flow)
+      await untilSuspended(t.sql, id)
+      await worker.stop()
+      const [orphan = ''] = await childrenOf(t.sql, id)
+      await runnerOf(t).run(removeJobs, { ids: `{${id}}`, states: '{pending}', ...NO_DECISION })
 
-    await t.mill
-      .worker()
-      .handle(flow, () => undefined)
-      .start()
+      await t.mill
+        .worker()
+        .handle(flow, () => undefined)
+        .start()
 
-    expect(await endOf(t, orphan)).toBe('cancelled')
-    await createLeftoverPruning(runnerOf(t))()
-    expect((await t.sql.query('select from children')).rowCount).toBe(0)
-  })
+      expect(await endOf(t, orphan)).toBe('cancelled')
+      await createLeftoverPruning(runnerOf(t))()
+      expect((await t.sql.query('select from children')).rowCount).toBe(0)
+    },
+  )
 
   test('the next message of its key is delivered, also behind a dead one', async () => {
     await using t = await setup()
@@ -275,7 +284,7 @@ describe('nothing keeps waiting for a removed job', () => {
     await until(async () => (await tablesWith(t.sql, 'user-7')).length === 0)
   })
 
-  test('a job that waits for a rerun of its key becomes due', async () => {
+  test('a job that waits for a rerun of its key becomes due', { tags: ['slow'] }, async () => {
     await using t = await setup()
     const sync = defineJob('sync', { dedup: { key: 'k', scope: 'live', rerun: true } })
     const worker = t.mill.worker().handle(sync, (_input, run) => run.sleep('nap', '1h'))
@@ -345,7 +354,7 @@ describe('hooks', () => {
     expect(await tablesWith(t.sql, 'leaves@')).toEqual([])
   })
 
-  test('a pending one is removed by its kind', async () => {
+  test('a pending one is removed by its kind', { tags: ['slow'] }, async () => {
     await using t = await setup()
     await t.mill.jobs.cancel((await t.mill.enqueue(order, 'a')).id)
     expect(await t.mill.jobs.remove({ queue: 'default' })).toMatchObject({ matched: 2, applied: 1 })
@@ -353,24 +362,28 @@ describe('hooks', () => {
   })
 })
 
-test("the guide's SQL erases the events of a key, with or without an offset", async () => {
-  await using t = await setup()
-  const orders = defineStream('orders', { data: typed<object>() })
-  await t.mill.publish(orders, { to: 'leaves@' }, { key: 'customer-7' })
-  await t.mill.publish(orders, { to: 'stays@' }, { key: 'customer-8' })
-  await t.mill.streams.read(orders)
-  await t.mill.publish(orders, { to: 'leaves@' }, { key: 'customer-7' })
-  const guide = readFileSync(
-    new URL('../../../docs/guide/erasing-data.md', import.meta.url),
-    'utf8',
-  )
+test(
+  "the guide's SQL erases the events of a key, with or without an offset",
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const orders = defineStream('orders', { data: typed<object>() })
+    await t.mill.publish(orders, { to: 'leaves@' }, { key: 'customer-7' })
+    await t.mill.publish(orders, { to: 'stays@' }, { key: 'customer-8' })
+    await t.mill.streams.read(orders)
+    await t.mill.publish(orders, { to: 'leaves@' }, { key: 'customer-7' })
+    const guide = readFileSync(
+      new URL('../../../docs/guide/erasing-data.md', import.meta.url),
+      'utf8',
+    )
 
-  await t.sql.query(/```sql\n([^`]+)/.exec(guide)?.[1]?.replaceAll('millrace.', '') ?? '')
+    await t.sql.query(/```sql\n([^`]+)/.exec(guide)?.[1]?.replaceAll('millrace.', '') ?? '')
 
-  expect(await tablesWith(t.sql, 'leaves@')).toEqual([])
-  expect((await t.mill.streams.read(orders)).map(({ data }) => data)).toEqual([
-    { erased: true },
-    { to: 'stays@' },
-    { erased: true },
-  ])
-})
+    expect(await tablesWith(t.sql, 'leaves@')).toEqual([])
+    expect((await t.mill.streams.read(orders)).map(({ data }) => data)).toEqual([
+      { erased: true },
+      { to: 'stays@' },
+      { erased: true },
+    ])
+  },
+)

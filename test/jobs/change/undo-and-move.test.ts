@@ -1,3 +1,4 @@
+// @module-tag slow
 import { describe, expect, test } from 'vitest'
 import { defineJob, defineOutbox, typed } from 'millrace'
 import { manualSetup, NOON, setup } from '../../support/mill.ts'

@@ -1,4 +1,3 @@
-// @module-tag slow
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { z } from 'zod'
@@ -88,23 +87,28 @@ async function stateAfter(
   )
 }
 
-test('concurrent calls have the outcomes and leave the rows of serial calls', async () => {
-  await using t = await manualSetup()
-  const enqueue = ({ kind, options, ...value }: Call) =>
-    t.mill.enqueue<(typeof KINDS)[typeof kind]>(KINDS[kind], value, options).catch(String)
-  await fc.assert(
-    fc.asyncProperty(calls, async (all) => {
-      const serial: (EnqueueResult | string)[] = []
-      for (const call of all) serial.push(await enqueue(call))
-      const expected = await stateAfter(t, serial)
-      expect(await stateAfter(t, await Promise.all(all.map(enqueue)))).toEqual(expected)
-    }),
-    { seed: 29, numRuns: 15 },
-  )
-})
+test(
+  'concurrent calls have the outcomes and leave the rows of serial calls',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const enqueue = ({ kind, options, ...value }: Call) =>
+      t.mill.enqueue<(typeof KINDS)[typeof kind]>(KINDS[kind], value, options).catch(String)
+    await fc.assert(
+      fc.asyncProperty(calls, async (all) => {
+        const serial: (EnqueueResult | string)[] = []
+        for (const call of all) serial.push(await enqueue(call))
+        const expected = await stateAfter(t, serial)
+        expect(await stateAfter(t, await Promise.all(all.map(enqueue)))).toEqual(expected)
+      }),
+      { seed: 29, numRuns: 15 },
+    )
+  },
+)
 
 test.each(['replace', 'debounce', 'throttle', 'live', 'function'] as const)(
   '100 concurrent calls share a few statements, with one key and with many: %s',
+  { tags: ['slow'] },
   async (name) => {
     await using t = await manualSetup()
     for (const keyOf of [() => 'hot', String, String]) {
@@ -119,29 +123,34 @@ test.each(['replace', 'debounce', 'throttle', 'live', 'function'] as const)(
   },
 )
 
-test('a key that an open transaction holds delays only its own calls, which keep their order', async () => {
-  await using t = await setup()
-  const tx = await t.session()
-  await tx.query('begin')
-  await t.mill.in(tx).enqueue(KINDS.replace, { key: 'held', n: 0 })
-  const enqueue = (name: string, n: number) => t.mill.enqueue(KINDS.replace, { key: name, n })
+test(
+  'a key that an open transaction holds delays only its own calls, which keep their order',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const tx = await t.session()
+    await tx.query('begin')
+    await t.mill.in(tx).enqueue(KINDS.replace, { key: 'held', n: 0 })
+    const enqueue = (name: string, n: number) => t.mill.enqueue(KINDS.replace, { key: name, n })
 
-  const held = [enqueue('held', 1), enqueue('held', 2)]
-  expect(await enqueue('free', 1)).toMatchObject({ outcome: 'inserted' })
-  held.push(enqueue('held', 3))
-  expect(await enqueue('free', 2)).toMatchObject({ outcome: 'replaced' })
-  await tx.query('commit')
+    const held = [enqueue('held', 1), enqueue('held', 2)]
+    expect(await enqueue('free', 1)).toMatchObject({ outcome: 'inserted' })
+    held.push(enqueue('held', 3))
+    expect(await enqueue('free', 2)).toMatchObject({ outcome: 'replaced' })
+    await tx.query('commit')
 
-  expect((await Promise.all(held)).map(({ outcome }) => outcome)).toEqual([
-    'replaced',
-    'replaced',
-    'replaced',
-  ])
-  expect((await waiting(t)).map(({ n }) => n)).toEqual([3, 2])
-})
+    expect((await Promise.all(held)).map(({ outcome }) => outcome)).toEqual([
+      'replaced',
+      'replaced',
+      'replaced',
+    ])
+    expect((await waiting(t)).map(({ n }) => n)).toEqual([3, 2])
+  },
+)
 
 test.each(['place_keyed', 'merge_into_keys'])(
   'if the response to %s is lost, each call of the batch counts once',
+  { tags: ['slow'] },
   async (name) => {
     await using proxy = await proxyTo(await databaseOfFile())
     await using t = await setup({ database: proxy.url })
@@ -167,20 +176,24 @@ test('two clients that merge into one key at once lose no call', async () => {
   expect(await waiting(t)).toMatchObject([{ n: 200 }])
 })
 
-test('an asynchronous schema that hangs in a merge delays no other key', async () => {
-  await using t = await setup()
-  using merges = gate()
-  const sum = defineJob('sum', {
-    input: z.number().refine(async (n) => {
-      if (n === 3) await merges.enter('merge')
-      return true
-    }),
-    dedup: 'total',
-    merge: (existing, incoming) => ({ input: existing.input + incoming.input }),
-  })
-  const other = defineJob('other', { dedup: 'one' })
-  await t.mill.enqueue(sum, 1)
-  t.mill.enqueue(sum, 2).catch(() => undefined)
-  await until(() => merges.now > 0)
-  expect(await t.mill.enqueue(other)).toMatchObject({ outcome: 'inserted' })
-})
+test(
+  'an asynchronous schema that hangs in a merge delays no other key',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    using merges = gate()
+    const sum = defineJob('sum', {
+      input: z.number().refine(async (n) => {
+        if (n === 3) await merges.enter('merge')
+        return true
+      }),
+      dedup: 'total',
+      merge: (existing, incoming) => ({ input: existing.input + incoming.input }),
+    })
+    const other = defineJob('other', { dedup: 'one' })
+    await t.mill.enqueue(sum, 1)
+    t.mill.enqueue(sum, 2).catch(() => undefined)
+    await until(() => merges.now > 0)
+    expect(await t.mill.enqueue(other)).toMatchObject({ outcome: 'inserted' })
+  },
+)

@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, test } from 'vitest'
 import { defineHandlers, defineJob, RetryIn, typed } from '../../../src/index.ts'
 import { testMill } from '../../../src/testing/index.ts'
@@ -72,7 +71,7 @@ test('jobs that are retried together run one at a time, the oldest first', async
   expect(await completeAll(t, sum)).toEqual([[1], [2], [3]])
 })
 
-test('a manual retry waits for a suspended workflow of its key', async () => {
+test('a manual retry waits for a suspended workflow of its key', { tags: ['slow'] }, async () => {
   await using mill = await testMill({ database: await poolOfFile() })
   const steps: string[] = []
   const handlers = defineHandlers().handle(sync, async (n, run) => {
@@ -89,21 +88,25 @@ test('a manual retry waits for a suspended workflow of its key', async () => {
   expect(steps).toEqual(['start 2', 'end 2', 'start 1', 'end 1'])
 })
 
-test('workers that race for retried jobs run one at a time, and complete all', async () => {
-  await using t = await setup()
-  await using other = await setup({ schema: t.schema })
-  for (let n = 0; n < 20; n += 1) await t.mill.jobs.cancel((await t.mill.enqueue(sum, n)).id)
-  let [running, peak, completed] = [0, 0, 0]
-  const handlers = defineHandlers().handle(sum, async (_, run) => {
-    peak = Math.max(peak, (running += 1))
-    await t.mill.jobs.get(run.id)
-    running -= 1
-    if (run.number === 1) throw new RetryIn(1)
-    completed += 1
-  })
-  for (const { mill } of [t, other]) await mill.worker({ concurrency: 2 }).use(handlers).start()
-  await t.mill.jobs.retry({ kind: sum })
-  await until(() => completed === 20)
-  expect(peak).toBe(1)
-  await assertEachJobInOneTable(t.sql, t.schema)
-})
+test(
+  'workers that race for retried jobs run one at a time, and complete all',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    await using other = await setup({ schema: t.schema })
+    for (let n = 0; n < 20; n += 1) await t.mill.jobs.cancel((await t.mill.enqueue(sum, n)).id)
+    let [running, peak, completed] = [0, 0, 0]
+    const handlers = defineHandlers().handle(sum, async (_, run) => {
+      peak = Math.max(peak, (running += 1))
+      await t.mill.jobs.get(run.id)
+      running -= 1
+      if (run.number === 1) throw new RetryIn(1)
+      completed += 1
+    })
+    for (const { mill } of [t, other]) await mill.worker({ concurrency: 2 }).use(handlers).start()
+    await t.mill.jobs.retry({ kind: sum })
+    await until(() => completed === 20)
+    expect(peak).toBe(1)
+    await assertEachJobInOneTable(t.sql, t.schema)
+  },
+)

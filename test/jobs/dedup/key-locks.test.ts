@@ -107,21 +107,17 @@ test(
   },
 )
 
-test(
-  'only four transactions at a time hold a lock for each of many keys',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await setup()
-    const order = defineJob('order', { input, dedup: { key: String, scope: 'live' } })
-    const counts: number[] = []
-    for (const prefix of 'abcdef') {
-      const session = await begin(t)
-      for (const page of 'xyz') await t.mill.in(session).enqueueMany(order, keys(prefix + page, 40))
-      counts.push(await countLocks(session))
-    }
-    expect(counts.map((count) => count > 50)).toEqual([true, true, true, true, false, false])
-  },
-)
+test('only four transactions at a time hold a lock for each of many keys', async () => {
+  await using t = await setup()
+  const order = defineJob('order', { input, dedup: { key: String, scope: 'live' } })
+  const counts: number[] = []
+  for (const prefix of 'abcdef') {
+    const session = await begin(t)
+    for (const page of 'xyz') await t.mill.in(session).enqueueMany(order, keys(prefix + page, 40))
+    counts.push(await countLocks(session))
+  }
+  expect(counts.map((count) => count > 50)).toEqual([true, true, true, true, false, false])
+})
 
 test(
   'at repeatable read, transactions with the same keys succeed beside many others',
@@ -142,3 +138,16 @@ test(
     expect((await t.mill.jobs.count()).value).toBe(60)
   },
 )
+
+test('a transaction holds 1 000 key locks, one permit and two locks for the kind', async () => {
+  await using t = await setup()
+  const order = defineJob('order', { input, dedup: { key: String, scope: 'live' } })
+  const session = await begin(t)
+  // Jobs that are due would add the lock of their notification.
+  for (const [page, size] of [500, 500, 1, 10].entries())
+    await t.mill.in(session).enqueueMany(order, keys(`${page}-`, size), { delay: '1h' })
+  const { rowCount } = await session.query(
+    `select from pg_locks where pid = pg_backend_pid() and locktype = 'advisory'`,
+  )
+  expect(rowCount).toBe(1_003)
+})

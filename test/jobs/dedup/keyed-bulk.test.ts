@@ -209,56 +209,48 @@ test('the first jobs of many keys are inserted together', { tags: ['slow'] }, as
   expect(await countRows(t.sql, t.schema)).toMatchObject({ ready: 6_000 })
 })
 
-test(
-  'waiting jobs are merged together, with the same results as one by one',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await setup()
-    using statements = watchStatements(t.schema)
-    const inputs = Array.from({ length: 250 }, (_, n) => ({ key: `key ${n}`, n }))
-    const first = await t.mill.enqueueMany(item, inputs, { delay: '1h', priority: 7 })
-    const again = [...inputs.map(({ key }) => ({ key, n: 0 })), { key: 'key 3', n: 1 }]
-    const results = await t.mill.enqueueMany(item, again, { delay: '2h', priority: 3 })
-    expect(results.every(({ outcome }) => outcome === 'replaced')).toBe(true)
-    expect(results.map(({ id }) => id)).toEqual([...first.map(({ id }) => id), first[3]?.id])
-    expect(statements.count('merge_into_keys')).toBeGreaterThan(0)
-    expect(statements.count('merge_into_keys')).toBeLessThan(10)
-    const { rows } = await t.sql.query(
-      `select payload ->> 'n' as n, count(*)::int as jobs, min(ready.priority) as priority, max(due_at) < now() + interval '1 hour' as is_sooner
+test('waiting jobs are merged together, with the same results as one by one', async () => {
+  await using t = await setup()
+  using statements = watchStatements(t.schema)
+  const inputs = Array.from({ length: 250 }, (_, n) => ({ key: `key ${n}`, n }))
+  const first = await t.mill.enqueueMany(item, inputs, { delay: '1h', priority: 7 })
+  const again = [...inputs.map(({ key }) => ({ key, n: 0 })), { key: 'key 3', n: 1 }]
+  const results = await t.mill.enqueueMany(item, again, { delay: '2h', priority: 3 })
+  expect(results.every(({ outcome }) => outcome === 'replaced')).toBe(true)
+  expect(results.map(({ id }) => id)).toEqual([...first.map(({ id }) => id), first[3]?.id])
+  expect(statements.count('merge_into_keys')).toBeGreaterThan(0)
+  expect(statements.count('merge_into_keys')).toBeLessThan(10)
+  const { rows } = await t.sql.query(
+    `select payload ->> 'n' as n, count(*)::int as jobs, min(ready.priority) as priority, max(due_at) < now() + interval '1 hour' as is_sooner
      from ready join jobs on id = job_id group by 1 order by 1`,
-    )
-    expect(rows).toEqual([
-      { n: '0', jobs: 249, priority: 3, is_sooner: true },
-      { n: '1', jobs: 1, priority: 3, is_sooner: true },
-    ])
-    expect((await t.sql.query('select from journal')).rowCount).toBe(251)
-  },
-)
+  )
+  expect(rows).toEqual([
+    { n: '0', jobs: 249, priority: 3, is_sooner: true },
+    { n: '1', jobs: 1, priority: 3, is_sooner: true },
+  ])
+  expect((await t.sql.query('select from journal')).rowCount).toBe(251)
+})
 
-test(
-  'the first jobs of many keys with live scope are inserted together, without a lock for each',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await setup()
-    using statements = watchStatements(t.schema)
-    const held = await t.session()
-    const inputs = Array.from({ length: 1_500 }, (_, n) => ({ key: `key ${n}`, n }))
-    await held.query('begin')
-    const results = await t.mill.in(held).enqueueMany(live, inputs)
-    expect(results.every(({ outcome }) => outcome === 'inserted')).toBe(true)
-    expect(statements.count('place_keyed')).toBe(1)
-    // The server has room for a few thousand, for all its sessions together.
-    const { rowCount } = await held.query(
-      `select from pg_locks where locktype = 'advisory' and pid = pg_backend_pid()`,
-    )
-    expect(rowCount).toBeLessThan(10)
+test('the first jobs of many keys with live scope are inserted together, without a lock for each', async () => {
+  await using t = await setup()
+  using statements = watchStatements(t.schema)
+  const held = await t.session()
+  const inputs = Array.from({ length: 1_500 }, (_, n) => ({ key: `key ${n}`, n }))
+  await held.query('begin')
+  const results = await t.mill.in(held).enqueueMany(live, inputs)
+  expect(results.every(({ outcome }) => outcome === 'inserted')).toBe(true)
+  expect(statements.count('place_keyed')).toBe(1)
+  // The server has room for a few thousand, for all its sessions together.
+  const { rowCount } = await held.query(
+    `select from pg_locks where locktype = 'advisory' and pid = pg_backend_pid()`,
+  )
+  expect(rowCount).toBeLessThan(10)
 
-    const later = t.mill.enqueue(live, { key: 'key 7', n: 0 })
-    await untilBlocked(t.sql)
-    await held.query('commit')
-    expect(await later).toMatchObject({ id: results[7]?.id, outcome: 'replaced' })
-  },
-)
+  const later = t.mill.enqueue(live, { key: 'key 7', n: 0 })
+  await untilBlocked(t.sql)
+  await held.query('commit')
+  expect(await later).toMatchObject({ id: results[7]?.id, outcome: 'replaced' })
+})
 
 test('with live scope one call keeps the running jobs of its keys, and inserts jobs for the others', async () => {
   await using t = await setup()

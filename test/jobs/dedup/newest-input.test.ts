@@ -150,32 +150,28 @@ test.each(['independent', 'keep'] as const)(
   },
 )
 
-test(
-  'a newer job waits while another worker has claimed an older one and not started it',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await manualSetup()
-    using runs = gate()
-    const older = await t.mill.enqueue(save, 1)
-    using statements = watchStatements(t.schema)
-    await t.mill
-      .worker()
-      .handleMany(save, (jobs) => runs.enter(jobs.map((job) => job.input).join()), {
-        size: 5,
-        within: '5s',
-      })
-      .start()
-    await until(() => statements.count('check_keys') > 0)
-    await statements.quiet()
-    const newer = await t.mill.enqueue(save, 2, { queue: 'other' })
-    const claim = () => t.mill.claim({ kinds: [save], queues: ['other'], limit: 1 })
-    expect(await claim()).toEqual([])
-    expect(JSON.stringify(await t.mill.jobs.explain(newer.id))).toContain(older.id)
-    t.clock.advance(5_000)
-    expect(await until(async () => (await claim())[0])).toMatchObject({ input: 2, run: 1 })
-    expect(runs.names).toEqual(['1'])
-  },
-)
+test('a newer job waits while another worker has claimed an older one and not started it', async () => {
+  await using t = await manualSetup()
+  using runs = gate()
+  const older = await t.mill.enqueue(save, 1)
+  using statements = watchStatements(t.schema)
+  await t.mill
+    .worker()
+    .handleMany(save, (jobs) => runs.enter(jobs.map((job) => job.input).join()), {
+      size: 5,
+      within: '5s',
+    })
+    .start()
+  await until(() => statements.count('check_keys') > 0)
+  await statements.quiet()
+  const newer = await t.mill.enqueue(save, 2, { queue: 'other' })
+  const claim = () => t.mill.claim({ kinds: [save], queues: ['other'], limit: 1 })
+  expect(await claim()).toEqual([])
+  expect(JSON.stringify(await t.mill.jobs.explain(newer.id))).toContain(older.id)
+  t.clock.advance(5_000)
+  expect(await until(async () => (await claim())[0])).toMatchObject({ input: 2, run: 1 })
+  expect(runs.names).toEqual(['1'])
+})
 
 test('a superseded job leaves its slot of a limit to the next job', async () => {
   await using t = await manualSetup()
@@ -204,26 +200,22 @@ test('if the response to the check is lost, the job runs once', { tags: ['slow']
   expect(await t.mill.jobs.wait(save, id)).toMatchObject({ state: 'completed', run: 1 })
 })
 
-test(
-  'the testing kit supersedes a debounced job, but no started workflow',
-  { tags: ['slow'] },
-  async () => {
-    await using mill = await testMill()
-    const draft = defineJob('draft', { input, dedup: { key: 'k', debounce: '1s' } })
-    const done: number[] = []
-    const handlers = defineHandlers().handle(draft, async (revision, run) => {
-      if (run.number === 1 && revision < 3) await mill.enqueue(draft, revision + 1)
-      if (revision === 1) await run.sleep('wait', '1m')
-      if (revision === 2 && run.number === 1) return run.pause({ for: '10s' })
-      return void done.push(revision)
-    })
-    await mill.enqueue(draft, 1)
-    await mill.drain(handlers, { for: '2m' })
-    await mill.jobs.retry({ kind: draft })
-    await mill.drain(handlers)
-    expect(done).toEqual([3, 1])
-  },
-)
+test('the testing kit supersedes a debounced job, but no started workflow', async () => {
+  await using mill = await testMill()
+  const draft = defineJob('draft', { input, dedup: { key: 'k', debounce: '1s' } })
+  const done: number[] = []
+  const handlers = defineHandlers().handle(draft, async (revision, run) => {
+    if (run.number === 1 && revision < 3) await mill.enqueue(draft, revision + 1)
+    if (revision === 1) await run.sleep('wait', '1m')
+    if (revision === 2 && run.number === 1) return run.pause({ for: '10s' })
+    return void done.push(revision)
+  })
+  await mill.enqueue(draft, 1)
+  await mill.drain(handlers, { for: '2m' })
+  await mill.jobs.retry({ kind: draft })
+  await mill.drain(handlers)
+  expect(done).toEqual([3, 1])
+})
 
 test('jobs without a key are not checked', async () => {
   await using t = await manualSetup()

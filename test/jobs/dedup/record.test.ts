@@ -24,7 +24,6 @@ test('merge and rerun are rejected with scope record', () => {
 
 test.each(['completed', 'dead', 'cancelled'])(
   'a job holds its key while it is pending, running and %s, until its record is deleted',
-  { tags: ['slow'] },
   async (state) => {
     await using t = await setup()
     using runs = gate()
@@ -140,7 +139,7 @@ test.each([
   await old.query('commit')
 })
 
-test('run.enqueue and tx.enqueue find the record', { tags: ['slow'] }, async () => {
+test('run.enqueue and tx.enqueue find the record', async () => {
   await using t = await setup()
   const parent = defineJob('parent', { input: typed<boolean>() })
   await t.mill.jobs.cancel((await t.mill.enqueue(ship, A)).id)

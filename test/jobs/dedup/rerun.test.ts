@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, test } from 'vitest'
 import { typed } from '../../../src/core/schema.ts'
 import { defineJob } from '../../../src/jobs/define/kind.ts'
@@ -52,18 +51,22 @@ test('jobs enqueued during a run lead to one more run right after it, with the l
   await assertEachJobInOneTable(t.sql, t.schema)
 })
 
-test('a repeated enqueue that was merged before starts no other rerun', async () => {
-  await using t = await manualSetup()
-  await t.mill.enqueue(build, { n: 1 })
-  const merged = await t.mill.enqueue(build, { n: 2 })
-  const runs = gate()
-  await using worker = t.mill.worker().handle(build, ({ n }) => runs.enter(String(n)))
-  await worker.start()
-  await until(() => runs.now === 1)
-  const again = await t.mill.enqueue(build, { n: 2 }, { id: merged.asked })
-  expect(again).toMatchObject({ id: merged.id, outcome: 'kept' })
-  runs.open()
-})
+test(
+  'a repeated enqueue that was merged before starts no other rerun',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    await t.mill.enqueue(build, { n: 1 })
+    const merged = await t.mill.enqueue(build, { n: 2 })
+    const runs = gate()
+    await using worker = t.mill.worker().handle(build, ({ n }) => runs.enter(String(n)))
+    await worker.start()
+    await until(() => runs.now === 1)
+    const again = await t.mill.enqueue(build, { n: 2 }, { id: merged.asked })
+    expect(again).toMatchObject({ id: merged.id, outcome: 'kept' })
+    runs.open()
+  },
+)
 
 test('a rerun that is committed after the run has ended is due at once', async () => {
   await using t = await running()
@@ -76,7 +79,7 @@ test('a rerun that is committed after the run has ended is due at once', async (
   await until(() => t.runs.names.length === 2)
 })
 
-test('without notifications a rerun is due within a second', async () => {
+test('without notifications a rerun is due within a second', { tags: ['slow'] }, async () => {
   await using t = await running({ wake: 'poll' })
   const held = await t.session()
   await held.query('begin')
@@ -94,7 +97,7 @@ test('without notifications a rerun is due within a second', async () => {
   )
 })
 
-test('a rerun is due when the running job is cancelled by force', async () => {
+test('a rerun is due when the running job is cancelled by force', { tags: ['slow'] }, async () => {
   await using t = await running()
   await t.mill.enqueue(build, { n: 2 })
   await t.mill.jobs.cancel(t.id, { force: true })
@@ -125,7 +128,7 @@ test('a rerun is due when the run of a worker that died is recovered', async () 
   expect(await t.mill.jobs.get(next.id)).toMatchObject({ input: { n: 2 } })
 })
 
-test('a worker that does not know of reruns makes them due too', async () => {
+test('a worker that does not know of reruns makes them due too', { tags: ['slow'] }, async () => {
   await using t = await manualSetup()
   const plain = defineJob('build', { input })
   const runs = gate()
@@ -144,40 +147,44 @@ test('a worker that does not know of reruns makes them due too', async () => {
   )
 })
 
-test('a rerun enqueued by a client without notifications is due within a minute, whichever worker ended the run', async () => {
-  await using t = await manualSetup()
-  await using silent = await manualSetup({ schema: t.schema, wake: 'poll' })
-  const runs: number[] = []
-  await using worker = t.mill.worker().handle(build, ({ n }) => void runs.push(n))
-  const { id } = await t.mill.enqueue(build, { n: 1 })
-  await claimWithSql(t.sql, id)
-  await worker.start()
-  await until(() => isListening(t))
-  using statements = watchStatements(t.schema)
-  // Until it listened it polled each second, and may do so once more.
-  t.clock.advance(1_000)
-  await statements.quiet()
-  await silent.mill.enqueue(build, { n: 2 })
-  // As a worker that died before it could notify.
-  await t.sql.query(`
+test(
+  'a rerun enqueued by a client without notifications is due within a minute, whichever worker ended the run',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    await using silent = await manualSetup({ schema: t.schema, wake: 'poll' })
+    const runs: number[] = []
+    await using worker = t.mill.worker().handle(build, ({ n }) => void runs.push(n))
+    const { id } = await t.mill.enqueue(build, { n: 1 })
+    await claimWithSql(t.sql, id)
+    await worker.start()
+    await until(() => isListening(t))
+    using statements = watchStatements(t.schema)
+    // Until it listened it polled each second, and may do so once more.
+    t.clock.advance(1_000)
+    await statements.quiet()
+    await silent.mill.enqueue(build, { n: 2 })
+    // As a worker that died before it could notify.
+    await t.sql.query(`
     with gone as (delete from leases returning *)
     insert into finished (job_id, state, kind, queue, run, failures, finished_at)
     select job_id, 'completed', kind, queue, run, failures, started_at from gone`)
-  const polls = statements.count('release_reruns')
-  t.clock.advance(60_000)
-  await until(() => statements.count('release_reruns') > polls)
-  // A rerun that becomes due starts at once, or with the next check a second later.
-  await until(
-    () => {
-      t.clock.advance(1_000)
-      return runs.length === 1
-    },
-    { every: 100 },
-  )
-  expect(runs).toEqual([2])
-})
+    const polls = statements.count('release_reruns')
+    t.clock.advance(60_000)
+    await until(() => statements.count('release_reruns') > polls)
+    // A rerun that becomes due starts at once, or with the next check a second later.
+    await until(
+      () => {
+        t.clock.advance(1_000)
+        return runs.length === 1
+      },
+      { every: 100 },
+    )
+    expect(runs).toEqual([2])
+  },
+)
 
-test('while no rerun waits, workers check for them once a minute', async () => {
+test('while no rerun waits, workers check for them once a minute', { tags: ['slow'] }, async () => {
   await using t = await manualSetup()
   using statements = watchStatements(t.schema)
   await using worker = t.mill.worker().handle(build, () => undefined)
@@ -193,7 +200,7 @@ test('while no rerun waits, workers check for them once a minute', async () => {
   expect(statements.count('release_reruns') - before).toBeLessThanOrEqual(3)
 })
 
-test('a queue with many keys is drained with one rerun for each', async () => {
+test('a queue with many keys is drained with one rerun for each', { tags: ['slow'] }, async () => {
   await using t = await setup()
   const keyed = defineJob('keyed', {
     input: typed<{ key: number }>(),

@@ -115,36 +115,32 @@ test('options are the same for all jobs, or computed from the input and its inde
   ])
 })
 
-test(
-  'a repeated id returns kept, in the same statement, in a later one, and from before',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await setup()
-    const id = createId(NOON)
-    const known = createId(NOON)
-    await t.mill.enqueue(greet, { n: 0 }, { id: known })
-    const again = new Map([
-      [0, id],
-      [1, known],
-      [2, id],
-      [5_500, id],
-    ])
-    const results = await t.mill.enqueueMany(greet, numbers(6_000), (_input, index) => ({
-      id: again.get(index),
-    }))
-    const at = (index: number) => results[index]?.outcome
-    expect([at(0), at(1), at(2), at(3), at(5_500), at(5_999)]).toEqual([
-      'inserted',
-      'kept',
-      'kept',
-      'inserted',
-      'kept',
-      'inserted',
-    ])
-    expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 5_998, ready: 5_998 })
-    await assertEachJobInOneTable(t.sql, t.schema)
-  },
-)
+test('a repeated id returns kept, in the same statement, in a later one, and from before', async () => {
+  await using t = await setup()
+  const id = createId(NOON)
+  const known = createId(NOON)
+  await t.mill.enqueue(greet, { n: 0 }, { id: known })
+  const again = new Map([
+    [0, id],
+    [1, known],
+    [2, id],
+    [5_500, id],
+  ])
+  const results = await t.mill.enqueueMany(greet, numbers(6_000), (_input, index) => ({
+    id: again.get(index),
+  }))
+  const at = (index: number) => results[index]?.outcome
+  expect([at(0), at(1), at(2), at(3), at(5_500), at(5_999)]).toEqual([
+    'inserted',
+    'kept',
+    'kept',
+    'inserted',
+    'kept',
+    'inserted',
+  ])
+  expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 5_998, ready: 5_998 })
+  await assertEachJobInOneTable(t.sql, t.schema)
+})
 
 test('an empty input creates no jobs and sends no statement', async () => {
   await using t = await setup()

@@ -1,3 +1,4 @@
+// @module-tag slow
 import type { Client } from 'pg'
 import { expect, test } from 'vitest'
 import { defineJob } from '../../../src/index.ts'
@@ -159,33 +160,29 @@ test('fine histograms are added up bucket by bucket, also to sums that an older 
   expect((await mill.jobs.rates()).total.runMs).toMatchObject({ isRough: true })
 })
 
-test(
-  'totals never fall while counts are written, summed and pruned',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await manualSetup()
-    await using executor = await executorOn(t, t.clock)
-    const [writer, worker] = [await t.session(), await t.session()]
-    let isOver = false
-    const changes = (async () => {
-      for (let each = 0; each < 50; each += 1) {
-        await count(writer, NOON - 100 * 24 * HOUR, 1)
-        await sum(t, worker)
-        await deleteOldRollups(executor.lane('maintenance'), t.clock, 1_000)
-      }
-      isOver = true
-    })()
-    const seen: number[] = []
-    while (!isOver) seen.push((await t.mill.jobs.totals())[0]?.enqueued ?? 0)
-    await changes
-    expect(seen).toEqual(seen.toSorted((one, other) => one - other))
-    expect((await t.mill.jobs.totals())[0]).toMatchObject({ enqueued: 50, completed: 50 })
-    const { rows } = await t.sql.query(
-      'select from rollup_minutes union all select from rollup_hours',
-    )
-    expect(rows).toEqual([])
-  },
-)
+test('totals never fall while counts are written, summed and pruned', async () => {
+  await using t = await manualSetup()
+  await using executor = await executorOn(t, t.clock)
+  const [writer, worker] = [await t.session(), await t.session()]
+  let isOver = false
+  const changes = (async () => {
+    for (let each = 0; each < 50; each += 1) {
+      await count(writer, NOON - 100 * 24 * HOUR, 1)
+      await sum(t, worker)
+      await deleteOldRollups(executor.lane('maintenance'), t.clock, 1_000)
+    }
+    isOver = true
+  })()
+  const seen: number[] = []
+  while (!isOver) seen.push((await t.mill.jobs.totals())[0]?.enqueued ?? 0)
+  await changes
+  expect(seen).toEqual(seen.toSorted((one, other) => one - other))
+  expect((await t.mill.jobs.totals())[0]).toMatchObject({ enqueued: 50, completed: 50 })
+  const { rows } = await t.sql.query(
+    'select from rollup_minutes union all select from rollup_hours',
+  )
+  expect(rows).toEqual([])
+})
 
 test('beyond 1 000 queues and kinds the totals of the later ones are one', async () => {
   await using t = await manualSetup()

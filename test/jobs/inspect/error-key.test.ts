@@ -1,3 +1,4 @@
+// @module-tag slow
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { recordError } from '../../../src/core/recorded-error.ts'
@@ -56,33 +57,29 @@ async function selected(mill: Mill, error: ErrorKey): Promise<Set<string>> {
   return new Set((await collect(mill.jobs.dead({ error }))).map(({ id }) => id))
 }
 
-test(
-  'each cause is one group, and its key selects exactly its jobs',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await setup()
-    const jobs: string[][] = []
-    for (const [, errors] of CAUSES) jobs.push(await die(t.mill, errors))
-    const { groups } = await t.mill.jobs.failures()
-    const listed = await collect(t.mill.jobs.dead())
-    for (const [at, [message]] of CAUSES.entries()) {
-      const ids = new Set(jobs[at])
-      const group = groups.find(({ example }) => ids.has(example))
-      expect(group).toMatchObject({ error: { message }, dead: ids.size })
-      const keys = listed.flatMap(({ id, error }) =>
-        ids.has(id) && error !== null ? [errorKey(error)] : [],
-      )
-      expect(keys).toContainEqual(group?.error)
-      for (const key of keys) expect([key, await selected(t.mill, key)]).toEqual([key, ids])
-      // As on the command line, which has only the text.
-      const byText = await selected(t.mill, { name: group?.error.name ?? '', message })
-      expect([...byText]).toEqual(expect.arrayContaining([...ids]))
-    }
-    for (const { error, dead } of groups) {
-      expect(await t.mill.jobs.retry({ state: 'dead', error })).toMatchObject({ applied: dead })
-    }
-  },
-)
+test('each cause is one group, and its key selects exactly its jobs', async () => {
+  await using t = await setup()
+  const jobs: string[][] = []
+  for (const [, errors] of CAUSES) jobs.push(await die(t.mill, errors))
+  const { groups } = await t.mill.jobs.failures()
+  const listed = await collect(t.mill.jobs.dead())
+  for (const [at, [message]] of CAUSES.entries()) {
+    const ids = new Set(jobs[at])
+    const group = groups.find(({ example }) => ids.has(example))
+    expect(group).toMatchObject({ error: { message }, dead: ids.size })
+    const keys = listed.flatMap(({ id, error }) =>
+      ids.has(id) && error !== null ? [errorKey(error)] : [],
+    )
+    expect(keys).toContainEqual(group?.error)
+    for (const key of keys) expect([key, await selected(t.mill, key)]).toEqual([key, ids])
+    // As on the command line, which has only the text.
+    const byText = await selected(t.mill, { name: group?.error.name ?? '', message })
+    expect([...byText]).toEqual(expect.arrayContaining([...ids]))
+  }
+  for (const { error, dead } of groups) {
+    expect(await t.mill.jobs.retry({ state: 'dead', error })).toMatchObject({ applied: dead })
+  }
+})
 
 /** The message of a key as the first release computed it. */
 function releasedKey(message: string): string {
@@ -92,22 +89,18 @@ function releasedKey(message: string): string {
     .replaceAll(/#+/g, '#')
 }
 
-test(
-  'a key that an earlier release returned selects the same jobs as then',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await setup()
-    const errors = CAUSES.flatMap(([, each]) => each)
-    const ids = await die(t.mill, errors)
-    const keys = errors.map(({ name, message }) => ({ name, message: releasedKey(message) }))
-    for (const key of keys) {
-      const expected = ids.filter(
-        (_id, at) => keys[at]?.name === key.name && keys[at].message === key.message,
-      )
-      expect([key, await selected(t.mill, key)]).toEqual([key, new Set(expected)])
-    }
-  },
-)
+test('a key that an earlier release returned selects the same jobs as then', async () => {
+  await using t = await setup()
+  const errors = CAUSES.flatMap(([, each]) => each)
+  const ids = await die(t.mill, errors)
+  const keys = errors.map(({ name, message }) => ({ name, message: releasedKey(message) }))
+  for (const key of keys) {
+    const expected = ids.filter(
+      (_id, at) => keys[at]?.name === key.name && keys[at].message === key.message,
+    )
+    expect([key, await selected(t.mill, key)]).toEqual([key, new Set(expected)])
+  }
+})
 
 test('in a filter # matches any number, and a status or a code restricts it', async () => {
   await using t = await setup()
@@ -168,7 +161,6 @@ const messages = fc.array(piece, { maxLength: 16, size: 'max' }).map((pieces) =>
 
 test.each(['PostgreSQL', 'PGlite'])(
   '%s computes the same keys as JavaScript for random messages',
-  { tags: ['slow'] },
   async (engine) => {
     await using t = await setup()
     await using pglite = engine === 'PGlite' ? await startPglite() : undefined

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { defineJob, errorKey, GiveUp, InvalidOptionError, typed } from '../../../src/index.ts'
 import type { DeadFilter, DeadListOptions, FailuresOptions } from '../../../src/index.ts'

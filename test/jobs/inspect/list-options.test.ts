@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { idPrefixAt } from '../../../src/core/id.ts'
 import { typed } from '../../../src/core/schema.ts'
@@ -56,32 +57,28 @@ test('a list without bodies leaves out inputs, carries, results, attachments and
   expect(brief.flatMap(Object.keys)).not.toEqual(expect.arrayContaining(['input']))
 })
 
-test(
-  'a page of a slow search ends at its time limit, and the next one continues',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await manualSetup()
-    await seed(t.sql, { ready: 1, leases: 1, finished: 50_000 })
-    const page = (options: JobListOptions) => t.mill.jobs.list({ kind: 'rare' }, options).page()
-    await t.sql.query(
-      `update finished set kind = 'rare' where job_id = (select min(job_id) from finished)`,
-    )
-    using statements = watchStatements(t.schema)
-    // The clock stands still: this one searches to the end.
-    expect((await page({ within: '1s' })).items).toHaveLength(1)
-    const steps = statements.names.length
-    expect(steps).toBeGreaterThan(2)
+test('a page of a slow search ends at its time limit, and the next one continues', async () => {
+  await using t = await manualSetup()
+  await seed(t.sql, { ready: 1, leases: 1, finished: 50_000 })
+  const page = (options: JobListOptions) => t.mill.jobs.list({ kind: 'rare' }, options).page()
+  await t.sql.query(
+    `update finished set kind = 'rare' where job_id = (select min(job_id) from finished)`,
+  )
+  using statements = watchStatements(t.schema)
+  // The clock stands still: this one searches to the end.
+  expect((await page({ within: '1s' })).items).toHaveLength(1)
+  const steps = statements.names.length
+  expect(steps).toBeGreaterThan(2)
 
-    using _ticking = advanceWithStatements(t)
-    const first = await page({ within: '1s' })
-    const looked = { count: 20_002, until: expect.any(Date), ended: false }
-    expect(first).toEqual({ items: [], next: expect.any(String), looked })
-    expect(statements.names.length).toBe(steps + 1)
-    let last = first
-    while (last.next !== null) last = await page({ within: '1s', cursor: last.next })
-    expect(last.items).toHaveLength(1)
-  },
-)
+  using _ticking = advanceWithStatements(t)
+  const first = await page({ within: '1s' })
+  const looked = { count: 20_002, until: expect.any(Date), ended: false }
+  expect(first).toEqual({ items: [], next: expect.any(String), looked })
+  expect(statements.names.length).toBe(steps + 1)
+  let last = first
+  while (last.next !== null) last = await page({ within: '1s', cursor: last.next })
+  expect(last.items).toHaveLength(1)
+})
 
 test('lists find all jobs enqueued in a period, and with trustIds search for it by the ids', async () => {
   await using t = await manualSetup()

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { idPrefixAt } from '../../../src/core/id.ts'
 import { PLAN_SETTINGS } from '../../../src/database/database.ts'

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { createId } from '../../../src/core/id.ts'
 import { instantText } from '../../../src/core/time/instant-text.ts'
@@ -59,7 +60,6 @@ describe('500 jobs of one millisecond', () => {
 
   test.each([7, 100, 250, 499, 500, 501])(
     'pages of %d have no gap and no repeat, in either order',
-    { tags: ['slow'] },
     async (limit) => {
       expect(await paged(t, {}, { limit, order: 'oldest' })).toEqual(all)
       expect(await paged(t, {}, { limit, order: 'newest' })).toEqual(all.toReversed())
@@ -231,24 +231,20 @@ async function end({ sql, clock }: ManualSetup, id: string, n: number): Promise<
   )
 }
 
-test(
-  'a filter that matches little over many rows finds it, in bounded steps',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await manualSetup()
-    await seed(t.sql, { ready: 20_000, leases: 100, finished: 20_000 })
-    const rare = createId(1)
-    await t.mill.enqueue(other, { n: 1 }, { id: rare, queue: 'rare' })
-    using statements = watchStatements(t.schema)
-    expect(await ids(t, { queue: 'rare' })).toEqual([rare])
-    const steps = statements.names.length
-    expect(steps).toBeGreaterThan(1)
-    expect(steps).toBeLessThan(10)
-    expect(await ids(t, { queue: 'rare' }, { order: 'oldest', limit: 1 })).toEqual([rare])
-    const dead = await ids(t, { state: 'dead' })
-    expect(dead).toHaveLength(200)
-  },
-)
+test('a filter that matches little over many rows finds it, in bounded steps', async () => {
+  await using t = await manualSetup()
+  await seed(t.sql, { ready: 20_000, leases: 100, finished: 20_000 })
+  const rare = createId(1)
+  await t.mill.enqueue(other, { n: 1 }, { id: rare, queue: 'rare' })
+  using statements = watchStatements(t.schema)
+  expect(await ids(t, { queue: 'rare' })).toEqual([rare])
+  const steps = statements.names.length
+  expect(steps).toBeGreaterThan(1)
+  expect(steps).toBeLessThan(10)
+  expect(await ids(t, { queue: 'rare' }, { order: 'oldest', limit: 1 })).toEqual([rare])
+  const dead = await ids(t, { state: 'dead' })
+  expect(dead).toHaveLength(200)
+})
 
 test('a statement that scans many jobs returns no more records than needed', async () => {
   await using t = await manualSetup()

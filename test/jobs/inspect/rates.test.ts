@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { defineJob } from '../../../src/index.ts'
 import { manualSetup, NOON } from '../../support/mill.ts'

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { defineJob, defineOutbox, GiveUp, typed } from '../../../src/index.ts'
 import type { QueueStats, Stats } from '../../../src/index.ts'
@@ -120,7 +121,7 @@ test('the next retry and the next scheduled job are the earliest of all queues',
   ])
 })
 
-test('a backlog is exact up to 100 000, and a lower bound beyond', { tags: ['slow'] }, async () => {
+test('a backlog is exact up to 100 000, and a lower bound beyond', async () => {
   await using t = await manualSetup()
   const fill = (count: number) =>
     t.sql.query(
@@ -142,30 +143,26 @@ test('a backlog is exact up to 100 000, and a lower bound beyond', { tags: ['slo
   })
 })
 
-test(
-  'all statistics are of one snapshot: while jobs move none is counted twice or left out',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await setup()
-    const { mill } = t
-    const seen = new Set<number>()
-    await mill.enqueueMany(
-      visit,
-      Array.from({ length: 50 }, () => undefined),
-    )
-    const moving = repeatUntilStopped(async () => {
-      const claimed = await mill.claim({ kinds: [visit], limit: 20 })
-      await Promise.all(claimed.map((each) => each.release()))
-    })
-    for (let read = 0; read < 100; read += 1) {
-      const { total } = await mill.jobs.stats()
-      seen.add(total.due.value + total.running)
-    }
-    await moving.stop()
-    expect([...seen]).toEqual([50])
-    await assertEachJobInOneTable(t.sql, t.schema)
-  },
-)
+test('all statistics are of one snapshot: while jobs move none is counted twice or left out', async () => {
+  await using t = await setup()
+  const { mill } = t
+  const seen = new Set<number>()
+  await mill.enqueueMany(
+    visit,
+    Array.from({ length: 50 }, () => undefined),
+  )
+  const moving = repeatUntilStopped(async () => {
+    const claimed = await mill.claim({ kinds: [visit], limit: 20 })
+    await Promise.all(claimed.map((each) => each.release()))
+  })
+  for (let read = 0; read < 100; read += 1) {
+    const { total } = await mill.jobs.stats()
+    seen.add(total.due.value + total.running)
+  }
+  await moving.stop()
+  expect([...seen]).toEqual([50])
+  await assertEachJobInOneTable(t.sql, t.schema)
+})
 
 test('throughput is what clients counted in the last minute, written every ten seconds', async () => {
   await using t = await manualSetup()

@@ -64,23 +64,27 @@ test('chunks stay data, whatever they contain', async () => {
   expect((await messagesOf(response)).map(({ value }) => value)).toEqual([...chunks, 'end'])
 })
 
-test('Last-Event-ID resumes after its event, stops a browser after the end, and is checked', async () => {
-  await using t = await setup()
-  const follow = await emitted(t.mill, ['a', 'b', 'c'])
-  const respond = (id?: string): Response => eventStreamResponse(request(id), follow)
-  const all = await messagesOf(respond())
-  for (const index of [0, 1, 2]) {
-    expect(await messagesOf(respond(all[index]?.id))).toEqual(all.slice(index + 1))
-  }
-  expect(respond(all[3]?.id).status).toBe(204)
-  for (const id of ['<b>', '-1', 'x'.repeat(5_000)]) {
-    expect(respond(id).status).toBe(400)
-    expect(await respond(id).text()).not.toContain(id)
-  }
-  expect(eventStreamResponse({ headers: { 'last-event-id': '<b>' } }, follow).status).toBe(400)
-})
+test(
+  'Last-Event-ID resumes after its event, stops a browser after the end, and is checked',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const follow = await emitted(t.mill, ['a', 'b', 'c'])
+    const respond = (id?: string): Response => eventStreamResponse(request(id), follow)
+    const all = await messagesOf(respond())
+    for (const index of [0, 1, 2]) {
+      expect(await messagesOf(respond(all[index]?.id))).toEqual(all.slice(index + 1))
+    }
+    expect(respond(all[3]?.id).status).toBe(204)
+    for (const id of ['<b>', '-1', 'x'.repeat(5_000)]) {
+      expect(respond(id).status).toBe(400)
+      expect(await respond(id).text()).not.toContain(id)
+    }
+    expect(eventStreamResponse({ headers: { 'last-event-id': '<b>' } }, follow).status).toBe(400)
+  },
+)
 
-test('events are read only as fast as the client takes them', async () => {
+test('events are read only as fast as the client takes them', { tags: ['slow'] }, async () => {
   const { state, follow } = createSource(1_000)
   const reader = eventStreamResponse(request(), follow).body?.getReader()
   await tick()
@@ -92,59 +96,71 @@ test('events are read only as fast as the client takes them', async () => {
   await until(() => !state.isOpen)
 })
 
-test('a silent response sends comments, and stops reading when its socket closes', async () => {
-  const { state, follow } = createSource(0)
-  const { signal } = new AbortController()
-  const server = createServer((req, res) => {
-    const { status, headers, body } = eventStreamResponse(req, follow, { keepAlive: 1, signal })
-    res.writeHead(status, Object.fromEntries(headers))
-    pipeline(body ? Readable.fromWeb(body) : [], res).catch(() => {})
-  })
-  onTestFinished(() => server.close().closeAllConnections())
-  await once(server.listen(0, '127.0.0.1'), 'listening')
-  const address = server.address()
-  const response = await fetch(`http://127.0.0.1:${typeof address === 'object' && address?.port}`)
-  let text = ''
-  for await (const bytes of response.body ?? []) {
-    text += Buffer.from(bytes).toString()
-    if (text.length > 9) break
-  }
-  expect(text).toMatch(/^(?::\n\n){4,}$/)
-  await until(() => !state.isOpen)
-  expect(getEventListeners(signal, 'abort')).toEqual([])
-})
+test(
+  'a silent response sends comments, and stops reading when its socket closes',
+  { tags: ['slow'] },
+  async () => {
+    const { state, follow } = createSource(0)
+    const { signal } = new AbortController()
+    const server = createServer((req, res) => {
+      const { status, headers, body } = eventStreamResponse(req, follow, { keepAlive: 1, signal })
+      res.writeHead(status, Object.fromEntries(headers))
+      pipeline(body ? Readable.fromWeb(body) : [], res).catch(() => {})
+    })
+    onTestFinished(() => server.close().closeAllConnections())
+    await once(server.listen(0, '127.0.0.1'), 'listening')
+    const address = server.address()
+    const response = await fetch(`http://127.0.0.1:${typeof address === 'object' && address?.port}`)
+    let text = ''
+    for await (const bytes of response.body ?? []) {
+      text += Buffer.from(bytes).toString()
+      if (text.length > 9) break
+    }
+    expect(text).toMatch(/^(?::\n\n){4,}$/)
+    await until(() => !state.isOpen)
+    expect(getEventListeners(signal, 'abort')).toEqual([])
+  },
+)
 
-test.each(['request', 'server'])('the signal of the %s ends the response', async (owner) => {
-  const { state, follow } = createSource(1)
-  const controller = new AbortController()
-  const { signal } = controller
-  const messages = messagesOf(
-    owner === 'request'
-      ? eventStreamResponse(request('', signal), follow)
-      : eventStreamResponse(request(), follow, { signal }),
-  )
-  await until(() => state.read === 1)
-  controller.abort()
-  expect(await messages).toMatchObject([{ id: '1' }])
-  await until(() => !state.isOpen)
-})
+test.each(['request', 'server'])(
+  'the signal of the %s ends the response',
+  { tags: ['slow'] },
+  async (owner) => {
+    const { state, follow } = createSource(1)
+    const controller = new AbortController()
+    const { signal } = controller
+    const messages = messagesOf(
+      owner === 'request'
+        ? eventStreamResponse(request('', signal), follow)
+        : eventStreamResponse(request(), follow, { signal }),
+    )
+    await until(() => state.read === 1)
+    controller.abort()
+    expect(await messages).toMatchObject([{ id: '1' }])
+    await until(() => !state.isOpen)
+  },
+)
 
-test('during and after a shutdown a browser gets status 200 and no end, so it reconnects', async () => {
-  await using t = await setup()
-  const { id } = await t.mill.enqueue(echo, [])
-  const follow = (options: FollowOptions) => t.mill.jobs.follow(echo, id, options)
-  const messages = messagesOf(eventStreamResponse(request(), follow))
-  const late = eventStreamResponse(request(), follow, { signal: AbortSignal.abort() })
-  expect(late.headers.get('connection')).toBe('close')
-  await tick()
-  await t.mill.close()
-  expect(await messages).toEqual([])
-  for (const response of [late, eventStreamResponse(request(), follow)]) {
-    expect([response.status, await messagesOf(response)]).toEqual([200, []])
-  }
-})
+test(
+  'during and after a shutdown a browser gets status 200 and no end, so it reconnects',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const { id } = await t.mill.enqueue(echo, [])
+    const follow = (options: FollowOptions) => t.mill.jobs.follow(echo, id, options)
+    const messages = messagesOf(eventStreamResponse(request(), follow))
+    const late = eventStreamResponse(request(), follow, { signal: AbortSignal.abort() })
+    expect(late.headers.get('connection')).toBe('close')
+    await tick()
+    await t.mill.close()
+    expect(await messages).toEqual([])
+    for (const response of [late, eventStreamResponse(request(), follow)]) {
+      expect([response.status, await messagesOf(response)]).toEqual([200, []])
+    }
+  },
+)
 
-test('any other error reaches the server as an error of the body', async () => {
+test('any other error reaches the server as an error of the body', { tags: ['slow'] }, async () => {
   const response = eventStreamResponse(request(), async function* ({ after }) {
     yield { type: 'data', cursor: after ?? '1' }
     throw new Error('permission denied')
@@ -152,18 +168,22 @@ test('any other error reaches the server as an error of the body', async () => {
   await expect(response.text()).rejects.toThrow('permission denied')
 })
 
-test('a function must pass the cursor on, and a generator may do so late', async () => {
-  await using t = await setup()
-  const follow = await emitted(t.mill, ['a'])
-  const partial = eventStreamResponse(request(), ({ signal }) => follow({ signal }))
-  await expect(partial.text()).rejects.toThrow('ignores options.after')
-  const late = eventStreamResponse(request(), async function* (options) {
-    yield* follow(options)
-  })
-  expect(await messagesOf(late)).toMatchObject([{ value: 'a' }, { value: 'end' }])
-})
+test(
+  'a function must pass the cursor on, and a generator may do so late',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const follow = await emitted(t.mill, ['a'])
+    const partial = eventStreamResponse(request(), ({ signal }) => follow({ signal }))
+    await expect(partial.text()).rejects.toThrow('ignores options.after')
+    const late = eventStreamResponse(request(), async function* (options) {
+      yield* follow(options)
+    })
+    expect(await messagesOf(late)).toMatchObject([{ value: 'a' }, { value: 'end' }])
+  },
+)
 
-test('invalid arguments are rejected with the fix', () => {
+test('invalid arguments are rejected with the fix', { tags: ['slow'] }, () => {
   const { follow } = createSource(0)
   const cases: [args: unknown[], message: string][] = [
     [[{}, follow], 'c.req.raw'],

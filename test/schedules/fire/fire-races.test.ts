@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, test } from 'vitest'
 import { createManualClock } from '../../../src/core/time/manual-clock.ts'
 import type { Lane } from '../../../src/database/connections/executor.ts'
@@ -23,45 +22,53 @@ const MINUTE = 60 * SECOND
 const sweep = defineJob('sweep')
 const keyed = defineJob('keyed', { input: typed<{ n: number }>(), dedup: 'k' })
 
-test('a fire whose commit succeeded but whose response was lost is not repeated', async () => {
-  await using proxy = await proxyTo(await databaseOfFile())
-  await using t = await manualSetup({ database: proxy.url })
-  await t.mill.schedule('s', { every: '1m', kind: sweep })
-  await startUnrelatedWorker(t.mill)
-  const lost = proxy.dropResponse('on conflict (schedule, boundary)')
-  t.clock.advance(MINUTE)
-  await lost
-  await until(async () => (await nextOf(t.mill, 's')) === NOON + 2 * MINUTE)
-  await until(async () => {
-    t.clock.advance(SECOND)
-    return (await boundariesOf(t.mill, 's')).length === 2
-  })
-  expect(await boundariesOf(t.mill, 's')).toEqual([NOON + MINUTE, NOON + 2 * MINUTE])
-})
+test(
+  'a fire whose commit succeeded but whose response was lost is not repeated',
+  { tags: ['slow'] },
+  async () => {
+    await using proxy = await proxyTo(await databaseOfFile())
+    await using t = await manualSetup({ database: proxy.url })
+    await t.mill.schedule('s', { every: '1m', kind: sweep })
+    await startUnrelatedWorker(t.mill)
+    const lost = proxy.dropResponse('on conflict (schedule, boundary)')
+    t.clock.advance(MINUTE)
+    await lost
+    await until(async () => (await nextOf(t.mill, 's')) === NOON + 2 * MINUTE)
+    await until(async () => {
+      t.clock.advance(SECOND)
+      return (await boundariesOf(t.mill, 's')).length === 2
+    })
+    expect(await boundariesOf(t.mill, 's')).toEqual([NOON + MINUTE, NOON + 2 * MINUTE])
+  },
+)
 
-test('if a worker dies after updating a schedule and before enqueueing its job, another one fires it', async () => {
-  await using t = await manualSetup()
-  await t.mill.schedule('s', { every: '1m', kind: keyed, input: { n: 1 } })
-  const other = await t.session()
-  await other.query('begin')
-  await t.mill.in(other).enqueue(keyed, { n: 0 })
-  await startUnrelatedWorker(t.mill)
-  t.clock.advance(MINUTE)
-  // The worker has updated the schedule, and its transaction waits for the job of another.
-  await untilBlocked(t.sql)
-  await t.sql.query(
-    `select pg_terminate_backend(pid) from pg_stat_activity
+test(
+  'if a worker dies after updating a schedule and before enqueueing its job, another one fires it',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    await t.mill.schedule('s', { every: '1m', kind: keyed, input: { n: 1 } })
+    const other = await t.session()
+    await other.query('begin')
+    await t.mill.in(other).enqueue(keyed, { n: 0 })
+    await startUnrelatedWorker(t.mill)
+    t.clock.advance(MINUTE)
+    // The worker has updated the schedule, and its transaction waits for the job of another.
+    await untilBlocked(t.sql)
+    await t.sql.query(
+      `select pg_terminate_backend(pid) from pg_stat_activity
      where datname = current_database() and cardinality(pg_blocking_pids(pid)) > 0`,
-  )
-  expect(await nextOf(t.mill, 's')).toBe(NOON + MINUTE)
-  await other.query('rollback')
-  await until(async () => {
-    t.clock.advance(SECOND)
-    return (await boundariesOf(t.mill, 's')).length === 1
-  })
-  expect(await boundariesOf(t.mill, 's')).toEqual([NOON + MINUTE])
-  await assertEachJobInOneTable(t.sql, t.schema)
-})
+    )
+    expect(await nextOf(t.mill, 's')).toBe(NOON + MINUTE)
+    await other.query('rollback')
+    await until(async () => {
+      t.clock.advance(SECOND)
+      return (await boundariesOf(t.mill, 's')).length === 1
+    })
+    expect(await boundariesOf(t.mill, 's')).toEqual([NOON + MINUTE])
+    await assertEachJobInOneTable(t.sql, t.schema)
+  },
+)
 
 test.each([
   ['plain', sweep, undefined],
@@ -92,27 +99,31 @@ test.each([
   },
 )
 
-test('if a pause is not committed yet, the worker skips that schedule and fires the others', async () => {
-  await using t = await manualSetup()
-  await t.mill.schedule('s', { every: '1m', kind: sweep })
-  await t.mill.schedule('beside', { every: '1m', kind: sweep })
-  await startUnrelatedWorker(t.mill)
-  const holder = await t.session()
-  await holder.query(
-    `begin; update schedules set paused_at = now(), revision = 9 where schedule = 's'`,
-  )
-  t.clock.advance(MINUTE)
-  await until(async () => (await boundariesOf(t.mill, 'beside')).length === 1)
-  await holder.query('commit')
-  expect(await nextOf(t.mill, 'beside')).toBe(NOON + 2 * MINUTE)
-  t.clock.advance(MINUTE)
-  // A little more each time, since the worker may have been about to go to sleep.
-  await until(async () => {
-    t.clock.advance(100)
-    return (await boundariesOf(t.mill, 'beside')).length === 2
-  })
-  expect(await boundariesOf(t.mill, 's')).toEqual([])
-})
+test(
+  'if a pause is not committed yet, the worker skips that schedule and fires the others',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    await t.mill.schedule('s', { every: '1m', kind: sweep })
+    await t.mill.schedule('beside', { every: '1m', kind: sweep })
+    await startUnrelatedWorker(t.mill)
+    const holder = await t.session()
+    await holder.query(
+      `begin; update schedules set paused_at = now(), revision = 9 where schedule = 's'`,
+    )
+    t.clock.advance(MINUTE)
+    await until(async () => (await boundariesOf(t.mill, 'beside')).length === 1)
+    await holder.query('commit')
+    expect(await nextOf(t.mill, 'beside')).toBe(NOON + 2 * MINUTE)
+    t.clock.advance(MINUTE)
+    // A little more each time, since the worker may have been about to go to sleep.
+    await until(async () => {
+      t.clock.advance(100)
+      return (await boundariesOf(t.mill, 'beside')).length === 2
+    })
+    expect(await boundariesOf(t.mill, 's')).toEqual([])
+  },
+)
 
 test.each([
   ['another pattern with the same next fire', `cron = '1 * * * *', revision = revision + 1`],
@@ -160,32 +171,40 @@ test('of two fires with the same snapshot the second one does nothing', async ()
   expect(await nextOf(t.mill, 's')).toBe(NOON + 2 * MINUTE)
 })
 
-test('a schedule resumed after a month fires at its next time, and does not catch up on the month', async () => {
-  await using t = await manualSetup()
-  await t.mill.schedule('s', { cron: '*/5 * * * * *', kind: sweep, catchUp: { all: 3 } })
-  await t.mill.schedules.pause('s')
-  t.clock.advance(30 * 86_400_000)
-  await startUnrelatedWorker(t.mill)
-  const startedAt = cpuMs()
-  await t.mill.schedules.resume('s')
-  t.clock.advance(5 * SECOND)
-  await until(async () => (await boundariesOf(t.mill, 's')).length === 1)
-  expect(cpuMs() - startedAt).toBeLessThan(5_000)
-  expect((await countRows(t.sql, t.schema)).jobs).toBe(1)
-})
+test(
+  'a schedule resumed after a month fires at its next time, and does not catch up on the month',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    await t.mill.schedule('s', { cron: '*/5 * * * * *', kind: sweep, catchUp: { all: 3 } })
+    await t.mill.schedules.pause('s')
+    t.clock.advance(30 * 86_400_000)
+    await startUnrelatedWorker(t.mill)
+    const startedAt = cpuMs()
+    await t.mill.schedules.resume('s')
+    t.clock.advance(5 * SECOND)
+    await until(async () => (await boundariesOf(t.mill, 's')).length === 1)
+    expect(cpuMs() - startedAt).toBeLessThan(5_000)
+    expect((await countRows(t.sql, t.schema)).jobs).toBe(1)
+  },
+)
 
-test('if two workers fire a schedule at once, only one job is enqueued', async () => {
-  await using t = await setup()
-  await using other = await setup({ schema: t.schema })
-  const workers = [t, other].map(({ mill }) => startUnrelatedWorker(mill))
-  await Promise.all(workers)
-  await t.mill.schedule('s', { every: '100ms', kind: sweep })
-  await until(async () => (await boundariesOf(t.mill, 's')).length >= 20)
-  await t.mill.schedules.pause('s')
-  const fired = await boundariesOf(t.mill, 's')
-  expect(new Set(fired).size).toBe(fired.length)
-  await assertEachJobInOneTable(t.sql, t.schema)
-})
+test(
+  'if two workers fire a schedule at once, only one job is enqueued',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    await using other = await setup({ schema: t.schema })
+    const workers = [t, other].map(({ mill }) => startUnrelatedWorker(mill))
+    await Promise.all(workers)
+    await t.mill.schedule('s', { every: '100ms', kind: sweep })
+    await until(async () => (await boundariesOf(t.mill, 's')).length >= 20)
+    await t.mill.schedules.pause('s')
+    const fired = await boundariesOf(t.mill, 's')
+    expect(new Set(fired).size).toBe(fired.length)
+    await assertEachJobInOneTable(t.sql, t.schema)
+  },
+)
 
 /** The fire that a worker computes at one minute past noon. */
 async function decidedFire(lane: Lane): Promise<FireRow> {

@@ -58,7 +58,7 @@ test('a cron schedule fires at its time, not earlier, with its input and options
   ])
 })
 
-test('ten workers together fire each time once', async () => {
+test('ten workers together fire each time once', { tags: ['slow'] }, async () => {
   await using t = await manualSetup()
   for (let each = 0; each < 10; each += 1) await startUnrelatedWorker(t.mill)
   await t.mill.schedule('seconds', { every: '1s', kind: report, input })
@@ -135,7 +135,7 @@ test("with overlap: 'skip' a schedule fires again only when its last job has end
   ])
 })
 
-test('more due schedules than one query returns are all fired', async () => {
+test('more due schedules than one query returns are all fired', { tags: ['slow'] }, async () => {
   await using t = await manualSetup()
   for (let each = 0; each < 130; each += 1) {
     await t.mill.schedule(`schedule ${each}`, { cron: '0 13 * * *', kind: report, input })
@@ -147,6 +147,7 @@ test('more due schedules than one query returns are all fired', async () => {
 
 test.each(['listen', 'poll'] as const)(
   'with the real clock a schedule fires in time, and its job runs (%s)',
+  { tags: ['slow'] },
   async (wake) => {
     await using t = await setup({ wake })
     await using other = await setup({ schema: t.schema, wake })

@@ -1,4 +1,3 @@
-// @module-tag slow
 import postgres from 'postgres'
 import { expect, test } from 'vitest'
 import { waiting } from '../../support/blocked.ts'
@@ -148,22 +147,26 @@ test('a batch whose connection is lost before the commit is repeated', async () 
   expect(await seen.events()).toEqual([1, 2])
 })
 
-test('a batch that always idles longer than the lease fails with an error that says so, and is not repeated forever', async () => {
-  await using bench = await setup()
-  const { mill, sql } = bench
-  await mill.publish(orders, { n: 1 })
-  let batches = 0
-  const consuming = mill.consume(orders, { as: 'a', lease: '500ms' }, async (_events, tx) => {
-    batches += 1
-    const { rows } = await tx.query<{ pid: number }>('select pg_backend_pid() as pid')
-    await until(async () => {
-      const backend = 'select from pg_stat_activity where pid = $1'
-      return (await sql.query(backend, [rows[0]?.pid])).rows.length === 0
+test(
+  'a batch that always idles longer than the lease fails with an error that says so, and is not repeated forever',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await setup()
+    const { mill, sql } = bench
+    await mill.publish(orders, { n: 1 })
+    let batches = 0
+    const consuming = mill.consume(orders, { as: 'a', lease: '500ms' }, async (_events, tx) => {
+      batches += 1
+      const { rows } = await tx.query<{ pid: number }>('select pg_backend_pid() as pid')
+      await until(async () => {
+        const backend = 'select from pg_stat_activity where pid = $1'
+        return (await sql.query(backend, [rows[0]?.pid])).rows.length === 0
+      })
     })
-  })
-  await expect(consuming).rejects.toThrow(/option "lease" got 500: .*Pass a longer lease/)
-  expect(batches).toBe(2)
-})
+    await expect(consuming).rejects.toThrow(/option "lease" got 500: .*Pass a longer lease/)
+    expect(batches).toBe(2)
+  },
+)
 
 test('while the offset of a batch is not committed, a standby consumer neither blocks nor takes over', async () => {
   await using bench = await setup()

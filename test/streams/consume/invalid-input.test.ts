@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { defineStream, InvalidNameError, InvalidOptionError, typed } from '../../../src/index.ts'
 import { setup } from '../../support/mill.ts'

@@ -53,19 +53,15 @@ test('the newest acknowledged offset is saved within 100 ms', async () => {
   expect((await sql.query('select saved::int from saves')).rows).toEqual([{ saved: 400 }])
 })
 
-test(
-  'events come in the order of their offsets while others are published, and none is missed',
-  { tags: ['slow'] },
-  async () => {
-    await using bench = await setup()
-    const { mill } = bench
-    const taking = takeUntil(mill.subscribe(orders, { as: 'a' }), 3_000)
-    for (let n = 1; n <= 3_000; n += 100) await mill.publishMany(orders, numbered(n, n + 99))
-    const taken = await taking
-    expect(taken.map(({ offset }) => offset)).toEqual(range(1, 3_000))
-    expect(taken.map(({ data }) => data.n)).toEqual(range(1, 3_000))
-  },
-)
+test('events come in the order of their offsets while others are published, and none is missed', async () => {
+  await using bench = await setup()
+  const { mill } = bench
+  const taking = takeUntil(mill.subscribe(orders, { as: 'a' }), 3_000)
+  for (let n = 1; n <= 3_000; n += 100) await mill.publishMany(orders, numbered(n, n + 99))
+  const taken = await taking
+  expect(taken.map(({ offset }) => offset)).toEqual(range(1, 3_000))
+  expect(taken.map(({ data }) => data.n)).toEqual(range(1, 3_000))
+})
 
 test(
   'at most two batches are read ahead, however slow the loop is',

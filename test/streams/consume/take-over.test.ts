@@ -37,28 +37,24 @@ test('a second subscriber with the same name waits as a standby, and takes over 
   expect((await taking).map(({ offset }) => offset)).toEqual([2, 3, 4])
 })
 
-test(
-  'a standby takes over when the lease of a lost subscriber has expired, with a greater token',
-  { tags: ['slow'] },
-  async () => {
-    await using proxy = await proxyTo(await databaseOfFile())
-    await using bench = await setup()
-    await using lost = await setup({ schema: bench.schema, database: proxy.url })
-    const { mill } = bench
-    await mill.publishMany(orders, numbered(1, 4))
-    const mine = lost.mill.subscribe(orders, { as: 'a', lease: '1s' })[Symbol.asyncIterator]()
-    await mine.next()
-    await mine.next()
-    await until(async () => (await savedOffset(mill, 'a')) === 1)
-    proxy.freeze()
-    const taken = await takeUntil(mill.subscribe(orders, { as: 'a', lease: '1s' }), 4)
-    expect(taken.map(({ offset }) => offset)).toEqual([2, 3, 4])
-    const { rows } = await bench.sql.query('select token::int from consumers')
-    expect(rows).toEqual([{ token: 2 }])
-    proxy.thaw()
-    proxy.reset()
-  },
-)
+test('a standby takes over when the lease of a lost subscriber has expired, with a greater token', async () => {
+  await using proxy = await proxyTo(await databaseOfFile())
+  await using bench = await setup()
+  await using lost = await setup({ schema: bench.schema, database: proxy.url })
+  const { mill } = bench
+  await mill.publishMany(orders, numbered(1, 4))
+  const mine = lost.mill.subscribe(orders, { as: 'a', lease: '1s' })[Symbol.asyncIterator]()
+  await mine.next()
+  await mine.next()
+  await until(async () => (await savedOffset(mill, 'a')) === 1)
+  proxy.freeze()
+  const taken = await takeUntil(mill.subscribe(orders, { as: 'a', lease: '1s' }), 4)
+  expect(taken.map(({ offset }) => offset)).toEqual([2, 3, 4])
+  const { rows } = await bench.sql.query('select token::int from consumers')
+  expect(rows).toEqual([{ token: 2 }])
+  proxy.thaw()
+  proxy.reset()
+})
 
 test(
   'a subscriber whose connections die silently renews its lease on a new one in time',

@@ -19,26 +19,22 @@ test('an event is read with its offset, id, key, data and time', async () => {
   ])
 })
 
-test(
-  'events of one publishMany keep their order over several statements, and are published all or not at all',
-  { tags: ['slow'] },
-  async () => {
-    await using bench = await setup()
-    const { mill } = bench
-    const published = await mill.publishMany(orders, numbered(1, 12_345))
-    expect(published).toHaveLength(12_345)
-    const read = await mill.streams.read(orders, { after: 4_990, limit: 20 })
-    expect(read.map(({ data }) => data.n)).toEqual(range(4_991, 5_010))
-    expect(read.map(({ id }) => id)).toEqual(published.slice(4_990, 5_010).map(({ id }) => id))
+test('events of one publishMany keep their order over several statements, and are published all or not at all', async () => {
+  await using bench = await setup()
+  const { mill } = bench
+  const published = await mill.publishMany(orders, numbered(1, 12_345))
+  expect(published).toHaveLength(12_345)
+  const read = await mill.streams.read(orders, { after: 4_990, limit: 20 })
+  expect(read.map(({ data }) => data.n)).toEqual(range(4_991, 5_010))
+  expect(read.map(({ id }) => id)).toEqual(published.slice(4_990, 5_010).map(({ id }) => id))
 
-    const bad = (async function* () {
-      yield* numbered(1, 6_000)
-      throw new Error('the source dried up')
-    })()
-    await expect(mill.publishMany(orders, bad)).rejects.toThrow('the source dried up')
-    expect(await mill.streams.list()).toMatchObject([{ head: 12_345, waiting: 0 }])
-  },
-)
+  const bad = (async function* () {
+    yield* numbered(1, 6_000)
+    throw new Error('the source dried up')
+  })()
+  await expect(mill.publishMany(orders, bad)).rejects.toThrow('the source dried up')
+  expect(await mill.streams.list()).toMatchObject([{ head: 12_345, waiting: 0 }])
+})
 
 test(
   'a publishMany whose source publishes other events does not wait for itself',

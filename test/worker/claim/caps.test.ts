@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, test } from 'vitest'
 import { defineJob, typed } from '../../../src/index.ts'
 import { gate } from '../../support/gate.ts'
@@ -43,7 +42,7 @@ test('a kind at its own cap leaves the other slots to other kinds', async () => 
   expect([heavies.peak, lights.peak]).toEqual([3, 5])
 })
 
-test('other kinds do not starve a capped kind', async () => {
+test('other kinds do not starve a capped kind', { tags: ['slow'] }, async () => {
   await using bench = await setup()
   const { mill } = bench
   using heavies = gate()
@@ -63,7 +62,7 @@ test('other kinds do not starve a capped kind', async () => {
   expect(heavies.peak).toBe(1)
 })
 
-test('a kind at its cap leaves its jobs to another worker', async () => {
+test('a kind at its cap leaves its jobs to another worker', { tags: ['slow'] }, async () => {
   await using bench = await setup()
   const { mill } = bench
   using here = gate()

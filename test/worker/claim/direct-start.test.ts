@@ -18,32 +18,28 @@ import { until } from '../../support/until.ts'
 
 const visit = defineJob('visit', { input: typed<string>(), result: typed<string>() })
 
-test(
-  'an idle worker starts a job that its own client enqueues, in the same statement',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await setup()
-    const { mill, sql, schema } = t
-    await using worker = mill.worker().handle(visit, (name) => name)
-    await worker.start()
-    await untilIdle(t)
-    using statements = watchStatements(schema)
-    const { id, outcome } = await mill.enqueue(visit, 'a')
-    expect(outcome).toBe('inserted')
-    await until(async () => (await countRows(sql, schema)).finished === 1)
-    expect(statements.count('enqueue_starting_job')).toBe(1)
-    expect(statements.count('claim_jobs')).toBe(0)
-    expect(await mill.jobs.get(id)).toMatchObject({
-      state: 'completed',
-      run: 1,
-      failures: 0,
-      worker: worker.id,
-      result: 'a',
-    })
-    await assertEachJobInOneTable(sql, schema)
-    await assertRunsRecordedOnce(sql, schema)
-  },
-)
+test('an idle worker starts a job that its own client enqueues, in the same statement', async () => {
+  await using t = await setup()
+  const { mill, sql, schema } = t
+  await using worker = mill.worker().handle(visit, (name) => name)
+  await worker.start()
+  await untilIdle(t)
+  using statements = watchStatements(schema)
+  const { id, outcome } = await mill.enqueue(visit, 'a')
+  expect(outcome).toBe('inserted')
+  await until(async () => (await countRows(sql, schema)).finished === 1)
+  expect(statements.count('enqueue_starting_job')).toBe(1)
+  expect(statements.count('claim_jobs')).toBe(0)
+  expect(await mill.jobs.get(id)).toMatchObject({
+    state: 'completed',
+    run: 1,
+    failures: 0,
+    worker: worker.id,
+    result: 'a',
+  })
+  await assertEachJobInOneTable(sql, schema)
+  await assertRunsRecordedOnce(sql, schema)
+})
 
 test(
   'jobs that are due later, may exist already or belong to other workers are not started directly',

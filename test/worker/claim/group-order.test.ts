@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import type { StoredQueue } from '../../../src/core/stored-queue.ts'
 import type { Turns } from '../../../src/jobs/define/turns.ts'

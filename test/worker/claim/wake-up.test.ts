@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, test } from 'vitest'
 import { createId } from '../../../src/core/id.ts'
 import { defineJob, typed } from '../../../src/index.ts'
@@ -40,53 +39,62 @@ test('a sleeping worker wakes for a new job without a poll', async () => {
   await until(() => bench.started.includes('second'))
 })
 
-test('a worker wakes at the earliest due time of its queues, not before', async () => {
-  await using bench = await manualSetup()
-  const { mill, clock } = bench
-  const started: string[] = []
-  const worker = mill.worker({ queues: ['a', 'b'] }).handle(visit, (name) => {
-    started.push(name)
-  })
-  await mill.enqueue(visit, 'later', { queue: 'a', delay: '20s' })
-  await mill.enqueue(visit, 'sooner', { queue: 'b', delay: '10s' })
-  using statements = watchStatements(bench.schema)
-  await worker.start()
-  await until(() => isListening(bench))
-  // Many claims in one millisecond do not run ahead of the clock.
-  for (const count of [1, 2, 3, 4, 5]) {
-    await mill.enqueue(visit, 'at once', { queue: 'a' })
-    await until(() => started.length === count)
-  }
-  await statements.quiet()
-  clock.advance(9_999)
-  await statements.quiet()
-  expect(started).toHaveLength(5)
-  clock.advance(1)
-  await until(() => started.length === 6)
-  await statements.quiet()
-  clock.advance(10_000)
-  await until(() => started.length === 7)
-  expect(started.slice(5)).toEqual(['sooner', 'later'])
-})
+test(
+  'a worker wakes at the earliest due time of its queues, not before',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await manualSetup()
+    const { mill, clock } = bench
+    const started: string[] = []
+    const worker = mill.worker({ queues: ['a', 'b'] }).handle(visit, (name) => {
+      started.push(name)
+    })
+    await mill.enqueue(visit, 'later', { queue: 'a', delay: '20s' })
+    await mill.enqueue(visit, 'sooner', { queue: 'b', delay: '10s' })
+    using statements = watchStatements(bench.schema)
+    await worker.start()
+    await until(() => isListening(bench))
+    // Many claims in one millisecond do not run ahead of the clock.
+    for (const count of [1, 2, 3, 4, 5]) {
+      await mill.enqueue(visit, 'at once', { queue: 'a' })
+      await until(() => started.length === count)
+    }
+    await statements.quiet()
+    clock.advance(9_999)
+    await statements.quiet()
+    expect(started).toHaveLength(5)
+    clock.advance(1)
+    await until(() => started.length === 6)
+    await statements.quiet()
+    clock.advance(10_000)
+    await until(() => started.length === 7)
+    expect(started.slice(5)).toEqual(['sooner', 'later'])
+  },
+)
 
-test('a job that is due later than a timer can wait does not make the worker spin', async () => {
-  // Only real timers overflow.
-  await using bench = await setup()
-  const started: string[] = []
-  await bench.mill
-    .worker()
-    .handle(visit, (name) => void started.push(name))
-    .start()
-  await until(() => isListening(bench))
-  using statements = watchStatements(bench.schema)
-  await bench.mill.enqueue(visit, 'far', { delay: '52w' })
-  await bench.mill.enqueue(visit, 'near')
-  await until(() => started.includes('near'))
-  await statements.quiet(500)
-})
+test(
+  'a job that is due later than a timer can wait does not make the worker spin',
+  { tags: ['slow'] },
+  async () => {
+    // Only real timers overflow.
+    await using bench = await setup()
+    const started: string[] = []
+    await bench.mill
+      .worker()
+      .handle(visit, (name) => void started.push(name))
+      .start()
+    await until(() => isListening(bench))
+    using statements = watchStatements(bench.schema)
+    await bench.mill.enqueue(visit, 'far', { delay: '52w' })
+    await bench.mill.enqueue(visit, 'near')
+    await until(() => started.includes('near'))
+    await statements.quiet(500)
+  },
+)
 
 test.each(LISTENER_OR_NOT)(
   'due rows that an open transaction locked start soon after it rolls back, with $wake',
+  { tags: ['slow'] },
   async (options) => {
     await using bench = await idleWorker(options)
     const { mill, sql, started } = bench
@@ -105,6 +113,7 @@ test.each(LISTENER_OR_NOT)(
 
 test.each(LISTENER_OR_NOT)(
   'a job that commits long after later ones is found, with $wake',
+  { tags: ['slow'] },
   async (options) => {
     await using bench = await idleWorker(options)
     const { mill, sql, started } = bench
@@ -119,68 +128,80 @@ test.each(LISTENER_OR_NOT)(
   },
 )
 
-test('a job that commits late is found while a stream of others keeps the worker busy', async () => {
-  await using bench = await idleWorker({ wake: 'poll' })
-  const { mill, sql, started } = bench
-  await sql.query('begin')
-  await mill.in(sql).enqueue(visit, 'late')
-  await bench.pass(1_000)
-  const stream = repeatUntilStopped(() => {
-    bench.clock.advance(50)
-    return mill.enqueueMany(
-      visit,
-      Array.from({ length: 50 }, () => 'more'),
-    )
-  })
-  try {
-    await until(() => started.length > 500)
+test(
+  'a job that commits late is found while a stream of others keeps the worker busy',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await idleWorker({ wake: 'poll' })
+    const { mill, sql, started } = bench
+    await sql.query('begin')
+    await mill.in(sql).enqueue(visit, 'late')
+    await bench.pass(1_000)
+    const stream = repeatUntilStopped(() => {
+      bench.clock.advance(50)
+      return mill.enqueueMany(
+        visit,
+        Array.from({ length: 50 }, () => 'more'),
+      )
+    })
+    try {
+      await until(() => started.length > 500)
+      await sql.query('commit')
+      await until(() => started.includes('late'))
+    } finally {
+      await stream.stop()
+    }
+  },
+)
+
+test(
+  'a job that commits late is found while others are always due within a second',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await idleWorker({ wake: 'poll' })
+    const { mill, sql, started } = bench
+    await sql.query('begin')
+    await mill.in(sql).enqueue(visit, 'late')
+    await bench.pass(1_000)
+    const delays = Array.from({ length: 50 }, (_, index) => index * 400)
+    for (const delay of delays) await mill.enqueue(visit, 'tick', { delay })
     await sql.query('commit')
+    await bench.pass(5_000, 400)
     await until(() => started.includes('late'))
-  } finally {
-    await stream.stop()
-  }
-})
+    expect(started.filter((name) => name === 'tick').length).toBeLessThan(delays.length)
+  },
+)
 
-test('a job that commits late is found while others are always due within a second', async () => {
-  await using bench = await idleWorker({ wake: 'poll' })
-  const { mill, sql, started } = bench
-  await sql.query('begin')
-  await mill.in(sql).enqueue(visit, 'late')
-  await bench.pass(1_000)
-  const delays = Array.from({ length: 50 }, (_, index) => index * 400)
-  for (const delay of delays) await mill.enqueue(visit, 'tick', { delay })
-  await sql.query('commit')
-  await bench.pass(5_000, 400)
-  await until(() => started.includes('late'))
-  expect(started.filter((name) => name === 'tick').length).toBeLessThan(delays.length)
-})
-
-test('an idle worker queries once per poll interval, and still finds a job that commits late', async () => {
-  await using bench = await manualSetup()
-  const { mill, sql, clock } = bench
-  const started: string[] = []
-  const worker = mill.worker({ poll: '30s' }).handle(visit, (name) => {
-    started.push(name)
-  })
-  await mill.enqueue(visit, 'first')
-  await worker.start()
-  await until(() => started.length === 1 && isListening(bench))
-  using statements = watchStatements(bench.schema)
-  await statements.quiet()
-  clock.advance(30_000)
-  await statements.quiet()
-  const queryCounts = (): readonly number[] =>
-    ['next_due', 'look_before_marks', 'claim_jobs'].map((name) => statements.count(name))
-  const [due = 0, rescans, claims] = queryCounts()
-  clock.advance(30_000)
-  await statements.quiet()
-  clock.advance(30_000)
-  await statements.quiet()
-  expect(queryCounts()).toEqual([due + 2, rescans, claims])
-  await insertUnannouncedJob(sql)
-  clock.advance(30_000)
-  await until(() => started.includes('old'))
-})
+test(
+  'an idle worker queries once per poll interval, and still finds a job that commits late',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await manualSetup()
+    const { mill, sql, clock } = bench
+    const started: string[] = []
+    const worker = mill.worker({ poll: '30s' }).handle(visit, (name) => {
+      started.push(name)
+    })
+    await mill.enqueue(visit, 'first')
+    await worker.start()
+    await until(() => started.length === 1 && isListening(bench))
+    using statements = watchStatements(bench.schema)
+    await statements.quiet()
+    clock.advance(30_000)
+    await statements.quiet()
+    const queryCounts = (): readonly number[] =>
+      ['next_due', 'look_before_marks', 'claim_jobs'].map((name) => statements.count(name))
+    const [due = 0, rescans, claims] = queryCounts()
+    clock.advance(30_000)
+    await statements.quiet()
+    clock.advance(30_000)
+    await statements.quiet()
+    expect(queryCounts()).toEqual([due + 2, rescans, claims])
+    await insertUnannouncedJob(sql)
+    clock.advance(30_000)
+    await until(() => started.includes('old'))
+  },
+)
 
 test.each(LISTENER_OR_NOT)(
   'a job inserted with an older due time and without a notification is found, with $wake',
@@ -218,30 +239,34 @@ async function isListening({ sql }: Setup): Promise<boolean> {
   return rows.length > 0
 }
 
-test('a job from a producer whose clock is a little ahead costs one claim, and does not start early', async () => {
-  await using bench = await manualSetup()
-  const { mill, clock } = bench
-  const started: string[] = []
-  const worker = mill.worker({ queues: ['a', 'b'] }).handle(visit, (name) => {
-    started.push(name)
-  })
-  await worker.start()
-  await until(() => isListening(bench))
-  using statements = watchStatements(bench.schema)
-  await statements.quiet()
+test(
+  'a job from a producer whose clock is a little ahead costs one claim, and does not start early',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await manualSetup()
+    const { mill, clock } = bench
+    const started: string[] = []
+    const worker = mill.worker({ queues: ['a', 'b'] }).handle(visit, (name) => {
+      started.push(name)
+    })
+    await worker.start()
+    await until(() => isListening(bench))
+    using statements = watchStatements(bench.schema)
+    await statements.quiet()
 
-  using later = watchStatements(bench.schema)
-  await mill.enqueue(visit, 'third', { queue: 'b', delay: 9 })
-  await mill.enqueue(visit, 'first', { queue: 'a', delay: 3 })
-  await mill.enqueue(visit, 'second', { queue: 'a', delay: 6 })
-  for (const count of [1, 2, 3]) {
-    clock.advance(2)
+    using later = watchStatements(bench.schema)
+    await mill.enqueue(visit, 'third', { queue: 'b', delay: 9 })
+    await mill.enqueue(visit, 'first', { queue: 'a', delay: 3 })
+    await mill.enqueue(visit, 'second', { queue: 'a', delay: 6 })
+    for (const count of [1, 2, 3]) {
+      clock.advance(2)
+      await later.quiet()
+      expect(started).toHaveLength(count - 1)
+      clock.advance(1)
+      await until(() => started.length === count)
+    }
     await later.quiet()
-    expect(started).toHaveLength(count - 1)
-    clock.advance(1)
-    await until(() => started.length === count)
-  }
-  await later.quiet()
-  expect(started).toEqual(['first', 'second', 'third'])
-  expect([later.count('claim_jobs'), later.count('next_due')]).toEqual([3, 0])
-})
+    expect(started).toEqual(['first', 'second', 'third'])
+    expect([later.count('claim_jobs'), later.count('next_due')]).toEqual([3, 0])
+  },
+)

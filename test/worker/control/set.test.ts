@@ -9,27 +9,31 @@ import { until } from '../../support/until.ts'
 const task = defineJob('task', { input: typed<number>() })
 const numbers = (length: number): number[] => Array.from({ length }, (_, index) => index)
 
-test('set refuses what mill.worker refuses, and then changes nothing', async () => {
-  await using t = await manualSetup()
-  const worker = t.mill.worker({ concurrency: 3 }).handle(task, () => undefined)
-  const invalid: readonly WorkerOptions[] = [
-    { concurrency: 0 },
-    { concurrency: 1.5 },
-    { concurrency: 5, queues: [] },
-    { queues: { mail: 0 } },
-    { grace: '1s' },
-  ]
-  for (const changes of invalid) expect(() => worker.set(changes)).toThrow(InvalidOptionError)
-  expect(() => worker.set({ queues: [''] })).toThrow(InvalidNameError)
-  worker.set({ concurrency: undefined, queues: { 'tenant-*': 2 } })
-  await worker.start()
-  expect(await until(async () => (await t.mill.workers.list())[0])).toMatchObject({
-    concurrency: 3,
-    queues: [{ name: 'tenant-*', limit: 2 }],
-  })
-  await worker.stop()
-  expect(() => worker.set({ concurrency: 1 })).not.toThrow()
-})
+test(
+  'set refuses what mill.worker refuses, and then changes nothing',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const worker = t.mill.worker({ concurrency: 3 }).handle(task, () => undefined)
+    const invalid: readonly WorkerOptions[] = [
+      { concurrency: 0 },
+      { concurrency: 1.5 },
+      { concurrency: 5, queues: [] },
+      { queues: { mail: 0 } },
+      { grace: '1s' },
+    ]
+    for (const changes of invalid) expect(() => worker.set(changes)).toThrow(InvalidOptionError)
+    expect(() => worker.set({ queues: [''] })).toThrow(InvalidNameError)
+    worker.set({ concurrency: undefined, queues: { 'tenant-*': 2 } })
+    await worker.start()
+    expect(await until(async () => (await t.mill.workers.list())[0])).toMatchObject({
+      concurrency: 3,
+      queues: [{ name: 'tenant-*', limit: 2 }],
+    })
+    await worker.stop()
+    expect(() => worker.set({ concurrency: 1 })).not.toThrow()
+  },
+)
 
 test('a higher concurrency starts more jobs at once, and is reported', async () => {
   await using t = await manualSetup()
@@ -44,65 +48,81 @@ test('a higher concurrency starts more jobs at once, and is reported', async () 
   expect(await countRows(t.sql, t.schema)).toMatchObject({ leases: 4, ready: 5 })
 })
 
-test('a lower concurrency aborts nothing, and starts nothing above it', async () => {
-  await using t = await manualSetup()
-  using first = gate()
-  using last = gate()
-  const seen: number[] = []
-  const worker = t.mill.worker({ concurrency: 4 }).handle(task, async (n, run) => {
-    if (n >= 4) seen.push(worker.running.length)
-    else await (n === 0 ? last : first).enter('')
-    run.signal.throwIfAborted()
-  })
-  await t.mill.enqueueMany(task, numbers(20))
-  await worker.start()
-  await until(() => first.now === 3)
-  worker.set({ concurrency: 2 })
-  await t.mill.enqueue(task, 20)
-  first.open()
-  await until(() => seen.length === 17)
-  last.open()
-  await until(async () => (await countRows(t.sql, t.schema)).finished === 21)
-  expect(Math.max(...seen)).toBe(2)
-})
+test(
+  'a lower concurrency aborts nothing, and starts nothing above it',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    using first = gate()
+    using last = gate()
+    const seen: number[] = []
+    const worker = t.mill.worker({ concurrency: 4 }).handle(task, async (n, run) => {
+      if (n >= 4) seen.push(worker.running.length)
+      else await (n === 0 ? last : first).enter('')
+      run.signal.throwIfAborted()
+    })
+    await t.mill.enqueueMany(task, numbers(20))
+    await worker.start()
+    await until(() => first.now === 3)
+    worker.set({ concurrency: 2 })
+    await t.mill.enqueue(task, 20)
+    first.open()
+    await until(() => seen.length === 17)
+    last.open()
+    await until(async () => (await countRows(t.sql, t.schema)).finished === 21)
+    expect(Math.max(...seen)).toBe(2)
+  },
+)
 
-test('the prefetched jobs of a removed queue go back, and those of an added queue start', async () => {
-  await using t = await manualSetup()
-  using runs = gate()
-  const worker = t.mill
-    .worker({ concurrency: 1, queues: ['old'] })
-    .handle(task, (n, run) => (n === 20 || run.queue === 'new' ? runs.enter(run.queue) : undefined))
-  await t.mill.enqueueMany(task, numbers(100), { queue: 'old' })
-  await t.mill.enqueue(task, 0, { queue: 'new' })
-  await worker.start()
-  await until(async () => runs.now === 1 && (await countRows(t.sql, t.schema)).leases > 1)
-  worker.set({ queues: ['n*'] })
-  // The running job is the only one of its queue with a lease. That of the new queue may be prefetched.
-  await until(async () => (await t.mill.jobs.count({ queue: 'old', state: 'running' })).value === 1)
-  runs.open()
-  await until(() => runs.names.length === 2)
-  await worker.stop()
-  expect(runs.names).toEqual(['old', 'new'])
-  expect(await countRows(t.sql, t.schema)).toMatchObject({ ready: 79, finished: 22 })
-  await assertRunsRecordedOnce(t.sql, t.schema)
-})
+test(
+  'the prefetched jobs of a removed queue go back, and those of an added queue start',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    using runs = gate()
+    const worker = t.mill
+      .worker({ concurrency: 1, queues: ['old'] })
+      .handle(task, (n, run) =>
+        n === 20 || run.queue === 'new' ? runs.enter(run.queue) : undefined,
+      )
+    await t.mill.enqueueMany(task, numbers(100), { queue: 'old' })
+    await t.mill.enqueue(task, 0, { queue: 'new' })
+    await worker.start()
+    await until(async () => runs.now === 1 && (await countRows(t.sql, t.schema)).leases > 1)
+    worker.set({ queues: ['n*'] })
+    // The running job is the only one of its queue with a lease. That of the new queue may be prefetched.
+    await until(
+      async () => (await t.mill.jobs.count({ queue: 'old', state: 'running' })).value === 1,
+    )
+    runs.open()
+    await until(() => runs.names.length === 2)
+    await worker.stop()
+    expect(runs.names).toEqual(['old', 'new'])
+    expect(await countRows(t.sql, t.schema)).toMatchObject({ ready: 79, finished: 22 })
+    await assertRunsRecordedOnce(t.sql, t.schema)
+  },
+)
 
-test('a job that is being enqueued for a direct start goes back if its queue is removed', async () => {
-  await using t = await manualSetup()
-  using sent = watchStatements(t.schema)
-  let calls = 0
-  const worker = t.mill.worker().handle(task, () => void (calls += 1))
-  await worker.start()
-  await sent.quiet(50)
-  const enqueued = t.mill.enqueue(task, 1)
-  worker.set({ queues: { default: 1 } })
-  worker.set({ queues: ['other'] })
-  await enqueued
-  await worker.pause()
-  expect([calls, await countRows(t.sql, t.schema)]).toMatchObject([0, { ready: 1 }])
-})
+test(
+  'a job that is being enqueued for a direct start goes back if its queue is removed',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    using sent = watchStatements(t.schema)
+    let calls = 0
+    const worker = t.mill.worker().handle(task, () => void (calls += 1))
+    await worker.start()
+    await sent.quiet(50)
+    const enqueued = t.mill.enqueue(task, 1)
+    worker.set({ queues: { default: 1 } })
+    worker.set({ queues: ['other'] })
+    await enqueued
+    await worker.pause()
+    expect([calls, await countRows(t.sql, t.schema)]).toMatchObject([0, { ready: 1 }])
+  },
+)
 
-test('a new cap of a queue counts the jobs that run already', async () => {
+test('a new cap of a queue counts the jobs that run already', { tags: ['slow'] }, async () => {
   await using t = await manualSetup()
   using first = gate()
   using later = gate()

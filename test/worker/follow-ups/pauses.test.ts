@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, test } from 'vitest'
 import { complete, mail } from './campaign.ts'
 import type { Campaign } from './campaign.ts'
@@ -28,7 +27,7 @@ test.each([
   ['no name', () => undefined, { mails: ['same'], isWarned: true }],
   ['one name', () => 'mail', { mails: ['same'], isWarned: false }],
   ['a name each', String, { mails: ['same', 'same', 'same'], isWarned: false }],
-])('a call after the last step, with %s', async (_title, nameOf, expected) => {
+])('a call after the last step, with %s', { tags: ['slow'] }, async (_title, nameOf, expected) => {
   const result = await complete(async (run) => {
     await run.step('step', () => 1)
     await run.enqueue(mail, 'same', { name: nameOf(run.carry.next) })
@@ -37,7 +36,7 @@ test.each([
   expect(result).toEqual(expected)
 })
 
-test('identical calls after different steps are all written', async () => {
+test('identical calls after different steps are all written', { tags: ['slow'] }, async () => {
   const result = await complete(async (run) => {
     await run.step(`page ${run.carry.next}`, () => 1)
     await run.enqueue(mail, 'same')

@@ -38,15 +38,19 @@ describe.each(Object.entries(INTERRUPTIONS))('after %s', (_name, interrupt) => {
 })
 
 describe('a handler that counts its attempts gets one job', () => {
-  test.each(['before', 'after'])('with timestamps, if it counts %s the call', async (when) => {
-    const result = await complete(async (run, { clock }) => {
-      if (when === 'before') run.carry.next += 1
-      await run.enqueue(mail, [Date.now(), new Date().toISOString(), clock.now() / 1_000])
-      if (when === 'after') run.carry.next += 1
-      failUntil(run, 3)
-    })
-    expect(result).toEqual({ mails: [expect.anything()], isWarned: false })
-  })
+  test.each(['before', 'after'])(
+    'with timestamps, if it counts %s the call',
+    { tags: ['slow'] },
+    async (when) => {
+      const result = await complete(async (run, { clock }) => {
+        if (when === 'before') run.carry.next += 1
+        await run.enqueue(mail, [Date.now(), new Date().toISOString(), clock.now() / 1_000])
+        if (when === 'after') run.carry.next += 1
+        failUntil(run, 3)
+      })
+      expect(result).toEqual({ mails: [expect.anything()], isWarned: false })
+    },
+  )
 
   test('with the counter in its input, and a warning', async () => {
     const result = await complete(async (run) => {
@@ -61,14 +65,18 @@ test.each([
   ['no name', () => undefined, { mails: [0, 1, 2], isWarned: true }],
   ['one name', () => 'mail', { mails: [2], isWarned: false }],
   ['a name each', (row: number) => `mail ${row}`, { mails: [0, 1, 2], isWarned: false }],
-])('one different call in each run, with %s', async (_title, nameOf, expected) => {
-  const result = await complete(async (run) => {
-    await run.enqueue(mail, run.carry.next, { name: nameOf(run.carry.next) })
-    run.carry.next += 1
-    failUntil(run, 3)
-  })
-  expect(result).toEqual(expected)
-})
+])(
+  'one different call in each run, with %s',
+  { tags: ['slow'] },
+  async (_title, nameOf, expected) => {
+    const result = await complete(async (run) => {
+      await run.enqueue(mail, run.carry.next, { name: nameOf(run.carry.next) })
+      run.carry.next += 1
+      failUntil(run, 3)
+    })
+    expect(result).toEqual(expected)
+  },
+)
 
 test('a partner that allows one page per run loses no page', async () => {
   const { mails } = await complete(async (run) => {
@@ -147,28 +155,36 @@ test('identical calls between steps that change the carry are not doubled', asyn
   expect(mails).toHaveLength(3)
 })
 
-test('calls with different keys or delays are different follow-ups', async () => {
-  const keyed = await complete(async (run) => {
-    await run.enqueue(mail, 'same', { dedup: String((run.carry.next += 1)) })
-    failUntil(run, 2)
-  })
-  const delayed = await complete(async (run) => {
-    await run.enqueue(mail, 'same', { delay: run.carry.next === 0 ? '1d' : '7d' })
-    run.carry.next += 1
-    failUntil(run, 2)
-  })
-  expect([keyed.mails.length, delayed.mails.length]).toEqual([2, 2])
-})
+test(
+  'calls with different keys or delays are different follow-ups',
+  { tags: ['slow'] },
+  async () => {
+    const keyed = await complete(async (run) => {
+      await run.enqueue(mail, 'same', { dedup: String((run.carry.next += 1)) })
+      failUntil(run, 2)
+    })
+    const delayed = await complete(async (run) => {
+      await run.enqueue(mail, 'same', { delay: run.carry.next === 0 ? '1d' : '7d' })
+      run.carry.next += 1
+      failUntil(run, 2)
+    })
+    expect([keyed.mails.length, delayed.mails.length]).toEqual([2, 2])
+  },
+)
 
-test.each(['a wait', 'a rate limit'])('one item per run loses none after %s', async (name) => {
-  const { mails } = await complete(async (run, bench) => {
-    while (run.carry.next < 3) {
-      await run.enqueue(mail, (run.carry.next += 1))
-      await INTERRUPTIONS[name]?.(run, bench)
-    }
-  })
-  expect(mails).toEqual([1, 2, 3])
-})
+test.each(['a wait', 'a rate limit'])(
+  'one item per run loses none after %s',
+  { tags: ['slow'] },
+  async (name) => {
+    const { mails } = await complete(async (run, bench) => {
+      while (run.carry.next < 3) {
+        await run.enqueue(mail, (run.carry.next += 1))
+        await INTERRUPTIONS[name]?.(run, bench)
+      }
+    })
+    expect(mails).toEqual([1, 2, 3])
+  },
+)
 
 /** The first run fails before the last of three items, and the second repeats the whole page. */
 function repeatPage(enqueue: (run: Campaign, id: number, now: number) => Promise<void>) {
@@ -181,12 +197,16 @@ function repeatPage(enqueue: (run: Campaign, id: number, now: number) => Promise
   })
 }
 
-test('a repeated page with an expiry in each input is written once', async () => {
-  const { mails, isWarned } = await repeatPage((run, id, now) =>
-    run.enqueue(mail, { id, extra: now + 86_400_001 }),
-  )
-  expect([mails.length, isWarned]).toEqual([3, false])
-})
+test(
+  'a repeated page with an expiry in each input is written once',
+  { tags: ['slow'] },
+  async () => {
+    const { mails, isWarned } = await repeatPage((run, id, now) =>
+      run.enqueue(mail, { id, extra: now + 86_400_001 }),
+    )
+    expect([mails.length, isWarned]).toEqual([3, false])
+  },
+)
 
 describe.each([
   ['a random value in each input', (id: number) => ({ id, extra: randomUUID() })],
@@ -194,14 +214,14 @@ describe.each([
 ])('a repeated page with %s', (_title, inputOf) => {
   const enqueueUnnamed = (run: Campaign, id: number) => run.enqueue(mail, inputOf(id))
 
-  test('is written once if its calls have names', async () => {
+  test('is written once if its calls have names', { tags: ['slow'] }, async () => {
     const { mails, isWarned } = await repeatPage((run, id) =>
       run.enqueue(mail, inputOf(id), { name: `mail ${id}` }),
     )
     expect([mails.length, isWarned]).toEqual([3, false])
   })
 
-  test('loses no job without names, and causes a warning', async () => {
+  test('loses no job without names, and causes a warning', { tags: ['slow'] }, async () => {
     const { mails, isWarned } = await repeatPage(enqueueUnnamed)
     expect(mails.length).toBeGreaterThanOrEqual(3)
     expect(isWarned).toBe(true)
@@ -216,7 +236,7 @@ describe.each([
 test.each([
   ['planned times', (next: number) => Date.UTC(2040, next), 2],
   ['times that follow the clock', (_next: number, now: number) => now + 3_600_001, 1],
-])('calls that differ only in at: %s', async (_title, at, count) => {
+])('calls that differ only in at: %s', { tags: ['slow'] }, async (_title, at, count) => {
   const { mails } = await complete(async (run, { clock }) => {
     await run.enqueue(mail, 'same', { at: new Date(at(run.carry.next, clock.now())) })
     run.carry.next += 1
@@ -304,7 +324,7 @@ test('a run that has lost its lease saves no calls', async () => {
 test.each([
   ['twice', /already enqueued the follow-up "twice"/],
   ['', /follow-up name/],
-])('the name %j makes the job dead', async (name, message) => {
+])('the name %j makes the job dead', { tags: ['slow'] }, async (name, message) => {
   await using bench = await manualSetup()
   const { id } = await bench.mill.enqueue(campaign)
   const state = await runOnce(bench, id, async (run) => {

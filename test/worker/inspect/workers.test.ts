@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { defineJob, typed } from '../../../src/index.ts'
 import { gate } from '../../support/gate.ts'
@@ -64,7 +65,6 @@ test.each([
   { outcome: 'dead', failures: 1 },
 ])(
   'a killed worker is unresponsive from the expiry of its lease until it reports, if its job is $outcome',
-  { tags: ['slow'] },
   async ({ failures }) => {
     await using t = await manualSetup()
     const { id } = await t.mill.enqueue(digest, 'x', { retry: { failures } })

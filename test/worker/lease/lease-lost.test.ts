@@ -27,43 +27,39 @@ async function twoClients(): Promise<{ first: ManualSetup; second: ManualSetup }
   return { first, second }
 }
 
-test(
-  'a run whose lease expired and whose job another worker took is not settled; the other result stands',
-  { tags: ['slow'] },
-  async () => {
-    const { first, second } = await twoClients()
-    await using _first = first
-    await using _second = second
-    using stalled = gate()
-    using logged = notices(first.schema)
-    const { id } = await first.mill.enqueue(visit, 'x')
-    const slow = first.mill.worker().handle(visit, async () => {
-      await stalled.enter('slow')
-      return 'of the first'
-    })
-    await slow.start()
-    await until(() => stalled.now === 1)
+test('a run whose lease expired and whose job another worker took is not settled; the other result stands', async () => {
+  const { first, second } = await twoClients()
+  await using _first = first
+  await using _second = second
+  using stalled = gate()
+  using logged = notices(first.schema)
+  const { id } = await first.mill.enqueue(visit, 'x')
+  const slow = first.mill.worker().handle(visit, async () => {
+    await stalled.enter('slow')
+    return 'of the first'
+  })
+  await slow.start()
+  await until(() => stalled.now === 1)
 
-    const quick = second.mill.worker().handle(visit, () => 'of the second')
-    await quick.start()
-    await until(async () => {
-      second.clock.advance(1_000)
-      return (await countRows(second.sql, second.schema)).finished === 1
-    })
+  const quick = second.mill.worker().handle(visit, () => 'of the second')
+  await quick.start()
+  await until(async () => {
+    second.clock.advance(1_000)
+    return (await countRows(second.sql, second.schema)).finished === 1
+  })
 
-    stalled.open()
-    await until(() => logged.messages.some((message) => message.startsWith('a run lost its lease')))
-    expect(await second.mill.jobs.get(id)).toMatchObject({
-      state: 'completed',
-      run: 2,
-      failures: 1,
-      result: 'of the second',
-      worker: quick.id,
-    })
-    await assertEachJobInOneTable(second.sql, second.schema)
-    await assertRunsRecordedOnce(second.sql, second.schema)
-  },
-)
+  stalled.open()
+  await until(() => logged.messages.some((message) => message.startsWith('a run lost its lease')))
+  expect(await second.mill.jobs.get(id)).toMatchObject({
+    state: 'completed',
+    run: 2,
+    failures: 1,
+    result: 'of the second',
+    worker: quick.id,
+  })
+  await assertEachJobInOneTable(second.sql, second.schema)
+  await assertRunsRecordedOnce(second.sql, second.schema)
+})
 
 test('a run that lost its job is aborted at its next renewal, and what it throws then is not recorded', async () => {
   await using bench = await manualSetup()

@@ -47,7 +47,7 @@ test('a worker sends a heartbeat at its start and every minute, and none after i
   expect(await readWorkers()).toEqual([])
 })
 
-test('a slow heartbeat does not delay the next one', async () => {
+test('a slow heartbeat does not delay the next one', { tags: ['slow'] }, async () => {
   await using t = await manualSetup()
   const { mill, sql, clock } = t
   const isReported = async () => (await mill.workers.list())[0]?.seenAt.getTime() === clock.now()
@@ -89,7 +89,7 @@ test('the row of a worker that died stays for a day', async () => {
   expect(await names()).toEqual([{ worker: 'missed' }])
 })
 
-test('a heartbeat has the names of kinds and queues as they are', async () => {
+test('a heartbeat has the names of kinds and queues as they are', { tags: ['slow'] }, async () => {
   await using t = await setup()
   const queue = `a "queue", {} \\ é __proto__`
   const odd = defineJob('__proto__')
@@ -118,44 +118,58 @@ test(
   },
 )
 
-test('a worker that has stopped is visible for a day, and counts as alive nowhere', async () => {
-  await using t = await manualSetup()
-  const { mill, clock } = t
-  const worker = await startAndStop(t)
-  const stoppedAt = new Date(clock.now())
-  const { id } = await mill.enqueue(visit)
+test(
+  'a worker that has stopped is visible for a day, and counts as alive nowhere',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const { mill, clock } = t
+    const worker = await startAndStop(t)
+    const stoppedAt = new Date(clock.now())
+    const { id } = await mill.enqueue(visit)
 
-  expect(await mill.workers.list()).toMatchObject([
-    { id: worker, isAlive: false, isStopped: true, seenAt: stoppedAt, kinds: [{ name: 'visit' }] },
-  ])
-  expect((await mill.jobs.stats()).workers).toEqual({ alive: 0, slots: 0, busy: 0 })
-  expect((await mill.jobs.explain(id)).reasons).toMatchObject([
-    { code: 'no-worker', lastSeenAt: stoppedAt },
-  ])
-  clock.advance(60_000)
-  expect(await mill.health.attention()).toMatchObject([
-    { code: 'no-worker', message: expect.stringContaining('the last was seen 1 min ago') },
-  ])
-  clock.advance(86_400_000)
-  expect(await mill.workers.list()).toEqual([])
-})
+    expect(await mill.workers.list()).toMatchObject([
+      {
+        id: worker,
+        isAlive: false,
+        isStopped: true,
+        seenAt: stoppedAt,
+        kinds: [{ name: 'visit' }],
+      },
+    ])
+    expect((await mill.jobs.stats()).workers).toEqual({ alive: 0, slots: 0, busy: 0 })
+    expect((await mill.jobs.explain(id)).reasons).toMatchObject([
+      { code: 'no-worker', lastSeenAt: stoppedAt },
+    ])
+    clock.advance(60_000)
+    expect(await mill.health.attention()).toMatchObject([
+      { code: 'no-worker', message: expect.stringContaining('the last was seen 1 min ago') },
+    ])
+    clock.advance(86_400_000)
+    expect(await mill.workers.list()).toEqual([])
+  },
+)
 
-test('a stop deletes stopped workers after a day, and keeps 1 000 of its replicas', async () => {
-  await using t = await manualSetup()
-  await startAndStop(t)
-  await t.sql.query(`
+test(
+  'a stop deletes stopped workers after a day, and keeps 1 000 of its replicas',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    await startAndStop(t)
+    await t.sql.query(`
     insert into stopped_workers (worker, started_at, stopped_at, concurrency, queues, kinds)
     select 'replica-' || n, started_at, stopped_at, 1, queues, kinds from stopped_workers, generate_series(1, 1100) n
     union all
     select age::text, started_at, stopped_at - age, 1, '{}', '{}'
     from stopped_workers, unnest(array[interval '23 hours', interval '25 hours']) age`)
-  await startAndStop(t)
+    await startAndStop(t)
 
-  const { rows } = await t.sql.query(
-    `select count(*)::int, array_agg(worker) filter (where kinds::text = '{}') as others from stopped_workers`,
-  )
-  expect(rows).toEqual([{ count: 1_001, others: ['23:00:00'] }])
-})
+    const { rows } = await t.sql.query(
+      `select count(*)::int, array_agg(worker) filter (where kinds::text = '{}') as others from stopped_workers`,
+    )
+    expect(rows).toEqual([{ count: 1_001, others: ['23:00:00'] }])
+  },
+)
 
 async function startAndStop({ mill, sql }: ManualSetup): Promise<string> {
   const worker = mill.worker().handle(visit, () => undefined)

@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, test } from 'vitest'
 import { defineJob, defineOutbox, typed } from '../../../src/index.ts'
 import type { HookInput, JobKind, Mill } from '../../../src/index.ts'
@@ -97,6 +96,7 @@ test.for([
   ['dedup', String],
 ] as const)(
   'only jobs from the SQL function enqueue cause a warning about %s',
+  { tags: ['slow'] },
   async ([option, value]) => {
     await using t = await setup()
     const kind: JobKind = defineJob('sync', { input, [option]: value })
@@ -119,6 +119,7 @@ test.for([
   [1, { expires: '1h' }],
 ] as const)(
   'the check of typed jobs takes %i statements a minute with %o',
+  { tags: ['slow'] },
   async ([count, options]) => {
     await using t = await manualSetup()
     const kind = defineJob('sync', { input, ...options })
@@ -129,7 +130,7 @@ test.for([
   },
 )
 
-test('a call that passes the default priority causes no warning', async () => {
+test('a call that passes the default priority causes no warning', { tags: ['slow'] }, async () => {
   await using t = await setup()
   using log = notices(t.schema)
   const kind = defineJob('sync', { input, priority: 1 })

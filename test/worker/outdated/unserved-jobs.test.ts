@@ -39,7 +39,7 @@ async function pass(t: ManualSetup, ...steps: readonly number[]): Promise<void> 
   }
 }
 
-test('a worker warns once about a suspended workflow in the former queue', slow, async () => {
+test('a worker warns once about a suspended workflow in the former queue', async () => {
   await using t = await manualSetup()
   using log = notices(t.schema)
   await t.mill.enqueue(previous, undefined, { group: 'acme' })
@@ -55,47 +55,39 @@ test('a worker warns once about a suspended workflow in the former queue', slow,
   expect(log.messages).toHaveLength(1)
 })
 
-test(
-  'it warns when the last old worker has left, and again for a job after the cure',
-  slow,
-  async () => {
-    await using t = await manualSetup()
-    using log = notices(t.schema)
-    const { id } = await t.mill.enqueue(previous, undefined, later)
-    await start(t, current)
-    await pass(t, 3)
-    const old = await start(t, previous)
-    await pass(t, 5)
-    await old.pause()
-    await pass(t, 60, 5)
-    expect(log.messages).toEqual([])
-    await old.stop()
-    await pass(t, 60, 5)
-    expect(log.messages).toEqual([WARNING])
-    await t.mill.jobs.reschedule(id, { queue: 'shop' })
-    await t.sql.query(`select enqueue('order', 'null')`)
-    await pass(t, 60, 5)
-    expect(log.messages).toEqual([WARNING, WARNING])
-  },
-)
+test('it warns when the last old worker has left, and again for a job after the cure', async () => {
+  await using t = await manualSetup()
+  using log = notices(t.schema)
+  const { id } = await t.mill.enqueue(previous, undefined, later)
+  await start(t, current)
+  await pass(t, 3)
+  const old = await start(t, previous)
+  await pass(t, 5)
+  await old.pause()
+  await pass(t, 60, 5)
+  expect(log.messages).toEqual([])
+  await old.stop()
+  await pass(t, 60, 5)
+  expect(log.messages).toEqual([WARNING])
+  await t.mill.jobs.reschedule(id, { queue: 'shop' })
+  await t.sql.query(`select enqueue('order', 'null')`)
+  await pass(t, 60, 5)
+  expect(log.messages).toEqual([WARNING, WARNING])
+})
 
-test(
-  'the workers of a chosen queue have a minute to start, and a paused queue needs none',
-  slow,
-  async () => {
-    await using t = await manualSetup()
-    using log = notices(t.schema)
-    await t.mill.queues.pause('held')
-    for (const queue of ['bulk', 'held', 'typo'])
-      await t.mill.enqueue(current, undefined, { ...later, queue })
-    await start(t, current)
-    await pass(t, 3, 5, 40)
-    await start(t, current, ['b*'])
-    await pass(t, 20)
-    expect(log.facts).toMatchObject([{ code: 'unserved-queue', queue: 'typo' }])
-    expect(log.messages[0]).toContain('Start a worker')
-  },
-)
+test('the workers of a chosen queue have a minute to start, and a paused queue needs none', async () => {
+  await using t = await manualSetup()
+  using log = notices(t.schema)
+  await t.mill.queues.pause('held')
+  for (const queue of ['bulk', 'held', 'typo'])
+    await t.mill.enqueue(current, undefined, { ...later, queue })
+  await start(t, current)
+  await pass(t, 3, 5, 40)
+  await start(t, current, ['b*'])
+  await pass(t, 20)
+  expect(log.facts).toMatchObject([{ code: 'unserved-queue', queue: 'typo' }])
+  expect(log.messages[0]).toContain('Start a worker')
+})
 
 test.for([
   ['jobs', `'default'`, 15_000],

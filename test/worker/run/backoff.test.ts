@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, test } from 'vitest'
 import { retryDelay } from '../../../src/core/backoff.ts'
 import { defineJob, RetryIn, typed } from '../../../src/index.ts'
@@ -49,56 +48,68 @@ test.each<[Backoff, readonly number[]]>([
   expect(delays).toEqual(expected)
 })
 
-test('with jitter each delay is determined by its job and number of failures, in integer milliseconds', async () => {
-  await using bench = await manualSetup()
-  const kind = defineJob('fails', { input: typed<undefined>(), retry: { failures: 5 } })
-  const delays = await delaysOf(bench, kind, () => {
-    throw new Error('no')
-  })
-  const { rows } = await bench.sql.query<{ id: string; options: string }>(
-    'select id, options::text from jobs',
-  )
-  const { backoff } = decodePolicy(rows[0]?.options ?? null)
-  const id = rows[0]?.id ?? ''
-  expect(delays).toEqual(
-    [1, 2, 3, 4].map((failures) => Math.floor(retryDelay(backoff, id, failures))),
-  )
-})
+test(
+  'with jitter each delay is determined by its job and number of failures, in integer milliseconds',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await manualSetup()
+    const kind = defineJob('fails', { input: typed<undefined>(), retry: { failures: 5 } })
+    const delays = await delaysOf(bench, kind, () => {
+      throw new Error('no')
+    })
+    const { rows } = await bench.sql.query<{ id: string; options: string }>(
+      'select id, options::text from jobs',
+    )
+    const { backoff } = decodePolicy(rows[0]?.options ?? null)
+    const id = rows[0]?.id ?? ''
+    expect(delays).toEqual(
+      [1, 2, 3, 4].map((failures) => Math.floor(retryDelay(backoff, id, failures))),
+    )
+  },
+)
 
-test('a job is not run before it is due again, not even by a millisecond', async () => {
-  await using bench = await manualSetup()
-  const { mill, clock } = bench
-  const kind = defineJob('fails', {
-    retry: { failures: 3, backoff: { type: 'fixed', base: '5s', jitter: 0 } },
-  })
-  let runs = 0
-  const worker = mill.worker().handle(kind, () => {
-    runs += 1
-    throw new Error('no')
-  })
-  using statements = watchStatements(bench.schema)
-  const { id } = await mill.enqueue(kind)
-  await worker.start()
-  for (const failures of [1, 2]) {
-    await until(async () => (await mill.jobs.get(id))?.failures === failures)
-    clock.advance(4_999)
-    await statements.quiet()
-    expect(runs).toBe(failures)
-    clock.advance(1)
-  }
-  await until(async () => (await mill.jobs.get(id))?.state === 'dead')
-  expect(runs).toBe(3)
-  expect(clock.now()).toBe(NOON + 10_000)
-})
+test(
+  'a job is not run before it is due again, not even by a millisecond',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await manualSetup()
+    const { mill, clock } = bench
+    const kind = defineJob('fails', {
+      retry: { failures: 3, backoff: { type: 'fixed', base: '5s', jitter: 0 } },
+    })
+    let runs = 0
+    const worker = mill.worker().handle(kind, () => {
+      runs += 1
+      throw new Error('no')
+    })
+    using statements = watchStatements(bench.schema)
+    const { id } = await mill.enqueue(kind)
+    await worker.start()
+    for (const failures of [1, 2]) {
+      await until(async () => (await mill.jobs.get(id))?.failures === failures)
+      clock.advance(4_999)
+      await statements.quiet()
+      expect(runs).toBe(failures)
+      clock.advance(1)
+    }
+    await until(async () => (await mill.jobs.get(id))?.state === 'dead')
+    expect(runs).toBe(3)
+    expect(clock.now()).toBe(NOON + 10_000)
+  },
+)
 
-test('a handler that keeps requesting retries ends at the limit of failures', async () => {
-  await using bench = await manualSetup()
-  const kind = defineJob('fails', { input: typed<undefined>(), retry: { failures: 4 } })
-  const delays = await delaysOf(bench, kind, () => {
-    throw new RetryIn('10m')
-  })
-  expect(delays).toEqual([600_000, 600_000, 600_000])
-})
+test(
+  'a handler that keeps requesting retries ends at the limit of failures',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await manualSetup()
+    const kind = defineJob('fails', { input: typed<undefined>(), retry: { failures: 4 } })
+    const delays = await delaysOf(bench, kind, () => {
+      throw new RetryIn('10m')
+    })
+    expect(delays).toEqual([600_000, 600_000, 600_000])
+  },
+)
 
 test('the retry options stored with the job decide, not the current ones of the kind', async () => {
   await using bench = await manualSetup()

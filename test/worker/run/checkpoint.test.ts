@@ -14,38 +14,34 @@ const copy = defineJob('copy', {
   retry: { backoff: { type: 'fixed', base: '1s', jitter: 0 } },
 })
 
-test(
-  'a checkpoint is saved at once, and after a crash the next run resumes from it',
-  { tags: ['slow'] },
-  async () => {
-    await using bench = await manualSetup()
-    const { mill, clock, sql } = bench
-    using runs = gate()
-    const seen: number[] = []
-    const worker = mill.worker().handle(copy, async (_input, run) => {
-      seen.push(run.carry.line)
-      if (run.number > 1) return
-      run.carry.line = 100
-      await run.checkpoint()
-      run.carry.line = 150
-      await runs.enter('first')
-    })
-    const { id } = await mill.enqueue(copy)
-    await worker.start()
-    await until(() => runs.now === 1)
-    expect(await mill.jobs.get(id)).toMatchObject({ state: 'running', carry: { line: 100 } })
-    // As if the worker had been another process, killed here.
-    await sql.query(`update leases set worker = 'gone:1:x', lease_ends_at = $1`, [
-      instantText(NOON - 5_000),
-    ])
-    await until(() => {
-      clock.advance(1_000)
-      return seen.length === 2
-    })
-    expect(seen).toEqual([0, 100])
-    runs.open()
-  },
-)
+test('a checkpoint is saved at once, and after a crash the next run resumes from it', async () => {
+  await using bench = await manualSetup()
+  const { mill, clock, sql } = bench
+  using runs = gate()
+  const seen: number[] = []
+  const worker = mill.worker().handle(copy, async (_input, run) => {
+    seen.push(run.carry.line)
+    if (run.number > 1) return
+    run.carry.line = 100
+    await run.checkpoint()
+    run.carry.line = 150
+    await runs.enter('first')
+  })
+  const { id } = await mill.enqueue(copy)
+  await worker.start()
+  await until(() => runs.now === 1)
+  expect(await mill.jobs.get(id)).toMatchObject({ state: 'running', carry: { line: 100 } })
+  // As if the worker had been another process, killed here.
+  await sql.query(`update leases set worker = 'gone:1:x', lease_ends_at = $1`, [
+    instantText(NOON - 5_000),
+  ])
+  await until(() => {
+    clock.advance(1_000)
+    return seen.length === 2
+  })
+  expect(seen).toEqual([0, 100])
+  runs.open()
+})
 
 test('a checkpoint of a run that lost its lease writes nothing and throws', async () => {
   await using bench = await manualSetup()

@@ -1,4 +1,3 @@
-// @module-tag slow
 import { setTimeout as pause } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import * as z from 'zod'
@@ -155,6 +154,7 @@ test.each([
   ['not awaited, and not JSON', (run: First) => void Reflect.apply(run.enqueue, run, [next, 1n])],
 ])(
   'an invalid follow-up ends the job at once, and its work is not repeated: %s',
+  { tags: ['slow'] },
   async (_how, enqueue) => {
     await using bench = await manualSetup()
     const { id, enqueued } = await runOnce(bench, async (run) => {
@@ -179,38 +179,42 @@ test('a follow-up with a key merges with the job that waits', async () => {
   expect(await bench.mill.jobs.get(waiting.id)).toMatchObject({ input: 'after' })
 })
 
-test('a follow-up whose id or key an open transaction holds delays no other run', async () => {
-  await using bench = await setup()
-  const { mill, sql } = bench
-  const app = await bench.session()
-  const id = createId(NOON)
-  await app.query('begin')
-  await mill.in(app).enqueue(next, 'mine', { id })
-  await mill.in(app).enqueue(keyed, 'mine')
-  await using worker = mill.worker().handle(first, async (input, run) => {
-    if (input === 'id') await run.enqueue(next, 'late', { id })
-    if (input === 'key') await run.enqueue(keyed, 'late')
-  })
-  await worker.start()
-  const held = [await mill.enqueue(first, 'id'), await mill.enqueue(first, 'key')]
-  await until(async () => {
-    const { rows } = await sql.query(
-      `select from pg_stat_activity
+test(
+  'a follow-up whose id or key an open transaction holds delays no other run',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await setup()
+    const { mill, sql } = bench
+    const app = await bench.session()
+    const id = createId(NOON)
+    await app.query('begin')
+    await mill.in(app).enqueue(next, 'mine', { id })
+    await mill.in(app).enqueue(keyed, 'mine')
+    await using worker = mill.worker().handle(first, async (input, run) => {
+      if (input === 'id') await run.enqueue(next, 'late', { id })
+      if (input === 'key') await run.enqueue(keyed, 'late')
+    })
+    await worker.start()
+    const held = [await mill.enqueue(first, 'id'), await mill.enqueue(first, 'key')]
+    await until(async () => {
+      const { rows } = await sql.query(
+        `select from pg_stat_activity
        where datname = current_database() and wait_event_type = 'Lock' and query like '%"jobs"%'`,
-    )
-    return rows.length > 0
-  })
-  const others = await mill.enqueueMany(first, ['a', 'b', 'c'])
-  await until(async () => (await sql.query('select from finished')).rows.length === others.length)
-  for (const each of held) {
-    expect(await mill.jobs.get(each.id)).toMatchObject({ state: 'running' })
-  }
-  await app.query('commit')
-  await until(async () => (await sql.query('select from finished')).rows.length === 5)
-  expect(await mill.jobs.get(id)).toMatchObject({ input: 'mine' })
-})
+      )
+      return rows.length > 0
+    })
+    const others = await mill.enqueueMany(first, ['a', 'b', 'c'])
+    await until(async () => (await sql.query('select from finished')).rows.length === others.length)
+    for (const each of held) {
+      expect(await mill.jobs.get(each.id)).toMatchObject({ state: 'running' })
+    }
+    await app.query('commit')
+    await until(async () => (await sql.query('select from finished')).rows.length === 5)
+    expect(await mill.jobs.get(id)).toMatchObject({ input: 'mine' })
+  },
+)
 
-test('hundreds of follow-ups of one run are all written', async () => {
+test('hundreds of follow-ups of one run are all written', { tags: ['slow'] }, async () => {
   await using bench = await manualSetup()
   const { enqueued } = await runOnce(bench, (run) => {
     for (let index = 0; index < 700; index += 1) void run.enqueue(next, String(index))
@@ -218,17 +222,21 @@ test('hundreds of follow-ups of one run are all written', async () => {
   expect(enqueued).toHaveLength(700)
 })
 
-test('a settlement whose response was lost writes its follow-ups once', async () => {
-  await using proxy = await proxyTo(await databaseOfFile())
-  await using bench = await setup({ database: proxy.url })
-  const lost = proxy.dropResponse('settle_runs')
-  const { id, enqueued } = await runOnce(bench, (run) => run.enqueue(next, 'a'))
-  await lost
-  expect(enqueued).toEqual([['next', 'a']])
-  expect(await bench.mill.jobs.get(id)).toMatchObject({ state: 'completed', run: 1 })
-})
+test(
+  'a settlement whose response was lost writes its follow-ups once',
+  { tags: ['slow'] },
+  async () => {
+    await using proxy = await proxyTo(await databaseOfFile())
+    await using bench = await setup({ database: proxy.url })
+    const lost = proxy.dropResponse('settle_runs')
+    const { id, enqueued } = await runOnce(bench, (run) => run.enqueue(next, 'a'))
+    await lost
+    expect(enqueued).toEqual([['next', 'a']])
+    expect(await bench.mill.jobs.get(id)).toMatchObject({ state: 'completed', run: 1 })
+  },
+)
 
-test('enqueuing on a run that has ended is an error', async () => {
+test('enqueuing on a run that has ended is an error', { tags: ['slow'] }, async () => {
   await using bench = await manualSetup()
   let run: First | undefined
   await runOnce(bench, (current) => {

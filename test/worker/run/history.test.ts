@@ -67,7 +67,7 @@ test.each([
   ['more than the maximum', { limit: 10_001 }],
   ['a string', { limit: '5' }],
   ['an unknown option', { last: 5 }],
-])('run.history rejects %s', async (_what, options) => {
+])('run.history rejects %s', { tags: ['slow'] }, async (_what, options) => {
   await using bench = await manualSetup()
   const { mill } = bench
   let thrown: unknown

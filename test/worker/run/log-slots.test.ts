@@ -1,3 +1,4 @@
+// @module-tag slow
 import { defineJob } from 'millrace'
 import type { Run } from 'millrace'
 import { expect, test } from 'vitest'
@@ -52,42 +53,34 @@ async function watchEnds({ sql, schema }: Setup) {
 
 const finished = async ({ sql, schema }: Setup) => (await countRows(sql, schema)).finished
 
-test(
-  'while lines wait, a bounded number of further jobs start, and none ends',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await setup()
-    const linesAtEnd = await watchEnds(t)
-    const { started, unblock } = await startBlocked(t, 20, (run) => run.log('a'))
-    await until(() => started.length >= 3)
-    for (let check = 0; check < 20; check += 1) expect(await finished(t)).toBe(0)
-    expect(started.length).toBeLessThanOrEqual(5)
+test('while lines wait, a bounded number of further jobs start, and none ends', async () => {
+  await using t = await setup()
+  const linesAtEnd = await watchEnds(t)
+  const { started, unblock } = await startBlocked(t, 20, (run) => run.log('a'))
+  await until(() => started.length >= 3)
+  for (let check = 0; check < 20; check += 1) expect(await finished(t)).toBe(0)
+  expect(started.length).toBeLessThanOrEqual(5)
 
-    await unblock()
-    await until(async () => (await finished(t)) === 20)
-    expect(await linesAtEnd()).toEqual(Array.from({ length: 20 }, () => 1))
-  },
-)
+  await unblock()
+  await until(async () => (await finished(t)) === 20)
+  expect(await linesAtEnd()).toEqual(Array.from({ length: 20 }, () => 1))
+})
 
-test(
-  'jobs that log faster than the database writes keep their slots',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await setup()
-    const { started, unblock } = await startBlocked(t, 3, (run) => {
-      for (let line = 0; line < 600; line += 1) run.log('x'.repeat(2_000))
-    })
-    const waiting = `select from pg_locks where relation = 'barrier'::regclass and not granted`
-    await until(async () => (await t.sql.query(waiting)).rowCount === 1)
-    expect(started.length).toBeLessThan(3)
+test('jobs that log faster than the database writes keep their slots', async () => {
+  await using t = await setup()
+  const { started, unblock } = await startBlocked(t, 3, (run) => {
+    for (let line = 0; line < 600; line += 1) run.log('x'.repeat(2_000))
+  })
+  const waiting = `select from pg_locks where relation = 'barrier'::regclass and not granted`
+  await until(async () => (await t.sql.query(waiting)).rowCount === 1)
+  expect(started.length).toBeLessThan(3)
 
-    await unblock()
-    await until(async () => (await finished(t)) === 3)
-    expect((await t.sql.query('select from logs')).rowCount).toBe(1_800)
-  },
-)
+  await unblock()
+  await until(async () => (await finished(t)) === 3)
+  expect((await t.sql.query('select from logs')).rowCount).toBe(1_800)
+})
 
-test('a write that hangs does not stop the worker', { tags: ['slow'] }, async () => {
+test('a write that hangs does not stop the worker', async () => {
   await using t = await setup({ timeoutMs: NEVER_MS })
   const { unblock } = await startBlocked(t, 50, (run) => run.log('a'))
   await until(async () => (await finished(t)) === 50)
@@ -95,7 +88,7 @@ test('a write that hangs does not stop the worker', { tags: ['slow'] }, async ()
   await until(async () => (await t.sql.query('select from logs')).rowCount === 50)
 })
 
-test('a shutdown records the runs whose lines still wait', { tags: ['slow'] }, async () => {
+test('a shutdown records the runs whose lines still wait', async () => {
   await using t = await setup()
   const { worker, started, unblock } = await startBlocked(t, 2, (run) => run.log('a'))
   await until(() => started.length === 2)
@@ -129,7 +122,7 @@ test.for<[string, (text: string) => unknown]>([
   ['a line that the handler has cut', (text) => logText(text.slice(0, 100))],
   ['a truncated note', noteText],
   ['a recorded error', (text) => recordError(new Error(text))],
-])('%s does not keep the original text in memory', { tags: ['slow'] }, ([, shorten]) => {
+])('%s does not keep the original text in memory', ([, shorten]) => {
   const before = liveHeap()
   const kept = Array.from({ length: 40 }, (_, page) =>
     shorten(JSON.stringify({ page, body: 'x'.repeat(500_000) })),

@@ -88,38 +88,34 @@ test('a run that throws below the limit of failures waits for its backoff, recor
   expect(rows).toMatchObject([{ id, state: 'pending', last_error: { message: 'too far' } }])
 })
 
-test(
-  'a run that throws at the limit of failures leaves its job dead',
-  { tags: ['slow'] },
-  async () => {
-    await using bench = await manualSetup()
-    const { mill, clock, sql, schema } = bench
-    let runs = 0
-    const worker = mill.worker().handle(visit, () => {
-      runs += 1
-      throw new Error(`failure ${runs}`)
-    })
-    const { id } = await mill.enqueue(visit, 'x')
-    await worker.start()
-    await until(async () => {
-      clock.advance(1_000)
-      return (await mill.jobs.get(id))?.state === 'dead'
-    })
-    expect(runs).toBe(3)
-    expect(await mill.jobs.get(id)).toMatchObject({
-      reason: 'failed',
-      run: 3,
-      failures: 3,
-      error: { message: 'failure 3' },
-    })
-    expect(await collect(mill.jobs.journal(id))).toMatchObject([
-      { outcome: 'retried', run: 1 },
-      { outcome: 'retried', run: 2 },
-      { outcome: 'dead', run: 3 },
-    ])
-    await assertRunsRecordedOnce(sql, schema)
-  },
-)
+test('a run that throws at the limit of failures leaves its job dead', async () => {
+  await using bench = await manualSetup()
+  const { mill, clock, sql, schema } = bench
+  let runs = 0
+  const worker = mill.worker().handle(visit, () => {
+    runs += 1
+    throw new Error(`failure ${runs}`)
+  })
+  const { id } = await mill.enqueue(visit, 'x')
+  await worker.start()
+  await until(async () => {
+    clock.advance(1_000)
+    return (await mill.jobs.get(id))?.state === 'dead'
+  })
+  expect(runs).toBe(3)
+  expect(await mill.jobs.get(id)).toMatchObject({
+    reason: 'failed',
+    run: 3,
+    failures: 3,
+    error: { message: 'failure 3' },
+  })
+  expect(await collect(mill.jobs.journal(id))).toMatchObject([
+    { outcome: 'retried', run: 1 },
+    { outcome: 'retried', run: 2 },
+    { outcome: 'dead', run: 3 },
+  ])
+  await assertRunsRecordedOnce(sql, schema)
+})
 
 test.each([
   ['thrown', () => Promise.reject(new GiveUp('no such user'))],

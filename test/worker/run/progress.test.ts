@@ -37,44 +37,48 @@ test('jobs.get shows the progress of a running job within a second', async () =>
   runs.open()
 })
 
-test('progress is written at most once a second, the latest of all runs together', async () => {
-  await using bench = await manualSetup()
-  const { mill, clock } = bench
-  using runs = gate()
-  let writes = 0
-  const listener = (message: unknown): void => {
-    if (typeof message !== 'object' || message === null || !('statement' in message)) return
-    if (message.statement === 'save_progress') writes += 1
-  }
-  statementChannel.start.subscribe(listener)
-  try {
-    const all: Run[] = []
-    const worker = mill.worker().handle(load, async (name, run) => {
-      all.push(run)
-      await runs.enter(name)
-    })
-    const [job] = await mill.enqueueMany(load, ['a', 'b', 'c'])
-    await worker.start()
-    await until(() => runs.now === 3)
-    for (let done = 1; done <= 100; done += 1) {
-      for (const run of all) run.progress(done, 300)
-      clock.advance(30)
+test(
+  'progress is written at most once a second, the latest of all runs together',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await manualSetup()
+    const { mill, clock } = bench
+    using runs = gate()
+    let writes = 0
+    const listener = (message: unknown): void => {
+      if (typeof message !== 'object' || message === null || !('statement' in message)) return
+      if (message.statement === 'save_progress') writes += 1
     }
-    // A second after the first report, and a second after the first report since then.
-    await until(() => writes === 2)
-    clock.advance(1_000)
-    await until(async () => {
-      const seen = progressOf(await mill.jobs.get(job?.id ?? ''))
-      return JSON.stringify(seen) === '{"done":100,"total":300}'
-    })
-    expect(writes).toBe(3)
-    clock.advance(5_000)
-    expect(writes).toBe(3)
-    runs.open()
-  } finally {
-    statementChannel.start.unsubscribe(listener)
-  }
-})
+    statementChannel.start.subscribe(listener)
+    try {
+      const all: Run[] = []
+      const worker = mill.worker().handle(load, async (name, run) => {
+        all.push(run)
+        await runs.enter(name)
+      })
+      const [job] = await mill.enqueueMany(load, ['a', 'b', 'c'])
+      await worker.start()
+      await until(() => runs.now === 3)
+      for (let done = 1; done <= 100; done += 1) {
+        for (const run of all) run.progress(done, 300)
+        clock.advance(30)
+      }
+      // A second after the first report, and a second after the first report since then.
+      await until(() => writes === 2)
+      clock.advance(1_000)
+      await until(async () => {
+        const seen = progressOf(await mill.jobs.get(job?.id ?? ''))
+        return JSON.stringify(seen) === '{"done":100,"total":300}'
+      })
+      expect(writes).toBe(3)
+      clock.advance(5_000)
+      expect(writes).toBe(3)
+      runs.open()
+    } finally {
+      statementChannel.start.unsubscribe(listener)
+    }
+  },
+)
 
 test('the progress of a run that lost its lease does not overwrite that of the next run', async () => {
   await using bench = await manualSetup()
@@ -108,7 +112,7 @@ test('the progress of a run that lost its lease does not overwrite that of the n
 test.each([
   ['a string', 'half'],
   ['undefined', undefined],
-])('run.progress rejects %s', async (_what, done) => {
+])('run.progress rejects %s', { tags: ['slow'] }, async (_what, done) => {
   await using bench = await manualSetup()
   const { mill } = bench
   let thrown: unknown

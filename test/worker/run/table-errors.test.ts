@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, test } from 'vitest'
 import { defineJob, defineOutbox, GiveUp, typed } from '../../../src/index.ts'
 import type { Run } from '../../../src/index.ts'
@@ -50,6 +49,7 @@ test.each<[string, string, Handler]>([
   ['a call', 'children', (run) => run.call(child)],
 ])(
   'a table error in %s is not a failure, and the journal has it',
+  { tags: ['slow'] },
   async (_what, table, handler) => {
     await using t = await manualSetup()
 
@@ -71,21 +71,25 @@ test.each<[string, Handler]>([
     'GiveUp',
     (run) => checkpoint(run).catch((cause: unknown) => Promise.reject(new GiveUp('no', { cause }))),
   ],
-])('an error of %s is a failure', async (_what, handler) => {
+])('an error of %s is a failure', { tags: ['slow'] }, async (_what, handler) => {
   await using t = await manualSetup()
   expect(await runWithBroken(t, 'carries', handler)).toMatchObject({ state: 'dead', failures: 1 })
 })
 
-test('a handle throws a table error, and can complete its job after the repair', async () => {
-  await using t = await manualSetup()
-  await t.sql.query("alter table finished add constraint broken check (state <> 'completed')")
-  await t.mill.enqueue(child)
-  const [handle] = await t.mill.claim({ kinds: [child] })
+test(
+  'a handle throws a table error, and can complete its job after the repair',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    await t.sql.query("alter table finished add constraint broken check (state <> 'completed')")
+    await t.mill.enqueue(child)
+    const [handle] = await t.mill.claim({ kinds: [child] })
 
-  await expect(handle?.complete()).rejects.toMatchObject({ sqlstate: '23514' })
-  await t.sql.query('alter table finished drop constraint broken')
-  expect(await handle?.complete()).toBe(true)
-})
+    await expect(handle?.complete()).rejects.toMatchObject({ sqlstate: '23514' })
+    await t.sql.query('alter table finished drop constraint broken')
+    expect(await handle?.complete()).toBe(true)
+  },
+)
 
 test('an at-most-once job is not repeated after a table error', async () => {
   await using t = await manualSetup()

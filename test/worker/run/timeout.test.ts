@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, test } from 'vitest'
 import { defineJob, RunTimeoutError, typed } from '../../../src/index.ts'
 import type { Run } from '../../../src/index.ts'

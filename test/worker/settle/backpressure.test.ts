@@ -32,7 +32,6 @@ async function heldWhileBlocked(
 
 test.for([0, 10])(
   'with ahead: %i a worker holds at most five times concurrency plus prefetch',
-  SLOW,
   async (ahead) => {
     await using t = await manualSetup()
     await t.mill.enqueueMany(single, numbers(JOBS))

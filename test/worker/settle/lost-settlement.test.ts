@@ -28,7 +28,6 @@ test.each([
   ['settle_runs', visit, ['a', 'b', 'fails'], { jobs: 3, ready: 1, leases: 0, finished: 2 }],
 ] as const)(
   '%s that committed and whose response was lost is found, not repeated, and no lost lease is reported',
-  { tags: ['slow'] },
   async (statement, kind, names, settled) => {
     await using proxy = await proxyTo(await databaseOfFile())
     await using bench = await setup({ database: proxy.url })

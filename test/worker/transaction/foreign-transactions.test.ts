@@ -1,4 +1,3 @@
-// @module-tag slow
 import { defineJob } from 'millrace'
 import { Pool } from 'pg'
 import { expect, onTestFinished, test, vi } from 'vitest'
@@ -24,6 +23,7 @@ async function watchedPool(url: string) {
 
 test.for(['a job', 'a step'])(
   'the transaction of %s sets the isolation level only after it has found another one',
+  { tags: ['slow'] },
   async (form) => {
     await using t = await setup()
     const { pool, sent } = await watchedPool(t.url)
@@ -74,16 +74,20 @@ test.for(['read committed', 'serializable'])(
   },
 )
 
-test("the application's own transaction(fn) is called once at a stricter level", async () => {
-  await using t = await setup()
-  const client = await t.session()
-  let calls = 0
-  async function transaction(fn: (tx: typeof client) => Promise<unknown>) {
-    calls += 1
-    await client.query('begin isolation level serializable')
-    await fn(client)
-    await client.query('commit')
-  }
-  const { job } = await bookOnce(t, (run) => run.transaction({ transaction }, async () => {}))
-  expect([job?.state, calls]).toEqual(['completed', 1])
-})
+test(
+  "the application's own transaction(fn) is called once at a stricter level",
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const client = await t.session()
+    let calls = 0
+    async function transaction(fn: (tx: typeof client) => Promise<unknown>) {
+      calls += 1
+      await client.query('begin isolation level serializable')
+      await fn(client)
+      await client.query('commit')
+    }
+    const { job } = await bookOnce(t, (run) => run.transaction({ transaction }, async () => {}))
+    expect([job?.state, calls]).toEqual(['completed', 1])
+  },
+)

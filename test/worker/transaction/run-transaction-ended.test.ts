@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, test } from 'vitest'
 import { defineJob, RunTimeoutError, typed } from '../../../src/index.ts'
 import type { Run } from '../../../src/index.ts'
@@ -138,27 +137,31 @@ test('a cancel during the transaction aborts the signal; if the callback returns
   expect(await done.runs()).toEqual([1])
 })
 
-test('the server ends a transaction that idles for longer than the lease', async () => {
-  await using bench = await setup()
-  const brief = defineJob('brief', { lease: '1s', retry: { failures: 1 } })
-  const { mill } = bench
-  const done = await effects(bench)
-  await using worker = mill.worker().handle(brief, (_input, run) =>
-    run.transaction(async (tx) => {
-      await tx.query(done.insert, [run.id, run.number])
-      await until(async () => {
-        const { rows } = await bench.sql.query(
-          `select from pg_stat_activity
+test(
+  'the server ends a transaction that idles for longer than the lease',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await setup()
+    const brief = defineJob('brief', { lease: '1s', retry: { failures: 1 } })
+    const { mill } = bench
+    const done = await effects(bench)
+    await using worker = mill.worker().handle(brief, (_input, run) =>
+      run.transaction(async (tx) => {
+        await tx.query(done.insert, [run.id, run.number])
+        await until(async () => {
+          const { rows } = await bench.sql.query(
+            `select from pg_stat_activity
            where datname = current_database() and state = 'idle in transaction'
              and application_name = 'millrace transaction'`,
-        )
-        return rows.length === 0
-      })
-      await tx.query('select 1')
-    }),
-  )
-  const { id } = await mill.enqueue(brief)
-  await worker.start()
-  await until(async () => (await mill.jobs.get(id))?.state === 'dead')
-  expect(await done.runs()).toEqual([])
-})
+          )
+          return rows.length === 0
+        })
+        await tx.query('select 1')
+      }),
+    )
+    const { id } = await mill.enqueue(brief)
+    await worker.start()
+    await until(async () => (await mill.jobs.get(id))?.state === 'dead')
+    expect(await done.runs()).toEqual([])
+  },
+)

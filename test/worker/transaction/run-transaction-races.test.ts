@@ -101,31 +101,35 @@ test.each(['handler', 'statement', 'step'])(
   },
 )
 
-test('a forced cancel that cannot end a transaction of the application says so, and stays requested', async () => {
-  await using bench = await setup()
-  const { mill, url } = bench
-  const pool = new Pool({ connectionString: url }).on('error', () => undefined)
-  onTestFinished(() => pool.end())
-  const done = await effects(bench)
-  using runs = gate()
-  const worker = mill.worker().handle(book, (_input, run) =>
-    run.transaction(pool, async (tx) => {
-      await tx.query(done.insert, [run.id, run.number])
-      await runs.enter('written')
-    }),
-  )
-  const { id } = await mill.enqueue(book, 'x')
-  await worker.start()
-  await until(() => runs.now === 1)
-  await expect(mill.jobs.cancel(id, { force: true })).rejects.toMatchObject({ sqlstate: '55P03' })
-  expect(await mill.jobs.get(id)).toMatchObject({ cancelRequestedAt: expect.any(Date) })
-  expect(worker.running).toEqual([])
+test(
+  'a forced cancel that cannot end a transaction of the application says so, and stays requested',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await setup()
+    const { mill, url } = bench
+    const pool = new Pool({ connectionString: url }).on('error', () => undefined)
+    onTestFinished(() => pool.end())
+    const done = await effects(bench)
+    using runs = gate()
+    const worker = mill.worker().handle(book, (_input, run) =>
+      run.transaction(pool, async (tx) => {
+        await tx.query(done.insert, [run.id, run.number])
+        await runs.enter('written')
+      }),
+    )
+    const { id } = await mill.enqueue(book, 'x')
+    await worker.start()
+    await until(() => runs.now === 1)
+    await expect(mill.jobs.cancel(id, { force: true })).rejects.toMatchObject({ sqlstate: '55P03' })
+    expect(await mill.jobs.get(id)).toMatchObject({ cancelRequestedAt: expect.any(Date) })
+    expect(worker.running).toEqual([])
 
-  runs.open()
-  expect(await mill.jobs.cancel(id, { force: true })).toMatchObject({ applied: 1 })
-  expect(await done.runs()).toEqual([])
-  await worker.stop()
-})
+    runs.open()
+    expect(await mill.jobs.cancel(id, { force: true })).toMatchObject({ applied: 1 })
+    expect(await done.runs()).toEqual([])
+    await worker.stop()
+  },
+)
 
 test('while a transaction is open its lease and all others are renewed in time', async () => {
   await using bench = await manualSetup()

@@ -33,32 +33,28 @@ test('effects and settlement commit together, and run.transaction returns what t
   expect(rows).toEqual([{ together: true }])
 })
 
-test(
-  'an error in the callback rolls everything back, and fails the run unless the handler catches it',
-  { tags: ['slow'] },
-  async () => {
-    await using failing = await manualSetup()
-    const failed = await bookOnce(failing, (run, done) =>
+test('an error in the callback rolls everything back, and fails the run unless the handler catches it', async () => {
+  await using failing = await manualSetup()
+  const failed = await bookOnce(failing, (run, done) =>
+    run.transaction(async (tx) => {
+      await tx.query(done.insert, [run.id, run.number])
+      throw new Error('no money')
+    }),
+  )
+  expect(failed).toMatchObject({ runs: [], job: { state: 'pending', failures: 1 } })
+
+  await using catching = await manualSetup()
+  const caught = await bookOnce(catching, async (run, done) => {
+    await thrownBy(
       run.transaction(async (tx) => {
         await tx.query(done.insert, [run.id, run.number])
         throw new Error('no money')
       }),
     )
-    expect(failed).toMatchObject({ runs: [], job: { state: 'pending', failures: 1 } })
-
-    await using catching = await manualSetup()
-    const caught = await bookOnce(catching, async (run, done) => {
-      await thrownBy(
-        run.transaction(async (tx) => {
-          await tx.query(done.insert, [run.id, run.number])
-          throw new Error('no money')
-        }),
-      )
-      return run.pause({ for: '1m' })
-    })
-    expect(caught).toMatchObject({ runs: [], job: { state: 'pending', waiting: 'paused' } })
-  },
-)
+    return run.pause({ for: '1m' })
+  })
+  expect(caught).toMatchObject({ runs: [], job: { state: 'pending', waiting: 'paused' } })
+})
 
 test('a transaction in which the callback ignored a failed statement does not commit', async () => {
   await using bench = await manualSetup()
@@ -209,7 +205,7 @@ test.each([
   ['a non-function', [5]],
   ['a database without a function', [{ transaction: () => undefined }]],
   ['an object that opens no transaction', [{}, async () => undefined]],
-])('run.transaction rejects %s', async (_what, args) => {
+])('run.transaction rejects %s', { tags: ['slow'] }, async (_what, args) => {
   await using bench = await manualSetup()
   let thrown: unknown
   await bookOnce(bench, async (run) => {

@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, test } from 'vitest'
 import * as z from 'zod'
 import { defineJob, defineOutbox, typed } from '../../../src/index.ts'
@@ -63,41 +62,45 @@ test('a job that a worker of another release cannot read waits for one that can,
   await assertRunsRecordedOnce(sql, schema)
 })
 
-test('a new required field kills none of the jobs that wait, and is reported once', async () => {
-  await using bench = await manualSetup()
-  const { mill, clock, sql, schema } = bench
-  const next = defineJob('mail', {
-    input: z.object({ to: z.string(), locale: z.string() }),
-    retry,
-  })
-  using logged = notices(schema)
-  await mill.enqueueMany(
-    loose,
-    Array.from({ length: 300 }, () => ({ to: 'ada' })),
-  )
-  for (const ms of [0, 1_000, 2_000]) {
-    clock.advance(ms)
-    await rejectAll(bench, next)
-  }
-  const { rows } = await sql.query('select run, failures, count(*)::int from ready group by 1, 2')
-  expect(rows).toEqual([{ run: 3, failures: 0, count: 300 }])
-  const warnings = logged.messages.filter((message) => message.includes('"mail"'))
-  // One of each worker.
-  expect(warnings).toHaveLength(3)
-  expect(warnings[0]).toContain('cannot be read by this worker')
-  await assertEachJobInOneTable(sql, schema)
-  // Fixed: the field has a default.
-  const fixed = defineJob('mail', {
-    input: z.object({ to: z.string(), locale: z.string().default('en') }),
-  })
-  const worker = mill.worker({ concurrency: 50 }).handle(fixed, () => undefined)
-  await worker.start()
-  clock.advance(4_000)
-  await until(
-    async () =>
-      (await sql.query(`select from finished where state = 'completed'`)).rowCount === 300,
-  )
-})
+test(
+  'a new required field kills none of the jobs that wait, and is reported once',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await manualSetup()
+    const { mill, clock, sql, schema } = bench
+    const next = defineJob('mail', {
+      input: z.object({ to: z.string(), locale: z.string() }),
+      retry,
+    })
+    using logged = notices(schema)
+    await mill.enqueueMany(
+      loose,
+      Array.from({ length: 300 }, () => ({ to: 'ada' })),
+    )
+    for (const ms of [0, 1_000, 2_000]) {
+      clock.advance(ms)
+      await rejectAll(bench, next)
+    }
+    const { rows } = await sql.query('select run, failures, count(*)::int from ready group by 1, 2')
+    expect(rows).toEqual([{ run: 3, failures: 0, count: 300 }])
+    const warnings = logged.messages.filter((message) => message.includes('"mail"'))
+    // One of each worker.
+    expect(warnings).toHaveLength(3)
+    expect(warnings[0]).toContain('cannot be read by this worker')
+    await assertEachJobInOneTable(sql, schema)
+    // Fixed: the field has a default.
+    const fixed = defineJob('mail', {
+      input: z.object({ to: z.string(), locale: z.string().default('en') }),
+    })
+    const worker = mill.worker({ concurrency: 50 }).handle(fixed, () => undefined)
+    await worker.start()
+    clock.advance(4_000)
+    await until(
+      async () =>
+        (await sql.query(`select from finished where state = 'completed'`)).rowCount === 300,
+    )
+  },
+)
 
 test('a worker of a fixed release runs at its start the jobs that were unreadable for hours, and no others early', async () => {
   await using bench = await manualSetup()
@@ -144,27 +147,31 @@ test('a worker of a fixed release runs at its start the jobs that were unreadabl
   expect(clock.now()).toBeLessThan(late.getTime() - 1_800_000)
 })
 
-test('so does a worker on a pattern, in queues that none of its own names lead to', async () => {
-  await using bench = await manualSetup()
-  const { mill, clock, sql } = bench
-  await mill.enqueue(loose, { to: 'ada', cc: 'bob' }, { queue: 'tenant-7' })
-  await mill.enqueue(loose, { to: 'eve', cc: 'bob' }, { queue: 'other' })
-  await rejectAll(bench, strict, 'all')
-  const late = new Date(clock.now() + 3_600_000)
-  await sql.query('update ready set due_at = $1', [late])
-  const seen: string[] = []
-  await mill
-    .worker({ queues: ['tenant-*'] })
-    .handle(loose, ({ to }) => void seen.push(to))
-    .start()
-  await until(() => {
-    clock.advance(100)
-    return seen.length === 1
-  })
-  expect(seen).toEqual(['ada'])
-  const { rows } = await sql.query('select queue, due_at from ready')
-  expect(rows).toEqual([{ queue: 'other', due_at: late }])
-})
+test(
+  'so does a worker on a pattern, in queues that none of its own names lead to',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await manualSetup()
+    const { mill, clock, sql } = bench
+    await mill.enqueue(loose, { to: 'ada', cc: 'bob' }, { queue: 'tenant-7' })
+    await mill.enqueue(loose, { to: 'eve', cc: 'bob' }, { queue: 'other' })
+    await rejectAll(bench, strict, 'all')
+    const late = new Date(clock.now() + 3_600_000)
+    await sql.query('update ready set due_at = $1', [late])
+    const seen: string[] = []
+    await mill
+      .worker({ queues: ['tenant-*'] })
+      .handle(loose, ({ to }) => void seen.push(to))
+      .start()
+    await until(() => {
+      clock.advance(100)
+      return seen.length === 1
+    })
+    expect(seen).toEqual(['ada'])
+    const { rows } = await sql.query('select queue, due_at from ready')
+    expect(rows).toEqual([{ queue: 'other', due_at: late }])
+  },
+)
 
 test('a schema whose own database is down delays its jobs, and fails none', async () => {
   await using bench = await manualSetup()
