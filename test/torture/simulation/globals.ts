@@ -38,9 +38,7 @@ export function replaceTimers(scheduler: Scheduler): void {
         task = scheduler.schedule(scheduler.now() + ms, fire, host)
         return timer
       },
-      close() {
-        if (task !== undefined) task.isCancelled = true
-      },
+      close: () => task?.cancel(),
     }
     return timer.refresh()
   }

@@ -21,7 +21,7 @@ export interface Task {
   readonly host: HostState | undefined
   /** Only the server's tasks return a promise. Virtual time stands still until it settles. */
   run(): Promise<void> | void
-  isCancelled: boolean
+  cancel(): void
 }
 
 /** Runs one task at a time, in the order of virtual time. */
@@ -46,9 +46,16 @@ export function createScheduler(): Scheduler {
   let now = 0
 
   function schedule(at: number, run: Task['run'], host?: HostState): Task {
-    const task = { at, run, host, isCancelled: false }
+    const task: Task = { at, run, host, cancel: () => cancel(task) }
     tasks.splice(tasks.findLastIndex((other) => other.at > at) + 1, 0, task)
     return task
+  }
+
+  function cancel(task: Task): void {
+    for (const list of [tasks, task.host?.overdue ?? []]) {
+      const index = list.indexOf(task)
+      if (index >= 0) list.splice(index, 1)
+    }
   }
 
   function createHost(): Host {
@@ -75,7 +82,6 @@ export function createScheduler(): Scheduler {
 
   function takeTask(): Task {
     for (let task = tasks.pop(); task && task.at < MAX_DURATION_MS; task = tasks.pop()) {
-      if (task.isCancelled) continue
       if (task.host?.overdue === undefined) return task
       task.host.overdue.push(task)
     }

@@ -63,7 +63,7 @@ export async function createServer(
   }
 
   function prepare({ timers, statementAt, transactionAt }: Session): void {
-    for (const timer of timers.splice(0)) timer.isCancelled = true
+    for (const timer of timers.splice(0)) timer.cancel()
     setClock(now(), statementAt, transactionAt)
   }
 
