@@ -4,7 +4,13 @@ import { expect, onTestFinished } from 'vitest'
 import type { PgPool } from '../../src/database/connect.ts'
 import { freshDatabase } from './database.ts'
 import type { FreshDatabase } from './database.ts'
-import { endKeptClients, keepClient, keptClient, keptProcessIds, poolOfKept } from './kept-clients.ts'
+import {
+  endKeptClients,
+  keepClient,
+  keptClient,
+  keptProcessIds,
+  poolOfKept,
+} from './kept-clients.ts'
 import { schemaOf, SCHEMAS, TEMPLATE } from './migrated-template.ts'
 import { databaseFingerprint, emptySchema, schemaFingerprint } from './schema-reuse.ts'
 

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
-import { postgresBinaries } from './postgres-binaries.ts'
+import { packagedNative, postgresBinaries } from './postgres-binaries.ts'
 import { startServer } from './postgres-server.ts'
 import { runSql } from './sql.ts'
 import { until } from './until.ts'
@@ -75,7 +75,7 @@ test('a server ends with the process that started it, even if that is killed', a
 })
 
 test('binaries without symbolic links or in an unreachable folder are repaired in a copy', async () => {
-  const { postgres } = postgresBinaries()
+  const { postgres } = postgresBinaries(packagedNative())
   const hidden = mkdtempSync(join(tmpdir(), 'millrace-hidden-'))
   const native = join(hidden, 'native')
   cpSync(dirname(dirname(postgres)), native, { recursive: true, verbatimSymlinks: true })

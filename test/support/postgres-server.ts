@@ -111,6 +111,8 @@ function settings(given: Readonly<Record<string, string>> = {}): string[] {
     listen_addresses: '127.0.0.1',
     unix_socket_directories: '',
     fsync: 'off',
+    // The server from npm has no JIT compiler. Other builds would spend seconds in theirs.
+    jit_provider: 'none',
     ...given,
   }
   return Object.entries(all).flatMap(([name, value]) => ['-c', `${name}=${value}`])
