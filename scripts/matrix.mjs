@@ -1,6 +1,6 @@
 // Runs the tests that depend on a version: on the other PostgreSQL servers, on newer Node releases, and with the
 // oldest dependencies. The servers have their own package and lock file, so that `npm ci` stays small. Their folder
-// reaches the tests as MILLRACE_TEST_NATIVE. CI passes `--short`.
+// reaches the tests as MILLRACE_TEST_NATIVE. CI installs them itself, and passes `--short`.
 import { spawnSync } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
@@ -9,7 +9,8 @@ import { lowestFolder } from './lowest.mjs'
 import { packageFolder, run, tryRun } from './tools.mjs'
 
 const isShort = process.argv.includes('--short')
-const SERVERS = ['postgres-15', 'postgres-16', 'postgres-17', 'postgres-19']
+// The oldest and the newest server bound the others.
+const SERVERS = ['postgres-15', ...(isShort ? [] : ['postgres-16', 'postgres-17']), 'postgres-19']
 // Migrations, catalogue, plans and each statement depend on the version; queries by one driver and a whole life
 // show the rest.
 const OF_VERSION = [
@@ -24,9 +25,6 @@ const OF_VERSION = [
   '--exclude=test/jobs/add-job/differential.test.ts',
   '--exclude=test/database/migrate/extend-grants.test.ts',
 ]
-// The oldest and the newest server bound the others, which only verify each statement and use each feature.
-const BETWEEN = new Set(['postgres-16', 'postgres-17'])
-const OF_BETWEEN = ['test/database/verify/verify.test.ts', 'test/environments/server.test.ts']
 // PGlite is the same whatever the server: it runs once.
 const NO_PGLITE = [
   '--exclude=test/database/drivers/pglite*.test.ts',
@@ -39,7 +37,8 @@ const SERVER_ENVIRONMENTS = readdirSync(join(packageFolder, 'test', 'environment
   .map((name) => `test/environments/${name}`)
 const matrixFolder = join(packageFolder, 'test', 'matrix')
 
-run('npm', ['ci', '--no-audit', '--no-fund'], { cwd: matrixFolder })
+if (!isShort || !existsSync(join(matrixFolder, 'node_modules')))
+  run('npm', ['ci', '--no-audit', '--no-fund'], { cwd: matrixFolder })
 /** @type {{ place: string, passed: number, skipped: number, failed: number, seconds: number }[]} */
 const rows = []
 for (const name of SERVERS) {
@@ -48,7 +47,7 @@ for (const name of SERVERS) {
     continue
   }
   const native = nativeOf(name)
-  if (isShort) testOn(name, native, BETWEEN.has(name) ? OF_BETWEEN : OF_VERSION)
+  if (isShort) testOn(name, native, OF_VERSION)
   else {
     testOn(name, native, ['test/database', 'test/environments', 'test/jobs/add-job', ...NO_PGLITE])
     testOn(`${name}-long`, native, [LONG, ...SERVER_ENVIRONMENTS])

@@ -1,4 +1,5 @@
 import { test } from 'vitest'
+import { isShortRun } from '../support/short-run.ts'
 import { openMillrace } from './millrace-side.ts'
 import { createObserver } from './observer.ts'
 import type { Observer } from './observer.ts'
@@ -12,12 +13,13 @@ export function testScenarios<Peer>(
   for (const scenario of scenarios) {
     // oxlint-disable-next-line vitest/valid-title -- it is a string
     test.concurrent(scenario.title, async ({ expect }) => {
-      const [peer, millrace] = await Promise.all([
-        observe(openPeer, scenario.peer),
-        observe(openMillrace, scenario.millrace),
-      ])
       const expected =
         'same' in scenario ? { peer: scenario.same, millrace: scenario.same } : scenario.differs
+      const [peer, millrace] = await Promise.all([
+        // The peer's version is locked, so only the full run checks its side.
+        isShortRun ? expected.peer : observe(openPeer, scenario.peer),
+        observe(openMillrace, scenario.millrace),
+      ])
       expect({ peer, millrace }).toEqual({ peer: expected.peer, millrace: expected.millrace })
     })
   }

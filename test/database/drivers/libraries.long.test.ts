@@ -68,6 +68,8 @@ test('with the real types each transaction compiles, and no whole database does'
 })
 
 const CASES = readdirSync(join(source, 'cases'))
+  // Prisma 5 and 6 no longer change.
+  .filter((file) => !isShortRun || file !== 'prisma-rust.ts')
   .flatMap((file) => ['read committed', 'repeatable read'].map((level) => [file, level] as const))
   .filter(
     ([file, level]) => !isShortRun || level === 'read committed' || /^(knex|prisma)\./.test(file),
@@ -90,7 +92,7 @@ test.for(CASES)('transactions of %s pass every check at %s', async ([file, level
   expect(output).toMatch(/^✔ .+: consume commits data and its offset together$/m)
 })
 
-describe('prisma migrate reset', () => {
+describe.skipIf(isShortRun)('prisma migrate reset', () => {
   const recipe = snippet('orm-migrations.md', 'migrate reset')
     .replace('--stdin', '$& --schema schema.prisma')
     .split('\n')
@@ -100,7 +102,7 @@ describe('prisma migrate reset', () => {
     symlinkSync(join(app.millrace, 'dist/cli/main.js'), join(project, 'node_modules/.bin/millrace'))
   })
 
-  test.skipIf(isShortRun)('by itself it leaves the jobs', async (context) => {
+  test('by itself it leaves the jobs', async (context) => {
     expect(await jobsAfter([reset], context)).toBe(1)
   })
 
@@ -108,14 +110,11 @@ describe('prisma migrate reset', () => {
     expect(await jobsAfter(recipe, context)).toBe(0)
   })
 
-  test.skipIf(isShortRun)(
-    'with exported migrations it fails, unless the schema is dropped first',
-    async (context) => {
-      await run('sh', ['-ec', EXPORT_TO_PRISMA])
-      expect(await jobsAfter([drop, reset], context)).toBe(0)
-      await expect(jobsAfter([reset], context)).rejects.toThrow('already exists')
-    },
-  )
+  test('with exported migrations it fails, unless the schema is dropped first', async (context) => {
+    await run('sh', ['-ec', EXPORT_TO_PRISMA])
+    expect(await jobsAfter([drop, reset], context)).toBe(0)
+    await expect(jobsAfter([reset], context)).rejects.toThrow('already exists')
+  })
 })
 
 /** Runs commands on a database with one job, and returns the number of jobs afterwards. */

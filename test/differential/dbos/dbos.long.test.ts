@@ -4,10 +4,12 @@ import { testScenarios } from '../test-scenarios.ts'
 import { dbosScenarios } from './scenarios.ts'
 import { launchDbos } from './side.ts'
 
-const peers = installPeers('test/differential/dbos/package')
-const dbos = await launchDbos(peers.load)
+let dbos: ReturnType<typeof launchDbos> | undefined
 afterAll(async () => {
-  await dbos[Symbol.asyncDispose]()
+  await (await dbos)?.[Symbol.asyncDispose]()
 })
 
-testScenarios(dbosScenarios, async () => dbos)
+testScenarios(
+  dbosScenarios,
+  () => (dbos ??= launchDbos(installPeers('test/differential/dbos/package').load)),
+)
