@@ -30,7 +30,14 @@ export interface Work {
   readonly batch?: string
 }
 
-export interface Attempt extends Application, Work {
+export interface RunningApplication extends Application {
+  /** Aborts just before the worker begins to shut down. */
+  readonly shutdown: AbortSignal
+}
+
+export interface Attempt extends RunningApplication, Work {
+  /** The result of `run.patched`, if the code of this run calls it. */
+  readonly patch: Promise<boolean> | undefined
   emit(fact: RunFact): void
 }
 

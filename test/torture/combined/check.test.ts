@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { check, hasHappened, RULES } from './check.ts'
 import { parseCombination } from './combinations.ts'
 import { DIMENSIONS } from './dimensions.ts'
+import { expectedFailureOf } from './expected-failures.ts'
 import { historyOf } from './history.ts'
 import type { Entry, History, ObservedJob } from './history.ts'
 import { ITEMS, LEASE_MS } from './kinds.ts'
@@ -94,6 +95,7 @@ const overtaken = [a.call, a.start, b.call, a.did({ what: 'failing', item: 0 }),
 const noOptions = a.did({ what: 'options', hasTimeout: false })
 const deployed = { what: 'deployed' } as const
 const followUp = { trial: 'trial', job: 'a', revision: 1, label: 'attempt' }
+const invalid = { what: 'enqueued-invalid', job: 'x', key: 'subject', since: 0 } as const
 
 const VIOLATIONS: Record<string, Example> = {
   'every-job-ends': { jobs: [{ state: 'pending' }] },
@@ -156,6 +158,7 @@ const VIOLATIONS: Record<string, Example> = {
   'no-input-copied': { facts: [a.call, b.call, { ...again.start, revisions: [2] }] },
   'duplicates-merge': { features: 'dedup=record', facts: [a.call, b.call] },
   'outbox-order': { features: 'handler=outbox', facts: [...overtaken, again.start] },
+  'invalid-input-waits': { facts: [invalid], jobs: [{ id: 'x', state: 'dead' }] },
   'one-lease': { facts: [a.start, again.start, a.end] },
   'live-is-exclusive': { features: 'dedup=rerun', facts: overlap },
   'outbox-one-at-a-time': { features: 'handler=outbox', facts: overlap },
@@ -301,4 +304,75 @@ test('an outage explains only the failures of runs that it interrupted', () => {
 test('a job must see the rows of the transaction that enqueued it', () => {
   const facts = [...healthy.facts, { what: 'receipt-missing', job: 'a', revision: 1 } as const]
   expect(violatedRules({ ...healthy, facts })).toEqual(['only-if-committed'])
+})
+
+const recorded = [a.start, ...a.work, a.did({ what: 'step-recorded', item: 0 })]
+const retrying = { what: 'retrying', job: 'a' } as const
+
+test('a restart repeats every step', () => {
+  const facts = [...recorded, a.did({ what: 'restarting' }), again.start]
+  const jobs = [{ run: 2, ...ended('paused') }]
+  expect(violatedRules({ facts, jobs })).toContain('carry-skips-nothing')
+  expect(violatedRules({ facts: [...facts, ...again.work], jobs })).not.toContain('steps-once')
+})
+
+test('a retry from a step repeats that step, and no earlier one', () => {
+  const facts = [...recorded, retrying, again.start]
+  const retry = {
+    features: 'event=retry-from,workflow=steps',
+    jobs: [{ run: 2, ...ended('redriven') }],
+  }
+  expect(violatedRules({ ...retry, facts })).toContain('carry-skips-nothing')
+  expect(violatedRules({ ...retry, facts: [...facts, ...again.work] })).toContain('steps-once')
+})
+
+test('after-grace forbids an early abort, and a new step during the shutdown', () => {
+  const features = 'event=deploy,abort=after-grace,workflow=steps'
+  const stopping = [a.start, a.did({ what: 'stopping', since: 0 })]
+  for (const wrong of [[a.abort('ShutdownError')], [a.did({ what: 'survived' }), ...a.work]]) {
+    expect(violatedRules({ features, facts: [...stopping, ...wrong] })).toContain(
+      'deploy-is-no-failure',
+    )
+  }
+})
+
+test('no message overtakes an invalid one', () => {
+  const facts = [invalid, a.call, a.start, { what: 'cancelling', job: 'x' } as const]
+  expect(violatedRules({ features: 'handler=outbox', facts })).toContain('outbox-order')
+})
+
+/** For each violation of the rule, whether it is an expected failure. */
+function expectations(rule: string, example: Example): readonly boolean[] {
+  const violations = check(history(example)).filter((each) => each.rule === rule)
+  return violations.map((each) => expectedFailureOf(history(example), each) !== undefined)
+}
+
+test('a second at-most-once effect is an expected failure only in code without the patch', () => {
+  const paid = [a.start, a.did({ what: 'patched', value: true }), ...a.work]
+  const repeatedBy = (side: RunFact) =>
+    expectations('step-at-most-once', {
+      features: 'workflow=steps,steps=lacks-patch',
+      facts: [...paid, again.start, again.did(side), ...again.work],
+    })
+  expect(repeatedBy({ what: 'unpatched' })).toEqual([true])
+  expect(repeatedBy({ what: 'patched', value: true })).toEqual([false])
+})
+
+test('a superseded workflow is an expected failure only before its first recorded step', () => {
+  const supersededAfter = (facts: readonly FactData[]) =>
+    expectations('no-input-lost', {
+      features: 'workflow=steps,dedup=rerun',
+      facts: [a.call, b.call, ...facts, a.did({ what: 'failing', item: 0 })],
+      jobs: [{ state: 'cancelled', successor: 'b' }],
+    })
+  expect(supersededAfter([a.start, ...a.work])).toEqual([true])
+  expect(supersededAfter(recorded)).toEqual([false])
+})
+
+test('a slot that an invalid job holds is an expected failure only if the limit counts jobs', () => {
+  const facts = [invalid, { what: 'blocked', job: 'a', holds: 'slot' } as const]
+  const heldWith = (features: string) =>
+    expectations('invalid-input-waits', { features, facts, jobs: [{ id: 'x' }] })
+  expect(heldWith('limit=queue-1,quota=counts-jobs')).toEqual([true])
+  expect(heldWith('limit=queue-1')).toEqual([false])
 })

@@ -4,6 +4,7 @@ import type { History, Rule } from './history.ts'
 import { DECLARATION_RULES } from './rules/declarations.ts'
 import { EFFECT_RULES } from './rules/effects.ts'
 import { EXCLUSION_RULES } from './rules/exclusion.ts'
+import { INVALID_INPUT_RULES } from './rules/invalid-inputs.ts'
 import { KEY_RULES } from './rules/keys.ts'
 import { LONG_JOB_RULES } from './rules/long-jobs.ts'
 import { OUTCOME_RULES } from './rules/outcomes.ts'
@@ -22,6 +23,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
   ...OUTCOME_RULES,
   ...EFFECT_RULES,
   ...KEY_RULES,
+  ...INVALID_INPUT_RULES,
   ...EXCLUSION_RULES,
   ...DECLARATION_RULES,
   ...LONG_JOB_RULES,

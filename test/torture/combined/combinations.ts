@@ -22,10 +22,12 @@ const CONFLICTS = new Set(
   }),
 )
 
+export const PINNED_COMBINATIONS: readonly Combination[] = PINNED.flatMap(expand)
+
 /** A covering array: every valid set of `strength` features occurs in at least one combination. */
 export function coveringArray(seed: number, strength: number): readonly Combination[] {
   const random = seededRandom(seed)
-  const rows = PINNED.flatMap(expand)
+  const rows = [...PINNED_COMBINATIONS]
   const covered = new Set(rows.flatMap((row) => tuplesOf(row, strength)))
   // Each row starts from an uncovered tuple, and adds the features that cover most others.
   function rank(domain: readonly Feature[], chosen: readonly Feature[]): readonly Feature[] {

@@ -3,7 +3,7 @@
  * failure is shrunk. docs/contributing/long-tests.md describes how to add a dimension.
  */
 export const DIMENSIONS = {
-  /** What happens to the first job, in its last item. See `events.ts`. */
+  /** What happens to the first job. See `events.ts`. */
   event: [
     'none',
     'error',
@@ -20,6 +20,8 @@ export const DIMENSIONS = {
     'sql-cancel',
     'retry',
     'bulk-retry',
+    'retry-from',
+    'restart',
     'ended-session',
     'deadlock',
     'worker-pause',
@@ -30,6 +32,8 @@ export const DIMENSIONS = {
     'freeze',
     'disconnect',
   ],
+  /** The item or step in which the event happens. */
+  hit: ['last', 'first'],
   cancel: ['cooperative', 'forced'],
   /** How the first run of every job ends, before the event. */
   firstRun: ['none', 'error', '429', 'pause'],
@@ -40,6 +44,8 @@ export const DIMENSIONS = {
   client: ['default', 'defers', 'never-defers', 'version-check'],
   /** How every job of the trial is created. See `origins.ts`. */
   origin: ['call', 'bulk', 'sql', 'declared', 'copy', 'follow-up'],
+  /** A job that the schema rejects comes before all others, or follows the first on its key. See `invalid-input.ts`. */
+  input: ['valid', 'invalid-ahead', 'invalid-behind'],
   /** How a deploy changes the kind after its first jobs were enqueued. See `old-release.ts`. */
   change: ['none', 'adds-queue', 'adds-limit', 'tightens-limit', 'adds-options'],
   handler: ['single', 'batch', 'outbox', 'claim'],
@@ -67,8 +73,12 @@ export const DIMENSIONS = {
   /** `named-later`: like `per-item`, with names from the second run on. */
   followUps: ['none', 'per-item', 'per-attempt', 'named', 'named-later'],
   workflow: ['none', 'steps', 'sleep', 'child', 'caught-child', 'counted-children', 'signals'],
-  /** `checked`: a patch, result schemas, and calls that fail on a mismatch. `renamed`: in every second run. */
-  steps: ['plain', 'checked', 'renamed', 'at-most-once'],
+  /**
+   * `checked`: a patch, result schemas, and calls that fail on a mismatch. `renamed`: in every second run.
+   * In the last two, a patch replaces one at-most-once step with another. The code gets that patch
+   * at the event, or lacks it in the run after the event. See `patches.ts`.
+   */
+  steps: ['plain', 'checked', 'renamed', 'at-most-once', 'adds-patch', 'lacks-patch'],
   output: ['none', 'set'],
   transaction: ['none', 'worker', 'library'],
   hook: ['none', 'set'],
@@ -77,6 +87,8 @@ export const DIMENSIONS = {
   /** Held during the event and around the transaction, or acquired after the event and inside it. */
   lock: ['none', 'outer', 'inner'],
   connections: ['unlimited', '4'],
+  /** The worker's option. */
+  abort: ['at-stop', 'after-grace'],
   /** Whether workers listen through a second URL. */
   listenUrl: ['none', 'set'],
   /** See `side-work.ts`. */
@@ -135,14 +147,26 @@ export const CONSTRAINTS: readonly (readonly [Values, Values])[] = [
   // On a slow machine, the waits would use up the timeout before the event.
   [{ workflow: ['signals'] }, except('event', 'timeout', 'hang')],
   [{ timeout: ['handler'] }, { handler: ['single', 'batch'] }],
-  [{ event: ['ended-session'] }, { transaction: ['worker'] }],
+  [{ event: ['ended-session'] }, { transaction: ['worker'], hit: ['last'] }],
+  [{ event: ['restart'] }, { handler: ['single'] }],
+  [{ event: ['retry-from'] }, except('workflow', 'none')],
+  // To these values, such a job looks like one after a pause or a plain retry.
+  [
+    { event: ['restart', 'retry-from'] },
+    {
+      ...except('dedup', 'keep', 'independent', 'throttle', 'record'),
+      ...except('limit', 'group', 'cap-1'),
+    },
+  ],
+  // Each further setting of a process needs another wave.
+  [{ abort: ['after-grace'] }, { event: ['deploy', 'abandon'], connections: ['unlimited'] }],
   // Without a limit of crashes, a job that shares its process survives ten more kills.
   [{ event: ['always-kill'] }, { retry: ['crashes', 'at-most-once'] }],
   [{ firstRun: ['error'] }, { retry: ['failures', 'crashes'] }],
   [{ output: ['set'] }, { handler: ['single', 'batch'] }],
-  [{ steps: ['checked', 'renamed', 'at-most-once'] }, except('workflow', 'none')],
+  [except('steps', 'plain'), except('workflow', 'none')],
   [
-    { steps: ['at-most-once'] },
+    { steps: ['at-most-once', 'adds-patch', 'lacks-patch'] },
     {
       transaction: NONE,
       event: [
@@ -255,6 +279,7 @@ export const PINNED: readonly string[] = [
   'output=set,event=error|kill,workflow=none|child,carry=none|position',
   'output=set,event=429,firstRun=pause,calls=after,dedup=live|merge,carry=position',
   'steps=checked,workflow=child,change=adds-options',
+  'event=kill,hit=first,workflow=steps,steps=adds-patch',
   'quota=counts-jobs,limit=group-1|queue-1,workflow=sleep|child,event=error',
   'dedup=merging-rerun,limit=tenant|cost,origin=call|bulk',
 ]

@@ -3,9 +3,16 @@ import { GiveUp, RateLimited } from 'millrace'
 import { collect } from '../../support/collect.ts'
 import type { Attempt, Query } from './attempt.ts'
 import type { Combination } from './dimensions.ts'
-import { has, isBefore, wasAborted } from './history.ts'
+import { countEntries, has, hasRestarted, isBefore, wasAborted } from './history.ts'
 import type { History, ObservedRun } from './history.ts'
-import { BACKOFF_MS, emptyTransaction, LAST_ITEM, LEASE_MS, SUBJECT } from './kinds.ts'
+import {
+  BACKOFF_MS,
+  emptyTransaction,
+  eventItem,
+  firstRepeatedItem,
+  LEASE_MS,
+  SUBJECT,
+} from './kinds.ts'
 import { now, only } from './log.ts'
 import type { Operator } from './operator.ts'
 
@@ -84,6 +91,12 @@ export const EVENTS: Readonly<Record<Combination['event'], TrialEvent>> = {
   ),
   retry: retried(({ mill }, job) => mill.jobs.retry(job, { force: true })),
   'bulk-retry': retried(({ mill, trial }) => mill.jobs.retry({ kind: trial.name, state: 'dead' })),
+  'retry-from': {
+    ...retried(retryFromStep),
+    happened: (run, { jobs }) =>
+      has(run, 'giving-up') && jobs.some((job) => countEntries(job, 'redriven') > 0),
+  },
+  restart: { happened: hasRestarted },
   'ended-session': {
     async inHandler({ mill: opening, emit }, query) {
       const mill = await opening
@@ -121,15 +134,24 @@ export const EVENTS: Readonly<Record<Combination['event'], TrialEvent>> = {
   deploy: {
     fault: 'deploy',
     isBeforeItem: needsOnlyConnection,
-    inHandler: obeySignal,
-    happened: (run) => wasAborted(run, 'ShutdownError') && !run.isLost,
+    async inHandler(attempt, query) {
+      if (attempt.trial.abort === 'at-stop') return obeySignal(attempt, query)
+      // A short request, which the grace period lets finish.
+      await untilShutdown(attempt, query)
+      await pause(CLEANUP_MS)
+      attempt.signal.throwIfAborted()
+    },
+    happened: (run, { trial }) =>
+      !run.isLost &&
+      (trial.abort === 'at-stop' ? wasAborted(run, 'ShutdownError') : has(run, 'survived')),
   },
   abandon: {
     fault: 'deploy',
     isBeforeItem: ({ transaction }) => transaction !== 'none',
-    async inHandler({ stopped, emit }) {
-      await stopped
-      emit({ what: 'abandoned' })
+    async inHandler(attempt) {
+      await untilShutdown(attempt)
+      await attempt.stopped
+      attempt.emit({ what: 'abandoned' })
     },
     happened: (run) => has(run, 'abandoned') && !run.isLost,
   },
@@ -233,6 +255,22 @@ function retried(retry: (operator: Operator, job: string) => Promise<unknown>): 
   }
 }
 
+async function retryFromStep({ mill, trial }: Operator, job: string): Promise<unknown> {
+  const steps = await collect(mill.jobs.steps(job))
+  const step = steps.find(({ name }) => name.endsWith(` ${firstRepeatedItem(trial)}`))
+  // On a slow machine, the job can die before that step. The trial is then repeated.
+  return step && mill.jobs.retry(job, { from: step.name, force: true })
+}
+
+async function untilShutdown({ shutdown, emit }: Attempt, query?: Query): Promise<void> {
+  let since = 0
+  await stay(() => {
+    if (!shutdown.aborted) since = now()
+    return shutdown.aborted
+  }, query)
+  emit({ what: 'stopping', since })
+}
+
 async function obeySignal({ signal }: Attempt, query?: Query): Promise<void> {
   await stay(() => signal.aborted, query)
   await pause(CLEANUP_MS)
@@ -257,6 +295,6 @@ function wasHit({ log, worker }: Attempt): boolean {
 }
 
 /** Without the change that a rollback undoes. */
-function positionOf({ state }: Attempt): number {
-  return Math.min(state.carry.item, LAST_ITEM)
+function positionOf({ state, trial }: Attempt): number {
+  return Math.min(state.carry.item, eventItem(trial))
 }

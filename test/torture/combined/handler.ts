@@ -1,26 +1,40 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { CallFailedError, StepFailedError } from 'millrace'
-import { z } from 'zod'
-import type { Application, Attempt, Query, Work } from './attempt.ts'
+import type { Attempt, Query, RunningApplication, Work } from './attempt.ts'
 import { EVENTS } from './events.ts'
-import { BACKOFF_MS, child, followUp, groupOf, LAST_ITEM, LEASE_MS, SUBJECT } from './kinds.ts'
+import {
+  BACKOFF_MS,
+  child,
+  eventItem,
+  followUp,
+  groupOf,
+  hasAtMostOnceStep,
+  hasPatch,
+  isRetriedById,
+  LAST_ITEM,
+  LEASE_MS,
+  SUBJECT,
+  transactionItem,
+} from './kinds.ts'
+import { applyPatch, requestPatch } from './patches.ts'
 import { checkReceipts } from './receipts.ts'
 import { receiveVotes } from './signals.ts'
 
 export const EFFECTS_TABLE = 'create table effects (job text, run int, position serial)'
 
+type Outcome = 'done' | 'pause' | 'restart'
 type Hit = (query?: Query) => Promise<void> | void
 
 /**
  * The handler of every generated kind. It works through four items. The first run ends before item
- * 1, a workflow waits before item 2, and item 3 has the lock, the transaction and the event.
+ * 1, a workflow waits before item 2, and item 3 has the lock, the transaction and the event. With
+ * `hit=first`, item 0 has those, and the first run ends before it.
  */
-export async function handle(application: Application, work: Work): Promise<'done' | 'pause'> {
+export async function handle(application: RunningApplication, work: Work): Promise<Outcome> {
   const { id, number, input, signal, state, batch } = work
   const emit: Attempt['emit'] = (fact) => application.log.emit({ job: id, run: number, ...fact })
   // The first call of a patch must come before any read of the carry.
-  if (application.trial.steps === 'checked' && !application.trial.isOld)
-    void work.run?.patched('date')
+  const patch = requestPatch(application, work)
   emit({ what: 'started', ...input, item: state.carry.item, batch })
   const { queue, group, deadline, failureLimit } = work.options
   emit({ what: 'options', queue, group, failureLimit, hasTimeout: Boolean(deadline) })
@@ -28,7 +42,7 @@ export async function handle(application: Application, work: Work): Promise<'don
   if (signal.aborted) onAbort()
   signal.addEventListener('abort', onAbort)
   try {
-    const outcome = await workThroughItems({ ...application, ...work, emit })
+    const outcome = await workThroughItems({ ...application, ...work, patch, emit })
     emit(outcome === 'done' ? { what: 'returned' } : { what: 'pausing', item: state.carry.item })
     return outcome
   } catch (error) {
@@ -37,31 +51,33 @@ export async function handle(application: Application, work: Work): Promise<'don
   }
 }
 
-async function workThroughItems(attempt: Attempt): Promise<'done' | 'pause'> {
+async function workThroughItems(attempt: Attempt): Promise<Outcome> {
   const { trial, state, run, emit } = attempt
   void checkReceipts(attempt)
-  if (trial.steps === 'checked') await applyPatch(attempt)
+  if (hasPatch(trial)) await applyPatch(attempt)
   if (trial.followUps === 'per-attempt') {
     await enqueueFollowUp(attempt, 'attempt', Date.now())
     if (trial.carry !== 'none') state.carry.attempts += 1
   }
   for (let { item } = state.carry; item <= LAST_ITEM; item += 1) {
-    if (item === 1 && attempt.number === 1) {
+    if (item === Math.min(1, eventItem(trial)) && attempt.number === 1) {
       if (trial.firstRun === 'pause') return 'pause'
       await EVENTS[trial.firstRun].inHandler?.(attempt)
     }
     if (item === 2) await waitInWorkflow(attempt)
-    const isHit = item === LAST_ITEM && isSubject(attempt)
-    if (isHit && trial.event === 'pause') {
+    const isHit = item === eventItem(trial) && isSubject(attempt)
+    if (isHit && (trial.event === 'pause' || trial.event === 'restart')) {
       await untilProceed(attempt)
       emit({ what: 'exposed' })
-      return 'pause'
+      if (trial.event === 'restart') emit({ what: 'restarting' })
+      return trial.event
     }
     if (trial.followUps === 'per-item' || trial.followUps === 'named-later')
       await enqueueFollowUp(attempt, `item ${item}`)
     if (trial.followUps === 'named') await enqueueFollowUp(attempt, `item ${item}`, Math.random())
-    if (item === LAST_ITEM) await doLastItem(attempt, isHit)
-    else await inStep(attempt, item, () => doItem(attempt, item, () => pause(5)))
+    if (item === LAST_ITEM) await delayLaterJob(attempt)
+    if (item === eventItem(trial)) await doEventItem(attempt, item, isHit)
+    else await commitItem(attempt, item, () => doItem(attempt, item, () => pause(5)))
     advance(attempt, item)
     if (trial.carry === 'checkpoint' && item < LAST_ITEM) {
       await run?.checkpoint()
@@ -69,16 +85,6 @@ async function workThroughItems(attempt: Attempt): Promise<'done' | 'pause'> {
     }
   }
   return 'done'
-}
-
-/** The new release adds a step before all others. */
-async function applyPatch({ trial, run, emit }: Attempt): Promise<void> {
-  if (trial.isOld || run === undefined) return emit({ what: 'unpatched' })
-  const value = await run.patched('date')
-  emit({ what: 'patched', value })
-  if (!value) return
-  const date = await run.step('date', () => new Date(5), { result: z.coerce.date() })
-  if (date.getTime() !== 5) throw new Error(`a step returned ${date.toISOString()}`)
 }
 
 function isSubject({ trial, input, log }: Attempt): boolean {
@@ -92,8 +98,15 @@ async function untilProceed({ emit, log }: Attempt): Promise<void> {
   await log.waitFor('proceed')
 }
 
-async function doLastItem(attempt: Attempt, isHit: boolean): Promise<void> {
-  const { trial, input, log, emit } = attempt
+/** A later job of the key is still running when the first one comes back. */
+async function delayLaterJob({ trial, input, log, batch }: Attempt): Promise<void> {
+  if (input.key !== SUBJECT || input.revisions.includes(1) || log.has('drained')) return
+  if (isRetriedById(trial) && batch === undefined) await log.waitFor('event-over')
+  await pause(BACKOFF_MS * 1.5)
+}
+
+async function doEventItem(attempt: Attempt, item: number, isHit: boolean): Promise<void> {
+  const { trial, emit } = attempt
   const event = EVENTS[trial.event]
   const hit: Hit = async (query) => {
     emit({ what: 'exposed' })
@@ -103,23 +116,24 @@ async function doLastItem(attempt: Attempt, isHit: boolean): Promise<void> {
   const isEarly = event.isBeforeItem?.(trial) === true
   if (isHit) await untilProceed(attempt)
   if (isHit && isEarly) await hit()
-  if (input.key === SUBJECT && !input.revisions.includes(1) && !log.has('drained')) {
-    // A later job of the key is still running when the first one comes back.
-    if (trial.event === 'retry' && attempt.batch === undefined) await log.waitFor('event-over')
-    await pause(BACKOFF_MS * 1.5)
-  }
   const body: Hit = (query) =>
-    doItem(attempt, LAST_ITEM, async () => {
+    doItem(attempt, item, async () => {
       await (isHit && !isEarly ? hit(query) : pause(20))
       if (trial.lock === 'inner') await withLock(attempt, () => pause(20))
     })
   const locked = async (fn: Hit): Promise<void> =>
     trial.lock === 'outer' ? withLock(attempt, fn) : fn()
 
-  if (trial.transaction === 'none') await inStep(attempt, LAST_ITEM, () => locked(body))
-  else if (trial.workflow === 'none') await locked(() => inTransaction(attempt, body))
+  if (trial.workflow === 'none') await locked(() => commitItem(attempt, item, body))
   // A workflow method must not be called under a lock.
-  else await inTransaction(attempt, (query) => locked(() => body(query)))
+  else await commitItem(attempt, item, (query) => locked(() => body(query)))
+}
+
+function commitItem(attempt: Attempt, item: number, body: Hit): Promise<void> {
+  const { trial } = attempt
+  return trial.transaction !== 'none' && item === transactionItem(trial)
+    ? inTransaction(attempt, item, body)
+    : inStep(attempt, item, async () => body())
 }
 
 async function doItem(
@@ -155,9 +169,11 @@ async function enqueueFollowUp(attempt: Attempt, label: string, at = 0): Promise
 
 async function inStep(attempt: Attempt, item: number, fn: () => Promise<void>): Promise<void> {
   if (attempt.trial.workflow === 'none') return fn()
-  const atMostOnce = attempt.trial.steps === 'at-most-once' && item === LAST_ITEM
+  const atMostOnce = hasAtMostOnceStep(attempt.trial) && item === eventItem(attempt.trial)
+  const isReplaced = atMostOnce && (await attempt.patch) === true
   const isRenamed = attempt.trial.steps === 'renamed' && attempt.number % 2 === 0
-  const [name, renamedFrom] = isRenamed ? [`part ${item}`, `item ${item}`] : [`item ${item}`]
+  const name = isRenamed || isReplaced ? `part ${item}` : `item ${item}`
+  const renamedFrom = isRenamed ? `item ${item}` : undefined
   try {
     await attempt.run?.step(name, () => logErrors(attempt, fn), { atMostOnce, renamedFrom })
   } catch (error) {
@@ -167,14 +183,14 @@ async function inStep(attempt: Attempt, item: number, fn: () => Promise<void>): 
   attempt.emit({ what: 'step-recorded', item })
 }
 
-async function inTransaction(attempt: Attempt, body: Hit): Promise<void> {
+async function inTransaction(attempt: Attempt, item: number, body: Hit): Promise<void> {
   const { trial, run, pool, emit } = attempt
   async function write(tx: { query: Query }): Promise<number> {
     emit({ what: 'tx-began' })
     await logErrors(attempt, async () => {
       await tx.query('insert into effects values ($1, $2)', [attempt.id, attempt.number])
       // If a rollback kept this change, the next run would skip the effect.
-      advance(attempt, LAST_ITEM)
+      advance(attempt, item)
       await body((text) => tx.query(text))
     }).finally(() => emit({ what: 'tx-ending' }))
     return attempt.number
@@ -184,8 +200,9 @@ async function inTransaction(attempt: Attempt, body: Hit): Promise<void> {
   if (trial.workflow === 'none') {
     await (isOwn ? run?.transaction(write) : run?.transaction(pool, write))
   } else {
-    await (isOwn ? run?.transaction('write', write) : run?.transaction('write', pool, write))
-    emit({ what: 'step-recorded', item: LAST_ITEM })
+    const name = `write ${item}`
+    await (isOwn ? run?.transaction(name, write) : run?.transaction(name, pool, write))
+    emit({ what: 'step-recorded', item })
   }
 }
 

@@ -1,4 +1,5 @@
 import type { JobRecord, JournalEntry } from 'millrace'
+import { eventItem, firstRepeatedItem, replacesStep } from './kinds.ts'
 import type { FollowUp, Trial } from './kinds.ts'
 import { only } from './log.ts'
 import type { Fact } from './log.ts'
@@ -106,6 +107,23 @@ export function historyOf(evidence: Evidence): History {
   return { ...evidence, runs }
 }
 
+export function entryOf(entry: JournalEntry): Entry {
+  const run = 'startedAt' in entry ? entry : 'lastRun' in entry ? entry.lastRun : undefined
+  const error = 'error' in entry ? entry.error : null
+  return {
+    outcome: entry.outcome,
+    at: entry.at.getTime(),
+    run: 'run' in entry ? entry.run : undefined,
+    claimedAt: run?.startedAt.getTime(),
+    error: error === null ? undefined : `${error.name}: ${error.message}`,
+  }
+}
+
+/** The worker's schema rejected the input. */
+export function isRejection({ error = '' }: Entry): boolean {
+  return error.startsWith('InvalidInputError')
+}
+
 export function isCrash({ outcome, error = '' }: Entry): boolean {
   return outcome === 'stale-recovered' || (outcome === 'dead' && /\blease\b/.test(error))
 }
@@ -152,6 +170,66 @@ export function isRetried({ facts, jobs }: History, run: ObservedRun): boolean {
   const job = jobs.find(({ id }) => id === run.job)
   const isRedriven = job !== undefined && countEntries(job, 'redriven') > 0
   return isRedriven && isBefore(only(facts, 'retrying')[0], run.start)
+}
+
+export function hasRestarted(run: ObservedRun): boolean {
+  return has(run, 'restarting') && run.entry?.outcome === 'paused'
+}
+
+export function followsRestart(history: History, { job, number }: ObservedRun): boolean {
+  return runsOf(history, job).some((run) => run.number < number && hasRestarted(run))
+}
+
+/** The runs of a job before its restart, and those after it. */
+export function splitAtRestart(
+  history: History,
+  runs: readonly ObservedRun[],
+): readonly (readonly ObservedRun[])[] {
+  return [false, true].map((isAfter) =>
+    runs.filter((run) => followsRestart(history, run) === isAfter),
+  )
+}
+
+/** Whether a restart or a retry with `from` between the runs has discarded the item. */
+export function wasDiscarded(
+  history: History,
+  [first, second]: readonly [ObservedRun, ObservedRun],
+  item: number,
+): boolean {
+  const follows = history.trial.event === 'retry-from' ? isRetried : followsRestart
+  return (
+    item >= firstRepeatedItem(history.trial) && !follows(history, first) && follows(history, second)
+  )
+}
+
+/** A retry with `from` keeps the carry, so the handler does not return to the steps before its position. */
+export function skipsDiscarded(history: History, job: string, item: number): boolean {
+  if (history.trial.event !== 'retry-from' || item < firstRepeatedItem(history.trial)) return false
+  const retried = runsOf(history, job).find((run) => isRetried(history, run))
+  return retried !== undefined && item < retried.start.item
+}
+
+export function isPatched({ facts }: Facts): boolean {
+  return only(facts, 'patched').some(({ value }) => value)
+}
+
+/** Whether a patch gives the item a different step in each run. `step-at-most-once` judges that case. */
+export function hasTwoSteps(
+  { trial }: History,
+  [first, second]: readonly [ObservedRun, ObservedRun],
+  item: number,
+): boolean {
+  return replacesStep(trial) && item === eventItem(trial) && isPatched(first) !== isPatched(second)
+}
+
+export function hasWorked({ facts }: Facts, item: number): boolean {
+  return only(facts, 'working').some((fact) => fact.item === item)
+}
+
+/** The job that `add_job` returned for the invalid input. */
+export function invalidJob({ facts, jobs }: History): ObservedJob | undefined {
+  const [call] = only(facts, 'enqueued-invalid')
+  return jobs.find(({ id }) => id === call?.job)
 }
 
 /** Without the runs before a deploy changed the kind. */

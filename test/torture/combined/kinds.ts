@@ -1,5 +1,6 @@
 import { defineJob, defineOutbox, typed } from 'millrace'
 import type { HookInput, JobKind, QueueLimits, OutboxDefinition, Schema } from 'millrace'
+import { z } from 'zod'
 import type { Combination } from './dimensions.ts'
 
 /** One execution of a combination. Its name is that of its kind, its queue and its lock. */
@@ -59,6 +60,11 @@ export const RATE_INTERVAL_MS = 100
 export const MERGED_COST = 20
 export const BATCH_SIZE = 8
 export const WITHIN_MS = 250
+
+export const INPUT: z.ZodType<Input, Input> = z.object({
+  key: z.string(),
+  revisions: z.array(z.number()),
+})
 
 export const RETRIES: Record<Combination['retry'], { failures: number; crashes?: number }> = {
   failures: { failures: 4 },
@@ -170,7 +176,7 @@ export function kindOf(trial: Trial): TrialKind {
   // A stored declaration can supply only a constant timeout.
   const hasCode = !isUntyped(trial)
   return defineJob(trial.name, {
-    input: typed<Input>(),
+    input: schemaOf(trial),
     result: typed<number>(),
     carry: { item: 0, attempts: 0 },
     ...sharedOptions(trial),
@@ -189,12 +195,47 @@ export function outboxOf(
   trial: Trial,
 ): OutboxDefinition<{ name: string; input: Input; message: Input }> {
   return defineOutbox(trial.name, {
-    message: typed<Input>(),
+    message: schemaOf(trial),
     onDead: trial.onDead,
     key,
     ...sharedOptions(trial),
     ...(trial.timeout === 'set' && { timeout: timeoutOf(trial, SUBJECT) }),
   })
+}
+
+function schemaOf({ input }: Trial): Schema<Input, Input> {
+  return input === 'valid' ? typed<Input>() : INPUT
+}
+
+/** The item with the event, the lock and the at-most-once step. */
+export function eventItem({ hit }: Combination): number {
+  return hit === 'first' ? 0 : LAST_ITEM
+}
+
+/** A transaction that is not a step completes the job, so it comes last. */
+export function transactionItem(trial: Combination): number {
+  return trial.workflow === 'none' ? LAST_ITEM : eventItem(trial)
+}
+
+/** The first item that a restart or a retry with `from` repeats. */
+export function firstRepeatedItem(trial: Combination): number {
+  return trial.event === 'retry-from' ? Math.min(1, eventItem(trial)) : 0
+}
+
+export function replacesStep({ steps }: Combination): boolean {
+  return steps === 'adds-patch' || steps === 'lacks-patch'
+}
+
+export function hasPatch(trial: Combination): boolean {
+  return trial.steps === 'checked' || replacesStep(trial)
+}
+
+export function hasAtMostOnceStep(trial: Combination): boolean {
+  return trial.steps === 'at-most-once' || replacesStep(trial)
+}
+
+export function isRetriedById({ event }: Combination): boolean {
+  return event === 'retry' || event === 'retry-from'
 }
 
 export function beforeChange(trial: Trial): Trial {

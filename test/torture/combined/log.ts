@@ -30,7 +30,9 @@ export type RunFact =
   | { readonly what: 'locked' | 'unlocking'; readonly token: number }
   | { readonly what: 'locking' | 'waiting' | 'waited' | 'caught' | 'returned' | 'abandoned' }
   | { readonly what: 'patched'; readonly value: boolean }
-  | { readonly what: 'unpatched' | 'step-failed' }
+  | { readonly what: 'unpatched' | 'step-failed' | 'restarting' }
+  /** The shutdown of its worker began after `since`. */
+  | { readonly what: 'stopping'; readonly since: number }
   | { readonly what: 'tx-requested' | 'tx-began' | 'tx-ending' }
   /** It is ready for the event, the event can hit it now, and the handler has continued after it. */
   | { readonly what: 'ready' | 'exposed' | 'survived' }
@@ -46,8 +48,18 @@ export type OperatorFact =
       /** When the call began. */
       readonly since: number
     }
+  | {
+      readonly what: 'enqueued-invalid'
+      readonly job: string
+      readonly key: string
+      readonly since: number
+    }
+  /** The job waits for something that the invalid job holds. */
+  | { readonly what: 'blocked'; readonly job: string; readonly holds: 'slot' | 'key' }
   | { readonly what: 'cancelling' | 'cancelled' | 'retrying' | 'skipping'; readonly job: string }
   | { readonly what: 'proceed' | 'held' | 'event-over' | 'drained' }
+  /** Side work has finished a wait, so its wave has not stalled. */
+  | { readonly what: 'progressed' }
   /** The new release has replaced the old one. */
   | { readonly what: 'deployed' }
   | { readonly what: 'process-hit'; readonly target: string }

@@ -24,7 +24,8 @@ export async function runOldRelease(operator: Operator): Promise<string> {
   // On a slow machine, `start` gives up waiting for this.
   await operator.until(async () => (await mill.kinds.get(trial.name)) !== null)
   // Such a run leaves its job waiting for a retry, paused or suspended.
-  const runsOnce = trial.firstRun !== 'none' || trial.workflow.includes('child')
+  const runsOnce =
+    trial.firstRun !== 'none' || (trial.workflow.includes('child') && trial.hit === 'last')
   if (!runsOnce) await worker.stop()
   const job = await operator.call(SUBJECT)
   if (runsOnce) {

@@ -3,7 +3,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { GiveUp } from 'millrace'
 import type { JobHandle, Run } from 'millrace'
 import { logFailure } from './attempt.ts'
-import type { Application } from './attempt.ts'
+import type { Application, RunningApplication } from './attempt.ts'
 import { PlannedError } from './events.ts'
 import { handle } from './handler.ts'
 import {
@@ -18,13 +18,16 @@ import {
 } from './kinds.ts'
 import type { Input, TrialKind } from './kinds.ts'
 
-/** Connects the handler to the trial's kind. The signal ends a loop of claims. */
-export function register(application: Application, signal: AbortSignal): void {
+/** Connects the handler to the trial's kind. The shutdown ends a loop of claims. */
+export function register(shared: Application, shutdown: AbortSignal): void {
+  const application = { ...shared, shutdown }
   const { trial, worker } = application
   async function handleRun(input: Input, run: Run<TrialKind>, batch?: { batch: string }) {
     const { id, number, signal } = run
     const work = { id, number, signal, input, run, state: run, options: run, ...batch }
-    return (await handle(application, work)) === 'done' ? number : run.pause({ for: BACKOFF_MS })
+    const outcome = await handle(application, work)
+    if (outcome === 'done') return number
+    return outcome === 'restart' ? run.restart(input) : run.pause({ for: BACKOFF_MS })
   }
   const options = trial.timeout === 'handler' ? { timeout: timeoutOf(trial, SUBJECT) } : {}
   switch (trial.handler) {
@@ -59,15 +62,15 @@ export function register(application: Application, signal: AbortSignal): void {
       })
       break
     case 'claim':
-      void claimLoop(application, signal)
+      void claimLoop(application)
   }
 }
 
-async function claimLoop(application: Application, signal: AbortSignal): Promise<void> {
+async function claimLoop(application: RunningApplication): Promise<void> {
   const kinds = [kindOf(application.trial)]
   const mill = await application.mill
   // The first claim publishes the kind.
-  while (!signal.aborted && !application.log.has('erased')) {
+  while (!application.shutdown.aborted && !application.log.has('erased')) {
     // After a broken connection, the lease of a claimed job expires.
     const jobs = await mill.claim({ kinds, limit: 5 }).catch((error: unknown) => {
       logFailure(application, 'claim', error)
@@ -79,7 +82,10 @@ async function claimLoop(application: Application, signal: AbortSignal): Promise
   }
 }
 
-async function handleClaimed(application: Application, job: JobHandle<TrialKind>): Promise<void> {
+async function handleClaimed(
+  application: RunningApplication,
+  job: JobHandle<TrialKind>,
+): Promise<void> {
   const lost = new AbortController()
   async function renew(): Promise<void> {
     if (!(await job.heartbeat().catch(() => true))) lost.abort()

@@ -3,8 +3,8 @@ import { defineJob, open, RateLimited } from 'millrace'
 import { now } from './log.ts'
 import type { Operator } from './operator.ts'
 
-/** A later stop leaves the worker too little of the batch's minute, so the scenario is repeated once. */
-const MAX_STOP_MS = 40_000
+/** A later stop leaves the worker less of the batch's minute than a stall takes, so the scenario is repeated. */
+const MAX_STOP_MS = 15_000
 
 /** Jobs wait a minute for their batch, on a worker that gets no notifications. A cancellation and a hold must stop them. */
 export async function stopWaitingJobs(operator: Operator, attempt = 1): Promise<void> {
@@ -31,10 +31,10 @@ export async function stopWaitingJobs(operator: Operator, attempt = 1): Promise<
     const since = now()
     const { id } = await mill.enqueue(index)
     const isClaimed = async (): Promise<boolean> => (await mill.jobs.get(id))?.state === 'running'
-    await until(isClaimed)
+    await until(async () => ranAt !== undefined || (await isClaimed()))
     await (stop === 'cancel' ? mill.jobs.cancel(id) : hold?.())
     const stopMs = now() - since
-    if (stopMs > MAX_STOP_MS && attempt === 1) return await stopWaitingJobs(operator, 2)
+    if (stopMs > MAX_STOP_MS) return await stopWaitingJobs(operator, attempt + 1)
     await until(async () => !(await isClaimed()))
     if (ranAt !== undefined)
       throw new Error(`a batch ran after ${ranAt - since} ms, despite a ${stop} after ${stopMs} ms`)

@@ -19,8 +19,12 @@ import { competeForSlot, overtakeSlotHolder, stopWaitingJobs } from './shared-qu
 import { reviseApproval } from './revised-approval.ts'
 
 export function runSideWork(operator: Operator): Promise<void> {
-  const { trial, member, outages } = operator
-  const work = (): Promise<void> => SIDE_WORK[trial.beside](operator)
+  const { trial, member, outages, log } = operator
+  const until: Operator['until'] = async (condition, everyMs) => {
+    await operator.until(condition, everyMs)
+    log.emit({ what: 'progressed' })
+  }
+  const work = (): Promise<void> => SIDE_WORK[trial.beside]({ ...operator, until })
   // The others measure one session or one worker, so they cannot continue after a crash.
   const survives =
     member.loses === 'nothing' || ['none', 'schedule', 'stream'].includes(trial.beside)

@@ -10,20 +10,26 @@ const VOTES = [1, 2]
 export async function sendVotes(operator: Operator, driving: Promise<void>): Promise<void> {
   const { trial, mill, pool, member, log, until } = operator
   if (trial.workflow !== 'signals') return
-  const sql = `select ${member.schema}.send_signal($1, 'vote', $2::text::json, job_id => $3, signal_id => $2)`
+  const sql = `select ${member.schema}.send_signal($1, 'vote', $2::text::json, job_id => $3, signal_id => $4)`
   const served = new Set<string>()
   let isOver = false
   void Promise.allSettled([driving]).then(() => (isOver = true))
   await until(async () => {
-    for (const { job } of only(log.facts(), 'waiting')) {
-      for (const vote of served.has(job) ? [] : VOTES) {
+    for (const { job, run } of only(log.facts(), 'waiting')) {
+      // A restart uses up the votes that the job has read, and keeps their ids.
+      const restarts = only(log.facts(), 'restarting').filter(
+        (fact) => fact.job === job && fact.run < run,
+      )
+      const ballot = `${job} ${restarts.length}`
+      for (const vote of served.has(ballot) ? [] : VOTES) {
+        const id = `${ballot} ${vote}`
         const senders = [
-          () => mill.signal(kindOf(trial), job, 'vote', vote, { id: String(vote) }),
-          () => pool.query(sql, [trial.name, vote, job]),
+          () => mill.signal(kindOf(trial), job, 'vote', vote, { id }),
+          () => pool.query(sql, [trial.name, vote, job, id]),
         ]
         for (const send of vote === 1 ? senders : senders.toReversed()) await send()
       }
-      served.add(job)
+      served.add(ballot)
     }
     return isOver
   })

@@ -1,8 +1,10 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import type { JobFilter, JournalEntry } from 'millrace'
+import type { JobFilter } from 'millrace'
 import { collect } from '../../support/collect.ts'
 import { EVENTS } from './events.ts'
-import type { Entry, Evidence, ObservedJob } from './history.ts'
+import { entryOf } from './history.ts'
+import type { Evidence, ObservedJob } from './history.ts'
+import { addInvalidJob, superviseInvalidJob } from './invalid-input.ts'
 import { child, followUp, hook, isUntyped, SUBJECT } from './kinds.ts'
 import { only } from './log.ts'
 import { skipHaltedKeys } from './messages.ts'
@@ -55,6 +57,7 @@ async function drive(operator: Operator, oldJob?: Promise<string>): Promise<void
   }
   const old = await oldJob
   if (old !== undefined) log.emit({ what: 'deployed' })
+  if (trial.input === 'invalid-ahead') await addInvalidJob(operator)
   const first =
     old === undefined
       ? operator.call(SUBJECT)
@@ -64,6 +67,7 @@ async function drive(operator: Operator, oldJob?: Promise<string>): Promise<void
   if (trial.dedup !== 'none') await pause(60).then(() => operator.call('early'))
   await Promise.all([
     driveEvent(operator, job).then(() => log.emit({ what: 'event-over' })),
+    superviseInvalidJob(operator),
     readOutput(operator, job),
     readOutput(operator, job, 3),
   ])
@@ -91,6 +95,7 @@ async function driveEvent(operator: Operator, job: string): Promise<void> {
   const event = EVENTS[trial.event]
   await untilFact(operator, job, 'ready')
   const stray = trial.change === 'none' ? undefined : await startOldWorker(operator)
+  if (trial.input === 'invalid-behind') await addInvalidJob(operator)
   await Promise.all([trial.calls === 'after' || operator.callTwice(SUBJECT), operator.race('late')])
   if (trial.enqueue === 'transaction') await operator.rollBack(SUBJECT)
   // Gives jobs that must wait a chance to start.
@@ -110,6 +115,8 @@ async function driveEvent(operator: Operator, job: string): Promise<void> {
     },
     event.fault === undefined ? 150 : 500,
   )
+  // Gives the invalid job a chance to supersede this one, before a call replaces its input.
+  if (trial.input === 'invalid-behind') await pause(100)
   if (trial.calls !== 'before') await operator.callTwice(SUBJECT)
   await event.after?.(operator, job)
 }
@@ -157,16 +164,4 @@ async function observe(
       effects: effects.rows.filter((row) => row.job === job.id).map(({ run }) => run),
     })),
   )
-}
-
-function entryOf(entry: JournalEntry): Entry {
-  const run = 'startedAt' in entry ? entry : 'lastRun' in entry ? entry.lastRun : undefined
-  const error = 'error' in entry ? entry.error : null
-  return {
-    outcome: entry.outcome,
-    at: entry.at.getTime(),
-    run: 'run' in entry ? entry.run : undefined,
-    claimedAt: run?.startedAt.getTime(),
-    error: error === null ? undefined : `${error.name}: ${error.message}`,
-  }
 }

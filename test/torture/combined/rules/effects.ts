@@ -1,6 +1,18 @@
-import { countEntries, finalRun, has, pairsOf, runsOf } from '../history.ts'
-import type { ObservedJob, ObservedRun, Rule } from '../history.ts'
-import { ITEMS, LAST_ITEM } from '../kinds.ts'
+import {
+  countEntries,
+  finalRun,
+  followsRestart,
+  has,
+  hasTwoSteps,
+  hasWorked,
+  pairsOf,
+  runsOf,
+  skipsDiscarded,
+  splitAtRestart,
+  wasDiscarded,
+} from '../history.ts'
+import type { History, ObservedJob, ObservedRun, Rule } from '../history.ts'
+import { eventItem, ITEMS, LAST_ITEM } from '../kinds.ts'
 import { only } from '../log.ts'
 
 /** What jobs leave behind: rows, steps, carries, follow-ups, hooks and children. */
@@ -20,12 +32,15 @@ export const EFFECT_RULES: Readonly<Record<string, Rule>> = {
     }
   },
 
-  *'steps-once'({ trial, facts, runs, jobs, children }) {
+  *'steps-once'(history) {
+    const { trial, facts, runs, jobs, children } = history
     for (const { subject, actual, expected } of only(facts, 'revised')) {
       if (actual !== expected) yield `${subject}: ${actual} instead of ${expected}`
     }
-    for (const [first, second] of successiveRuns(runs)) {
+    for (const pair of successiveRuns(runs)) {
+      const [first, second] = pair
       for (const { item } of only(first.facts, 'step-recorded')) {
+        if (wasDiscarded(history, pair, item) || hasTwoSteps(history, pair, item)) continue
         if (hasWorked(second, item)) yield `${second.name} repeated the recorded step ${item}`
       }
     }
@@ -34,11 +49,18 @@ export const EFFECT_RULES: Readonly<Record<string, Rule>> = {
     for (const { id } of jobs.filter(({ state }) => state === 'completed')) {
       const { length } = children.filter(({ parent }) => parent === id)
       if (length !== expected) yield `${id} has ${length} children instead of ${expected}`
+      // A replaced child has no parent. A dead one may be retried under its id instead.
+      const mustReplace = trial.workflow !== 'caught-child' && repeatsCall(history, id)
+      if (mustReplace && children.every(({ parent }) => parent !== null)) {
+        yield `${id} kept the completed child of a discarded call`
+      }
     }
   },
 
-  *'carry-resumes'({ runs, jobs }) {
+  *'carry-resumes'(history) {
+    const { runs, jobs } = history
     for (const [first, second] of successiveRuns(runs)) {
+      if (followsRestart(history, first) !== followsRestart(history, second)) continue
       // A merge resets the carry. Concurrent calls have the same revision.
       const isMerged = jobs.some((job) => job.id === first.job && countEntries(job, 'merged') > 0)
       if (first.revision !== second.revision || (isMerged && first.key === 'late')) continue
@@ -59,8 +81,12 @@ export const EFFECT_RULES: Readonly<Record<string, Rule>> = {
       const runs = runsOf(history, job.id).filter(({ revision }) => revision === final.revision)
       const written = job.followUps.filter(({ revision }) => revision === final.revision)
       // An at-most-once step can be interrupted before its call.
-      for (const item of has(final, 'step-failed') ? ITEMS.slice(0, -1) : ITEMS) {
-        if (!runs.some((run) => hasWorked(run, item))) yield `${job.id} skipped item ${item}`
+      const isInDoubt = runs.some((run) => has(run, 'step-failed'))
+      for (const item of ITEMS.filter((each) => !isInDoubt || each !== eventItem(trial))) {
+        const kept = skipsDiscarded(history, job.id, item)
+          ? runs
+          : runs.filter((run) => !wasDiscarded(history, [run, final], item))
+        if (!kept.some((run) => hasWorked(run, item))) yield `${job.id} skipped item ${item}`
       }
       if (trial.followUps === 'none') continue
       const labels =
@@ -84,7 +110,10 @@ export const EFFECT_RULES: Readonly<Record<string, Rule>> = {
           (each) => each.label === label && each.revision === revision,
         )
         const own = runs.filter((run) => run.revision === revision)
-        const expected = trial.workflow === 'none' ? expectedWrites(job, own, label) : 1
+        const [before = 0, after = 0] = splitAtRestart(history, own).map((part) =>
+          Math.min(expectedWrites(job, part, label), trial.workflow === 'none' ? Infinity : 1),
+        )
+        const expected = Math.max(1, before + after)
         if (length !== expected)
           yield `${job.id} wrote "${label}" ${length} times instead of ${expected}`
       }
@@ -107,7 +136,9 @@ export const EFFECT_RULES: Readonly<Record<string, Rule>> = {
     for (const child of children.filter(({ state }) => state === 'dead')) {
       const parent = jobs.find(({ id }) => id === child.parent)
       if (parent === undefined) continue
-      const isRetried = countEntries(child, 'redriven') > 0
+      const isRetried =
+        countEntries(child, 'redriven') >
+        Number(trial.event === 'retry-from' && repeatsCall(history, parent.id))
       if (trial.workflow === 'counted-children') {
         const isDue = parent.state === 'completed' && parent.hooks === 0
         if (isDue && !isRetried) yield `the counted child ${child.id} was not retried`
@@ -140,7 +171,7 @@ function expectedWrites(job: ObservedJob, runs: readonly ObservedRun[], label: s
   const later = runs.filter(({ entry }) => entry && job.journal.indexOf(entry) > lastMerge)
   const writers = later.filter(isWriter)
   const isKept = writers.length > 0 && countCalls(writers) === 0 && countCalls(later) > 0
-  return Math.max(1, countCalls(runs.filter(isWriter)) + Number(isKept))
+  return countCalls(runs.filter(isWriter)) + Number(isKept)
 }
 
 function successiveRuns(runs: readonly ObservedRun[]): ReturnType<typeof pairsOf<ObservedRun>> {
@@ -152,8 +183,10 @@ function successiveRuns(runs: readonly ObservedRun[]): ReturnType<typeof pairsOf
   })
 }
 
-function hasWorked({ facts }: ObservedRun, item: number): boolean {
-  return only(facts, 'working').some((fact) => fact.item === item)
+/** Whether the job has discarded its call of children, and made it again. */
+function repeatsCall(history: History, job: string): boolean {
+  const callers = runsOf(history, job).filter((run) => has(run, 'waiting'))
+  return pairsOf(callers).some((pair) => wasDiscarded(history, pair, 2))
 }
 
 /** The parent caught the failure, and recorded a step after it. */

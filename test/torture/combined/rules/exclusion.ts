@@ -10,6 +10,7 @@ import {
 } from '../history.ts'
 import type { History, ObservedRun, Rule } from '../history.ts'
 import { concurrencyOf, GRACE_MS, groupOf, LEASE_MS, RATE_INTERVAL_MS } from '../kinds.ts'
+import type { Trial } from '../kinds.ts'
 import { only } from '../log.ts'
 
 /** What must not happen at the same time. */
@@ -19,7 +20,7 @@ export const EXCLUSION_RULES: Readonly<Record<string, Rule>> = {
       if (first.job !== second.job) continue
       if (first.number === second.number) yield `${first.name} started twice`
       // Without a limit or a key, a retry does not wait for a handler that timed out.
-      if (overlaps(first, second) && abortOf(first, 'RunTimeoutError') === undefined) {
+      if (overlaps(trial, first, second) && abortOf(first, 'RunTimeoutError') === undefined) {
         yield `${second.name} started beside ${first.name}`
       }
     }
@@ -41,7 +42,8 @@ export const EXCLUSION_RULES: Readonly<Record<string, Rule>> = {
     if (!['live', 'rerun', 'merging-rerun'].includes(history.trial.dedup)) return
     for (const [first, second] of pairsOf(history.runs)) {
       if (first.key !== second.key || isCancelling(history, first, second)) continue
-      if (overlaps(first, second)) yield `${second.name} started beside ${first.name}`
+      if (overlaps(history.trial, first, second))
+        yield `${second.name} started beside ${first.name}`
       if (first.job === second.job || first.isLost || second.isLost) continue
       if (isRetried(history, first) || isRetried(history, second)) continue
       if (isBefore(previousRun(history, second)?.start, first.start)) {
@@ -53,7 +55,7 @@ export const EXCLUSION_RULES: Readonly<Record<string, Rule>> = {
   *'outbox-one-at-a-time'({ trial, runs }) {
     if (trial.handler !== 'outbox') return
     for (const [first, second] of pairsOf(runs)) {
-      if (first.key === second.key && overlaps(first, second)) {
+      if (first.key === second.key && overlaps(trial, first, second)) {
         yield `${second.name} started beside ${first.name}`
       }
     }
@@ -65,7 +67,7 @@ export const EXCLUSION_RULES: Readonly<Record<string, Rule>> = {
     const max = concurrencyOf(trial)
     for (const run of runs) {
       const others = runs
-        .filter((other) => overlaps(other, run))
+        .filter((other) => overlaps(trial, other, run))
         .filter((other) => trial.limit !== 'cap-1' || sharesCap(other, run))
         .filter(
           (other) =>
@@ -126,14 +128,15 @@ export const EXCLUSION_RULES: Readonly<Record<string, Rule>> = {
 }
 
 /** Whether `second` started while `first` was in progress, and had to wait for it. */
-function overlaps(first: ObservedRun, second: ObservedRun): boolean {
+function overlaps(trial: Trial, first: ObservedRun, second: ObservedRun): boolean {
   if (!isBefore(first.start, second.start) || !isBefore(second.start, first.last)) return false
   if (first.isLost || second.isLost) return false
   const timeout = abortOf(first, 'RunTimeoutError')
   if (timeout !== undefined) return second.start.at - timeout.at < LEASE_MS * 0.75
   const shutdown = abortOf(first, 'ShutdownError')
   if (shutdown === undefined) return true
-  // The signal of an at-most-once job aborts only at the end of the grace period.
+  // With this option, or in an at-most-once job, the signal aborts only at the end of the grace period.
+  if (trial.abort === 'after-grace') return isBefore(second.start, shutdown)
   return first.entry?.outcome !== 'dead' && second.start.at - shutdown.at < GRACE_MS / 2
 }
 

@@ -1,6 +1,22 @@
-import { finalRun, has, isBefore, isRetried, pairsOf, previousRun, runsOf } from '../history.ts'
-import type { History, Rule } from '../history.ts'
+import {
+  abortOf,
+  countEntries,
+  finalRun,
+  followsRestart,
+  has,
+  invalidJob,
+  isBefore,
+  isRetried,
+  pairsOf,
+  previousRun,
+  runsOf,
+} from '../history.ts'
+import type { History, ObservedJob, Rule } from '../history.ts'
+import { isRetriedById } from '../kinds.ts'
 import { only } from '../log.ts'
+
+export const SUPERSEDED_IN_FIRST_STEP =
+  'was superseded by a rerun, although its first step had begun'
 
 const REPLACING = new Set(['replace', 'debounce', 'live', 'rerun'])
 
@@ -14,7 +30,9 @@ export const KEY_RULES: Readonly<Record<string, Rule>> = {
       // A step may be recorded even if its handler never learns of it.
       const previous = previousRun(history, older)
       if (trial.workflow !== 'none' && previous !== undefined) continue
-      if (trial.event === 'retry' && isRetried(history, older)) continue
+      // A restart makes any job a started workflow.
+      if (followsRestart(history, older)) continue
+      if (isRetriedById(trial) && isRetried(history, older)) continue
       if (!older.isLost) yield `${older.name} started after ${newer.name}`
     }
   },
@@ -41,9 +59,13 @@ export const KEY_RULES: Readonly<Record<string, Rule>> = {
       const isOvertaken = calls.some(
         (other) => other.job === job.successor && other.key === call.key && covers(other.revision),
       )
-      if (!isOvertaken) yield `${name} was superseded by a job without a newer input`
+      // `invalid-input-waits` judges an invalid successor.
+      if (!isOvertaken && job.successor !== invalidJob(history)?.id)
+        yield `${name} was superseded by a job without a newer input`
       if (runsOf(history, job.id).some((run) => has(run, 'step-recorded'))) {
         yield `the started workflow ${job.id} was superseded`
+      } else if (trial.dedup === 'rerun' && endedInStep(history, job)) {
+        yield `${job.id} ${SUPERSEDED_IN_FIRST_STEP}`
       }
     }
   },
@@ -96,6 +118,7 @@ export const KEY_RULES: Readonly<Record<string, Rule>> = {
       if (messages.join() !== '1,2,3,4') yield `the messages 1 to 4 arrived as ${messages.join()}`
     }
     if (history.trial.handler !== 'outbox') return
+    yield* startsBehindInvalidMessage(history)
     const halts = history.trial.onDead === 'halt'
     if (halts) yield* startsBehindDeadMessages(history)
     for (const [first, second] of pairsOf(history.runs)) {
@@ -104,6 +127,26 @@ export const KEY_RULES: Readonly<Record<string, Rule>> = {
       if (second.revision < first.revision) yield `${second.name} started after ${first.name}`
     }
   },
+}
+
+/** Whether a step failed or was interrupted in the job's last run. A crash leaves no record of the step. */
+function endedInStep(history: History, job: ObservedJob): boolean {
+  const run = runsOf(history, job.id).at(-1)
+  if (history.trial.workflow === 'none' || run === undefined || run.isLost) return false
+  // These start the job over.
+  if (countEntries(job, 'merged', 'redriven') > 0) return false
+  const end = only(run.facts, 'failing')[0] ?? abortOf(run, 'ShutdownError', 'RunTimeoutError')
+  return isBefore(only(run.facts, 'working')[0], end)
+}
+
+function* startsBehindInvalidMessage({ facts, runs }: History): Iterable<string> {
+  const [invalid] = only(facts, 'enqueued-invalid')
+  const cancelling = only(facts, 'cancelling').find(({ job }) => job === invalid?.job)
+  for (const call of only(facts, 'enqueued')) {
+    if (call.key !== invalid?.key || !isBefore(invalid, call)) continue
+    const run = runs.find(({ job, start }) => job === call.job && isBefore(start, cancelling))
+    if (run !== undefined) yield `${run.name} overtook the invalid message ${invalid.job}`
+  }
 }
 
 function* startsBehindDeadMessages({ facts, jobs, runs }: History): Iterable<string> {

@@ -1,7 +1,24 @@
-import { countEntries, currentRuns, finalRun, has, isBefore, pairsOf, runsOf } from '../history.ts'
+import {
+  countEntries,
+  currentRuns,
+  finalRun,
+  followsRestart,
+  has,
+  hasTwoSteps,
+  hasWorked,
+  isBefore,
+  isPatched,
+  pairsOf,
+  runsOf,
+  skipsDiscarded,
+  splitAtRestart,
+} from '../history.ts'
 import type { History, ObservedRun, Rule } from '../history.ts'
-import { concurrencyOf, groupOf, ITEMS, LAST_ITEM } from '../kinds.ts'
+import { concurrencyOf, eventItem, groupOf, hasAtMostOnceStep, ITEMS } from '../kinds.ts'
 import { only } from '../log.ts'
+
+export const REPEATED_BY_OLD_CODE =
+  'lacks a patch, and repeated the effect of its at-most-once step'
 
 /** What holds across all runs of a job: its output, patches, slots and at-most-once steps. */
 export const LONG_JOB_RULES: Readonly<Record<string, Rule>> = {
@@ -19,9 +36,10 @@ export const LONG_JOB_RULES: Readonly<Record<string, Rule>> = {
       if (
         workflow === 'none' &&
         carry === 'none' &&
-        runsOf(history, id).some((run) => has(run, 'pausing'))
+        runsOf(history, id).some((run) => has(run, 'pausing') && !has(run, 'restarting'))
       )
         continue
+      if (tookBothSteps(history, id)) continue
       const text = chunks.map((chunk) => chunk.text).join()
       if (text !== expectedOutput(history, final)) yield `a reader of ${id} kept [${text}]`
       if (chunks.some(({ revision = final.revision }) => revision !== final.revision)) {
@@ -31,8 +49,10 @@ export const LONG_JOB_RULES: Readonly<Record<string, Rule>> = {
   },
 
   *'patch-is-stable'(history) {
-    for (const { id } of history.jobs) {
-      const runs = runsOf(history, id)
+    for (const runs of history.jobs.flatMap(({ id }) =>
+      splitAtRestart(history, runsOf(history, id)),
+    )) {
+      const id = runs[0]?.job
       const values = new Set(
         runs.flatMap((run) => only(run.facts, 'patched')).map(({ value }) => value),
       )
@@ -51,14 +71,20 @@ export const LONG_JOB_RULES: Readonly<Record<string, Rule>> = {
     }
   },
 
-  *'step-at-most-once'({ trial, runs }) {
-    if (trial.steps !== 'at-most-once') return
-    const calls = runs.filter(
-      (run) =>
-        !has(run, 'limited') && only(run.facts, 'working').some(({ item }) => item === LAST_ITEM),
-    )
+  *'step-at-most-once'(history) {
+    const { trial, runs } = history
+    if (!hasAtMostOnceStep(trial)) return
+    const calls = runs.filter((run) => !has(run, 'limited') && hasWorked(run, eventItem(trial)))
     for (const [first, second] of pairsOf(calls)) {
-      if (first.job === second.job) yield `${second.name} repeated an at-most-once step`
+      if (first.job !== second.job) continue
+      // As documented, the paths mix if old code runs between the patch and its step.
+      const mayHavePatch = runsOf(history, first.job).some(
+        (run) => run.number < first.number && !has(run, 'unpatched'),
+      )
+      if (mayHavePatch && has(first, 'unpatched') && isPatched(second)) continue
+      yield isPatched(first) && has(second, 'unpatched')
+        ? `${second.name} ${REPEATED_BY_OLD_CODE}`
+        : `${second.name} repeated an at-most-once step`
     }
   },
 
@@ -85,10 +111,23 @@ export const LONG_JOB_RULES: Readonly<Record<string, Rule>> = {
   },
 }
 
+/** Each side of the patch then has its own output. */
+function tookBothSteps(history: History, job: string): boolean {
+  const item = eventItem(history.trial)
+  const callers = runsOf(history, job).filter(
+    (run) => (hasWorked(run, item) && !has(run, 'limited')) || has(run, 'step-failed'),
+  )
+  return pairsOf(callers).some((pair) => hasTwoSteps(history, pair, item))
+}
+
 function expectedOutput(history: History, final: ObservedRun): string {
-  const hasChild = ['child', 'counted-children'].includes(history.trial.workflow)
+  const { trial } = history
+  const hasChild = ['child', 'counted-children'].includes(trial.workflow)
   const hasFailed = runsOf(history, final.job).some((run) => has(run, 'step-failed'))
-  return (hasFailed ? ITEMS.slice(0, -1) : ITEMS)
+  const beforeRestart = followsRestart(history, final) ? ITEMS.slice(0, eventItem(trial)) : []
+  const isDiscarded = (item: number): boolean =>
+    (hasFailed && item === eventItem(trial)) || skipsDiscarded(history, final.job, item)
+  return [...beforeRestart, ...ITEMS.filter((item) => !isDiscarded(item))]
     .flatMap((item) => [...(item === 2 && hasChild ? ['child'] : []), `<${item}`, `${item}>`])
     .join()
 }

@@ -3,6 +3,7 @@ import {
   countEntries,
   finalRun,
   has,
+  hasTwoSteps,
   isBefore,
   isCrash,
   isRetried,
@@ -11,7 +12,8 @@ import {
   wasAborted,
 } from '../history.ts'
 import type { History, ObservedRun, Rule } from '../history.ts'
-import { BACKOFF_MS, BATCH_SIZE, RETRIES, TIMEOUT_MS, WITHIN_MS } from '../kinds.ts'
+import { BACKOFF_MS, BATCH_SIZE, GRACE_MS, RETRIES, TIMEOUT_MS, WITHIN_MS } from '../kinds.ts'
+import type { Trial } from '../kinds.ts'
 import { only } from '../log.ts'
 import { isolationViolations, wasInterrupted } from './isolation.ts'
 
@@ -26,7 +28,7 @@ export const OUTCOME_RULES: Readonly<Record<string, Rule>> = {
 
   *'at-least-once'(history) {
     const { facts, jobs } = history
-    for (const { job } of only(facts, 'enqueued')) {
+    for (const { job } of only(facts, 'enqueued', 'enqueued-invalid')) {
       if (!jobs.some(({ id }) => id === job)) yield `${job} was enqueued and does not exist`
     }
     for (const job of jobs) {
@@ -49,7 +51,8 @@ export const OUTCOME_RULES: Readonly<Record<string, Rule>> = {
       yield `${job} started before the transaction of revision ${revision} was visible`
     }
     for (const { id } of jobs) {
-      if (!only(facts, 'enqueued').some(({ job }) => job === id)) yield `no call returned ${id}`
+      if (!only(facts, 'enqueued', 'enqueued-invalid').some(({ job }) => job === id))
+        yield `no call returned ${id}`
     }
   },
 
@@ -64,7 +67,9 @@ export const OUTCOME_RULES: Readonly<Record<string, Rule>> = {
           ? has(previous, 'waiting')
           : wasAborted(previous, 'RunTimeoutError')
       const done = new Set(only(previous.facts, 'working').map(({ item }) => item))
-      const repeats = only(run.facts, 'working').some(({ item }) => done.has(item))
+      const repeats = only(run.facts, 'working').some(
+        ({ item }) => done.has(item) && !hasTwoSteps(history, [previous, run], item),
+      )
       if (history.trial.workflow !== 'none' && isReplay && !repeats) continue
       if (isRetried(history, run) && !isRetried(history, previous)) continue
       yield `${run.name} repeats an at-most-once job`
@@ -124,6 +129,7 @@ export const OUTCOME_RULES: Readonly<Record<string, Rule>> = {
       if (state !== 'completed') yield `a job is ${state} because its member was ${change}`
     if (trial.retry === 'at-most-once') return
     for (const run of runs) {
+      if (trial.abort === 'after-grace') yield* graceViolations(trial, run)
       if (!wasAborted(run, 'ShutdownError') || !has(run, 'exposed')) continue
       const job = jobs.find(({ id }) => id === run.job)
       const isCounted =
@@ -181,9 +187,23 @@ export const OUTCOME_RULES: Readonly<Record<string, Rule>> = {
     const [first] = runs
     if (trial.handler !== 'batch' || !['none', 'rate'].includes(trial.limit)) return
     if (first?.number !== 1 || batchOf(history, first).length === BATCH_SIZE) return
-    const since = Math.min(...only(facts, 'enqueued').map((call) => call.since))
+    const since = Math.min(...only(facts, 'enqueued', 'enqueued-invalid').map((call) => call.since))
     if (first.start.at - since < WITHIN_MS * 0.8) yield `${first.name} did not wait for other jobs`
   },
+}
+
+/** With `abort: 'after-grace'`, work in progress gets the grace period, and no further step starts. */
+function* graceViolations({ workflow }: Trial, run: ObservedRun): Iterable<string> {
+  const [stopping] = only(run.facts, 'stopping')
+  if (stopping === undefined) return
+  const [survived] = only(run.facts, 'survived')
+  const abort = abortOf(run, 'ShutdownError')
+  if (abort && !isBefore(survived, abort) && abort.at - stopping.since < GRACE_MS * 0.75) {
+    yield `${run.name} was aborted before the end of the grace period`
+  }
+  if (workflow !== 'none' && isBefore(survived, only(run.facts, 'working').at(-1))) {
+    yield `${run.name} started a step during the shutdown`
+  }
 }
 
 function hasFailed({ entry, isLost }: ObservedRun): boolean {
