@@ -33,7 +33,7 @@ interface Session {
   hasNotified?: boolean
 }
 
-const CHECK_INTERVAL_MS = 10
+const FIRST_CHECK_MS = 15
 /** Most transactions continue sooner, so their timeout need not be read. */
 const MIN_IDLE_TIMEOUT_MS = 500
 // In another database, where its snapshots cannot keep dead rows from being pruned.
@@ -69,7 +69,7 @@ export async function createServer(
 
   async function finishOrPark(session: Session, cause?: Interrupt): Promise<void> {
     const { backend, client } = session
-    while (!(await backend.finishes(CHECK_INTERVAL_MS))) {
+    for (let ms = FIRST_CHECK_MS; !(await backend.finishes(ms)); ms *= 2) {
       if (await readWaitStart(backend)) return park(session)
     }
     const messages = backend.takeMessages().filter((message) => !intercept(session, message))
