@@ -3,7 +3,7 @@ import { startVitest } from 'vitest/node'
 import type { SerializedError, TestModule } from 'vitest/node'
 import type { TestResult, TestRun } from './comparison.ts'
 
-/** Runs files of a project with its own Vitest configuration, and prints one character for each. */
+/** Runs files of a project with its own Vitest configuration, and prints the progress. */
 export async function runTests(folder: string, files: readonly string[]): Promise<TestRun> {
   const previous = process.cwd()
   // Tests resolve paths from the working directory.
@@ -18,7 +18,8 @@ export async function runTests(folder: string, files: readonly string[]): Promis
       experimental: { fsModuleCache: false },
       reporters: [
         {
-          onTestModuleEnd: (module) => void process.stdout.write(module.ok() ? '.' : 'x'),
+          onTestModuleEnd: (module) =>
+            void process.stdout.write(module.ok() ? '.' : `\n${module.relativeModuleId} failed\n`),
           onTestRunEnd: () => void process.stdout.write('\n'),
         },
       ],
