@@ -40,8 +40,6 @@ const SERVER_SETTINGS = {
   max_parallel_workers_per_gather: '0',
   // On tables this small, planning would take nearly half of the server's time.
   plan_cache_mode: 'force_generic_plan',
-  // A frozen host may be in the middle of its startup.
-  authentication_timeout: '10min',
 }
 
 /**

@@ -24,7 +24,8 @@ export class SimulatedSocket extends EventEmitter {
   readonly #host: HostState | undefined
   readonly #toServer: Link
   readonly #toClient: Link
-  readonly #send: (request: readonly Buffer[]) => Promise<void>
+  readonly #server: Server
+  #session: ReturnType<Server['connect']> | undefined
 
   constructor(network: Network) {
     super()
@@ -32,10 +33,7 @@ export class SimulatedSocket extends EventEmitter {
     this.#host?.sockets.add(this)
     this.#toServer = createLink(network)
     this.#toClient = createLink(network, this.#host)
-    this.#send = network.server.connect({
-      onData: (data) => this.#toClient(() => this.#receive(data)),
-      onClose: () => this.#toClient(() => this.destroy()),
-    })
+    this.#server = network.server
   }
 
   connect(): void {
@@ -58,7 +56,7 @@ export class SimulatedSocket extends EventEmitter {
     if (!this.writable) return
     this.writable = false
     this.#host?.sockets.delete(this)
-    this.#toServer(() => this.#send([protocol.createMessage(protocol.TERMINATE)]))
+    this.#toServer(() => this.#session?.([protocol.createMessage(protocol.TERMINATE)]))
     this.#toClient(() => {
       if (error !== undefined) this.#emit('error', error)
       this.#emit('close')
@@ -77,6 +75,15 @@ export class SimulatedSocket extends EventEmitter {
   setKeepAlive(): void {}
   ref(): void {}
   unref(): void {}
+
+  #send(request: readonly Buffer[]): Promise<void> {
+    // Not earlier, because the server limits the real time until the first request.
+    this.#session ??= this.#server.connect({
+      onData: (data) => this.#toClient(() => this.#receive(data)),
+      onClose: () => this.#toClient(() => this.destroy()),
+    })
+    return this.#session(request)
+  }
 
   #receive(data: Buffer): void {
     if (!this.writable) return
