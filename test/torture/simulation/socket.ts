@@ -30,13 +30,13 @@ export class SimulatedSocket extends EventEmitter {
   constructor(network: Network) {
     super()
     this.#host = network.scheduler.currentHost()
-    this.#host?.sockets.add(this)
     this.#toServer = createLink(network)
     this.#toClient = createLink(network, this.#host)
     this.#server = network.server
   }
 
   connect(): void {
+    this.#host?.sockets.add(this)
     this.#toClient(() => this.#emit('connect'))
   }
 
