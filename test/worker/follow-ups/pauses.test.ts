@@ -16,7 +16,9 @@ test('without steps, every pause writes its follow-ups', async () => {
 
 test('a workflow that pauses twice writes each follow-up once', async () => {
   const result = await complete(async (run) => {
-    for (const input of ['same', 'same', Date.now()]) await run.enqueue(mail, input)
+    for (const input of ['same', 'same']) await run.enqueue(mail, input)
+    // Read at the call: the test's clock stands still, so an older time would not count as part of this run.
+    await run.enqueue(mail, Date.now())
     await run.step('step', () => 1)
     return pauseTwice(run)
   })
