@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { freshDatabase } from '../support/database.ts'
 import { checkAllFeatures } from './features/all.ts'

@@ -39,7 +39,7 @@ test('the result of a step arrives while the job is running, and also after its 
   expect(await web.mill.jobs.waitForStep(id, 'reserve')).toEqual(new JsonText('{"seat":7}'))
 })
 
-test('a step is found by its new name and by its old one', async () => {
+test('a step is found by its new name and by its old one', { tags: ['slow'] }, async () => {
   await using t = await setup()
   const { jobs } = t.mill
   const id = await startFlow(t.mill, async (run) => {
@@ -78,33 +78,41 @@ test(
   },
 )
 
-test('if the job ends without the step, the error lists its steps', async () => {
-  await using t = await setup()
-  const id = await startFlow(t.mill, async (run) => {
-    for (let n = 30; n > 0; n -= 1) await run.step(`s${n}`, () => n)
-  })
-  await t.sql.query(
-    `insert into steps (job_id, name, type, outcome, started_at, start_order, run, is_starting)
+test(
+  'if the job ends without the step, the error lists its steps',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const id = await startFlow(t.mill, async (run) => {
+      for (let n = 30; n > 0; n -= 1) await run.step(`s${n}`, () => n)
+    })
+    await t.sql.query(
+      `insert into steps (job_id, name, type, outcome, started_at, start_order, run, is_starting)
      values ($1, '', 'step', 'completed', now(), 0, 1, false), ($1, 'forgotten', 'step', 'waiting', now(), 0, 1, false)`,
-    [id],
-  )
-  const waited = t.mill.jobs.waitForStep(id, 'typo')
-  await expect(waited).rejects.toThrow(StepNotReachedError)
-  await expect(waited).rejects.toMatchObject({ id, step: 'typo', state: 'completed' })
-  await expect(waited).rejects.toThrow(/Its steps are "s30", "s29", .*"s11", …\./)
-})
+      [id],
+    )
+    const waited = t.mill.jobs.waitForStep(id, 'typo')
+    await expect(waited).rejects.toThrow(StepNotReachedError)
+    await expect(waited).rejects.toMatchObject({ id, step: 'typo', state: 'completed' })
+    await expect(waited).rejects.toThrow(/Its steps are "s30", "s29", .*"s11", …\./)
+  },
+)
 
-test('a cancel ends the wait, and a job without a record is unknown', async () => {
-  await using t = await setup()
-  const { jobs } = t.mill
-  const { id } = await t.mill.enqueue(flow)
-  const waited = jobs.waitForStep(id, 'a').catch(caught)
-  await jobs.cancel(id)
-  expect(String(await waited)).toMatch(/is cancelled.*It has no steps/)
-  await expect(jobs.waitForStep(UNKNOWN, 'a')).rejects.toThrow(UnknownJobError)
-})
+test(
+  'a cancel ends the wait, and a job without a record is unknown',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const { jobs } = t.mill
+    const { id } = await t.mill.enqueue(flow)
+    const waited = jobs.waitForStep(id, 'a').catch(caught)
+    await jobs.cancel(id)
+    expect(String(await waited)).toMatch(/is cancelled.*It has no steps/)
+    await expect(jobs.waitForStep(UNKNOWN, 'a')).rejects.toThrow(UnknownJobError)
+  },
+)
 
-test('a timeout, a signal and closing the client end the wait', async () => {
+test('a timeout, a signal and closing the client end the wait', { tags: ['slow'] }, async () => {
   await using t = await manualSetup()
   const { jobs } = t.mill
   const { id } = await t.mill.enqueue(flow)
@@ -123,7 +131,7 @@ test('a timeout, a signal and closing the client end the wait', async () => {
   expect(await closed).toBeInstanceOf(ClosedError)
 })
 
-test('invalid arguments are rejected before any statement', async () => {
+test('invalid arguments are rejected before any statement', { tags: ['slow'] }, async () => {
   await using t = await setup()
   const { waitForStep } = t.mill.jobs
   using statements = watchStatements(t.schema)

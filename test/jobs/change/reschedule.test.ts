@@ -34,7 +34,7 @@ test.each<readonly [what: string, to: Reschedule, dueAt: number, priority: numbe
   await assertEachJobInOneTable(t.sql, t.schema)
 })
 
-test('a reschedule wakes a sleeping worker', async () => {
+test('a reschedule wakes a sleeping worker', { tags: ['slow'] }, async () => {
   await using t = await manualReplicas()
   const { mill } = t
   const started: string[] = []
@@ -49,7 +49,7 @@ test('a reschedule wakes a sleeping worker', async () => {
   await until(() => started.length === 1)
 })
 
-test('the new priority stays when the job ends and is retried', async () => {
+test('the new priority stays when the job ends and is retried', { tags: ['slow'] }, async () => {
   await using t = await manualSetup()
   const { id } = await t.mill.enqueue(visit, 'x')
   await t.mill.jobs.reschedule(id, { priority: 1 })
@@ -77,19 +77,23 @@ test('a reschedule leaves running and ended jobs as they are; a filter matches p
   expect(await mill.jobs.get(claimed)).toMatchObject({ state: 'running', priority: 5 })
 })
 
-test('a reschedule waits for another session that has locked the job', async () => {
-  await using t = await setup()
-  const { mill, sql, schema } = t
-  const { id } = await mill.enqueue(visit, 'x')
-  using statements = watchStatements(schema)
-  await sql.query('begin')
-  await claimWithSql(sql, id)
-  const moved = mill.jobs.reschedule(id, { priority: 'low' })
-  await until(() => statements.count('places_of_jobs') > 0)
-  await sql.query('rollback')
-  expect(await moved).toMatchObject({ matched: 1, applied: 1 })
-  expect(await mill.jobs.get(id)).toMatchObject({ priority: 8 })
-})
+test(
+  'a reschedule waits for another session that has locked the job',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const { mill, sql, schema } = t
+    const { id } = await mill.enqueue(visit, 'x')
+    using statements = watchStatements(schema)
+    await sql.query('begin')
+    await claimWithSql(sql, id)
+    const moved = mill.jobs.reschedule(id, { priority: 'low' })
+    await until(() => statements.count('places_of_jobs') > 0)
+    await sql.query('rollback')
+    expect(await moved).toMatchObject({ matched: 1, applied: 1 })
+    expect(await mill.jobs.get(id)).toMatchObject({ priority: 8 })
+  },
+)
 
 test('a job that waits for a running job of its key no longer waits once it is rescheduled', async () => {
   await using t = await manualSetup()
@@ -106,10 +110,14 @@ test.each<readonly [why: string, to: Reschedule]>([
   ['pass at, delay, priority or queue', {}],
   ['cannot be negative', { delay: -1 }],
   ['the Date is invalid', { at: new Date(Number.NaN) }],
-])('a reschedule rejects invalid arguments before it changes anything: %s', async (why, to) => {
-  await using t = await manualSetup()
-  const { id } = await t.mill.enqueue(visit, 'x')
-  const moved = t.mill.jobs.reschedule(id, to)
-  await expect(moved).rejects.toThrow(InvalidOptionError)
-  await expect(moved).rejects.toThrow(why)
-})
+])(
+  'a reschedule rejects invalid arguments before it changes anything: %s',
+  { tags: ['slow'] },
+  async (why, to) => {
+    await using t = await manualSetup()
+    const { id } = await t.mill.enqueue(visit, 'x')
+    const moved = t.mill.jobs.reschedule(id, to)
+    await expect(moved).rejects.toThrow(InvalidOptionError)
+    await expect(moved).rejects.toThrow(why)
+  },
+)

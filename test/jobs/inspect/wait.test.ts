@@ -32,7 +32,7 @@ test('a wait for a job that has ended resolves at once, with its result', async 
   expect(statements.count('ended_jobs')).toBe(0)
 })
 
-test('a notification ends the wait: no clock has to move', { tags: ['slow'] }, async () => {
+test('a notification ends the wait: no clock has to move', async () => {
   await using bench = await manualSetup()
   const { mill, schema } = bench
   const runs = gate()
@@ -51,7 +51,7 @@ test('a notification ends the wait: no clock has to move', { tags: ['slow'] }, a
   expect(await Promise.all(waits)).toMatchObject([{ state: 'completed' }, { state: 'completed' }])
 })
 
-test('a failure that is retried does not end the wait', async () => {
+test('a failure that is retried does not end the wait', { tags: ['slow'] }, async () => {
   await using bench = await setup()
   const { mill } = bench
   const twice = defineJob('twice', { retry: { failures: 2, backoff: { type: 'fixed', base: 50 } } })
@@ -66,6 +66,7 @@ test('a failure that is retried does not end the wait', async () => {
 
 test.each([{ wake: 'listen' }, { wake: 'poll' }] as const)(
   'the end of a job that no worker announces is found by polling, with $wake',
+  { tags: ['slow'] },
   async (options) => {
     await using bench = await setup(options)
     await using other = await setup({ schema: bench.schema })
@@ -107,7 +108,7 @@ test(
   },
 )
 
-test('a wait rejects after its timeout, and the job continues', async () => {
+test('a wait rejects after its timeout, and the job continues', { tags: ['slow'] }, async () => {
   await using bench = await manualSetup()
   const { mill, clock, schema } = bench
   const { id } = await mill.enqueue(add, [1])
@@ -121,7 +122,7 @@ test('a wait rejects after its timeout, and the job continues', async () => {
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'pending' })
 })
 
-test('an aborted signal ends a wait with its reason', async () => {
+test('an aborted signal ends a wait with its reason', { tags: ['slow'] }, async () => {
   await using bench = await setup()
   const { mill } = bench
   const { id } = await mill.enqueue(add, [1])
@@ -132,19 +133,23 @@ test('an aborted signal ends a wait with its reason', async () => {
   await expect(mill.jobs.wait(id, { signal: AbortSignal.abort() })).rejects.toThrow('aborted')
 })
 
-test('a wait for a job without a record, or of another kind, rejects as unknown', async () => {
-  await using bench = await setup()
-  const { mill, sql } = bench
-  const other = defineJob('other')
-  const { id } = await mill.enqueue(add, [1])
-  await expect(mill.jobs.wait(UNKNOWN)).rejects.toThrow(UnknownJobError)
-  await expect(mill.jobs.wait(other, id)).rejects.toThrow(UnknownJobError)
-  const waited = mill.jobs.wait(id).catch((error: unknown) => error)
-  await sql.query('with gone as (delete from ready) delete from jobs')
-  expect(await waited).toBeInstanceOf(UnknownJobError)
-})
+test(
+  'a wait for a job without a record, or of another kind, rejects as unknown',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await setup()
+    const { mill, sql } = bench
+    const other = defineJob('other')
+    const { id } = await mill.enqueue(add, [1])
+    await expect(mill.jobs.wait(UNKNOWN)).rejects.toThrow(UnknownJobError)
+    await expect(mill.jobs.wait(other, id)).rejects.toThrow(UnknownJobError)
+    const waited = mill.jobs.wait(id).catch((error: unknown) => error)
+    await sql.query('with gone as (delete from ready) delete from jobs')
+    expect(await waited).toBeInstanceOf(UnknownJobError)
+  },
+)
 
-test('closing a client rejects its waits, and leaves no timer', async () => {
+test('closing a client rejects its waits, and leaves no timer', { tags: ['slow'] }, async () => {
   const bench = await manualSetup()
   const { mill, clock } = bench
   const { id } = await mill.enqueue(add, [1])
@@ -156,16 +161,20 @@ test('closing a client rejects its waits, and leaves no timer', async () => {
   expect(clock.timers).toBe(0)
 })
 
-test('a wait rejects an invalid kind, an invalid id and an invalid option', async () => {
-  await using bench = await setup()
-  const { mill } = bench
-  await expect(mill.jobs.wait('x')).rejects.toThrow(InvalidOptionError)
-  await expect(mill.jobs.wait(UNKNOWN, { timeout: 0 })).rejects.toThrow('more than 0')
-  const misspelt = Object.assign({ timeout: '1s' } as const, { timeoutMs: 5 })
-  await expect(mill.jobs.wait(UNKNOWN, misspelt)).rejects.toThrow('Did you mean timeout?')
-})
+test(
+  'a wait rejects an invalid kind, an invalid id and an invalid option',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await setup()
+    const { mill } = bench
+    await expect(mill.jobs.wait('x')).rejects.toThrow(InvalidOptionError)
+    await expect(mill.jobs.wait(UNKNOWN, { timeout: 0 })).rejects.toThrow('more than 0')
+    const misspelt = Object.assign({ timeout: '1s' } as const, { timeoutMs: 5 })
+    await expect(mill.jobs.wait(UNKNOWN, misspelt)).rejects.toThrow('Did you mean timeout?')
+  },
+)
 
-test('a job that gave up ends the wait as dead', async () => {
+test('a job that gave up ends the wait as dead', { tags: ['slow'] }, async () => {
   await using bench = await setup()
   const { mill } = bench
   const worker = mill.worker().handle(add, () => {

@@ -75,7 +75,7 @@ test('a job whose record causes a data exception also without a result ends at o
   expect(runs).toBe(1)
 })
 
-test('a transient server error does not cost a run its result', async () => {
+test('a transient server error does not cost a run its result', { tags: ['slow'] }, async () => {
   await using bench = await setup()
   const { mill, sql, schema } = bench
   await sql.query('create sequence faults')
@@ -97,21 +97,25 @@ test('a transient server error does not cost a run its result', async () => {
   expect(await mill.jobs.wait(id)).toMatchObject({ state: 'completed', result: 7, note: null })
 })
 
-test('a job whose worker stops is not ended when the server rejects its record', async () => {
-  await using bench = await setup()
-  const { mill, sql } = bench
-  await sql.query(`alter table journal add constraint refused check (outcome <> 'released')`)
-  using runs = gate()
-  const worker = mill.worker().handle(visit, async (number) => {
-    await runs.enter('x')
-    return number
-  })
-  const { id } = await mill.enqueue(visit, 1)
-  await worker.start()
-  await until(() => runs.now === 1)
-  await worker.stop({ grace: 0 })
-  expect(await mill.jobs.get(id)).toMatchObject({ state: 'running', failures: 0 })
-})
+test(
+  'a job whose worker stops is not ended when the server rejects its record',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await setup()
+    const { mill, sql } = bench
+    await sql.query(`alter table journal add constraint refused check (outcome <> 'released')`)
+    using runs = gate()
+    const worker = mill.worker().handle(visit, async (number) => {
+      await runs.enter('x')
+      return number
+    })
+    const { id } = await mill.enqueue(visit, 1)
+    await worker.start()
+    await until(() => runs.now === 1)
+    await worker.stop({ grace: 0 })
+    expect(await mill.jobs.get(id)).toMatchObject({ state: 'running', failures: 0 })
+  },
+)
 
 test('a follow-up is written with its run, also when the result of the run is rejected', async () => {
   await using bench = await setup()
@@ -127,17 +131,21 @@ test('a follow-up is written with its run, also when the result of the run is re
   await until(async () => (await sql.query('select from finished')).rowCount === 2)
 })
 
-test('a manually claimed job whose result is rejected completes without it', async () => {
-  await using bench = await setup()
-  const { mill, sql } = bench
-  await sql.query(`alter table finished add constraint refused check (result::text <> '313')`)
-  for (const strict of [false, true]) {
-    const { id } = await mill.enqueue(visit, 1)
-    const [handle] = await mill.claim({ kinds: [visit], strict })
-    expect(await handle?.complete(313)).toBe(true)
-    expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed', result: undefined })
-  }
-})
+test(
+  'a manually claimed job whose result is rejected completes without it',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await setup()
+    const { mill, sql } = bench
+    await sql.query(`alter table finished add constraint refused check (result::text <> '313')`)
+    for (const strict of [false, true]) {
+      const { id } = await mill.enqueue(visit, 1)
+      const [handle] = await mill.claim({ kinds: [visit], strict })
+      expect(await handle?.complete(313)).toBe(true)
+      expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed', result: undefined })
+    }
+  },
+)
 
 test('a transaction whose result is rejected is rolled back, and its job ends at once', async () => {
   await using bench = await setup()
