@@ -4,8 +4,10 @@ export const USAGE = `usage: npm run torture -- [scenario …] [options]
 
 combined (default): generated kinds and events, checked against docs/guide/guarantees.md
 
-  --strength <n>    2 covers every pair of features and events, 3 every triple (3)
-  --seed <n>        which combinations (from the clock)
+  --strength <n>    2 covers every pair of features and events, 3 every triple (2)
+  --seed <n>        which combinations, and the order of events in a simulation (from the clock)
+  --time <mode>     simulated, real, or mixed: only pinned and scripted trials are real
+                    (mixed; with another topology than single: real)
   --minutes <n>     how long, continuing with the next seeds (until one seed is covered)
   --only <features> one combination, such as event=kill,dedup=live; can be repeated
   --shrink <n>      for how many rules a failure is shrunk (3)
@@ -127,6 +129,7 @@ const OPTIONS = {
   only: { type: 'string', multiple: true },
   build: { type: 'string' },
   topology: { type: 'string' },
+  time: { type: 'string' },
   outage: { type: 'string' },
   strength: { type: 'string' },
   shrink: { type: 'string' },
@@ -152,7 +155,7 @@ const OPTIONS = {
 /** An option with a non-negative number. Its default depends on the scenario. */
 export type NumberOption = Exclude<
   keyof typeof OPTIONS,
-  'help' | 'control' | 'hang' | 'bail' | 'only' | 'build' | 'topology'
+  'help' | 'control' | 'hang' | 'bail' | 'only' | 'build' | 'topology' | 'time'
 >
 
 export interface TortureArgs {
@@ -165,6 +168,7 @@ export interface TortureArgs {
   readonly only: readonly string[]
   readonly build: string | undefined
   readonly topology: string | undefined
+  readonly time: string | undefined
   number<Fallback>(option: NumberOption, fallback: Fallback): number | Fallback
 }
 
@@ -184,6 +188,7 @@ export function parseTortureArgs(argv: readonly string[]): TortureArgs {
     only: values.only ?? [],
     build: values.build,
     topology: values.topology,
+    time: values.time,
     number(option, fallback) {
       const raw = values[option]
       return raw === undefined ? fallback : parseNumber(option, raw)

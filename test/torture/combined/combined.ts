@@ -1,8 +1,12 @@
+import { createHash } from 'node:crypto'
 import { mkdirSync, writeFileSync } from 'node:fs'
+import { availableParallelism } from 'node:os'
+import { simulate } from '../simulation/simulate.ts'
 import { check, hasHappened } from './check.ts'
 import type { Violation } from './check.ts'
 import { combinationText, tuplesOf } from './combinations.ts'
 import type { Combination } from './dimensions.ts'
+import { expectedFailureOf } from './expected-failures.ts'
 import type { History } from './history.ts'
 import { now, only } from './log.ts'
 import { wasInterrupted } from './rules/isolation.ts'
@@ -13,6 +17,8 @@ import { runWave, waveKey } from './wave.ts'
 
 export interface CombinedOptions extends SiteOptions {
   readonly combinations: readonly Combination[]
+  /** Simulates the trials with this seed. Without it, they run on real processes. */
+  readonly simulationSeed?: number | undefined
   /** 2 reports the coverage of pairs, 3 that of triples. */
   readonly strength: number
   /** No wave of new combinations starts after this time. */
@@ -30,30 +36,45 @@ export interface CombinedReport {
   /** The faults of the topology that did not happen before the last trial ended. */
   readonly missedFaults: number
   readonly failures: readonly string[]
+  /** The reasons of the expected failures that occurred. */
+  readonly expectedFailures: ReadonlySet<string>
+  /** A hash of all histories. */
+  readonly digest: string
 }
 
 interface Result {
   readonly combination: Combination
   readonly history: History
   readonly violations: readonly Violation[]
+  readonly expectedFailures: readonly string[]
+  readonly wave: readonly Combination[]
+}
+
+interface RoundOptions extends Partial<Pick<CombinedOptions, 'bails' | 'print'>> {
+  readonly size: number
+  readonly end: number
+}
+
+interface WaveRunner {
+  readonly concurrency: number
+  run(wave: readonly Combination[]): Promise<readonly History[]>
 }
 
 /** A trial whose event did not happen is repeated in smaller waves, and fails in the last. */
 const WAVE_SIZES = [45, 12, 4, 2] as const
-// A wave mostly waits for leases and timeouts.
-const CONCURRENT_WAVES = 3
 const HISTORIES = 'build/combined'
 const MISSED: Violation = { rule: 'coverage', message: 'the planned event did not happen' }
 
 /** Runs the combinations on servers of its own, and checks them against the guarantees. */
 export async function combined(options: CombinedOptions): Promise<CombinedReport> {
   const { combinations, strength, print } = options
-  await using site = await startSite(options)
+  await using site = options.simulationSeed === undefined ? await startSite(options) : undefined
+  const runner = createRunner(site, options)
   const results: Result[] = []
   const histories: History[] = []
   let [left, end] = [combinations, now() + options.durationMs]
   for (const size of WAVE_SIZES) {
-    const round = await runAll(site, left, { size, end, bails: options.bails })
+    const round = await runAll(runner, left, { size, end, bails: options.bails, print })
     histories.push(...round.map(({ history }) => history))
     const missed = round.filter(({ violations }) => violations.includes(MISSED))
     const repeated = size === WAVE_SIZES.at(-1) ? [] : missed
@@ -70,10 +91,50 @@ export async function combined(options: CombinedOptions): Promise<CombinedReport
   const covered = count(observed.map(({ combination }) => combination))
   const runs = results.reduce((sum, { history }) => sum + history.runs.length, 0)
   print(`${runs} runs covered ${covered} of ${planned} sets of ${strength} features`)
-  if (site.outages.spans.length > 0) print(outageText(histories))
-  const missedFaults = site.missedFaults()
-  const failures = await describeFailures(site, results, options)
-  return { planned, covered, missedFaults, failures: [...failures, ...site.errors] }
+  if (site?.outages.spans.length) print(outageText(histories))
+  const digest = digestOf(histories)
+  if (site === undefined) print(`digest of the histories: ${digest}`)
+  const expectedFailures = new Set(results.flatMap((result) => result.expectedFailures))
+  for (const reason of expectedFailures) {
+    const { length } = results.filter((result) => result.expectedFailures.includes(reason))
+    print(`expected failure in ${length} trials: ${reason}`)
+  }
+  const missedFaults = site?.missedFaults() ?? 0
+  const failures = [...(await describeFailures(runner, results, options)), ...(site?.errors ?? [])]
+  return { planned, covered, missedFaults, failures, expectedFailures, digest }
+}
+
+function createRunner(site: Site | undefined, options: CombinedOptions): WaveRunner {
+  // A real wave mostly waits for leases and timeouts. A simulated one keeps one core busy.
+  if (site !== undefined) return { concurrency: 3, run: (wave) => runWave(site, wave) }
+  return {
+    concurrency: availableParallelism(),
+    async run(wave) {
+      try {
+        return await simulate('combined/simulated-wave.ts', options.simulationSeed ?? 0, wave)
+      } catch (cause) {
+        throw new Error(`a wave did not finish: ${commandOf(wave, options)}`, { cause })
+      }
+    },
+  }
+}
+
+function commandOf(
+  wave: readonly Combination[],
+  { simulationSeed, topology }: CombinedOptions,
+): string {
+  return [
+    'npm run torture -- combined',
+    simulationSeed === undefined ? '--time real' : `--time simulated --seed ${simulationSeed}`,
+    ...(topology === undefined ? [] : [`--topology ${topology}`]),
+    ...wave.map((combination) => `--only ${combinationText(combination)}`),
+  ].join(' ')
+}
+
+function digestOf(histories: readonly History[]): string {
+  const hash = createHash('sha256')
+  for (const history of histories) hash.update(JSON.stringify(history))
+  return hash.digest('hex').slice(0, 16)
 }
 
 function outageText(histories: readonly History[]): string {
@@ -84,12 +145,9 @@ function outageText(histories: readonly History[]): string {
 }
 
 async function runAll(
-  site: Site,
+  runner: WaveRunner,
   combinations: readonly Combination[],
-  { size, end, bails }: { size: number; end: number; bails?: boolean } = {
-    size: WAVE_SIZES[0],
-    end: Infinity,
-  },
+  { size, end, bails, print }: RoundOptions = { size: WAVE_SIZES[0], end: Infinity },
 ): Promise<readonly Result[]> {
   const waves: Combination[][] = []
   for (const combination of combinations) {
@@ -97,34 +155,40 @@ async function runAll(
     if (wave === undefined || wave.length === size) waves.push([combination])
     else wave.push(combination)
   }
-  const results: Result[] = []
+  // In the order of the waves, because the next round must not depend on which one ended first.
+  const results: (readonly Result[])[] = []
+  const pending = waves.entries()
   async function runWaves(): Promise<void> {
-    for (let wave = waves.shift(); wave !== undefined && now() < end; wave = waves.shift()) {
-      results.push(...(await runWave(site, wave)).map(resultOf))
-      if (bails && results.some(isViolated)) waves.length = 0
+    for (const [index, wave] of pending) {
+      if (now() >= end || (bails && results.flat().some(isViolated))) return
+      results[index] = (await runner.run(wave)).map((history) => resultOf(history, wave))
+      print?.(`wave ${index + 1} of ${waves.length}: ${results[index].filter(isViolated).length} of ${wave.length} trials failed`)
     }
   }
-  await Promise.all(Array.from({ length: CONCURRENT_WAVES }, runWaves))
-  return results
+  await Promise.all(Array.from({ length: runner.concurrency }, runWaves))
+  return results.flat()
 }
 
 function isViolated({ violations }: Result): boolean {
   return violations.some((violation) => violation !== MISSED)
 }
 
-function resultOf(history: History): Result {
+function resultOf(history: History, wave: readonly Combination[]): Result {
   const { name: _, ...combination } = history.trial
-  const found = check(history)
+  const all = check(history)
+  const found = all.filter((each) => expectedFailureOf(history, each) === undefined)
+  const expectedFailures = all.flatMap((each) => expectedFailureOf(history, each)?.reason ?? [])
   const violations = found.length > 0 || hasHappened(history) ? found : [MISSED]
-  return { combination, history, violations }
+  return { combination, history, violations, expectedFailures, wave }
 }
 
 /** One text for each violated rule. */
 async function describeFailures(
-  site: Site,
+  runner: WaveRunner,
   results: readonly Result[],
-  { maxShrinks, print, topology }: CombinedOptions,
+  options: CombinedOptions,
 ): Promise<readonly string[]> {
+  const { maxShrinks, print } = options
   const texts: string[] = []
   const rules = new Set(results.flatMap(({ violations }) => violations.map(({ rule }) => rule)))
   for (const rule of rules) {
@@ -136,18 +200,17 @@ async function describeFailures(
     if (first === undefined) continue
     const lines = failed.map(
       (each) =>
-        `  ${combinationText(each.combination)}\n    ${violationOf(each)?.message}\n    ${save(each)}`,
+        `  ${combinationText(each.combination)}\n    ${violationOf(each)?.message}\n    ${save(each, options)}`,
     )
     const found = [`VIOLATION of ${rule} in ${failed.length} trials`, ...lines.slice(0, 5)].join(
       '\n',
     )
     print(found)
     const rerun = async (candidates: readonly Combination[]) =>
-      (await runAll(site, candidates)).filter(violationOf).map(({ combination }) => combination)
+      (await runAll(runner, candidates)).filter(violationOf).map(({ combination }) => combination)
     const isShrunk = texts.length < maxShrinks
     const smallest = isShrunk ? await shrink(first.combination, rerun) : first.combination
-    const where = topology === undefined ? '' : ` --topology ${topology}`
-    const command = `npm run torture -- combined${where} --only ${combinationText(smallest)}`
+    const command = commandOf([smallest], options)
     const advice = `  smallest combination${isShrunk ? '' : ' seen'}: ${command}`
     print(advice)
     texts.push(`${found}\n${advice}`)
@@ -155,10 +218,10 @@ async function describeFailures(
   return texts
 }
 
-/** Writes the evidence as JSON lines, and returns the path. */
-function save({ history, violations }: Result): string {
+/** Writes the evidence as JSON lines, and beside it a script that repeats the wave. Returns the first path. */
+function save({ history, violations, wave }: Result, options: CombinedOptions): string {
   const { trial, facts, jobs, children, outages } = history
-  const path = `${HISTORIES}/${facts[0]?.at}-${trial.name}.jsonl`
+  const path = `${HISTORIES}/${digestOf([history])}-${trial.name}`
   const lines = [
     trial,
     ...violations,
@@ -168,6 +231,7 @@ function save({ history, violations }: Result): string {
     ...(outages ? [outages] : []),
   ]
   mkdirSync(HISTORIES, { recursive: true })
-  writeFileSync(path, lines.map((line) => `${JSON.stringify(line)}\n`).join(''))
-  return path
+  writeFileSync(`${path}.sh`, `${commandOf(wave, options)} --shrink 0\n`)
+  writeFileSync(`${path}.jsonl`, lines.map((line) => `${JSON.stringify(line)}\n`).join(''))
+  return `${path}.jsonl`
 }

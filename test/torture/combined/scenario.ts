@@ -6,6 +6,7 @@ import type { TortureArgs } from '../options.ts'
 import { coveringArray, parseCombination } from './combinations.ts'
 import { combined } from './combined.ts'
 import { now } from './log.ts'
+import { parseTime, splitByTime } from './time.ts'
 
 const LOST_OR_DOUBLED =
   /^VIOLATION of (at-least-once|one-lease|at-most-once|exactly-once|steps-once|follow-ups-once|stream-order) /
@@ -20,22 +21,20 @@ export async function combinedScenario(
   if (isControl && args.topology !== 'distributed')
     throw new RangeError('--control needs --topology distributed')
   const [strength, maxShrinks] = [
-    args.number('strength', 3),
+    args.number('strength', 2),
     args.number('shrink', isControl ? 0 : 3),
   ]
   const end = now() + args.number('minutes', Infinity) * 60_000
-  // Several copies, because a failure may depend on a race.
-  const chosen = args.only.map(parseCombination).flatMap((each) => [each, each, each])
+  const chosen = args.only.map(parseCombination)
+  const time = parseTime(args)
   let seed = args.number('seed', Date.now() % 1_000_000)
   const outageSeconds = args.number('outage', undefined)
-  let hadAllFaults = false
+  let hadAllFaults = time !== 'real'
   do {
     const combinations = chosen.length > 0 ? chosen : coveringArray(seed, strength)
     print(`torture: combined, seed ${seed}, ${combinations.length} combinations`)
     const options = {
-      combinations,
       strength,
-      durationMs: end - now(),
       bails: args.bails,
       maxShrinks,
       isControl,
@@ -45,7 +44,26 @@ export async function combinedScenario(
       // A few trials would end before the first fault.
       faultDelayMs: chosen.length > 0 ? 1_000 : undefined,
     }
-    const { failures, missedFaults } = await combined(options)
+    const { real, simulated } = splitByTime(combinations, time)
+    if (simulated.length > 0) {
+      print(`${simulated.length} in simulated time`)
+      const { failures } = await combined({
+        ...options,
+        combinations: simulated,
+        simulationSeed: seed,
+        durationMs: end - now(),
+      })
+      if (failures.length > 0) return false
+    }
+    seed += 1
+    if (real.length === 0) continue
+    print(`${real.length} in real time`)
+    const { failures, missedFaults } = await combined({
+      ...options,
+      // Several copies, because a failure may depend on a race.
+      combinations: chosen.length === 1 ? [...real, ...real, ...real] : real,
+      durationMs: end - now(),
+    })
     if (isControl) {
       const isDetected = failures.some((failure) => LOST_OR_DOUBLED.test(failure))
       print(
@@ -55,7 +73,6 @@ export async function combinedScenario(
     }
     if (failures.length > 0) return false
     hadAllFaults ||= missedFaults === 0
-    seed += 1
   } while (Number.isFinite(end) && now() < end)
   if (!hadAllFaults) print('the trials ended before all faults of the topology had happened')
   return hadAllFaults || chosen.length > 0

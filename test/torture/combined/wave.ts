@@ -3,8 +3,6 @@ import { setMaxListeners } from 'node:events'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { until } from '../../support/until.ts'
-import { createProcessGroup } from '../chaos/process-group.ts'
-import type { ProcessGroup } from '../chaos/process-group.ts'
 import { openClients } from './clients.ts'
 import type { Clients } from './clients.ts'
 import type { Combination } from './dimensions.ts'
@@ -24,7 +22,9 @@ import type { Outages } from './outages.ts'
 import { logLags, PROBE, sendProbes } from './probes.ts'
 import type { Site } from './site.ts'
 import { runTrial } from './trial.ts'
-import type { TrialSettings } from './worker-process.ts'
+import { createRealWorkers } from './worker-group.ts'
+import type { WorkerGroup } from './worker-group.ts'
+import type { TrialSettings } from './worker.ts'
 
 /** Trials that run together, in the same members and worker processes. */
 interface Wave {
@@ -32,7 +32,7 @@ interface Wave {
   readonly members: Placement
   readonly clients: Clients
   readonly outages: Outages
-  readonly processes: ProcessGroup
+  readonly processes: WorkerGroup
   readonly log: SharedLog
   readonly signal: AbortSignal
 }
@@ -51,9 +51,9 @@ const MAX_ACTIVE_TRIALS = 8
 const MAX_ACTIVE_MS = 20_000
 
 /** Combinations can share a wave if they have the same key. */
-export function waveKey({ event, connections, listenUrl, handler }: Combination): string {
+export function waveKey({ event, connections, listenUrl, abort, handler }: Combination): string {
   const { fault = event === 'worker-pause' ? event : 'none' } = EVENTS[event]
-  return `${fault} ${connections} ${listenUrl} ${fault === 'kill' && handler === 'claim'}`
+  return `${fault} ${connections} ${listenUrl} ${abort} ${fault === 'kill' && handler === 'claim'}`
 }
 
 export async function runWave(
@@ -62,33 +62,33 @@ export async function runWave(
 ): Promise<readonly History[]> {
   const name = `wave_${randomUUID().slice(0, 8)}`
   const members = await outages.whileUp(() => topology.place(name))
-  const trials = combinations.map((each, index) => ({ ...each, name: `trial-${index}` }))
-  const path = join(topology.directory, name)
+  const settings = settingsOf(combinations, members, join(topology.directory, name))
   try {
-    return await runTrials(outages, {
-      trials,
-      members,
-      sharedLog: `${path}.log`,
-      probeLog: `${path}-probes.log`,
-    })
+    return await runTrials(settings, outages, () => createRealWorkers(settings))
   } finally {
     await outages.whileUp(() => topology.remove(name))
   }
 }
 
-async function runTrials(outages: Outages, settings: TrialSettings): Promise<readonly History[]> {
+export function settingsOf(
+  combinations: readonly Combination[],
+  members: Placement,
+  logPrefix: string,
+): TrialSettings {
+  const trials = combinations.map((each, index) => ({ ...each, name: `trial-${index}` }))
+  return { trials, members, sharedLog: `${logPrefix}.log`, probeLog: `${logPrefix}-probes.log` }
+}
+
+export async function runTrials(
+  settings: TrialSettings,
+  outages: Outages,
+  createWorkers: () => WorkerGroup,
+): Promise<readonly History[]> {
   const { trials, members } = settings
-  const connections = trials[0]?.connections === '4' ? 4 : undefined
   await using clients = await outages.whileUp(() => openClients(members, trials))
   using log = createSharedLog(settings.sharedLog, 'operator')
   using probeLog = createSharedLog(settings.probeLog, 'operator')
-  const processes = createProcessGroup(members[0].url, {
-    seed: 0,
-    intervalMs: 0,
-    connections,
-    worker: { program: 'combined/worker-process.ts', settings },
-    otherUrls: members.map(({ url }) => url),
-  })
+  const processes = createWorkers()
   const ending = new AbortController()
   setMaxListeners(0, ending.signal)
   const wave = { trials, members, clients, outages, processes, log, signal: ending.signal }
@@ -103,7 +103,7 @@ async function runTrials(outages: Outages, settings: TrialSettings): Promise<rea
   try {
     const prepared = await outages.whileUp(() => prepare(wave))
     // Under a budget, all runs compete for the connections of one client.
-    await startWorkers(processes, connections === undefined ? 2 : 1)
+    await startWorkers(processes, trials[0]?.connections === '4' ? 1 : 2)
     outages.targets.add(isTarget)
     const supervising = supervise(wave).finally(() => ending.abort())
     const running = runPaced(prepared).finally(() => outages.targets.delete(isTarget))
@@ -222,13 +222,12 @@ function awaitingFault({ log }: Wave) {
 async function inject(wave: Wave, fault: ProcessFault): Promise<void> {
   const { trials, processes, log, clients } = wave
   const names = new Set(awaitingFault(wave).map(({ process }) => process))
-  const members = [...processes.members].filter(({ process }) => names.has(process.name))
-  if (fault === 'disconnect')
-    for (const proxy of members.flatMap(({ proxies }) => proxies)) proxy.reset()
-  if (fault === 'kill') await Promise.all(members.map(processes.kill))
-  if (fault === 'freeze') for (const { process } of members) process.freeze()
-  if (fault !== 'disconnect') await startWorkers(processes, members.length)
-  if (fault === 'deploy') await Promise.all(members.map(processes.terminate))
+  const targets = processes.running().filter(({ name }) => names.has(name))
+  if (fault === 'disconnect') for (const target of targets) target.disconnect()
+  if (fault === 'kill') await Promise.all(targets.map((target) => target.kill()))
+  if (fault === 'freeze') for (const target of targets) target.freeze()
+  if (fault !== 'disconnect') await startWorkers(processes, targets.length)
+  if (fault === 'deploy') await Promise.all(targets.map((target) => target.terminate()))
   if (fault === 'freeze') {
     const frozen = awaitingFault(wave).filter(({ process }) => names.has(process))
     const recoveries = frozen.map(({ trial, job, run }) =>
@@ -249,9 +248,9 @@ async function inject(wave: Wave, fault: ProcessFault): Promise<void> {
   for (const target of names) {
     for (const { name } of trials) log.of(name).emit({ what: 'process-hit', target })
   }
-  if (fault === 'freeze') for (const { process } of members) process.thaw()
+  if (fault === 'freeze') for (const target of targets) target.thaw()
 }
 
-async function startWorkers(processes: ProcessGroup, length: number): Promise<void> {
-  await Promise.all(Array.from({ length }, () => processes.start('worker', 0)))
+async function startWorkers(processes: WorkerGroup, length: number): Promise<void> {
+  await Promise.all(Array.from({ length }, () => processes.start()))
 }
