@@ -1,7 +1,7 @@
 import type { Violation } from './check.ts'
 import type { History } from './history.ts'
 import { HELD_KEY, HELD_SLOT, SUPERSEDED_BY_INVALID } from './rules/invalid-inputs.ts'
-import { SUPERSEDED_IN_FIRST_STEP } from './rules/keys.ts'
+import { SUPERSEDED_IN_FIRST_STEP, UNMERGED_BEHIND_INVALID } from './rules/keys.ts'
 import { REPEATED_BY_OLD_CODE } from './rules/long-jobs.ts'
 
 /** A known bug. Its rule states the right result, so delete the entry when you fix the bug. */
@@ -43,6 +43,13 @@ export const EXPECTED_FAILURES: readonly ExpectedFailure[] = [
     rule: 'invalid-input-waits',
     symptom: SUPERSEDED_BY_INVALID,
     appliesTo: ({ dedup }) => ['replace', 'debounce', 'rerun'].includes(dedup),
+  },
+  {
+    reason: 'behind a job with an invalid input, a merge function does not merge the valid calls',
+    example: 'input=invalid-behind,dedup=merge,limit=queue-1',
+    rule: 'duplicates-merge',
+    symptom: UNMERGED_BEHIND_INVALID,
+    appliesTo: ({ dedup }) => dedup === 'merge' || dedup === 'merging-rerun',
   },
   {
     reason: 'code without a patch starts an at-most-once step whose replacement has run',

@@ -13,6 +13,7 @@ import {
 } from '../history.ts'
 import type { History, ObservedJob, ObservedRun, Rule } from '../history.ts'
 import { eventItem, ITEMS, LAST_ITEM } from '../kinds.ts'
+import type { Trial } from '../kinds.ts'
 import { only } from '../log.ts'
 
 /** What jobs leave behind: rows, steps, carries, follow-ups, hooks and children. */
@@ -111,7 +112,7 @@ export const EFFECT_RULES: Readonly<Record<string, Rule>> = {
         )
         const own = runs.filter((run) => run.revision === revision)
         const [before = 0, after = 0] = splitAtRestart(history, own).map((part) =>
-          Math.min(expectedWrites(job, part, label), trial.workflow === 'none' ? Infinity : 1),
+          Math.min(expectedWrites(job, part, label), maxWrites(trial, part)),
         )
         const expected = Math.max(1, before + after)
         if (length !== expected)
@@ -159,6 +160,15 @@ export const EFFECT_RULES: Readonly<Record<string, Rule>> = {
 function isWriter(run: ObservedRun): boolean {
   const outcome = run.entry?.outcome
   return outcome === 'completed' || (outcome === 'paused' && has(run, 'pausing'))
+}
+
+/** A workflow writes a call once, but a run that pauses before any workflow method is not yet a workflow. */
+function maxWrites({ workflow, hit }: Trial, runs: readonly ObservedRun[]): number {
+  if (workflow === 'none') return Infinity
+  if (hit === 'last') return 1
+  return (
+    1 + runs.filter((run) => isWriter(run) && has(run, 'pausing') && !has(run, 'patched')).length
+  )
 }
 
 /** Without steps, each pause writes its own follow-ups. One that a carry kept has no call in its writer. */

@@ -18,6 +18,8 @@ import { only } from '../log.ts'
 export const SUPERSEDED_IN_FIRST_STEP =
   'was superseded by a rerun, although its first step had begun'
 
+export const UNMERGED_BEHIND_INVALID = 'behind a job with an invalid input'
+
 const REPLACING = new Set(['replace', 'debounce', 'live', 'rerun'])
 
 /** Which inputs of a key run, and in which order. */
@@ -109,7 +111,10 @@ export const KEY_RULES: Readonly<Record<string, Rule>> = {
         trial.dedup === 'record' ||
         (trial.dedup === 'throttle' && isThrottled && !has(history, 'retrying')) ||
         (!['none', 'independent'].includes(trial.dedup) && isSerial && blocker !== undefined)
-      if (mustMerge) yield `${first.key} has the jobs ${first.job} and ${second.job}`
+      if (!mustMerge) continue
+      const message = `${first.key} has the jobs ${first.job} and ${second.job}`
+      const invalid = only(facts, 'enqueued-invalid').find(({ key }) => key === first.key)
+      yield isBefore(invalid, first) ? `${message} ${UNMERGED_BEHIND_INVALID}` : message
     }
   },
 
