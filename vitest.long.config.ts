@@ -3,29 +3,30 @@ import { LongestFirst } from './test/support/longest-first.ts'
 import { isShortRun } from './test/support/short-run.ts'
 import config, { CITUS_TESTS } from './vitest.config.ts'
 
-// CI leaves these out to save time. They mostly install and run other tools, and check no guarantee about jobs.
+// CI leaves these out to save time. They mostly run other tools, in locked versions.
 const FULL_RUN_ONLY = [
   'test/bench/**',
   'test/cli/demo.*',
   'test/dashboard/{demo-shop,next}.*',
   'test/examples/{monorepo,nestjs,nextjs}.*',
+  'test/importer/redis/bull.*',
   'test/package/bundled.*',
-  'test/recipes/nestjs.*',
+  'test/recipes/**',
   'test/testing/runners.*',
   'test/torture/dashboard/**',
 ]
 
-// Its process proxies the connections of all its workers. Beside other files it gets so little CPU that their leases expire.
+// An overloaded worker would hide overlaps, and miss the events that must happen within a timeout.
 const RUNS_ALONE = 'test/torture/combined/combined.long.test.ts'
+const SIMULATED = 'test/torture/combined/simulated.long.test.ts'
+// These mock modules that other files would share.
+const ISOLATED = 'test/database/drivers/{new-database,postgres-js-4}.long.test.ts'
 
 function project(options: ViteUserConfig['test']): ViteUserConfig {
   return {
     ...config,
     test: {
       ...config.test,
-      // Most start processes of their own, which need the cores.
-      maxWorkers: 3,
-      isolate: true,
       testTimeout: 600_000,
       // Some hooks install packages or build an earlier release.
       hookTimeout: 600_000,
@@ -46,9 +47,13 @@ const longConfig: ViteUserConfig = defineConfig({
           ...configDefaults.exclude,
           CITUS_TESTS,
           RUNS_ALONE,
+          SIMULATED,
+          ISOLATED,
           ...(isShortRun ? FULL_RUN_ONLY : []),
         ],
       }),
+      project({ name: 'isolated', include: [ISOLATED], exclude: [], isolate: true }),
+      project({ name: 'simulated', include: [SIMULATED], exclude: [] }),
       project({
         name: 'generated',
         include: [RUNS_ALONE],
