@@ -23,7 +23,9 @@ const config: ViteUserConfig = defineConfig({
     include: ['test/**/*.test.ts'],
     // `npm run test:long`, `test:browser` and `test:citus` run these.
     exclude: [...configDefaults.exclude, 'test/**/*.long.test.ts', BROWSER_TESTS, CITUS_TESTS],
-    tags: [{ name: 'slow', description: 'Takes over half a second. Runs in `npm run test:slow`.' }],
+    tags: [
+      { name: 'slow', description: 'A variant or a costly test. Runs in `npm run test:slow`.' },
+    ],
     // Node imports the built package, as it does for users.
     server: { deps: { external: [/\/dist\//] } },
     globalSetup: ['test/support/global-setup.ts'],
