@@ -1,8 +1,8 @@
-// Sums Vitest's JSON reports in a folder (default: build/test-results). Prints every failure again,
-// so that the end of a long log shows what broke, and then `N passed, N failed`, with `, N skipped`
-// if there are any. Exits with 1 if a test failed, a file could not run, or there is nothing to
-// count. The second argument is the number of other CI steps that failed, so that the line does not
-// say 0 failed then.
+// Sums Vitest's JSON reports in a folder (default: build/test-results). Prints the longest tests, and
+// every failure again, so that the end of a long log shows what broke. The last line is `N passed, N failed`,
+// with `, N skipped` if there are any. Exits with 1 if a test failed, a file could not run, or there is
+// nothing to count. The second argument is the number of other CI steps that failed, so that the line
+// does not say 0 failed then.
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import { packageFolder } from './tools.mjs'
@@ -10,6 +10,7 @@ import { packageFolder } from './tools.mjs'
 // Enough for the message and the first stack frames of a failure, without a diff of thousands of
 // lines.
 const MAX_LINES = 30
+const LONGEST_COUNT = 20
 
 const folder = process.argv[2] ?? join(packageFolder, 'build', 'test-results')
 const reports = existsSync(folder)
@@ -27,6 +28,7 @@ const passed = sum('numPassedTests')
 const failed = Math.max(sum('numFailedTests') + brokenFiles, Number(process.argv[3] ?? 0))
 const skipped = sum('numPendingTests') + sum('numTodoTests') - countRunElsewhere()
 
+printLongest()
 for (const failure of reports.flatMap(failuresOf)) process.stdout.write(`${failure}\n\n`)
 process.stdout.write(
   `${passed} passed, ${failed} failed${skipped > 0 ? `, ${skipped} skipped` : ''}\n`,
@@ -56,6 +58,23 @@ function failuresOf({ testResults }) {
 function formatFailure(title, details) {
   const lines = details.split('\n')
   return [`FAILED ${title}`, ...lines.slice(0, MAX_LINES).map((line) => `  ${line}`)].join('\n')
+}
+
+function printLongest() {
+  /** @type {{ name: string, assertionResults: { fullName: string, duration?: number }[] }[]} */
+  const files = reports.flatMap((report) => report.testResults)
+  const lines = files
+    .flatMap(({ name, assertionResults }) =>
+      assertionResults.map(({ fullName, duration = 0 }) => ({ name, fullName, duration })),
+    )
+    .filter(({ duration }) => duration > 0)
+    .toSorted((one, other) => other.duration - one.duration)
+    .slice(0, LONGEST_COUNT)
+    .map(({ name, fullName, duration }) => {
+      const seconds = (duration / 1_000).toFixed(0).padStart(5)
+      return `${seconds} s  ${relative(packageFolder, name)} > ${fullName}`
+    })
+  if (lines.length > 0) process.stdout.write(`The longest tests:\n${lines.join('\n')}\n\n`)
 }
 
 /** A filter by tag reports the other tests as skipped, although another report has their results. */

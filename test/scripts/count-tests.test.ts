@@ -89,6 +89,28 @@ test('every failure is printed again before the last line', () => {
   }
 })
 
+test('the 20 longest tests are listed, the longest first', () => {
+  const folder = mkdtempSync(join(tmpdir(), 'millrace-counts-'))
+  const assertionResults = Array.from({ length: 30 }, (_, index) => ({
+    status: 'passed',
+    fullName: `case ${index}`,
+    duration: index * 1_000,
+  }))
+  const testResults = [{ name: testFile('a.test.ts'), status: 'passed', assertionResults }]
+  try {
+    writeFileSync(
+      join(folder, 'run.json'),
+      JSON.stringify({ ...report({ passed: 30 }), testResults }),
+    )
+    const done = spawnSync(process.execPath, [script, folder], { encoding: 'utf8' })
+    const lines = done.stdout.split('\n').filter((line) => line.includes('case'))
+    expect(lines).toHaveLength(20)
+    expect(lines[0]).toBe(`   29 s  ${join('test', 'a.test.ts')} > case 29`)
+  } finally {
+    rmSync(folder, { recursive: true })
+  }
+})
+
 test('a failed step other than the tests is counted', () => {
   const done = spawnSync(process.execPath, [script, 'no-such-folder', '2'], { encoding: 'utf8' })
   expect({ line: done.stdout, code: done.status }).toEqual({

@@ -6,6 +6,7 @@ import type { TestSpecification } from 'vitest/node'
 const LONG = [
   /\/test\/(docs|database\/drivers|processes|torture|properties|worker\/transaction)\//,
   /\/test\/(worker\/claim\/wake-up|outbox\/endings|database\/connections\/dead-connections)\./,
+  /\/test\/(workflows\/model\.long|jobs\/add-job\/differential|dashboard\/browser\/(every-page|incidents|outage))\./,
 ]
 
 /** Begins with the files that take longest, so that none of them runs alone at the end. */
