@@ -162,7 +162,9 @@ async function runAll(
     for (const [index, wave] of pending) {
       if (now() >= end || (bails && results.flat().some(isViolated))) return
       results[index] = (await runner.run(wave)).map((history) => resultOf(history, wave))
-      print?.(`wave ${index + 1} of ${waves.length}: ${results[index].filter(isViolated).length} of ${wave.length} trials failed`)
+      print?.(
+        `wave ${index + 1} of ${waves.length}: ${results[index].filter(isViolated).length} of ${wave.length} trials failed`,
+      )
     }
   }
   await Promise.all(Array.from({ length: runner.concurrency }, runWaves))
