@@ -48,6 +48,7 @@ export const EFFECT_RULES: Readonly<Record<string, Rule>> = {
     if (!trial.workflow.includes('child')) return
     const expected = trial.workflow === 'counted-children' ? 2 : 1
     for (const { id } of jobs.filter(({ state }) => state === 'completed')) {
+      if (skipsDiscarded(history, id, 2)) continue
       const { length } = children.filter(({ parent }) => parent === id)
       if (length !== expected) yield `${id} has ${length} children instead of ${expected}`
       // A replaced child has no parent. A dead one may be retried under its id instead.
