@@ -1,3 +1,4 @@
+// @module-tag slow
 import { defineHandlers, defineJob, defineOutbox, defineStream, typed } from 'millrace'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { boardOf, openBoard } from './board.ts'
@@ -209,68 +210,60 @@ test('a pause is visible immediately', async () => {
   await board.post('api/queues/resume', { queue: QUEUE })
 })
 
-test(
-  'failures are grouped, and a group is retried by the error that the viewer sees',
-  { tags: ['slow'] },
-  async () => {
-    const { mill } = board
-    const failing = defineHandlers().handle(charge, () => {
-      throw new Error('declined 17 times by postgres://ada:pw@host/db')
-    })
-    const { id } = await mill.enqueue(charge, { card: '5222', cents: 5 })
-    const worker = mill.worker({ queues: [QUEUE] }).use(failing)
-    await worker.start()
-    await mill.jobs.wait(id)
-    await worker.stop()
-    const { json } = await boardOf(mill).get('api/failures?last=1h&kind=__proto__')
-    const shown = { name: 'Error', message: 'declined # times by postgres://host/<path>' }
-    expect(json).toMatchObject({
-      groups: expect.arrayContaining([
-        expect.objectContaining({ error: { ...shown, exact: true, group: expect.any(String) } }),
-      ]),
-    })
-    // As an earlier release showed it.
-    const error = { name: 'Error', message: 'declined # times by postgres://ada:hidden@host/db' }
-    const filter = { state: ['dead'], kind: ['__proto__'], error }
-    expect((await board.post('api/jobs/query', filter)).json).toMatchObject({ items: [{ id }] })
-    const counted = await board.post('api/jobs/retry', { filter, dryRun: true })
-    expect(counted.json).toMatchObject({ matched: 1 })
-  },
-)
+test('failures are grouped, and a group is retried by the error that the viewer sees', async () => {
+  const { mill } = board
+  const failing = defineHandlers().handle(charge, () => {
+    throw new Error('declined 17 times by postgres://ada:pw@host/db')
+  })
+  const { id } = await mill.enqueue(charge, { card: '5222', cents: 5 })
+  const worker = mill.worker({ queues: [QUEUE] }).use(failing)
+  await worker.start()
+  await mill.jobs.wait(id)
+  await worker.stop()
+  const { json } = await boardOf(mill).get('api/failures?last=1h&kind=__proto__')
+  const shown = { name: 'Error', message: 'declined # times by postgres://host/<path>' }
+  expect(json).toMatchObject({
+    groups: expect.arrayContaining([
+      expect.objectContaining({ error: { ...shown, exact: true, group: expect.any(String) } }),
+    ]),
+  })
+  // As an earlier release showed it.
+  const error = { name: 'Error', message: 'declined # times by postgres://ada:hidden@host/db' }
+  const filter = { state: ['dead'], kind: ['__proto__'], error }
+  expect((await board.post('api/jobs/query', filter)).json).toMatchObject({ items: [{ id }] })
+  const counted = await board.post('api/jobs/retry', { filter, dryRun: true })
+  expect(counted.json).toMatchObject({ matched: 1 })
+})
 
-test(
-  'of groups that look the same after redaction, the one that was chosen is retried',
-  { tags: ['slow'] },
-  async () => {
-    const { mill } = board
-    const send = defineJob('send', { input: typed<string>(), retry: { failures: 1 } })
-    const failing = defineHandlers().handle(send, (password) => {
-      throw new Error(`refused password=${password}`)
-    })
-    const ids = await Promise.all(['one', 'one', 'two'].map((each) => mill.enqueue(send, each)))
-    const worker = mill.worker().use(failing)
-    await worker.start()
-    await Promise.all(ids.map(({ id }) => mill.jobs.wait(id)))
-    await worker.stop()
-    const { json } = await boardOf(mill).get('api/failures?kind=send')
-    const shown = { name: 'Error', message: 'refused password=hidden' }
-    expect(json).toMatchObject({
-      groups: [
-        { dead: 2, error: shown },
-        { dead: 1, error: shown },
-      ],
-    })
-    const retry = (error: unknown) =>
-      board.post('api/jobs/retry', { filter: { state: ['dead'], kind: ['send'], error } })
-    const [first, second] = Object(json).groups
-    expect((await retry(shown)).json).toMatchObject({ error: { code: 'INVALID_OPTION' } })
-    expect((await retry(second.error)).json).toMatchObject({ applied: 1 })
-    expect(await mill.jobs.get(ids[2]?.id ?? '')).toMatchObject({ state: 'pending' })
-    // Its example is pending by now, and the group still has its name.
-    expect((await retry(second.error)).json).toMatchObject({ applied: 0 })
-    expect((await retry(first.error)).json).toMatchObject({ applied: 2 })
-  },
-)
+test('of groups that look the same after redaction, the one that was chosen is retried', async () => {
+  const { mill } = board
+  const send = defineJob('send', { input: typed<string>(), retry: { failures: 1 } })
+  const failing = defineHandlers().handle(send, (password) => {
+    throw new Error(`refused password=${password}`)
+  })
+  const ids = await Promise.all(['one', 'one', 'two'].map((each) => mill.enqueue(send, each)))
+  const worker = mill.worker().use(failing)
+  await worker.start()
+  await Promise.all(ids.map(({ id }) => mill.jobs.wait(id)))
+  await worker.stop()
+  const { json } = await boardOf(mill).get('api/failures?kind=send')
+  const shown = { name: 'Error', message: 'refused password=hidden' }
+  expect(json).toMatchObject({
+    groups: [
+      { dead: 2, error: shown },
+      { dead: 1, error: shown },
+    ],
+  })
+  const retry = (error: unknown) =>
+    board.post('api/jobs/retry', { filter: { state: ['dead'], kind: ['send'], error } })
+  const [first, second] = Object(json).groups
+  expect((await retry(shown)).json).toMatchObject({ error: { code: 'INVALID_OPTION' } })
+  expect((await retry(second.error)).json).toMatchObject({ applied: 1 })
+  expect(await mill.jobs.get(ids[2]?.id ?? '')).toMatchObject({ state: 'pending' })
+  // Its example is pending by now, and the group still has its name.
+  expect((await retry(second.error)).json).toMatchObject({ applied: 0 })
+  expect((await retry(first.error)).json).toMatchObject({ applied: 2 })
+})
 
 test('a schedule runs now', async () => {
   const { json } = await board.post('api/schedules/run', { name: 'nightly "1"' })
@@ -278,7 +271,7 @@ test('a schedule runs now', async () => {
   expect(await board.mill.jobs.get(id)).toMatchObject({ kind: 'report' })
 })
 
-test('a halted key is skipped by the id of its message', { tags: ['slow'] }, async () => {
+test('a halted key is skipped by the id of its message', async () => {
   const { mill } = board
   const handlers = defineHandlers().deliver(hooks, () => {
     throw new Error('410')

@@ -152,7 +152,7 @@ test('a pool with a connection string, and its Client class, are used', async ()
   await pool.end()
 })
 
-test("the caller's own PGlite is used directly", { timeout: 120_000 }, async () => {
+test("the caller's own PGlite is used directly", { tags: ['slow'] }, async () => {
   const instance = await startPglite()
   await using engine = await createEngine(instance)
   const session = await engine.connect({ purpose: 'test', timeoutMs: 5_000 })

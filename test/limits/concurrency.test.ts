@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { defineJob, typed } from '../../src/index.ts'
 import { assertEachJobInOneTable, assertRunsRecordedOnce } from '../support/mill.ts'
+import { slowUnless } from '../support/tags.ts'
 import { until } from '../support/until.ts'
 import {
   countOf,
@@ -19,42 +20,45 @@ const call = defineJob('call', { input, queue: 'api' })
 const report = defineJob('report', { input, queue: 'api' })
 const PER_KEY = { perGroup: { concurrency: 1 } }
 
-test.each([
+for (const { concurrency, perGroup } of [
   { concurrency: 1, perGroup: 1 },
   { concurrency: 2, perGroup: 2 },
   { concurrency: 5, perGroup: 1 },
-])(
-  'three workers stay within $concurrency runs and $perGroup of a group while jobs arrive, fail, pause and commit',
-  async ({ concurrency, perGroup }) => {
-    await using t = await setupReplicas()
-    const runs = overlap()
-    await t.mill.queues.limit('api', { concurrency, perGroup: { concurrency: perGroup } })
-    const mills = [t.mill, await t.join(), await t.join()]
-    for (const mill of mills)
-      await mill
-        .worker()
-        .handle(call, async (how, run) => {
-          await runs.run(run.group ?? '', 3)
-          if (how === '0' && run.number === 1) throw new Error('once')
-          if (how === '1' && run.number === 1) return run.pause({ for: 1 })
-          if (how === '2') await run.transaction(async () => undefined)
-          return undefined
-        })
-        .start()
-    const retry = { backoff: { type: 'fixed', base: 1 } } as const
-    await Promise.all(
-      mills.map(async (mill) => {
-        for (const n of range(16))
-          await mill.enqueue(call, String(n % 5), { group: `g${n % 8}`, retry })
-      }),
-    )
-    await t.completed(48)
-    expect(runs.peak).toBeLessThanOrEqual(concurrency)
-    expect(runs.peakOfKey).toBeLessThanOrEqual(perGroup)
-    await assertEachJobInOneTable(t.sql, t.schema)
-    await assertRunsRecordedOnce(t.sql, t.schema)
-  },
-)
+]) {
+  test(
+    `three workers stay within ${concurrency} runs and ${perGroup} of a group while jobs arrive, fail, pause and commit`,
+    slowUnless(concurrency === 2),
+    async () => {
+      await using t = await setupReplicas()
+      const runs = overlap()
+      await t.mill.queues.limit('api', { concurrency, perGroup: { concurrency: perGroup } })
+      const mills = [t.mill, await t.join(), await t.join()]
+      for (const mill of mills)
+        await mill
+          .worker()
+          .handle(call, async (how, run) => {
+            await runs.run(run.group ?? '', 3)
+            if (how === '0' && run.number === 1) throw new Error('once')
+            if (how === '1' && run.number === 1) return run.pause({ for: 1 })
+            if (how === '2') await run.transaction(async () => undefined)
+            return undefined
+          })
+          .start()
+      const retry = { backoff: { type: 'fixed', base: 1 } } as const
+      await Promise.all(
+        mills.map(async (mill) => {
+          for (const n of range(16))
+            await mill.enqueue(call, String(n % 5), { group: `g${n % 8}`, retry })
+        }),
+      )
+      await t.completed(48)
+      expect(runs.peak).toBeLessThanOrEqual(concurrency)
+      expect(runs.peakOfKey).toBeLessThanOrEqual(perGroup)
+      await assertEachJobInOneTable(t.sql, t.schema)
+      await assertRunsRecordedOnce(t.sql, t.schema)
+    },
+  )
+}
 
 test(
   'the short jobs of one key are not prefetched, so they run one after another',

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { defineHandlers, defineJob, open, typed } from '../../src/index.ts'
 import { manualSetup, setup } from '../support/mill.ts'
@@ -105,18 +106,14 @@ test('enqueue reads the defaults only now and then, and enqueueMany and jobs enq
   })
 })
 
-test(
-  'enqueue in a transaction on the single connection of an embedded database does not block',
-  { tags: ['slow'] },
-  async () => {
-    const { PGlite } = await import('@electric-sql/pglite')
-    await using db = await PGlite.create()
-    await using mill = await open(db, { migrate: 'auto', logger: false })
-    await mill.queues.set('mail', { priority: 3 })
-    const created = await db.transaction((tx) => mill.in(tx).enqueue(plain))
-    expect(await mill.jobs.get(created.id)).toMatchObject({ priority: 3 })
-  },
-)
+test('enqueue in a transaction on the single connection of an embedded database does not block', async () => {
+  const { PGlite } = await import('@electric-sql/pglite')
+  await using db = await PGlite.create()
+  await using mill = await open(db, { migrate: 'auto', logger: false })
+  await mill.queues.set('mail', { priority: 3 })
+  const created = await db.transaction((tx) => mill.in(tx).enqueue(plain))
+  expect(await mill.jobs.get(created.id)).toMatchObject({ priority: 3 })
+})
 
 test('unreadable defaults in a row are ignored, the others are used', async () => {
   await using t = await setup()

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { z } from 'zod'
 import { defineJob, InvalidInputError, InvalidNameError, typed } from '../../src/index.ts'
@@ -52,24 +53,20 @@ test('a changed input or queue applies from the next fire on', async () => {
   expect(items).toMatchObject([{ input: { of: 'new' }, queue: 'other' }])
 })
 
-test(
-  'a weekly schedule fires on time, even if its process restarts every ten minutes',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await manualSetup()
-    const weekly = { cron: '0 13 * * SUN', kind: sweep }
-    for (let start = 0; start < 7; start += 1) {
-      const worker = await startUnrelatedWorker(t.mill)
-      await t.mill.schedule('weekly', weekly)
-      t.clock.advance(10 * MINUTE)
-      await worker.stop()
-    }
-    await startUnrelatedWorker(t.mill)
-    await until(async () => (await boundariesOf(t.mill, 'weekly')).length === 1)
-    expect(await boundariesOf(t.mill, 'weekly')).toEqual([NOON + 60 * MINUTE])
-    expect(await nextOf(t.mill, 'weekly')).toBe(NOON + 60 * MINUTE + 7 * DAY)
-  },
-)
+test('a weekly schedule fires on time, even if its process restarts every ten minutes', async () => {
+  await using t = await manualSetup()
+  const weekly = { cron: '0 13 * * SUN', kind: sweep }
+  for (let start = 0; start < 7; start += 1) {
+    const worker = await startUnrelatedWorker(t.mill)
+    await t.mill.schedule('weekly', weekly)
+    t.clock.advance(10 * MINUTE)
+    await worker.stop()
+  }
+  await startUnrelatedWorker(t.mill)
+  await until(async () => (await boundariesOf(t.mill, 'weekly')).length === 1)
+  expect(await boundariesOf(t.mill, 'weekly')).toEqual([NOON + 60 * MINUTE])
+  expect(await nextOf(t.mill, 'weekly')).toBe(NOON + 60 * MINUTE + 7 * DAY)
+})
 
 test('@every counts from the first registration, and registering again does not shift it', async () => {
   await using t = await manualSetup()

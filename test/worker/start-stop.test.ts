@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { pendingShutdowns } from '../../src/core/async/closing.ts'
 import { ClosedError, defineJob, typed } from '../../src/index.ts'
@@ -52,54 +53,50 @@ test('a second start changes nothing', async () => {
   expect(max).toBeLessThanOrEqual(2)
 })
 
-test(
-  'ten rounds on ten workers lose nothing, duplicate nothing, and leave nothing behind',
-  { tags: ['slow'] },
-  async () => {
-    const database = await databaseOfFile()
-    await endKeptClients()
-    const before = resources()
-    const bench = await manualSetup({ database })
-    const { mill, sql, clock, schema } = bench
-    let ends = 0
-    for (let round = 0; round < 10; round += 1) {
-      const workers = Array.from({ length: 10 }, () =>
-        mill.worker({ concurrency: 3 }).handle(visit, async () => {
-          await new Promise((resolve) => setImmediate(resolve))
-          ends += 1
-        }),
-      )
-      const started = workers.map((worker) => worker.start())
-      await mill.enqueueMany(visit, [1, 2, 3])
-      // Some are stopped while they start, some at work, some twice.
-      const stopped = workers.flatMap((worker, index) =>
-        index % 3 === 0 ? [worker.stop()] : [worker.stop(), worker.stop()],
-      )
-      await Promise.all([...started, ...stopped])
-    }
-    const rest = mill.worker({ concurrency: 50 }).handle(visit, () => {
-      ends += 1
-    })
-    await rest.start()
-    await until(async () => (await countRows(sql, schema)).finished === 30)
-    await assertEachJobInOneTable(sql, schema)
-    await assertRunsRecordedOnce(sql, schema)
-    // An abandoned handler may have ended after its job was released: at least once, never twice settled.
-    expect(ends).toBeGreaterThanOrEqual(30)
+test('ten rounds on ten workers lose nothing, duplicate nothing, and leave nothing behind', async () => {
+  const database = await databaseOfFile()
+  await endKeptClients()
+  const before = resources()
+  const bench = await manualSetup({ database })
+  const { mill, sql, clock, schema } = bench
+  let ends = 0
+  for (let round = 0; round < 10; round += 1) {
+    const workers = Array.from({ length: 10 }, () =>
+      mill.worker({ concurrency: 3 }).handle(visit, async () => {
+        await new Promise((resolve) => setImmediate(resolve))
+        ends += 1
+      }),
+    )
+    const started = workers.map((worker) => worker.start())
+    await mill.enqueueMany(visit, [1, 2, 3])
+    // Some are stopped while they start, some at work, some twice.
+    const stopped = workers.flatMap((worker, index) =>
+      index % 3 === 0 ? [worker.stop()] : [worker.stop(), worker.stop()],
+    )
+    await Promise.all([...started, ...stopped])
+  }
+  const rest = mill.worker({ concurrency: 50 }).handle(visit, () => {
+    ends += 1
+  })
+  await rest.start()
+  await until(async () => (await countRows(sql, schema)).finished === 30)
+  await assertEachJobInOneTable(sql, schema)
+  await assertRunsRecordedOnce(sql, schema)
+  // An abandoned handler may have ended after its job was released: at least once, never twice settled.
+  expect(ends).toBeGreaterThanOrEqual(30)
 
-    await mill.close()
-    expect(clock.timers).toBe(0)
-    const names = `select application_name from pg_stat_activity
+  await mill.close()
+  expect(clock.timers).toBe(0)
+  const names = `select application_name from pg_stat_activity
     where datname = current_database() and application_name like 'millrace%'`
-    await until(async () => (await sql.query(names)).rows.length === 0)
-    await bench.close()
-    await endKeptClients()
-    await until(() => {
-      expect(resources()).toEqual(before)
-      return true
-    })
-  },
-)
+  await until(async () => (await sql.query(names)).rows.length === 0)
+  await bench.close()
+  await endKeptClients()
+  await until(() => {
+    expect(resources()).toEqual(before)
+    return true
+  })
+})
 
 test('run() resolves when its signal has stopped the worker, and at once when the signal is aborted already', async () => {
   await using bench = await setup()

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { Client } from 'pg'
 import type { ClientConfig } from 'pg'
 import { describe, expect, test } from 'vitest'

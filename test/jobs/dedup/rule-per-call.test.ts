@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { defineJob, typed } from '../../../src/index.ts'
 import type { EnqueueOptions } from '../../../src/index.ts'
@@ -111,50 +112,42 @@ test.each([
   ['handler', '1h', 3_600],
   ['step', '1s', 1],
   ['step', '1h', 3_600],
-] as const)(
-  'a job whose %s is in backoff is moved to %s',
-  { tags: ['slow'] },
-  async (where, delay, due) => {
-    await using t = await manualSetup()
-    const backoff = { type: 'fixed', base: '10m', jitter: 0 } as const
-    const flaky = defineJob('flaky', { input, retry: { backoff } })
-    const inputs: number[] = []
-    const work = (n: number): void => {
-      if (inputs.push(n) === 1) throw new Error('not yet')
-    }
-    await t.mill
-      .worker()
-      .handle(flaky, (n, run) => (where === 'step' ? run.step('work', () => work(n)) : work(n)))
-      .start()
-    const { id } = await t.mill.enqueue(flaky, 1, { dedup: key })
-    await until(async () => inputs.length === 1 && (await t.mill.jobs.get(id))?.state === 'pending')
-    expect(await t.mill.enqueue(flaky, 2, { dedup: MOVE, delay })).toMatchObject({ id })
-    expect(await dueOf(t, id)).toBe(due)
-    t.clock.advance(due * 1_000)
-    await until(() => inputs.length === 2)
-    expect(inputs).toEqual([1, 2])
-  },
-)
+] as const)('a job whose %s is in backoff is moved to %s', async (where, delay, due) => {
+  await using t = await manualSetup()
+  const backoff = { type: 'fixed', base: '10m', jitter: 0 } as const
+  const flaky = defineJob('flaky', { input, retry: { backoff } })
+  const inputs: number[] = []
+  const work = (n: number): void => {
+    if (inputs.push(n) === 1) throw new Error('not yet')
+  }
+  await t.mill
+    .worker()
+    .handle(flaky, (n, run) => (where === 'step' ? run.step('work', () => work(n)) : work(n)))
+    .start()
+  const { id } = await t.mill.enqueue(flaky, 1, { dedup: key })
+  await until(async () => inputs.length === 1 && (await t.mill.jobs.get(id))?.state === 'pending')
+  expect(await t.mill.enqueue(flaky, 2, { dedup: MOVE, delay })).toMatchObject({ id })
+  expect(await dueOf(t, id)).toBe(due)
+  t.clock.advance(due * 1_000)
+  await until(() => inputs.length === 2)
+  expect(inputs).toEqual([1, 2])
+})
 
-test(
-  'a suspended workflow is not moved: the call creates a job beside it',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await manualSetup()
-    await t.mill
-      .worker()
-      .handle(plain, (_n, run) => run.sleep('nap', '1d'))
-      .start()
-    const { id } = await t.mill.enqueue(plain, 1, { dedup: key })
-    await until(async () => (await t.mill.jobs.list({ waiting: 'suspended' }).page()).items.length)
-    expect(await t.mill.enqueue(plain, 2, { dedup: { ...MOVE, scope: 'live' } })).toMatchObject({
-      id,
-      outcome: 'kept',
-    })
-    const next = await t.mill.enqueue(plain, 3, { dedup: MOVE, delay: '5s' })
-    expect([next.outcome, await dueOf(t, id)]).toEqual(['inserted', 86_400])
-  },
-)
+test('a suspended workflow is not moved: the call creates a job beside it', async () => {
+  await using t = await manualSetup()
+  await t.mill
+    .worker()
+    .handle(plain, (_n, run) => run.sleep('nap', '1d'))
+    .start()
+  const { id } = await t.mill.enqueue(plain, 1, { dedup: key })
+  await until(async () => (await t.mill.jobs.list({ waiting: 'suspended' }).page()).items.length)
+  expect(await t.mill.enqueue(plain, 2, { dedup: { ...MOVE, scope: 'live' } })).toMatchObject({
+    id,
+    outcome: 'kept',
+  })
+  const next = await t.mill.enqueue(plain, 3, { dedup: MOVE, delay: '5s' })
+  expect([next.outcome, await dueOf(t, id)]).toEqual(['inserted', 86_400])
+})
 
 test('a sleeping worker skips the old time of a postponed job, and wakes for one that is moved up', async () => {
   await using t = await manualSetup()
@@ -193,38 +186,34 @@ test.each([
   },
 )
 
-test(
-  'clients that mix all rules create one job for each key, with the input and time of one call',
-  { tags: ['slow'] },
-  async () => {
-    // On the real clock, because a call that waits too long for a lock is retried after a pause.
-    await using t = await setup()
-    await using second = await setup({ schema: t.schema })
-    await using third = await setup({ schema: t.schema })
-    const later = Date.UTC(2999, 0)
-    const calls = Array.from({ length: 240 }, (_, n) => {
-      const mill = [t, second, third][n % 3]?.mill ?? t.mill
-      const options = (index: number): EnqueueOptions => ({
-        at: new Date(later + n + 1),
-        dedup:
-          n % 7 === 0
-            ? { key: `k${index % 4}`, scope: 'record' }
-            : { key: `k${index % 4}`, scope: n % 7 < 4 ? 'live' : 'pending', due: 'new' },
-      })
-      return n % 20 === 0
-        ? mill.enqueueMany(plain, [n + 1, n + 1, n + 1], (_input, index) => options(3 - index))
-        : mill.enqueue(plain, n + 1, options(n))
+test('clients that mix all rules create one job for each key, with the input and time of one call', async () => {
+  // On the real clock, because a call that waits too long for a lock is retried after a pause.
+  await using t = await setup()
+  await using second = await setup({ schema: t.schema })
+  await using third = await setup({ schema: t.schema })
+  const later = Date.UTC(2999, 0)
+  const calls = Array.from({ length: 240 }, (_, n) => {
+    const mill = [t, second, third][n % 3]?.mill ?? t.mill
+    const options = (index: number): EnqueueOptions => ({
+      at: new Date(later + n + 1),
+      dedup:
+        n % 7 === 0
+          ? { key: `k${index % 4}`, scope: 'record' }
+          : { key: `k${index % 4}`, scope: n % 7 < 4 ? 'live' : 'pending', due: 'new' },
     })
-    const results = (await Promise.all(calls)).flat()
-    const inserted = results.filter(({ outcome }) => outcome === 'inserted')
-    expect(inserted).toHaveLength(4)
-    for (const { id } of inserted) {
-      const job = await t.mill.jobs.get(plain, id)
-      expect(job).toMatchObject({ dueAt: new Date(later + (job?.input ?? 0)) })
-    }
-    await assertEachJobInOneTable(t.sql, t.schema)
-  },
-)
+    return n % 20 === 0
+      ? mill.enqueueMany(plain, [n + 1, n + 1, n + 1], (_input, index) => options(3 - index))
+      : mill.enqueue(plain, n + 1, options(n))
+  })
+  const results = (await Promise.all(calls)).flat()
+  const inserted = results.filter(({ outcome }) => outcome === 'inserted')
+  expect(inserted).toHaveLength(4)
+  for (const { id } of inserted) {
+    const job = await t.mill.jobs.get(plain, id)
+    expect(job).toMatchObject({ dueAt: new Date(later + (job?.input ?? 0)) })
+  }
+  await assertEachJobInOneTable(t.sql, t.schema)
+})
 
 test('a schedule stores the rule, and fires with it', async () => {
   await using t = await manualSetup()

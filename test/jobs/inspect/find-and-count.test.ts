@@ -1,3 +1,4 @@
+// @module-tag slow
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { defineJob, JsonText, typed } from 'millrace'
 import type { JobFilter, JobListOptions } from 'millrace'

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { waiting } from '../../support/blocked.ts'
 import { manualSetup, setup } from '../../support/mill.ts'
@@ -17,7 +18,7 @@ test('offsets continue after all events were trimmed, since the last one stays u
   expect(await mill.streams.trim(orders, { before: 6 })).toEqual({ removed: 0 })
 })
 
-test('a trim removes any number of events, in batches', { tags: ['slow'] }, async () => {
+test('a trim removes any number of events, in batches', async () => {
   await using bench = await setup()
   const { mill } = bench
   await mill.publishMany(orders, numbered(1, 25_000))

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { defineJob, typed } from '../../../src/index.ts'
 import { isLastChance } from '../../../src/worker/claim/capacity/last-chance.ts'
@@ -60,7 +61,6 @@ test.each([
   ['all queues', 'all'],
 ] as const)(
   'on %s, rare at-most-once jobs keep their order and the others are still prefetched',
-  { tags: ['slow'] },
   async (_title, queues) => {
     await using bench = await manualSetup()
     const { mill, sql, schema } = bench
@@ -82,21 +82,17 @@ test.each([
   },
 )
 
-test(
-  'a queue of at-most-once jobs gets its turns beside queues that are prefetched',
-  { tags: ['slow'] },
-  async () => {
-    await using bench = await manualSetup()
-    const { mill } = bench
-    const queues = ['a', 'b', 'once', 'c']
-    for (const queue of queues)
-      await mill.enqueueMany(visit, numbers(300), { queue, ...(queue === 'once' && AT_MOST_ONCE) })
-    const started: string[] = []
-    await mill
-      .worker({ concurrency: 4, queues })
-      .handle(visit, (_, run) => void started.push(run.queue))
-      .start()
-    await until(() => started.length === 1_200)
-    expect(started.slice(0, 800).filter((queue) => queue === 'once').length).toBeGreaterThan(40)
-  },
-)
+test('a queue of at-most-once jobs gets its turns beside queues that are prefetched', async () => {
+  await using bench = await manualSetup()
+  const { mill } = bench
+  const queues = ['a', 'b', 'once', 'c']
+  for (const queue of queues)
+    await mill.enqueueMany(visit, numbers(300), { queue, ...(queue === 'once' && AT_MOST_ONCE) })
+  const started: string[] = []
+  await mill
+    .worker({ concurrency: 4, queues })
+    .handle(visit, (_, run) => void started.push(run.queue))
+    .start()
+  await until(() => started.length === 1_200)
+  expect(started.slice(0, 800).filter((queue) => queue === 'once').length).toBeGreaterThan(40)
+})

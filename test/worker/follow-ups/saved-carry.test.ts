@@ -3,6 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { defineJob, GiveUp, LeaseLostError, RateLimited, typed } from '../../../src/index.ts'
 import { manualSetup } from '../../support/mill.ts'
 import type { ManualSetup } from '../../support/mill.ts'
+import { slowUnless } from '../../support/tags.ts'
 import { campaign, complete, mail, mailsOf, runOnce, runToEnd } from './campaign.ts'
 import type { Campaign } from './campaign.ts'
 
@@ -18,10 +19,10 @@ const INTERRUPTIONS: Record<string, (run: Campaign, bench: ManualSetup) => Promi
   'a timeout': (_run, { clock }) => new Promise(() => clock.advance(5_000)),
 }
 
-describe.each(Object.entries(INTERRUPTIONS))('after %s', (_name, interrupt) => {
-  test.each(['enqueue advance stop', 'enqueue stop advance', 'advance enqueue stop'])(
-    'a loop has each follow-up once: %s',
-    async (order) => {
+describe.each(Object.entries(INTERRUPTIONS))('after %s', (name, interrupt) => {
+  for (const order of ['enqueue advance stop', 'enqueue stop advance', 'advance enqueue stop']) {
+    const isQuick = name === 'an error' || order === 'enqueue advance stop'
+    test(`a loop has each follow-up once: ${order}`, slowUnless(isQuick), async () => {
       const result = await complete(async (run, bench) => {
         while (run.carry.next < 5) {
           const row = run.carry.next
@@ -33,8 +34,8 @@ describe.each(Object.entries(INTERRUPTIONS))('after %s', (_name, interrupt) => {
         }
       })
       expect(result).toEqual({ mails: [0, 1, 2, 3, 4], isWarned: false })
-    },
-  )
+    })
+  }
 })
 
 describe('a handler that counts its attempts gets one job', () => {

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { defineJob, defineStream, open, typed } from '../../../src/index.ts'
 import type { Mill, Transaction } from '../../../src/index.ts'
@@ -37,16 +38,12 @@ async function settingsIn(mill: Mill): Promise<readonly unknown[]> {
   return seen
 }
 
-test(
-  "the application's SQL runs without the planner settings of Millrace",
-  { tags: ['slow'] },
-  async () => {
-    await using bench = await setup()
-    await using embedded = await open()
-    expect(await settingsIn(bench.mill)).toEqual([[], [], []])
-    expect(await settingsIn(embedded)).toEqual([[], [], []])
-  },
-)
+test("the application's SQL runs without the planner settings of Millrace", async () => {
+  await using bench = await setup()
+  await using embedded = await open()
+  expect(await settingsIn(bench.mill)).toEqual([[], [], []])
+  expect(await settingsIn(embedded)).toEqual([[], [], []])
+})
 
 test('a commit that is sent with the completion is a rollback if the lease is gone', async () => {
   await using bench = await setup()
