@@ -8,13 +8,19 @@ const FULL_RUN_ONLY = [
   'test/bench/**',
   'test/cli/demo.*',
   'test/dashboard/{demo-shop,next}.*',
+  'test/database/drivers/{libraries,postgres-js-4}.*',
   'test/examples/{monorepo,nestjs,nextjs}.*',
-  'test/importer/redis/bull.*',
+  'test/importer/redis/{bull,failures,kills}.*',
   'test/package/bundled.*',
   'test/recipes/**',
   'test/testing/runners.*',
   'test/torture/dashboard/**',
+  // Single features beside releases before 0.3.0.
+  'test/torture/migrations/{grouped-rollout,key-locks,output-retry}.*',
+  // The slow tests have both, with fewer rounds.
+  'test/{properties/lifecycle,workflows/model}.*',
 ]
+const LEFT_OUT = isShortRun ? FULL_RUN_ONLY : []
 
 // An overloaded worker would hide overlaps, and miss the events that must happen within a timeout.
 const RUNS_ALONE = 'test/torture/combined/combined.long.test.ts'
@@ -27,6 +33,8 @@ function project(options: ViteUserConfig['test']): ViteUserConfig {
     ...config,
     test: {
       ...config.test,
+      // Many keep up a load in real time, so a fourth worker would make them cost more.
+      maxWorkers: 3,
       testTimeout: 600_000,
       // Some hooks install packages or build an earlier release.
       hookTimeout: 600_000,
@@ -49,10 +57,10 @@ const longConfig: ViteUserConfig = defineConfig({
           RUNS_ALONE,
           SIMULATED,
           ISOLATED,
-          ...(isShortRun ? FULL_RUN_ONLY : []),
+          ...LEFT_OUT,
         ],
       }),
-      project({ name: 'isolated', include: [ISOLATED], exclude: [], isolate: true }),
+      project({ name: 'isolated', include: [ISOLATED], exclude: LEFT_OUT, isolate: true }),
       project({ name: 'simulated', include: [SIMULATED], exclude: [] }),
       project({
         name: 'generated',

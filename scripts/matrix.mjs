@@ -117,7 +117,7 @@ function testOnLowest() {
 }
 
 /**
- * This one, which CI has tested already, and the newer ones that can be installed here.
+ * This one and the newer ones that can be installed here. CI has tested all but Node 26 already.
  *
  * @returns {readonly { name: string, binary: string }[]}
  */
@@ -126,7 +126,7 @@ function nodes() {
   if (spawnSync('micromamba', ['--version']).status === 0)
     run('micromamba', ['create', '-y', '-q', '-p', node26, '-c', 'conda-forge', 'nodejs=26'])
   else process.stdout.write('\nnode 26: skipped, because micromamba is not installed\n')
-  const newer = [join(matrixFolder, 'node_modules', 'node-24'), node26]
+  const newer = [...(isShort ? [] : [join(matrixFolder, 'node_modules', 'node-24')]), node26]
     .map((folder) => join(folder, 'bin', 'node'))
     .filter((binary) => existsSync(binary))
   return [

@@ -58,7 +58,7 @@ const HEAD = `# Supported versions
 Millrace requires Node 20.19 or later, and either PostgreSQL 15 or later or the embedded database.
 `
 
-const NOTES = `The full test suite runs on PostgreSQL 18 and on Node 20, and its slow tests also on Node 24. On the other versions, a smaller suite exercises each
+const NOTES = `The full test suite runs on PostgreSQL 18 and on Node 20, and most of it also on Node 24. On the other versions, a smaller suite exercises each
 feature, statement and driver; run it with \`npm run matrix\` in a clone. Node 26 is included if micromamba is installed.
 \`open()\` does not reject older versions, but they are not tested.
 

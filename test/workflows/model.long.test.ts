@@ -1,8 +1,7 @@
 import { expect, test } from 'vitest'
 import { compareWithModel } from './crashes.ts'
-import { variants } from '../support/short-run.ts'
 
-test.each(variants(2, 3))(
+test.each([2, 3])(
   'many random workflows whose workers crash have the effects and results of the model, seed %i',
   async (seed) => {
     const { violations, crashes } = await compareWithModel({ seed, workers: 40 })

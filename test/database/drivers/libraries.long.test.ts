@@ -7,7 +7,6 @@ import { defineJob, open } from '../../../src/index.ts'
 import { snippet } from '../../recipes/snippet.ts'
 import { application, installed } from '../../support/application.ts'
 import { freshDatabase } from '../../support/database.ts'
-import { isShortRun } from '../../support/short-run.ts'
 import { runSql } from '../../support/sql.ts'
 
 // test/libraries is an application with the real libraries. They are too large for the project's own
@@ -67,13 +66,9 @@ test('with the real types each transaction compiles, and no whole database does'
   expect(await run(installed('.bin/tsc'), ['-p', '.'])).toBe('')
 })
 
-const CASES = readdirSync(join(source, 'cases'))
-  // Prisma 5 and 6 no longer change.
-  .filter((file) => !isShortRun || file !== 'prisma-rust.ts')
-  .flatMap((file) => ['read committed', 'repeatable read'].map((level) => [file, level] as const))
-  .filter(
-    ([file, level]) => !isShortRun || level === 'read committed' || /^(knex|prisma)\./.test(file),
-  )
+const CASES = readdirSync(join(source, 'cases')).flatMap((file) =>
+  ['read committed', 'repeatable read'].map((level) => [file, level] as const),
+)
 
 test.for(CASES)('transactions of %s pass every check at %s', async ([file, level], { skip }) => {
   const hasNode24 = existsSync(node24)
@@ -92,7 +87,7 @@ test.for(CASES)('transactions of %s pass every check at %s', async ([file, level
   expect(output).toMatch(/^✔ .+: consume commits data and its offset together$/m)
 })
 
-describe.skipIf(isShortRun)('prisma migrate reset', () => {
+describe('prisma migrate reset', () => {
   const recipe = snippet('orm-migrations.md', 'migrate reset')
     .replace('--stdin', '$& --schema schema.prisma')
     .split('\n')

@@ -6,7 +6,6 @@ import { migrations } from 'millrace'
 import { describe, expect, test } from 'vitest'
 import { millrace, millraceProcess } from '../../support/command-line.ts'
 import { until } from '../../support/until.ts'
-import { variants } from '../../support/short-run.ts'
 import { reasons } from '../fixture.ts'
 import { installPeers } from '../peers.ts'
 import { createRedisFixture, hasRedis } from './setup.ts'
@@ -17,7 +16,7 @@ const peers = installPeers('test/importer/redis/releases')
 const add = ({ queue }: RedisFixture, length: number): Promise<unknown> =>
   queue.addBulk(Array.from({ length }, (_, n) => ({ name: 'mail', data: { n } })))
 
-describe.runIf(hasRedis).each(variants('5', '6'))('BullMQ %s', (release) => {
+describe.runIf(hasRedis).each(['5', '6'] as const)('BullMQ %s', (release) => {
   test('if the database refuses the jobs, they are back in Redis as they were', async () => {
     await using fixture = await createRedisFixture(peers, release)
     const { queue, redis } = fixture

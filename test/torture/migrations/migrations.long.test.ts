@@ -1,13 +1,22 @@
 import { expect, test } from 'vitest'
 import { freshDatabase } from '../../support/database.ts'
 import { isShortRun } from '../../support/short-run.ts'
-import { builtVersion, earlierVersions, NO_HISTORY, thisVersion } from './earlier-version.ts'
+import {
+  builtVersion,
+  earlierVersions,
+  lastRelease,
+  NO_HISTORY,
+  thisVersion,
+} from './earlier-version.ts'
 import { migrateProcess } from './migrate-process.ts'
 import { tryOpen, remove, withIncompatibleMigration } from './compatibility.ts'
 import { versionOf } from './stalls.ts'
 import { migrateUnderLoad } from './under-load.ts'
 
-const [oldest] = earlierVersions()
+const versions = earlierVersions()
+// Released migrations do not change, so a short run starts at the last release or just before it.
+const released = lastRelease()?.newest ?? 0
+const oldest = isShortRun ? versions.findLast(({ newest }) => newest <= released) : versions[0]
 // A busy machine may hold up a renewal for two seconds.
 const LEASE_MS = 5_000
 
