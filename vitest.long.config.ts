@@ -9,7 +9,7 @@ const FULL_RUN_ONLY = [
   'test/cli/demo.*',
   'test/dashboard/{demo-shop,next}.*',
   'test/database/drivers/{libraries,postgres-js-4}.*',
-  'test/examples/{monorepo,nestjs,nextjs}.*',
+  'test/examples/**',
   'test/importer/redis/{bull,failures,kills}.*',
   'test/package/bundled.*',
   'test/recipes/**',

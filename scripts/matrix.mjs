@@ -25,6 +25,12 @@ const OF_VERSION = [
   '--exclude=test/jobs/add-job/differential.test.ts',
   '--exclude=test/database/migrate/extend-grants.test.ts',
 ]
+// The newest server is close to the default one, so it only verifies each statement and plan, and uses each feature.
+const OF_NEWEST = [
+  'test/database/verify/verify.test.ts',
+  'test/database/plans/plans.test.ts',
+  'test/environments/server.test.ts',
+]
 // PGlite is the same whatever the server: it runs once.
 const NO_PGLITE = [
   '--exclude=test/database/drivers/pglite*.test.ts',
@@ -47,7 +53,7 @@ for (const name of SERVERS) {
     continue
   }
   const native = nativeOf(name)
-  if (isShort) testOn(name, native, OF_VERSION)
+  if (isShort) testOn(name, native, name === SERVERS.at(-1) ? OF_NEWEST : OF_VERSION)
   else {
     testOn(name, native, ['test/database', 'test/environments', 'test/jobs/add-job', ...NO_PGLITE])
     testOn(`${name}-long`, native, [LONG, ...SERVER_ENVIRONMENTS])

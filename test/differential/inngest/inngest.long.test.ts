@@ -2,18 +2,20 @@ import { installPeers } from '../../importer/peers.ts'
 import { testScenarios } from '../test-scenarios.ts'
 import { inngestScenarios } from './scenarios.ts'
 
-const peers = installPeers('bench/test-kits')
-const { Inngest } = peers.load('inngest')
-const { InngestTestEngine } = peers.load('@inngest/test')
+testScenarios(inngestScenarios, async () => {
+  const peers = installPeers('bench/test-kits')
+  const { Inngest } = peers.load('inngest')
+  const { InngestTestEngine } = peers.load('@inngest/test')
 
-const inngest = new Inngest({
-  id: 'differential',
-  fetch: () => Promise.reject(new Error('the tests have no Inngest server')),
+  const inngest = new Inngest({
+    id: 'differential',
+    fetch: () => Promise.reject(new Error('the tests have no Inngest server')),
+  })
+
+  return {
+    async execute(handler) {
+      const created = inngest.createFunction({ id: 'job', triggers: [{ event: 'job' }] }, handler)
+      return (await new InngestTestEngine({ function: created }).execute()).result
+    },
+  }
 })
-
-testScenarios(inngestScenarios, async () => ({
-  async execute(handler) {
-    const created = inngest.createFunction({ id: 'job', triggers: [{ event: 'job' }] }, handler)
-    return (await new InngestTestEngine({ function: created }).execute()).result
-  },
-}))
