@@ -32,7 +32,11 @@ async function mergedFires({ sql }: ManualSetup): Promise<readonly object[]> {
 
 async function advanceTo(t: ManualSetup, minute: number): Promise<void> {
   t.clock.advance(NOON + minute * MINUTE - t.clock.now())
-  await until(async () => (await nextOf(t.mill, 's')) === NOON + (minute + 1) * MINUTE)
+  await until(async () => {
+    // A worker that has read the schedule during the previous fire pauses before it tries again.
+    t.clock.advance(5)
+    return (await nextOf(t.mill, 's')) === NOON + (minute + 1) * MINUTE
+  })
 }
 
 test('fires with a dedup key are merged into the waiting job, and its journal says for which time', async () => {
