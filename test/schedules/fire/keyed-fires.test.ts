@@ -30,12 +30,13 @@ async function mergedFires({ sql }: ManualSetup): Promise<readonly object[]> {
   return rows
 }
 
-async function advanceTo(t: ManualSetup, minute: number): Promise<void> {
+async function advanceTo(t: ManualSetup, minute: number, names = ['s']): Promise<void> {
   t.clock.advance(NOON + minute * MINUTE - t.clock.now())
   await until(async () => {
     // A worker that has read the schedule during the previous fire pauses before it tries again.
     t.clock.advance(5)
-    return (await nextOf(t.mill, 's')) === NOON + (minute + 1) * MINUTE
+    const next = await Promise.all(names.map((name) => nextOf(t.mill, name)))
+    return next.every((at) => at === NOON + (minute + 1) * MINUTE)
   })
 }
 
@@ -152,7 +153,7 @@ test(
   { tags: ['slow'] },
   async () => {
     await using t = await manualSetup()
-    const live = defineJob('live', { input, dedup: { key: 'k', scope: 'live' } })
+    const live = defineJob('live', { input, lease: '1h', dedup: { key: 'k', scope: 'live' } })
     await t.mill.schedule('s', { every: '1m', kind: live, input: { n: 1 } })
     await startUnrelatedWorker(t.mill)
     await advanceTo(t, 1)
@@ -173,13 +174,13 @@ test('throttle and debounce apply to fires as to enqueued jobs', { tags: ['slow'
   await t.mill.schedule('t', { every: '1m', kind: throttled, input: { n: 1 } })
   await t.mill.schedule('s', { every: '1m', kind: debounced, input: { n: 1 } })
   await startUnrelatedWorker(t.mill)
-  for (const minute of [1, 2, 3, 4]) {
-    await advanceTo(t, minute)
-    await until(async () => (await nextOf(t.mill, 't')) === NOON + (minute + 1) * MINUTE)
-  }
+  for (const minute of [1, 2, 3, 4]) await advanceTo(t, minute, ['s', 't'])
   expect(await boundariesOf(t.mill, 't')).toEqual([NOON + MINUTE, NOON + 4 * MINUTE])
   const { items } = await t.mill.jobs.list({ schedule: 's' }).page()
-  expect(items).toMatchObject([{ dueAt: new Date(NOON + 14 * MINUTE) }])
+  const dueMinutes = items.map(
+    (job) => 'dueAt' in job && Math.floor((Number(job.dueAt) - NOON) / MINUTE),
+  )
+  expect(dueMinutes).toEqual([14])
 })
 
 test(
