@@ -10,7 +10,7 @@ combined (default): generated kinds and events, checked against docs/guide/guara
                     (mixed; with another topology than single: real)
   --minutes <n>     how long, continuing with the next seeds (until one seed is covered)
   --only <features> one combination, such as event=kill,dedup=live; can be repeated
-  --shrink <n>      for how many rules a failure is shrunk (3)
+  --shrink <n>      for how many rules a failure is shrunk; 0 turns that off (3)
   --bail            starts no further trials after a violation
   --build <folder>  tests another built checkout (this one)
   --topology <name> single: one server; fleet: four members on two servers, of which one crashes;
@@ -65,7 +65,7 @@ migrations: from each earlier version of the tables, while workers of that versi
   --lease <ms>      how long a lease lasts (3000)
   --seed <n>        which jobs are enqueued (from the clock)
 
-rollout: from 0.1.0 and from 0.2.0 to this version and back, under load
+rollout: from each release to this version and back, under load
 
   --jobs <n>        finished by each version in each phase (300)
   --seed <n>        which jobs and workflows (from the clock)

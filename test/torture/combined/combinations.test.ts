@@ -31,6 +31,8 @@ test('a seed determines valid combinations with every valid pair', { tags: ['slo
 
 test('a combination with an unknown or a conflicting feature is rejected', () => {
   expect(() => parseCombination('dedup=life')).toThrow('"dedup=life" is not in dimensions.ts')
+  expect(() => parseCombination('hook=yes')).toThrow('Use one of: hook=none, hook=set')
+  expect(() => parseCombination('hooks=set')).toThrow('Use one of: event, ')
   expect(() => parseCombination('event=timeout')).toThrow('event=timeout,timeout=none')
 })
 

@@ -68,7 +68,12 @@ export function combinationText(combination: Combination): string {
 export function parseCombination(text: string): Combination {
   const features = text.split(',')
   const unknown = features.find((feature) => !DOMAINS.flat().includes(feature))
-  if (unknown !== undefined) throw new RangeError(`"${unknown}" is not in dimensions.ts`)
+  if (unknown !== undefined) {
+    const [name] = unknown.split('=')
+    const values = DOMAINS.flat().filter((feature) => feature.startsWith(`${name}=`))
+    const valid = values.length > 0 ? values : Object.keys(DIMENSIONS)
+    throw new RangeError(`"${unknown}" is not in dimensions.ts. Use one of: ${valid.join(', ')}`)
+  }
   const combination = combinationOf(features)
   const conflict = conflictOf(combination)
   if (conflict !== undefined) throw new RangeError(`${conflict} cannot be combined`)

@@ -220,7 +220,7 @@ async function describeFailures(
   return texts
 }
 
-/** Writes the evidence as JSON lines, and beside it a script that repeats the wave. Returns the first path. */
+/** Writes the evidence as JSON lines, and beside it a script that repeats the wave. Returns a line that names both. */
 function save({ history, violations, wave }: Result, options: CombinedOptions): string {
   const { trial, facts, jobs, children, outages } = history
   const path = `${HISTORIES}/${digestOf([history])}-${trial.name}`
@@ -235,5 +235,5 @@ function save({ history, violations, wave }: Result, options: CombinedOptions): 
   mkdirSync(HISTORIES, { recursive: true })
   writeFileSync(`${path}.sh`, `${commandOf(wave, options)} --shrink 0\n`)
   writeFileSync(`${path}.jsonl`, lines.map((line) => `${JSON.stringify(line)}\n`).join(''))
-  return `${path}.jsonl`
+  return `${path}.jsonl (repeat its wave with: sh ${path}.sh)`
 }
