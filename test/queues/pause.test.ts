@@ -47,7 +47,6 @@ test('active runs continue when their queue is paused', async () => {
   expect(await mill.jobs.get(behind.id)).toMatchObject({ state: 'pending', waiting: 'due' })
 })
 
-// These tests mostly wait, so they run in parallel.
 test.each(['listen', 'poll'] as const)(
   'another client notices a pause and a resume within a second (%s)',
   { tags: ['slow'] },
