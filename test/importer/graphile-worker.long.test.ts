@@ -3,6 +3,7 @@ import { defineJob, typed } from 'millrace'
 import { expect, test } from 'vitest'
 import { parseCrontab } from '../../src/importer/graphile-worker/crontab.ts'
 import { boundaryAfter, readTiming } from '../../src/schedules/time/timing.ts'
+import { isShortRun } from '../support/short-run.ts'
 import { until } from '../support/until.ts'
 import { assertEachRunsOnce } from './cutover.ts'
 import type { Input } from './cutover.ts'
@@ -97,29 +98,35 @@ test('a named queue becomes a group, which a job that is due next month does not
   await second?.complete()
 })
 
-test('an old worker no longer fires an imported item of its crontab', async () => {
-  await using fixture = await createGraphileFixture()
-  const crontab = '* * * * * mail ?fill=5m {n:1}\n* * * * * witness'
-  const file = `${fixture.module}.crontab`
-  await writeFile(file, crontab)
-  await startWorker(fixture, { crontab, taskList: { other: ignore } })
-  const [moved] = await until(async () => {
-    const { code, schedules } = await fixture.run('--crontab', file, '--only', 'mail')
-    return code === 0 && schedules
-  })
-  expect(await fixture.mill.schedules.list()).toMatchObject([{ name: 'mail', catchUp: { all: 5 } }])
-  const fired = await until(
-    async () => {
-      const rows = await fixture.sql(
-        `select distinct task_identifier from graphile_worker.jobs where run_at >= '${String(moved?.nextFireAt)}'`,
-      )
-      return rows.length > 0 && rows
-    },
-    { ms: 180_000, every: 500 },
-  )
-  expect(fired).toEqual([{ task_identifier: 'witness' }])
-  expect((await fixture.run('--crontab', file, '--only', 'mail')).schedules).toEqual([])
-})
+// It waits for graphile-worker's next full minute.
+test.skipIf(isShortRun)(
+  'an old worker no longer fires an imported item of its crontab',
+  async () => {
+    await using fixture = await createGraphileFixture()
+    const crontab = '* * * * * mail ?fill=5m {n:1}\n* * * * * witness'
+    const file = `${fixture.module}.crontab`
+    await writeFile(file, crontab)
+    await startWorker(fixture, { crontab, taskList: { other: ignore } })
+    const [moved] = await until(async () => {
+      const { code, schedules } = await fixture.run('--crontab', file, '--only', 'mail')
+      return code === 0 && schedules
+    })
+    expect(await fixture.mill.schedules.list()).toMatchObject([
+      { name: 'mail', catchUp: { all: 5 } },
+    ])
+    const fired = await until(
+      async () => {
+        const rows = await fixture.sql(
+          `select distinct task_identifier from graphile_worker.jobs where run_at >= '${String(moved?.nextFireAt)}'`,
+        )
+        return rows.length > 0 && rows
+      },
+      { ms: 180_000, every: 500 },
+    )
+    expect(fired).toEqual([{ task_identifier: 'witness' }])
+    expect((await fixture.run('--crontab', file, '--only', 'mail')).schedules).toEqual([])
+  },
+)
 
 test.each([
   '*/2 * *',
