@@ -1,16 +1,17 @@
 import { expect, test } from 'vitest'
 import { createNamespace } from '../../src/database/namespace.ts'
-import { bind, render, statement } from '../../src/database/statement.ts'
+import { bind, render, unlistedStatement } from '../../src/database/statement.ts'
 import type { Statement } from '../../src/database/statement.ts'
 
-const between: Statement<{ from: number; until: number | null }, { id: string }> = statement(
-  'between',
-  `
+const between: Statement<{ from: number; until: number | null }, { id: string }> =
+  unlistedStatement(
+    'between',
+    `
 select id, $from::text
 from millrace.jobs
 where n >= $from::int and n < $until::int and m >= $from
 `,
-)
+  )
 
 test('parameters are numbered in the order of their first use, each one once', () => {
   expect(between.parameters).toEqual(['from', 'until'])
@@ -35,7 +36,7 @@ test('a missing parameter is an error that names it', () => {
 })
 
 test('casts, dollar quotes and numbers are not mistaken for parameters', () => {
-  const plain = statement('plain', 'select $1, a::text, $$body$$, x$y')
+  const plain = unlistedStatement('plain', 'select $1, a::text, $$body$$, x$y')
 
   expect(plain.parameters).toEqual([])
 })
