@@ -1,15 +1,13 @@
 import type { Queryable, Row } from '../database.ts'
 import { EXPECTED_CATALOGUE } from './expected-catalogue.ts'
-import { EXPECTED_CATALOGUE as EXPECTED_FUNCTIONS } from './expected-functions.ts'
 import { liveCatalogue } from '../migrate/migration-statements.ts'
 import type { Namespace } from '../namespace.ts'
 import { bind } from '../statement.ts'
 
 /**
  * Describes tables, views, columns, indexes and functions as text that is the same on every server
- * version and in every namespace. `expected-catalogue.ts` and `expected-functions.ts` have what the migrations create;
- * `test/database/verify/expected-catalogue.test.ts` writes them by running them, and fails if
- * it is out of date. One query over the system catalogue reads what a database has.
+ * version and in every namespace. `expected-catalogue.ts` has what the migrations create.
+ * One query over the system catalogue reads what a database has.
  */
 export interface CatalogueObject {
   readonly what: CatalogueKind
@@ -52,11 +50,9 @@ export const ENVIRONMENTS = 'environments'
 
 /** The objects that the migrations of this release create. */
 export function expectedCatalogue(): readonly ExpectedObject[] {
-  parsed ??= [...Object.entries(EXPECTED_FUNCTIONS), ...Object.entries(EXPECTED_CATALOGUE)]
-    .toSorted(([a], [b]) => Number(a) - Number(b))
-    .flatMap(([since, objects]) =>
-      Object.entries(objects).flatMap(([key, text]) => parseExpected(Number(since), key, text)),
-    )
+  parsed ??= Object.entries(EXPECTED_CATALOGUE).flatMap(([since, objects]) =>
+    Object.entries(objects).flatMap(([key, text]) => parseExpected(Number(since), key, text)),
+  )
   return parsed
 }
 

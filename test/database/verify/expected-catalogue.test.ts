@@ -9,7 +9,7 @@ import { catalogueSource, objectsSince } from '../../support/catalogue-source.ts
 import { freshDatabase } from '../../support/database.ts'
 import { sessionOn } from '../../support/migrated.ts'
 
-test('the expected catalogue is what the migrations create (update it with -u)', async () => {
+test('the expected catalogue is what the migrations create (else: npm run generate)', async () => {
   await using database = await freshDatabase()
   await using session = await sessionOn(database.url)
   const namespace = createNamespace()
@@ -24,11 +24,9 @@ test('the expected catalogue is what the migrations create (update it with -u)',
 
   const objects = objectsSince(history)
   expect(objects.length).toBeGreaterThan(50)
-  const folder = new URL('../../../src/database/verify/', import.meta.url).pathname
-  const functions = objects.filter(({ what }) => what === 'function')
-  const relations = objects.filter(({ what }) => what !== 'function')
-  await expect(catalogueSource(functions)).toMatchFileSnapshot(`${folder}expected-functions.ts`)
-  await expect(catalogueSource(relations)).toMatchFileSnapshot(`${folder}expected-catalogue.ts`)
+  await expect(catalogueSource(objects)).toMatchFileSnapshot(
+    '../../../src/database/verify/expected-catalogue.ts',
+  )
 })
 
 test('an object belongs to the migration that last changed it', () => {
