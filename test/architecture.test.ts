@@ -136,6 +136,32 @@ test('the folders of the worker import in one direction', () => {
   ])
 })
 
+const OPTION_SEARCHES = [
+  /\boptions(?:::\w+|\))* *(?:->|#>|@>|!?~|(?:not )?i?like ['$E])/,
+  /\b(?:strpos|substring|left|readable|replace|regexp_\w+)\((?:\S+\.|\$)?options\b/,
+  /\.(?:exec|test)\((?:\w+\.)*(?:options|policyText)\)/,
+  /(?:(?:row|job)\.options|\bpolicyText)\??\.(?:includes|indexOf|match|replace|slice|endsWith)\(/,
+  /\boptions\??\.(?:match|replace|endsWith)\(|\boptions\??\.(?:includes|indexOf)\((?:['`]"|[A-Z])/,
+]
+
+const searchesOptions = (text: string) => OPTION_SEARCHES.some((search) => search.test(text))
+
+test('only job-options.ts searches the text of stored options', () => {
+  const searching = sourceFiles().filter(({ text }) => searchesOptions(text))
+  expect(searching.map(({ path }) => path)).toEqual(['core/job-options.ts'])
+})
+
+test.each([
+  `j.options::text like '%"cost"%'`,
+  `j.options ->> 'cost'`,
+  `substring(options::text from '"cost":(.)')`,
+  '/"depth":(.)/.exec(options)',
+  'row.options?.includes(field)',
+  `options.includes('"key"')`,
+])('%s counts as a search of stored options', (text) => {
+  expect(searchesOptions(text)).toBe(true)
+})
+
 const LIBRARIES = new Set(['pg', 'postgres', '@electric-sql/pglite'])
 
 test('only the database folder and the command line load a database library', () => {

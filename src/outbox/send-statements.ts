@@ -78,7 +78,7 @@ export type OrderParams = {
   readonly id: string
   readonly key: string
   readonly halts: boolean
-  readonly options: string
+  readonly options: string | null
   readonly hint_until: string
 }
 

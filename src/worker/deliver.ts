@@ -1,8 +1,7 @@
-import { decodeJson } from '../core/json.ts'
+import { storedOption } from '../core/job-options.ts'
 import type { MessageOf, OutboxDefinition } from '../core/contracts/message-producer.ts'
 import { InvalidOptionError } from '../errors.ts'
 import type { JobKind } from '../jobs/define/kind.ts'
-import { STAMPED_KEY } from '../outbox/message.ts'
 import { outboxSource } from '../outbox/outbox.ts'
 import type { Run } from './run/run.ts'
 import { stampedOn } from './run/stamped.ts'
@@ -86,8 +85,6 @@ function deliveryOf(run: Run): Delivery {
 }
 
 function stampedKey(options: string | null): string | null {
-  const stamped: unknown = options === null ? null : decodeJson(options)
-  if (typeof stamped !== 'object' || stamped === null || !(STAMPED_KEY in stamped)) return null
-  const { [STAMPED_KEY]: key } = stamped
+  const key = storedOption(options, 'key')
   return typeof key === 'string' ? key : null
 }

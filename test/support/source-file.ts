@@ -7,6 +7,7 @@ import { parseSync, Visitor } from 'vite'
 export interface SourceFile {
   /** Relative to `src`, with `/`. */
   readonly path: string
+  readonly text: string
   readonly imports: readonly Import[]
   /** True when the file only re-exports. */
   readonly isBarrel: boolean
@@ -27,6 +28,7 @@ export function readSource(path: string, text: string): SourceFile {
   const { body } = parsed.program
   return {
     path,
+    text,
     imports: importsOf(parsed),
     isBarrel: body.length > 0 && body.every(isReExport),
     calls: callsOf(parsed.program),

@@ -1,3 +1,4 @@
+import { sqlInteger } from '../../core/job-options.ts'
 import { NOW, statement } from '../statement.ts'
 import type { Statement } from '../statement.ts'
 
@@ -49,7 +50,7 @@ lease (what, name, left_ms) as (
     limit 50
   ) job
   union all
-  select 'kind', kind, substring(options::text from '"leaseMs" *: *([0-9]+)')::float8 * 0.75
+  select 'kind', kind, ${sqlInteger('leaseMs', 'job')}::float8 * 0.75
   from (select kind, options, created_at from millrace.jobs order by id desc limit 1000) job
   where created_at > ${NOW} - interval '20 seconds'
 )

@@ -1,3 +1,4 @@
+import { sqlOption } from '../../core/job-options.ts'
 import { sqlHasGroup, sqlHasNoGroup, sqlQueueOf } from '../../core/stored-queue.ts'
 import type { StoredQueue } from '../../core/stored-queue.ts'
 import { statement } from '../../database/statement.ts'
@@ -112,7 +113,7 @@ repeated as materialized (
         (select min(due_at) from pending), (select min(at) from refusals),
         case when third.of_job > ${MAX_ENTRIES / 2} then j.created_at end
       ) as since,
-      (substring(millrace.readable(j.options) #>> '{keep,completed}' from '^[0-9]+$')::numeric < ${MAX_IDLE_MS}) is true as leaves_no_record
+      (substring(${sqlOption('keep.completed')}::text from '^[0-9]+$')::numeric < ${MAX_IDLE_MS}) is true as leaves_no_record
     from (select * from refusals order by at desc limit 1) third
     cross join lateral (select * from refusals where due_at <= third.started_at and id < third.id order by at desc limit 1) second
     cross join lateral (select * from refusals where due_at <= second.started_at and id < second.id order by at desc limit 1) first

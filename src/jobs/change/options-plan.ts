@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
+import { encodeOptions, storedFields } from '../../core/job-options.ts'
 import { groupOf, queueOf } from '../../core/stored-queue.ts'
 import type { StoredQueue } from '../../core/stored-queue.ts'
 import { chosenSettings } from '../define/chosen-options.ts'
@@ -7,7 +8,7 @@ import type { Definition } from '../define/definition.ts'
 import { HOOK_OPTIONS } from '../define/hooks.ts'
 import { kindFrom } from '../define/kind.ts'
 import { DEFAULT_PRIORITY, stampOptions } from '../define/options.ts'
-import { decodePolicy, storedFields } from '../define/policy.ts'
+import { decodePolicy } from '../define/policy.ts'
 import type { KnownDefaults } from '../define/queue-defaults.ts'
 import type { Settings } from '../define/stamped-options.ts'
 
@@ -123,5 +124,5 @@ function replaceFields(stored: string | null, stamped: string | null): string | 
     ),
     ...Object.entries(storedFields(stored)).filter(([name]) => !APPLIED_FIELDS.has(name)),
   ]
-  return fields.length === 0 ? null : JSON.stringify(Object.fromEntries(fields))
+  return encodeOptions(Object.fromEntries(fields))
 }

@@ -1,3 +1,4 @@
+import { WITH_CHOSEN_QUEUE } from '../../core/job-options.ts'
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { hintsOf } from '../enqueue/enqueue-statements.ts'
@@ -24,15 +25,8 @@ interface RescheduledRow {
   readonly expires_first: boolean | null
 }
 
-// A manual move is as deliberate as a queue that the call passed (`chosen-options.ts`). This edits the text, because
-// `jsonb` rejects U+0000 and reorders the fields.
-const WITH_CHOSEN_QUEUE = `case
-      when $queue::text is null or options::text ~ '"chosen": ?[[]"queue"' then options
-      when options::text ~ '"chosen": ?[[]"' then regexp_replace(options::text, '"chosen": ?[[]"', '"chosen":["queue","')::json
-      when options::text ~ '^ *[{].*"' then regexp_replace(options::text, '[{]', '{"chosen":["queue"],')::json
-      when options is null or options::text = '{}' then '{"chosen":["queue"]}'::json
-      else options
-    end`
+// A manual move is as deliberate as a queue that the call passed (`chosen-options.ts`).
+const OPTIONS = `case when $queue::text is null then options else ${WITH_CHOSEN_QUEUE} end`
 
 // Changes pending jobs only. A claim that began earlier skips the changed row and takes it next time. Priority and queue in
 // `jobs` change as well, so that a later retry or copy keeps them. A job that waits for the end of a run of its key gets the time too, and
@@ -80,7 +74,7 @@ attempts as (
 bodies as (
   update millrace.jobs
   set priority = coalesce($priority::int, priority), queue = coalesce(${sqlWithQueue('queue', '$queue::text')}, queue),
-    options = ${WITH_CHOSEN_QUEUE}
+    options = ${OPTIONS}
   where id = any (array(select job_id from changed))
     and ($priority::int is not null or $queue::text is not null)
 ),

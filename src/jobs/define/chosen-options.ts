@@ -1,6 +1,5 @@
-import { storedFields } from './policy.ts'
+import { encodeOptions, storedFields, withOptions } from '../../core/job-options.ts'
 import type { Settings } from './stamped-options.ts'
-import { joinOptions } from './trace-context.ts'
 
 // A job stores which settings its call passed, as `"chosen":["queue","timeoutMs"]`. That tells a
 // deliberate exception from a job that lacks what its kind declares.
@@ -35,7 +34,7 @@ export function withChosen(
   const chosen = SETTINGS.filter((setting) =>
     setting === 'priority' ? resetsPriority : setting in passed,
   )
-  return chosen.length === 0 ? options : joinOptions(options, JSON.stringify({ chosen }))
+  return chosen.length === 0 ? options : withOptions(options, { chosen })
 }
 
 /** The settings that the call of a job passed. Empty for a job of release 0.2.0 or earlier. */
@@ -46,6 +45,5 @@ export function chosenSettings(options: string | null): readonly Setting[] {
 
 /** The inverse of `withChosen`. */
 export function withoutChosen(options: string | null): string | null {
-  const text = options?.replace(/,?"chosen":\[[^\]]*\]\}$/, '}') ?? '{}'
-  return text === '{}' ? null : text
+  return encodeOptions({ ...storedFields(options), chosen: undefined })
 }

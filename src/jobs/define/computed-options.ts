@@ -1,3 +1,4 @@
+import { storedFields, withOptions } from '../../core/job-options.ts'
 import { queueFields } from '../../core/stored-queue.ts'
 import { chosenSettings } from './chosen-options.ts'
 import type { Setting } from './chosen-options.ts'
@@ -7,9 +8,8 @@ import type { Definition } from './definition.ts'
 import { kindFrom } from './kind.ts'
 import { DEFAULT_QUEUE, derivedFrom, stampOptions } from './options.ts'
 import type { Stamp, StampContext } from './options.ts'
-import { decodePolicy, storedFields } from './policy.ts'
+import { decodePolicy } from './policy.ts'
 import type { Settings, StampedOption } from './stamped-options.ts'
-import { joinOptions } from './trace-context.ts'
 
 // Computes the options of a job again when its input changes.
 
@@ -62,10 +62,7 @@ function restamp(stamp: Stamp, settings: Settings, queues: NewInput['queues']): 
   const others = Object.entries(storedFields(stamp.policyText)).filter(
     ([name]) => !STORED_SETTINGS.has(name),
   )
-  const policyText =
-    others.length === 0
-      ? next.policyText
-      : joinOptions(next.policyText, JSON.stringify(Object.fromEntries(others)))
+  const policyText = withOptions(next.policyText, Object.fromEntries(others))
   return { ...next, delayMs: stamp.delayMs, at: stamp.at, policyText }
 }
 

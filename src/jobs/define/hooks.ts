@@ -1,7 +1,5 @@
 import type { RecordedError } from '../../core/recorded-error.ts'
 import type { DeadReason } from '../job.ts'
-import { joinOptions } from './trace-context.ts'
-import type { StoredQueue } from '../../core/stored-queue.ts'
 
 /**
  * The input of a `whenDead` or `whenCancelled` job, which describes the job that ended.
@@ -30,21 +28,3 @@ export interface HookInput<Input = unknown, Reason = DeadReason | 'cancelled'> {
 export const HOOK_OPTIONS = ['whenDead', 'whenCancelled'] as const
 
 export type HookOption = (typeof HOOK_OPTIONS)[number]
-
-/** What the trigger `enqueue_hook` needs to enqueue a hook. */
-export interface HookStamp {
-  readonly queue: StoredQueue
-  readonly priority: number
-  readonly policyText: string | null
-}
-
-/** Adds a hook to the stored options of a job. */
-export function withHook(
-  options: string | null,
-  { option, kind }: { readonly option: HookOption; readonly kind: string },
-  { queue, priority, policyText }: HookStamp,
-): string {
-  const hook = JSON.stringify({ kind, queue, priority })
-  const stored = joinOptions(hook, `{"options":${joinOptions(policyText, '{"isHook":true}')}}`)
-  return joinOptions(options, `{"${option}":${stored}}`)
-}

@@ -1,3 +1,4 @@
+import { storedFields } from '../../core/job-options.ts'
 import { typed } from '../../core/schema.ts'
 import { queueFields, queueOf } from '../../core/stored-queue.ts'
 import type { StoredQueue } from '../../core/stored-queue.ts'
@@ -6,7 +7,7 @@ import type { Definition } from './definition.ts'
 import { HOOK_OPTIONS } from './hooks.ts'
 import { kindFrom } from './kind.ts'
 import type { JobKind } from './kind.ts'
-import { decodePolicy, storedFields } from './policy.ts'
+import { decodePolicy } from './policy.ts'
 
 interface StoredJob {
   readonly kind: string

@@ -1,28 +1,11 @@
-import { decodeJson } from '../../core/json.ts'
+import { storedOption } from '../../core/job-options.ts'
 import type { TraceContext } from '../../core/contracts/tracing.ts'
 
-/**
- * A traced job has its trace context among its stored options, as the fields `traceparent` and
- * `tracestate`. So other jobs cost nothing, and releases that do not know the fields ignore them.
- */
-export function withTraceContext(options: string | null, context: TraceContext): string {
-  return joinOptions(options, JSON.stringify(context))
-}
-
-/** Joins two JSON objects without parsing them. The second must not be empty. */
-export function joinOptions(options: string | null, own: string): string {
-  return options === null ? own : `${options.slice(0, -1)},${own.slice(1)}`
-}
-
-/** The trace context among the stored options of a job. */
+/** The trace context among the stored options of a job (docs/adr/0022). */
 export function traceContextOf(options: string | null): TraceContext | null {
-  // Avoids parsing for most jobs.
-  if (options?.includes('"traceparent"') !== true) return null
-  const stored = tryParse(options)
-  if (typeof stored !== 'object' || stored === null || !('traceparent' in stored)) return null
-  const { traceparent } = stored
+  const traceparent = storedOption(options, 'traceparent')
   if (typeof traceparent !== 'string' || !TRACEPARENT.test(traceparent)) return null
-  const tracestate = 'tracestate' in stored ? stored.tracestate : undefined
+  const tracestate = storedOption(options, 'tracestate')
   return typeof tracestate === 'string' ? { traceparent, tracestate } : { traceparent }
 }
 
@@ -32,11 +15,3 @@ export function traceIdOf(options: string | null): string | null {
 }
 
 const TRACEPARENT = /^[\da-f]{2}-[\da-f]{32}-[\da-f]{16}-[\da-f]{2}/
-
-function tryParse(text: string): unknown {
-  try {
-    return decodeJson(text)
-  } catch {
-    return null
-  }
-}

@@ -11,7 +11,7 @@ export interface NewJobRow {
   readonly queue: StoredQueue
   readonly payload: string
   readonly priority: number
-  readonly options?: string
+  readonly options?: string | undefined
   readonly lease_ms: number
   readonly delay_ms?: number
   readonly due_at?: string

@@ -1,7 +1,7 @@
+import { withOptions } from '../../core/job-options.ts'
 import type { JobTracing, Sent, TraceContext } from '../../core/contracts/tracing.ts'
 import type { JobKind } from '../define/kind.ts'
 import type { Stamp } from '../define/options.ts'
-import { withTraceContext } from '../define/trace-context.ts'
 import type { EnqueueResult } from '../job.ts'
 import type { NewJobChunks } from './bulk-input.ts'
 import type { NewJob } from './new-job.ts'
@@ -98,5 +98,5 @@ function withContext(job: NewJob, context: TraceContext | null): NewJob {
 }
 
 function tracedStamp(stamp: Stamp, context: TraceContext): Stamp {
-  return { ...stamp, policyText: withTraceContext(stamp.policyText, context) }
+  return { ...stamp, policyText: withOptions(stamp.policyText, context) }
 }

@@ -1,3 +1,4 @@
+import { sqlOption } from '../../core/job-options.ts'
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import type { StoredQueue } from '../../core/stored-queue.ts'
@@ -283,7 +284,7 @@ select
     select coalesce(d.declaration #>> '{settings,queue}', 'default')
     from millrace.kinds d
     where d.kind = job.kind and not d.declaration -> 'computed' @> '"queue"'
-      and (select millrace.readable(j.options)::jsonb -> 'chosen' @> '"queue"' from millrace.jobs j where j.id = job.id) is not true
+      and (select ${sqlOption('chosen')}::jsonb @> '"queue"' from millrace.jobs j where j.id = job.id) is not true
   ) as declared_queue,
   slots.free::float8 as free,
   slots.full_running::float8 as full_running,

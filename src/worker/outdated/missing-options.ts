@@ -1,3 +1,4 @@
+import { storedFields, storedOption } from '../../core/job-options.ts'
 import { notice } from '../../core/contracts/telemetry.ts'
 import { hasGroup, queueOf } from '../../core/stored-queue.ts'
 import type { Executor } from '../../database/connections/executor.ts'
@@ -62,7 +63,7 @@ const RULES: readonly Rule[] = [
       (limits?.rate ?? limits?.groupRate) !== undefined ||
       [limits?.rates, limits?.groupRates].flat().some((rate) => rate?.counts === 'cost'),
     isDeclared: ({ cost = 1 }) => cost > 1,
-    isAbsent: ({ row }) => row.options?.includes('"cost"') !== true,
+    isAbsent: ({ row }) => storedOption(row.options, 'cost') === undefined,
     text: 'the cost for its rate limit',
   },
   {
@@ -142,8 +143,7 @@ export function createOptionCheck(options: {
 /** Empty for most kinds. */
 function testsOf(definition: Definition, rules: readonly Rule[]): readonly Test[] {
   const ofHooks = (definition.hooks ?? []).map(({ option }): Test => {
-    const field = `"${option}":`
-    return ({ row }) => (row.options?.includes(field) === true ? undefined : `the hook ${option}`)
+    return ({ row }) => (option in storedFields(row.options) ? undefined : `the hook ${option}`)
   })
   return [...rules.flatMap((rule) => testOf(definition, rule) ?? []), ...ofHooks]
 }

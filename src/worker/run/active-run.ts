@@ -1,3 +1,4 @@
+import { storedOption } from '../../core/job-options.ts'
 import { RunScope } from '../../core/run-scope.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import type { NewJob } from '../../jobs/enqueue/new-job.ts'
@@ -169,8 +170,8 @@ export abstract class RunData implements ActiveRun {
 
   /** It is among the stored options, so a worker knows a child without a query. */
   get depth(): number {
-    const { options } = this.row
-    return options === null ? 0 : Number(/"depth":(\d+)/.exec(options)?.[1] ?? 0)
+    const depth = storedOption(this.row.options, 'depth')
+    return typeof depth === 'number' ? depth : 0
   }
 
   get item(): Settlement {

@@ -1,7 +1,6 @@
+import { encodeOptions, storedFields } from '../../core/job-options.ts'
 import { dedupKeyOf } from '../../jobs/define/dedup-options.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'
-import { storedFields } from '../../jobs/define/policy.ts'
-import { STAMPED_KEY } from '../../outbox/message.ts'
 import { orderMessage } from '../../outbox/send-statements.ts'
 import { afterPause } from '../settle/outcome.ts'
 import type { JobUpdate } from '../settle/settle-statements.ts'
@@ -19,7 +18,7 @@ export function orderIfUnordered(
   const { id, row, handled, services } = run
   // The rules of a dedup key would let one message supersede another.
   const { isReplacing: _replacing, isExclusive: _exclusive, ...stored } = storedFields(row.options)
-  const stamped = stored[STAMPED_KEY]
+  const stamped = stored.key
   if (stamped !== undefined && row.dedup_key !== null) return undefined
   const isCopy = typeof stamped === 'string'
   const { dedup } = definitionOf(handled.kind)
@@ -31,7 +30,7 @@ export function orderIfUnordered(
       { id },
     )
   }
-  const options = JSON.stringify({ ...stored, [STAMPED_KEY]: key })
+  const options = encodeOptions({ ...stored, key })
   return {
     ...afterPause(run, { until: { delay_ms: 0 }, carry: undefined }),
     note: 'waits for the earlier messages of its key',

@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, test } from 'vitest'
 import { defineJob, typed } from '../../../src/index.ts'
 import { isLastChance } from '../../../src/worker/claim/capacity/last-chance.ts'
@@ -25,6 +24,9 @@ test.each([
   ['{"failures":1,"crashes":2}', 0, 0, false],
   ['{"failures":1,"crashes":2}', 1, 0, true],
   ['{"failures":2,"crashes":10}', 1, 1, false],
+  ['{"failures":1,"whenDead":{"options":{"crashes":3,"isHook":true}}}', 0, 0, true],
+  ['{"whenDead":{"options":{"failures":1,"crashes":1,"isHook":true}}}', 0, 0, false],
+  ['{"whenDead":{"options":{"failures":20,"isHook":true}}}', 9, 9, true],
   [String.raw`{"key":"\u0000\"crashes\":1,"}`, 1, 0, false],
   ['{"failures":"x","crashes":99999999999}', 1, 0, false],
 ])(
@@ -61,6 +63,7 @@ test.each([
   ['all queues', 'all'],
 ] as const)(
   'on %s, rare at-most-once jobs keep their order and the others are still prefetched',
+  { tags: ['slow'] },
   async (_title, queues) => {
     await using bench = await manualSetup()
     const { mill, sql, schema } = bench
@@ -82,17 +85,21 @@ test.each([
   },
 )
 
-test('a queue of at-most-once jobs gets its turns beside queues that are prefetched', async () => {
-  await using bench = await manualSetup()
-  const { mill } = bench
-  const queues = ['a', 'b', 'once', 'c']
-  for (const queue of queues)
-    await mill.enqueueMany(visit, numbers(300), { queue, ...(queue === 'once' && AT_MOST_ONCE) })
-  const started: string[] = []
-  await mill
-    .worker({ concurrency: 4, queues })
-    .handle(visit, (_, run) => void started.push(run.queue))
-    .start()
-  await until(() => started.length === 1_200)
-  expect(started.slice(0, 800).filter((queue) => queue === 'once').length).toBeGreaterThan(40)
-})
+test(
+  'a queue of at-most-once jobs gets its turns beside queues that are prefetched',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await manualSetup()
+    const { mill } = bench
+    const queues = ['a', 'b', 'once', 'c']
+    for (const queue of queues)
+      await mill.enqueueMany(visit, numbers(300), { queue, ...(queue === 'once' && AT_MOST_ONCE) })
+    const started: string[] = []
+    await mill
+      .worker({ concurrency: 4, queues })
+      .handle(visit, (_, run) => void started.push(run.queue))
+      .start()
+    await until(() => started.length === 1_200)
+    expect(started.slice(0, 800).filter((queue) => queue === 'once').length).toBeGreaterThan(40)
+  },
+)

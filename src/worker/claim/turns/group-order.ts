@@ -1,6 +1,6 @@
+import { storedFields } from '../../../core/job-options.ts'
 import { MAX_COUNT } from '../../../core/limit-bounds.ts'
 import type { StoredQueue } from '../../../core/stored-queue.ts'
-import { storedFields } from '../../../jobs/define/policy.ts'
 import type { Turns } from '../../../jobs/define/turns.ts'
 import type { ClaimedRow } from '../../claimed-row.ts'
 import { PRIORITIES } from '../plan/probes.ts'
