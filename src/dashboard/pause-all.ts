@@ -1,11 +1,9 @@
-// The reason of a pause says that it was part of "Pause all queues". It is kept as long as the pause lasts, so any
-// process can later resume exactly these queues.
-const PREFIX = 'All queues were paused'
+import { ALL_PAUSED } from '../core/contracts/stored-markers.ts'
 
 export function reasonForAll(why: string | undefined): string {
-  return why === undefined || why === '' ? PREFIX : `${PREFIX}: ${why}`
+  return why === undefined || why === '' ? ALL_PAUSED : `${ALL_PAUSED}: ${why}`
 }
 
 export function isPausedWithAll({ pausedWhy }: { readonly pausedWhy: string | null }): boolean {
-  return pausedWhy === PREFIX || pausedWhy?.startsWith(`${PREFIX}: `) === true
+  return pausedWhy === ALL_PAUSED || pausedWhy?.startsWith(`${ALL_PAUSED}: `) === true
 }

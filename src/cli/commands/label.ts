@@ -1,5 +1,6 @@
 import { Option } from 'commander'
 import type { Command } from 'commander'
+import { BY_LABEL } from '../../core/contracts/stored-markers.ts'
 import { migrations, open } from '../../index.ts'
 import type { Labelled } from '../../index.ts'
 import { requireDatabase, requireExistingDatabase } from '../input/config.ts'
@@ -94,7 +95,7 @@ async function countOrCancelWork(config: Config, shouldCancel: boolean): Promise
   const { matched } = await mill.jobs.cancel(
     { state: ['pending', 'running'] },
     {
-      by: 'millrace migrate label',
+      by: BY_LABEL,
       why: 'copied from another environment',
       force: true,
       dryRun: !shouldCancel,

@@ -1,5 +1,4 @@
-import { APPLIED_NOTE } from '../../core/contracts/applied-note.ts'
-import { STALL_NOTE } from '../../core/contracts/stall-note.ts'
+import { APPLIED_NOTE, STALL_NOTE } from '../../core/contracts/stored-markers.ts'
 import type { JournalEntry, RecordedError } from '../../index.ts'
 import type { EntryResponse } from '../api-types/jobs.ts'
 import { dueTime } from './job-response.ts'

@@ -1,3 +1,4 @@
+import { RATE_LIMITED_NOTE } from '../../core/contracts/stored-markers.ts'
 import { sqlOption } from '../../core/job-options.ts'
 import { sqlHasGroup, sqlHasNoGroup, sqlQueueOf } from '../../core/stored-queue.ts'
 import type { StoredQueue } from '../../core/stored-queue.ts'
@@ -97,7 +98,7 @@ repeated as materialized (
         select distinct on (1) date_trunc('second', due_at), job_id, kind from pending where reason = 'pause' order by 1 desc, 2 limit 10
       ) j
       cross join lateral (
-        select e.id, e.at, e.started_at, e.due_at, e.outcome, e.outcome = 'paused' and starts_with(e.note, 'rate limited: ') is not true as is_progress
+        select e.id, e.at, e.started_at, e.due_at, e.outcome, e.outcome = 'paused' and starts_with(e.note, '${RATE_LIMITED_NOTE} ') is not true as is_progress
         from millrace.journal e
         where e.job_id = j.job_id
         order by e.id desc

@@ -1,4 +1,4 @@
-import { APPLIED_NOTE } from '../../core/contracts/applied-note.ts'
+import { APPLIED_NOTE } from '../../core/contracts/stored-markers.ts'
 import type { OutboxDefinition } from '../../core/contracts/message-producer.ts'
 import { checkName } from '../../core/names.ts'
 import { checkBoolean, checkOptions } from '../../core/options.ts'

@@ -1,3 +1,4 @@
+import { BY_LABEL } from '../../core/contracts/stored-markers.ts'
 import { checkOptions, coerceBoolean } from '../../core/options.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { changeJobs, isIds, decisionFromOptions, STEP_OPTIONS, withoutSkipped } from './bulk.ts'
@@ -69,10 +70,6 @@ export function cancel(
 
   return changeJobs(which, { states: ['pending', 'running'], apply }, { options, context })
 }
-
-// `migrate label` cancels all jobs under this name, for which the trigger `enqueue_hook` fires no hook. That includes
-// children, which must not be cancelled through their parents first.
-const BY_LABEL = 'millrace migrate label'
 
 // The caller does not wait until a million children are cancelled.
 const CANCEL_CHILDREN_TIMEOUT_MS = 1_000

@@ -1,3 +1,4 @@
+import type { JobUpdate } from '../settle/settle-statements.ts'
 import { LOCK_SECTION, sectionOf } from '../../core/run-scope.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { afterPause } from '../settle/outcome.ts'
@@ -119,7 +120,7 @@ async function endOfAbandoned(
   try {
     const until = abandonment.until === null ? null : { due_ms: abandonment.until }
     const paused = afterPause(run, { until, carry: undefined })
-    const update = {
+    const update: JobUpdate = {
       ...paused,
       reason: abandonment.failures === undefined ? 'suspend' : 'retry',
       failures: abandonment.failures ?? 0,

@@ -1,6 +1,6 @@
+import { RATE_LIMITED_NOTE } from '../../core/contracts/stored-markers.ts'
 import { InvalidOptionError, describeValue } from '../../errors.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'
-import { RATE_LIMITED_NOTE } from '../settle/outcome.ts'
 import type { PendingCall, Recorder } from './recorder.ts'
 import { isForgotten, PATCH_PREFIX, patchOf } from './step-log.ts'
 import type { StepRow } from './step-statements.ts'

@@ -1,0 +1,20 @@
+// These phrases look like messages, but code and migrations find rows by them, including rows of earlier releases.
+// Never reword one. Store a new fact in a column or a field instead of adding a phrase.
+
+/** Starts the note of a pause for a rate limit. Nothing else distinguishes it from a suspension in the journal. */
+export const RATE_LIMITED_NOTE = 'rate limited:'
+
+/** The note of a run that is not a failure, because its worker could not read the job. */
+export const NOT_CALLED = 'the handler was not called: this worker cannot read the job'
+
+/** Starts the note of `jobs.applyOptions`. Such an entry does not change when the job is due. */
+export const APPLIED_NOTE = 'options applied:'
+
+/** Starts the note of a run that was lost because of a blocked event loop. */
+export const STALL_NOTE = 'the event loop of its worker was blocked'
+
+/** The `by` of the cancellations of `migrate label`. They fire no hook, and reach no child through its parent. */
+export const BY_LABEL = 'millrace migrate label'
+
+/** Starts the reason of each pause of the dashboard's "Pause all queues", so that any process can resume just those. */
+export const ALL_PAUSED = 'All queues were paused'

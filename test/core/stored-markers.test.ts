@@ -1,0 +1,13 @@
+import { expect, test } from 'vitest'
+import * as markers from '../../src/core/contracts/stored-markers.ts'
+
+test('the phrases by which stored rows are found never change', () => {
+  expect({ ...markers }).toEqual({
+    RATE_LIMITED_NOTE: 'rate limited:',
+    NOT_CALLED: 'the handler was not called: this worker cannot read the job',
+    APPLIED_NOTE: 'options applied:',
+    STALL_NOTE: 'the event loop of its worker was blocked',
+    BY_LABEL: 'millrace migrate label',
+    ALL_PAUSED: 'All queues were paused',
+  })
+})
