@@ -129,10 +129,10 @@ test('the folders of the worker import in one direction', () => {
   )
   // A batch consists of runs, and a run joins its batch.
   expect(backwards.toSorted()).toEqual([
-    'worker/batch/batch-call.ts → worker/run/run.ts',
-    'worker/batch/batch-handler.ts → worker/run/run.ts',
-    'worker/batch/batches.ts → worker/run/active-run.ts',
-    'worker/batch/batches.ts → worker/run/waiting-runs.ts',
+    'worker/batch/batch-call.ts → worker/run/handler/public-types.ts',
+    'worker/batch/batch-handler.ts → worker/run/handler/public-types.ts',
+    'worker/batch/batches.ts → worker/run/dispatch/waiting-runs.ts',
+    'worker/batch/batches.ts → worker/run/execution/active-run.ts',
   ])
 })
 

@@ -8,7 +8,7 @@ import { createWarn } from '../core/warn.ts'
 import type { Warn } from '../core/warn.ts'
 import { ClosedError, InvalidOptionError } from '../errors.ts'
 import type { JobKind, NameOf } from '../jobs/define/kind.ts'
-import type { JobAtWork } from './run/active-run.ts'
+import type { JobAtWork } from './run/execution/active-run.ts'
 import type { Deliver } from './deliver.ts'
 import {
   deliveredKind,

@@ -3,8 +3,8 @@ import type { MessageOf, OutboxDefinition } from '../core/contracts/message-prod
 import { InvalidOptionError } from '../errors.ts'
 import type { JobKind } from '../jobs/define/kind.ts'
 import { outboxSource } from '../outbox/outbox.ts'
-import type { Run } from './run/run.ts'
-import { stampedOn } from './run/stamped.ts'
+import type { Run } from './run/handler/public-types.ts'
+import { stampedOn } from './run/handler/stamped.ts'
 
 /** One attempt to deliver an outbox message: the second argument of the delivery function. */
 export interface Delivery {

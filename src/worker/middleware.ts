@@ -1,8 +1,8 @@
 import { InvalidOptionError } from '../errors.ts'
 import { isInstance } from './is-instance.ts'
-import { pausedValue } from './run/run.ts'
-import type { Run } from './run/run.ts'
-import { raceWithAbandonment } from './run/abandonment.ts'
+import { pausedValue } from './run/handler/public-types.ts'
+import type { Run } from './run/handler/public-types.ts'
+import { raceWithAbandonment } from './run/handler/abandonment.ts'
 
 /** The first argument of a middleware: the input and the run that the handler will receive. */
 export interface MiddlewareContext {

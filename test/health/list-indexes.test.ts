@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { createNamespace, quoted } from '../../src/database/namespace.ts'
 import { defineJob } from '../../src/index.ts'
-import { createIndexSql } from '../../src/jobs/inspect/index-statements.ts'
+import { createIndexSql } from '../../src/jobs/inspect/list/index-statements.ts'
 import { millrace } from '../support/command-line.ts'
 import { setup } from '../support/mill.ts'
 import type { Setup } from '../support/mill.ts'

@@ -1,6 +1,11 @@
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
-import { CAUSE, GAVE_UP, IS_ACKNOWLEDGED, PARENT } from '../../jobs/inspect/death-conditions.ts'
+import {
+  CAUSE,
+  GAVE_UP,
+  IS_ACKNOWLEDGED,
+  PARENT,
+} from '../../jobs/inspect/dead/death-conditions.ts'
 
 // The conditions below are about the row `f` of `finished`.
 

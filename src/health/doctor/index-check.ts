@@ -1,6 +1,6 @@
 import { formatNumber } from '../../core/numbers.ts'
 import { quoted } from '../../database/namespace.ts'
-import { createIndexSql, LIST_INDEXES } from '../../jobs/inspect/index-statements.ts'
+import { createIndexSql, LIST_INDEXES } from '../../jobs/inspect/list/index-statements.ts'
 import type { Suggestion } from '../finding.ts'
 import type { CheckContext, CheckResult } from './check.ts'
 import { withoutShard } from './check.ts'

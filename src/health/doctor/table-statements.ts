@@ -1,7 +1,7 @@
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
-import { FINISHED_OID, LIST_INDEX_OF } from '../../jobs/inspect/index-statements.ts'
-import type { ListIndex } from '../../jobs/inspect/index-statements.ts'
+import { FINISHED_OID, LIST_INDEX_OF } from '../../jobs/inspect/list/index-statements.ts'
+import type { ListIndex } from '../../jobs/inspect/list/index-statements.ts'
 
 export interface DeadRowsRow {
   readonly name: string

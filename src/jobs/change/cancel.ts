@@ -5,7 +5,7 @@ import { changeJobs, isIds, decisionFromOptions, STEP_OPTIONS, withoutSkipped } 
 import type { BulkContext, ChangedStep, Ids, StepOptions } from './bulk.ts'
 import { cancelJobs, forceCancelJobs, hooksAmong } from './cancel-statements.ts'
 import type { CancelledRow } from './cancel-statements.ts'
-import type { JobFilter } from '../inspect/list-options.ts'
+import type { JobFilter } from '../inspect/list/list-options.ts'
 import { releaseRerunsOf } from '../dedup/rerun-statements.ts'
 import { createRelatives, emitCancelled } from '../workflow/relatives.ts'
 

@@ -2,10 +2,10 @@ import type { Candidate } from '../../core/contracts/job-search.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
-import { filterParams, searchOf, statesOf } from '../inspect/filter.ts'
-import type { JobFilter } from '../inspect/list-options.ts'
-import { NAMES_MATCH } from '../inspect/match-statements.ts'
-import type { FilterParams } from '../inspect/match-statements.ts'
+import { filterParams, searchOf, statesOf } from '../inspect/list/filter.ts'
+import type { JobFilter } from '../inspect/list/list-options.ts'
+import { NAMES_MATCH } from '../inspect/list/match-statements.ts'
+import type { FilterParams } from '../inspect/list/match-statements.ts'
 
 type RowKey = { readonly job_id: string; readonly run: number; readonly first_call: number }
 type SavedRow = RowKey & { readonly matches: string | null }

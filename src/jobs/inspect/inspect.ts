@@ -8,9 +8,9 @@ import { createTimeBudget } from '../../core/time/time-budget.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { jobJournalNewest, jobJournalOldest } from '../../journal/statements.ts'
-import { KEPT_ENTRIES } from './journals.ts'
-import { createKnownIndexes, indexesFor } from './known-indexes.ts'
-import { entryOf, recordOf, summaryOf } from './records.ts'
+import { KEPT_ENTRIES } from './history/journals.ts'
+import { createKnownIndexes, indexesFor } from './list/known-indexes.ts'
+import { entryOf, recordOf, summaryOf, jobTextsOf, textEntryOf, textRecordOf } from './records.ts'
 import {
   ALL_IDS,
   boundOf,
@@ -19,8 +19,8 @@ import {
   listedIds,
   createIdWindow,
   searchOf,
-} from './filter.ts'
-import type { IdRange } from './filter.ts'
+} from './list/filter.ts'
+import type { IdRange } from './list/filter.ts'
 import {
   getJob,
   listAllJobs,
@@ -40,15 +40,14 @@ import type {
   ListOptions,
   SearchListing,
   SummaryListOptions,
-} from './list-options.ts'
+} from './list/list-options.ts'
 import type { JobRecord, JobKind } from '../define/kind.ts'
 import type { JournalEntry } from '../job.ts'
 import { definitionOf } from '../define/definition.ts'
-import { listing, searchListing } from './listing.ts'
-import type { KeyedPage, PageQuery, SearchedPage } from './listing.ts'
-import type { FilterParams } from './match-statements.ts'
-import { jobTextsOf, textEntryOf, textRecordOf } from './text-records.ts'
-import type { JobTexts } from './text-records.ts'
+import { listing, searchListing } from './list/listing.ts'
+import type { KeyedPage, PageQuery, SearchedPage } from './list/listing.ts'
+import type { FilterParams } from './list/match-statements.ts'
+import type { JobTexts } from './records.ts'
 import { scanJobs } from '../search/scan.ts'
 import type { ScanStep } from '../search/scan.ts'
 import type { JobSearch } from '../../core/contracts/job-search.ts'

@@ -1,9 +1,9 @@
 import { sqlIsGroupOf, sqlQueueOf } from '../../core/stored-queue.ts'
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
-import { SOURCE_MATCHES } from '../inspect/match-statements.ts'
-import type { FilterParams } from '../inspect/match-statements.ts'
-import { waitingMatches } from '../inspect/waiting-statements.ts'
+import { SOURCE_MATCHES } from '../inspect/list/match-statements.ts'
+import type { FilterParams } from '../inspect/list/match-statements.ts'
+import { waitingMatches } from '../inspect/list/waiting-conditions.ts'
 
 /** The condition of the index finished_queue, for the row `f`. */
 export const endedInQueue = (queue: string): string =>

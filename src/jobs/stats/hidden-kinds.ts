@@ -1,7 +1,7 @@
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import type { Runner } from '../../database/connections/executor.ts'
-import { servesQueue } from '../inspect/explain-statements.ts'
+import { servesQueue } from '../inspect/explain/explain-statements.ts'
 import { firstJobsOfGroups, STOPPED_GROUPS } from '../inspect/group-statements.ts'
 
 /** Some due jobs of a kind in a queue. There may be more, and older ones. */

@@ -1,6 +1,6 @@
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
-import { IS_RETRYING, IS_SCHEDULED } from '../inspect/waiting-statements.ts'
+import { IS_RETRYING, IS_SCHEDULED } from '../inspect/list/waiting-conditions.ts'
 import { sqlIsGroupOf, sqlQueueOf } from '../../core/stored-queue.ts'
 import {
   KNOWN_QUEUES,

@@ -5,7 +5,7 @@ import { findHiddenKinds } from './hidden-kinds.ts'
 import type { HiddenKindRow } from './hidden-kinds.ts'
 import { jobStats, queueStats } from './stats-statements.ts'
 import type { StatsRow } from './stats-statements.ts'
-import { namesOrNull, warnAboutFilter } from '../inspect/filter.ts'
+import { namesOrNull, warnAboutFilter } from '../inspect/list/filter.ts'
 import type { BulkContext } from '../change/bulk.ts'
 
 /** A count that may be capped. If `exact` is `false`, `value` is a lower bound. */

@@ -9,7 +9,11 @@ import { IS_EARLY, isLive } from '../../jobs/workflow/signal-statements.ts'
 import { ALL_PRIORITIES } from '../../worker/claim/turns/ledger.ts'
 import type { Ledgers } from '../../worker/claim/turns/ledger.ts'
 import { sqlQueueOf, storedText } from '../../core/stored-queue.ts'
-import { countsJobs, freeSlots, untilStart } from '../../jobs/inspect/capacity-statements.ts'
+import {
+  countsJobs,
+  freeSlots,
+  untilStart,
+} from '../../jobs/inspect/explain/capacity-statements.ts'
 
 /** One thing that a worker would do. */
 export interface DrainAction {

@@ -4,7 +4,7 @@ import type { Duration } from '../../core/time/duration.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import type { JobKind, ParsedOf, ResultOf } from '../../jobs/define/kind.ts'
 import { checkCount } from '../../jobs/define/limits.ts'
-import type { Paused, Run } from '../run/run.ts'
+import type { Paused, Run } from '../run/handler/public-types.ts'
 
 /**
  * One job of a batch. The workflow methods and `transaction` of its `run` are not supported, and

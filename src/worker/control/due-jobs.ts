@@ -9,7 +9,7 @@ import {
   hasSlotIn,
   SLOT_ROWS,
   untilStart,
-} from '../../jobs/inspect/capacity-statements.ts'
+} from '../../jobs/inspect/explain/capacity-statements.ts'
 import { seekQueues } from '../claim/discovery/peek-statements.ts'
 import type { SearchStart } from '../claim/discovery/peek-statements.ts'
 import type { WorkerSetup } from '../options.ts'

@@ -2,7 +2,7 @@ import { currentRuns } from '../../core/run-scope.ts'
 import type { RunScope } from '../../core/run-scope.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import type { Warn } from '../../core/warn.ts'
-import type { ActiveRun } from '../run/active-run.ts'
+import type { ActiveRun } from '../run/execution/active-run.ts'
 import { pollDelay } from '../real-time.ts'
 
 /** The calls of `pause()` that wait for runs to end. */

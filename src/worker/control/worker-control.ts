@@ -6,7 +6,7 @@ import type { Wakeup } from '../claim/loop/wakeup.ts'
 import type { Maintenance } from '../maintenance/maintenance.ts'
 import type { Workflows } from '../maintenance/workflows.ts'
 import type { WorkerSetup } from '../options.ts'
-import type { Runs } from '../run/runs-types.ts'
+import type { Dispatcher } from '../run/dispatch/dispatcher.ts'
 import type { WorkerContext } from '../worker-context.ts'
 import { createPauseWaiters } from './pause-waiters.ts'
 import type { PauseWaitersOptions } from './pause-waiters.ts'
@@ -41,7 +41,7 @@ export interface WorkerControlOptions {
   readonly prefetch: Prefetch
   readonly slots: Slots
   readonly wakeup: Wakeup
-  readonly runs: Runs
+  readonly dispatcher: Dispatcher
   readonly sources: JobSources
   readonly maintenance: Maintenance
   readonly workflows: Workflows
@@ -51,16 +51,18 @@ export interface WorkerControlOptions {
 }
 
 export function createWorkerControl(options: WorkerControlOptions): WorkerControl & WorkerActivity {
-  const { worker, setup, context, slots, wakeup, runs, sources, maintenance, workflows } = options
+  const { worker, setup, context, slots, wakeup, dispatcher, sources, maintenance, workflows } =
+    options
   let pendingReports = 0
   // A fleet repeats `untilIdle`, which must neither fire later schedules nor repeat its warnings.
   let findWork: (() => Promise<Finding>) | undefined
   const warn = createWarn(context.executor)
   const activity: WorkerActivity = {
-    startedRuns: () => runs.startedCount,
-    active: () => runs.active,
+    startedRuns: () => dispatcher.startedCount,
+    active: () => dispatcher.active,
     isWritten: () =>
-      options.isConnectionHeld() || (pendingReports === 0 && !sources.isClaiming && runs.isWritten),
+      options.isConnectionHeld() ||
+      (pendingReports === 0 && !sources.isClaiming && dispatcher.isWritten),
   }
   const waiters = createPauseWaiters(activity, { clock: context.executor.clock, warn })
 
@@ -83,20 +85,20 @@ export function createWorkerControl(options: WorkerControlOptions): WorkerContro
       slots.resize(concurrency)
       options.prefetch.rate.resize(concurrency)
       // They would wait longer than planned.
-      if (isLower) runs.putBack(() => true)
-      runs.resize()
+      if (isLower) dispatcher.putBack(() => true)
+      dispatcher.resize()
       wakeup.wake()
       void report()
     },
     setQueues(queues) {
       Object.assign(setup, queues)
-      runs.changeQueues(sources.undispatched())
+      dispatcher.changeQueues(sources.undispatched())
       sources.changeQueues()
       reportQueues()
     },
     setPaused(isPaused) {
       setup.isPaused = isPaused
-      if (isPaused) runs.putBack(() => true)
+      if (isPaused) dispatcher.putBack(() => true)
       else waiters.release()
       sources.changeQueues()
       reportQueues()
@@ -110,9 +112,9 @@ export function createWorkerControl(options: WorkerControlOptions): WorkerContro
       return untilIdle({
         signal,
         isQuiet: () =>
-          slots.busy === 0 && !sources.isClaiming && !sources.isWaiting && runs.isWritten,
+          slots.busy === 0 && !sources.isClaiming && !sources.isWaiting && dispatcher.isWritten,
         startBatches() {
-          if (!sources.isClaiming && runs.active.length === 0) runs.startBatches()
+          if (!sources.isClaiming && dispatcher.active.length === 0) dispatcher.startBatches()
         },
         startedRuns: activity.startedRuns,
         findWork,

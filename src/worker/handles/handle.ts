@@ -6,7 +6,7 @@ import type { CarryOf, JobKind, NameOf, ParsedOf, ResultOf } from '../../jobs/de
 import type { Definition } from '../../jobs/define/definition.ts'
 import { traceContextOf } from '../../jobs/define/trace-context.ts'
 import type { ClaimedRow } from '../claimed-row.ts'
-import type { StoredValues } from '../run/stored-values.ts'
+import type { StoredValues } from '../run/services/stored-values.ts'
 import {
   afterGiveUp,
   afterPause,
@@ -16,9 +16,9 @@ import {
   afterRateLimit,
 } from '../settle/outcome.ts'
 import type { JobRun } from '../settle/outcome.ts'
-import { dueTimeOf } from '../run/run.ts'
-import type { PauseUntil } from '../run/run.ts'
-import type { RunState } from '../run/run-state.ts'
+import { dueTimeOf } from '../run/handler/public-types.ts'
+import type { PauseUntil } from '../run/handler/public-types.ts'
+import type { HandlerState } from '../run/handler/handler-state.ts'
 import type { JobUpdate } from '../settle/settle-statements.ts'
 import { afterInterruption } from '../settle/interruptions.ts'
 import { queueFields } from '../../core/stored-queue.ts'
@@ -106,7 +106,7 @@ export interface HandleParts {
   readonly job: JobRun
   readonly definition: Definition
   readonly input: unknown
-  readonly state: RunState
+  readonly state: HandlerState
   readonly leaseMs: number
 }
 

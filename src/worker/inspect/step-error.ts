@@ -1,5 +1,5 @@
 import { recordError } from '../../core/recorded-error.ts'
-import type { AwaitedStepRow } from '../../jobs/inspect/wait-statements.ts'
+import type { AwaitedStepRow } from '../../jobs/inspect/wait/wait-statements.ts'
 import type { StepErrorValue } from '../steps/attempts.ts'
 import { CallFailedError, StepFailedError } from '../steps/step-errors.ts'
 import { decodeValue } from '../steps/step-values.ts'

@@ -2,14 +2,14 @@ import type { Clock } from '../../core/time/clock.ts'
 import { dateFrom, instantText } from '../../core/time/instant-text.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import type { JobRow } from '../../jobs/inspect/inspect-statements.ts'
-import type { JobSummary } from '../../jobs/inspect/list-options.ts'
+import type { JobSummary } from '../../jobs/inspect/list/list-options.ts'
 import { summaryOf } from '../../jobs/inspect/records.ts'
 import { WORKER_ALIVE_TTL_MS } from '../../jobs/stats/stats.ts'
 import { WORKER_ROW_TTL_MS } from '../maintenance/heartbeat.ts'
 import { listWorkers } from './worker-statements.ts'
 import type { WorkerRow } from './worker-statements.ts'
-import type { StoredStall } from '../run/stall-reports.ts'
-import type { JobAtWork } from '../run/active-run.ts'
+import type { StoredStall } from '../run/dispatch/stall-reports.ts'
+import type { JobAtWork } from '../run/execution/active-run.ts'
 
 /** Inspects the workers of all processes. Available as `mill.workers`. */
 export interface Workers {

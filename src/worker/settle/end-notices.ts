@@ -4,7 +4,7 @@ import { isId } from '../../core/id.ts'
 import { createBatcher } from '../../database/connections/batcher.ts'
 import type { Lane } from '../../database/connections/executor.ts'
 import type { WakeHint } from '../../database/notifier/hint.ts'
-import { announceEnds } from '../../jobs/inspect/wait-statements.ts'
+import { announceEnds } from '../../jobs/inspect/wait/wait-statements.ts'
 
 /**
  * Notifies clients that wait for a job (`jobs.wait`). A client announces the job that it waits for.

@@ -8,8 +8,8 @@ import {
   writeJobOptions,
 } from '../../../src/jobs/change/apply-options-statements.ts'
 import { rescheduleJobs } from '../../../src/jobs/change/reschedule-statements.ts'
-import { filterParams } from '../../../src/jobs/inspect/filter.ts'
-import { endedJobs } from '../../../src/jobs/inspect/wait-statements.ts'
+import { filterParams } from '../../../src/jobs/inspect/list/filter.ts'
+import { endedJobs } from '../../../src/jobs/inspect/wait/wait-statements.ts'
 import { cancelledRuns } from '../../../src/worker/lease/cancel-statements.ts'
 import {
   checkKeys,

@@ -5,14 +5,14 @@ import { PLAN_SETTINGS } from '../../../src/database/database.ts'
 import { createNamespace } from '../../../src/database/namespace.ts'
 import { bind } from '../../../src/database/statement.ts'
 import { instantText } from '../../../src/core/time/instant-text.ts'
-import { boundOf, listedIds, filterParams } from '../../../src/jobs/inspect/filter.ts'
+import { boundOf, listedIds, filterParams } from '../../../src/jobs/inspect/list/filter.ts'
 import {
   listAllJobs,
   listChildren,
   listFired,
   listKeyed,
 } from '../../../src/jobs/inspect/inspect-statements.ts'
-import type { JobFilter } from '../../../src/jobs/inspect/list-options.ts'
+import type { JobFilter } from '../../../src/jobs/inspect/list/list-options.ts'
 import { jobStats } from '../../../src/jobs/stats/stats-statements.ts'
 import { NOON, setup } from '../../support/mill.ts'
 import type { Setup } from '../../support/mill.ts'

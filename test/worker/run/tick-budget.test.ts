@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { createTickBudget } from '../../../src/worker/run/tick-budget.ts'
-import type { TickBudget } from '../../../src/worker/run/tick-budget.ts'
+import { createTickBudget } from '../../../src/worker/run/dispatch/tick-budget.ts'
+import type { TickBudget } from '../../../src/worker/run/dispatch/tick-budget.ts'
 
 function startAll(budget: TickBudget, at: (count: number) => number): number {
   let count = 0

@@ -1,7 +1,7 @@
 import { hasGroup, queueOf } from '../../../core/stored-queue.ts'
 import type { StoredQueue } from '../../../core/stored-queue.ts'
 import type { Clock } from '../../../core/time/clock.ts'
-import type { Slot } from '../../../jobs/inspect/capacity-statements.ts'
+import type { Slot } from '../../../jobs/inspect/explain/capacity-statements.ts'
 import { createDueTimes } from '../discovery/due-times.ts'
 import type { JobsLeft } from './limit-statements.ts'
 

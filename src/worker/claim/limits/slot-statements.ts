@@ -2,8 +2,8 @@ import type { StoredQueue } from '../../../core/stored-queue.ts'
 import { NOW, statement } from '../../../database/statement.ts'
 import type { Statement } from '../../../database/statement.ts'
 import { jobOf, successorOf } from '../../../jobs/dedup/key-rules.ts'
-import { hasSlotInQueue } from '../../../jobs/inspect/capacity-statements.ts'
-import type { Slot } from '../../../jobs/inspect/capacity-statements.ts'
+import { hasSlotInQueue } from '../../../jobs/inspect/explain/capacity-statements.ts'
+import type { Slot } from '../../../jobs/inspect/explain/capacity-statements.ts'
 
 export type DueSlotsParams = {
   readonly queue: string

@@ -1,6 +1,6 @@
 import { NOW, statement } from '../../../database/statement.ts'
 import type { Statement } from '../../../database/statement.ts'
-import { bucketsOf, startable } from '../../../jobs/inspect/capacity-statements.ts'
+import { bucketsOf, startable } from '../../../jobs/inspect/explain/capacity-statements.ts'
 import { sqlCostOf } from '../limits/limit-statements.ts'
 
 export interface QuotaUse {

@@ -1,0 +1,202 @@
+import { firstLine, ID, withoutNumbers, withoutVariables } from '../../../core/message-rules.ts'
+import type { RecordedError } from '../../../core/recorded-error.ts'
+import { InvalidOptionError } from '../../../errors.ts'
+
+/**
+ * The key by which failures are grouped. Two errors have the same key if their name, status, code
+ * and the first line of their message are equal. In the message, `#`, `<id>`, `<email>`, `<ip>` and
+ * `<path>` replace the parts that vary. An HTTP status is kept.
+ */
+export interface ErrorKey {
+  /**
+   * The name of the error. It is `LeaseLostError` if the worker was lost or could not renew the
+   * lease, and `Expired` if the job did not start in time.
+   */
+  readonly name: string
+  /** The first line of the message, truncated after about 200 characters. */
+  readonly message: string
+  /** The HTTP status of the error. In a filter, null selects errors without one. */
+  readonly status?: number | null | undefined
+  /** The code of the error, or else of its first cause that has one. In a filter, null selects errors without one. */
+  readonly code?: string | null | undefined
+  /**
+   * Set in the keys that `errorKey` and `jobs.failures` return. As a filter, such a key selects
+   * exactly its group. Without it, `#` also matches a status, and a missing `status` or `code`
+   * matches any value.
+   */
+  readonly exact?: boolean | undefined
+}
+
+type KeyedError = ErrorKey & Pick<RecordedError, 'causes'>
+
+/**
+ * Returns the key by which an error is grouped with similar ones. Use it as the `error` of a filter
+ * to select that group.
+ *
+ * @example
+ * ```ts
+ * import { errorKey } from 'millrace'
+ *
+ * const error = errorKey({ name: 'HttpError', message: 'order 4711 was rejected' })
+ * console.log(error.message) // order # was rejected
+ * await mill.jobs.retry({ state: 'dead', error })
+ * ```
+ */
+export function errorKey(error: ErrorKey): ErrorKey {
+  const { name, message, status, exact } = error
+  if (name === LOST) return { name, message: LOST_MESSAGE, exact: true }
+  return exactKey({
+    name,
+    message: exact === true ? message : withoutVariables.apply(message),
+    status,
+    code: codeOf(error),
+  })
+}
+
+/** A key from parts that are already normalized. */
+export function exactKey({ name, message, status, code }: ErrorKey): ErrorKey {
+  return {
+    name,
+    message,
+    ...(typeof status === 'number' && { status }),
+    ...(typeof code === 'string' && code !== '' && { code }),
+    exact: true,
+  }
+}
+
+function codeOf({ code, causes }: KeyedError): ErrorKey['code'] {
+  return code ?? causes?.find((cause) => cause.code !== undefined)?.code ?? code
+}
+
+/** The filter `error` as parameters. A field that is null does not restrict. */
+export type ErrorParams = {
+  readonly error_name: string | null
+  /** Empty: errors without one. */
+  readonly error_status: string | null
+  readonly error_code: string | null
+  /** A job matches if the message of its key matches this pattern. Null: none does. */
+  readonly error_pattern: string | null
+  /** It also matches if its message without numbers is this, and its key matches `error_statuses`. Null: none does. */
+  readonly error_message: string | null
+  readonly error_statuses: string | null
+}
+
+const ANY_ERROR: ErrorParams = {
+  error_name: null,
+  error_status: null,
+  error_code: null,
+  error_pattern: null,
+  error_message: null,
+  error_statuses: null,
+}
+
+/** Throws `InvalidOptionError`. */
+export function errorParams(filter: ErrorKey | undefined): ErrorParams {
+  if (filter === undefined) return ANY_ERROR
+  checkError(filter)
+  const { name, message, status, exact = false } = filter
+  // Lost runs are one group, whatever they recorded.
+  if (name === LOST) return { ...ANY_ERROR, error_name: name, error_pattern: '' }
+  const code = codeOf(filter)
+  const fields = {
+    ...ANY_ERROR,
+    error_name: name,
+    error_status: status === undefined && !exact ? null : String(status ?? ''),
+    error_code: code === undefined && !exact ? null : (code ?? ''),
+  }
+  const line = firstLine(message)
+  if (exact) return { ...fields, error_pattern: patternOf(line, `(?:#|${ID})`) }
+  // Only `error_message` applies to a key of an earlier release, so it selects the same jobs as then.
+  const key = withoutVariables.apply(message)
+  return {
+    ...fields,
+    error_pattern: NOT_IN_EARLIER_KEYS.test(line) ? patternOf(line, ANY_NUMBER) : null,
+    error_message: withoutNumbers.apply(message),
+    error_statuses: /\d/.test(key) ? patternOf(key, ANY_NUMBER) : null,
+  }
+}
+
+// A status, a placeholder, or the joined lines of JSON.
+const NOT_IN_EARLIER_KEYS = /\d|<(?:id|email|ip|path)>|^[[{] /
+const ANY_NUMBER = `(?:#|${ID}|[0-9]{3})`
+
+function patternOf(message: string, variable: string): string {
+  const parts = message.replaceAll(ID, '#').split('#')
+  return `^${parts.map((part) => part.replaceAll(/[$()*+.?[\\\]^{|}]/g, String.raw`\$&`)).join(variable)}$`
+}
+
+function checkError(value: unknown): void {
+  const { name, message, status, code, exact, causes }: Record<string, unknown> = Object(value)
+  const reject = (rule: string): never => {
+    throw new InvalidOptionError('error', value, rule)
+  }
+  if (!isStorable(name) || !isStorable(message)) {
+    reject('pass the name and the message of an error, as strings')
+  }
+  if (!Number.isInteger(status ?? 0)) reject('its status must be an integer, such as 503, or null')
+  if (!isStorable(code ?? '')) reject('its code must be a string, such as ECONNRESET, or null')
+  if (typeof (exact ?? false) !== 'boolean') reject('its field exact must be true or false')
+  const list = causes ?? []
+  if (!Array.isArray(list) || !list.every(isCause))
+    reject('its causes must be those of a recorded error')
+}
+
+function isCause(value: unknown): boolean {
+  return (
+    typeof value === 'object' && value !== null && (!('code' in value) || isStorable(value.code))
+  )
+}
+
+function isStorable(value: unknown): value is string {
+  return typeof value === 'string' && !value.includes('\u0000')
+}
+
+const LOST = 'LeaseLostError'
+const LOST_MESSAGE = 'the worker was lost, or could not renew the lease'
+
+/**
+ * The fields of a key as a subquery: `name`, `status`, `code`, and the `message` as it was recorded. Status and code may be
+ * empty. If there is no `error`, `reason` says what happened.
+ */
+export const errorFieldsOf = (error: string, reason: string): string => `
+  select
+    coalesce(x.name, case ${reason} when 'lost' then '${LOST}' when 'expired' then 'Expired' else 'Error' end) as name,
+    case
+      when x.name = '${LOST}' or (x.name is null and ${reason} = 'lost') then '${LOST_MESSAGE}'
+      else coalesce(x.message, case ${reason} when 'expired' then 'the job did not start in time' else 'nothing was recorded' end)
+    end as message,
+    case when x.name = '${LOST}' then '' else coalesce(x.status, '') end as status,
+    case
+      when x.name = '${LOST}' then ''
+      else coalesce(x.code, jsonb_path_query_first(x.causes, '$[*].code') #>> '{}', '')
+    end as code
+  from json_to_record(case json_typeof(${error}) when 'object' then ${error} else '{}' end)
+    as x(name text, message text, status text, code text, causes jsonb)`
+
+/** Keys are of one group if this and their other columns are equal. */
+export const groupedMessage = (message: string): string => `replace(${message}, '${ID}', '#')`
+
+/** Whether a job matches `ErrorParams`. Only dead jobs have an error, and a filter by error selects only these. */
+export const errorMatches = (job: string): string => `(
+      $error_name::text is null
+      or (
+        select case
+          when e.name <> $error_name::text or e.status <> $error_status::text or e.code <> $error_code::text then false
+          else (
+            select case
+              when n.is_equal and $error_statuses::text is null then true
+              when n.is_equal or $error_pattern::text is not null then ${withoutVariables.sql('e.message')}
+                ~ any (array[$error_pattern::text, case when n.is_equal then $error_statuses::text end])
+            end is true
+            from (
+              select $error_message::text is not null and ${withoutNumbers.sql('e.message')} = $error_message::text as is_equal
+              offset 0
+            ) n
+          )
+        end
+        from millrace.finished f
+        cross join lateral (${errorFieldsOf('f.error', 'f.reason')}) e
+        where f.job_id = ${job}
+        limit 1
+      )
+    )`

@@ -1,0 +1,297 @@
+import { checkBoolean, checkOptions } from '../../../core/options.ts'
+import { dateFrom } from '../../../core/time/instant-text.ts'
+import { checkName } from '../../../core/names.ts'
+import type { Runner } from '../../../database/connections/executor.ts'
+import { InvalidOptionError, MillraceError } from '../../../errors.ts'
+import { listDecisions, readDecision } from '../../../journal/decisions.ts'
+import type { DecisionRow, DecisionWhat, DecisionOptions } from '../../../journal/decisions.ts'
+import { textOption, checkId } from '../list/filter.ts'
+import type { Cursor, Listing } from '../list/list-options.ts'
+import { listing } from '../list/listing.ts'
+import { queueFields } from '../../../core/stored-queue.ts'
+import { toPlainArrayLiteral } from '../../../core/array-literal.ts'
+import { checkInstant } from '../../../core/time/instant.ts'
+import { ANY_KIND, closeDecision, openJobDecision } from '../../../journal/job-decisions.ts'
+import type { OpenParams } from '../../../journal/job-decisions.ts'
+
+/**
+ * The audit log of manual changes, available as `mill.decisions`.
+ *
+ * Changes to jobs appear here only if they are removals or acknowledgements, or were passed to
+ * `record`; others are only in each job's journal. Entries are kept for 90 days, and the pause of a
+ * queue is kept as long as it lasts.
+ */
+export interface Decisions {
+  /** Lists the recorded changes to jobs of one type, such as `'remove-jobs'`, newest first. */
+  list(
+    options: Omit<DecisionListOptions, 'what'> & { what: JobDecisionWhat },
+  ): Listing<JobDecisionRecord>
+  /** Lists the calls of `jobs.acknowledge`, newest first. */
+  list(
+    options: Omit<DecisionListOptions, 'what'> & { what: 'acknowledge-jobs' },
+  ): Listing<AcknowledgementRecord>
+  /** Lists the whole audit log, newest first: all recorded changes, and acknowledgements. */
+  list(
+    options: Omit<DecisionListOptions, 'what'> & { what: 'all'; acknowledgements: boolean },
+  ): Listing<DecisionRecord | JobDecisionRecord | AcknowledgementRecord>
+  /** Lists all recorded changes, including changes to jobs but no acknowledgements, newest first. */
+  list(
+    options: Omit<DecisionListOptions, 'what'> & { what: 'all' },
+  ): Listing<DecisionRecord | JobDecisionRecord>
+  /**
+   * Lists changes to queues, schedules, locks and outboxes, newest first. A change that had no
+   * effect, such as a second pause, is not recorded. To list changes to jobs, pass their `what`, or
+   * `what: 'all'`.
+   *
+   * @example
+   * ```ts
+   * for await (const { at, what, by, why } of mill.decisions.list({ name: 'mail' })) {
+   *   console.log(at, what, by, why)
+   * }
+   * ```
+   */
+  list(options?: DecisionListOptions): Listing<DecisionRecord>
+  /**
+   * Records a change to jobs, as the dashboard does, and returns the result of `change`. The record
+   * is written first, so that no change goes unrecorded. It is deleted again if `applied` is 0, or
+   * the arguments of the change are invalid.
+   *
+   * @example
+   * ```ts
+   * await mill.decisions.record({ what: 'cancel-jobs', jobId: id, by: 'ada' }, () =>
+   *   mill.jobs.cancel(id),
+   * )
+   * ```
+   */
+  record<T extends { readonly applied: number; readonly stored?: number }>(
+    decision: JobDecision,
+    change: () => Promise<T>,
+  ): Promise<T>
+}
+
+/** Options for `mill.decisions.list`. */
+export interface DecisionListOptions {
+  /** Only changes of this type. Default: all types in `DecisionWhat`. */
+  what?: DecisionWhat | undefined
+  /** Only changes to the queue, schedule, lock or outbox with this name. Default: all. */
+  name?: string | undefined
+  /**
+   * The page size. If you set it, it also limits the total number of items in an iteration.
+   * Default: pages of 100, and no limit on an iteration.
+   */
+  limit?: number | undefined
+  /** Where to continue: `next` from the previous page. Default: the first page. */
+  cursor?: Cursor | string | undefined
+}
+
+/** An entry of the audit log: a manual change to a queue, schedule, lock or outbox. */
+export interface DecisionRecord {
+  readonly at: Date
+  readonly what: DecisionWhat
+  /**
+   * What `set-queue` did to the override of limits, or `hold-ended` if `resume-queue` only ended a
+   * hold. Later releases may add values.
+   */
+  readonly detail?: 'limits-set' | 'limits-removed' | 'hold-ended'
+  /** The queue, schedule, lock or outbox. */
+  readonly name: string
+  /** The group of the queue, if the decision was about one. */
+  readonly group?: string
+  /** The job that `run-schedule` enqueued, or the message that `skip-message` skipped. */
+  readonly jobId: string | null
+  /** Who made the change. Null if the caller passed no `by`. */
+  readonly by: string | null
+  readonly why: string | null
+}
+
+/**
+ * The types of changes to jobs in the audit log. They are separate from `DecisionWhat`, so that an
+ * exhaustive `switch` over that type keeps compiling.
+ */
+export type JobDecisionWhat =
+  | 'remove-jobs'
+  | 'cancel-jobs'
+  | 'force-cancel-jobs'
+  | 'retry-jobs'
+  | 'reschedule-jobs'
+  | 'signal-jobs'
+  | 'enqueue-jobs'
+
+/**
+ * An audit log entry for a call of `jobs.remove` or `decisions.record`. Its `name` is the kind of
+ * the jobs if that is known, and otherwise `jobs`.
+ */
+export interface JobDecisionRecord extends Omit<DecisionRecord, 'what'> {
+  readonly what: JobDecisionWhat
+  /**
+   * How many jobs were changed. Null if the change is in progress, or was interrupted.
+   */
+  readonly count: number | null
+}
+
+/**
+ * An audit log entry for a call of `jobs.acknowledge`. It is listed only on request, so that an
+ * exhaustive `switch` over the other types stays complete.
+ */
+export interface AcknowledgementRecord extends Omit<JobDecisionRecord, 'what'> {
+  readonly what: 'acknowledge-jobs'
+}
+
+/** The description of a change to jobs that you pass to `decisions.record`. */
+export interface JobDecision extends DecisionOptions {
+  what: Exclude<JobDecisionWhat, 'remove-jobs'>
+  /** The kind of the jobs, if they all have the same one. */
+  kind?: string | undefined
+  /** The id of the job, if there is only one. */
+  jobId?: string | undefined
+  /**
+   * For a change made in multiple calls, the time at which the first began. The calls then share
+   * one record.
+   */
+  since?: Date | undefined
+}
+
+const RECORDED_TYPES: readonly JobDecisionWhat[] = [
+  'cancel-jobs',
+  'force-cancel-jobs',
+  'retry-jobs',
+  'reschedule-jobs',
+  'signal-jobs',
+  'enqueue-jobs',
+]
+
+const DECISION_TYPES: readonly DecisionWhat[] = [
+  'pause-queue',
+  'resume-queue',
+  'set-queue',
+  'pause-schedule',
+  'resume-schedule',
+  'run-schedule',
+  'remove-schedule',
+  'release-lock',
+  'skip-message',
+]
+const AFTER_ALL = '9223372036854775807'
+
+const ALL_TYPES: readonly string[] = [...DECISION_TYPES, 'remove-jobs', ...RECORDED_TYPES]
+
+const ACKNOWLEDGEMENT = 'acknowledge-jobs'
+
+type AnyOptions = Omit<DecisionListOptions, 'what'> & {
+  readonly what?: string | undefined
+  readonly acknowledgements?: boolean
+}
+type AnyRecord = DecisionRecord | JobDecisionRecord | AcknowledgementRecord
+
+export function createDecisions({ runner }: { readonly runner: () => Runner }): Decisions {
+  function list(options: AnyOptions & { what: JobDecisionWhat }): Listing<JobDecisionRecord>
+  function list(options: AnyOptions & { what: 'acknowledge-jobs' }): Listing<AcknowledgementRecord>
+  function list(
+    options: AnyOptions & { what: 'all'; acknowledgements: boolean },
+  ): Listing<AnyRecord>
+  function list(options: AnyOptions & { what: 'all' }): Listing<DecisionRecord | JobDecisionRecord>
+  function list(options?: DecisionListOptions): Listing<DecisionRecord>
+  function list(options: AnyOptions = {}): Listing<AnyRecord> {
+    checkOptions('decisions.list()', options, [
+      'what',
+      'name',
+      'limit',
+      'cursor',
+      'acknowledgements',
+    ])
+    const { limit, cursor } = options
+    const more = checkBoolean('acknowledgements', options.acknowledgements) ? [ACKNOWLEDGEMENT] : []
+    const types = toPlainArrayLiteral([...typesOf(options.what ?? null), ...more])
+    const name = options.name === undefined ? null : textOption('name', options.name)
+    return listing({ limit, cursor, isKey }, async ({ after, limit: pageSize }) => {
+      const before = after ?? AFTER_ALL
+      const rows = await runner().run(listDecisions, { before, types, name, most: pageSize + 1 })
+      const taken = rows.slice(0, pageSize)
+      const last = rows.length > pageSize ? (taken.at(-1)?.entry ?? null) : null
+      return { items: taken.map(toRecord), last }
+    })
+  }
+
+  const record: Decisions['record'] = async (decision, change) => {
+    const { since, ...params } = readJobDecision(decision)
+    const [row] = await runner().run(openJobDecision, params)
+    const close = async (count: number): Promise<void> => {
+      if (row !== undefined) await closeDecision(runner(), { id: row.id, count, since })
+    }
+    try {
+      const result = await change()
+      await close(result.applied + (result.stored ?? 0))
+      return result
+    } catch (error) {
+      // After any other error, some jobs may have changed.
+      if (error instanceof MillraceError && REJECTIONS.has(error.code)) await close(0)
+      throw error
+    }
+  }
+  return { list, record }
+}
+
+const REJECTIONS: ReadonlySet<string> = new Set([
+  'INVALID_OPTION',
+  'INVALID_NAME',
+  'INVALID_INPUT',
+  'PAYLOAD_TOO_LARGE',
+  'UNKNOWN_JOB',
+])
+
+function readJobDecision(decision: JobDecision): OpenParams & { readonly since: number | null } {
+  const raw = checkOptions('record()', decision, ['what', 'kind', 'jobId', 'since', 'by', 'why'])
+  const { what, kind, jobId, since } = decision
+  if (!RECORDED_TYPES.includes(what)) {
+    throw new InvalidOptionError('what', what, `pass one of ${RECORDED_TYPES.join(', ')}`)
+  }
+  if (jobId !== undefined) checkId(jobId)
+  return {
+    ...readDecision(raw),
+    what,
+    name: kind === undefined ? ANY_KIND : checkName('kind', kind),
+    job_id: jobId ?? null,
+    since: since === undefined ? null : checkInstant('since', since),
+  }
+}
+
+function typesOf(what: string | null): readonly string[] {
+  if (what === null) return DECISION_TYPES
+  if (what === 'all') return ALL_TYPES
+  if (ALL_TYPES.includes(what) || what === ACKNOWLEDGEMENT) return [what]
+  throw new InvalidOptionError(
+    'what',
+    what,
+    `pass one of ${ALL_TYPES.join(', ')}, ${ACKNOWLEDGEMENT}, or all`,
+  )
+}
+
+function toRecord(row: DecisionRow): AnyRecord {
+  const { name, job_id: jobId, decided_by: by, why } = row
+  const what = DECISION_TYPES.find((each) => each === row.what)
+  const at = dateFrom(row.at)
+  if (what === undefined) {
+    const change = RECORDED_TYPES.find((each) => each === row.what) ?? 'remove-jobs'
+    return {
+      at,
+      what: row.what === ACKNOWLEDGEMENT ? ACKNOWLEDGEMENT : change,
+      name,
+      jobId,
+      by,
+      why,
+      count: row.job_count,
+    }
+  }
+  const { queue, ...group } = what.endsWith('-queue') ? queueFields(name) : { queue: name }
+  return { at, what, ...detailOf(row), name: queue, ...group, jobId, by, why }
+}
+
+function detailOf({ what, job_count: count }: DecisionRow): Pick<DecisionRecord, 'detail'> {
+  if (what === 'resume-queue' && count === 0) return { detail: 'hold-ended' }
+  if (what !== 'set-queue' || count === null) return {}
+  return { detail: count === 0 ? 'limits-removed' : 'limits-set' }
+}
+
+function isKey(key: string): boolean {
+  return /^\d{1,18}$/.test(key)
+}
