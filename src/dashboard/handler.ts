@@ -11,6 +11,10 @@ import { ROUTE_NAMES } from './routes/routes.ts'
 import { targetOf } from './target.ts'
 import type { Target } from './target.ts'
 
+// The handler turns a `Request` into a `Response`, and checks access first. `routes` implements the JSON API, with
+// expensive reads cached for all viewers (`response-cache.ts`). `secrets` redacts payloads, and `search` matches
+// against the redacted job. `web` is a Preact application, which the build embeds in the package (`packed-page.ts`).
+
 /** A request, and what its path refers to. */
 export interface Incoming {
   readonly request: Request

@@ -21,6 +21,14 @@ import { createMemberClients } from './member-clients.ts'
 import { partitionSets, resolveMembers } from './members.ts'
 import { partitionFor } from './partitions.ts'
 
+// A fleet has an ordinary client for each member. `members.ts` checks the list, this file refreshes it, and
+// `member-clients.ts` opens, retries and closes the clients.
+// - `database/transaction-guard.ts` rejects a transaction of another database.
+// - `fleet-worker.ts` starts a worker for each member. They share slots and caps through
+//   `worker/claim/capacity/slot-pool.ts`.
+// - The scrape and the dashboard's list read members through the cache in `metrics/member-reader.ts`. Commands use
+//   `cli/fleet/visit-members.ts`. Both limit the concurrency for each database.
+
 const REFRESH_INTERVAL_MS = 30_000
 const LOOKUP_INTERVAL_MS = 1_000
 const CALLBACK_RETRY_MS = 5_000

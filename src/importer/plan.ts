@@ -23,6 +23,9 @@ import { createHash } from 'node:crypto'
 import { BASE32_DIGITS } from '../core/id-halves.ts'
 import { idPrefixAt } from '../core/id.ts'
 
+// This file decides whether and how each job moves, and `move-jobs.ts` moves each batch in one transaction. Each source
+// queue has a folder. `bullmq/redis` also reads Bull 4, whose keys are nearly the same.
+
 // Decides what becomes of an old job, without the database. A dry run and an import both use it.
 
 export interface Rules extends Naming, SourceOptions, Omit<NewJobContext, 'options'> {

@@ -26,6 +26,13 @@ import type { Subscription } from './consume/subscribe.ts'
  * (`publish/`). After the commit, the next reader assigns its offset (`publish/sequence.ts`). A
  * consumer reads the events in the order of their offsets, and saves how far it has come
  * (`consume/`).
+ *
+ * An event reaches a consumer through these statements:
+ * 1. `publish_events` writes `event_inbox` in the publisher's transaction, and notifies the consumers.
+ * 2. `sequence_events` moves it to `events` with an offset, and notifies the other consumers (ADR 11).
+ * 3. `read_events` fetches the events after the consumer's offset.
+ * 4. `keep_consumer` saves that offset within 100 ms of an acknowledgement, or `move_consumer` in the batch's
+ *    transaction. One process at a time reads for a consumer, and a fencing token guards its writes.
  */
 export interface StreamService {
   readonly streams: Streams

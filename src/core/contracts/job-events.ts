@@ -4,6 +4,9 @@ import type { Origin } from './telemetry.ts'
 import type { StoredQueue } from '../stored-queue.ts'
 import { queueFields } from '../stored-queue.ts'
 
+// Job events go to `node:diagnostics_channel`, to the counts in `rollups`, and with `open({ events: true })` to other
+// processes.
+
 /**
  * The name of a job event, as published on the diagnostics channel `millrace:job`. The process that
  * changed a job publishes the event, after the commit. Events from different connections may arrive

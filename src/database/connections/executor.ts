@@ -44,6 +44,20 @@ export type { Lane, Runner }
  *
  * A lane connects when it is first used, and again after its connection was lost or idle. A failed
  * statement is not retried here; the caller decides that (`with-retries.ts`).
+ *
+ * `LANES` in `lane-traits.ts` lists the lanes. Lists and statistics can take seconds, so they use `look`, and do not
+ * delay `jobs.get`. Records over 50 kB also use a separate connection. A pool or URL from the application supplies only
+ * the configuration. PGlite has one connection for everything.
+ *
+ * This folder also handles shortages and failures:
+ * - Idle connections are closed, the last one after 100 seconds.
+ * - If the server refuses a connection, the lane borrows one from a lane that never waits for the application.
+ * - A connection that has been idle for seconds is checked before use. When one times out, idle connections that have
+ *   been silent for as long are dropped too.
+ * - If a statement gets no response for three seconds, the client checks its backend over a new connection, and
+ *   abandons the statement if the backend is idle.
+ * - Outcomes are kept in memory until a connection is available.
+ * - If the database rejects a batch because of one item, the client bisects the batch to isolate that item.
  */
 export interface Executor {
   readonly clock: Clock

@@ -33,6 +33,11 @@ import { isRefused } from '../connections/lane-connection.ts'
  * `listenUrl` may lead to another database, whose clients notify on the same channel. So there only
  * a notification on a private channel counts, and each ping repeats that test: after a failover or
  * a switch of the pooler, the old server may still respond.
+ *
+ * A hint is sent in the commit that it announces, unless `relay.ts` sends it afterwards (ADR 49).
+ *
+ * With `listenUrl`, a second engine opens the listening connection. It may lead to another database, so the notifier
+ * keeps testing it on a private channel.
  */
 export interface Notifier extends AsyncDisposable {
   /**

@@ -22,6 +22,10 @@ import {
 import type { AppliedMigration, DatabaseProblem } from '../migrate/migration-history.ts'
 import type { Namespace } from '../namespace.ts'
 
+// `open()` rejects a database whose tables are missing, outdated, incompatibly newer or modified, and lists each
+// problem with the command that fixes it. A client that names its environment also rejects data from another
+// environment.
+
 /** The result of the start check. */
 export interface Inspection {
   readonly released: readonly Migration[]

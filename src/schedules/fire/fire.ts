@@ -17,6 +17,9 @@ import type { ScheduleRow } from '../statements.ts'
  * Fires schedules: enqueues their jobs and sets the next time, in one commit. Several workers may
  * try at once. The write checks that the row has not changed since it was read, so only the first
  * one has an effect.
+ *
+ * A row in `schedules` contains everything needed to create the job, so any worker can fire it, unless the kind has a
+ * `merge` function.
  */
 export interface FireContext {
   readonly executor: Executor

@@ -19,6 +19,9 @@ import type { Segment } from './output-buffer.ts'
 import type { OutputHistory } from './output-statements.ts'
 import type { OutputStore } from './output-store.ts'
 
+// A run buffers its chunks, and one statement writes the buffers of all runs. All readers of a client also share one
+// statement (`jobs/output/output-poller.ts`).
+
 export interface RunOutputOptions {
   readonly run: StepOwner & {
     readonly kind: string

@@ -21,6 +21,16 @@ import { createNodes } from './nodes.ts'
 import type { Nodes } from './nodes.ts'
 import { throughCall } from './through-call.ts'
 
+// The tables of a distributed namespace are shards on one node, the holder. It uses the same statements as any
+// namespace.
+// - `distribute.ts`, `later-migrations.ts` and `*-sql.ts` convert a namespace, and keep its functions up to date.
+// - `layout.ts` renders statements with the names of the shards.
+// - This file, `nodes.ts` and `holder.ts` build an executor whose lanes lead to the holder.
+// - `fenced-lane.ts` begins each transaction with the fence, and follows moves.
+// - `through-call.ts` forwards the statements of an application's transaction to the holder.
+// - `routes.ts` lists the statements that need more, such as those that address an existing job.
+// - `node-barrier.ts` implements the barrier without the coordinator.
+
 export { createNodes }
 
 export interface RoutedExecutor {
