@@ -2,8 +2,6 @@ import { secureRandom } from '../core/id.ts'
 import { createBatchClaim } from './batch/batch-claim.ts'
 import type { Batches } from './batch/batches.ts'
 import type { LostClaims } from './claim/send/lost-claims.ts'
-import type { WorkerSetup } from './options.ts'
-import type { WorkerContext } from './worker-context.ts'
 import { createClaimLoop } from './claim/loop/claim-loop.ts'
 import type { ClaimLoop, ClaimLoopOptions } from './claim/loop/claim-loop.ts'
 import { createClaimer } from './claim/claimer.ts'
@@ -26,6 +24,7 @@ import { hasGroupOption } from './claim/limits/limited-queues.ts'
 import type { LimitedQueues } from './claim/limits/limited-queues.ts'
 import type { Slots } from './claim/capacity/slots.ts'
 import type { Admit } from './claim/send/admission.ts'
+import type { WorkerEnv } from './part.ts'
 
 /** The components that supply a worker with jobs. */
 export interface JobSources {
@@ -48,9 +47,6 @@ export interface JobSourcesOptions extends Pick<
   ClaimLoopOptions,
   'wakeup' | 'isBehind' | 'dispatch' | 'reservation'
 > {
-  readonly worker: string
-  readonly setup: WorkerSetup
-  readonly context: WorkerContext
   readonly prefetch: Prefetch
   readonly slots: Slots
   readonly batchesByKind: ReadonlyMap<string, Batches>
@@ -62,31 +58,25 @@ export interface JobSourcesOptions extends Pick<
   readonly lostClaims: LostClaims
   readonly admit: Admit
   readonly onPolled: NextDueReaderOptions['onPolled']
-  readonly warn: (message: string) => (error: unknown) => void
 }
 
-export function createJobSources(options: JobSourcesOptions): JobSources {
-  const { worker, setup, prefetch, slots, wakeup, lostClaims, limits, isPaused, warn } = options
-  const { executor, notifier, queueSettings } = options.context
-  const { clock, aheadMs } = executor
+export function createJobSources(env: WorkerEnv, options: JobSourcesOptions): JobSources {
+  const { worker, executor, clock, setup, queueSettings, isListening, warn } = env
+  const { prefetch, slots, wakeup, lostClaims, limits, isPaused } = options
   const { pollMs } = setup
   const maintenanceLane = executor.lane('maintenance')
   const claimLane = executor.lane('claim')
-  const lanes = { claimLane, scanLane: maintenanceLane, isListening: () => notifier.isListening }
+  const lanes = { claimLane, scanLane: maintenanceLane, isListening }
   const replicas = createReplicas({
-    worker,
-    clock,
+    ...env,
     lane: maintenanceLane,
-    isListening: lanes.isListening,
     random: secureRandom,
     onFailure: warn('notifications could not be divided among the workers'),
   })
   const nextDueReader = createNextDueReader({
-    clock,
+    ...env,
     lane: claimLane,
     kinds: [...setup.kinds.keys()],
-    isListening: lanes.isListening,
-    queueSettings,
     onPolled: options.onPolled,
   })
 
@@ -95,7 +85,7 @@ export function createJobSources(options: JobSourcesOptions): JobSources {
     const kindClaimer = createClaimer({
       worker,
       clock,
-      aheadMs,
+      aheadMs: executor.aheadMs,
       space: probeSpaceOf(setup, kinds),
       served: setup.served,
       hasGroups: kinds.some(({ kind, batch }) => hasGroupOption(kind) || batch?.perGroup === true),
@@ -152,7 +142,7 @@ export function createJobSources(options: JobSourcesOptions): JobSources {
     },
     onClaimed: prefetch.onClaimed,
     onDuration: prefetch.onClaimDuration,
-    pollMs: () => (notifier.isListening && !lostClaims.isSearching ? pollMs : setup.fallbackPollMs),
+    pollMs: () => (isListening() && !lostClaims.isSearching ? pollMs : setup.fallbackPollMs),
     isBehind: options.isBehind,
     dispatch: options.dispatch,
     onFailure: warn('jobs could not be claimed'),

@@ -7,7 +7,6 @@ import type { Maintenance } from '../maintenance/maintenance.ts'
 import type { Workflows } from '../maintenance/workflows.ts'
 import type { WorkerSetup } from '../options.ts'
 import type { Dispatcher } from '../run/dispatch/dispatcher.ts'
-import type { WorkerContext } from '../worker-context.ts'
 import { createPauseWaiters } from './pause-waiters.ts'
 import type { PauseWaitersOptions } from './pause-waiters.ts'
 import { untilIdle } from './until-idle.ts'
@@ -15,6 +14,7 @@ import { describeQueue } from '../../core/stored-queue.ts'
 import { findDueJobs } from './due-jobs.ts'
 import type { DueJobs } from './due-jobs.ts'
 import type { Finding } from './until-idle.ts'
+import type { WorkerEnv } from '../part.ts'
 
 /** Changes what a running worker takes, and waits for it to run out of jobs. */
 export interface WorkerControl {
@@ -35,9 +35,6 @@ export interface WorkerActivity extends PauseWaitersOptions {
 export type LiveSetup = { -readonly [Key in keyof WorkerSetup]: WorkerSetup[Key] }
 
 export interface WorkerControlOptions {
-  readonly worker: string
-  readonly setup: LiveSetup
-  readonly context: WorkerContext
   readonly prefetch: Prefetch
   readonly slots: Slots
   readonly wakeup: Wakeup
@@ -50,13 +47,17 @@ export interface WorkerControlOptions {
   readonly isConnectionHeld: () => boolean
 }
 
-export function createWorkerControl(options: WorkerControlOptions): WorkerControl & WorkerActivity {
-  const { worker, setup, context, slots, wakeup, dispatcher, sources, maintenance, workflows } =
-    options
+export function createWorkerControl(
+  env: WorkerEnv,
+  options: WorkerControlOptions,
+): WorkerControl & WorkerActivity {
+  const { worker, executor, clock } = env
+  const setup: LiveSetup = env.setup
+  const { slots, wakeup, dispatcher, sources, maintenance, workflows } = options
   let pendingReports = 0
   // A fleet repeats `untilIdle`, which must neither fire later schedules nor repeat its warnings.
   let findWork: (() => Promise<Finding>) | undefined
-  const warn = createWarn(context.executor)
+  const warn = createWarn(executor)
   const activity: WorkerActivity = {
     startedRuns: () => dispatcher.startedCount,
     active: () => dispatcher.active,
@@ -64,7 +65,7 @@ export function createWorkerControl(options: WorkerControlOptions): WorkerContro
       options.isConnectionHeld() ||
       (pendingReports === 0 && !sources.isClaiming && dispatcher.isWritten),
   }
-  const waiters = createPauseWaiters(activity, { clock: context.executor.clock, warn })
+  const waiters = createPauseWaiters(activity, { clock, warn })
 
   async function report(): Promise<void> {
     pendingReports += 1
@@ -108,7 +109,7 @@ export function createWorkerControl(options: WorkerControlOptions): WorkerContro
       // Otherwise a parent could be due a moment after the worker has ended.
       workflows.wakeAtOnce()
       const parts = [maintenance, workflows, options.successors]
-      findWork ??= createWorkFinder({ setup, context, sources, maintenance, parts })
+      findWork ??= createWorkFinder(env, { sources, maintenance, parts })
       return untilIdle({
         signal,
         isQuiet: () =>
@@ -153,8 +154,6 @@ function delayWarnings(delayed: DueJobs['delayed']): readonly string[] {
 const NO_JOBS: DueJobs = { jobs: [], delayed: new Map() }
 
 interface WorkFinderOptions {
-  readonly setup: WorkerSetup
-  readonly context: WorkerContext
   readonly sources: Pick<JobSources, 'markDue'>
   readonly maintenance: Pick<Maintenance, 'fireRemaining'>
   /** The parts that make jobs due, in an order in which none leaves work for an earlier one. */
@@ -165,9 +164,9 @@ interface WorkFinderOptions {
 const MAX_RATE_WAIT_MS = 1_000
 
 /** Returns the `findWork` of an `IdleCheck`. From now on only schedules that are due already are fired. */
-function createWorkFinder(options: WorkFinderOptions): () => Promise<Finding> {
-  const { setup, context, sources } = options
-  const { clock } = context.executor
+function createWorkFinder(env: WorkerEnv, options: WorkFinderOptions): () => Promise<Finding> {
+  const { setup, clock } = env
+  const { sources } = options
   const fireRemaining = options.maintenance.fireRemaining()
   // At once, because a worker with a backlog may be stopped before it is ever quiet. Each check repeats it, and reports errors.
   const firstFire = fireRemaining().catch(() => undefined)
@@ -179,9 +178,7 @@ function createWorkFinder(options: WorkFinderOptions): () => Promise<Finding> {
     for (const part of options.parts) await part.sweep()
     // The clock of a test stands still, so no token would come.
     const maxWaitMs = clock.elapsed() === startedAt ? 0 : MAX_RATE_WAIT_MS
-    const { jobs, delayed } = setup.isPaused
-      ? NO_JOBS
-      : await findDueJobs(setup, context, maxWaitMs)
+    const { jobs, delayed } = setup.isPaused ? NO_JOBS : await findDueJobs(setup, env, maxWaitMs)
     for (const job of jobs) if (job.waitMs === 0) sources.markDue(job.queue, job.dueAt)
     const [job] = jobs.toSorted((a, b) => a.waitMs - b.waitMs)
     if (job?.waitMs === 0) return { type: 'due', what: `a job of ${describeQueue(job.queue)}` }

@@ -2,9 +2,6 @@ import { secureRandom } from '../../../core/id.ts'
 import type { WakeHint } from '../../../database/notifier/hint.ts'
 import { createKindPublisher } from '../../presence/kind-publisher.ts'
 import type { KindPublisher } from '../../presence/kind-publisher.ts'
-import type { WorkerSetup } from '../../options.ts'
-import type { Warnings } from '../../warnings.ts'
-import type { WorkerContext } from '../../worker-context.ts'
 import { createHolds } from './holds.ts'
 import type { Holds } from './holds.ts'
 import { createLimitWaits } from './limit-waits.ts'
@@ -15,6 +12,7 @@ import type { PutBack } from './revocations.ts'
 import { createSlotSharing } from './slot-sharing.ts'
 import type { SlotSharing } from './slot-sharing.ts'
 import { DEFAULT_QUEUE } from '../../../jobs/define/options.ts'
+import type { WorkerEnv } from '../../part.ts'
 
 /** The parts of a worker that deal with limits for all workers (docs/adr/0035). */
 export interface WorkerLimits {
@@ -31,28 +29,20 @@ export interface WorkerLimits {
   windDown(): void
 }
 
-export interface WorkerLimitsOptions {
-  readonly worker: string
-  readonly setup: WorkerSetup
-  readonly context: WorkerContext
-  readonly wake: () => void
-  readonly putBack: PutBack
-  readonly warn: Warnings['of']
-}
-
 const WARNING_INTERVAL_MS = 3_600_000
 
-export function createWorkerLimits(options: WorkerLimitsOptions): WorkerLimits {
-  const { worker, setup, context, wake, warn } = options
-  const { executor, notifier, queueSettings: settings } = context
-  const { clock } = executor
+export function createWorkerLimits(
+  env: WorkerEnv,
+  wake: () => void,
+  putBack: PutBack,
+): WorkerLimits {
+  const { worker, executor, clock, setup, kinds, queueSettings: settings, warn } = env
   // On the connection of the claims, so that the next claim sees what was written.
   const lane = executor.lane('claim')
-  const kinds = [...setup.kinds.values()].map(({ kind }) => kind)
-  const isOneOff = context.isOneOff === true || context.isStepped === true
+  const isOneOff = env.isOneOff === true || env.isStepped === true
   const publisher = createKindPublisher({ worker, executor, isOneOff, warn })
   publisher.add(kinds)
-  const revocations = createRevocations(options.putBack)
+  const revocations = createRevocations(putBack)
   const queues = createLimitedQueues({
     revocations,
     mayDefer: !isOneOff,
@@ -91,11 +81,10 @@ export function createWorkerLimits(options: WorkerLimitsOptions): WorkerLimits {
       versions = settings.limited
       if (settings.limited.size === 0) return
       limits.sharing ??= createSlotSharing({
-        clock,
+        ...env,
         limits: queues,
         serves: (queue) => !isStopping && !setup.isPaused && setup.served.has(queue),
         lane,
-        isListening: () => notifier.isListening,
         wake,
         onFailure: warn('a free slot could not be offered to other workers'),
       })

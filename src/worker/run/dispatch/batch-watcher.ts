@@ -1,11 +1,10 @@
 import { toPlainArrayLiteral } from '../../../core/array-literal.ts'
 import { queueOf } from '../../../core/stored-queue.ts'
-import type { Clock } from '../../../core/time/clock.ts'
-import type { Runner } from '../../../database/connections/executor.ts'
 import type { WakeHint } from '../../../database/notifier/hint.ts'
 import { checkWaitingJobs } from '../../lease/lease-statements.ts'
 import type { ActiveRun } from '../execution/active-run.ts'
 import type { Batches } from '../../batch/batches.ts'
+import type { WorkerEnv } from '../../part.ts'
 
 /**
  * A claim checks holds and expiry, but its jobs may then wait a minute for their batch. They return to their queue when a
@@ -17,19 +16,16 @@ export interface BatchWatcher {
   stop(): void
 }
 
-export interface BatchWatcherOptions {
-  readonly clock: Clock
-  readonly lane: Runner
-  readonly batchesByKind: ReadonlyMap<string, Pick<Batches, 'putBack' | 'drop' | 'startForming'>>
-  readonly isListening: () => boolean
-  readonly onFailure: (error: unknown) => void
-}
-
 const CHECK_INTERVAL_MS = 1_000
 const EXPIRY_MARGIN_MS = 2 * CHECK_INTERVAL_MS
 
-export function createBatchWatcher(options: BatchWatcherOptions): BatchWatcher {
-  const { clock, lane, batchesByKind } = options
+export function createBatchWatcher(
+  env: WorkerEnv,
+  batchesByKind: ReadonlyMap<string, Batches>,
+): BatchWatcher {
+  const { clock, isListening } = env
+  const lane = env.executor.lane('claim')
+  const warnNotChecked = env.warn('jobs that wait for their batch could not be checked')
   /** Undefined until the run is checked. */
   const expiries = new Map<ActiveRun, number | undefined>()
   let hasMissedHints = false
@@ -41,7 +37,7 @@ export function createBatchWatcher(options: BatchWatcherOptions): BatchWatcher {
 
   async function tick(): Promise<void> {
     for (const run of expiries.keys()) if (!run.isWaiting) expiries.delete(run)
-    const checksAll = hasMissedHints || !options.isListening()
+    const checksAll = hasMissedHints || !isListening()
     hasMissedHints = false
     const runs = [...expiries.keys()].filter((run) => checksAll || expiries.get(run) === undefined)
     if (runs.length > 0) await check(runs).catch(onFailure)
@@ -65,7 +61,7 @@ export function createBatchWatcher(options: BatchWatcherOptions): BatchWatcher {
 
   function onFailure(error: unknown): void {
     hasMissedHints = true
-    if (expiries.size > 0) options.onFailure(error)
+    if (expiries.size > 0) warnNotChecked(error)
   }
 
   return {

@@ -2,7 +2,7 @@ import { STALL_NOTE } from '../../../core/contracts/stored-markers.ts'
 import { notice } from '../../../core/contracts/telemetry.ts'
 import type { ActiveRun, JobAtWork } from '../execution/active-run.ts'
 import { noteStall } from '../../presence/heartbeat-statements.ts'
-import type { Shared } from '../../worker-context.ts'
+import type { WorkerEnv } from '../../part.ts'
 
 /** Reports a blocked event loop: in the log, in the worker's heartbeat, and in the journal of each run that it cost. */
 export interface StallReports {
@@ -22,19 +22,12 @@ export interface StoredStall {
   readonly jobs: readonly JobAtWork[]
 }
 
-export interface StallReportsOptions extends Shared<'worker' | 'executor'> {
-  readonly onFailure: (error: unknown) => void
-}
-
 const MAX_JOBS = 20
 const MESSAGE =
   'the event loop was blocked or the process suspended, so no lease was renewed; move CPU-heavy work to a worker thread, or raise the lease'
 
-export function createStallReports({
-  worker,
-  executor,
-  onFailure,
-}: StallReportsOptions): StallReports {
+export function createStallReports({ worker, executor, warn }: WorkerEnv): StallReports {
+  const onFailure = warn('a blocked event loop could not be recorded')
   const { clock, origin } = executor
   const notes = new WeakMap<ActiveRun, string>()
   let latest: StoredStall | null = null

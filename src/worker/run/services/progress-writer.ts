@@ -1,7 +1,6 @@
-import type { Lane } from '../../../database/connections/executor.ts'
 import type { Progress } from '../../../jobs/job.ts'
 import { saveProgress } from '../../lease/lease-statements.ts'
-import type { Shared } from '../../worker-context.ts'
+import type { WorkerEnv } from '../../part.ts'
 
 /**
  * Writes the progress of runs: the latest of each run, all in one statement, at most once a second.
@@ -12,19 +11,11 @@ export interface ProgressWriter {
   stop(): void
 }
 
-export interface ProgressOptions extends Shared<'worker' | 'clock'> {
-  readonly lane: Lane
-  readonly onFailure: (error: unknown) => void
-}
-
 const WRITE_INTERVAL_MS = 1_000
 
-export function createProgressWriter({
-  worker,
-  clock,
-  lane,
-  onFailure,
-}: ProgressOptions): ProgressWriter {
+export function createProgressWriter({ worker, clock, executor, warn }: WorkerEnv): ProgressWriter {
+  const lane = executor.lane('renew')
+  const onFailure = warn('progress could not be written')
   const latest = new Map<string, object>()
   let cancel: (() => void) | undefined
   let stopped = false

@@ -1,11 +1,10 @@
 import { runDetached } from '../../../core/async/run-detached.ts'
 import { afterRealTime } from '../../../core/time/clock.ts'
-import type { Lane } from '../../../database/connections/executor.ts'
 import { confirmStarts } from '../../../jobs/dedup/admission-statements.ts'
 import { allowsOverlap } from '../../../jobs/dedup/key-rules.ts'
 import { releaseRerunsOf } from '../../../jobs/dedup/rerun-statements.ts'
 import type { ClaimedRow } from '../../claimed-row.ts'
-import type { Shared } from '../../worker-context.ts'
+import type { WorkerEnv } from '../../part.ts'
 
 /**
  * To be called with the handler. A lease does not show whether its job has started or is only prefetched, so a newer job of
@@ -18,16 +17,14 @@ interface StartedRun {
   readonly isDecided: boolean
 }
 
-export interface StartReportOptions extends Shared<'worker' | 'hintUntil'> {
-  readonly lane: Lane
-  readonly onFailure: (error: unknown) => void
-}
-
 // Runs that end sooner need no report.
 const REPORT_DELAY_MS = 100
 
-export function createStartReporter(options: StartReportOptions): ReportStart {
-  const { worker, lane, hintUntil, onFailure } = options
+export function createStartReporter({ worker, executor, hintUntil, warn }: WorkerEnv): ReportStart {
+  const lane = executor.lane('maintenance')
+  const onFailure = warn(
+    'the start of a run could not be recorded; a newer job of its dedup key waits for its end',
+  )
   const unreported: StartedRun[] = []
 
   async function report(): Promise<void> {
