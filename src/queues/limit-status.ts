@@ -4,7 +4,7 @@ import type { Runner } from '../database/connections/executor.ts'
 import { activeLimits, limitsFrom } from '../jobs/define/limits.ts'
 import type { QueueLimits, StoredLimits } from '../jobs/define/limits.ts'
 import { dateOrNull } from '../jobs/inspect/records.ts'
-import { WORKER_ALIVE_TTL_MS } from '../jobs/stats/stats.ts'
+import { WORKER_ALIVE_TTL_MS } from '../jobs/inspect/known-workers.ts'
 import { restrictedQueues } from './status-statements.ts'
 import type { RestrictedRow } from './status-statements.ts'
 

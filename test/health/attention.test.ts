@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest'
 import { attention } from '../../src/health/attention/attention.ts'
-import { createClaimers } from '../../src/health/attention/claimers.ts'
-import type { DueRow, RunningRow, WorkerRow } from '../../src/health/attention/facts-statements.ts'
+import { createClaimers } from '../../src/worker/inspect/claimers.ts'
+import type { ReportRow, RunningRow } from '../../src/worker/inspect/claimers.ts'
+import type { DueRow } from '../../src/health/attention/facts-statements.ts'
 import type { Facts } from '../../src/health/attention/facts.ts'
 import { createCommand } from '../../src/health/command.ts'
 import type { FailingKind } from '../../src/health/attention/failing-kinds.ts'
@@ -15,7 +16,7 @@ const HOUR = 60 * MINUTE
 /** Facts of a healthy database, with overrides. */
 function facts(
   overrides: Partial<Facts> & {
-    workers?: WorkerRow[]
+    workers?: ReportRow[]
     running?: RunningRow[]
     completed?: { queue: string; kind: string }[]
   },
@@ -58,7 +59,7 @@ function due(queue: string, kind: string, waited: number, more: Partial<DueRow> 
   return { queue, kind, ...counted, oldest_due_at: NOW - waited, ...more }
 }
 
-function worker(overrides: Partial<WorkerRow> = {}): WorkerRow {
+function worker(overrides: Partial<ReportRow> = {}): ReportRow {
   const seen = { worker: 'app-1', seen_at: NOW - 10 * SECOND, is_stopped: false, concurrency: 10 }
   return { ...seen, queues: '{"mail":null}', kinds: '{"letter":null}', ...overrides }
 }

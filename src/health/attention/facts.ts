@@ -1,13 +1,13 @@
 import { instantText } from '../../core/time/instant-text.ts'
 import type { Executor, Runner } from '../../database/connections/executor.ts'
-import { WORKER_ALIVE_TTL_MS } from '../../jobs/stats/stats.ts'
+import { WORKER_ALIVE_TTL_MS } from '../../jobs/inspect/known-workers.ts'
 import { outlivedLocks } from '../../locks/lock-admin-statements.ts'
 import type { OutlivedLockRow } from '../../locks/lock-admin-statements.ts'
 import { haltedKeys } from '../../outbox/outbox-admin-statements.ts'
 import type { HaltedRow } from '../../outbox/outbox-admin-statements.ts'
 import { readQueues } from '../../queues/statements.ts'
-import { createClaimers } from './claimers.ts'
-import type { Claimers } from './claimers.ts'
+import { createClaimers } from '../../worker/inspect/claimers.ts'
+import type { Claimers } from '../../worker/inspect/claimers.ts'
 import * as statements from './facts-statements.ts'
 import type {
   DueRow,

@@ -1,7 +1,6 @@
 import { sum } from '../../core/numbers.ts'
-import type { Claims } from './claimers.ts'
+import type { Claims, RunningRow } from '../../worker/inspect/claimers.ts'
 import { MAX_TIMES_USUAL } from './duration-statements.ts'
-import type { RunningRow } from './facts-statements.ts'
 
 const MIN_STALL_MS = 60_000
 

@@ -1,7 +1,7 @@
 import { instantText } from '../../core/time/instant-text.ts'
 import { formatNumber } from '../../core/numbers.ts'
 import { quoted } from '../../database/namespace.ts'
-import { WORKER_ALIVE_TTL_MS } from '../../jobs/stats/stats.ts'
+import { WORKER_ALIVE_TTL_MS } from '../../jobs/inspect/known-workers.ts'
 import { workerConnections } from '../../worker/presence/heartbeat-statements.ts'
 import { formatCount } from '../../core/format/quantities.ts'
 import type { Finding } from '../finding.ts'

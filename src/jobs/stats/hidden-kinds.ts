@@ -1,8 +1,8 @@
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import type { Runner } from '../../database/connections/executor.ts'
-import { servesQueue } from '../inspect/explain/explain-statements.ts'
 import { firstJobsOfGroups, STOPPED_GROUPS } from '../inspect/group-statements.ts'
+import { LIVE_WORKERS, servedQueue } from '../inspect/known-workers.ts'
 
 /** Some due jobs of a kind in a queue. There may be more, and older ones. */
 export interface HiddenKindRow {
@@ -80,11 +80,7 @@ missing as materialized (
   group by r.queue, r.kind
   having sum(r.enqueued) > sum(r.completed + r.dead)
     and (r.queue, r.kind) not in (select queue, kind from counted union select queue, kind from sampled)
-    and not exists (
-      select
-      from millrace.workers w, json_object_keys(w.queues) served (name)
-      where w.seen_at > $alive_after::text::timestamptz and w.kinds -> r.kind is not null and ${servesQueue('served.name', 'r.queue')}
-    )
+    and not exists (select from ${LIVE_WORKERS} w where w.kinds -> r.kind is not null and exists ${servedQueue('w', 'r.queue')})
 ),
 searched as materialized (
   select l.*, m.kinds, m.enqueued_at

@@ -9,7 +9,7 @@ import {
   hasGroups,
 } from '../inspect/group-statements.ts'
 import { endedInQueue } from './count-statements.ts'
-import { usedSlots } from '../inspect/known-workers.ts'
+import { LIVE_WORKERS, withUsedSlots } from '../inspect/known-workers.ts'
 
 /** The numbers of a queue and kind. Without any job there is one row, in which both are null. */
 export interface StatsRow {
@@ -192,10 +192,8 @@ counted as (
 workers as (
   select
     count(*) as alive, coalesce(sum(w.concurrency), 0) as slots,
-    coalesce(sum(least(w.concurrency, ${usedSlots('w', 'l.jobs')})), 0) as busy
-  from millrace.workers w
-  left join (select l.worker, count(*) as jobs from millrace.leases l group by l.worker) l on l.worker = w.worker
-  where w.seen_at > $alive_after::text::timestamptz
+    coalesce(sum(least(w.concurrency, case when w.jobs > w.concurrency then w.used_slots else w.jobs end)), 0) as busy
+  from ${withUsedSlots(LIVE_WORKERS)} w
 )
 select
   c.queue, c.kind,

@@ -7,6 +7,7 @@ import { jobStats, queueStats } from './stats-statements.ts'
 import type { StatsRow } from './stats-statements.ts'
 import { namesOrNull, warnAboutFilter } from '../inspect/list/filter.ts'
 import type { BulkContext } from '../change/bulk.ts'
+import { WORKER_ALIVE_TTL_MS } from '../inspect/known-workers.ts'
 
 /** A count that may be capped. If `exact` is `false`, `value` is a lower bound. */
 export interface Count {
@@ -69,8 +70,6 @@ export interface Stats {
   }
 }
 
-/** A worker that has not reported for this long counts as dead. It reports twice as often. */
-export const WORKER_ALIVE_TTL_MS = 120_000
 const THROUGHPUT_WINDOW_MS = 60_000
 
 /** Options for `mill.jobs.stats`. */

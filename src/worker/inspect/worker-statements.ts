@@ -2,7 +2,7 @@ import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { LIVE_COLUMNS } from '../../jobs/inspect/inspect-statements.ts'
 import type { JobRow } from '../../jobs/inspect/inspect-statements.ts'
-import { KNOWN_WORKERS } from '../../jobs/inspect/known-workers.ts'
+import { isAlive, KNOWN_WORKERS } from '../../jobs/inspect/known-workers.ts'
 
 /** A worker with one of its jobs. A worker without jobs has one row, in which the job's id is null. */
 export interface WorkerRow extends Omit<JobRow, 'id'> {
@@ -42,7 +42,7 @@ with seen as materialized (
   select *
   from ${KNOWN_WORKERS} w
   where seen_at > $seen_after::text::timestamptz
-  order by seen_at > $alive_after::text::timestamptz and not is_stopped desc, seen_at desc
+  order by ${isAlive('w')} desc, seen_at desc
   limit 1000
 ),
 held as materialized (
@@ -95,10 +95,7 @@ known as (
     coalesce(s.worker, b.worker) as holder,
     (extract(epoch from coalesce(s.started_at, b.first_at)) * 1000)::float8 as began_at,
     (extract(epoch from coalesce(s.seen_at, b.last_at)) * 1000)::float8 as seen_at,
-    case
-      when s.worker is null then b.ends_at > $now::text::timestamptz
-      else s.seen_at > $alive_after::text::timestamptz and not s.is_stopped
-    end as is_alive,
+    coalesce(${isAlive('s')}, b.ends_at > $now::text::timestamptz) as is_alive,
     s.is_stopped is true as is_stopped,
     (l.at > greatest(s.seen_at, b.renewed_at)) is true as has_lapsed,
     coalesce(s.concurrency, 0) as concurrency,

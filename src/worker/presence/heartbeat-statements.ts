@@ -1,5 +1,6 @@
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
+import { LIVE_WORKERS } from '../../jobs/inspect/known-workers.ts'
 
 export type HeartbeatParams = {
   readonly worker: string
@@ -110,9 +111,8 @@ export const olderWorkers: Statement<
   'older_workers',
   `
 select worker
-from millrace.workers
-where seen_at > $alive_after::text::timestamptz
-  and coalesce(schema_version, 0) < $schema_version::int
+from ${LIVE_WORKERS} w
+where coalesce(schema_version, 0) < $schema_version::int
 order by worker`,
 )
 
@@ -128,6 +128,5 @@ select
   count(*)::int4 as workers,
   coalesce(sum(coalesce(connections, $usual::int)), 0)::float8 as needed,
   coalesce(sum(coalesce(connections, $usual::int + concurrency::int8)), 0)::float8 as with_transactions
-from millrace.workers
-where seen_at > $alive_after::text::timestamptz`,
+from ${LIVE_WORKERS} w`,
 )

@@ -43,14 +43,35 @@ export function servedQueues(entries: readonly string[]): ServedQueues {
   }
 }
 
+/** The jobs that a worker claims, according to its heartbeat. */
+export interface ServedJobs {
+  /** A paused worker reports no queues. */
+  readonly isPaused: boolean
+  serves(queue: StoredQueue): boolean
+  handles(kind: string): boolean
+  claims(queue: StoredQueue, kind: string): boolean
+}
+
+export function servedJobs(queues: readonly string[], kinds: readonly string[]): ServedJobs {
+  const served = servedQueues(queues)
+  const handled = new Set(kinds)
+  return {
+    isPaused: queues.length === 0,
+    serves: served.has,
+    handles: (kind) => handled.has(kind),
+    claims: (queue, kind) => handled.has(kind) && served.has(queue),
+  }
+}
+
 /**
  * A cap for a queue's name takes precedence over that of a pattern, and the first pattern over
  * later ones.
  */
-export function queueCapsOf(entries: ReadonlyMap<string, number>): QueueCaps {
+export function queueCapsOf(entries: ReadonlyMap<string, number | null>): QueueCaps {
   const patterns: { matches: (queue: string) => boolean; cap: number }[] = []
   const caps = new Map<string, number>()
   for (const [entry, cap] of entries) {
+    if (cap === null) continue
     if (isPattern(entry)) patterns.push({ matches: createQueueMatcher(entry), cap })
     else caps.set(unescapeQueueName(entry), cap)
   }

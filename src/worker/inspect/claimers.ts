@@ -1,6 +1,52 @@
 import { sum } from '../../core/numbers.ts'
-import { queueCapsOf, servedQueues } from '../../worker/claim/discovery/served-queues.ts'
-import type { RunningRow, WorkerRow } from './facts-statements.ts'
+import { queueCapsOf, servedJobs } from '../claim/discovery/served-queues.ts'
+import type { ServedJobs } from '../claim/discovery/served-queues.ts'
+import type { WorkerLimit, WorkerRecord } from './workers.ts'
+
+/**
+ * Returns a function that counts the live workers that claim a given kind from a given queue.
+ * Programs that call `mill.claim` are not counted, because they send no heartbeats.
+ *
+ * @example
+ * ```ts
+ * import { claimingWorkers } from 'millrace'
+ *
+ * const countWorkers = claimingWorkers(await mill.workers.list())
+ * if (countWorkers('mail', 'welcome') === 0) console.warn('no worker sends mail')
+ * ```
+ */
+export function claimingWorkers(
+  workers: readonly WorkerRecord[],
+): (queue: string, kind: string) => number {
+  const alive = workers
+    .filter(({ isAlive }) => isAlive)
+    .map(({ queues, kinds }) => servedJobs(queues.map(nameOf), kinds.map(nameOf)))
+  return (queue, kind) => alive.filter((worker) => worker.claims(queue, kind)).length
+}
+
+const nameOf = ({ name }: WorkerLimit): string => name
+
+/** What a worker reported last. */
+export interface ReportRow {
+  readonly worker: string
+  readonly seen_at: number
+  readonly is_stopped: boolean
+  /** Counted in jobs: a batch takes one slot, and adds room for its other jobs. */
+  readonly concurrency: number
+  /** JSON objects of limits by name. */
+  readonly queues: string
+  readonly kinds: string
+}
+
+export interface RunningRow {
+  readonly worker: string
+  readonly queue: string
+  readonly kind: string
+  readonly jobs: number
+  /** One of them. */
+  readonly job_id: string
+  readonly last_started_at: number
+}
 
 /** The workers that reported, and which of them claim a kind from a queue. */
 export interface Claimers {
@@ -32,7 +78,7 @@ export interface Claims {
 }
 
 export interface ClaimersOptions {
-  readonly workers: readonly WorkerRow[]
+  readonly workers: readonly ReportRow[]
   readonly running: readonly RunningRow[]
   /** What completed within the last minute. */
   readonly completed: readonly { readonly queue: string; readonly kind: string }[]
@@ -58,7 +104,7 @@ export function createClaimers(options: ClaimersOptions): Claimers {
     servesQueue: (queue) => liveWorkers.some((worker) => worker.serves(queue)),
     handlesKind: (kind) => liveWorkers.some((worker) => worker.handles(kind)),
     of(queue, kind) {
-      const matching = known.filter((worker) => worker.serves(queue) && worker.handles(kind))
+      const matching = known.filter((worker) => worker.claims(queue, kind))
       const alive = matching.filter(isAlive)
       const isMatch = (each: { readonly queue: string; readonly kind: string }): boolean =>
         each.queue === queue && each.kind === kind
@@ -80,13 +126,10 @@ export function createClaimers(options: ClaimersOptions): Claimers {
   }
 }
 
-interface KnownWorker {
+interface KnownWorker extends ServedJobs {
   readonly id: string
   readonly seenAt: number
   readonly isStopped: boolean
-  readonly isPaused: boolean
-  serves(queue: string): boolean
-  handles(kind: string): boolean
   capacityFor(queue: string, kind: string): Capacity
 }
 
@@ -96,18 +139,15 @@ interface Capacity {
   readonly holders: readonly RunningRow[]
 }
 
-function readWorker(row: WorkerRow, running: readonly RunningRow[]): KnownWorker {
+function readWorker(row: ReportRow, running: readonly RunningRow[]): KnownWorker {
   const queues = parseLimits(row.queues)
   const kinds = parseLimits(row.kinds)
-  const served = servedQueues([...queues.keys()])
-  const queueCaps = queueCapsOf(new Map([...queues].flatMap(([name, cap]) => limited(name, cap))))
+  const queueCaps = queueCapsOf(queues)
   return {
     id: row.worker,
     seenAt: row.seen_at,
     isStopped: row.is_stopped,
-    isPaused: queues.size === 0,
-    serves: (queue) => served.has(queue),
-    handles: (kind) => kinds.has(kind),
+    ...servedJobs([...queues.keys()], [...kinds.keys()]),
     // The tightest of the three limits.
     capacityFor(queue, kind) {
       const capacities = [
@@ -125,9 +165,6 @@ function readWorker(row: WorkerRow, running: readonly RunningRow[]): KnownWorker
 }
 
 const free = ({ slots, busy }: Capacity): number => slots - busy
-
-const limited = (name: string, cap: number | null): readonly (readonly [string, number])[] =>
-  cap === null ? [] : [[name, cap]]
 
 // Workers write these objects themselves: a number or null for each name.
 function parseLimits(text: string): ReadonlyMap<string, number | null> {
