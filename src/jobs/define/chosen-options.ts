@@ -1,24 +1,13 @@
 import { encodeOptions, storedFields, withOptions } from '../../core/job-options.ts'
-import type { Settings } from './stamped-options.ts'
+import { SETTINGS, SETTINGS_OF } from './stamped-options.ts'
+import type { Setting, Settings } from './stamped-options.ts'
 
 // A job stores which settings its call passed, as `"chosen":["queue","timeoutMs"]`. That tells a
 // deliberate exception from a job that lacks what its kind declares.
 
-export type Setting = keyof Settings
-
 /** In the stored order. The expiry is missing: a call cannot remove it, so it needs no mark. */
-const SETTINGS: readonly Setting[] = [
-  'queue',
-  'group',
-  'cost',
-  'failures',
-  'crashes',
-  'backoff',
-  'leaseMs',
-  'timeoutMs',
-  'keepCompleted',
-  'keepCancelled',
-  'keepDead',
+const MARKED: readonly Setting[] = [
+  ...SETTINGS.filter((name) => name !== 'priority' && !SETTINGS_OF.expires.includes(name)),
   'priority',
 ]
 
@@ -31,7 +20,7 @@ export function withChosen(
   passed: Settings,
   resetsPriority: boolean,
 ): string | null {
-  const chosen = SETTINGS.filter((setting) =>
+  const chosen = MARKED.filter((setting) =>
     setting === 'priority' ? resetsPriority : setting in passed,
   )
   return chosen.length === 0 ? options : withOptions(options, { chosen })
@@ -40,7 +29,7 @@ export function withChosen(
 /** The settings that the call of a job passed. Empty for a job of release 0.2.0 or earlier. */
 export function chosenSettings(options: string | null): readonly Setting[] {
   const { chosen } = storedFields(options)
-  return Array.isArray(chosen) ? SETTINGS.filter((setting) => chosen.includes(setting)) : []
+  return Array.isArray(chosen) ? MARKED.filter((setting) => chosen.includes(setting)) : []
 }
 
 /** The inverse of `withChosen`. */

@@ -1,31 +1,17 @@
 import { storedFields, withOptions } from '../../core/job-options.ts'
 import { queueFields } from '../../core/stored-queue.ts'
 import { chosenSettings } from './chosen-options.ts'
-import type { Setting } from './chosen-options.ts'
 import type { Declaration } from './declaration.ts'
 import { definitionFrom } from './definition.ts'
 import type { Definition } from './definition.ts'
 import { kindFrom } from './kind.ts'
-import { DEFAULT_QUEUE, derivedFrom, stampOptions } from './options.ts'
+import { DEFAULT_QUEUE, derivedFrom, stampOptions, storedSettings } from './options.ts'
 import type { Stamp, StampContext } from './options.ts'
 import { decodePolicy } from './policy.ts'
-import type { Settings, StampedOption } from './stamped-options.ts'
+import { SETTINGS, SETTINGS_OF } from './stamped-options.ts'
+import type { Setting, Settings } from './stamped-options.ts'
 
 // Computes the options of a job again when its input changes.
-
-const SETTINGS_OF: Readonly<Record<StampedOption, readonly Setting[]>> = {
-  queue: ['queue'],
-  group: ['group'],
-  cost: ['cost'],
-  priority: ['priority'],
-  retry: ['failures', 'crashes', 'backoff'],
-  lease: ['leaseMs'],
-  timeout: ['timeoutMs'],
-  expires: ['expiresAfterMs', 'expiresAt'],
-  keep: ['keepCompleted', 'keepCancelled', 'keepDead'],
-}
-
-const SETTINGS = Object.values(SETTINGS_OF).flat()
 
 /** The stored options that hold settings. The others, such as hooks and the trace, do not depend on the input. */
 const STORED_SETTINGS: ReadonlySet<string> = new Set([...SETTINGS, 'keep'])
@@ -137,24 +123,9 @@ function stampOf(settings: Settings, queues: NewInput['queues']): Stamp {
 }
 
 export function settingsOf(stamp: Stamp): Settings {
-  const { failures, crashes, backoff, leaseMs, timeoutMs, keep } = stamp.policy
   const { priority, expiresAfterMs, expiresAt } = stamp
-  const { cost } = storedFields(stamp.policyText)
-  return {
-    ...queueFields(stamp.queue),
-    cost: typeof cost === 'number' ? cost : 1,
-    ...(crashes !== null && { crashes }),
-    ...(timeoutMs !== null && { timeoutMs }),
-    priority,
-    failures,
-    backoff,
-    leaseMs,
-    expiresAfterMs,
-    expiresAt,
-    keepCompleted: keep.completed,
-    keepCancelled: keep.cancelled,
-    keepDead: keep.dead,
-  }
+  const stored = storedSettings(stamp.policyText, stamp.policy)
+  return { ...queueFields(stamp.queue), cost: 1, ...stored, priority, expiresAfterMs, expiresAt }
 }
 
 export function pick(settings: Settings, names: readonly string[]): Settings {

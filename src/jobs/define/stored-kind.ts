@@ -7,6 +7,7 @@ import type { Definition } from './definition.ts'
 import { HOOK_OPTIONS } from './hooks.ts'
 import { kindFrom } from './kind.ts'
 import type { JobKind } from './kind.ts'
+import { storedSettings } from './options.ts'
 import { decodePolicy } from './policy.ts'
 
 interface StoredJob {
@@ -21,29 +22,15 @@ export function storedKind(job: StoredJob): JobKind {
   return kindFrom(definitionOfJob({ ...job, queue: queueOf(job.queue) }))
 }
 
-function definitionOfJob({ kind, queue: storedQueue, priority, options }: StoredJob): Definition {
-  const { failures, crashes, backoff, leaseMs, timeoutMs, keep } = decodePolicy(options)
-  const { queue, group } = queueFields(storedQueue)
-  const { cost, isWorkflow, ...stored } = storedFields(options)
+function definitionOfJob({ kind, queue, priority, options }: StoredJob): Definition {
+  const policy = decodePolicy(options)
+  const { isWorkflow, ...stored } = storedFields(options)
   return {
     // The merge rule is not stored, and the default would replace the input of another job.
     ...definitionFrom(kind, { input: typed<unknown>(), merge: 'keep' }),
-    settings: {
-      queue,
-      ...(group !== undefined && { group }),
-      priority,
-      failures,
-      backoff,
-      leaseMs,
-      ...(crashes !== null && { crashes }),
-      ...(timeoutMs !== null && { timeoutMs }),
-      ...(typeof cost === 'number' && { cost }),
-      keepCompleted: keep.completed,
-      keepCancelled: keep.cancelled,
-      keepDead: keep.dead,
-    },
+    settings: { ...queueFields(queue), priority, ...storedSettings(options, policy) },
     // `stampOptions` marks a kind with options for steps as a workflow.
-    steps: isWorkflow === true ? { failures } : {},
+    steps: isWorkflow === true ? { failures: policy.failures } : {},
     hooks: HOOK_OPTIONS.flatMap((option) => {
       const hook = stored[option]
       if (!isHook(hook)) return []

@@ -93,7 +93,7 @@ export function optionsFrom(settings: Settings): StampedOptions {
       cancelled: keepFrom(settings.keepCancelled),
       dead: keepFrom(settings.keepDead),
     }),
-  })
+  } satisfies Record<keyof StampedOptions, unknown>)
   return options ?? {}
 }
 
