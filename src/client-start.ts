@@ -1,6 +1,7 @@
 import { setMaxListeners } from 'node:events'
 import { closeInOrder } from './core/async/closing.ts'
 import type { Origin } from './core/contracts/telemetry.ts'
+import { allowMistakes } from './core/warn.ts'
 import { createId } from './core/id.ts'
 import type { Clock } from './core/time/clock.ts'
 import { withPhase } from './core/time/timer-phase.ts'
@@ -194,6 +195,7 @@ async function startParts(
   const { options, notifier, start, close } = steps
   const { origin, clock, engine } = executor
   const stopLogging = settings.logger === false ? undefined : logNotices(origin, settings.logger)
+  allowMistakes(origin, settings.allow)
   const failures = createFailureNotices(executor)
   const enqueueLane = (): Lane => executor.lane('enqueue')
   const queueSettings = createQueueSettings({

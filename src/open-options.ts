@@ -1,3 +1,5 @@
+import { checkAllow } from './core/mistakes.ts'
+import type { MistakeCode } from './core/mistakes.ts'
 import type { Documents } from './core/json-text.ts'
 import { checkName } from './core/names.ts'
 import type { Tracing } from './core/contracts/tracing.ts'
@@ -86,6 +88,8 @@ export interface OpenOptions {
    * written to standard error.
    */
   logger?: Logger | false | undefined
+  /** The codes of warnings that are not logged for this client and its workers, because the code is intended. Default: none. */
+  allow?: readonly MistakeCode[] | undefined
   /**
    * Creates spans for enqueues and runs. Pass `tracing()` from `millrace/otel`. Default: no
    * tracing.
@@ -117,6 +121,7 @@ export interface OpenSettings {
   readonly prepare: boolean
   readonly documents: Documents
   readonly logger: Logger | false
+  readonly allow: readonly MistakeCode[]
   readonly tracing: Tracing | undefined
   /** Only `millrace/testing` sets it: an earlier client has checked the same tables. */
   readonly isChecked?: boolean
@@ -142,6 +147,7 @@ export const OPEN_OPTIONS: readonly (keyof OpenOptions)[] = [
   'documents',
   'logger',
   'tracing',
+  'allow',
 ]
 
 export function openSettings(options: OpenOptions, isEmbedded: boolean): OpenSettings {
@@ -163,6 +169,7 @@ export function openSettings(options: OpenOptions, isEmbedded: boolean): OpenSet
     prepare: coerceBoolean(options.prepare ?? true),
     documents: oneOf('documents', options.documents ?? 'values', ['values', 'text']),
     logger: loggerFrom(options.logger ?? stderrLogger),
+    allow: checkAllow(options.allow),
     tracing: tracingFrom(options.tracing),
   }
 }

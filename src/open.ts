@@ -1,6 +1,6 @@
 import { connect } from './client.ts'
 import { contextOf } from './core/contracts/client-context.ts'
-import { notice } from './core/contracts/telemetry.ts'
+import { createWarn } from './core/warn.ts'
 import type { Mill } from './mill.ts'
 import { createEngine, withListenUrl } from './database/connect.ts'
 import type { Database } from './database/connect.ts'
@@ -48,9 +48,9 @@ export async function open(
 function warnOfIgnoredFields(mill: Mill, database: object): void {
   const fields = Object.keys(database).filter((field) => field !== 'env')
   if (fields.length === 0) return
-  const { origin } = contextOf(mill, 'open()')
+  const warn = createWarn(contextOf(mill, 'open()'))
   const message = 'open() ignores fields beside env. Pass options as its second argument.'
-  notice({ origin, level: 'warn', message, facts: { fields } })
+  warn(message, { code: 'ineffective-option', fields })
 }
 
 function isVariable(database: unknown): database is { readonly env: unknown } {

@@ -13,6 +13,7 @@ import { schemaPage } from './schema-page.ts'
 import type { RunQuery } from './schema-page.ts'
 import { schemaSql } from './schema-sql.ts'
 import { supportPage } from './support-page.ts'
+import { warningsPage } from './warnings-page.ts'
 
 export const referenceFolder: string = fileURLToPath(
   new URL('../../docs/reference/', import.meta.url),
@@ -25,6 +26,7 @@ export async function referencePages(): Promise<ReadonlyMap<string, string>> {
     ['errors.md', errorsPage(exportedErrors())],
     ...(await schemaFiles()),
     ['clock-changes.md', clockChangesPage()],
+    ['warnings.md', warningsPage()],
     ['support.md', supportPage()],
     ['dashboard-api.md', dashboardApiPage()],
   ])

@@ -2,7 +2,7 @@ import { Client } from '../client.ts'
 import type { FleetContext } from '../core/contracts/fleet-context.ts'
 import { createId } from '../core/id.ts'
 import { afterRealTime } from '../core/time/clock.ts'
-import { createWarn } from '../core/warn.ts'
+import { createWarn, createWarnOnce } from '../core/warn.ts'
 import { ClosedError } from '../errors.ts'
 import { createWorker, JobWorker } from '../worker/api.ts'
 import type { Worker, WorkerParts } from '../worker/api.ts'
@@ -72,7 +72,7 @@ function startMembers(
       active: () => [...members].flatMap(({ started }) => started.control.active()),
       isWritten: () => [...members].every(({ started }) => started.control.isWritten()),
     },
-    { clock, warn: createWarn(parts) },
+    { clock, warn: createWarnOnce(parts, id, setup.kinds) },
   )
   const live = (): readonly MemberWorker[] => [...members].filter((each) => !each.stopping.aborted)
   const watcher = parts.watch(add)

@@ -8,7 +8,7 @@ import type { FleetContext } from '../core/contracts/fleet-context.ts'
 import type { Origin } from '../core/contracts/telemetry.ts'
 import { withoutPassword } from '../core/passwords.ts'
 import type { Clock } from '../core/time/clock.ts'
-import { createWarn } from '../core/warn.ts'
+import { allowMistakes, createWarn } from '../core/warn.ts'
 import { createTiming } from '../database/start.ts'
 import { ClosedError, InvalidOptionError } from '../errors.ts'
 import type { Mill } from '../mill.ts'
@@ -63,7 +63,8 @@ export async function createFleet(options: FleetOptions, manualClock?: Clock): P
   const { members, ...shared } = options
   const { clock, databaseClock } = createTiming(manualClock)
   const origin: Origin = { schema: '', prefix: '' }
-  const { logger } = openSettings(shared, false)
+  const { logger, allow } = openSettings(shared, false)
+  allowMistakes(origin, allow)
   const stopLogging = logger === false ? undefined : logNotices(origin, logger)
   const warn = createWarn({ origin, clock })
   const clients = createMemberClients({ options: shared, manualClock, clock, origin })

@@ -26,10 +26,12 @@ export interface TestMillOptions extends Pick<OpenOptions, 'maxPayload' | 'traci
    */
   database?: Database | undefined
   /**
-   * The logger, as for `open()`. By default, only warnings about jobs that do not match their kind
+   * The logger, as for `open()`. By default, only warnings about mistakes in your code
    * are printed, because tests make jobs fail on purpose and `drain()` reports the errors.
    */
   logger?: OpenOptions['logger']
+  /** The codes of warnings that are not logged, as for `open()`. Default: none. */
+  allow?: OpenOptions['allow']
   /** Called at the start and whenever the clock moves. Set your fake `Date` here. Default: none. */
   onTime?: ((now: Date) => unknown) | undefined
 }

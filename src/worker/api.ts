@@ -350,7 +350,7 @@ export class JobWorker implements Worker<string> {
     const parts = this.#parts
     const warn = 'warn' in parts ? parts.warn : createWarn(parts.context().executor)
     for (const text of ineffectiveOptions(this.#options, this.#kinds)) {
-      if (!this.#warned.has(text)) warn(text, { worker: this.id })
+      if (!this.#warned.has(text)) warn(text, { code: 'ineffective-option', worker: this.id })
       this.#warned.add(text)
     }
   }

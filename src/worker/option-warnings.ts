@@ -19,7 +19,8 @@ export function ineffectiveOptions(
   }
   for (const [queue, limit] of queueCaps) checkLimit(`queue "${queue}"`, limit)
   for (const [kind, handled] of kinds)
-    checkLimit(`kind "${kind}"`, handled.batch?.concurrency ?? handled.concurrency)
+    if (!handled.allow.includes('ineffective-option'))
+      checkLimit(`kind "${kind}"`, handled.batch?.concurrency ?? handled.concurrency)
 
   const patterns = [...queueCaps.keys()].filter(isPattern)
   for (const [index, pattern] of patterns.entries()) {

@@ -113,6 +113,7 @@ export async function applyOptions(
     const ids = [...repeats].slice(0, MAX_ERRORS).join(', ')
     context.warn(
       `kind "${definition.name}" is at most once, but ${repeats.size} of its jobs already had a run and can run again, such as ${ids}. Cancel those whose run had its effect.`,
+      { code: 'options-not-applied', kind: definition.name },
     )
   }
   return { ...step, ...report }

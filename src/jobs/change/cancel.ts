@@ -39,10 +39,9 @@ export function cancel(
   async function withoutHooks(ids: string, skip: (id: string) => void): Promise<string> {
     const hooks = await context.runner().run(hooksAmong, { ids })
     if (hooks.length > 0)
-      context.warn(
-        'cancel has skipped hooks. To cancel them too, name their kind or their ids.',
-        {},
-      )
+      context.warn('cancel has skipped hooks. To cancel them too, name their kind or their ids.', {
+        code: 'hooks-skipped',
+      })
     return withoutSkipped(ids, hooks, skip)
   }
 

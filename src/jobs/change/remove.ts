@@ -128,7 +128,7 @@ export async function remove(
   ): Promise<readonly string[]> {
     const ids = await withoutProtected(all, (id, warning) => {
       skip(id)
-      warn(warning, {})
+      warn(warning, warning === PENDING_HOOKS ? { code: 'hooks-skipped' } : {})
     })
     const rows = await findRelated(ids)
     const { busy, ended, pending } = planOf(rows, states)

@@ -49,8 +49,9 @@ export function reschedule(
     const hint_until = context.hintUntil()
     const rows = await context.runner().run(rescheduleJobs, { ids, states, ...changes, hint_until })
     for (const { job_id: id, reason, expires_first } of hasTime ? rows : []) {
-      if (reason === 'suspend') context.warn(SUSPENDED, { id })
-      else if (expires_first === true) context.warn(EXPIRES_FIRST, { id })
+      if (reason === 'suspend') context.warn(SUSPENDED, { code: 'ineffective-option', id })
+      else if (expires_first === true)
+        context.warn(EXPIRES_FIRST, { code: 'expires-before-due', id })
     }
     return rows.map(({ job_id }) => job_id)
   }

@@ -129,6 +129,7 @@ async function warnIfKindExpires(kind: string, { runner, warn }: BulkContext): P
   if (declaration === null || !declaresExpiry(declaration)) return
   warn(
     `expires of kind "${kind}" does not apply to a job that is retried manually: it runs however late. If you need the expiry, enqueue a new job.`,
+    { code: 'options-not-applied', kind },
   )
 }
 

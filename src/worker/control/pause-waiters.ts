@@ -28,7 +28,7 @@ interface Waiter {
 const WARN_DELAY_MS = 60_000
 // Such a run looks like one that is still working, so the wait cannot end.
 const LONG_WAIT =
-  'a handler has awaited worker.pause() for a minute. Through a shared async wrapper, or a callback queue that loses the async context, a run waits for itself. Call void worker.pause() instead.'
+  'a handler has awaited worker.pause() for a minute. Through a shared async wrapper, or a callback queue that loses the async context, a run waits for itself.'
 
 export function createPauseWaiters(
   { active, isWritten }: PauseWaitersOptions,
@@ -60,8 +60,7 @@ export function createPauseWaiters(
     for (let checks = 0; waiters.size > 0; checks += 1) {
       await pollDelay(checks)
       if (isWritten()) check()
-      if (clock.elapsed() >= warnAt && [...waiters].some(({ runs }) => runs.length > 0))
-        warn(LONG_WAIT)
+      if (clock.elapsed() >= warnAt) for (const { runs } of waiters) warnOfLongWait(runs[0], warn)
     }
     isPolling = false
   }
@@ -98,4 +97,9 @@ class PausePromise extends Promise<void> {
   override catch(): Promise<void> {
     return this
   }
+}
+
+function warnOfLongWait(run: RunScope | undefined, warn: Warn): void {
+  const code = 'pause-waits-for-itself'
+  if (run?.handled !== undefined) warn(LONG_WAIT, { code, kind: run.handled.kind.name })
 }

@@ -65,7 +65,7 @@ export function createWorkerControl(
       options.isConnectionHeld() ||
       (pendingReports === 0 && !sources.isClaiming && dispatcher.isWritten),
   }
-  const waiters = createPauseWaiters(activity, { clock, warn })
+  const waiters = createPauseWaiters(activity, { clock, warn: env.warnOnce })
 
   async function report(): Promise<void> {
     pendingReports += 1

@@ -1,5 +1,6 @@
 import { storedFields, storedOption } from '../../core/job-options.ts'
-import { notice } from '../../core/contracts/telemetry.ts'
+import type { ScopedHandler } from '../../core/run-scope.ts'
+import { createWarnOnce } from '../../core/warn.ts'
 import { hasGroup, queueOf } from '../../core/stored-queue.ts'
 import type { Executor } from '../../database/connections/executor.ts'
 import { chosenSettings } from '../../jobs/define/chosen-options.ts'
@@ -26,6 +27,8 @@ interface CheckedJob {
   readonly row: ClaimedRow
   /** With the limits of the worker and the handler. */
   readonly policy: Policy
+  /** Absent for `mill.claim`. */
+  readonly handled?: ScopedHandler
 }
 
 interface Rule {
@@ -101,19 +104,20 @@ export function createOptionCheck(options: {
 }): OptionCheck {
   const { worker, executor, hasTimeouts } = options
   const { origin } = executor
+  const warnOnce = createWarnOnce(executor, worker)
   const rules = RULES.filter(({ option }) => hasTimeouts || option !== 'timeout')
   const checksByKind = new Map<string, KindChecks>()
 
   function warn({ name }: JobKind, job: string, details: string): void {
-    notice({
-      origin,
-      level: 'warn',
-      message: `a job of kind "${name}" runs without options that the kind declares: ${details}`,
-      facts: { code: 'missing-options', worker, kind: name, job },
+    warnOnce(`a job of kind "${name}" runs without options that the kind declares: ${details}`, {
+      code: 'missing-options',
+      kind: name,
+      job,
     })
   }
 
-  function checksOf(kind: JobKind): KindChecks {
+  function checksOf(kind: JobKind, { handled }: CheckedJob): KindChecks {
+    if (handled?.allow.includes('missing-options') === true) return { tests: [] }
     return {
       tests: testsOf(definitionOf(kind), rules),
       checkBare: createBareJobCheck(kind, executor, (job, names) =>
@@ -124,7 +128,7 @@ export function createOptionCheck(options: {
 
   return (kind, job, input) => {
     let checks = checksByKind.get(kind.name)
-    if (checks === undefined) checksByKind.set(kind.name, (checks = checksOf(kind)))
+    if (checks === undefined) checksByKind.set(kind.name, (checks = checksOf(kind, job)))
     let missing: string | undefined
     for (const test of checks.tests) {
       const text = test(job, input)

@@ -1,3 +1,4 @@
+import type { MistakeCode } from '../../core/mistakes.ts'
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { encodeFor } from '../../core/schema.ts'
 import type { Schema } from '../../core/schema.ts'
@@ -84,9 +85,7 @@ export class RunOutput {
     if (attempt?.phase === 'failed' || this.#phase === 'interrupted') return
     if (attempt === undefined && state.workflow?.ignoresCaller() === true) return
     if (this.#phase === 'returned' || run.settlement.phase === 'settled') {
-      this.#warn(
-        'its run had ended. Await the work that emits before the handler or its run.transaction() returns.',
-      )
+      this.#warn('emit-after-run', 'its run had ended')
       return
     }
     const { maxPayload, warn } = run.services
@@ -104,9 +103,7 @@ export class RunOutput {
           })
         : this.#buffer.append(attempt.segment, text, bytes)
     if (!isAccepted)
-      this.#warn(
-        `the output has reached ${MAX_OUTPUT_BYTES} bytes. Split the work into several jobs.`,
-      )
+      this.#warn('output-too-large', `the output has reached ${MAX_OUTPUT_BYTES} bytes`)
   }
 
   report(progress: Progress): void {
@@ -236,9 +233,13 @@ export class RunOutput {
     if (!isStored) throw new LeaseLostError(this.#options.run.id, this.#options.run.run)
   }
 
-  #warn(reason: string): void {
+  #warn(code: MistakeCode, reason: string): void {
     const { id, kind, services } = this.#options.run
-    services.warn(`a chunk of kind "${kind}" was not stored, because ${reason}`, { id })
+    services.warn(`a chunk of kind "${kind}" was not stored, because ${reason}.`, {
+      code,
+      kind,
+      id,
+    })
   }
 }
 

@@ -1,7 +1,7 @@
+import type { Warn } from '../../core/warn.ts'
 import { withRetries } from '../../database/connections/with-retries.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { wakeAgain } from '../../jobs/workflow/signal-statements.ts'
-import { forEachKind } from '../warnings.ts'
 import type { Warnings } from '../warnings.ts'
 import type { Shared } from '../worker-context.ts'
 
@@ -20,6 +20,7 @@ export interface LateHandlers {
 export interface LateHandlersOptions extends Shared<'clock' | 'hintUntil'> {
   readonly runner: Runner
   readonly warn: Warnings['of']
+  readonly warnOnce: Warn
 }
 
 export const SUSPEND_DELAY_MS = 10
@@ -35,19 +36,19 @@ export function createLateHandlers({
   runner,
   hintUntil,
   warn,
+  warnOnce,
 }: LateHandlersOptions): LateHandlers {
   // By job, the oldest first.
   const suspendDelays = new Map<string, number>()
   const warnNotWoken = warn('a job that was suspended too early could not be woken')
-  const warnForKind = forEachKind((kind) =>
-    warn(
-      `a handler of kind "${kind}" continued after its run was suspended; move its slow code into a step`,
-    ),
-  )
   return {
     suspendDelayFor: (id) => suspendDelays.get(id) ?? SUSPEND_DELAY_MS,
     onLateResume({ id, kind }, afterMs) {
-      warnForKind(kind, `job ${id} took ${Math.round(afterMs)} ms outside of steps`)
+      warnOnce(`a handler of kind "${kind}" continued after its run was suspended;`, {
+        code: 'slow-code-outside-steps',
+        kind,
+        error: `job ${id} took ${Math.round(afterMs)} ms outside of steps`,
+      })
       if (2 * afterMs > MAX_SUSPEND_DELAY_MS) return
       suspendDelays.set(id, 2 * afterMs)
       const [oldest = ''] = suspendDelays.keys()

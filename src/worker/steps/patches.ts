@@ -107,8 +107,8 @@ export function warnOfUnknownPatch({ host, log }: Recorder): void {
   )
   if (unknown === undefined) return
   host.services.warn(
-    `a job of kind "${host.handled.kind.name}" has taken the patch ${describeValue(patchOf(unknown))}, but this handler lacks it and has skipped its steps. Deploy the patch to all workers.`,
-    { id: host.id },
+    `a job of kind "${host.handled.kind.name}" has taken the patch ${describeValue(patchOf(unknown))}, but this handler lacks it and has skipped its steps.`,
+    { code: 'unknown-patch', kind: host.handled.kind.name, id: host.id },
   )
 }
 

@@ -1,8 +1,10 @@
+import { MISTAKES } from '../../../core/mistakes.ts'
 import { secureRandom } from '../../../core/id.ts'
 import type { WakeHint } from '../../../database/notifier/hint.ts'
 import { createKindPublisher } from '../../presence/kind-publisher.ts'
 import type { KindPublisher } from '../../presence/kind-publisher.ts'
 import { createHolds } from './holds.ts'
+import type { Hold } from '../../settle/control-errors.ts'
 import type { Holds } from './holds.ts'
 import { createLimitWaits } from './limit-waits.ts'
 import { createLimitedQueues } from './limited-queues.ts'
@@ -22,14 +24,15 @@ export interface WorkerLimits {
   holds?: Holds
   /** Created as soon as a queue is limited. */
   sharing?: SlotSharing
-  readonly addHold: Holds['add']
+  readonly addHold: (hold: Hold, kind: string) => Promise<void>
   onHint(hint: WakeHint): void
   onSettingsChanged(): void
   /** From now on every slot is offered to other workers. */
   windDown(): void
 }
 
-const WARNING_INTERVAL_MS = 3_600_000
+const DEFAULT_QUEUE_HELD =
+  'RateLimited holds the default queue, and so the jobs of all other kinds in it'
 
 export function createWorkerLimits(
   env: WorkerEnv,
@@ -53,18 +56,15 @@ export function createWorkerLimits(
     waits: createLimitWaits({ clock, random: secureRandom, onElapsed: wake }),
     lane,
   })
-  const warnOfDefaultQueue = warn(
-    'RateLimited holds the default queue, and so the jobs of all other kinds in it',
-    WARNING_INTERVAL_MS,
-  )
   let versions = settings.limited
   let isStopping = false
   const limits: WorkerLimits = {
     publisher,
     queues,
-    addHold(hold) {
+    addHold(hold, kind) {
+      const code = 'default-queue-held'
       if (hold.queue === DEFAULT_QUEUE && setup.kinds.size > 1)
-        warnOfDefaultQueue('give the kind its own queue')
+        env.warnOnce(DEFAULT_QUEUE_HELD, { code, kind, error: MISTAKES[code].rewrite })
       limits.holds ??= createHolds({ lane, settings, onStored: wake, warn })
       return limits.holds.add(hold)
     },

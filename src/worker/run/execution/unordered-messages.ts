@@ -26,8 +26,8 @@ export function orderIfUnordered(
   if (key === null) return undefined
   if (!isCopy) {
     services.warn(
-      `a job of outbox "${row.kind}" was enqueued without its key, so it now waits behind the messages of that key. For commit order, use send() or add_job().`,
-      { id },
+      `a job of outbox "${row.kind}" was enqueued without its key, so it now waits behind the messages of that key.`,
+      { code: 'unordered-message', kind: row.kind, id },
     )
   }
   const options = encodeOptions({ ...stored, key })

@@ -1,0 +1,115 @@
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { MISTAKES } from '../../src/core/mistakes.ts'
+import { createWarnOnce } from '../../src/core/warn.ts'
+import { defineHandlers, defineJob, open } from '../../src/index.ts'
+import type { Run } from '../../src/index.ts'
+import { logNotices, stderrLogger } from '../../src/telemetry/logger.ts'
+import { runHandler, testMill } from '../../src/testing/index.ts'
+
+const ship = defineJob('ship')
+const bill = defineJob('bill')
+const forgetAwait = (_input: unknown, run: Run): void => void run.sleep('pack', '1h')
+
+function printed(): readonly object[] {
+  const warnings: object[] = []
+  const spy = vi
+    .spyOn(stderrLogger, 'warn')
+    .mockImplementation((facts, message) => void warnings.push({ ...facts, message }))
+  onTestFinished(() => spy.mockRestore())
+  return warnings
+}
+
+test('a worker logs each mistake once per kind, and an error after the transaction every time', () => {
+  const warnings = printed()
+  const origin = { schema: '', prefix: '' }
+  onTestFinished(logNotices(origin, stderrLogger))
+  let now = 0
+  const warn = createWarnOnce({ origin, clock: { elapsed: () => (now += 86_400_000) } }, 'ada')
+  for (const id of [1, 2]) {
+    warn('slow chunks.', { code: 'large-carry', kind: 'ship', id })
+    warn('slow chunks.', { code: 'large-carry', kind: 'bill', id })
+    warn('slow follow-ups.', { code: 'large-carry', kind: 'bill', id })
+    warn('it threw.', { code: 'error-after-transaction', kind: 'ship', id })
+  }
+  expect(warnings).toMatchObject([
+    { kind: 'ship', message: `slow chunks. ${MISTAKES['large-carry'].rewrite}` },
+    { kind: 'bill' },
+    { kind: 'bill' },
+    { code: 'error-after-transaction', id: 1 },
+    { code: 'error-after-transaction', id: 2 },
+  ])
+})
+
+test("a handler's allow covers its worker and the client, but no other kind or later drain", async () => {
+  const warnings = printed()
+  await using mill = await testMill()
+  function handler(input: unknown, run: Run): void {
+    mill.jobs.list({ queue: '*' })
+    forgetAwait(input, run)
+  }
+  for (const kind of [ship, bill, bill]) await mill.enqueue(kind)
+  await mill.drain(
+    defineHandlers({ allow: ['ineffective-filter'] })
+      .handle(ship, handler, { allow: ['missing-await'] })
+      .handle(bill, handler),
+  )
+  await mill.enqueue(ship)
+  await mill.drain(defineHandlers().handle(ship, handler))
+  expect(warnings).toMatchObject([
+    { code: 'missing-await', kind: 'bill' },
+    { code: 'ineffective-filter', kind: 'ship' },
+    { code: 'missing-await', kind: 'ship' },
+  ])
+})
+
+test('a client and a batch handler silence only the codes that they allow', async () => {
+  const warnings = printed()
+  await using mill = await testMill({ allow: ['missing-await'] })
+  for (const kind of [ship, bill]) await mill.enqueue(kind)
+  await mill.drain(
+    defineHandlers()
+      .handle(ship, forgetAwait)
+      .handleMany(bill, () => void mill.jobs.list({ queue: '*' }), {
+        size: 1,
+        allow: ['ineffective-filter'],
+      }),
+  )
+  expect(warnings).toEqual([])
+  mill.jobs.list({ queue: '*' })
+  expect(warnings).toMatchObject([{ code: 'ineffective-filter' }])
+})
+
+test('runHandler prints a mistake unless it is allowed', async () => {
+  const warnings = printed()
+  const handlers = defineHandlers().handle(ship, forgetAwait)
+  await runHandler(handlers, ship, undefined, { allow: ['missing-await'] })
+  expect(warnings).toEqual([])
+  await runHandler(handlers, ship)
+  expect(warnings).toMatchObject([{ code: 'missing-await', kind: 'ship' }])
+})
+
+test('allow must be an array of known codes', async () => {
+  // @ts-expect-error -- not an array
+  expect(() => defineHandlers({ allow: 'lost-data' })).toThrow('pass an array')
+  // @ts-expect-error -- not a code
+  await expect(open('memory:', { allow: ['toString'] })).rejects.toThrow(/toString.*lost-data/)
+})
+
+test("a handler's allow covers the merge of a job that it enqueues", async () => {
+  const warnings = printed()
+  await using mill = await testMill()
+  const enqueueAt = (year: string) =>
+    mill.enqueue(bill, undefined, { dedup: 'ada', at: new Date(year) })
+  await enqueueAt('2100')
+  await mill.enqueue(ship)
+  const runs = await mill.drain(
+    defineHandlers({ allow: ['ineffective-option'] }).handle(
+      ship,
+      async () => void (await enqueueAt('2101')),
+    ),
+  )
+  expect(runs).toMatchObject([{ outcome: 'completed' }])
+  expect(warnings).toEqual([])
+  await enqueueAt('2102')
+  expect(warnings).toMatchObject([{ code: 'ineffective-option', kind: 'bill' }])
+})
