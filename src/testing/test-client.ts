@@ -90,7 +90,7 @@ export async function startTestClient(setup: TestClientSetup): Promise<TestClien
 }
 
 /** A client closes its engine, but the next client needs this one. */
-function keptOpen(engine: Engine): Engine {
+export function keptOpen(engine: Engine): Engine {
   return {
     driver: engine.driver,
     isSingleConnection: engine.isSingleConnection,

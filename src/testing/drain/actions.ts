@@ -48,12 +48,9 @@ export function createDrainActions({
   limits,
   run,
 }: DrainActionsOptions): DrainActions {
-  const { executor, hintUntil, clockJumps } = context
-  const { clock, events, aheadMs } = executor
-  const lane = executor.lane('claim')
-  const tracked = createTrackedRuns()
-  const shared = { worker, clock, events, aheadMs, hintUntil, lane, tracked, onFailure: rethrow }
-  const lostClaims = createLostClaims({ ...shared, searchTimeoutMs: 0 })
+  const { executor, hintUntil } = context
+  const shared = createShared(worker, context)
+  const { clock, events, lane, lostClaims } = shared
   const kinds = new Map([...setup.kinds].map(([name, { kind }]) => [name, kind]))
   const workflows = { ...shared, runner: lane, isStopped: () => false }
   let last: DrainAction | undefined
@@ -67,7 +64,7 @@ export function createDrainActions({
 
   return {
     async recover(action) {
-      await createRecovery({ ...shared, lostClaims, clockJumps, intervalMs: () => 0 }).sweep()
+      await createRecovery({ ...shared, intervalMs: () => 0 }).sweep()
       return isNew(action)
     },
     async relatives(action) {
@@ -135,6 +132,18 @@ export function createDrainActions({
       return jobs.length > 0 || hasRefused
     },
   }
+}
+
+export async function recoverLostJobs(worker: string, context: WorkerContext): Promise<void> {
+  await createRecovery({ ...createShared(worker, context), intervalMs: () => 0 }).sweep()
+}
+
+function createShared(worker: string, { executor, hintUntil, clockJumps }: WorkerContext) {
+  const { clock, events, aheadMs } = executor
+  const lane = executor.lane('claim')
+  const tracked = createTrackedRuns()
+  const shared = { worker, clock, events, aheadMs, hintUntil, lane, tracked, onFailure: rethrow }
+  return { ...shared, clockJumps, lostClaims: createLostClaims({ ...shared, searchTimeoutMs: 0 }) }
 }
 
 /** A worker would warn and try again later. A test should fail. */

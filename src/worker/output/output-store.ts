@@ -24,7 +24,7 @@ export interface OutputStore {
   flushIn(transaction: Runner, buffer: OutputBuffer): Promise<boolean>
 }
 
-const WRITE_INTERVAL_MS = 25
+export const WRITE_INTERVAL_MS = 25
 const BUSY_DELAY_MS = 5
 const RETRY_DELAY_MS = 250
 const MAX_REJECTIONS = 40
