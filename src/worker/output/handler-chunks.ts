@@ -22,6 +22,7 @@ export class HandlerChunks {
   readonly #buffer: OutputBuffer
   readonly #segment: Segment
   readonly #filter: ReplayFilter | undefined
+  readonly #onChanged: () => void
   // The last chunks of the segment. They are hashed only if the run turns out to be a workflow.
   readonly #unlisted: Chunk[] = []
   // A chunk that is replayed only if the same step follows it, and the chunks behind it. All have the same carry.
@@ -33,7 +34,9 @@ export class HandlerChunks {
   #kept = 0
   #covered = 0
 
-  constructor(buffer: OutputBuffer, replayed: readonly ChunkIdentity[]) {
+  /** `onChanged`: a chunk is skipped, although it differs from the stored one. */
+  constructor(buffer: OutputBuffer, replayed: readonly ChunkIdentity[], onChanged: () => void) {
+    this.#onChanged = onChanged
     this.#buffer = buffer
     this.#segment = buffer.createSegment(null)
     this.#filter = replayed.length === 0 ? undefined : new ReplayFilter(replayed)
@@ -60,7 +63,8 @@ export class HandlerChunks {
     const ignoresCarry = (carry !== undefined && !hasUsedCarry) || undefined
     const chunk: Chunk = { text, bytes, site: { after, dependsOn, carry, ignoresCarry } }
     const status = this.#filter?.classify(identify(chunk)) ?? 'new'
-    if (status === 'replayed') return true
+    if (status === 'changed') this.#onChanged()
+    if (status === 'replayed' || status === 'changed') return true
     if (status === 'new' && this.#undecided.length === 0) return this.#store(chunk)
     this.#undecided.push(chunk)
     // A new chunk waits only for a step that is requested synchronously.

@@ -22,12 +22,16 @@ export class ReplayFilter {
     }
   }
 
-  /** `undecided`: an equal chunk was stored here with another carry. `isReplayedBefore` decides. */
-  classify(chunk: EmittedChunk): 'replayed' | 'new' | 'undecided' {
+  /**
+   * `changed`: another chunk was stored in its place. `undecided`: an equal chunk was stored here with another carry, and
+   * `isReplayedBefore` decides.
+   */
+  classify(chunk: EmittedChunk): 'replayed' | 'changed' | 'new' | 'undecided' {
     const { hash, after } = chunk
     for (const carry of carriesOf(chunk)) {
       const isRepeatedCall = this.#byCallSite.take([after, carry])
-      if (this.#byContent.take(['carry', hash, carry]) || isRepeatedCall) return 'replayed'
+      if (this.#byContent.take(['carry', hash, carry])) return 'replayed'
+      if (isRepeatedCall) return 'changed'
     }
     return this.#byContent.peek(['after', hash, after]) === undefined ? 'new' : 'undecided'
   }

@@ -26,9 +26,10 @@ import type { OutputStore } from './output-store.ts'
 export interface RunOutputOptions {
   readonly run: StepOwner & {
     readonly kind: string
+    readonly startedAt: number
     readonly abortReason: Error | undefined
     readonly settlement: { readonly phase: string }
-    readonly services: Pick<WorkflowServices, 'maxPayload' | 'warn'>
+    readonly services: Pick<WorkflowServices, 'clock' | 'maxPayload' | 'warn'>
   }
   readonly state: { readonly workflow: Workflow | undefined; carryText(): string | undefined }
   readonly hasInitialCarry: () => boolean
@@ -42,6 +43,10 @@ interface Attempt {
   readonly segment: Segment
   phase: 'running' | 'returned' | 'failed'
 }
+
+// In characters: of one carry, of all that a run has encoded, and of those per millisecond of the run. Unlike a timer,
+// a count also works on the clock of the testing kit.
+const LARGE_CARRY = { each: 4_000, total: 50_000_000, perMs: 20_000 }
 
 // A storage slows down promises only from its first use on, so workers without output pay nothing for it.
 const currentAttempt = new AsyncLocalStorage<Attempt>()
@@ -57,6 +62,7 @@ export class RunOutput {
   readonly #attempts = new WeakSet<Attempt>()
   /** By the name of the step. */
   readonly #lastAttempts = new Map<string, Attempt>()
+  #encodedLength = 0
   #phase: 'open' | 'returned' | 'interrupted' = 'open'
 
   constructor({ history, ...options }: RunOutputOptions) {
@@ -68,7 +74,12 @@ export class RunOutput {
     const plan =
       history && planResume(history, { run: run.run, carry: carry && hash(carry), hasInitialCarry })
     for (const mark of plan?.marks ?? []) this.#buffer.mark(mark)
-    this.#chunks = new HandlerChunks(this.#buffer, plan?.replayed ?? [])
+    this.#chunks = new HandlerChunks(this.#buffer, plan?.replayed ?? [], () =>
+      this.#warn(
+        'replay-emits-other-chunks',
+        'was skipped, because an earlier run had stored a different one in its place',
+      ),
+    )
   }
 
   /** Returns how many chunks outside of steps the checkpoint covers. */
@@ -80,12 +91,11 @@ export class RunOutput {
   /** A late call does not throw: it often comes from a callback, where that would end the process. */
   emit(chunk: unknown): void {
     const { run, state } = this.#options
-    const current = currentAttempt.getStore()
-    const attempt = current !== undefined && this.#attempts.has(current) ? current : undefined
+    const attempt = this.#callingAttempt()
     if (attempt?.phase === 'failed' || this.#phase === 'interrupted') return
     if (attempt === undefined && state.workflow?.ignoresCaller() === true) return
     if (this.#phase === 'returned' || run.settlement.phase === 'settled') {
-      this.#warn('emit-after-run', 'its run had ended')
+      this.#warn('emit-after-run', 'was not stored, because its run had ended')
       return
     }
     const { maxPayload, warn } = run.services
@@ -98,12 +108,15 @@ export class RunOutput {
         ? this.#chunks.append(text, bytes, {
             after: state.workflow?.recorder.log.lastUsed,
             dependsOn: state.workflow?.recorder.latestReceived?.name,
-            carry: this.#carryText(),
+            carry: this.#carryOfChunk(),
             hasUsedCarry: this.hasUsedCarry,
           })
         : this.#buffer.append(attempt.segment, text, bytes)
     if (!isAccepted)
-      this.#warn('output-too-large', `the output has reached ${MAX_OUTPUT_BYTES} bytes`)
+      this.#warn(
+        'output-too-large',
+        `was not stored, because the output has reached ${MAX_OUTPUT_BYTES} bytes`,
+      )
   }
 
   report(progress: Progress): void {
@@ -161,6 +174,12 @@ export class RunOutput {
 
   /** `length`: the result of `onCheckpointRequested`. Throws `LeaseLostError`. */
   async beforeCheckpoint(carry: string, length: number): Promise<void> {
+    const attempt = this.#callingAttempt()
+    if (attempt?.phase === 'running' && attempt.segment.length > 0)
+      this.#warn(
+        'checkpoint-in-emitting-step',
+        'precedes a checkpoint in its step, so a retry would discard it and skip its work',
+      )
     if (this.#phase === 'open') {
       if (this.#options.state.workflow !== undefined) this.#chunks.listForReplay()
       this.#chunks.save(carry, length)
@@ -220,6 +239,22 @@ export class RunOutput {
       this.#buffer.mark({ type: 'reset', segment: id, count: 0 })
   }
 
+  #callingAttempt(): Attempt | undefined {
+    const current = currentAttempt.getStore()
+    return current !== undefined && this.#attempts.has(current) ? current : undefined
+  }
+
+  #carryOfChunk(): string | undefined {
+    const text = this.#carryText()
+    if (text === undefined || text.length < LARGE_CARRY.each) return text
+    const { services, startedAt } = this.#options.run
+    const elapsedMs = services.clock.now() - startedAt
+    this.#encodedLength += text.length
+    if (this.#encodedLength > Math.max(LARGE_CARRY.total, LARGE_CARRY.perMs * elapsedMs))
+      this.#warn('large-carry', 'is slow to emit, because each one encodes the whole carry')
+    return text
+  }
+
   #carryText(): string | undefined {
     try {
       return this.#options.state.carryText()
@@ -233,13 +268,9 @@ export class RunOutput {
     if (!isStored) throw new LeaseLostError(this.#options.run.id, this.#options.run.run)
   }
 
-  #warn(code: MistakeCode, reason: string): void {
+  #warn(code: MistakeCode, problem: string): void {
     const { id, kind, services } = this.#options.run
-    services.warn(`a chunk of kind "${kind}" was not stored, because ${reason}.`, {
-      code,
-      kind,
-      id,
-    })
+    services.warn(`a chunk of kind "${kind}" ${problem}.`, { code, kind, id })
   }
 }
 

@@ -43,6 +43,9 @@ export class HandlerState {
   declare lossReport: LossReport | undefined
   /** Only if the kind declares an output. */
   declare output: RunOutput | undefined
+  /** `run.signal` was read outside of steps. */
+  declare hasReadSignal: true | undefined
+  declare hasCheckpointAfterAbort: true | undefined
   #hasCheckpoint = false
   /** The stored carry, as JSON. Null: the kind has no carry. */
   #saved: string | null
