@@ -84,7 +84,7 @@ export function retry(
   const decision = decisionFromOptions(options)
   const from = options.from === undefined ? undefined : checkName('step name', options.from)
   const planOptions = { from, force, isFiltered: !isIds(which) }
-  const summary = createSummary(from)
+  const summary = createSummary(from, context)
   const kinds = new Set<string>()
   const change: Change = {
     states: ['dead', 'cancelled'],
@@ -139,14 +139,14 @@ interface Summary {
   resultOf(changed: ChangedStep, isComplete: boolean): RetryResult
 }
 
-function createSummary(from: string | undefined): Summary {
+function createSummary(from: string | undefined, { warn }: BulkContext): Summary {
   const repeated = new Map<string, KindStep>()
   const afterFailure = new Map<string, KindStep>()
   const otherNames = new Set<string>()
   const blocked: BlockedJob[] = []
   let [planned, skipped] = [0, 0]
   return {
-    add({ row: { job_id: id, kind }, steps, plan, blockedBy }) {
+    add({ row: { job_id: id, kind, has_carry }, steps, plan, blockedBy }) {
       if (plan === null) {
         skipped += 1
         for (const { name } of steps) if (otherNames.size <= MAX_NAMED) otherNames.add(name)
@@ -160,6 +160,9 @@ function createSummary(from: string | undefined): Summary {
       }
       addSteps(repeated, kind, plan.repeat)
       addSteps(afterFailure, kind, plan.afterFailure)
+      if (!has_carry || plan.repeat.length === 0) return
+      const detail = `retry({ from }) keeps the changed carry of a job of kind "${kind}", so its handler may skip the steps to repeat.`
+      warn(detail, { code: 'retry-from-keeps-carry', kind, id })
     },
     resultOf(changed, isComplete) {
       if (isComplete && skipped > 0 && planned === 0) throw unknownStepError(from, [...otherNames])

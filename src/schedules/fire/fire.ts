@@ -1,5 +1,6 @@
 import { instantText } from '../../core/time/instant-text.ts'
 import { createId } from '../../core/id.ts'
+import type { Warn } from '../../core/warn.ts'
 import type { Executor, Lane, Runner } from '../../database/connections/executor.ts'
 import { withLockTimeout } from '../../database/connections/lock-timeout.ts'
 import { DatabaseError } from '../../errors.ts'
@@ -28,6 +29,8 @@ export interface FireContext {
   readonly write: (runner: Runner, job: NewJob) => Promise<EnqueueResult>
   /** The kinds that this process knows, for their merge functions. */
   readonly kinds: KnownKinds
+  /** Default: the client warns. */
+  readonly warnOnce?: Warn
   /**
    * Called when a merge function threw; the job is then enqueued without a merge. Without this
    * callback, the caller gets the error.
@@ -114,7 +117,7 @@ export function fireKeyedBatch(
     if (jobs.length > 0) {
       const results = await context.writeMany(
         runner,
-        await Promise.all(jobs.map((row) => firedJob(row, context.kinds))),
+        await Promise.all(jobs.map((row) => firedJob(row, context))),
       )
       await runner.run(markFires, {
         marks: marksOf(jobs, results),
@@ -148,13 +151,13 @@ async function writeJob(
   runner: Runner,
   context: FireContext,
 ): Promise<EnqueueResult> {
-  const { write, kinds, onMergeError } = context
+  const { write, onMergeError } = context
   try {
-    return await write(runner, await firedJob(row, kinds))
+    return await write(runner, await firedJob(row, context))
   } catch (error) {
     if (error instanceof DatabaseError || onMergeError === undefined) throw error
     onMergeError(error)
-    return write(runner, await firedJob({ ...row, merge: 'independent' }, kinds))
+    return write(runner, await firedJob({ ...row, merge: 'independent' }, context))
   }
 }
 

@@ -1,3 +1,4 @@
+import type { Warn } from '../../core/warn.ts'
 import type { DedupSettings, NewJob } from '../../jobs/enqueue/new-job.ts'
 import type { DedupMode } from '../../jobs/define/dedup-options.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'
@@ -20,17 +21,18 @@ export type KnownKinds = ReadonlyMap<string, JobKind>
  */
 export async function firedJob(
   row: BeginFireRow & { readonly id: string },
-  kinds: KnownKinds,
+  { kinds, warnOnce }: { readonly kinds: KnownKinds; readonly warnOnce?: Warn },
 ): Promise<NewJob> {
   const policy = decodePolicy(row.options)
   const { definition, parsed } = await mergingOf(row, kinds.get(row.kind))
   const { passed }: Pick<DedupSettings, 'passed'> = JSON.parse(row.dedup)
+  const fire = { warn: warnOnce }
   return {
     id: row.id,
     hasCustomId: false,
     kind: row.kind,
     payload: row.payload,
-    keyed: { key: row.dedup_key, mode: modeFrom(row.dedup), definition, parsed, passed },
+    keyed: { key: row.dedup_key, mode: modeFrom(row.dedup), definition, parsed, passed, fire },
     stamp: {
       queue: row.queue,
       priority: row.priority,

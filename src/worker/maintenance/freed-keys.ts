@@ -2,7 +2,9 @@ import { createBatcher } from '../../database/connections/batcher.ts'
 import type { Lane } from '../../database/connections/executor.ts'
 import { releaseRerunsOf } from '../../jobs/dedup/rerun-statements.ts'
 import { toPlainArrayLiteral } from '../../core/array-literal.ts'
+import type { Warn } from '../../core/warn.ts'
 import { supersedeJobs } from '../../jobs/dedup/admission-statements.ts'
+import { warnAboutSuperseded } from '../../jobs/dedup/dedup-warnings.ts'
 import { emitCancelled } from '../../jobs/workflow/relatives.ts'
 import type { SettledEventRow } from '../settle/run-events.ts'
 import type { Shared } from '../worker-context.ts'
@@ -21,6 +23,7 @@ export interface FreedKeys {
 
 export interface FreedKeysOptions extends Shared<'events' | 'hintUntil'> {
   readonly lane: Lane
+  readonly warnOnce?: Warn
   /** Whether a job may wait for a run of this kind. */
   readonly mayHaveWaiters: (kind: string) => boolean
   /** There are waiting jobs, for these keys or for others. */
@@ -35,11 +38,11 @@ export function createFreedKeys(options: FreedKeysOptions): FreedKeys {
 
   async function flush(rows: readonly SettledEventRow[]): Promise<readonly null[]> {
     const ids = rows.filter(mayBeSuperseded).map(({ id }) => id)
-    if (ids.length > 0)
-      emitCancelled(
-        options.events,
-        await lane.run(supersedeJobs, { ids: toPlainArrayLiteral(ids) }),
-      )
+    if (ids.length > 0) {
+      const superseded = await lane.run(supersedeJobs, { ids: toPlainArrayLiteral(ids) })
+      emitCancelled(options.events, superseded)
+      warnAboutSuperseded(superseded, options.warnOnce)
+    }
     const keys = rows.flatMap(({ kind, dedup_key }) =>
       mayHaveWaiters(kind) ? { kind, dedup_key } : [],
     )

@@ -278,7 +278,7 @@ export const SAMPLES: readonly PlanSample[] = [
   },
   hot(insertUnlessRecorded, { asks: keyedRequests, ...requestTimes }, ['jobs_pkey', 'jobs_key']),
   hot(checkKeys, { ids: ids('H'), now }, [...SUCCESSOR, 'jobs_key', 'leases_key', 'ready_key']),
-  hot(supersedeJobs, { ids: ids('R'), now }, SUCCESSOR),
+  hot(supersedeJobs, { ids: ids('R'), now }, [...SUCCESSOR, 'carries_pkey']),
   hot(markOvertaken, { ids: ids('H') }, ['jobs_pkey', 'jobs_inputs', 'finished_pkey']),
   rare(movePostponed, { changes: runs, hint_until: now }, ['ready_pkey']),
   hot(confirmStarts, { runs, worker }, ['jobs_pkey', 'leases_pkey']),

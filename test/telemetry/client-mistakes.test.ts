@@ -1,0 +1,222 @@
+import { AsyncResource } from 'node:async_hooks'
+import { once } from 'node:events'
+import { describe, expect, test } from 'vitest'
+import { defineHandlers, defineJob, GiveUp, typed } from '../../src/index.ts'
+import type { Logger, MistakeCode } from '../../src/index.ts'
+import { testMill } from '../../src/testing/index.ts'
+import { setup } from '../support/mill.ts'
+import { until } from '../support/until.ts'
+
+function recordMistakes(): { mistakes: object[]; logger: Logger } {
+  const mistakes: object[] = []
+  const warn = (facts: object): void => void ('code' in facts && mistakes.push(facts))
+  return { mistakes, logger: { warn, error() {}, info() {}, debug() {} } }
+}
+
+const allowIf = (variant: string, code: MistakeCode): MistakeCode[] =>
+  variant === 'allow' ? [code] : []
+
+describe('enqueue-outside-transaction', () => {
+  const code = 'enqueue-outside-transaction'
+  test.each([
+    ['mill.enqueue', 2, true],
+    ['mill.enqueueMany in a named transaction', 2, true],
+    ['tx.enqueue', 1, false],
+    ['a callback that outlives the transaction', 1, false],
+    ['allow', 2, false],
+  ])('with %s, a rollback and a commit write %i jobs; warns: %s', async (variant, jobs, warns) => {
+    const { mistakes, logger } = recordMistakes()
+    await using context = await setup({ logger })
+    const { mill } = context
+    const ship = defineJob('ship')
+    const book = defineJob('book', { retry: { backoff: { type: 'fixed', base: 1 } } })
+    let callback: (() => Promise<unknown>) | undefined
+    const worker = mill.worker().handle(
+      book,
+      (_, run) => {
+        async function write(tx: Pick<typeof mill, 'enqueue'>): Promise<void> {
+          if (variant.includes('callback')) callback = AsyncResource.bind(() => mill.enqueue(ship))
+          else if (variant.includes('Many')) await mill.enqueueMany(ship, [undefined])
+          else await (variant === 'tx.enqueue' ? tx : mill).enqueue(ship)
+          if (run.number === 1) throw new Error('out of stock')
+        }
+        return variant.includes('named') ? run.transaction('book', write) : run.transaction(write)
+      },
+      { allow: allowIf(variant, code) },
+    )
+    await worker.start()
+    await mill.jobs.wait((await mill.enqueue(book)).id)
+    await callback?.()
+    expect(await mill.jobs.count({ kind: ship })).toMatchObject({ value: jobs })
+    expect(mistakes).toMatchObject(warns ? [{ code, kind: 'book' }] : [])
+  })
+})
+
+describe('duplicate-workflow', () => {
+  const code = 'duplicate-workflow'
+  test.each([
+    ['no scope', 3, true, undefined, undefined],
+    ['scope live', 1, false, 'live', undefined],
+    ['scope pending on the kind', 3, false, 'pending', 'other key'],
+    ['scope pending in the call', 3, false, undefined, { scope: 'pending' }],
+    ['allow', 3, false, undefined, undefined],
+  ] as const)(
+    'with %s, three calls charge %i times; warns: %s',
+    async (variant, expected, warns, scope, dedup) => {
+      const { mistakes, logger } = recordMistakes()
+      await using mill = await testMill({ logger, allow: allowIf(variant, code) })
+      const order = defineJob('order', {
+        dedup: scope === undefined ? 'key' : { key: 'key', scope },
+      })
+      let charges = 0
+      const handlers = defineHandlers().handle(order, async (_, run) => {
+        await run.step('charge', () => (charges += 1))
+        await run.sleep('cancellation period', '1h')
+      })
+      for (let call = 0; call < 3; call += 1) {
+        await mill.enqueue(order, undefined, { dedup })
+        await mill.drain(handlers, { for: '1m' })
+      }
+      expect(charges).toBe(expected)
+      expect(mistakes).toMatchObject(warns ? [{ code, kind: 'order' }] : [])
+    },
+  )
+})
+
+describe('progress-erased', () => {
+  const code = 'progress-erased'
+  describe.each(['duplicate', 'rerun'])('a %s', (origin) => {
+    test.each([
+      ['the same input', 1, true],
+      ['keep', 2, false],
+      ['another input', 1, false],
+      ['an unchanged carry', 0, false],
+      ['allow', 1, false],
+    ])('with %s is followed by page %i; warns: %s', async (variant, page, warns) => {
+      const { mistakes, logger } = recordMistakes()
+      await using mill = await testMill({ logger, allow: allowIf(variant, code) })
+      const sync = defineJob('sync', {
+        input: typed<string>(),
+        carry: { page: 0 },
+        dedup: { key: 'key', scope: 'live', rerun: true },
+        merge: variant === 'keep' ? 'keep' : undefined,
+      })
+      const repeat = () => mill.enqueue(sync, variant === 'another input' ? 'b' : 'a')
+      const pages: number[] = []
+      const handlers = defineHandlers().handle(sync, async (_, run) => {
+        if (variant !== 'an unchanged carry') run.carry.page += 1
+        pages.push(run.carry.page)
+        if (pages.length > 1) return undefined
+        if (origin === 'rerun') await repeat()
+        return run.pause({ for: '1h' })
+      })
+      await mill.enqueue(sync, 'a')
+      await mill.drain(handlers, { for: '1m' })
+      if (origin === 'duplicate') await repeat()
+      await mill.drain(handlers, { for: '2h' })
+      expect(pages[1]).toBe(page)
+      expect(mistakes).toMatchObject(warns ? [{ code, kind: 'sync' }] : [])
+    })
+  })
+
+  test.each([
+    ['a schedule', 0, true],
+    ['keep', 1, false],
+    ['a call', 0, false],
+    ['allow', 0, false],
+  ])('with %s, a failed job keeps %i failures; warns: %s', async (variant, failures, warns) => {
+    const { mistakes, logger } = recordMistakes()
+    await using context = await setup({ logger })
+    const { mill, sql } = context
+    const sync = defineJob('sync', { dedup: 'key', merge: variant === 'keep' ? 'keep' : undefined })
+    const { id } = await mill.enqueue(sync)
+    await mill.queues.pause('default')
+    await sql.query('update ready set run = 1, failures = 1')
+    if (variant === 'a call') await mill.enqueue(sync)
+    else await mill.schedule('sync', { every: '1h', kind: sync })
+    await sql.query("update schedules set next_fire_at = next_fire_at - interval '1 hour'")
+    await mill
+      .worker()
+      .handle(sync, () => {}, { allow: allowIf(variant, code) })
+      .start()
+    await until(
+      async () => (await sql.query("select from journal where outcome = 'merged'")).rows.length > 0,
+    )
+    expect(await mill.jobs.get(id)).toMatchObject({ failures })
+    expect(mistakes).toMatchObject(warns ? [{ code, kind: 'sync', id }] : [])
+  })
+})
+
+describe('retry-from-keeps-carry', () => {
+  const code = 'retry-from-keeps-carry'
+  test.each([
+    ['a changed carry', 1, true, 'write'],
+    ['only steps', 2, false, 'write'],
+    ['a new job', 2, false, undefined],
+    ['no completed step to repeat', 1, false, 'review'],
+    ['no from', 1, false, undefined],
+    ['allow', 1, false, 'write'],
+  ])('with %s, the step runs %i times; warns: %s', async (variant, expected, warns, from) => {
+    const { mistakes, logger } = recordMistakes()
+    await using mill = await testMill({ logger, allow: allowIf(variant, code) })
+    const book = defineJob('book', { carry: { isWritten: false } })
+    let writes = 0
+    const handlers = defineHandlers().handle(book, async (_, run) => {
+      if (!run.carry.isWritten) await run.step('write', () => (writes += 1))
+      run.carry.isWritten = variant !== 'only steps'
+      await run.checkpoint()
+      await run.step('review', () => Promise.reject(new GiveUp('rejected')))
+    })
+    const { id } = await mill.enqueue(book)
+    await mill.drain(handlers)
+    await (variant === 'a new job' ? mill.enqueue(book) : mill.jobs.retry(id, { from }))
+    await mill.drain(handlers)
+    expect(writes).toBe(expected)
+    expect(mistakes).toMatchObject(warns ? [{ code, kind: 'book', id }] : [])
+  })
+})
+
+describe('lock-after-timeout', () => {
+  const code = 'lock-after-timeout'
+  test.each([
+    ['a run', 'rejected', true],
+    ['a step', 'rejected', true],
+    ['run.defer', 'fulfilled', false],
+    ['AsyncResource.bind', 'fulfilled', false],
+    ['a call that waits already', 'rejected', false],
+    ['allow', 'rejected', false],
+  ])('with %s, a lock is %s after the timeout; warns: %s', async (variant, status, warns) => {
+    const { mistakes, logger } = recordMistakes()
+    await using context = await setup({ logger })
+    const { mill } = context
+    const slow = defineJob('slow', {
+      timeout: variant === 'a step' ? '1h' : 20,
+      retry: { failures: 1 },
+    })
+    const isWaiting = variant === 'a call that waits already'
+    if (isWaiting) await mill.lock('account', { ttl: '1m' })
+    let results: readonly object[] = []
+    async function useLock(): Promise<void> {
+      results = await Promise.allSettled([mill.withLock('account', { ttl: '1m' }, () => {})])
+    }
+    const callback = variant === 'AsyncResource.bind' ? AsyncResource.bind(useLock) : useLock
+    const worker = mill.worker().handle(
+      slow,
+      async (_, run) => {
+        if (variant === 'a step')
+          return run.step('slow', (_key, { signal }) => once(signal, 'abort').then(useLock), {
+            timeout: 20,
+          })
+        if (variant === 'run.defer') run.defer(useLock)
+        if (!isWaiting) await once(run.signal, 'abort')
+        return variant === 'run.defer' ? undefined : callback()
+      },
+      { allow: allowIf(variant, code) },
+    )
+    await mill.enqueue(slow)
+    await worker.start()
+    await until(() => results.length > 0)
+    expect(results).toMatchObject([{ status }])
+    expect(mistakes).toMatchObject(warns ? [{ code, kind: 'slow', lock: 'account' }] : [])
+  })
+})
