@@ -19,7 +19,7 @@ afterAll(() => app[Symbol.dispose]())
 const IMPORT = `
 import assert from 'node:assert'
 import { defineHandlers, defineJob, typed } from 'millrace'
-import { runHandler, testMill } from 'millrace/testing'`
+import { crashTest, fakeEffect, runHandler, testMill } from 'millrace/testing'`
 
 // Fake timers come first, so that the embedded database starts under them.
 const TESTS = `
@@ -66,6 +66,39 @@ test('timers are faked while the client is open', async () => {
   await next.close()
 })`
 
+const CRASH_TESTS = `
+const pay = defineJob('pay')
+const crashTestOf = (handler, faults) => crashTest(async (mill) => {
+  const charge = fakeEffect('charge')
+  await mill.enqueue(pay, undefined, { delay: '1h' })
+  await mill.drain(defineHandlers().handle(pay, (input, run) => handler(charge, run)), { for: '1d' })
+  assert.equal(charge.applied.join(), '500')
+}, { now: new Date('2100-01-01T09:00:00Z'), faults, timeout: '1m' })
+
+for (const isFake of [true, false]) {
+  test('crashTest with ' + (isFake ? 'fake' : 'real') + ' timers', async () => {
+    if (isFake) fake()
+    else real()
+    const dateBefore = Date
+    const withKey = (charge, run) => charge(500, run.id)
+    assert.equal((await crashTestOf(withKey)).cases, 10)
+    const withoutKey = (charge) => charge(500)
+    await assert.rejects(crashTestOf(withoutKey, ['crash']), {
+      reason: 'assertion',
+      caseId: 'crash:pay/fake/2',
+      message: /a crash after 'charge' took effect.*500,500/s,
+    })
+    const withLateFee = (charge, run) => charge(new Date() > run.createdAt ? 550 : 500, run.id)
+    await assert.rejects(crashTestOf(withLateFee, ['clock']), {
+      reason: 'assertion',
+      caseId: 'clock',
+      message: /550/,
+    })
+    assert.equal(Date, dateBefore)
+    real()
+  })
+}`
+
 const fakesOf = (name: string): string => `
 const fake = () => ${name}.useFakeTimers()
 const real = () => ${name}.useRealTimers()
@@ -98,9 +131,9 @@ test.each([
   ['node', 'cjs'],
   ['node', 'mjs'],
 ] as const)(
-  '%s runs a .%s file with fake and real timers, embedded and on a server',
+  '%s runs testMill and crashTest in a .%s file, with fake and real timers',
   async (runner, extension) => {
-    const text = HEADS[runner] + IMPORT + TESTS
+    const text = HEADS[runner] + IMPORT + TESTS + CRASH_TESTS
     const required = text.replaceAll(
       /^import (?:\* as )?(.+) from (.+)$/gm,
       'const $1 = require($2)',
@@ -112,7 +145,7 @@ test.each([
     const flags = name === 'jest.test.mjs' ? ['--experimental-vm-modules'] : []
     const args = ['--liftoff-only', ...flags, ...COMMANDS[runner], name]
     const out = run('node', args, { cwd: app.folder, env })
-    expect(out).toMatch(/"numPassedTests":5,|^# pass 5$/m)
+    expect(out).toMatch(/"numPassedTests":7,|^# pass 7$/m)
   },
 )
 
