@@ -1,0 +1,82 @@
+// @module-tag slow
+import { defineHandlers, defineJob } from 'millrace'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { EXAMPLE_SCENARIOS } from '../../examples/crash-scenarios.ts'
+import { runProgram } from '../../support/program.ts'
+import { JOB_SCENARIOS } from './job-scenarios.ts'
+import { MIGRATION_SCENARIOS } from './migration-scenarios.ts'
+import { parseCode } from './parse.ts'
+import { runScenario } from './scenario.ts'
+import { filesIn, findSource, sourcesIn } from './sources.ts'
+import type { Location, Source } from './sources.ts'
+import { WORKFLOW_SCENARIOS } from './workflow-scenarios.ts'
+
+const HANDLER_CODE =
+  /\.(?:handle|handleMany|deliver|consume)[(<]|@(?:Handle|HandleMany|Deliver)\(|\brun\.\w+[(<]/
+
+const NOT_A_JOB = 'crashTest disturbs jobs, not the consumers of streams.'
+const OWN_CONNECTION = 'crashTest does not support run.transaction(db, fn).'
+
+const EXEMPTIONS: readonly (readonly [Location, reason: string])[] = [
+  [['docs/guide/nestjs.md', 'run.transaction(this.txHost'], OWN_CONNECTION],
+  [['docs/guide/transactions.md', 'run.transaction(sql'], OWN_CONNECTION],
+  [['docs/guide/streams-and-projections.md', 'insert into totals'], NOT_A_JOB],
+  [['docs/guide/streams-and-projections.md', 'update documents'], NOT_A_JOB],
+  [['docs/guide/workflows.md', '// crash.mts'], 'It kills its own process.'],
+  [['examples/ai-report/README.md', 'run.patched('], 'It is an edit of report.ts for a deploy.'],
+]
+
+// The blocks of this page are tests themselves.
+const TESTING_GUIDE = 'docs/guide/testing.md'
+
+/** A page that quotes an example has the same handler, which needs only one scenario. */
+function handlerOf({ code }: Source): string {
+  const { handlers, body } = parseCode(code)
+  // The compiler adds a number to a name that shadows another.
+  return (handlers.join('\n') || body).replaceAll(/(?<=[a-z])\d\b/g, '')
+}
+
+test('each handler of the README, the guide and the examples has a scenario or an exemption', () => {
+  const scenarios = [JOB_SCENARIOS, MIGRATION_SCENARIOS, WORKFLOW_SCENARIOS, EXAMPLE_SCENARIOS]
+  const tested = new Set(scenarios.flat().map(({ at }) => handlerOf(findSource(at))))
+  const untested = ['README.md', ...filesIn('docs/guide'), ...filesIn('examples')]
+    .filter((path) => path !== TESTING_GUIDE)
+    .flatMap(sourcesIn)
+    .filter((source) => HANDLER_CODE.test(source.code) && !tested.has(handlerOf(source)))
+  expect(linesOf(untested)).toEqual(linesOf(EXEMPTIONS.map(([at]) => findSource(at))))
+})
+
+function linesOf(sources: readonly Source[]): readonly string[] {
+  return sources.map(({ path, line }) => `${path}:${line}`).toSorted()
+}
+
+test('a scenario reports a mistake that crashTest only prints', async () => {
+  const write = vi.spyOn(process.stderr, 'write').mockReturnValue(true)
+  onTestFinished(() => write.mockRestore())
+  const approval = defineJob('approval')
+  const handlers = defineHandlers().handle(approval, async (_input, run) => {
+    await run.enqueue(defineJob('request'))
+    await run.sleep('wait', '1h')
+  })
+  const mistakes = await runScenario({
+    title: 'a follow-up precedes a sleep',
+    at: ['examples/hello.ts'],
+    async run(mill) {
+      await mill.enqueue(approval)
+      await mill.drain(handlers)
+    },
+  })
+  expect(mistakes).toContain('follow-up-before-wait (undisturbed)')
+})
+
+test.each(['open', 'testMill'])(
+  'a mistake on a client from %s() is in the error output of a runnable block',
+  async (open) => {
+    const { err } = await runProgram(`
+      import { defineJob, open } from 'millrace'
+      import { testMill } from 'millrace/testing'
+      await using mill = await ${open}()
+      await mill.enqueue(defineJob('late'), undefined, { delay: '2h', expires: new Date(Date.now() + 60_000) })`)
+    expect(err).toContain('code="expires-before-due"')
+  },
+)

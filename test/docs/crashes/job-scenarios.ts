@@ -1,0 +1,371 @@
+import { Injectable } from '@nestjs/common'
+import type { OutboxDefinition } from 'millrace'
+import { HandleMany } from 'millrace/nestjs'
+import { crashPoint, fakeEffect } from 'millrace/testing'
+import { expect } from 'vitest'
+import { loadCode } from './load.ts'
+import {
+  abortable,
+  assertAtLeastOnce,
+  fakeConsole,
+  fakePartner,
+  finish,
+  outputOf,
+  providerHandlers,
+} from './scenario.ts'
+import type { Scenario } from './scenario.ts'
+
+interface CallOptions {
+  readonly idempotencyKey?: string
+  readonly signal?: AbortSignal
+}
+
+export const JOB_SCENARIOS: readonly Scenario[] = [
+  {
+    title: 'the welcome is printed at least once',
+    at: ['README.md', '.handle(welcome'],
+    async run(mill, load) {
+      const output = fakeConsole()
+      const code = load({ console: output })
+      await mill.enqueue(code.get('welcome'), { email: 'ada' })
+      await finish(mill, code.handlers())
+      assertAtLeastOnce(output.lines, ['Welcome, ada'])
+    },
+  },
+  {
+    title: 'the greeting is the result',
+    at: ['docs/guide/getting-started.md', '.handle(greet'],
+    async run(mill, load) {
+      const code = load()
+      const { id } = await mill.enqueue(code.get('greet'), { name: 'Ada' })
+      await finish(mill, code.handlers())
+      expect(await mill.jobs.get(id)).toMatchObject({ result: 'Hello, Ada!' })
+    },
+  },
+  {
+    title: 'the worker sends at least once',
+    at: ['docs/guide/getting-started.md', '// worker.ts'],
+    async run(mill, load) {
+      const output = fakeConsole()
+      const sendWelcome = loadCode(['docs/guide/getting-started.md', '// jobs.ts']).get(
+        'sendWelcome',
+      )
+      const code = load({ console: output, sendWelcome })
+      await mill.enqueue(sendWelcome, { email: 'ada' })
+      await finish(mill, code.handlers())
+      expect(output.lines.at(-1)).toContain('mail to ada')
+    },
+  },
+  {
+    title: 'a rejected document is indexed later',
+    at: ['docs/guide/batches.md', '.handleMany('],
+    async run(mill, load) {
+      const add = fakeEffect('add')
+      const busy = new Set(['b'])
+      async function indexOne(id: string) {
+        if (busy.delete(id)) return { error: 'busy' }
+        await add(id)
+        return {}
+      }
+      const bulk = (ids: string[], { signal }: CallOptions) =>
+        abortable(signal, () => Promise.all(ids.map(indexOne)))
+      const code = load({ search: { bulk } })
+      await mill.enqueue(code.get('index'), { documentId: 'a' })
+      await mill.enqueue(code.get('index'), { documentId: 'b' })
+      await finish(mill, code.handlers())
+      expect(new Set(add.applied)).toEqual(new Set(['a', 'b']))
+    },
+  },
+  {
+    title: 'a batch is indexed at least once',
+    at: ['docs/guide/nestjs.md', '@HandleMany('],
+    async run(mill, load) {
+      const add = fakeEffect('add')
+      const search = {
+        add: (ids: string[], { signal }: CallOptions) => abortable(signal, () => add(ids.join())),
+      }
+      const code = load({ search, Injectable, HandleMany })
+      await mill.enqueue(code.get('index'), { id: 'a' })
+      await finish(mill, await providerHandlers(code, 'SearchService'))
+      assertAtLeastOnce(add.applied, ['a'])
+    },
+  },
+  {
+    title: 'each page is rendered at least once',
+    at: ['docs/guide/cancelling.md', '.handle(report'],
+    async run(mill, load) {
+      const render = fakeEffect('render')
+      const code = load({
+        renderPage: (page: number, signal: AbortSignal) => abortable(signal, () => render(page)),
+      })
+      await mill.enqueue(code.get('report'), { pages: 2 })
+      await finish(mill, code.handlers())
+      assertAtLeastOnce(render.applied, [1, 2])
+    },
+  },
+  {
+    title: 'the count of the thread is the result',
+    at: ['docs/guide/cpu-heavy-work.md', '.handle(primes'],
+    async run(mill, load) {
+      const count = fakeEffect('count', () => 4)
+      const run = (input: unknown, { signal }: CallOptions) => abortable(signal, () => count(input))
+      const code = load({ pool: { run } })
+      const { id } = await mill.enqueue(code.get('primes'), { below: 10 })
+      await finish(mill, code.handlers())
+      expect(await mill.jobs.get(id)).toMatchObject({ result: 4 })
+    },
+  },
+  {
+    title: 'the hook stores the status at least once',
+    at: ['docs/guide/hooks.md', '.handle(markFailed'],
+    async run(mill, load) {
+      const store = fakeEffect('store')
+      const code = load({
+        setStatus: (video: string, status: string) => store(`${video} ${status}`),
+      })
+      const { id } = await mill.enqueue(code.get('transcode'), { video: 'cat' })
+      await mill.jobs.cancel(id)
+      await finish(mill, code.handlers())
+      assertAtLeastOnce(store.applied, ['cat cancelled'])
+    },
+  },
+  {
+    title: 'a reader keeps each token once',
+    at: ['docs/guide/live-output.md', '.handle(report'],
+    async run(mill, load) {
+      const code = load()
+      const { id } = await mill.enqueue(code.get('report'), { owner: 'ada' })
+      await finish(mill, code.handlers())
+      expect(await outputOf(mill, id)).toEqual(['Hello', ', ', 'Ada'])
+    },
+  },
+  {
+    title: 'a reader keeps the text of the child once',
+    at: ['docs/guide/live-output.md', '.handle(ask'],
+    async run(mill, load) {
+      const code = load()
+      const { id } = await mill.enqueue(code.get('article'), 'mills')
+      await finish(mill, code.handlers())
+      expect(await outputOf(mill, id)).toEqual(['All about mills'])
+    },
+  },
+  {
+    title: 'the line is logged at least once',
+    at: ['docs/guide/looking-inside.md', 'run.log('],
+    async run(mill, load) {
+      const code = load()
+      const { id } = await mill.enqueue(code.get('charge'), { invoice: 'A' })
+      await finish(mill, code.handlers())
+      const lines: string[] = []
+      for await (const { text } of mill.jobs.log(id)) lines.push(text)
+      assertAtLeastOnce(lines, ['charging A'])
+    },
+  },
+  {
+    title: 'messages take effect once, in order',
+    at: ['docs/guide/outbox-to-http.md', '.deliver(webhooks'],
+    abort: 'after-grace',
+    async run(mill, load) {
+      const { post, fetch } = fakePartner(503)
+      const code = load({ fetch })
+      const messages = ['placed', 'paid'].map((status) => ({ order: 7, status }))
+      for (const message of messages)
+        await mill.send(code.get<OutboxDefinition>('webhooks'), message)
+      await finish(mill, code.handlers())
+      expect(post.applied).toEqual(messages.map((message) => JSON.stringify(message)))
+    },
+  },
+  {
+    title: 'no message overtakes a failed one',
+    at: ['docs/guide/outbox-to-http.md', '.deliver(updates'],
+    async run(mill, load) {
+      const output = fakeConsole()
+      const code = load({ console: output, requests: 0 })
+      for (const status of ['placed', 'paid'])
+        await mill.send(code.get<OutboxDefinition>('updates'), status)
+      await finish(mill, code.handlers())
+      expect(output.lines.join('')).toMatch(/^(request \d: placed){2,}(request \d: paid)+$/)
+    },
+  },
+  {
+    title: 'each page is imported at least once',
+    at: ['docs/guide/pause-and-carry.md', '.handle(importPages'],
+    async run(mill, load) {
+      const output = fakeConsole()
+      const code = load({ console: output })
+      await mill.enqueue(code.get('importPages'), { pages: 2 })
+      await finish(mill, code.handlers())
+      const pages = output.lines.map((line) => line.at(-1))
+      assertAtLeastOnce(pages, ['1', '2'])
+    },
+  },
+  {
+    title: 'polling ends with the URL',
+    at: ['docs/guide/pause-and-carry.md', '.handle(awaitExport'],
+    async run(mill, load) {
+      let polls = 0
+      const status = fakeEffect('status', () => ({ url: ++polls > 1 ? '/a.csv' : null }))
+      const code = load({ exporter: { status } })
+      const { id } = await mill.enqueue(code.get('awaitExport'), { exportId: 'a' })
+      await finish(mill, code.handlers())
+      expect(await mill.jobs.get(id)).toMatchObject({ result: { url: '/a.csv' } })
+    },
+  },
+  {
+    title: 'each row is copied at least once',
+    at: ['docs/guide/pause-and-carry.md', '.handle(copyRows'],
+    async run(mill, load) {
+      const copied: number[] = []
+      async function copyRow({ id }: { id: number }) {
+        copied.push(id)
+        // The recipe saves a checkpoint after row 1 000.
+        if (id >= 1_000) await crashPoint('after the copy')
+      }
+      const ids = Array.from({ length: 1_002 }, (_, index) => index + 1)
+      const code = load({
+        copyRow,
+        rowsAfter: (last: number) => ids.slice(last).map((id) => ({ id })),
+      })
+      await mill.enqueue(code.get('copyRows'), { total: ids.length })
+      await finish(mill, code.handlers())
+      assertAtLeastOnce(copied, ids)
+    },
+  },
+  {
+    title: 'each row gets one job',
+    at: ['docs/guide/pause-and-carry.md', '.handle(notifyAll'],
+    async run(mill, load) {
+      const rows = [{ id: 1 }, { id: 2 }]
+      async function* rowsAfter(last: number) {
+        for (const row of rows.slice(last)) {
+          await crashPoint('reading a row')
+          yield row
+        }
+      }
+      const code = load({ rowsAfter })
+      await mill.enqueue(code.get('notifyAll'), undefined)
+      await mill.drain(code.handlers(), { for: '1h' })
+      expect(await mill.enqueued(code.get('notify'))).toEqual(rows)
+    },
+  },
+  {
+    title: 'each kind runs at least once',
+    at: ['docs/guide/priorities-and-caps.md', '.handle(welcome'],
+    async run(mill, load) {
+      const output = fakeConsole()
+      const code = load({ console: output })
+      for (const kind of ['welcome', 'digest', 'resize']) await mill.enqueue(code.get(kind), 'a')
+      await finish(mill, code.handlers())
+      expect(new Set(output.lines)).toEqual(new Set(['Welcome, a', 'Digest for a', 'Resizing a']))
+    },
+  },
+  {
+    title: 'a busy page is fetched, and a missing one is dead',
+    at: ['docs/guide/retries-and-giving-up.md', '.handle(fetchPage'],
+    async run(mill, load) {
+      const code = load()
+      const busy = await mill.enqueue(code.get('fetchPage'), { path: '/busy' })
+      const gone = await mill.enqueue(code.get('fetchPage'), { path: '/gone' })
+      await mill.drain(code.handlers(), { for: '1h' })
+      expect(await mill.jobs.get(busy.id)).toMatchObject({ state: 'completed' })
+      expect(await mill.jobs.get(gone.id)).toMatchObject({ state: 'dead' })
+    },
+  },
+  {
+    title: 'the bank charges once',
+    at: ['docs/guide/retries-and-giving-up.md', 'bank.charge('],
+    async run(mill, load) {
+      const debit = fakeEffect('debit')
+      const charge = ({ cents, idempotencyKey, signal }: CallOptions & { cents: number }) =>
+        abortable(signal, () => debit(cents, idempotencyKey))
+      const code = load({ bank: { charge } })
+      await mill.enqueue(code.get('charge'), { invoice: 'A', cents: 500 })
+      await finish(mill, code.handlers())
+      expect(debit.applied).toEqual([500])
+    },
+  },
+  {
+    title: 'each page is written, and at most one twice',
+    at: ['docs/guide/shutdown.md', '.handle(report'],
+    async run(mill, load) {
+      const write = fakeEffect('write')
+      const code = load({
+        writePage: (page: number, signal: AbortSignal) => abortable(signal, () => write(page)),
+      })
+      await mill.enqueue(code.get('report'), { pages: 2 })
+      await finish(mill, code.handlers())
+      assertAtLeastOnce(write.applied, [0, 1])
+      expect(write.applied.length).toBeLessThanOrEqual(3)
+    },
+  },
+  {
+    title: 'a limited request is sent at least once',
+    at: ['docs/guide/tenants-and-limits.md', '.handle(sync'],
+    async run(mill, load) {
+      const { post, fetch } = fakePartner(429, 500)
+      const code = load({ fetch, url: '/sync' })
+      const input = { tenant: 'acme', page: 1 }
+      await mill.enqueue(code.get('sync'), input)
+      await finish(mill, code.handlers())
+      assertAtLeastOnce(post.applied, [JSON.stringify(input)])
+    },
+  },
+  {
+    title: 'the traced mail is sent at least once',
+    at: ['docs/guide/tracing.md', '.handle(welcome'],
+    async run(mill, load) {
+      const sendMail = fakeEffect('sendMail')
+      const code = load({ sendMail })
+      await mill.enqueue(code.get('welcome'), { email: 'ada' })
+      await finish(mill, code.handlers())
+      assertAtLeastOnce(sendMail.applied, ['ada'])
+    },
+  },
+  {
+    title: 'the traced order takes effect once',
+    at: ['docs/guide/tracing.md', '.deliver(webhooks'],
+    async run(mill, load) {
+      const { post, fetch } = fakePartner()
+      const code = load({ fetch })
+      await mill.send(code.get<OutboxDefinition>('webhooks'), { order: 7 })
+      await finish(mill, code.handlers())
+      expect(post.applied).toEqual(['{"order":7}'])
+    },
+  },
+  {
+    title: 'the account is credited once',
+    at: ['docs/guide/transactions.md', 'run.transaction(async'],
+    async run(mill, load) {
+      await mill.query('create table accounts (id int, balance int)')
+      await mill.query('insert into accounts values ($1, 1000)', [7])
+      const code = load()
+      await mill.enqueue(code.get('credit'), { account: 7, cents: 500 })
+      await finish(mill, code.handlers())
+      const { rows } = await mill.query('select balance from accounts')
+      expect(rows).toEqual([{ balance: 1500 }])
+    },
+  },
+  {
+    title: 'the follow-up is enqueued once',
+    at: ['docs/guide/transactions.md', 'run.enqueue(sendTracking'],
+    async run(mill, load) {
+      const code = load()
+      await mill.enqueue(code.get('ship'), { order: 7 })
+      await mill.drain(code.handlers())
+      expect(await mill.enqueued(code.get('sendTracking'))).toEqual([{ order: 7 }])
+    },
+  },
+  {
+    title: 'the mail is sent at least once',
+    at: ['docs/guide/workers.md', '.handle(welcome'],
+    async run(mill, load) {
+      const send = fakeEffect('send')
+      const code = load({
+        sendMail: (to: string, { signal }: CallOptions) => abortable(signal, () => send(to)),
+      })
+      await mill.enqueue(code.get('welcome'), { to: 'ada' })
+      await finish(mill, code.handlers())
+      assertAtLeastOnce(send.applied, ['ada'])
+    },
+  },
+]

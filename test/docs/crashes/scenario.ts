@@ -1,0 +1,123 @@
+import { defineHandlers } from 'millrace'
+import type { FollowData, Handlers, JobKind, KindTypes } from 'millrace'
+import { crashTest, fakeEffect } from 'millrace/testing'
+import type { CrashMill, CrashTestOptions, FakeEffect } from 'millrace/testing'
+import { expect } from 'vitest'
+import { noticeChannel } from '../../../src/core/contracts/telemetry.ts'
+import { isMistakeCode } from '../../../src/core/mistakes.ts'
+import type { Schema } from '../../../src/core/schema.ts'
+import { decoratedMethods } from '../../../src/nestjs/decorators.ts'
+import { loadCode } from './load.ts'
+import type { Fakes, LoadedCode } from './load.ts'
+import { findSource } from './sources.ts'
+import type { Location } from './sources.ts'
+
+/** A crash test of a handler in the manual or the examples. */
+export interface Scenario extends Pick<CrashTestOptions, 'abort'> {
+  readonly title: string
+  readonly at: Location
+  run(mill: CrashMill, load: (fakes?: Fakes) => LoadedCode): Promise<void>
+}
+
+/** A kind that accepts any signal. */
+export type Workflow = JobKind<KindTypes & { signals: Record<string, Schema> }>
+
+// A handler without these cannot tell a deploy or an error from a crash, and each case costs CI time.
+const OBSERVES_FAULTS =
+  /\{ signal \}|, signal|\b(?:run\.signal|catch|finally|carry|emit|transaction|run\.enqueue|deliver|failures: 1)\b/
+
+function faultsFor(at: Location): CrashTestOptions['faults'] {
+  const needsAll =
+    process.env['MILLRACE_ALL_FAULTS'] === '1' || OBSERVES_FAULTS.test(findSource(at).code)
+  return needsAll ? undefined : ['crash', 'clock']
+}
+
+/** Throws if a case fails. Returns the mistakes that were warned about, each with its case. */
+export async function runScenario({ at, run, abort }: Scenario): Promise<readonly string[]> {
+  const mistakes: string[] = []
+  let caseId: string | null = null
+  function collect(notice: unknown): void {
+    const code: unknown = Object(notice).facts?.code
+    if (isMistakeCode(code)) mistakes.push(`${code} (${caseId ?? 'undisturbed'})`)
+  }
+
+  noticeChannel.subscribe(collect)
+  try {
+    await crashTest(
+      (mill, { id }) => {
+        caseId = id
+        return run(mill, (fakes) => loadCode(at, fakes))
+      },
+      { abort, faults: faultsFor(at), timeout: '1m' },
+    )
+  } finally {
+    noticeChannel.unsubscribe(collect)
+  }
+  return mistakes
+}
+
+/** Drains, and asserts that no job is unfinished or dead. */
+export async function finish(
+  mill: CrashMill,
+  handlers: readonly Handlers<string>[],
+): Promise<void> {
+  await mill.drain(handlers, { for: '100d' })
+  await mill.assertNoLeaks()
+}
+
+/** Asserts that each value occurred, in this order, and no other. Repetitions are allowed. */
+export function assertAtLeastOnce(actual: readonly unknown[], expected: readonly unknown[]): void {
+  expect([...new Set(actual)]).toEqual(expected)
+}
+
+/** Like `fetch`, it rejects if the signal aborts before the response, even after the effect. */
+export async function abortable<Result>(
+  signal: AbortSignal | null | undefined,
+  call: () => Promise<Result>,
+): Promise<Result> {
+  signal?.throwIfAborted()
+  const result = await call()
+  signal?.throwIfAborted()
+  return result
+}
+
+export function fakeConsole(): { readonly lines: readonly string[]; log(line: string): void } {
+  const lines: string[] = []
+  return { lines, log: (line) => void lines.push(line) }
+}
+
+/** A partner that responds with these statuses first. It applies a body once per idempotency key. */
+export function fakePartner(...statuses: number[]): { post: FakeEffect; fetch: typeof fetch } {
+  const post = fakeEffect('post')
+  return {
+    post,
+    async fetch(url, { body, headers, signal } = {}) {
+      const status = statuses.shift() ?? 200
+      const key = new Headers(headers).get('idempotency-key') ?? undefined
+      if (status === 200) await abortable(signal, () => post(body ?? url, key))
+      return new Response(null, { status, headers: { 'retry-after': '30' } })
+    },
+  }
+}
+
+/** The chunks that a reader of a finished job keeps. */
+export async function outputOf(mill: CrashMill, id: string): Promise<unknown[]> {
+  let kept: FollowData[] = []
+  for await (const event of mill.jobs.follow(id)) {
+    if (event.type === 'data') kept.push(event)
+    if (event.type === 'reset')
+      kept = kept.filter(({ segment, index }) => segment !== event.segment || index < event.from)
+  }
+  return kept.map(({ data }) => data)
+}
+
+/** The handlers of a Nest provider without dependencies. */
+export async function providerHandlers(
+  code: LoadedCode,
+  name: string,
+): Promise<Handlers<string>[]> {
+  const provider = await code.execute<object>(undefined, `new ${name}()`)
+  return decoratedMethods(provider).map(({ addTo, method }) =>
+    addTo(defineHandlers(), Reflect.get(provider, method).bind(provider)),
+  )
+}

@@ -1,0 +1,8 @@
+// @module-tag slow
+import { expect, test } from 'vitest'
+import { runScenario } from './scenario.ts'
+import { WORKFLOW_SCENARIOS } from './workflow-scenarios.ts'
+
+test.each(WORKFLOW_SCENARIOS)('$at.0: $title', async (scenario) => {
+  expect(await runScenario(scenario)).toEqual([])
+})
