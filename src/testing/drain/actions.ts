@@ -1,4 +1,6 @@
 import { toArrayLiteral } from '../../core/array-literal.ts'
+import { createWarnOnce } from '../../core/warn.ts'
+import { warnAboutSuperseded } from '../../jobs/dedup/dedup-warnings.ts'
 import { supersedeJobs } from '../../jobs/dedup/admission-statements.ts'
 import { releaseReruns } from '../../jobs/dedup/rerun-statements.ts'
 import { takeTurns } from '../../outbox/turn-statements.ts'
@@ -53,6 +55,7 @@ export function createDrainActions({
   const { clock, events, lane, lostClaims } = shared
   const kinds = new Map([...setup.kinds].map(([name, { kind }]) => [name, kind]))
   const workflows = { ...shared, runner: lane, isStopped: () => false }
+  const warnOnce = createWarnOnce(executor, worker, setup.kinds)
   let last: DrainAction | undefined
 
   /** An action that comes twice in a row has changed nothing. */
@@ -94,13 +97,14 @@ export function createDrainActions({
       // A worker of the test may have been faster.
       if (row === undefined || (row.next_fire_at ?? 0) > clock.now()) return true
       const fire = dueFire(row, clock.now())
-      const firing = { executor, hintUntil, kinds, write: context.writeJob }
+      const firing = { executor, hintUntil, kinds, warnOnce, write: context.writeJob }
       if (row.dedup_key !== null) return (await fireKeyed(fire, firing)) !== undefined
       return (await firePlain([fire], lane, firing)).length > 0
     },
     async supersede(action) {
       const superseded = await lane.run(supersedeJobs, { ids: toArrayLiteral([action.subject]) })
       emitCancelled(events, superseded)
+      warnAboutSuperseded(superseded, warnOnce)
       return isNew(action) || superseded.length > 0
     },
     // The statement that finds this action has performed it.
@@ -115,7 +119,7 @@ export function createDrainActions({
         ...context,
         worker,
         lostClaims,
-        admit: createAdmission({ worker, executor, hintUntil, onHeld: () => (hasRefused = true) }),
+        admit: createAdmission({ worker, executor, hintUntil, warnOnce, onHeld: () => (hasRefused = true) }),
         limits,
         space: spaceOf([queue], [handled.kind]),
         // Only a claimer that searches charges a group for its turn.
