@@ -30,7 +30,7 @@ If your code is intended, pass the warning's code in \`allow\`, as in \`allow: [
 
 | Option of | Silences |
 | --- | --- |
-| \`open\`, \`openFleet\`, \`testMill\`, \`MillraceModule\` | The client and its workers |
+| \`open\`, \`openFleet\`, \`testMill\`, \`crashTest\`, \`MillraceModule\` | The client and its workers |
 | \`handle\`, \`handleMany\`, \`deliver\`, and their NestJS decorators | The worker's warnings about that kind, and a client's warnings inside its runs |
 | \`defineHandlers\` | The same, for each handler of the list |
 | \`runHandler\` | That run |

@@ -79,6 +79,21 @@ test('a client and a batch handler silence only the codes that they allow', asyn
   expect(warnings).toMatchObject([{ code: 'ineffective-filter' }])
 })
 
+test('a drain reports a schedule that erases a carry, unless the handler allows it', async () => {
+  const warnings = printed()
+  await using mill = await testMill()
+  const sync = defineJob('sync', { dedup: 'all', carry: 0 })
+  function page(_input: unknown, run: Run<typeof sync>) {
+    run.carry += 1
+    return run.pause({ for: '1d' })
+  }
+  await mill.schedule('hourly', { every: '1h', kind: sync })
+  await mill.drain(defineHandlers({ allow: ['progress-erased'] }).handle(sync, page), { for: '3h' })
+  expect(warnings).toEqual([])
+  await mill.drain(defineHandlers().handle(sync, page), { for: '2d' })
+  expect(warnings).toMatchObject([{ code: 'progress-erased', kind: 'sync' }])
+})
+
 test('runHandler prints a mistake unless it is allowed', async () => {
   const warnings = printed()
   const handlers = defineHandlers().handle(ship, forgetAwait)

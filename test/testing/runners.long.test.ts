@@ -80,7 +80,7 @@ for (const isFake of [true, false]) {
     if (isFake) fake()
     else real()
     const dateBefore = Date
-    const withKey = (charge, run) => charge(500, run.id)
+    const withKey = (charge, run) => charge(500, { idempotencyKey: run.id })
     assert.equal((await crashTestOf(withKey)).cases, 10)
     const withoutKey = (charge) => charge(500)
     await assert.rejects(crashTestOf(withoutKey, ['crash']), {
@@ -88,7 +88,7 @@ for (const isFake of [true, false]) {
       caseId: 'crash:pay/fake/2',
       message: /a crash after 'charge' took effect.*500,500/s,
     })
-    const withLateFee = (charge, run) => charge(new Date() > run.createdAt ? 550 : 500, run.id)
+    const withLateFee = (charge, run) => charge(new Date() > run.createdAt ? 550 : 500, { idempotencyKey: run.id })
     await assert.rejects(crashTestOf(withLateFee, ['clock']), {
       reason: 'assertion',
       caseId: 'clock',

@@ -119,7 +119,13 @@ export function createDrainActions({
         ...context,
         worker,
         lostClaims,
-        admit: createAdmission({ worker, executor, hintUntil, warnOnce, onHeld: () => (hasRefused = true) }),
+        admit: createAdmission({
+          worker,
+          executor,
+          hintUntil,
+          warnOnce,
+          onHeld: () => (hasRefused = true),
+        }),
         limits,
         space: spaceOf([queue], [handled.kind]),
         // Only a claimer that searches charges a group for its turn.

@@ -1,8 +1,9 @@
 import { randomUUID } from 'node:crypto'
 import { describe, expect, test } from 'vitest'
+import { fakeService } from '../../support/fake-service.ts'
 import { defineHandlers, defineJob, typed } from '../../../src/index.ts'
 import type { Run } from '../../../src/index.ts'
-import { crashPoint, crashTest, fakeEffect } from '../../../src/testing/index.ts'
+import { crashPoint, crashTest } from '../../../src/testing/index.ts'
 import type { CrashFault, CrashScenario } from '../../../src/testing/index.ts'
 import { job, mail, scenarioOf } from './scenario.ts'
 
@@ -181,7 +182,7 @@ const RIGHT: Record<string, CrashScenario> = {
     ['sync'],
   ),
   'a child job': async (mill) => {
-    const send = fakeEffect<string>('send')
+    const send = fakeService<string>('send')
     const handlers = defineHandlers()
       .handle(job, (_input, run) => run.call(mail, 'a', { name: 'mail' }))
       .handle(mail, (text, run) => send(text, run.id))
@@ -191,7 +192,7 @@ const RIGHT: Record<string, CrashScenario> = {
     await mill.assertNoLeaks()
   },
   'an at-most-once step': async (mill) => {
-    const pay = fakeEffect<number>('pay')
+    const pay = fakeService<number>('pay')
     await mill.enqueue(job)
     const runs = await mill.drain(
       defineHandlers().handle(job, (_input, run) =>

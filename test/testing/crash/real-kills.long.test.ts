@@ -57,7 +57,7 @@ async function runWithSimulatedCrash(mode: Mode, point: string): Promise<unknown
         table: 'entries',
         call(call) {
           calls.push(call)
-          return service(call.name, call.key)
+          return service(call.name, { idempotencyKey: call.key })
         },
       })
       await mill.query(`create table entries ${COLUMNS}`)

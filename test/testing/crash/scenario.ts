@@ -1,8 +1,9 @@
 import { expect } from 'vitest'
+import { fakeService } from '../../support/fake-service.ts'
+import type { FakeService } from '../../support/fake-service.ts'
 import { defineHandlers, defineJob, typed } from '../../../src/index.ts'
 import type { JobKind, Run } from '../../../src/index.ts'
-import { fakeEffect } from '../../../src/testing/index.ts'
-import type { CrashMill, FakeEffect } from '../../../src/testing/index.ts'
+import type { CrashMill } from '../../../src/testing/index.ts'
 
 interface Types<Name, Input, Carry> {
   name: Name
@@ -23,7 +24,7 @@ export type JobHandler = (
   run: Run<typeof job>,
   world: {
     readonly mill: CrashMill
-    readonly api: FakeEffect<string>
+    readonly api: FakeService<string>
     readonly flags: Set<string>
   },
 ) => Promise<unknown>
@@ -31,7 +32,7 @@ export type JobHandler = (
 /** Runs one job, and expects it to complete. `expected`: its effects, and then the pending mails. */
 export function scenarioOf(handler: JobHandler, expected: readonly string[] = []) {
   return async (mill: CrashMill): Promise<void> => {
-    const world = { mill, api: fakeEffect<string>('api'), flags: new Set<string>() }
+    const world = { mill, api: fakeService<string>('api'), flags: new Set<string>() }
     const handlers = defineHandlers().handle(job, async (_input, run) => {
       await handler(run, world)
     })
