@@ -155,7 +155,9 @@ async function declarationText(reflection, node) {
 
 /** @param {string} text */
 async function formatMember(text) {
-  const lines = (await formatCode(`class C {\n${text}\n}`, 'declare ')).split('\n')
+  // A class cannot have a call signature.
+  const container = text.startsWith('(') ? 'interface' : 'class'
+  const lines = (await formatCode(`${container} C {\n${text}\n}`, 'declare ')).split('\n')
   return lines.slice(1, -1).join('\n').replaceAll(/^ {2}/gm, '')
 }
 
