@@ -12,10 +12,10 @@ const report = defineJob('report', {
 
 const handlers = defineHandlers().handle(report, async ({ pages }, run) => {
   while (run.carry.page < pages) {
+    run.signal.throwIfAborted() // releases the job without counting a failure
     await writePage(run.carry.page, run.signal)
     run.carry.page += 1
     await run.checkpoint()
-    run.signal.throwIfAborted() // releases the job without counting a failure
   }
 })
 // #endregion

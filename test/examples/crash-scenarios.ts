@@ -1,8 +1,9 @@
 import { Injectable } from '@nestjs/common'
 import { Handle } from 'millrace/nestjs'
-import { crashPoint, fakeEffect } from 'millrace/testing'
+import { crashPoint } from 'millrace/testing'
 import type { CrashMill } from 'millrace/testing'
 import { expect } from 'vitest'
+import { fakeService } from '../support/fake-service.ts'
 import { loadCode } from '../docs/crashes/load.ts'
 import {
   abortable,
@@ -18,7 +19,7 @@ export const EXAMPLE_SCENARIOS: readonly Scenario[] = [
     title: 'the published report is whole, and is what the reader approved',
     at: ['examples/ai-report/report.ts'],
     async run(mill, load) {
-      const write = fakeEffect('write')
+      const write = fakeService('write')
       const code = load({
         model: null,
         streamText: fakeStreamText(),

@@ -1,8 +1,9 @@
 import { Injectable } from '@nestjs/common'
 import type { OutboxDefinition } from 'millrace'
 import { HandleMany } from 'millrace/nestjs'
-import { crashPoint, fakeEffect } from 'millrace/testing'
+import { crashPoint } from 'millrace/testing'
 import { expect } from 'vitest'
+import { fakeService } from '../../support/fake-service.ts'
 import { loadCode } from './load.ts'
 import {
   abortable,
@@ -60,7 +61,7 @@ export const JOB_SCENARIOS: readonly Scenario[] = [
     title: 'a rejected document is indexed later',
     at: ['docs/guide/batches.md', '.handleMany('],
     async run(mill, load) {
-      const add = fakeEffect('add')
+      const add = fakeService('add')
       const busy = new Set(['b'])
       async function indexOne(id: string) {
         if (busy.delete(id)) return { error: 'busy' }
@@ -80,7 +81,7 @@ export const JOB_SCENARIOS: readonly Scenario[] = [
     title: 'a batch is indexed at least once',
     at: ['docs/guide/nestjs.md', '@HandleMany('],
     async run(mill, load) {
-      const add = fakeEffect('add')
+      const add = fakeService('add')
       const search = {
         add: (ids: string[], { signal }: CallOptions) => abortable(signal, () => add(ids.join())),
       }
@@ -94,7 +95,7 @@ export const JOB_SCENARIOS: readonly Scenario[] = [
     title: 'each page is rendered at least once',
     at: ['docs/guide/cancelling.md', '.handle(report'],
     async run(mill, load) {
-      const render = fakeEffect('render')
+      const render = fakeService('render')
       const code = load({
         renderPage: (page: number, signal: AbortSignal) => abortable(signal, () => render(page)),
       })
@@ -107,7 +108,7 @@ export const JOB_SCENARIOS: readonly Scenario[] = [
     title: 'the count of the thread is the result',
     at: ['docs/guide/cpu-heavy-work.md', '.handle(primes'],
     async run(mill, load) {
-      const count = fakeEffect('count', () => 4)
+      const count = fakeService('count', () => 4)
       const run = (input: unknown, { signal }: CallOptions) => abortable(signal, () => count(input))
       const code = load({ pool: { run } })
       const { id } = await mill.enqueue(code.get('primes'), { below: 10 })
@@ -119,7 +120,7 @@ export const JOB_SCENARIOS: readonly Scenario[] = [
     title: 'the hook stores the status at least once',
     at: ['docs/guide/hooks.md', '.handle(markFailed'],
     async run(mill, load) {
-      const store = fakeEffect('store')
+      const store = fakeService('store')
       const code = load({
         setStatus: (video: string, status: string) => store(`${video} ${status}`),
       })
@@ -204,7 +205,7 @@ export const JOB_SCENARIOS: readonly Scenario[] = [
     at: ['docs/guide/pause-and-carry.md', '.handle(awaitExport'],
     async run(mill, load) {
       let polls = 0
-      const status = fakeEffect('status', () => ({ url: ++polls > 1 ? '/a.csv' : null }))
+      const status = fakeService('status', () => ({ url: ++polls > 1 ? '/a.csv' : null }))
       const code = load({ exporter: { status } })
       const { id } = await mill.enqueue(code.get('awaitExport'), { exportId: 'a' })
       await finish(mill, code.handlers())
@@ -275,7 +276,7 @@ export const JOB_SCENARIOS: readonly Scenario[] = [
     title: 'the bank charges once',
     at: ['docs/guide/retries-and-giving-up.md', 'bank.charge('],
     async run(mill, load) {
-      const debit = fakeEffect('debit')
+      const debit = fakeService('debit')
       const charge = ({ cents, idempotencyKey, signal }: CallOptions & { cents: number }) =>
         abortable(signal, () => debit(cents, idempotencyKey))
       const code = load({ bank: { charge } })
@@ -288,7 +289,7 @@ export const JOB_SCENARIOS: readonly Scenario[] = [
     title: 'each page is written, and at most one twice',
     at: ['docs/guide/shutdown.md', '.handle(report'],
     async run(mill, load) {
-      const write = fakeEffect('write')
+      const write = fakeService('write')
       const code = load({
         writePage: (page: number, signal: AbortSignal) => abortable(signal, () => write(page)),
       })
@@ -314,7 +315,7 @@ export const JOB_SCENARIOS: readonly Scenario[] = [
     title: 'the traced mail is sent at least once',
     at: ['docs/guide/tracing.md', '.handle(welcome'],
     async run(mill, load) {
-      const sendMail = fakeEffect('sendMail')
+      const sendMail = fakeService('sendMail')
       const code = load({ sendMail })
       await mill.enqueue(code.get('welcome'), { email: 'ada' })
       await finish(mill, code.handlers())
@@ -359,7 +360,7 @@ export const JOB_SCENARIOS: readonly Scenario[] = [
     title: 'the mail is sent at least once',
     at: ['docs/guide/workers.md', '.handle(welcome'],
     async run(mill, load) {
-      const send = fakeEffect('send')
+      const send = fakeService('send')
       const code = load({
         sendMail: (to: string, { signal }: CallOptions) => abortable(signal, () => send(to)),
       })

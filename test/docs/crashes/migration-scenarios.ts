@@ -1,5 +1,5 @@
-import { fakeEffect } from 'millrace/testing'
 import { expect } from 'vitest'
+import { fakeService } from '../../support/fake-service.ts'
 import { assertAtLeastOnce, fakePartner, finish } from './scenario.ts'
 import type { Scenario } from './scenario.ts'
 
@@ -9,8 +9,8 @@ export const MIGRATION_SCENARIOS: readonly Scenario[] = [
     at: ['docs/guide/from-bullmq.md', '.handle(welcome'],
     abort: 'after-grace',
     async run(mill, load) {
-      const sendWelcome = fakeEffect('sendWelcome')
-      const sendDigest = fakeEffect('sendDigest')
+      const sendWelcome = fakeService('sendWelcome')
+      const sendDigest = fakeService('sendDigest')
       const code = load({ sendWelcome, sendDigest })
       await mill.enqueue(code.get('welcome'), { email: 'ada' })
       const { id } = await mill.enqueue(code.get('digest'), {})
@@ -37,7 +37,7 @@ export const MIGRATION_SCENARIOS: readonly Scenario[] = [
     title: 'each mail is sent once',
     at: ['docs/guide/from-dbos-and-inngest.md', '.handle(signup'],
     async run(mill, load) {
-      const send = fakeEffect('send')
+      const send = fakeService('send')
       const code = load({
         sendMail: (template: string, _email: string, key: string) => send(template, key),
       })
@@ -51,9 +51,9 @@ export const MIGRATION_SCENARIOS: readonly Scenario[] = [
     at: ['docs/guide/from-graphile-worker.md', '.handle(book'],
     abort: 'after-grace',
     async run(mill, load) {
-      const buildIndex = fakeEffect('buildIndex')
-      const addToLedger = fakeEffect('addToLedger')
-      const buildReport = fakeEffect('buildReport')
+      const buildIndex = fakeService('buildIndex')
+      const addToLedger = fakeService('addToLedger')
+      const buildReport = fakeService('buildReport')
       const code = load({ buildIndex, addToLedger, buildReport })
       await mill.enqueue(code.get('reindex'), { document: 'a' })
       await mill.enqueue(code.get('book'), { cents: 500 }, { group: 'account:7' })
@@ -69,8 +69,8 @@ export const MIGRATION_SCENARIOS: readonly Scenario[] = [
     at: ['docs/guide/from-pg-boss.md', '.handle(welcome'],
     abort: 'after-grace',
     async run(mill, load) {
-      const sendWelcome = fakeEffect('sendWelcome')
-      const buildReport = fakeEffect('buildReport')
+      const sendWelcome = fakeService('sendWelcome')
+      const buildReport = fakeService('buildReport')
       const code = load({ sendWelcome, buildReport })
       await mill.enqueue(code.get('welcome'), { email: 'ada' })
       await mill.enqueue(code.get('report'), { team: 'sales' })

@@ -1,15 +1,16 @@
 import { defineHandlers } from 'millrace'
 import type { FollowData, Handlers, JobKind, KindTypes } from 'millrace'
-import { crashTest, fakeEffect } from 'millrace/testing'
-import type { CrashMill, CrashTestOptions, FakeEffect } from 'millrace/testing'
+import { crashTest } from 'millrace/testing'
+import type { CrashMill, CrashTestOptions } from 'millrace/testing'
 import { expect } from 'vitest'
+import { fakeService } from '../../support/fake-service.ts'
+import type { FakeService } from '../../support/fake-service.ts'
 import { noticeChannel } from '../../../src/core/contracts/telemetry.ts'
 import { isMistakeCode } from '../../../src/core/mistakes.ts'
 import type { Schema } from '../../../src/core/schema.ts'
 import { decoratedMethods } from '../../../src/nestjs/decorators.ts'
 import { loadCode } from './load.ts'
 import type { Fakes, LoadedCode } from './load.ts'
-import { findSource } from './sources.ts'
 import type { Location } from './sources.ts'
 
 /** A crash test of a handler in the manual or the examples. */
@@ -21,16 +22,6 @@ export interface Scenario extends Pick<CrashTestOptions, 'abort'> {
 
 /** A kind that accepts any signal. */
 export type Workflow = JobKind<KindTypes & { signals: Record<string, Schema> }>
-
-// A handler without these cannot tell a deploy or an error from a crash, and each case costs CI time.
-const OBSERVES_FAULTS =
-  /\{ signal \}|, signal|\b(?:run\.signal|catch|finally|carry|emit|transaction|run\.enqueue|deliver|failures: 1)\b/
-
-function faultsFor(at: Location): CrashTestOptions['faults'] {
-  const needsAll =
-    process.env['MILLRACE_ALL_FAULTS'] === '1' || OBSERVES_FAULTS.test(findSource(at).code)
-  return needsAll ? undefined : ['crash', 'clock']
-}
 
 /** Throws if a case fails. Returns the mistakes that were warned about, each with its case. */
 export async function runScenario({ at, run, abort }: Scenario): Promise<readonly string[]> {
@@ -48,7 +39,7 @@ export async function runScenario({ at, run, abort }: Scenario): Promise<readonl
         caseId = id
         return run(mill, (fakes) => loadCode(at, fakes))
       },
-      { abort, faults: faultsFor(at), timeout: '1m' },
+      { abort, timeout: '1m' },
     )
   } finally {
     noticeChannel.unsubscribe(collect)
@@ -87,8 +78,8 @@ export function fakeConsole(): { readonly lines: readonly string[]; log(line: st
 }
 
 /** A partner that responds with these statuses first. It applies a body once per idempotency key. */
-export function fakePartner(...statuses: number[]): { post: FakeEffect; fetch: typeof fetch } {
-  const post = fakeEffect('post')
+export function fakePartner(...statuses: number[]): { post: FakeService; fetch: typeof fetch } {
+  const post = fakeService('post')
   return {
     post,
     async fetch(url, { body, headers, signal } = {}) {

@@ -1,7 +1,7 @@
 import { defineHandlers, defineJob, typed } from 'millrace'
 import type { Handlers, Run } from 'millrace'
-import { fakeEffect } from 'millrace/testing'
 import { expect } from 'vitest'
+import { fakeService } from '../../support/fake-service.ts'
 import type { LoadedCode } from './load.ts'
 import { abortable, assertAtLeastOnce, fakeConsole, finish } from './scenario.ts'
 import type { Scenario, Workflow } from './scenario.ts'
@@ -22,7 +22,7 @@ export const WORKFLOW_SCENARIOS: readonly Scenario[] = [
     at: ['README.md', '.handle(checkout'],
     async run(mill, load) {
       const { charge, payments } = fakePayments()
-      const ship = fakeEffect('ship')
+      const ship = fakeService('ship')
       const warehouse = {
         ship: (order: string, options: CallOptions) => ship(order, options.idempotencyKey),
       }
@@ -38,8 +38,8 @@ export const WORKFLOW_SCENARIOS: readonly Scenario[] = [
     at: ['docs/guide/workflows.md', 'before the survey'],
     async run(mill, load) {
       const { charge, payments } = fakePayments()
-      const ship = fakeEffect('ship')
-      const sendSurvey = fakeEffect('sendSurvey')
+      const ship = fakeService('ship')
+      const sendSurvey = fakeService('sendSurvey')
       const code = load({ payments, shipping: { ship }, sendSurvey })
       await mill.enqueue(code.get('order'), { orderId: 'A' })
       await finish(mill, code.handlers())
@@ -52,7 +52,7 @@ export const WORKFLOW_SCENARIOS: readonly Scenario[] = [
     title: 'each item is reserved once',
     at: ['docs/guide/workflows.md', 'reserve(item'],
     async run(mill, load) {
-      const reserve = fakeEffect('reserve')
+      const reserve = fakeService('reserve')
       const items = [{ id: 'a' }, { id: 'b' }]
       const code = load({ items, reserve, checkStock: () => 3, checkCredit: () => true })
       const { id } = await mill.enqueue(fragment)
@@ -89,7 +89,7 @@ export const WORKFLOW_SCENARIOS: readonly Scenario[] = [
     title: 'a failed shipment is cancelled, and then refunded',
     at: ['docs/guide/workflows.md', 'not shipped, refunded'],
     async run(mill, load) {
-      const undo = fakeEffect('undo')
+      const undo = fakeService('undo')
       const code = load({
         orderId: 'A',
         shipping: {
@@ -111,7 +111,7 @@ export const WORKFLOW_SCENARIOS: readonly Scenario[] = [
     title: 'an approved document is published once',
     at: ['docs/guide/workflows.md', 'archive(document'],
     async run(mill, load) {
-      const publish = fakeEffect('publish')
+      const publish = fakeService('publish')
       const code = load({
         publish: (_document: string, by: string, key: string) => publish(by, key),
       })
@@ -126,7 +126,7 @@ export const WORKFLOW_SCENARIOS: readonly Scenario[] = [
     title: 'a document without approval is archived once',
     at: ['docs/guide/workflows.md', 'archive(document'],
     async run(mill, load) {
-      const archive = fakeEffect('archive')
+      const archive = fakeService('archive')
       const code = load({ archive })
       await mill.enqueue(code.get('review'), { document: 'a.pdf' })
       await finish(mill, code.handlers())
@@ -137,8 +137,8 @@ export const WORKFLOW_SCENARIOS: readonly Scenario[] = [
     title: 'a late approval gets one reminder',
     at: ['docs/guide/workflows.md', 'remind(document'],
     async run(mill, load) {
-      const remind = fakeEffect('remind')
-      const publish = fakeEffect('publish')
+      const remind = fakeService('remind')
+      const publish = fakeService('publish')
       const code = load({
         remind,
         publish: (_document: string, by: string, key: string) => publish(by, key),
@@ -174,7 +174,7 @@ export const WORKFLOW_SCENARIOS: readonly Scenario[] = [
     title: 'each signal is credited once',
     at: ['docs/guide/long-lived-workflows.md', '.handle(account'],
     async run(mill, load) {
-      const credit = fakeEffect('credit')
+      const credit = fakeService('credit')
       const code = load({
         credit: (key: string, _user: string, points: number) => credit(points, key),
       })
@@ -191,8 +191,8 @@ export const WORKFLOW_SCENARIOS: readonly Scenario[] = [
     title: 'the saga charges and ships once',
     at: ['docs/guide/workflow-recipes.md', '// order.ts'],
     async run(mill, load) {
-      const charge = fakeEffect('charge')
-      const ship = fakeEffect('ship')
+      const charge = fakeService('charge')
+      const ship = fakeService('ship')
       const code = load({ services: { charge, ship } })
       await mill.enqueue(code.get('order'), { orderId: 'A' })
       await finish(mill, code.handlers())
@@ -204,8 +204,8 @@ export const WORKFLOW_SCENARIOS: readonly Scenario[] = [
     title: 'a cancelled saga refunds, and does not ship',
     at: ['docs/guide/workflow-recipes.md', '// order.ts'],
     async run(mill, load) {
-      const ship = fakeEffect('ship')
-      const refund = fakeEffect('refund')
+      const ship = fakeService('ship')
+      const refund = fakeService('refund')
       const code = load({
         services: { charge: () => undefined, ship, refund, cancelShipment: () => 'cancelled' },
       })
@@ -221,7 +221,7 @@ export const WORKFLOW_SCENARIOS: readonly Scenario[] = [
     title: 'a cart is ordered once, with every change',
     at: ['docs/guide/workflow-recipes.md', '.handle(cart'],
     async run(mill, load) {
-      const order = fakeEffect('order')
+      const order = fakeService('order')
       const code = load({
         placeOrder: (_id: string, items: string[], key: string) => order(items, key),
       })
@@ -237,7 +237,7 @@ export const WORKFLOW_SCENARIOS: readonly Scenario[] = [
     title: 'an abandoned cart gets one reminder',
     at: ['docs/guide/workflow-recipes.md', '.handle(cart'],
     async run(mill, load) {
-      const remind = fakeEffect('remind')
+      const remind = fakeService('remind')
       const code = load({ remind })
       await mill.enqueue(code.get('cart'), { cartId: 'A', items: [] })
       await finish(mill, code.handlers())
@@ -248,7 +248,7 @@ export const WORKFLOW_SCENARIOS: readonly Scenario[] = [
     title: 'each month until the cancellation is charged once',
     at: ['docs/guide/workflow-recipes.md', '.handle(subscription'],
     async run(mill, load) {
-      const charge = fakeEffect('charge')
+      const charge = fakeService('charge')
       const code = load({ charge: (_id: string, month: number, key: string) => charge(month, key) })
       const { id } = await mill.enqueue(code.get('subscription'), {
         subscriptionId: 'ada',
@@ -266,7 +266,7 @@ export const WORKFLOW_SCENARIOS: readonly Scenario[] = [
     at: ['docs/guide/workflow-recipes.md', '.handle(subscription'],
     async run(mill, load) {
       const output = fakeConsole()
-      const undo = fakeEffect('undo')
+      const undo = fakeService('undo')
       const code = load({
         console: output,
         voidCharge: (_id: string, month: number) => undo(month),
@@ -286,7 +286,7 @@ export const WORKFLOW_SCENARIOS: readonly Scenario[] = [
     at: ['docs/guide/workflow-recipes.md', '.handle(mailing'],
     async run(mill, load) {
       const output = fakeConsole()
-      const mail = fakeEffect('mail')
+      const mail = fakeService('mail')
       const send = (address: string, key: string) =>
         address === 'nobody' ? Promise.reject(new Error('unknown')) : mail(address, key)
       const code = load({ console: output, send })
@@ -301,7 +301,7 @@ export const WORKFLOW_SCENARIOS: readonly Scenario[] = [
     title: 'the agent calls each tool once, and refunds only after approval',
     at: ['docs/guide/workflow-recipes.md', '.handle(agent'],
     async run(mill, load) {
-      const callTool = fakeEffect('tool', (tool: string) => tool)
+      const callTool = fakeService('tool', (tool: string) => tool)
       const code = load({ console: fakeConsole(), callTool })
       const { id } = await mill.enqueue(code.get('agent'), { prompt: 'Help' })
       await mill.drain(code.handlers(), { for: '1d' })
@@ -320,7 +320,7 @@ function asHandler(code: LoadedCode, result?: string): Handlers<string> {
 }
 
 function fakePayments() {
-  const charge = fakeEffect('charge')
+  const charge = fakeService('charge')
   const payments = {
     charge: (order: string, { idempotencyKey, signal }: CallOptions) =>
       abortable(signal, () => charge(order, idempotencyKey)),
