@@ -33,7 +33,12 @@ test.each([4, 7])(
     await using fixture = await setup()
     await using role = await createSmallRole(fixture, connections)
     using log = notices(fixture.schema)
-    await using mill = await open(role.url, { schema: fixture.schema, connections, logger: false })
+    await using mill = await open(role.url, {
+      schema: fixture.schema,
+      connections,
+      logger: false,
+      allow: ['enqueue-outside-transaction'],
+    })
     let [inside, maxInside, consumed] = [0, 0, 0]
     const worker = mill.worker({ concurrency: 20 }).handle(pay, async (n, run) => {
       await run.step('first', () => n)
