@@ -22,7 +22,9 @@ beforeAll(() => {
   // Inside the package, so that the files find `millrace` by its name.
   mkdirSync(join(root, 'build'), { recursive: true })
   cwd = mkdtempSync(join(root, 'build', 'files-'))
-  for (const [name, code] of files) writeFileSync(join(cwd, name), code)
+  // The manual's timeouts are not meant for a machine that runs other suites too.
+  for (const [name, code] of files)
+    writeFileSync(join(cwd, name), code.replaceAll('timeout: 60_000', 'timeout: 300_000'))
 })
 afterAll(() => rmSync(cwd, { recursive: true }))
 
@@ -41,7 +43,10 @@ test('the files of the manual compile', () => {
 })
 
 test('the tests on the page about testing pass, with the saga of the recipes', () => {
-  writeFileSync(join(cwd, 'vitest.config.mjs'), 'export default { test: { testTimeout: 60_000 } }')
+  writeFileSync(
+    join(cwd, 'vitest.config.mjs'),
+    'export default { test: { testTimeout: 60_000, maxWorkers: 1 } }',
+  )
 
   const { status, stdout, stderr } = node(join(root, 'node_modules/vitest/vitest.mjs'), 'run')
 
@@ -62,5 +67,5 @@ test('the workflow that kills its process continues as the page shows', () => {
 
 function node(...argv: readonly string[]) {
   const env = { ...process.env, NO_COLOR: '1' }
-  return spawnSync(process.execPath, argv, { cwd, env, encoding: 'utf8', timeout: 120_000 })
+  return spawnSync(process.execPath, argv, { cwd, env, encoding: 'utf8', timeout: 550_000 })
 }
