@@ -1,10 +1,11 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { MISTAKES } from '../../src/core/mistakes.ts'
 import { createWarnOnce } from '../../src/core/warn.ts'
-import { defineHandlers, defineJob, open } from '../../src/index.ts'
+import { defineHandlers, defineJob, defineOutbox, open, openFleet, typed } from '../../src/index.ts'
 import type { Run } from '../../src/index.ts'
 import { logNotices, stderrLogger } from '../../src/telemetry/logger.ts'
 import { runHandler, testMill } from '../../src/testing/index.ts'
+import { setup } from '../support/mill.ts'
 
 const ship = defineJob('ship')
 const bill = defineJob('bill')
@@ -92,6 +93,30 @@ test('a drain reports a schedule that erases a carry, unless the handler allows 
   expect(warnings).toEqual([])
   await mill.drain(defineHandlers().handle(sync, page), { for: '2d' })
   expect(warnings).toMatchObject([{ code: 'progress-erased', kind: 'sync' }])
+})
+
+test("a delivery function's allow covers the client", async () => {
+  const warnings = printed()
+  await using mill = await testMill()
+  const mails = defineOutbox('mails', { message: typed<string>() })
+  const deliver = () => void mill.jobs.list({ queue: '*' })
+  await mill.send(mails, 'a')
+  await mill.drain(defineHandlers().deliver(mails, deliver, { allow: ['ineffective-filter'] }))
+  expect(warnings).toEqual([])
+  await mill.send(mails, 'b')
+  await mill.drain(defineHandlers().deliver(mails, deliver))
+  expect(warnings).toMatchObject([{ code: 'ineffective-filter', kind: 'mails' }])
+})
+
+test("a fleet's allow covers its members", async () => {
+  const warnings = printed()
+  await using t = await setup()
+  const members = { a: { database: t.url, schema: t.schema } }
+  await using fleet = await openFleet({ members, allow: ['ineffective-filter'] })
+  const mill = await fleet.get('a')
+  mill.jobs.list({ queue: '*' })
+  await mill.enqueue(ship, undefined, { delay: '2h', expires: '1h' })
+  expect(warnings).toMatchObject([{ code: 'expires-before-due', member: 'a' }])
 })
 
 test('runHandler prints a mistake unless it is allowed', async () => {
