@@ -22,7 +22,8 @@ import type { ClaimOptions } from './worker/handles/claim-options.ts'
 import type { JobHandle } from './worker/handles/handle.ts'
 import type { Workers } from './worker/inspect/workers.ts'
 import type { WorkerOptions } from './worker/options.ts'
-import type { Transaction } from './worker/transaction/run-transaction.ts'
+import type { MillTransaction, Transaction } from './worker/transaction/run-transaction.ts'
+import type { TransactionProducer } from './worker/transaction/transaction-producer.ts'
 import type { TransactionOf, TransactionSource } from './worker/transaction/transaction-source.ts'
 import type { Worker } from './worker/api.ts'
 
@@ -74,7 +75,9 @@ export interface Mill extends Producer, LockVerbs, AsyncDisposable {
    * await producer.enqueue(welcome, { userId })
    * ```
    */
-  in(transaction: OwnTransaction): Producer
+  in<_T = unknown, P extends Producer = TransactionProducer>(
+    transaction: OwnTransaction,
+  ): NoInfer<P>
   /**
    * Returns a producer that writes in a transaction of your database library or ORM. Its writes are
    * committed or rolled back together with your data.
@@ -87,7 +90,7 @@ export interface Mill extends Producer, LockVerbs, AsyncDisposable {
    * })
    * ```
    */
-  in<T>(transaction: T & Tx<T>): Producer
+  in<T, P extends Producer = TransactionProducer>(transaction: T & Tx<T>): NoInfer<P>
   /**
    * Creates or updates a schedule, which enqueues a job on a cron pattern or at a fixed interval.
    * Any worker with the same schema and prefix fires it, whichever kinds it handles.
@@ -215,10 +218,10 @@ export interface Mill extends Producer, LockVerbs, AsyncDisposable {
    * })
    * ```
    */
-  consume<S extends StreamDefinition>(
+  consume<S extends StreamDefinition, Own extends Transaction = MillTransaction>(
     stream: S,
     options: ConsumeOptions,
-    fn: (events: readonly StreamEvent<DataOf<S>>[], tx: Transaction) => Promise<void>,
+    fn: (events: readonly StreamEvent<DataOf<S>>[], tx: NoInfer<Own>) => Promise<void>,
   ): Promise<void>
   /**
    * Closes the client. It stops its workers, ends subscriptions, listeners and waits, releases its

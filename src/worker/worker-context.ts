@@ -7,7 +7,7 @@ import type { Notifier } from '../database/notifier/notifier.ts'
 import type { JobKind } from '../jobs/define/kind.ts'
 import type { Starters } from '../jobs/enqueue/direct-start.ts'
 import type { NewJob } from '../jobs/enqueue/new-job.ts'
-import type { Producer } from '../jobs/enqueue/producer.ts'
+import type { TransactionProducer } from './transaction/transaction-producer.ts'
 import type { EnqueueResult } from '../jobs/job.ts'
 import type { QueueSettings } from '../queues/queue-settings.ts'
 
@@ -39,7 +39,7 @@ export interface WorkerContext {
   /** Assigns offsets to events in streams that have no reader. */
   readonly sequenceStreams: (isStopped: () => boolean) => Promise<void>
   /** A producer that writes in a transaction. */
-  readonly producerOn: (transaction: Queryable) => Producer
+  readonly producerOn: (transaction: Queryable) => TransactionProducer
   /** The worker neither claims nor does maintenance. `drain()` of `millrace/testing` does both, step by step. */
   readonly isStepped?: true
   /** It runs until it is idle, so its declarations do not replace those of other workers. */

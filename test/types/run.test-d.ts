@@ -84,7 +84,7 @@ describe('handlers', () => {
 describe('run.transaction', () => {
   test('passes fn a transaction of Millrace, or of the given library', () => {
     void run.transaction(async (tx) => {
-      expectTypeOf(tx).toEqualTypeOf<Transaction>()
+      expectTypeOf(tx).toExtend<Transaction>()
       const { rows } = await tx.query<{ n: number }>('select 1 as n')
       expectTypeOf(rows).toEqualTypeOf<{ n: number }[]>()
     })

@@ -47,7 +47,7 @@ test('events are typed in loops, batches and reads', async () => {
   }
   await mill.consume(orders, { as: 'a', limit: 10 }, async (events, tx) => {
     expectTypeOf(events).toEqualTypeOf<readonly StreamEvent<{ order: number; at: Date }>[]>()
-    expectTypeOf(tx).toEqualTypeOf<Transaction>()
+    expectTypeOf(tx).toExtend<Transaction>()
   })
   await mill.consume(orders, { as: 'a', transaction: sql }, async (_events, tx) => {
     expectTypeOf(tx).toEqualTypeOf<TransactionSql>()

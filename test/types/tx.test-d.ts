@@ -82,7 +82,7 @@ declare const dataSource: DataSource
 declare const sequelize: Sequelize
 
 test('in a call', () => {
-  expectTypeOf(mill.in(client)).toEqualTypeOf<Producer>()
+  expectTypeOf(mill.in(client)).toExtend<Producer>()
   // @ts-expect-error a pool would enqueue outside the transaction
   mill.in(pool)
   // @ts-expect-error so would the whole of postgres.js
@@ -97,7 +97,7 @@ declare function run(text: string, values?: readonly unknown[]): Promise<{ rows:
 
 test("functions of the caller's own are accepted in every form", () => {
   const taken = mill.in({ query: (text, values) => run(text, values) })
-  expectTypeOf(taken).toEqualTypeOf<Producer>()
+  expectTypeOf(taken).toExtend<Producer>()
   mill.in({ query: async (text, values) => (await run(text, values)).rows })
   mill.in({
     query(text, values) {
@@ -126,7 +126,7 @@ function insideOf<T extends Pick<Database, 'query'>>(database: T): void {
 }
 
 test("objects of the caller's own classes are accepted, also with generic methods", () => {
-  expectTypeOf(mill.in(new Database())).toEqualTypeOf<Producer>()
+  expectTypeOf(mill.in(new Database())).toExtend<Producer>()
   insideOf(new Database())
 })
 

@@ -56,7 +56,7 @@ test('a step returns what its function returns, which must be JSON', async () =>
 
 test('a named transaction is a step with the transaction of its library', async () => {
   await run.transaction('a', async (tx) => {
-    expectTypeOf(tx).toEqualTypeOf<Transaction>()
+    expectTypeOf(tx).toExtend<Transaction>()
     await tx.signal(order, id, 'stop')
   })
   const row = await run.transaction('a', sql, (tx) => {

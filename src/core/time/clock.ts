@@ -12,6 +12,8 @@ import { MIN_CLOCK_JUMP_MS, createClockJumps } from './clock-jumps.ts'
  * it.
  */
 export interface Clock {
+  /** A test moves it, so it differs from the database's. */
+  readonly isManual?: boolean
   /**
    * Milliseconds since the Unix epoch. Goes back only when the server's clock was far ahead and is
    * corrected.

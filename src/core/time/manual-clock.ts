@@ -40,6 +40,7 @@ export function createManualClock(start: number): ManualClock {
   }
 
   return {
+    isManual: true,
     now: () => now,
     elapsed: () => now,
     after(ms, callback) {

@@ -7,6 +7,7 @@ import type { Namespace } from '../namespace.ts'
 import { unlistedStatement } from '../statement.ts'
 import type { Statement } from '../statement.ts'
 import { loadsCitus } from './detection.ts'
+import { scheduleSubjectOf } from './schedule-commits.ts'
 import { keySubjectOf, participantsOf } from './two-phase-sql.ts'
 
 /**
@@ -163,7 +164,10 @@ where to_regclass('pg_catalog.pg_dist_node') is not null
 export const REQUESTED_SUBJECTS: string = `requested as materialized (
   select s.subject, k.stored
   from unnest($subjects::text::text[]) s (subject)
-  cross join lateral (select s.subject union all ${keySubjectOf('s.subject')}) k (stored)
+  cross join lateral (
+    select s.subject union all ${keySubjectOf('s.subject')}
+    union all select ${scheduleSubjectOf('j.schedule')} from millrace.jobs j where j.id = s.subject and j.schedule is not null
+  ) k (stored)
 )`
 
 const confirmCommits = unlistedStatement<

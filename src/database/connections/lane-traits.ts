@@ -81,6 +81,7 @@ export const LANES = {
   'enqueue by id': { lockTimeoutMs: 1_000 },
   'enqueue many keyed': { lockTimeoutMs: 1_000 },
   'save offset': { lockTimeoutMs: 1_000 },
+  schedules: { lockTimeoutMs: 100, mayCommitLate: true },
 
   // `createDedicatedLanes` already holds a permit for these.
   'enqueue many apart': { runsCallerCode: true, host: null },

@@ -172,6 +172,28 @@ from done
 where (select sent from hints) is not null`,
 )
 
+// In id order, so that two calls cannot deadlock.
+export const cancelInTransaction: Statement<
+  Omit<CancelParams, 'states'>,
+  { matched: number; applied: number }
+> = statement(
+  'cancel_in_transaction',
+  `
+select count(*)::int4 as matched, (count(*) filter (where millrace.cancel_job(x.id, $by::text, $why::text)))::int4 as applied
+from (select id from unnest($ids::text::text[]) id order by id collate "C") x
+where (select true from millrace.jobs j where j.id = x.id limit 1)`,
+)
+
+export type KeyParams = { readonly kinds: string; readonly dedup_key: string }
+
+export const jobsOfKey: Statement<KeyParams, { id: string }> = statement(
+  'jobs_of_key',
+  `
+select job_id as id from millrace.ready where kind = any ($kinds::text::text[]) and dedup_key = $dedup_key::text
+union all
+select job_id from millrace.leases where kind = any ($kinds::text::text[]) and dedup_key = $dedup_key::text`,
+)
+
 const HOOKS = `
 select x.id
 from unnest($ids::text::text[]) x (id)

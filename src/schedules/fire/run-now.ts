@@ -7,6 +7,7 @@ import { fireKeyed, firePlain } from './fire.ts'
 import type { FireContext } from './fire.ts'
 import { awaitSchedule, fireSchedules } from './fire-statements.ts'
 import type { FireRow } from './fire-statements.ts'
+import { createChangeRunner } from '../locked-schedules.ts'
 import { timingOf } from '../record.ts'
 import type { ScheduleRow } from '../statements.ts'
 import { boundaryUntil } from '../time/timing.ts'
@@ -31,7 +32,7 @@ export async function runNow(
     // Either another call of the same millisecond has this time, or a worker is firing or changing
     // the schedule.
     if (results !== undefined) at += 1
-    else await executor.lane('read').run(awaitSchedule, { schedule: row.schedule })
+    else await createChangeRunner(executor).run(awaitSchedule, { schedule: row.schedule })
   }
   throw clientError('the schedule was fired or changed during each attempt to run it. Try again.', {
     statement: fireSchedules.name,

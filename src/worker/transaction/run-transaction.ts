@@ -6,6 +6,7 @@ import type { Producer } from '../../jobs/enqueue/producer.ts'
 import { createNestedTransactions } from './nested-transactions.ts'
 import { settleInTransaction } from './settle-in-transaction.ts'
 import type { RunTransaction, TransactionServices } from './settle-in-transaction.ts'
+import type { TransactionProducer } from './transaction-producer.ts'
 import {
   boundAndLock,
   boundTransaction,
@@ -19,7 +20,7 @@ import type { LeaseParams } from './transaction-statements.ts'
 // and cancels pass this lock; recovery and forced cancels do not.
 
 /**
- * The transaction that `run.transaction` passes to your function. Jobs that you enqueue with it are
+ * The part of `MillTransaction` that runs SQL and produces work. Jobs that you enqueue with it are
  * committed or rolled back together with your own writes.
  */
 export interface Transaction extends Producer {
@@ -30,10 +31,13 @@ export interface Transaction extends Producer {
   ): Promise<{ rows: Row[] }>
 }
 
+/** The `tx` of `run.transaction` and `mill.consume`. It can also cancel jobs and change schedules. */
+export interface MillTransaction extends Transaction, TransactionProducer {}
+
 /** In a transaction on a connection of the worker. */
 export function ownTransaction<T>(
   run: RunTransaction,
-  fn: (tx: Transaction) => Promise<T>,
+  fn: (tx: MillTransaction) => Promise<T>,
   services: TransactionServices,
 ): Promise<T> {
   const { executor, pool } = services
@@ -73,7 +77,7 @@ export function ownTransaction<T>(
 export async function callWithTransaction<T>(
   transaction: Queryable,
   services: Pick<TransactionServices, 'producerOn'>,
-  fn: (tx: Transaction) => Promise<T>,
+  fn: (tx: MillTransaction) => Promise<T>,
 ): Promise<T> {
   const producer = services.producerOn(transaction)
   // A call that reads a stream may depend on later statements, so those must not wait for it.

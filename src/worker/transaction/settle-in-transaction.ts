@@ -3,7 +3,6 @@ import { isOutage, withRetries } from '../../database/connections/with-retries.t
 import type { Queryable } from '../../database/database.ts'
 import { DatabaseError, InvalidOptionError, LeaseLostError } from '../../errors.ts'
 import type { NewJob } from '../../jobs/enqueue/new-job.ts'
-import type { Producer } from '../../jobs/enqueue/producer.ts'
 import { asFinal } from '../final-errors.ts'
 import { hasNoData } from '../settle/outcome.ts'
 import { settledRuns } from '../settle/settle-statements.ts'
@@ -13,6 +12,7 @@ import type { Timeout } from '../timeout.ts'
 import type { ConnectionHolds } from './connection-holds.ts'
 import { classifyDenial } from './role-denials.ts'
 import type { TransactionPool } from './transaction-pool.ts'
+import type { TransactionProducer } from './transaction-producer.ts'
 import { completeRun, lockLease, NO_LEASE } from './transaction-statements.ts'
 import type { LeaseParams } from './transaction-statements.ts'
 
@@ -57,7 +57,7 @@ export interface TransactionServices {
   readonly pool: TransactionPool
   readonly holds: ConnectionHolds
   /** Creates a producer that writes in this transaction. */
-  readonly producerOn: (transaction: Queryable) => Producer
+  readonly producerOn: (transaction: Queryable) => TransactionProducer
   /** Inserts jobs in a transaction. */
   readonly writeJobs: (runner: Runner, jobs: readonly NewJob[]) => Promise<unknown>
 }
