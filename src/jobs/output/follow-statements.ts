@@ -25,7 +25,7 @@ export interface OutputPage {
 const MAX_PAGE_BATCHES = 200
 
 // The state and the batches are from one snapshot, so a job never seems to have ended without its last chunks. Positions
-// have no gaps, so a range limits the rows. A kind without output has its progress only in the lease.
+// have no gaps, so a range limits the rows. A kind without output has its progress in the lease until the run ends.
 export const readOutputs: Statement<{ requests: string; max_bytes: number }, OutputPage> =
   statement(
     'read_outputs',
@@ -34,12 +34,12 @@ select
   x.index, j.kind, floor(date_part('epoch', j.created_at) * 1000) as created_at, f.state,
   case when f.state = 'dead' then f.reason when f.superseded_by is not null then 'superseded' end as reason,
   coalesce(
-    (select o.content from millrace.outputs o where o.job_id = x.id and o.position = 0),
     (
       select json_build_object('done', l.progress_done, 'total', l.progress_total, 'message', l.progress_message)::text
       from millrace.leases l
-      where l.job_id = x.id and l.progress_done is not null
-    )
+      where l.job_id = x.id and l.progress_done is not null and l.run > coalesce(p.run, 0)
+    ),
+    p.content
   ) as progress,
   case when f.state is not null then (
     select o.is_truncated from millrace.outputs o where o.job_id = x.id order by o.position desc limit 1
@@ -51,6 +51,7 @@ select
 from json_to_recordset($requests::text::json) as x(index int, id text, position int, has_log boolean)
 left join lateral (select kind, created_at from millrace.jobs j where j.id = x.id limit 1) j on true
 left join lateral (select state, reason, superseded_by from millrace.finished f where f.job_id = x.id limit 1) f on true
+left join lateral (select run, content from millrace.outputs o where o.job_id = x.id and o.position = 0 limit 1) p on true
 cross join lateral (
   select
     (json_agg(array[source_id, content]) filter (where fits))::text as batches,

@@ -111,6 +111,23 @@ from x
 where (select sent from hints) is not null`,
 )
 
+// The text equals the one that `read_outputs` builds from a lease, so a reader does not get the same value twice.
+export const saveLastProgress: Statement<{ runs: string; worker: string }, { job_id: string }> =
+  statement(
+    'save_last_progress',
+    `
+${INSERT}
+select id, 0, 0, false, false, id, run, '', json_build_object('done', done, 'total', total, 'message', message)::text, null
+from json_to_recordset($runs::text::json) as x(id text, run int, done float8, total float8, message text)
+where (
+  select true from millrace.leases l
+  where l.job_id = x.id and (l.run = x.run and l.worker = $worker::text) is true
+  for key share skip locked
+)
+on conflict (job_id, position) do update set content = excluded.content, run = excluded.run
+returning job_id`,
+  )
+
 /** What a run needs to know about the output that it continues. The strings other than `parent` are JSON arrays. */
 export interface OutputHistory {
   /** Null: the run writes to the output of its own job. */

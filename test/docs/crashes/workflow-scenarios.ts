@@ -308,6 +308,16 @@ export const WORKFLOW_SCENARIOS: readonly Scenario[] = [
     },
   },
   {
+    title: 'the summary counts each child once',
+    at: ['docs/guide/workflow-recipes.md', '.handle(book'],
+    async run(mill, load) {
+      const code = load({ mill })
+      const { id } = await mill.enqueue(code.get('book'), ['a b', 'c'])
+      await finish(mill, code.handlers())
+      expect(await mill.jobs.get(id)).toMatchObject({ result: 3 })
+    },
+  },
+  {
     title: 'the agent calls each tool once, and refunds only after approval',
     at: ['docs/guide/workflow-recipes.md', '.handle(agent'],
     async run(mill, load) {

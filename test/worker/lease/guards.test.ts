@@ -11,7 +11,7 @@ import {
   saveProgress,
   saveRunningSteps,
 } from '../../../src/worker/lease/lease-statements.ts'
-import { appendOutputs } from '../../../src/worker/output/output-statements.ts'
+import { appendOutputs, saveLastProgress } from '../../../src/worker/output/output-statements.ts'
 import {
   recoverRuns,
   settledRuns,
@@ -83,6 +83,7 @@ const STATEMENTS: Record<string, (lane: Lane, lease: LeaseParams) => Promise<rea
     lock_living_lease: (lane, lease) => lane.run(lockLivingLease, lease),
     confirm_starts: (lane, lease) => lane.run(confirmStarts, runsOf(lease)),
     save_progress: (lane, lease) => lane.run(saveProgress, runsOf(lease)),
+    save_last_progress: (lane, lease) => lane.run(saveLastProgress, runsOf(lease)),
     save_running_steps: (lane, lease) => lane.run(saveRunningSteps, runsOf(lease)),
     save_carry: (lane, lease) => lane.run(saveCarry, { ...lease, carry: '1' }),
     save_follow_ups: (lane, lease) =>

@@ -10,6 +10,7 @@ import type { Abandonment } from '../../steps/workflow-host.ts'
 import type { Workflow } from '../../steps/workflow.ts'
 import type { FollowUp, FollowUps } from '../../follow-ups/follow-ups.ts'
 import type { RunOutput } from '../../output/run-output.ts'
+import type { RunProgress } from '../services/progress-writer.ts'
 import type { CarryTransactions } from './carry-transactions.ts'
 
 /**
@@ -43,6 +44,8 @@ export class HandlerState {
   declare lossReport: LossReport | undefined
   /** Only if the kind declares an output. */
   declare output: RunOutput | undefined
+  /** The last `run.progress`, unless the output stores it. */
+  declare progress: RunProgress | undefined
   /** `run.signal` was read outside of steps. */
   declare hasReadSignal: true | undefined
   /** Middleware has called the handler. */

@@ -173,7 +173,7 @@ export function createLogWriter({ worker, clock, runner, onFailure }: LogWriterO
   }
 }
 
-function waitWithTimeout(timeoutMs: number, work: Promise<void>): Promise<void> {
+export function waitWithTimeout(timeoutMs: number, work: Promise<void>): Promise<void> {
   return new Promise((resolve) => {
     const cancel = afterRealTime(timeoutMs, resolve)
     void work.then(cancel).then(resolve)
