@@ -117,7 +117,7 @@ groups:
         for: 2m
         labels: { severity: page }
         annotations:
-          summary: '{{ with $labels.member }}{{ . }}: {{ end }}The schedule {{ $labels.schedule }} is late by {{ $value | humanizeDuration }}'
+          summary: '{{ with $labels.member }}{{ . }}: {{ end }}{{ with $labels.schedule }}The schedule {{ . }}{{ else }}A schedule of {{ $labels.kind }}{{ end }} is late by {{ $value | humanizeDuration }}'
       - alert: MillraceOutboxHalted
         expr: millrace_halted_keys > 0
         for: 5m

@@ -213,7 +213,7 @@ const TEXTS: ReadonlyMap<string, Text> = new Map<string, Text>([
     'GET schedules',
     [
       '`SchedulesResponse`',
-      'All schedules, or the one with `name`. If there are more than 100, each has only its next fire time',
+      'All schedules, or the one with `name`. If there are more than 100, each has only its next fire time. `limit` (up to 100), `cursor` or `text` (part of a name or kind) selects a page instead',
     ],
   ],
   ['POST schedules/pause', ['', 'Body: `NameRequest`']],

@@ -25,8 +25,8 @@ export interface Finding {
   /** The id of a worker that has the problem. */
   readonly worker?: string
   /**
-   * Set if it is a consequence of another finding, that no worker is alive. The dashboard and the
-   * CLI's text output omit it.
+   * Set if it is a consequence of another finding, that no worker is alive or that many schedules
+   * of its kind are late. The dashboard and the CLI's text output omit it.
    */
   readonly isEffect?: true
   /** A description of the problem, with figures. It contains no inputs and no dedup keys. */

@@ -140,8 +140,8 @@ function otherMetrics({ stats, schedules, consumers, halted }: Snapshot): readon
       name: 'millrace_schedule_overdue_seconds',
       type: 'gauge',
       help: 'How late the next job of a schedule is. 0: it is on time, or paused.',
-      samples: schedules.map(({ name, nextFireAt }) => ({
-        labels: { schedule: name },
+      samples: schedules.map(({ labels, nextFireAt }) => ({
+        labels,
         value: secondsSince(nextFireAt, stats.at),
       })),
     },

@@ -2,6 +2,7 @@ import type { Fleet } from '../index.ts'
 import { metricsOf } from './families.ts'
 import { createMemberReader } from './member-reader.ts'
 import { readSnapshot } from './snapshot.ts'
+import type { MetricsOptions } from './snapshot.ts'
 import { formatHeader, formatMetrics, formatSamples } from './text-format.ts'
 
 /** Returns the metrics of these members in the text format. The parameters are those of a `MemberReader`. */
@@ -10,10 +11,10 @@ export type FleetScrape = (names: readonly string[], maxWaitMs?: number) => Prom
 /** Half of the default `scrape_timeout` of Prometheus. */
 export const MAX_SCRAPE_WAIT_MS = 5_000
 
-export function createFleetScrape(fleet: Fleet): FleetScrape {
+export function createFleetScrape(fleet: Fleet, options: MetricsOptions = {}): FleetScrape {
   // Formatted once per read, so that a scrape of hundreds of members only joins strings.
   const readMembers = createMemberReader(fleet, async (mill, member) =>
-    metricsOf(await readSnapshot(mill)).map((metric) => ({
+    metricsOf(await readSnapshot(mill, options)).map((metric) => ({
       header: formatHeader(metric),
       samples: formatSamples(metric, { member }),
     })),

@@ -6,3 +6,4 @@
 
 export { metrics } from './metrics.ts'
 export type { Metrics } from './metrics.ts'
+export type { MetricsOptions } from './snapshot.ts'

@@ -1,9 +1,12 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { contextOf } from '../core/contracts/client-context.ts'
+import { checkOptions } from '../core/options.ts'
+import { InvalidOptionError } from '../errors.ts'
 import type { Fleet, Mill } from '../index.ts'
 import { createFleetScrape, MAX_SCRAPE_WAIT_MS } from './fleet-scrape.ts'
 import { isOpenedFleet, memberNames } from './member-reader.ts'
 import { readSnapshot } from './snapshot.ts'
+import type { MetricsOptions } from './snapshot.ts'
 import { metricsOf } from './families.ts'
 import { CONTENT_TYPE, formatMetrics } from './text-format.ts'
 
@@ -59,12 +62,19 @@ const CACHE_TTL_MS = 10_000
  * ```
  */
 export function metrics(source: Mill | Fleet): Metrics
+/** Creates an exporter with options. */
+export function metrics(source: Mill | Fleet, options?: MetricsOptions): Metrics
 /** Creates the exporter of one client. */
 // Last, so that `Parameters<typeof metrics>` keeps its released type.
 export function metrics(mill: Mill): Metrics
-export function metrics(mill: Mill | Fleet): Metrics {
-  if (!isOpenedFleet(mill)) return createExporter(createScrape(mill))
-  const scrape = createFleetScrape(mill)
+export function metrics(mill: Mill | Fleet, ...rest: unknown[]): Metrics {
+  // As in `mills.map(metrics)`, which passes an index or key, and the collection.
+  const [options = {}] = typeof rest[0] === 'number' || rest.length > 1 ? [] : rest
+  const { schedulesBy = 'name' } = checkOptions('metrics()', options, ['schedulesBy'])
+  if (schedulesBy !== 'name' && schedulesBy !== 'kind')
+    throw new InvalidOptionError('schedulesBy', schedulesBy, "expected 'name' or 'kind'.")
+  if (!isOpenedFleet(mill)) return createExporter(createScrape(mill, { schedulesBy }))
+  const scrape = createFleetScrape(mill, { schedulesBy })
   return {
     ...createExporter(() => scrape(memberNames(mill), MAX_SCRAPE_WAIT_MS)),
     // A program that calls this once needs all members, however many there are.
@@ -72,13 +82,13 @@ export function metrics(mill: Mill | Fleet): Metrics {
   }
 }
 
-function createScrape(mill: Mill): () => Promise<string> {
+function createScrape(mill: Mill, options: MetricsOptions): () => Promise<string> {
   const { clock } = contextOf(mill, 'metrics(await open(database))')
   let last: Promise<string> | undefined
   let readAt = 0
 
   async function read(): Promise<string> {
-    return formatMetrics(metricsOf(await readSnapshot(mill)))
+    return formatMetrics(metricsOf(await readSnapshot(mill, options)))
   }
 
   return () => {

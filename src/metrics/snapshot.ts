@@ -7,11 +7,17 @@ import type {
   QueueRecord,
   QueueStats,
   Rates,
-  ScheduleRecord,
   Stats,
 } from '../index.ts'
+import type { Labels } from './text-format.ts'
 import { createWorkerCounter, queueKindKey } from './worker-counts.ts'
 import type { WorkerCounter } from './worker-counts.ts'
+
+/** Options for `metrics()`. */
+export interface MetricsOptions {
+  /** Whether schedules have a series per name, or per kind, for thousands of them. Default: `'name'`. */
+  schedulesBy?: 'name' | 'kind' | undefined
+}
 
 /** The data behind the metrics. Each statement is bounded, even with millions of jobs. */
 export interface Snapshot {
@@ -19,7 +25,7 @@ export interface Snapshot {
   readonly kinds: readonly KindSnapshot[]
   readonly rates: Rates
   readonly queues: readonly QueueRecord[]
-  readonly schedules: readonly ScheduleRecord[]
+  readonly schedules: readonly { labels: Labels; nextFireAt: Date | null }[]
   readonly consumers: readonly { stream: string; consumer: string; lag: number }[]
   readonly halted: readonly HaltedKey[]
   readonly findings: readonly Finding[]
@@ -42,13 +48,13 @@ const MAX_KINDS = 1_000
 const OTHER = 'other'
 const ANY = { data: typed<unknown>() }
 
-export async function readSnapshot(mill: Mill): Promise<Snapshot> {
+export async function readSnapshot(mill: Mill, options: MetricsOptions): Promise<Snapshot> {
   const stats = await mill.jobs.stats()
   const totals = await mill.jobs.totals()
   const rates = await mill.jobs.rates({ last: '5m' })
   const workers = createWorkerCounter(await mill.workers.list(), stats)
   const queues = await mill.queues.list()
-  const schedules = await mill.schedules.list()
+  const schedules = await (options.schedulesBy === 'kind' ? readByKind(mill) : readByName(mill))
   const halted = await mill.outboxes.halted()
   const findings = await mill.health.attention()
   const consumers: Snapshot['consumers'][number][] = []
@@ -67,6 +73,21 @@ export async function readSnapshot(mill: Mill): Promise<Snapshot> {
     halted,
     findings,
   }
+}
+
+async function readByName(mill: Mill): Promise<Snapshot['schedules']> {
+  const schedules = await mill.schedules.list()
+  return schedules.map(({ name, nextFireAt }) => ({ labels: { schedule: name }, nextFireAt }))
+}
+
+async function readByKind(mill: Mill): Promise<Snapshot['schedules']> {
+  const earliest = new Map<string, Date | null>()
+  for (const { kind, nextFireAt } of await mill.schedules.stats()) {
+    const known = earliest.get(kind) ?? null
+    if (known === null || (nextFireAt !== null && nextFireAt < known))
+      earliest.set(kind, nextFireAt)
+  }
+  return [...earliest].map(([kind, nextFireAt]) => ({ labels: { kind }, nextFireAt }))
 }
 
 function kindsOf(

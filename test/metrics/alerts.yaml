@@ -81,12 +81,15 @@ tests:
     interval: 1m
     input_series:
       - { series: 'millrace_schedule_overdue_seconds{schedule="totals"}', values: '0+60x20' }
+      - { series: 'millrace_schedule_overdue_seconds{kind="digest"}', values: '0+60x20' }
     alert_rule_test:
       - alertname: MillraceScheduleLate
         eval_time: 5m
         exp_alerts:
           - exp_labels: { severity: page, schedule: totals }
             exp_annotations: { summary: 'The schedule totals is late by 5m 0s' }
+          - exp_labels: { severity: page, kind: digest }
+            exp_annotations: { summary: 'A schedule of digest is late by 5m 0s' }
       - alertname: MillraceNotScraped
         eval_time: 5m
         exp_alerts:

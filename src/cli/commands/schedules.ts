@@ -31,11 +31,19 @@ function addReadCommands(group: Command): void {
   group
     .command('list')
     .description('list schedules with their next and last fire times')
-    .action((_options: object, command: Command) =>
-      runReadOnly(command, async (mill, { output }) =>
-        output.list(await mill.schedules.list(), 'no schedules', scheduleTable),
-      ),
-    )
+    .option('--search <text>', 'only schedules whose name or kind contains this text')
+    .option('-n, --limit <number>', 'the maximum number of schedules (default: all)')
+    .action(async (flags: { search?: string; limit?: string }, command: Command) => {
+      const limit = flags.limit === undefined ? Infinity : countOption('--limit', flags.limit, 1)
+      await runReadOnly(command, async (mill, { output }) => {
+        const schedules: ScheduleRecord[] = []
+        for await (const schedule of mill.schedules.search({ text: flags.search })) {
+          schedules.push(schedule)
+          if (schedules.length === limit) break
+        }
+        output.list(schedules, 'no schedules', scheduleTable)
+      })
+    })
   group
     .command('next')
     .description('show the next fire times of a schedule, even if it is paused')
@@ -97,8 +105,8 @@ function timingText({ cron, everyMs, timezone }: ScheduleRecord): string {
 }
 
 async function printSchedule(mill: Mill, output: Output, name: string): Promise<ExitCode> {
-  const all = await mill.schedules.list()
-  const record = all.find((each) => each.name === name)
+  const found = await mill.schedules.overview([name])
+  const [record] = found.map(({ next: _next, lastJob: _lastJob, ...fields }) => fields)
   output.line(record ?? null, () =>
     record === undefined ? `there is no schedule ${name}` : nextText(record),
   )

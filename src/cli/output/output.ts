@@ -110,7 +110,7 @@ export function groupCell(group: string | undefined): string | undefined {
 
 const PLAIN_NAME = /^[\p{L}\p{N}][\p{L}\p{N}_.:@/-]*$/u
 
-/** The time to format a table grows faster than its number of rows. */
+/** A list without a bound is printed in parts of this size. */
 export const ROWS_PER_TABLE = 500
 
 export function bold(text: string): string {
@@ -119,24 +119,6 @@ export function bold(text: string): string {
 
 // Moves the cursor to the top left corner and clears the screen.
 const CLEAR = '\u001B[H\u001B[J'
-
-const NO_BORDERS = {
-  top: '',
-  'top-mid': '',
-  'top-left': '',
-  'top-right': '',
-  bottom: '',
-  'bottom-mid': '',
-  'bottom-left': '',
-  'bottom-right': '',
-  left: '',
-  'left-mid': '',
-  mid: '',
-  'mid-mid': '',
-  right: '',
-  'right-mid': '',
-  middle: '',
-}
 
 // JSON escapes only some control characters. The others occur only in strings, where an escape means the
 // same.
@@ -154,17 +136,24 @@ function cellText(value: Cell): string {
   return oneLine(String(value))
 }
 
+// The layout of cli-table3 takes quadratic time, so it only measures cells.
 function alignColumns(rows: readonly string[][]): string {
-  const grid = new Table({
-    chars: NO_BORDERS,
-    style: { head: [], border: [], 'padding-left': 0, 'padding-right': 2 },
-  })
-  grid.push(...rows)
-  return grid
-    .toString()
-    .split('\n')
-    .map((line) => line.trimEnd())
+  const cells = rows.map((row) => row.map((text) => ({ text, width: widthOf(text) })))
+  const widths: number[] = []
+  for (const row of cells)
+    for (const [at, { width }] of row.entries()) widths[at] = Math.max(widths[at] ?? 0, width)
+  return cells
+    .map((row) => row.map(({ text, width }, at) => text + ' '.repeat((widths[at] ?? 0) - width)))
+    .map((row) => row.join('  ').trimEnd())
     .join('\n')
+}
+
+/** The width on a terminal, where colours take no column and some characters take two. */
+function widthOf(text: string): number {
+  if (/^[ -~]*$/.test(text)) return text.length
+  const box = new Table({ style: { border: [] } })
+  box.push([text])
+  return box.width - '|  |'.length
 }
 
 function red(text: string): string {

@@ -124,6 +124,8 @@ export interface LimitResponse {
 /** `GET api/schedules` */
 export interface SchedulesResponse extends PolledResponse {
   readonly schedules: readonly ScheduleResponse[]
+  /** Only for a page: the `cursor` of the next one, or null. */
+  readonly next?: string | null
 }
 
 export interface ScheduleResponse {

@@ -8,7 +8,7 @@ export async function readKnownNames({
   statsCache,
   settings,
 }: RouteContext): Promise<Readonly<Record<'kinds' | 'queues', readonly string[]>>> {
-  const used = [...(await readKindStats(statsCache)), ...(await mill.schedules.list())]
+  const used = [...(await readKindStats(statsCache)), ...(await mill.schedules.stats())]
   const handled = (await statsCache.workers.get()).flatMap(({ kinds }) => kinds)
   const published = (await ifPermitted(mill.kinds.list())) ?? []
   return {

@@ -1,25 +1,31 @@
-import type { ScheduleOverview } from '../../index.ts'
+import type { Mill, ScheduleOverview, ScheduleSearchOptions } from '../../index.ts'
 import type { CopyResponse } from '../api-types/requests.ts'
 import type { ScheduleResponse, SchedulesResponse } from '../api-types/operations.ts'
 import { decisionFromRequest, checkMayDelete, cachedRoute, changeRoute } from '../route.ts'
 import type { RouteContext, Routes, Call } from '../route.ts'
 import { groupField, toJobResponse, timeOrNull } from './job-response.ts'
 import type { Visibility } from './job-response.ts'
-import { UnknownScheduleError } from '../../index.ts'
+import { InvalidNameError, UnknownScheduleError } from '../../index.ts'
 import { hasLiveWorker } from './known-names.ts'
 import type { RemoveScheduleResponse } from '../api-types/actions.ts'
 
-/**
- * With more schedules than this, the list has only the next time of each, and no last job. Pass `name` for
- * the details of one.
- */
+/** The largest page. A longer list has only the next time of each schedule, and no last job. */
 const MAX_DETAILED = 100
 
 export const schedulesRoutes: Routes = {
-  'GET schedules': cachedRoute(['name'], async ({ parameters, seesPayloads }, context) => {
-    const name = parameters.string('name')
-    const key = JSON.stringify(['schedules', name, seesPayloads])
-    return context.cache.get({ key }, () => readSchedules(context, name, seesPayloads))
+  'GET schedules': cachedRoute(['name', 'text', 'limit', 'cursor'], async (call, context) => {
+    const { parameters, seesPayloads } = call
+    const [name, text, cursor] = ['name', 'text', 'cursor'].map((key) => parameters.string(key))
+    const search = { text, cursor, limit: parameters.integer('limit', MAX_DETAILED, 1) }
+    const key = JSON.stringify(['schedules', name, search, seesPayloads])
+    const visibility = { seesPayloads, redaction: context.redaction }
+    return context.cache.get(
+      { key },
+      async (): Promise<Omit<SchedulesResponse, 'at' | 'refresh'>> => {
+        const { items, ...paging } = await readSchedules(context.mill, name, search)
+        return { schedules: items.map((each) => toScheduleResponse(each, visibility)), ...paging }
+      },
+    )
   }),
   'POST schedules/pause': changeRoute(['name', 'why'], async (call, { mill }) => {
     await mill.schedules.pause(call.parameters.required('name'), decisionFromRequest(call))
@@ -62,22 +68,27 @@ async function remove(call: Call, context: RouteContext): Promise<RemoveSchedule
 }
 
 async function readSchedules(
-  context: RouteContext,
+  { schedules }: Mill,
   name: string | undefined,
-  seesPayloads: boolean,
-): Promise<Omit<SchedulesResponse, 'at' | 'refresh'>> {
-  const all = await context.mill.schedules.list()
-  const selected = name === undefined ? all : all.filter((each) => each.name === name)
-  const shown =
-    selected.length <= MAX_DETAILED
-      ? await context.mill.schedules.overview(selected.map((each) => each.name))
-      : selected.map((each) => ({
+  search: ScheduleSearchOptions,
+): Promise<{ items: readonly ScheduleOverview[]; next?: string | null }> {
+  if (name !== undefined) return { items: await schedules.overview([name]).catch(noneIfInvalid) }
+  const isPaged = Object.values(search).some((value) => value !== undefined)
+  const page = isPaged ? await schedules.search(search).page() : { items: await schedules.list() }
+  const items =
+    page.items.length <= MAX_DETAILED
+      ? await schedules.overview(page.items.map((each) => each.name))
+      : page.items.map((each) => ({
           ...each,
           next: each.nextFireAt === null ? [] : [each.nextFireAt],
           lastJob: null,
         }))
-  const visibility = { seesPayloads, redaction: context.redaction }
-  return { schedules: shown.map((each) => toScheduleResponse(each, visibility)) }
+  return { ...page, items }
+}
+
+function noneIfInvalid(error: unknown): readonly never[] {
+  if (error instanceof InvalidNameError) return []
+  throw error
 }
 
 function toScheduleResponse(schedule: ScheduleOverview, visibility: Visibility): ScheduleResponse {

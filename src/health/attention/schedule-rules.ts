@@ -6,7 +6,11 @@ import type { Facts } from './facts.ts'
 import { hasNoWorker, jobsText, lastWorkerText } from './queue-rules.ts'
 import type { DueJobs } from './queue-rules.ts'
 import { sum } from '../../core/numbers.ts'
+import { MAX_FAILED_SCHEDULES } from './failure-statements.ts'
 import { MAX_COUNTED_FIRES } from './facts-statements.ts'
+
+/** If more schedules of a kind are late, the first stands for all. */
+const MAX_LATE_PER_KIND = 10
 
 /** Without a worker all schedules are late for the same reason, so only the first has a finding. */
 export function lateSchedules({
@@ -20,19 +24,27 @@ export function lateSchedules({
     alive === 0 ? 'no worker is' : `${formatCount(alive, 'worker')} ${alive === 1 ? 'is' : 'are'}`
   const shown = alive === 0 ? late.slice(0, 1) : late
   const more = late.length > shown.length ? ' Other schedules are late too.' : ''
-  return shown.map(({ schedule, kind, needs_kind: needsKind, next_fire_at: next }) => ({
-    ...ofRule('schedule-late'),
-    level: 'error',
-    subject: schedule,
-    kind,
-    message: `the schedule should have fired ${formatAge(now - next)} ago, and ${workers} alive.${more}`,
-    cure: needsKind
-      ? `Start a worker that has a handler for ${kind}; only such a worker can fire it: ${command('work <module>')}. If the kind no longer exists: ${command('schedules remove', [schedule])}`
-      : alive === 0
-        ? `Start a worker for any kind: ${command('work <module>')}. To list the schedules: ${command('schedules list')}`
-        : `Look for errors in the logs of the workers. To run it now: ${command('schedules run', [schedule])}`,
-    since: new Date(next),
-  }))
+  const findings = shown.map(
+    ({ schedule, kind, needs_kind: needsKind, next_fire_at: next }): Finding => ({
+      ...ofRule('schedule-late'),
+      level: 'error',
+      subject: schedule,
+      kind,
+      message: `the schedule should have fired ${formatAge(now - next)} ago, and ${workers} alive.${more}`,
+      cure: needsKind
+        ? `Start a worker that has a handler for ${kind}; only such a worker can fire it: ${command('work <module>')}. If the kind no longer exists: ${command('schedules remove', [schedule])}`
+        : alive === 0
+          ? `Start a worker for any kind: ${command('work <module>')}. To list the schedules: ${command('schedules list')}`
+          : `Look for errors in the logs of the workers. To run it now: ${command('schedules run', [schedule])}`,
+      since: new Date(next),
+    }),
+  )
+  return findings.map((finding) => {
+    const [first, ...others] = findings.filter(({ kind }) => kind === finding.kind)
+    if (others.length < MAX_LATE_PER_KIND) return finding
+    const message = `${finding.message} At least ${others.length} other schedules of its kind are late too.`
+    return finding === first ? { ...finding, message } : { ...finding, isEffect: true }
+  })
 }
 
 /** Schedules that live workers fire, although none of them has a handler: the kind was probably deleted or renamed. */
@@ -46,7 +58,9 @@ export function unservedSchedules(facts: Facts, all: readonly DueJobs[]): readon
     if (own < Math.min(MAX_COUNTED_FIRES, sum(due.map(({ jobs }) => jobs.due)))) return []
     const since = Math.min(...due.map(({ jobs }) => jobs.oldest_due_at))
     const more =
-      schedules === 1 ? '' : ` The kind has ${formatCount(schedules - 1, 'more schedule')}.`
+      schedules === 1
+        ? ''
+        : ` The kind has at least ${formatCount(schedules - 1, 'more schedule')}.`
     return {
       ...ofRule('schedule-unserved'),
       level: 'error',
@@ -83,13 +97,14 @@ function failuresByKind<Row extends Record<'schedule' | 'kind' | 'job_id', strin
   rows: readonly Row[],
   describe: (row: Row, others: string) => Pick<Finding, 'message' | 'cure' | 'since'>,
 ): readonly Finding[] {
+  const atLeast = rows.length >= MAX_FAILED_SCHEDULES ? 'at least ' : ''
   return rows.flatMap((row) => {
     const { schedule: subject, kind, job_id: job } = row
     const [first, ...others] = rows.filter((each) => each.kind === kind)
     if (row !== first) return []
     const texts = describe(
       row,
-      others.length === 0 ? '' : formatCount(others.length, 'other schedule'),
+      others.length === 0 ? '' : atLeast + formatCount(others.length, 'other schedule'),
     )
     return { ...ofRule('schedule-failed'), level: 'error', subject, kind, job, ...texts } as const
   })

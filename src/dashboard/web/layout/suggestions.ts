@@ -60,7 +60,7 @@ function rank({ name }: Suggestion, term: string): number {
 
 function cachedNames(queryCache: Pick<QueryCache, 'state'>): readonly Suggestion[] {
   const kinds = queryCache.state<OverviewResponse>(OVERVIEW_PATH).data?.kinds ?? []
-  const schedules = queryCache.state<SchedulesResponse>('schedules').data?.schedules ?? []
+  const schedules = queryCache.state<SchedulesResponse>('schedules?limit=100').data?.schedules ?? []
   const streams = queryCache.state<StreamsResponse>('streams').data?.streams ?? []
   const locks = queryCache.state<LocksResponse>('locks').data?.locks ?? []
   const outboxes = queryCache.state<OutboxesResponse>('outboxes').data?.outboxes ?? []

@@ -1,21 +1,33 @@
 import type { VNode } from 'preact'
-import { useState } from 'preact/hooks'
+import { useLayoutEffect, useState } from 'preact/hooks'
 import type { SchedulesResponse } from '../../../api-types/operations.ts'
 import { Page } from '../../layout/page.tsx'
 import type { PageProps } from '../../layout/page.tsx'
-import { EmptyPage, Table } from '../../components/table.tsx'
+import { Link } from '../../components/link.tsx'
+import { Empty, EmptyPage, Table } from '../../components/table.tsx'
+import { fragmentOf } from '../../format/fragment.ts'
+import { navigate } from '../../store/route.ts'
 import { queryCache, useQuery } from '../../store/use-query.ts'
 import { ScheduleRow } from './schedule-row.tsx'
 
-/** The schedules, with their next times and last jobs. */
+/** A page of schedules, or the one that the route names, with their next times and last jobs. */
 export function SchedulesPage({ route }: PageProps): VNode {
-  const query = useQuery<SchedulesResponse>('schedules')
+  const [text, cursor] = [route.query.get('text') ?? '', route.query.get('cursor') ?? '']
+  const params = route.of === null ? { limit: '100', text, cursor } : { name: route.of }
+  const path = fragmentOf('schedules', null, params).replace('#/', '')
+  const query = useQuery<SchedulesResponse>(path)
+  useLayoutEffect(() => void scrollTo(0, 0), [cursor])
+  const isPartial = route.of !== null || text !== '' || cursor !== ''
   const [opened, open] = useState(route.of)
   const { data } = query
   const schedules = data?.schedules ?? []
+  const isEmpty = data !== null && schedules.length === 0
   return (
-    <Page title="Schedules" query={query} refetch={() => queryCache.refetch('schedules')}>
-      {data !== null && schedules.length === 0 ? (
+    <Page title="Schedules" query={query} refetch={() => queryCache.refetch(path)}>
+      {isEmpty && !isPartial ? null : <SearchForm text={text} />}
+      {isEmpty && isPartial ? (
+        <Empty>No schedules match.</Empty>
+      ) : isEmpty ? (
         <EmptyPage
           title="No schedules"
           example="await mill.schedule('nightly', { cron: '30 2 * * *', kind: report })"
@@ -45,6 +57,34 @@ export function SchedulesPage({ route }: PageProps): VNode {
           ))}
         </Table>
       )}
+      <div class="actions">
+        {isPartial ? <Link page="schedules">All schedules</Link> : null}
+        {data?.next ? (
+          <Link page="schedules" query={{ text, cursor: data.next }}>
+            Next page
+          </Link>
+        ) : null}
+      </div>
     </Page>
+  )
+}
+
+function SearchForm({ text }: { readonly text: string }): VNode {
+  const [draft, setDraft] = useState(text)
+  useLayoutEffect(() => setDraft(text), [text])
+  const submit = (event: Event): void => {
+    event.preventDefault()
+    navigate(fragmentOf('schedules', null, { text: draft.trim() }))
+  }
+  return (
+    <form class="filters open" onSubmit={submit}>
+      <div class="fields">
+        <label>
+          Name or kind
+          <input value={draft} onInput={(event) => setDraft(event.currentTarget.value)} />
+        </label>
+        <button type="submit">Search</button>
+      </div>
+    </form>
   )
 }

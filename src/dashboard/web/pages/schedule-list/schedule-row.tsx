@@ -1,12 +1,11 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
-import type { ScheduleResponse, SchedulesResponse } from '../../../api-types/operations.ts'
+import type { ScheduleResponse } from '../../../api-types/operations.ts'
 import { Glyph } from '../../components/glyph.tsx'
 import { RelativeTime, Moment } from '../../components/time.tsx'
 import { Name, State } from '../../components/labels.tsx'
 import { Link } from '../../components/link.tsx'
 import { mutate } from '../../store/mutate.ts'
-import { useQuery } from '../../store/use-query.ts'
 import { useMayOperate } from '../../store/session.ts'
 import { cronText } from '../../format/cron-text.ts'
 import { durationText } from '../../format/duration.ts'
@@ -82,12 +81,9 @@ function Detail({
   cron,
   isPaused,
   overlap,
-  ...schedule
+  next,
 }: ScheduleResponse): VNode {
   const mayOperate = useMayOperate()
-  // With many schedules the list has only the next time of each.
-  const { data } = useQuery<SchedulesResponse>(`schedules?name=${encodeURIComponent(name)}`)
-  const next = data?.schedules[0]?.next ?? schedule.next
   return (
     <>
       <p>
