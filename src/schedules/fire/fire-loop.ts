@@ -7,7 +7,7 @@ import { certainNow, dueFire, firePlain } from './fire.ts'
 import type { BatchFireContext } from './fire.ts'
 import type { FireRow } from './fire-statements.ts'
 import { createKeyedFires } from './keyed-fires.ts'
-import { soonestSchedules } from '../statements.ts'
+import { createReadSoonest } from '../locked-schedules.ts'
 import type { ScheduleRow } from '../statements.ts'
 
 /**
@@ -60,6 +60,7 @@ export function createFireLoop(options: FireLoopOptions): FireLoop {
     async () => untilPolledFire() || fireDue().catch(pauseAfterFailure),
   )
   const names = toArrayLiteral([...kinds.keys()])
+  const readSoonest = createReadSoonest(lane, () => certainNow(executor))
   const keyedOptions = {
     ...options,
     onDone: loop.wake,
@@ -133,12 +134,12 @@ export function createFireLoop(options: FireLoopOptions): FireLoop {
    */
   async function soonest(): Promise<readonly ScheduleRow[]> {
     const params = { kinds: names, most: MAX_SCHEDULES }
-    const rows = await lane.run(soonestSchedules, { ...params, are_plain: false })
+    const rows = await readSoonest({ ...params, are_plain: false })
     const now = certainNow(executor)
     const keyed = rows.filter(hasKey)
     const isCrowded = rows.length === MAX_SCHEDULES && keyed.length > 0
     if (!isCrowded || !rows.every((row) => isDue(row, now))) return rows
-    return [...keyed, ...(await lane.run(soonestSchedules, { ...params, are_plain: true }))]
+    return [...keyed, ...(await readSoonest({ ...params, are_plain: true }))]
   }
 
   // Plans and writes one batch after another. Computing a thousand missed times is slow, and the
