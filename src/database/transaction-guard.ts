@@ -1,6 +1,7 @@
-import { DatabaseError, InvalidOptionError } from '../errors.ts'
+import { clientError, DatabaseError, InvalidOptionError } from '../errors.ts'
 import type { Executor, Runner } from './connections/executor.ts'
 import { withRetries } from './connections/with-retries.ts'
+import { withTimeout } from './drivers/deadline.ts'
 import { unlistedStatement } from './statement.ts'
 import type { Parameters, Statement } from './statement.ts'
 
@@ -15,6 +16,9 @@ const IDENTITY = `current_database() || ' ' || (extract(epoch from pg_postmaster
 // `block_commit` returns `IDENTITY` too, which spares each call a subquery.
 const CHECKED_IDENTITY = `case when ${IDENTITY} = $known_identity::text then $known_identity::text else millrace.block_commit(true) end`
 const RETRY_TIMEOUT_MS = 3_000
+const READ_TIMEOUT_MS = 5_000
+const NO_IDENTITY =
+  "no connection was available to check this transaction's server, which is needed after a restart. Roll the transaction back, and retry it."
 // Undefined table, schema or function.
 const NO_TABLES: ReadonlySet<string | null> = new Set(['42P01', '3F000', '42883'])
 
@@ -59,7 +63,11 @@ export function guardTransaction(runner: Runner, executor: Executor): Runner {
   async function verify(identity: unknown): Promise<void> {
     const deadline = clock.now() + RETRY_TIMEOUT_MS
     try {
-      const own = await withRetries({ clock, until: () => deadline }, () => readIdentity(executor))
+      const reading = withRetries({ clock, until: () => deadline }, () => readIdentity(executor))
+      // Behind a full pooler the read waits for this transaction. It continues, so that a retry finds its result.
+      const own = await withTimeout(READ_TIMEOUT_MS, reading, () =>
+        clientError(NO_IDENTITY, { retryable: true }),
+      )
       if (identity !== own) throw foreignError('it belongs to another server or database than')
       await runner.run(allowCommit, {})
     } catch (error) {

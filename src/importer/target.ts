@@ -85,7 +85,7 @@ export async function withTarget<T>(
           if (isDryRun) await tx.execute('set transaction read only')
           return callback({
             tables: createOldTables(tx, fromSchema),
-            runner: await executor.borrow(tx),
+            runner: executor.borrow(tx),
           })
         }),
       countCreated(jobs) {

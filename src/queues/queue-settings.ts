@@ -42,6 +42,10 @@ export interface QueueSettings extends KnownDefaults {
    * for new ones. Default 5 000, as for new jobs. By default it retries for as long as an enqueue would.
    */
   fresh(maxAgeMs?: number, retryMs?: number): Promise<void> | undefined
+  /** Like `fresh`, but any read runs in the background. False: the settings are too old for a new job. */
+  revalidate(): boolean
+  /** Whether the settings were current at this time or later, by `Clock.elapsed`. */
+  isReadSince(time: number): boolean
   /**
    * Reads the settings that the caller has just changed. It waits for no other read: that of a worker
    * may be queued behind a claim that waits for a lock.
@@ -73,7 +77,7 @@ export interface QueueSettingsOptions {
 }
 
 const NEVER = Number.NEGATIVE_INFINITY
-const MAX_AGE_MS = 5_000
+export const MAX_AGE_MS = 5_000
 const LISTENING_POLL_INTERVAL_MS = 60_000
 const POLL_INTERVAL_MS = 1_000
 const RETRY_TIMEOUT_MS = 10_000
@@ -150,13 +154,22 @@ export function createQueueSettings(options: QueueSettingsOptions): QueueSetting
     maxAgeMs: number = MAX_AGE_MS,
     retryMs: number = RETRY_TIMEOUT_MS,
   ): Promise<void> | undefined {
+    const state = freshness(maxAgeMs)
+    if (state === 'expired') return reloadWithRetries(retryMs)
+    if (state === 'stale') prefetch()
+    return undefined
+  }
+
+  /** Stale settings are still used, while new ones are read. */
+  function freshness(maxAgeMs: number): 'fresh' | 'stale' | 'expired' {
     const age = clock.elapsed() - readAt
     const isKnown = lastJson !== undefined
-    if (age < maxAgeMs / 2 || (isKnown && watchers.size > 0)) return undefined
-    if (age >= maxAgeMs && !(isKnown && isAlone)) return reloadWithRetries(retryMs)
-    // The new settings are for the next job. This one does not wait.
+    if (age < maxAgeMs / 2 || (isKnown && watchers.size > 0)) return 'fresh'
+    return age < maxAgeMs || (isKnown && isAlone) ? 'stale' : 'expired'
+  }
+
+  function prefetch(): void {
     if (reading === undefined) reload(options.enqueueLane()).catch(() => undefined)
-    return undefined
   }
 
   function reloadWithRetries(retryMs: number): Promise<void> {
@@ -232,6 +245,12 @@ export function createQueueSettings(options: QueueSettingsOptions): QueueSetting
     meteringOf: (queue) => metering.get(queue) ?? null,
     defaultsOf: (queue) => defaults.get(queue),
     fresh,
+    revalidate() {
+      const state = freshness(MAX_AGE_MS)
+      if (state !== 'fresh') prefetch()
+      return state !== 'expired'
+    },
+    isReadSince: (time) => readAt >= time || watchers.size > 0,
     readChange: read,
     readWith,
     watch,
@@ -243,6 +262,9 @@ function turnsIn(row: QueueRow): readonly (readonly [string, Turns])[] {
   return turns === undefined ? [] : [[queueOf(row.queue), turns]]
 }
 
-function defaultsIn({ queue, defaults }: QueueRow): readonly (readonly [string, Settings])[] {
+export function defaultsIn({
+  queue,
+  defaults,
+}: Pick<QueueRow, 'queue' | 'defaults'>): readonly (readonly [string, Settings])[] {
   return defaults === null ? [] : [[storedText(queue), decodeDefaults(defaults)]]
 }

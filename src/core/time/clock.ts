@@ -36,6 +36,8 @@ export interface ClockSample {
   readonly receivedAt: number
   /** The database's time, since the Unix epoch. */
   readonly databaseTime: number
+  /** Identifies the server, until it restarts. */
+  readonly server?: string | undefined
 }
 
 /**
@@ -50,6 +52,10 @@ export interface DatabaseClock extends Clock {
    * are repeated every second, for 20 seconds.
    */
   needsSample(): boolean
+  /** Whether `now` may be far off, because a sample is overdue or the machine has slept since the last one. */
+  isOutdated(): boolean
+  /** That of the last sample. */
+  readonly server: string | undefined
   /**
    * Discards the samples, so that the client takes a new one before its next statement. For
    * reconnects.
@@ -91,6 +97,7 @@ const MACHINE: Machine = { Date, performance, setTimeout, clearTimeout, setInter
 
 const MAX_SAMPLES = 8
 const SAMPLE_INTERVAL_MS = 60_000
+const MAX_SAMPLE_AGE_MS = SAMPLE_INTERVAL_MS + 5_000
 // A sample may be wrong by half of its round trip, since either way may have taken all of the time.
 // If even the best round trip was longer than SLOW_ROUND_TRIP_MS, the clock takes more samples, and
 // sooner. Until a better one arrives it assumes the earliest possible time: a clock that was set
@@ -128,6 +135,8 @@ export function createDatabaseClock(
   let jumpCount = 0
   let trusted = false
   let sampledAt = 0
+  let sampledWallOffset = Number.NEGATIVE_INFINITY
+  let server: string | undefined
   let firstSampledAt: number | undefined
   // Computed once a sample, because every run that starts reads them.
   let errorBounds = NO_ERROR_BOUNDS
@@ -143,11 +152,14 @@ export function createDatabaseClock(
     }, TICK_MS)
     .unref()
 
+  function hasSleptSince(earlierWallOffset: number): boolean {
+    const moved = machine.Date.now() - machine.performance.now() - earlierWallOffset
+    return Math.abs(moved) > SUSPENSION_THRESHOLD_MS
+  }
+
   function wasSuspended(): boolean {
-    const moved =
-      Math.abs(machine.Date.now() - machine.performance.now() - wallOffset) >
-      SUSPENSION_THRESHOLD_MS
-    return moved || machine.performance.now() - tickedAt > TICK_MS + SUSPENSION_THRESHOLD_MS
+    const isLate = machine.performance.now() - tickedAt > TICK_MS + SUSPENSION_THRESHOLD_MS
+    return isLate || hasSleptSince(wallOffset)
   }
 
   function invalidate(): void {
@@ -184,6 +196,8 @@ export function createDatabaseClock(
     observe(sample) {
       trusted = true
       sampledAt = sample.receivedAt
+      sampledWallOffset = machine.Date.now() - machine.performance.now()
+      server = sample.server
       firstSampledAt ??= sampledAt
       const databaseOffset = isSet ? nearest(offset, sample) : offsetOf(sample)
       if (!clockJumps.shouldFollow(databaseOffset, sample.receivedAt)) return
@@ -208,6 +222,11 @@ export function createDatabaseClock(
           ? WARM_UP_SAMPLE_INTERVAL_MS
           : SAMPLE_INTERVAL_MS)
       )
+    },
+    isOutdated: () =>
+      machine.performance.now() - sampledAt > MAX_SAMPLE_AGE_MS || hasSleptSince(sampledWallOffset),
+    get server() {
+      return server
     },
     invalidate,
     // Other timers may fire before the tick after a suspension, and read this. So it checks for

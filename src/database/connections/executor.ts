@@ -14,8 +14,7 @@ import { withTimeout } from '../drivers/deadline.ts'
 import type { Namespace } from '../namespace.ts'
 import { createRelay, NO_RELAY } from '../notifier/relay.ts'
 import type { Relay, RelayOptions } from '../notifier/relay.ts'
-import type { Statement } from '../statement.ts'
-import { takeSample } from './clock-sample.ts'
+import { sampleInTransaction } from './clock-sample.ts'
 import type { ConnectionBudget } from './connection-budget.ts'
 import { createDatabaseConnections } from './database-connections.ts'
 import type { DatabaseConnections, DatabaseOptions } from './database-connections.ts'
@@ -93,7 +92,12 @@ export interface Executor {
    */
   readonly unprepared: Queryable
   /** Runs statements on the caller's own transaction. `holder` is the same object for all its calls. */
-  borrow(transaction: Queryable, holder?: object): Promise<Runner>
+  borrow(transaction: Queryable, holder?: object): Runner
+  /**
+   * Like `Lane.ready`, for an open transaction, which must not wait for a lane: it may hold the last connection of a pooler.
+   * This may send a query, so set the isolation level first.
+   */
+  synchronizeClock(transaction: Runner): Promise<void>
   readonly relay: Relay
   readonly barrier: CommitBarrier
   /** Only for a distributed namespace. `shards` renders statements for its holder. */
@@ -149,6 +153,7 @@ export function createExecutorOn(
           warn: createWarn(options),
         })
   let isClosed = false
+  let sampling: Promise<void> | undefined
 
   function lane(purpose: Purpose, index = 0): NamespaceLane {
     const name = laneName(purpose, index)
@@ -188,13 +193,20 @@ export function createExecutorOn(
     await route().release(options.namespace)
   }
 
-  // The clock is synchronized over a connection of the client, since the caller's transaction may
-  // have failed. The embedded database has only one connection, and the caller holds it. There the
-  // query runs inside the caller's transaction, or both would wait for each other.
-  async function synchronizeClock(transaction: Queryable): Promise<void> {
-    const { engine, databaseClock, namespace } = options
-    if (!engine.isSingleConnection) await route().lane('enqueue').run(options, SELECT_ONE, {})
-    else if (databaseClock !== null) await takeSample(transaction, databaseClock, namespace)
+  async function synchronizeClock(transaction: Runner): Promise<void> {
+    const { engine, databaseClock } = route().options
+    if (databaseClock?.needsSample() !== true) return
+    // The sample of the client's own connection is more exact, and also checks that connection.
+    if (!engine.isSingleConnection) sampleOnLane().catch(() => undefined)
+    if (!databaseClock.isOutdated()) return
+    if (!(await sampleInTransaction(transaction, databaseClock))) await sampleOnLane()
+  }
+
+  function sampleOnLane(): Promise<void> {
+    sampling ??= lane('enqueue')
+      .ready()
+      .finally(() => (sampling = undefined))
+    return sampling
   }
 
   return {
@@ -221,9 +233,9 @@ export function createExecutorOn(
     unprepared: { query: async (query) => lane('enqueue').query({ ...query, isUnprepared: true }) },
     relay,
     barrier: createCommitBarrier(options, () => lane('look')),
-    async borrow(transaction, holder = transaction) {
+    synchronizeClock,
+    borrow(transaction, holder = transaction) {
       transaction.onCallStart?.()
-      if (options.databaseClock?.needsSample() === true) await synchronizeClock(transaction)
       return relay.wrap(runnerOn(transaction, 'borrowed', options), holder)
     },
     close() {
@@ -231,10 +243,4 @@ export function createExecutorOn(
       return role === 'owner' ? route().close() : leave()
     },
   }
-}
-
-const SELECT_ONE: Statement<Record<string, never>, { one: number }> = {
-  name: 'nothing',
-  text: 'select 1 as one',
-  parameters: [],
 }

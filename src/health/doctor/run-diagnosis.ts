@@ -124,7 +124,13 @@ export async function runDiagnosis(
   }
 
   try {
-    const check = checkerOn({ executor, runnerOn: (session) => executor.borrow(session) })
+    const check = checkerOn({
+      executor,
+      async runnerOn(session) {
+        await executor.lane('enqueue').ready()
+        return executor.borrow(session)
+      },
+    })
     holder = (await check('the distribution', locateHolder))?.holder
     await runChecks(check, holder === undefined ? check : checkerOnHolder(holder), options)
     if (holder !== undefined) await check('the nodes', holder.checkNodes, 'cluster')

@@ -71,11 +71,12 @@ function ownBatch(
     isForeign: false,
     run: (bounds, work) =>
       pool.transaction(bounds, async (transaction, onSession) => {
-        const runner = await executor.borrow(transaction)
+        const runner = executor.borrow(transaction)
         const [session] = executor.engine.isSingleConnection
           ? await runner.run(defaultPlans, {})
           : await runner.run(boundTransaction, { idle_ms: String(Math.ceil(bounds.leaseMs)) })
         onSession(session)
+        await executor.synchronizeClock(runner)
         await untilAborted(
           bounds.rollbackSignal,
           callWithTransaction(transaction, services, (tx) => work(tx, runner)),
@@ -89,12 +90,11 @@ function foreignBatch(source: unknown, executor: TransactionServices['executor']
     isForeign: true,
     async run(_bounds, work) {
       await openOn(source, async (tx) => {
-        const runner = await executor.borrow(
-          createBorrowedTransaction(tx, executor.namespace, executor),
-        )
+        const runner = executor.borrow(createBorrowedTransaction(tx, executor.namespace, executor))
         // The statement that moves the offset must see what was committed before it, whatever the
         // default level is.
         await runner.run(readCommitted, {})
+        await executor.synchronizeClock(runner)
         await work(tx, runner)
       })
     },

@@ -57,7 +57,7 @@ export function createForeignTransactions(services: TransactionServices): Foreig
       return await settleInTransaction<T>(run, services, (settle) =>
         openOn(db, async (tx) => {
           const isOpen = verified.has(Object(db))
-          const runner = await executor.borrow(
+          const runner = executor.borrow(
             createBorrowedTransaction(tx, executor.namespace, {
               isOpen,
               distribution: executor.distribution,

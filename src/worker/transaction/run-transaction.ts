@@ -43,11 +43,11 @@ export function ownTransaction<T>(
   const { executor, pool } = services
   return settleInTransaction(run, services, (settle) =>
     pool.transaction(run, async (transaction, onSession) => {
-      const runner = await executor.borrow(transaction)
-      const firstRunner = await executor.borrow({
+      const runner = executor.borrow(transaction)
+      const firstRunner = executor.borrow({
         query: (query) => transaction.query({ ...query, isPinned: true }),
       })
-      const lastRunner = await executor.borrow({
+      const lastRunner = executor.borrow({
         query: (query) => transaction.query({ ...query, isPinned: true, isLast: true }),
       })
 

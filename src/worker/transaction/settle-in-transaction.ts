@@ -135,6 +135,7 @@ async function lockAndSettle<T>(
     attempt.isMissing = true
     throw new LeaseLostError(run.id, run.run)
   }
+  await services.executor.synchronizeClock(runner)
   run.rollbackSignal.throwIfAborted()
   attempt.role = transaction.role?.() ?? null
   const value = await fn()

@@ -103,8 +103,9 @@ describe("the database's clock", () => {
       .filter(({ text }) => CLOCK.test(text.replaceAll(ELAPSED_MS, '')))
       .map(({ name }) => name)
     // The doctor compares the server's clock with the times in its tables.
-    // The start time of a transaction only identifies it.
+    // The start time of a transaction only identifies it, or gives its age.
     expect(reading).toEqual([
+      'check_defaults_access',
       'sample_clock',
       'old_snapshots',
       'written_times',

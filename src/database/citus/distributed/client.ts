@@ -78,10 +78,8 @@ export async function routeExecutor(
     get budget() {
       return base.budget
     },
-    async borrow(transaction) {
+    borrow(transaction) {
       transaction.onCallStart?.()
-      if (holder.node.database.options.databaseClock?.needsSample() === true)
-        await base.lane('enqueue').ready()
       return runnerOn(throughCall(transaction, shards), 'borrowed', scope)
     },
     async close() {
