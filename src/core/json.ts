@@ -1,6 +1,7 @@
 import { depthOf, JsonText } from './json-text.ts'
-import { reportGetters } from './lost-data.ts'
+import { reportCount, reportGetters } from './lost-data.ts'
 import type { LossReport } from './lost-data.ts'
+import { tagOf } from './objects.ts'
 
 /**
  * A value that can be stored as JSON unchanged.
@@ -253,6 +254,7 @@ function problemInItems(
   parent: Ancestors,
   report?: LossReport,
 ): Problem | undefined {
+  if (report !== undefined) reportCount(items, report)
   for (let index = 0; index < items.length; index += 1) {
     const found = problemIn(items[index], parent, report)
     if (found !== undefined) return prependSegment(index, found)
@@ -281,11 +283,6 @@ function isPlain(value: object, report?: LossReport): value is Readonly<Record<s
   if (tagOf(value) !== 'Object' || hasToJson(value)) return false
   if (report !== undefined) reportGetters(value, report)
   return true
-}
-
-// By tag, not by class: objects from another realm (a vm context) have other classes.
-function tagOf(value: object): string {
-  return Object.prototype.toString.call(value).slice('[object '.length, -1)
 }
 
 function hasToJson(value: object): boolean {

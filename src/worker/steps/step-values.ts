@@ -1,6 +1,7 @@
 import { decodeJson, encodeJson, UnencodableError } from '../../core/json.ts'
 import { reportLosses } from '../../core/lost-data.ts'
 import type { LossReport } from '../../core/lost-data.ts'
+import { isObject } from '../../core/objects.ts'
 import { encodeFor, isJsonOf, validate } from '../../core/schema.ts'
 import type { Schema } from '../../core/schema.ts'
 import { byteLength } from '../../core/text.ts'
@@ -91,6 +92,7 @@ type Path = UnencodableError['segments']
 function stringifyStrict(root: unknown): string {
   const paths = new Map<unknown, Path>()
   return JSON.stringify(root, function check(this: unknown, key, value: unknown) {
+    if (isPgResult(this) && PG_INTERNALS.test(key)) return undefined
     const parentPath = paths.get(this)
     const path =
       parentPath === undefined ? [] : [...parentPath, Array.isArray(this) ? Number(key) : key]
@@ -105,3 +107,11 @@ function stringifyStrict(root: unknown): string {
 }
 
 const SCALARS: ReadonlySet<string> = new Set(['String', 'Boolean', 'Null', 'Undefined'])
+
+// The fields of a result of node-postgres that its type does not declare. Some contain functions.
+const PG_INTERNALS = /^(?:_parsers|_prebuiltEmptyResultObject|_types|parseRow|rowAsArray|RowCtor)$/
+
+/** By shape, because the application may have its own copy of pg, or may have spread the result. */
+function isPgResult(value: unknown): boolean {
+  return isObject(value) && '_types' in value && 'rows' in value && 'rowCount' in value
+}
