@@ -65,7 +65,7 @@ export interface StreamServiceOptions {
    * caller passed.
    */
   readonly transactions: {
-    of(source: unknown): ConsumeTransactions
+    of(source: unknown, stream: string): ConsumeTransactions
     close(): Promise<void>
   }
 }
@@ -103,7 +103,7 @@ export function createStreamService(options: StreamServiceOptions): StreamServic
     if (signal?.aborted === true) await pauseBriefly()
     const combinedSignal =
       signal === undefined ? closed.signal : AbortSignal.any([signal, closed.signal])
-    const transactions = options.transactions.of(readerOptions.transaction)
+    const transactions = options.transactions.of(readerOptions.transaction, setup.stream.name)
     const { cutOff } = executor.closing
     const work = consumeEvents(
       { ...setup, signal: combinedSignal, cutOff, transactions },

@@ -11,6 +11,7 @@ export interface ConnectionWait {
  * another transaction of the run is open, because that one may hang and cause the wait.
  */
 export class Timeout {
+  readonly ms: number
   readonly #clock: Clock
   readonly #endsAt: number
   #onElapsed: (() => void) | undefined
@@ -21,6 +22,7 @@ export class Timeout {
   #open = 0
 
   constructor(clock: Clock, ms: number, onElapsed: () => void) {
+    this.ms = ms
     this.#clock = clock
     this.#endsAt = clock.elapsed() + ms
     this.#onElapsed = onElapsed

@@ -11,7 +11,9 @@ import type {
   ConsumerReaderParts,
 } from './consumer-reader.ts'
 import { InvalidEventError } from '../stream-errors.ts'
-import { translateError } from '../../database/drivers/errors/translate-error.ts'
+import { disconnectedError, translateError } from '../../database/drivers/errors/translate-error.ts'
+import { isPrismaUnavailable } from '../../database/drivers/libraries/prisma.ts'
+import { property } from '../../database/drivers/property.ts'
 
 /**
  * Consumes events in batches, each in a transaction, so that their effects are applied exactly
@@ -208,9 +210,13 @@ async function tryBatch(batch: Batch, work: BatchWork): Promise<number> {
 /** The caller's library reports a failed connection in its own form, which would not be retried. */
 function beginError(error: unknown): unknown {
   const circumstances = { statement: 'begin', mayHaveApplied: false, isUnsent: true } as const
+  if (isPrismaUnavailable(error) || POOL_TIMEOUTS.includes(property(error, 'name')))
+    return disconnectedError(error, circumstances)
   const translated = translateError(error, circumstances)
   return isOutage(translated) ? translated : error
 }
+
+const POOL_TIMEOUTS: unknown[] = ['KnexTimeoutError', 'SequelizeConnectionAcquireTimeoutError']
 
 /** Moves the offset. Returns false if the row does not match, or does not exist. */
 async function moveOffset(

@@ -1,14 +1,17 @@
 import { untilAborted } from '../../core/async/wait.ts'
+import { createWarn } from '../../core/warn.ts'
 import { createBorrowedTransaction } from '../../database/drivers/borrowed/borrowed.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { createConsumerGate } from './consumer-gate.ts'
 import type { ConsumerGate } from './consumer-gate.ts'
+import { createIsolation } from './isolation.ts'
+import type { Isolation } from './isolation.ts'
 import { callWithTransaction } from './run-transaction.ts'
 import type { TransactionServices } from './settle-in-transaction.ts'
 import { createTransactionPool } from './transaction-pool.ts'
 import type { TransactionBounds, TransactionPool } from './transaction-pool.ts'
 import { openOn } from './transaction-source.ts'
-import { boundTransaction, defaultPlans, readCommitted } from './transaction-statements.ts'
+import { boundTransaction, defaultPlans } from './transaction-statements.ts'
 
 /**
  * Opens the transactions of `mill.consume`, one for each batch of events, like those of
@@ -17,7 +20,7 @@ import { boundTransaction, defaultPlans, readCommitted } from './transaction-sta
  */
 export interface BatchTransactions {
   /** `source` opens them. Undefined: they are on a connection of Millrace. */
-  of(source: unknown): OpenBatch
+  of(source: unknown, stream: string): OpenBatch
   close(): Promise<void>
 }
 
@@ -34,11 +37,12 @@ export function createBatchTransactions(
 ): BatchTransactions {
   const { executor } = services
   const pool = createTransactionPool(executor)
+  const warn = createWarn(executor)
   return {
-    of: (source) =>
+    of: (source, stream) =>
       source === undefined
         ? withGate(ownBatch(pool, services), executor)
-        : foreignBatch(source, executor),
+        : foreignBatch(source, executor, createIsolation(warn, 'consume()', stream)),
     close: pool.close,
   }
 }
@@ -85,15 +89,19 @@ function ownBatch(
   }
 }
 
-function foreignBatch(source: unknown, executor: TransactionServices['executor']): OpenBatch {
+function foreignBatch(
+  source: unknown,
+  executor: TransactionServices['executor'],
+  isolation: Isolation,
+): OpenBatch {
   return {
     isForeign: true,
     async run(_bounds, work) {
-      await openOn(source, async (tx) => {
+      await openOn(source, {}, async (tx) => {
         const runner = executor.borrow(createBorrowedTransaction(tx, executor.namespace, executor))
         // The statement that moves the offset must see what was committed before it, whatever the
         // default level is.
-        await runner.run(readCommitted, {})
+        await isolation.enforce(runner)
         await executor.synchronizeClock(runner)
         await work(tx, runner)
       })

@@ -1,12 +1,16 @@
+import { currentHandler } from '../../core/run-scope.ts'
+import { createWarnOnce, forHandler } from '../../core/warn.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { createBorrowedTransaction } from '../../database/drivers/borrowed/borrowed.ts'
 import { isWholeDatabase } from '../../database/drivers/borrowed/whole-database.ts'
 import { isTransactionHost } from '../../database/drivers/libraries/nestjs-cls.ts'
 import { DatabaseError } from '../../errors.ts'
+import { createIsolation } from './isolation.ts'
+import type { Isolation } from './isolation.ts'
 import { settleInTransaction } from './settle-in-transaction.ts'
 import type { RunTransaction, TransactionServices } from './settle-in-transaction.ts'
 import { openOn } from './transaction-source.ts'
-import { checkAndLock, readCommitted } from './transaction-statements.ts'
+import { checkAndLock } from './transaction-statements.ts'
 import type { LeaseParams, LockRow } from './transaction-statements.ts'
 
 /**
@@ -14,9 +18,9 @@ import type { LeaseParams, LockRow } from './transaction-statements.ts'
  *
  * It must be READ COMMITTED, or a renewal of the lease would make the settlement fail. That is nearly always the default,
  * so the statement that locks the lease only checks the level. After that statement the level cannot be changed. If it is
- * wrong, the transaction is rolled back before `fn` is called, and opened again. From then on the worker sets the level first.
+ * wrong, the transaction is rolled back before `fn` is called, and opened again. From then on the worker enforces the level first.
  *
- * The application's own `{ transaction(fn) }` may not expect a second call, so there the level is always set.
+ * The application's own `{ transaction(fn) }` may not expect a second call, so there the level is always enforced first.
  */
 export interface ForeignTransactions {
   run<T>(run: RunTransaction, db: unknown, fn: (tx: unknown) => Promise<T>): Promise<T>
@@ -28,6 +32,17 @@ export function createForeignTransactions(services: TransactionServices): Foreig
   let hasSeenOtherLevel = false
   // Objects of known libraries that have opened a real transaction. The server need not confirm their later ones.
   const verified = new WeakSet<object>()
+  const warn = createWarnOnce(executor, services.worker)
+  const isolations = new Map<string, Isolation>()
+
+  function isolationOfKind(): Isolation {
+    const handled = currentHandler()
+    const kind = handled?.kind.name ?? ''
+    const isolation =
+      isolations.get(kind) ?? createIsolation(forHandler(warn, handled), 'run.transaction()', kind)
+    isolations.set(kind, isolation)
+    return isolation
+  }
 
   async function transact<T>(
     run: RunTransaction,
@@ -36,26 +51,29 @@ export function createForeignTransactions(services: TransactionServices): Foreig
   ): Promise<T> {
     const isKnown = isTransactionHost(db) || isWholeDatabase(db)
     const setsLevel = hasSeenOtherLevel || !isKnown
+    const isolation = isolationOfKind()
+    const [, stepTimeout] = run.timeouts
     // A library may wrap the error, so its class would not tell.
     const attempt = { hasOtherLevel: false }
     let role: string | undefined
 
     async function lock(runner: Runner, lease: LeaseParams): Promise<boolean> {
-      if (setsLevel) await runner.run(readCommitted, {})
+      if (setsLevel) await isolation.enforce(runner)
       const row = await tryLock(runner, lease)
       role = row?.role
-      if (row?.outcome === 'other level') {
+      if (row === undefined || row.outcome === 'missing') return false
+      if (row.outcome !== 'locked') {
+        isolation.report(row.outcome)
         attempt.hasOtherLevel = true
         throw new Error('run.transaction() needs the isolation level READ COMMITTED')
       }
-      if (row?.outcome !== 'locked') return false
       if (isKnown) verified.add(Object(db))
       return true
     }
 
     try {
       return await settleInTransaction<T>(run, services, (settle) =>
-        openOn(db, async (tx) => {
+        openOn(db, { timeoutMs: stepTimeout?.ms }, async (tx) => {
           const isOpen = verified.has(Object(db))
           const runner = executor.borrow(
             createBorrowedTransaction(tx, executor.namespace, {

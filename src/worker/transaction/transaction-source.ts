@@ -1,5 +1,6 @@
 import { libraryOf } from '../../database/drivers/libraries/libraries.ts'
 import { isTransactionHost } from '../../database/drivers/libraries/nestjs-cls.ts'
+import { timeoutOptions } from '../../database/drivers/libraries/prisma.ts'
 import { inPoolTransaction, isPgPool } from '../../database/drivers/borrowed/pool-transaction.ts'
 import { callMethod, hasMethod, nameOf, property } from '../../database/drivers/property.ts'
 import type { TransactionHost } from '../../database/transaction-types.ts'
@@ -57,19 +58,23 @@ type AfterOptions<Db> = Db extends {
   : unknown
 
 /**
- * Calls `work` in a transaction that the application's library opens. Throws `InvalidOptionError`.
+ * Calls `work` in a transaction that the application's library opens. `timeoutMs` extends a shorter limit of the
+ * library. Throws `InvalidOptionError`.
  */
 export async function openOn(
   db: unknown,
+  { timeoutMs }: { readonly timeoutMs?: number | undefined },
   work: (tx: unknown) => Promise<unknown>,
 ): Promise<unknown> {
   if (isTransactionHost(db)) {
     if (db.isTransactionActive()) throw invalidDbError(db, ALREADY_TRANSACTIONAL)
-    return callMethod(db, 'withTransaction', () => work(db.tx))
+    const defaults = property(property(db, '_options'), 'defaultTxOptions')
+    const options = timeoutOptions(db.tx, timeoutMs, defaults)
+    return callMethod(db, 'withTransaction', ...options, () => work(db.tx))
   }
   const library = libraryOf(db)
   if (library?.isTransaction(db) ?? isInside(db)) throw invalidDbError(db, ALREADY_IN_TRANSACTION)
-  if (library?.open !== undefined) return library.open(db, work)
+  if (library?.open !== undefined) return library.open(db, work, timeoutMs)
   const open = ['begin', 'transaction'].find((name) => hasMethod(db, name))
   if (open !== undefined) return callMethod(db, open, work)
   if (isPgPool(db)) return inPoolTransaction(db, work)

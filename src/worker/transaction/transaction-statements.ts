@@ -20,12 +20,14 @@ export const lockLease: Statement<LeaseParams, { locked: number }> = statement(
   LOCK_LEASE,
 )
 
-// Checks the isolation level in the same round trip. At another level it does not try the lock, which could fail there.
+// Checks the isolation level in the same round trip. At another level it does not try the lock, which could fail there,
+// and the outcome is that level.
 export const checkAndLock: Statement<LeaseParams, LockRow> = statement(
   'check_and_lock',
   `
 select case
-  when pg_catalog.current_setting('transaction_isolation') <> 'read committed' then 'other level'
+  when pg_catalog.current_setting('transaction_isolation') <> 'read committed'
+    then pg_catalog.current_setting('transaction_isolation')
   when (${LOCK_LEASE}
   ) is not null then 'locked'
   else 'missing'
@@ -120,6 +122,12 @@ export const readCommitted: Statement<Record<string, never>, never> = statement(
   'read_committed',
   'set transaction isolation level read committed',
 )
+
+// Unlike a `select`, it takes no snapshot, so the level can still be changed.
+export const showIsolation: Statement<
+  Record<string, never>,
+  { transaction_isolation: string }
+> = statement('show_isolation', 'show transaction_isolation')
 
 // The tables and functions that a role cannot fully use.
 export const missingPrivileges: Statement<

@@ -2,6 +2,7 @@ import knex from 'knex'
 import { knexSnakeCaseMappers, Model } from 'objection'
 import { url } from '../checks/fixture.ts'
 import { checkLibrary } from '../checks/check-library.ts'
+import { checkBusyPool } from '../checks/limit-checks.ts'
 
 const db = knex({ client: 'pg', connection: url })
 await checkLibrary('Knex', db, {
@@ -28,3 +29,12 @@ await checkLibrary('Objection', Order, {
   whole: (mill) => mill.in(Order),
   close: () => Order.knex().destroy(),
 })
+
+const small = knex({
+  client: 'pg',
+  connection: url,
+  pool: { min: 0, max: 1 },
+  acquireConnectionTimeout: 200,
+})
+await checkBusyPool(small, (work) => small.transaction(work))
+await small.destroy()

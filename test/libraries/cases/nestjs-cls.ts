@@ -11,6 +11,7 @@ import { ClsModule } from 'nestjs-cls'
 import { PrismaClient } from '../build/prisma/client.ts'
 import { ship, url } from '../checks/fixture.ts'
 import { checkLibrary } from '../checks/check-library.ts'
+import { checkPrismaTimeout, SHORT_TIMEOUT } from '../checks/limit-checks.ts'
 
 // oxlint-disable-next-line typescript/no-explicit-any -- the constraint of TransactionHost
 async function hostOf<Adapter extends TransactionalAdapter<any, any, any>>(
@@ -76,4 +77,7 @@ const { id } = await mill.enqueue(ship, 'one')
 await worker.start()
 const job = await mill.jobs.wait(id)
 assert.match(String(job.state === 'dead' && job.error?.message), /Remove @Transactional\(\)/)
+
+const short = { prismaInjectionToken: 'db', defaultTxOptions: SHORT_TIMEOUT }
+await checkPrismaTimeout(await hostOf(new TransactionalAdapterPrisma<typeof prisma>(short), prisma))
 await prisma.$disconnect()

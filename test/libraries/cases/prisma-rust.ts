@@ -1,6 +1,7 @@
 import { Pool } from 'pg'
 import { url } from '../checks/fixture.ts'
 import { checkLibrary } from '../checks/check-library.ts'
+import { checkPrismaTimeout, SHORT_TIMEOUT } from '../checks/limit-checks.ts'
 import { PrismaPg as PrismaPg5 } from '../prisma-5/adapter.ts'
 import { PrismaClient as PrismaClient5 } from '../prisma-5/build/wasm.js'
 import { PrismaPg as PrismaPg6 } from '../prisma-6/adapter.ts'
@@ -33,6 +34,8 @@ await checkLibrary('Prisma 6', six, {
   whole: (mill) => mill.in(six),
   close: () => six.$disconnect(),
 })
+
+await checkPrismaTimeout(new PrismaClient6({ adapter, transactionOptions: SHORT_TIMEOUT }))
 
 // The engine leaves a timer for the timeout of each transaction.
 process.exit()

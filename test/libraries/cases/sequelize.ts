@@ -1,6 +1,7 @@
 import { DataTypes, Sequelize } from 'sequelize'
 import { url } from '../checks/fixture.ts'
 import { checkLibrary } from '../checks/check-library.ts'
+import { checkBusyPool } from '../checks/limit-checks.ts'
 
 const db = new Sequelize(url, { logging: false })
 const Order = db.define(
@@ -17,3 +18,7 @@ await checkLibrary('Sequelize', db, {
   whole: (mill) => mill.in(db),
   close: () => db.close(),
 })
+
+const small = new Sequelize(url, { logging: false, pool: { max: 1, acquire: 200 } })
+await checkBusyPool(small, (work) => small.transaction(work))
+await small.close()

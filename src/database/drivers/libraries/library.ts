@@ -14,8 +14,8 @@ export interface Library {
   isTransaction(value: unknown): boolean
   /** Undefined if the transaction is on a driver that Millrace does not know. */
   senderOf(tx: unknown): Sender | undefined
-  /** Calls `work` once, in a new transaction. Default: `db.transaction(work)`. */
-  open?(db: unknown, work: Work): unknown
+  /** Calls `work` once, in a new transaction that may take at least `timeoutMs`. Default: `db.transaction(work)`. */
+  open?(db: unknown, work: Work, timeoutMs?: number): unknown
 }
 
 export type Work = (tx: unknown) => Promise<unknown>

@@ -1,0 +1,104 @@
+import { defineJob } from 'millrace'
+import { Pool } from 'pg'
+import type { Client } from 'pg'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { setup } from '../../support/mill.ts'
+import type { Setup } from '../../support/mill.ts'
+import { notices } from '../../support/notices.ts'
+import type { Notices } from '../../support/notices.ts'
+import { numbered, orders } from '../../support/streams.ts'
+import { until } from '../../support/until.ts'
+
+const warnedKinds = ({ facts }: Notices) =>
+  facts.filter(({ code }) => code === 'isolation-lowered').map(({ kind }) => kind)
+
+async function levelOf(tx: Pick<Client, 'query'>): Promise<string> {
+  return (await tx.query(`select current_setting('transaction_isolation') as level`)).rows[0].level
+}
+
+function serializablePool({ url, schema }: Setup): Pool {
+  const options = `-c default_transaction_isolation=serializable -c search_path=${schema}`
+  const pool = new Pool({ connectionString: url, options })
+  onTestFinished(() => pool.end())
+  return pool
+}
+
+function wrapperAt(level: string, client: Client) {
+  return {
+    async transaction(fn: (tx: Client) => Promise<unknown>) {
+      await client.query(`begin isolation level ${level}`)
+      await fn(client)
+      await client.query('commit')
+    },
+  }
+}
+
+test('a worker warns once for each kind whose level it lowers, unless the handler allows it', async () => {
+  await using t = await setup()
+  using log = notices(t.schema)
+  const [pool, client] = [serializablePool(t), await t.session()]
+  const [job, step, wrapped, allowed, plain] = [
+    defineJob('job'),
+    defineJob('step'),
+    defineJob('wrapped'),
+    defineJob('allowed'),
+    defineJob('plain'),
+  ]
+  const levels = new Set<string>()
+  const fn = async (tx: Pick<Client, 'query'>) => void levels.add(await levelOf(tx))
+  await t.mill
+    .worker()
+    .handle(job, (_input, run) => run.transaction(pool, fn))
+    .handle(step, (_input, run) => run.transaction('pay', pool, fn))
+    .handle(wrapped, (_input, run) => run.transaction(wrapperAt('repeatable read', client), fn))
+    .handle(allowed, (_input, run) => run.transaction(pool, fn), { allow: ['isolation-lowered'] })
+    .handle(plain, (_input, run) => run.transaction(wrapperAt('read committed', client), fn))
+    .start()
+  for (const kind of [job, job, allowed, step, wrapped, plain])
+    await t.mill.jobs.wait((await t.mill.enqueue(kind)).id)
+
+  expect(warnedKinds(log)).toEqual(['job', 'step', 'wrapped'])
+  expect([...levels]).toEqual(['read committed'])
+})
+
+test.each([
+  ['read committed', 'show show show', []],
+  ['serializable', 'show set set set', [orders.name]],
+])('at %s, three batches of a consumer send: %s', async (level, expected, warned) => {
+  await using t = await setup()
+  using log = notices(t.schema)
+  const client = await t.session()
+  const query = vi.spyOn(client, 'query')
+  await t.mill.publishMany(orders, numbered(1, 3))
+  const stop = new AbortController()
+  const options = { as: 'a', limit: 1, transaction: wrapperAt(level, client), signal: stop.signal }
+  await t.mill.consume(orders, options, async ([{ offset }], tx) => {
+    expect(await levelOf(tx)).toBe('read committed')
+    if (offset === 3) stop.abort()
+  })
+
+  expect(query.mock.calls.flatMap(([text]) => /^(?:show|set)/.exec(text) ?? []).join(' ')).toBe(
+    expected,
+  )
+  expect(warnedKinds(log)).toEqual(warned)
+})
+
+test('with the advised lock, two withdrawals cannot overdraw', { tags: ['slow'] }, async () => {
+  await using t = await setup()
+  const pool = serializablePool(t)
+  await t.sql.query('create table account as select 100 as balance')
+  const withdraw = defineJob('withdraw')
+  const blocked = 'select from pg_locks where pg_backend_pid() = any(pg_blocking_pids(pid))'
+  const jobs = [await t.mill.enqueue(withdraw), await t.mill.enqueue(withdraw)]
+  const worker = t.mill.worker().handle(withdraw, (_input, run) =>
+    run.transaction(pool, async (tx) => {
+      const { rows } = await tx.query('select balance from account for update')
+      if (rows[0].balance < 100) return
+      await until(async () => (await tx.query(blocked)).rowCount)
+      await tx.query('update account set balance = balance - 100')
+    }),
+  )
+  await worker.start()
+  for (const { id } of jobs) await t.mill.jobs.wait(id)
+  expect((await t.sql.query('select balance from account')).rows).toEqual([{ balance: 0 }])
+})
