@@ -8,6 +8,7 @@ import { jsonResponse } from './responses.ts'
 import { maySeePayloads } from './route.ts'
 import type { RouteContext, Call } from './route.ts'
 import { ROUTES } from './routes/routes.ts'
+import { createRedaction } from './secrets/redaction.ts'
 import type { Target } from './target.ts'
 
 export interface ApiCall {
@@ -21,7 +22,7 @@ export interface ApiCall {
 /** Handles a request to the JSON API. Origin and permissions are checked here, before the route runs. */
 export async function handleApiRequest(
   request: Request,
-  { viewer, target, context, isFleet, hidesServer }: ApiCall,
+  { viewer, target, context: shared, isFleet, hidesServer }: ApiCall,
 ): Promise<Response> {
   const method = request.method === 'HEAD' ? 'GET' : request.method
   const route = ROUTES.get(`${method} ${target.name}`)
@@ -33,7 +34,8 @@ export async function handleApiRequest(
   const parameters =
     method === 'POST' ? bodyParameters(await readBody(request)) : queryParameters(searchParams)
   if (route.names !== null) parameters.only(...route.names)
-  const seesPayloads = maySeePayloads(viewer, context.settings)
+  const seesPayloads = maySeePayloads(viewer, shared.settings)
+  const context = { ...shared, redaction: createRedaction(shared.settings.redact, seesPayloads) }
   const call: Call = { viewer, seesPayloads, hidesServer, parameters, id: target.id }
   if (route.type === 'cached')
     return cachedResponse(await route.handle(call, context), request.headers)

@@ -16,6 +16,7 @@ export interface RouteContext {
   readonly clientContext: ClientContext
   readonly cache: ResponseCache
   readonly statsCache: StatsCache
+  /** It depends on `seesPayloads`, so the cache key of a response with errors must too. */
   readonly redaction: Redaction
   readonly metrics: Metrics
 }

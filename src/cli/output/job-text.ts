@@ -1,3 +1,4 @@
+import { messageLine } from '../../core/query-errors.ts'
 import type { JobRecord, JobSummary, JournalEntry, PendingJob, Progress } from '../../index.ts'
 import { documentText } from './json-output.ts'
 import { groupCell, keyValueTable, table } from './output.ts'
@@ -29,7 +30,7 @@ const MAX_ERROR_LENGTH = 60
 function errorCell(job: JobSummary): string | undefined {
   const isRetrying = job.state === 'pending' && job.waiting === 'retrying'
   const error = isRetrying ? job.lastError : job.state === 'dead' ? job.error : null
-  const line = error?.message?.split('\n', 1)[0]
+  const line = error?.message && messageLine(error.message)
   if (line === undefined || line.length <= MAX_ERROR_LENGTH) return line
   return `${line.slice(0, MAX_ERROR_LENGTH).toWellFormed()}…`
 }

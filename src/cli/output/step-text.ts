@@ -1,4 +1,4 @@
-import { firstLine } from '../../core/message-rules.ts'
+import { messageLine } from '../../core/query-errors.ts'
 import type { ExplainReport, FailedAttempt, JobStep, SuspendedReason } from '../../index.ts'
 import { documentText } from './json-output.ts'
 import { table } from './output.ts'
@@ -43,7 +43,7 @@ function attemptRows({ name, failedAttempts = [] }: JobStep): Cell[][] {
 
 /** The first line of a message. That of indented JSON says nothing, so its lines are joined. */
 function headline(message: string): string {
-  return /^[[{]\s/.test(message) ? message.replaceAll(/\s+/g, ' ') : firstLine(message.trim())
+  return /^[[{]\s/.test(message) ? message.replaceAll(/\s+/g, ' ') : messageLine(message.trim())
 }
 
 const MAX_LISTED_STEPS = 5

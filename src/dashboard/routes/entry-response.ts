@@ -49,7 +49,7 @@ export function errorWithStack(
   { kind, redaction }: Omit<EntryContext, 'seesPayloads'>,
 ): EntryResponse['error'] {
   if (error === null) return null
-  const stack = error.stack === null ? null : redaction.text(error.stack, { kind, part: 'error' })
+  const stack = redaction.stack(error, kind)
   const causes = error.causes?.map((cause) => redaction.error(cause, kind))
   return { ...redaction.error(error, kind), stack, ...(causes !== undefined && { causes }) }
 }

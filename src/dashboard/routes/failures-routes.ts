@@ -8,11 +8,12 @@ import { cachedRoute } from '../route.ts'
 import { SLOW_QUERY_TTL_MS } from '../stats-cache.ts'
 
 export const failuresRoutes: Routes = {
-  'GET failures': cachedRoute(['last', 'kind', 'byCause'], async ({ parameters }, context) => {
+  'GET failures': cachedRoute(['last', 'kind', 'byCause'], async (call, context) => {
+    const { parameters, seesPayloads } = call
     const last = duration(parameters.string('last') ?? '1h')
     const kind = parameters.string('kind')
     const byCause = parameters.boolean('byCause')
-    const key = JSON.stringify(['failures', last, kind, byCause])
+    const key = JSON.stringify(['failures', last, kind, byCause, seesPayloads])
     return context.cache.get({ key, minTtlMs: SLOW_QUERY_TTL_MS }, () =>
       readFailures(context, { last, kind, byCause }),
     )

@@ -22,22 +22,25 @@ export const workflowRoutes: Routes = {
     })
   }),
   'GET jobs/<id>/timeline': cachedRoute([], async (call, context) =>
-    context.cache.get({ key: `timeline ${call.id}`, minTtlMs: 5_000 }, async () => {
-      const { kind, state } = await requireJob(context.mill, call.id)
-      const withoutValues = { ...call, seesPayloads: false }
-      const items = []
-      let cursor: string | undefined
-      do {
-        const page = await readSteps(withoutValues, context, { kind, cursor, limit: 200 })
-        items.push(...page.items)
-        cursor = page.next ?? undefined
-      } while (cursor !== undefined && items.length < MAX_TIMELINE_STEPS)
-      const isFinal = state !== 'pending' && state !== 'running'
-      return { items, hasMore: cursor !== undefined, isFinal }
-    }),
+    context.cache.get(
+      { key: `timeline ${call.id} ${call.seesPayloads}`, minTtlMs: 5_000 },
+      async () => {
+        const { kind, state } = await requireJob(context.mill, call.id)
+        const withoutValues = { ...call, seesPayloads: false }
+        const items = []
+        let cursor: string | undefined
+        do {
+          const page = await readSteps(withoutValues, context, { kind, cursor, limit: 200 })
+          items.push(...page.items)
+          cursor = page.next ?? undefined
+        } while (cursor !== undefined && items.length < MAX_TIMELINE_STEPS)
+        const isFinal = state !== 'pending' && state !== 'running'
+        return { items, hasMore: cursor !== undefined, isFinal }
+      },
+    ),
   ),
-  'GET jobs/<id>/children': cachedRoute([], async (call, context) => {
-    const key = `children ${call.id} ${call.seesPayloads}`
+  'GET jobs/<id>/children': cachedRoute(['deadFirst'], async (call, context) => {
+    const key = `children ${call.id} ${call.seesPayloads} ${call.parameters.boolean('deadFirst')}`
     return context.cache.get({ key }, () => readChildren(call, context))
   }),
 }
@@ -46,12 +49,18 @@ export // If the records of many children were deleted, a search for the others 
 const SEARCH = { bodies: false, within: '100ms' } as const
 
 async function readChildren(
-  { id: parent, seesPayloads }: Call,
+  { id: parent, seesPayloads, parameters }: Call,
   { mill, redaction }: RouteContext,
 ): Promise<Omit<ChildrenResponse, keyof PolledResponse>> {
   const page = await mill.jobs.list({ parent }, { ...SEARCH, limit: MAX_CHILDREN }).page()
+  let jobs = page.items.toReversed()
+  if (parameters.boolean('deadFirst') === true) {
+    const options = { ...SEARCH, within: '500ms', limit: MAX_CHILDREN } as const
+    const dead = (await mill.jobs.list({ parent, state: 'dead' }, options).page()).items
+    jobs = [...dead.toReversed(), ...jobs.filter((job) => !dead.some(({ id }) => id === job.id))]
+  }
   const items = []
-  for (const job of page.items.toReversed()) {
+  for (const job of jobs) {
     items.push({
       ...toJobResponse(job, { seesPayloads, redaction }),
       hasChildren: await hasChildren(mill, job),

@@ -1,4 +1,5 @@
-import type { ErrorKey } from '../../index.ts'
+import { hideQueryValues, hideQueryValuesInStack } from '../../core/query-errors.ts'
+import type { ErrorKey, RecordedError } from '../../index.ts'
 import type { DocumentResponse, JobErrorResponse } from '../api-types/jobs.ts'
 import { hideInJson } from './hide-in-json.ts'
 import { hideSecrets } from './hide-secrets.ts'
@@ -24,6 +25,7 @@ export interface Redaction {
   /** The text of an error or a note. */
   text(text: string, about: RedactAbout): string
   error(error: ErrorKey, kind: string): JobErrorResponse
+  stack(error: RecordedError, kind: string): string | null
   /** A document of a job: a value, or a `JsonText`. Null if there is none. */
   document(stored: unknown, about: RedactAbout, isFull?: boolean): DocumentResponse | null
 }
@@ -31,8 +33,12 @@ export interface Redaction {
 // Larger documents are sent only on demand.
 const MAX_INLINE_DOCUMENT_BYTES = 64 * 1024
 
-export function createRedaction(redact: Redact): Redaction {
+export function createRedaction(redact: Redact, seesPayloads = true): Redaction {
   function text(text: string, about: RedactAbout): string {
+    return apply(seesPayloads || about.part !== 'error' ? text : hideQueryValues(text), about)
+  }
+
+  function apply(text: string, about: RedactAbout): string {
     const redacted = redact(text, about)
     return typeof redacted === 'string' ? redacted : (JSON.stringify(redacted) ?? '')
   }
@@ -54,6 +60,11 @@ export function createRedaction(redact: Redact): Redaction {
       ...(typeof status === 'number' && { status }),
       ...(typeof code === 'string' && { code: text(code, { kind, part: 'error' }) }),
     }),
+    stack(error, kind) {
+      if (error.stack === null) return null
+      const stack = seesPayloads ? error.stack : hideQueryValuesInStack(error.stack, error)
+      return apply(stack, { kind, part: 'error' })
+    },
     document(stored, about, isFull = false) {
       const json = textOf(stored)
       if (json === undefined) return null

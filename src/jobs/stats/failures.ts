@@ -1,3 +1,4 @@
+import { hideQueryValuesInStack } from '../../core/query-errors.ts'
 import { checkBoolean, checkOptions } from '../../core/options.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import { checkDuration } from '../../core/time/duration.ts'
@@ -111,7 +112,7 @@ function groupOf(row: GroupRow): FailureGroup {
     firstAt: dateOf(row.first_at),
     lastAt: dateOf(row.last_at),
     example: row.example ?? '',
-    frame: ownFrame(row.stack),
+    frame: ownFrame(row.stack && hideQueryValuesInStack(row.stack)),
     trend: documentOf<readonly number[]>(row.trend),
   }
 }

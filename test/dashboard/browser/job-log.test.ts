@@ -3,6 +3,7 @@ import { defineJob } from 'millrace'
 import type { Mill, Run } from 'millrace'
 import { expect, test } from 'vitest'
 import { collect } from '../../support/collect.ts'
+import { DUPLICATE, knexError, MISSING, prismaError } from '../../support/query-errors.ts'
 import { until } from '../../support/until.ts'
 import { findProblems } from './every-page.ts'
 import { useBrowser } from './fixture.ts'
@@ -184,4 +185,16 @@ test('a very long run, an expired lease and lost runs are named with their worke
   await sql.query(`update leases set lease_ends_at = now() - interval '10 minutes'`)
   await page.getByText(/^Its lease expired 10 min ago. Worker web-2 has not renewed it/).waitFor()
   expect(await page.getByText('still holds the job').count()).toBe(0)
+})
+
+test('the list and the summary show a reason that is at the end of its message', async () => {
+  const { mill, page, go } = await show({ access: () => 'view' })
+  await die(mill, prismaError(['a']))
+  const id = await die(mill, knexError(2_000))
+  await go('/jobs?state=dead')
+  await expect.poll(() => page.getByText(`Error: ${MISSING}`).isVisible()).toBe(true)
+  await go(`/jobs/${id}`)
+  const summary = await page.getByRole('group', { name: 'Last error' }).innerText()
+  expect(summary).toContain(DUPLICATE)
+  expect(summary.length).toBeLessThan(600)
 })

@@ -1,4 +1,5 @@
 import type { Command } from 'commander'
+import { messageLine } from '../../../core/query-errors.ts'
 import type { ExplainReport, ExplainReason, JobRecord, Mill } from '../../../index.ts'
 import { groupCell, oneLine } from '../../output/output.ts'
 import { hookOf } from '../../output/related-details.ts'
@@ -30,7 +31,7 @@ async function detailsOf(mill: Mill, job: JobRecord): Promise<readonly string[]>
     group: job.group === undefined ? undefined : groupCell(job.group),
     'lease ends': job.state === 'running' ? job.leaseEndsAt.toISOString() : undefined,
     // `jobs show` prints the whole message.
-    error: job.state === 'dead' ? job.error?.message.split('\n')[0] : undefined,
+    error: job.state === 'dead' && job.error !== null ? messageLine(job.error.message) : undefined,
     hook: await hookOf(mill, job),
   }
   return Object.entries(details).flatMap(([name, text]) =>

@@ -6,6 +6,7 @@ import type {
   FailuresOptions,
   Mill,
 } from '../../../index.ts'
+import { messageLine } from '../../../core/query-errors.ts'
 import { addErrorOptions, parseErrorKey } from '../../input/job-filter.ts'
 import type { ErrorFlags, FilterFlags } from '../../input/job-filter.ts'
 import { groupCell, table } from '../../output/output.ts'
@@ -128,7 +129,9 @@ function deadTable(jobs: readonly DeadSummary[]): string {
       job.finishedAt,
       job.run,
       job.reason,
-      job.error === null ? null : errorText(job.error).split('\n', 1)[0],
+      job.error === null
+        ? null
+        : errorText({ ...job.error, message: messageLine(job.error.message) }),
     ]),
     ['group'],
   )

@@ -1,12 +1,16 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
+import { messageLine } from '../../../core/query-errors.ts'
 import type { JobErrorResponse, RunErrorResponse } from '../../api-types/jobs.ts'
-import { errorFields } from '../format/errors.ts'
+import { errorFields, shortMessage } from '../format/errors.ts'
 import { foldFrames } from '../format/fold-frames.ts'
 
 /** An error: its first line, status, code and causes, and its stack if there is one. */
 export function ErrorText({ error, isOpen }: { error: RunErrorResponse; isOpen: boolean }): VNode {
   const text = `${error.name}: ${error.message}`
+  const line = shortMessage(messageLine(error.message))
+  // A stack has only the start of a long message.
+  const isShown = error.message === line || error.stack?.includes(error.message) === true
   return (
     <>
       {error.stack === null || error.stack === '' ? (
@@ -16,8 +20,9 @@ export function ErrorText({ error, isOpen }: { error: RunErrorResponse; isOpen: 
       ) : (
         <details class="error" open={isOpen}>
           <summary>
-            {text.split('\n', 1)[0]} <ErrorFields of={error} />
+            {error.name}: {line} <ErrorFields of={error} />
           </summary>
+          {isShown ? null : <pre tabIndex={0}>{error.message}</pre>}
           <Stack text={restOf(error.stack, text)} />
         </details>
       )}
@@ -46,7 +51,7 @@ export function Causes({ of: { causes } }: { of: RunErrorResponse }): VNode | nu
         <p key={at}>
           <span class="dim">Caused by</span>{' '}
           <bdi>
-            {cause.name}: {cause.message}
+            {cause.name}: {shortMessage(cause.message)}
           </bdi>{' '}
           <ErrorFields of={cause} />
         </p>

@@ -5,6 +5,7 @@ import type {
   OutboxResponse,
   OutboxesResponse,
 } from '../../api-types/operations.ts'
+import { messageLine } from '../../../core/query-errors.ts'
 import { Page } from '../layout/page.tsx'
 import type { PageProps } from '../layout/page.tsx'
 import { Dialog } from '../components/dialog.tsx'
@@ -138,7 +139,7 @@ function Halted({
             <td class="err">
               {halt.error === null ? null : (
                 <span class="line-of-error">
-                  {halt.error.name}: {halt.error.message}
+                  {halt.error.name}: {messageLine(halt.error.message)}
                 </span>
               )}
             </td>

@@ -1,4 +1,5 @@
 import type { VNode } from 'preact'
+import { messageLine } from '../../../../core/query-errors.ts'
 import { STEP_LABELS } from '../../../../core/format/step-labels.ts'
 import type { JobRowResponse } from '../../../api-types/jobs.ts'
 import { Moment } from '../../components/time.tsx'
@@ -27,7 +28,7 @@ export function Details({
       ) : null}
       {error === null ? null : (
         <span class="line-of-error" title={`${error.name}: ${error.message}`}>
-          {error.name}: {error.message.split('\n', 1)[0]}
+          {error.name}: {messageLine(error.message)}
         </span>
       )}
       {haltsKey ? <div class="retrying">Blocks later messages of its key</div> : null}

@@ -1,5 +1,6 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
+import { messageLine } from '../../../../core/query-errors.ts'
 import type { ChildrenResponse } from '../../../api-types/jobs.ts'
 import { Moment } from '../../components/time.tsx'
 import { Name, State } from '../../components/labels.tsx'
@@ -10,7 +11,7 @@ import { statusOf } from '../../format/states.ts'
 
 /** The child jobs of a workflow as a tree. A level is polled while it is expanded. */
 export function Children({ parent }: { parent: string }): VNode | null {
-  const { data, error } = useQuery<ChildrenResponse>(`jobs/${parent}/children`)
+  const { data, error } = useQuery<ChildrenResponse>(`jobs/${parent}/children?deadFirst=true`)
   const hasAny = data !== null && (data.items.length > 0 || data.hasMore)
   if (!hasAny && error === null) return null
   return (
@@ -27,7 +28,7 @@ export function Children({ parent }: { parent: string }): VNode | null {
 }
 
 function Level({ parent }: { parent: string }): VNode {
-  const { data, error } = useQuery<ChildrenResponse>(`jobs/${parent}/children`)
+  const { data, error } = useQuery<ChildrenResponse>(`jobs/${parent}/children?deadFirst=true`)
   return (
     <ul aria-busy={data === null && error === null}>
       {data?.items.map((job) => (
@@ -38,7 +39,7 @@ function Level({ parent }: { parent: string }): VNode {
       )}
       {data?.hasMore === true ? (
         <li class="links">
-          <span class="dim">These are the newest.</span>
+          <span class="dim">These are the newest, with dead ones first.</span>
           <Link page="jobs" query={{ parent }}>
             Show all
           </Link>
@@ -77,7 +78,7 @@ function Child({ job }: { job: ChildrenResponse['items'][number] }): VNode {
         </span>
         {job.error === null ? null : (
           <p>
-            {job.error.name}: {job.error.message.split('\n', 1)[0]}
+            {job.error.name}: {messageLine(job.error.message)}
           </p>
         )}
       </div>

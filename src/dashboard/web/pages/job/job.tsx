@@ -1,5 +1,6 @@
 import type { VNode } from 'preact'
 import { useEffect } from 'preact/hooks'
+import { shortMessage } from '../../format/errors.ts'
 import { formatNumber } from '../../../../core/numbers.ts'
 import type {
   DocumentResponse,
@@ -198,7 +199,7 @@ function LastError({ job, journal }: Pick<JobPageResponse, 'job' | 'journal'>): 
         <bdi class="b">{error.name}</bdi> <ErrorFields of={error} />
       </p>
       <p class="message" dir="auto">
-        {error.message}
+        {shortMessage(error.message)}
       </p>
       <Causes of={error} />
     </div>

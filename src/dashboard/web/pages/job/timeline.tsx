@@ -30,7 +30,8 @@ export function Timeline(
   useEffect(() => {
     if (data?.refresh === null) queryCache.refetch(path)
   }, [job.state, job.run])
-  const children = useQuery<ChildrenResponse>(`jobs/${job.id}/children`).data?.items ?? []
+  const children =
+    useQuery<ChildrenResponse>(`jobs/${job.id}/children?deadFirst=true`).data?.items ?? []
   const [filter, setFilter] = useState('')
   const [isByLength, setByLength] = useState(false)
   const earlier = data?.items.filter(({ entry }) => entry < (newest.items.at(-1)?.entry ?? 0)) ?? []

@@ -1,0 +1,65 @@
+// Drizzle and Prisma print the values of a failed query in their messages. Other errors quote those messages, and a
+// stored one may be truncated anywhere. So values reach to the end of the text unless their own end is certain.
+
+const COLOUR = String.raw`(?:\x1b\[\d+m){0,4}`
+const PRISMA_HEADING = String.raw`\x60${COLOUR} invocation(?::${COLOUR}| in${COLOUR}\n.+)\n\n`
+// Outside production, Prisma may print the source code up to the call.
+const PRISMA_SOURCE = String.raw`(?:(?:.+\n){0,4}${COLOUR}→.*)?`
+// Strings in the arguments are escaped, so an empty line ends them.
+const PRISMA_ARGUMENTS = String.raw`\{${COLOUR}\n[^]*?(?=\n\n|$)`
+const PRISMA_VALUES = new RegExp(`${PRISMA_HEADING}${PRISMA_SOURCE}(${PRISMA_ARGUMENTS})`, 'dg')
+const PRISMA_CALL = new RegExp(
+  String.raw`\n${COLOUR}Invalid .{1,200}${PRISMA_HEADING}(?:(?:.+\n)*\n|${PRISMA_SOURCE}\n)`,
+)
+
+// Parameters are not escaped. Only the last line of a `StepFailedError` or `CallFailedError` is known not to be one.
+const ADVICE = String.raw`\n(?:See job \w+\. )?If the handler does not catch this error, [a-z ]+\. [A-Za-z ]+\.$`
+const DRIZZLE_VALUES = new RegExp(
+  String.raw`Failed query: [^]*?(?:(?:\s|\\n)params: ([^]*?)(?=${ADVICE}|$)|$)`,
+  'dg',
+)
+
+/** Where `text` has the values of queries, in order. Ranges may overlap. */
+export function findQueryValues(text: string): readonly { start: number; end: number }[] {
+  return [...text.matchAll(DRIZZLE_VALUES), ...text.matchAll(PRISMA_VALUES)]
+    .map(({ indices }) => indices?.[1])
+    .filter((range) => range !== undefined)
+    .map(([start, end]) => ({ start, end }))
+    .toSorted((one, other) => one.start - other.start)
+}
+
+export function hideQueryValues(message: string): string {
+  let result = ''
+  let copied = 0
+  for (const { start, end } of findQueryValues(message)) {
+    if (start > copied) result += `${message.slice(copied, start)}hidden`
+    copied = Math.max(copied, end)
+  }
+  return result + message.slice(copied)
+}
+
+type Message = Pick<Error, 'name' | 'message'>
+
+const FRAME = /^ {4}at [^,]*[/\\][^,/\\]*:\d+:\d+\)?$/
+
+/** A value may itself contain a stack. So after the first value, only frames and visible lines of the messages stay. */
+export function hideQueryValuesInStack(
+  stack: string,
+  error?: Message & { readonly causes?: readonly Message[] },
+): string {
+  const [first] = findQueryValues(stack)
+  if (first === undefined) return stack
+  const causes = error?.causes?.map(({ name, message }) => `Caused by: ${name}: ${message}`) ?? []
+  const messages = [error?.message ?? '', ...causes]
+  const quoted = new Set(messages.flatMap((message) => message.split('\n')))
+  const visible = new Set(messages.flatMap((message) => hideQueryValues(message).split('\n')))
+  const [, ...lines] = stack.slice(first.start).split('\n')
+  const kept = lines.filter((line) => visible.has(line) || (FRAME.test(line) && !quoted.has(line)))
+  return [`${stack.slice(0, first.start)}hidden`, ...kept].join('\n')
+}
+
+/** The first line of a message, with its end if it was truncated. For Prisma, it is the reason that follows the call. */
+export function messageLine(message: string): string {
+  const text = message.replace(PRISMA_CALL, '').replace('[truncated]\n', '')
+  return text.trimStart().split(/[\r\n]/, 1)[0] ?? ''
+}

@@ -1,0 +1,96 @@
+import { defineJob, errorKey, GiveUp, typed } from 'millrace'
+import { expect, test } from 'vitest'
+import { setup } from '../support/mill.ts'
+import { drizzleError, prismaError } from '../support/query-errors.ts'
+import { until } from '../support/until.ts'
+import { boardOf } from './board.ts'
+
+const save = defineJob('save', { retry: { failures: 1 }, steps: { retry: { failures: 1 } } })
+const parent = defineJob('parent')
+const OPERATOR = { 'x-operator': 'yes' }
+const access = ({ headers }: Request) => (headers.has('x-operator') ? 'operate' : 'view')
+
+test.each([
+  ['Drizzle', drizzleError],
+  ['Prisma', prismaError],
+])('only viewers of payloads read the values in an error of %s', async (_name, errorOf) => {
+  await using t = await setup()
+  const board = boardOf(t.mill, { access })
+  const retried = defineJob('retried', { retry: { backoff: { type: 'fixed', base: '1h' } } })
+  const fail = () => Promise.reject(errorOf(['PRIVATE']))
+  const { id } = await t.mill.enqueue(parent)
+  const waiting = await t.mill.enqueue(retried)
+  let child = ''
+  await t.mill
+    .worker()
+    .handle(retried, fail)
+    .handle(parent, (_input, run) => run.call(save, undefined, { name: 'save' }))
+    .handle(save, (_input, run) => {
+      child = run.id
+      return run.step('save', fail)
+    })
+    .start()
+  await t.mill.jobs.wait(id)
+  await until(async () => (await t.mill.jobs.get(waiting.id))?.failures === 1)
+  const ofChild = ['', '/journal', '/steps', '/timeline'].map((part) => `/${child}${part}`)
+  for (const path of [
+    '',
+    '?state=dead',
+    `/${waiting.id}`,
+    `/${id}`,
+    `/${id}/children`,
+    ...ofChild,
+  ]) {
+    // The operator's request fills the cache.
+    expect((await board.get(`api/jobs${path}`, OPERATOR)).text, path).toContain('PRIVATE')
+    const { text } = await board.get(`api/jobs${path}`)
+    expect(text, path).not.toContain('PRIVATE')
+    expect(text, path).toMatch(/insert into|is missing/)
+  }
+})
+
+test('parameters in the first line are hidden in groups, and a filter does not confirm them', async () => {
+  await using t = await setup()
+  const board = boardOf(t.mill, { access })
+  const errorOf = (value: string) => new Error(drizzleError([value]).message.replace('\n', ' '))
+  const { id } = await t.mill.enqueue(save)
+  const [handle] = await t.mill.claim({ kinds: [save] })
+  await handle?.fail(errorOf('PRIVATE'))
+  for (const route of ['api/failures', 'api/failures?byCause=true', 'api/overview']) {
+    expect((await board.get(route, OPERATOR)).text).toContain('params: PRIVATE')
+    expect((await board.get(route)).text).not.toContain('PRIVATE')
+  }
+  const search = async (value: string, headers = {}) =>
+    (
+      await board.post(
+        'api/jobs/query',
+        { state: 'dead', error: errorKey(errorOf(value)) },
+        headers,
+      )
+    ).json
+  expect(await search('PRIVATE', OPERATOR)).toMatchObject({ items: [{ id }] })
+  expect(await search('PRIVATE')).toMatchObject({ items: [] })
+  expect(await search('hidden')).toMatchObject({ items: [{ id }] })
+})
+
+test('deadFirst lists dead children before the newest ones', async () => {
+  await using t = await setup()
+  const item = defineJob('item', { input: typed<number>() })
+  const { id } = await t.mill.enqueue(parent)
+  await t.mill
+    .worker()
+    .handle(parent, (_input, run) => run.callMany(item, [...Array(12).keys()], { name: 'items' }))
+    .handle(item, (index) => {
+      if (index === 0 || index === 11) throw new GiveUp('bad')
+    })
+    .start()
+  await t.mill.jobs.wait(id)
+  const board = boardOf(t.mill)
+  const dead = { state: 'dead' }
+  const completed = Array.from({ length: 9 }, () => ({ state: 'completed' }))
+  const route = `api/jobs/${id}/children`
+  expect((await board.get(route)).json).toMatchObject({ items: [...completed, dead] })
+  expect((await board.get(`${route}?deadFirst=true`)).json).toMatchObject({
+    items: [dead, dead, ...completed],
+  })
+})
