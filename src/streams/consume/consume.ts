@@ -210,13 +210,13 @@ async function tryBatch(batch: Batch, work: BatchWork): Promise<number> {
 /** The caller's library reports a failed connection in its own form, which would not be retried. */
 function beginError(error: unknown): unknown {
   const circumstances = { statement: 'begin', mayHaveApplied: false, isUnsent: true } as const
-  if (isPrismaUnavailable(error) || POOL_TIMEOUTS.includes(property(error, 'name')))
+  if (isPrismaUnavailable(error) || POOL_TIMEOUTS.has(String(property(error, 'name'))))
     return disconnectedError(error, circumstances)
   const translated = translateError(error, circumstances)
   return isOutage(translated) ? translated : error
 }
 
-const POOL_TIMEOUTS: unknown[] = ['KnexTimeoutError', 'SequelizeConnectionAcquireTimeoutError']
+const POOL_TIMEOUTS = new Set(['KnexTimeoutError', 'SequelizeConnectionAcquireTimeoutError'])
 
 /** Moves the offset. Returns false if the row does not match, or does not exist. */
 async function moveOffset(

@@ -97,7 +97,7 @@ function foreignBatch(
   return {
     isForeign: true,
     async run(_bounds, work) {
-      await openOn(source, {}, async (tx) => {
+      await openOn(source, async (tx) => {
         const runner = executor.borrow(createBorrowedTransaction(tx, executor.namespace, executor))
         // The statement that moves the offset must see what was committed before it, whatever the
         // default level is.

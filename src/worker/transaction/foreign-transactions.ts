@@ -72,8 +72,8 @@ export function createForeignTransactions(services: TransactionServices): Foreig
     }
 
     try {
-      return await settleInTransaction<T>(run, services, (settle) =>
-        openOn(db, { timeoutMs: stepTimeout?.ms }, async (tx) => {
+      return await settleInTransaction<T>(run, services, (settle) => {
+        async function work(tx: unknown): Promise<T> {
           const isOpen = verified.has(Object(db))
           const runner = executor.borrow(
             createBorrowedTransaction(tx, executor.namespace, {
@@ -84,8 +84,9 @@ export function createForeignTransactions(services: TransactionServices): Foreig
           return settle({ runner, lock: (lease) => lock(runner, lease), role: () => role }, () =>
             fn(tx),
           )
-        }),
-      )
+        }
+        return openOn(db, work, stepTimeout?.ms)
+      })
     } catch (error) {
       if (setsLevel || !attempt.hasOtherLevel) throw error
       hasSeenOtherLevel = true

@@ -63,8 +63,8 @@ type AfterOptions<Db> = Db extends {
  */
 export async function openOn(
   db: unknown,
-  { timeoutMs }: { readonly timeoutMs?: number | undefined },
   work: (tx: unknown) => Promise<unknown>,
+  timeoutMs?: number,
 ): Promise<unknown> {
   if (isTransactionHost(db)) {
     if (db.isTransactionActive()) throw invalidDbError(db, ALREADY_TRANSACTIONAL)

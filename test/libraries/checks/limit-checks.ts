@@ -43,10 +43,9 @@ export const SHORT_TIMEOUT = { maxWait: 60_000, timeout: 1 }
 export async function checkPrismaTimeout(db: TransactionSource): Promise<void> {
   await using mill = await openMill(false)
   const slow = defineJob('slow', { retry: { failures: 1 } })
-  const work = () => setTimeout(50)
   const worker = mill.worker().handle(slow, async (_input, run) => {
-    await run.transaction('extended', db, work, { timeout: '1m' })
-    await run.transaction('expired', db, work)
+    await run.transaction('extended', db, () => setTimeout(50), { timeout: '1m' })
+    await run.transaction('expired', db, () => setTimeout(50))
   })
   await worker.start()
   const job = await mill.jobs.wait((await mill.enqueue(slow)).id)

@@ -72,9 +72,9 @@ test.each([
   await t.mill.publishMany(orders, numbered(1, 3))
   const stop = new AbortController()
   const options = { as: 'a', limit: 1, transaction: wrapperAt(level, client), signal: stop.signal }
-  await t.mill.consume(orders, options, async ([{ offset }], tx) => {
+  await t.mill.consume(orders, options, async ([event], tx) => {
     expect(await levelOf(tx)).toBe('read committed')
-    if (offset === 3) stop.abort()
+    if (event?.offset === 3) stop.abort()
   })
 
   expect(query.mock.calls.flatMap(([text]) => /^(?:show|set)/.exec(text) ?? []).join(' ')).toBe(
