@@ -16,7 +16,9 @@ export function SchedulesPage({ route }: PageProps): VNode {
   const params = route.of === null ? { limit: '100', text, cursor } : { name: route.of }
   const path = fragmentOf('schedules', null, params).replace('#/', '')
   const query = useQuery<SchedulesResponse>(path)
-  useLayoutEffect(() => void scrollTo(0, 0), [cursor])
+  useLayoutEffect(() => {
+    scrollTo(0, 0)
+  }, [cursor])
   const isPartial = route.of !== null || text !== '' || cursor !== ''
   const [opened, open] = useState(route.of)
   const { data } = query
