@@ -9,6 +9,7 @@ import type { Started } from './processes.ts'
 
 /** A copy of an example that has a package.json, outside of the repository. */
 export interface Project extends Disposable {
+  readonly folder: string
   /** Installs its own packages, and Millrace as it was built last. */
   install(): Promise<void>
   edit(file: string, change: (text: string) => string): void
@@ -47,6 +48,7 @@ export function createProject(
   }
 
   return {
+    folder,
     async install() {
       pack(clone)
       await npm(isLocked ? 'ci' : 'install', '--no-audit', '--no-fund')

@@ -20,7 +20,7 @@ test('the package contains only what users run and read', () => {
 })
 
 const EXPECTED =
-  /^(?:package\.json|docs\/.+\.md|docs\/reference\/schema\.sql|docs\/(?:alerts|grafana|images)\/[\w-]+\.(?:yaml|json|png)|[A-Z]+\.md|examples\/(?:[\w-]+\/)*(?:[\w.-]+\.(?:tsx?|json|html)|public\/\w+\.(?:html|js)|README\.md)|dist\/(?:[\w-]+\/)*[\w-]+\.(?:c?js(?:\.map)?|d\.ts|d\.cts)|dist\/dashboard\/THIRD-PARTY-LICENSES\.md|dist\/new-database\.br)$/
+  /^(?:package\.json|docs\/.+\.md|docs\/reference\/schema\.sql|docs\/(?:alerts|grafana|images)\/[\w-]+\.(?:yaml|json|png)|[A-Z]+\.md|examples\/(?:[\w-]+\/)*(?:[\w.-]+\.(?:tsx?|json|html)|public\/\w+\.(?:html|js)|drizzle\/\w+\.sql|README\.md)|dist\/(?:[\w-]+\/)*[\w-]+\.(?:c?js(?:\.map)?|d\.ts|d\.cts)|dist\/dashboard\/THIRD-PARTY-LICENSES\.md|dist\/new-database\.br)$/
 
 test('every link on a page of the package leads to a file or folder in it', () => {
   const pages = files.filter((name) => name.endsWith('.md'))

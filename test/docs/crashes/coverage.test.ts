@@ -25,6 +25,7 @@ const EXEMPTIONS: readonly (readonly [Location, reason: string])[] = [
   [['docs/guide/workflows.md', '// crash.mts'], 'It kills its own process.'],
   [['examples/ai-report/README.md', 'run.patched('], 'It is an edit of report.ts for a deploy.'],
   [['examples/chat/answer.ts'], 'Its own crash.test.ts runs it with the real ai package.'],
+  [['examples/saas/src/handlers.ts'], OWN_CONNECTION],
 ]
 
 // The blocks of this page are tests themselves.

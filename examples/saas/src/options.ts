@@ -1,0 +1,20 @@
+export const clientOptions = {
+  connections: 5,
+  environment: process.env.APP_ENV ?? 'development', // staging cannot run production's jobs
+  listenUrl: process.env.DIRECT_URL, // a pooler in transaction mode delivers no notifications
+}
+
+export const workerOptions = {
+  concurrency: 4, // below the size of Drizzle's pool, and of a pooler's
+  abort: 'after-grace', // a deploy lets requests finish
+  grace: '25s', // below the time after which your platform kills the process
+} as const
+
+export const jobOptions = {
+  timeout: '20s', // below the grace period
+  lease: '15s', // how long the jobs of a killed worker wait
+  retry: { failures: 25, backoff: { type: 'exponential', base: '2s', cap: '1h' } }, // about 11 hours
+} as const
+
+// A workflow can stop between steps, so only each step must fit in the grace period.
+export const workflowOptions = { ...jobOptions, timeout: '10m', steps: { timeout: '20s' } } as const
