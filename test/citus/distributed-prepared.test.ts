@@ -106,6 +106,52 @@ test('a turn is refused if an earlier message was recovered after the snapshot',
   await eventually(() => expect(delivered).toEqual(['c1', 'c2']))
 })
 
+test('cancels and changes of schedules wait for a commit in doubt, and commit from any node', async () => {
+  const mill = await openMill()
+  const daily = { every: '1d', kind: ship, input: '' } as const
+  const byKey = { kind: review, dedupKey: 'ada' }
+  const { id } = await onHolder(async (tx) => {
+    for (const name of ['ada', 'bob']) await mill.in(tx).schedule(name, daily)
+    return mill.in(tx).enqueue(review, 'ada')
+  })
+  const removed = mill.schedules.remove('bob')
+  expect(await waits((tx) => mill.in(tx).jobs.cancel(id))).toBe(true)
+  expect(await waits((tx) => mill.in(tx).jobs.cancel(byKey))).toBe(true)
+  expect(await waits((tx) => mill.in(tx).schedules.remove('ada'))).toBe(true)
+  expect(await waits((tx) => mill.in(tx).schedule('rolled back', daily))).toBe(false)
+  await coordinator.recover()
+  expect(await removed).toBe(true)
+  await shop.transaction(async (tx) => {
+    expect(await mill.in(tx).jobs.cancel(byKey)).toEqual({ matched: 1, applied: 1 })
+    expect(await mill.in(tx).schedules.remove('ada')).toBe(true)
+  }, orderNode.url())
+  expect(await mill.jobs.get(id)).toMatchObject({ state: 'cancelled' })
+  expect(await mill.schedules.list()).toEqual([])
+})
+
+test('a step cancels its own job, and sets a schedule that fires', async () => {
+  const mill = await openMill()
+  const [leave, tick] = [defineJob('leave'), defineJob('tick')]
+  const { id } = await mill.enqueue(leave)
+  await mill
+    .worker()
+    .handle(leave, async (_, run) => {
+      await run.transaction('leave', async (tx) => {
+        await tx.jobs.cancel(run.id)
+        await tx.schedule('tick', { every: '1s', kind: tick })
+      })
+      await run.sleep('rest', '1h')
+    })
+    .handle(tick, (_, run) =>
+      run.transaction(async (tx) => void (await tx.schedules.remove('tick'))),
+    )
+    .start()
+  await eventually(async () =>
+    expect(await mill.jobs.get(id)).toMatchObject({ state: 'cancelled' }),
+  )
+  await eventually(async () => expect(await mill.schedules.list()).toEqual([]))
+})
+
 test('calls wait for the jobs of a commit in doubt, and for no others', async () => {
   const mill = await openMill()
   const older = await mill.enqueue(review, 'older')

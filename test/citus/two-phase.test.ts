@@ -42,6 +42,9 @@ test('a failed commit keeps no order, whatever call shared its transaction', asy
   const { mill, schema } = await shop.open()
   const { id } = await mill.enqueue(review, '')
   await mill.enqueue(replaced, '')
+  await mill.schedule('old', { every: '1d', kind: ship, input: '' })
+  const running = await mill.enqueue(kept, 'running')
+  await mill.claim({ kinds: [kept] })
   const calls: Record<string, (tx: pg.Client) => Promise<unknown>> = {
     enqueue: (tx) => mill.in(tx).enqueue(ship, ''),
     enqueueMany: (tx) => mill.in(tx).enqueueMany(ship, ['a', 'b']),
@@ -55,6 +58,10 @@ test('a failed commit keeps no order, whatever call shared its transaction', asy
         `select ${schema}.send_signal('review', 'approved', '""'::jsonb, job_id => '${id}')`,
       ),
     cancel_job: (tx) => tx.query(`select ${schema}.cancel_job('${id}')`),
+    cancel: (tx) => mill.in(tx).jobs.cancel({ kind: replaced, dedupKey: 'key' }),
+    'cancel a running job': (tx) => mill.in(tx).jobs.cancel(running.id),
+    schedule: (tx) => mill.in(tx).schedule('new', { every: '1d', kind: ship, input: '' }),
+    'remove a schedule': (tx) => mill.in(tx).schedules.remove('old'),
     async 'with immediate constraints'(tx) {
       await tx.query('set constraints all immediate')
       await mill.in(tx).enqueue(ship, '')
@@ -378,4 +385,24 @@ test('an open client follows when Citus is added after the last migration, and d
   await sql('drop extension citus cascade')
   expect(await mill.claim({ kinds: [ship] })).toHaveLength(1)
   await checksOfOneJob()
+})
+
+test('the job of a new schedule waits for the crashed node of its transaction', async () => {
+  const { mill, schema } = await shop.open()
+  await shop.crashInCommits(1, () =>
+    shop.transaction(async (tx) => {
+      await mill.in(tx).schedule('ada', { every: '1s', overlap: 'skip', kind: ship, input: 'ada' })
+      await shop.gatedOrder(tx, 'ada')
+    }),
+  )
+  await nodes[0].start()
+  const seen: number[] = []
+  await mill
+    .worker()
+    .handle(ship, async (name) => void seen.push(await shop.count(name)))
+    .start()
+  await held(schema, 1)
+  await coordinator.recover()
+  await eventually(() => expect(seen[0]).toBe(1))
+  expect(await coordinator.sql(`select from ${schema}.consumers`)).toEqual([])
 })

@@ -2,7 +2,7 @@
 import { Client } from 'pg'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { defineJob, defineOutbox, defineStream, InvalidOptionError, typed } from 'millrace'
-import type { Mill, Producer } from 'millrace'
+import type { Mill, TransactionProducer } from 'millrace'
 import { createNamespace } from '../../src/database/namespace.ts'
 import { definedStatements, render } from '../../src/database/statement.ts'
 import { withIdentity } from '../../src/database/transaction-guard.ts'
@@ -51,7 +51,7 @@ async function commit<T>(url: string, work: (tx: Client) => Promise<T>): Promise
   }
 }
 
-test.each<readonly [string, (producer: Producer) => Promise<unknown>]>([
+test.each<readonly [string, (producer: TransactionProducer) => Promise<unknown>]>([
   ['enqueue', (producer) => producer.enqueue(ship)],
   ['enqueue with a key', (producer) => producer.enqueue(keyed, 'a')],
   [
@@ -65,6 +65,10 @@ test.each<readonly [string, (producer: Producer) => Promise<unknown>]>([
   ['send', (producer) => producer.send(webhooks, 'a')],
   ['publish', (producer) => producer.publish(orders, 'a')],
   ['saveOffset', (producer) => producer.saveOffset(orders, 'billing', 0)],
+  ['cancel by id', (producer) => producer.jobs.cancel('01ARZ3NDEKTSV4RRFFQ69G5FAV')],
+  ['cancel by key', (producer) => producer.jobs.cancel({ kind: keyed, dedupKey: 'a' })],
+  ['schedule', (producer) => producer.schedule('a', { every: '1d', kind: ship })],
+  ['schedules.remove', (producer) => producer.schedules.remove('a')],
   ['notify', (producer) => producer.notify('prices', 'a')],
 ])('%s accepts only a transaction of the member’s database', async (_name, call) => {
   const mill = await openMember(own.url)

@@ -66,3 +66,32 @@ test('calls that wait for a locked schedule block no reads and no other schedule
   const { rows } = await t.sql.query('select payload from schedules where paused_at is not null')
   expect(rows).toEqual([{ payload: 'third' }])
 })
+
+test.each([false, true])(
+  'a full page of locked schedules delays no other, and fires after a rollback (keys: %s)',
+  async (hasKeys) => {
+    await using t = await manualSetup()
+    const set = (name: string) =>
+      t.mill.schedule(name, { ...daily(name), ...(hasKeys && { dedup: name }) })
+    const locked = Array.from({ length: 101 }, (_, n) => String(n))
+    await Promise.all(locked.map(set))
+    t.clock.advance(1)
+    await set('free')
+    const tx = await t.session()
+    await tx.query('begin')
+    await Promise.all(locked.map(t.mill.in(tx).schedules.remove))
+    t.clock.leap(86_400_000)
+    await t.mill
+      .worker()
+      .handle(defineJob('other'), () => undefined)
+      .start()
+    const untilFired = (count: number) =>
+      until(async () => {
+        t.clock.advance(50)
+        return (await t.sql.query('select from jobs')).rowCount === count
+      })
+    await untilFired(1)
+    await tx.query('rollback')
+    await untilFired(102)
+  },
+)

@@ -44,6 +44,8 @@ test.each(['auto', 'force_generic_plan'])(
            cancel_job($1), cancel_job($1), cancel_job($3)`,
         [id, key, child],
       )
+      await mill.in(sql).jobs.cancel({ kind: flow, dedupKey: key })
+      await mill.in(sql).jobs.cancel([id, child])
       await sql.query('set constraints all immediate')
       const [after] = (await sql.query(READS)).rows
       await sql.query('commit')
