@@ -154,7 +154,7 @@ test('every statement is valid with the check, or is a command that writes no ro
   })
   expect(
     [...unchecked].filter(
-      (word) => !/^(?:lock|savepoint|release|rollback|set|vacuum|analyze)$/.test(word),
+      (word) => !/^(?:lock|savepoint|release|rollback|set|show|vacuum|analyze)$/.test(word),
     ),
   ).toEqual([])
 })

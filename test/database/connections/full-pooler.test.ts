@@ -4,7 +4,7 @@ import type { PoolClient } from 'pg'
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { z } from 'zod'
 import { defineJob, defineOutbox, defineStream, typed } from '../../../src/index.ts'
-import type { Mill } from '../../../src/index.ts'
+import type { TransactionProducer } from '../../../src/index.ts'
 import { setup } from '../../support/mill.ts'
 import { pgBouncerVersion, startPgBouncer } from '../../support/pgbouncer.ts'
 
@@ -17,10 +17,11 @@ const outbox = defineOutbox('outbox', { message: number, key: () => 'k' })
 const events = defineStream('events', { data: number })
 const trigger = defineStream('trigger', { data: number })
 
-type Methods = ReturnType<Mill['in']>
-
 // The type makes a new method fail to compile until it is listed.
-const CALLS: Record<keyof Methods, (tx: Methods, id: string) => Promise<unknown>> = {
+const CALLS: Record<
+  keyof TransactionProducer,
+  (tx: TransactionProducer, id: string) => Promise<unknown>
+> = {
   enqueue: (tx) =>
     Promise.all([tx.enqueue(checked, 1), tx.enqueue(keyed, 1), tx.enqueue(keyed, 2)]),
   enqueueMany: (tx) => tx.enqueueMany(plain, slowInputs()),
@@ -30,6 +31,19 @@ const CALLS: Record<keyof Methods, (tx: Methods, id: string) => Promise<unknown>
   saveOffset: (tx) => tx.saveOffset(events, 'reader', 0),
   signal: (tx, id) => tx.signal(plain, id, 'go', 1),
   notify: (tx) => tx.notify('channel'),
+  async jobs(tx) {
+    const { id } = await tx.enqueue(plain, 1)
+    await tx.enqueue(plain, 2, { dedup: 'k' })
+    for (const which of [id, { kind: plain, dedupKey: 'k' }]) {
+      expireCaches()
+      await tx.jobs.cancel(which)
+    }
+  },
+  schedule: (tx) =>
+    Promise.all(
+      [checked, plain].map((kind) => tx.schedule(kind.name, { every: '1d', kind, input: 1 })),
+    ),
+  schedules: (tx) => tx.schedules.remove('plain'),
 }
 
 async function* slowInputs() {
@@ -71,7 +85,7 @@ async function behindPooler() {
         return fn(tx).finally(() => tx.query('commit').finally(() => tx.release()))
       },
     },
-    async callEach(tx: Methods) {
+    async callEach(tx: TransactionProducer) {
       for (const call of Object.values(CALLS)) {
         expireCaches()
         await call(tx, id)
@@ -79,7 +93,8 @@ async function behindPooler() {
     },
     async written() {
       const { rows } = await direct.sql.query(
-        `select kind || ' ' || priority as job from ready where kind in ('plain', 'keyed', 'checked') order by 1`,
+        `select kind || ' ' || priority as job from ready where kind in ('plain', 'keyed', 'checked')
+         union all select 'schedule ' || priority from schedules order by 1`,
       )
       return rows.map(({ job }) => job)
     },
@@ -91,7 +106,7 @@ async function behindPooler() {
   }
 }
 
-const WRITTEN = ['checked 1', 'keyed 1', 'plain 1', 'plain 1', 'plain 1']
+const WRITTEN = ['checked 1', 'keyed 1', 'plain 1', 'plain 1', 'plain 1', 'schedule 1']
 
 describe.skipIf(pgBouncerVersion() === undefined)(
   "with expired caches, no method waits for a pooler's only connection",
@@ -126,7 +141,7 @@ describe.skipIf(pgBouncerVersion() === undefined)(
       await t.direct.publish(trigger, 1)
       const stop = new AbortController()
       const options = { as: 'reader', lease: '1h', signal: stop.signal } as const
-      const batch = (tx: Methods) => t.callEach(tx).finally(() => stop.abort())
+      const batch = (tx: TransactionProducer) => t.callEach(tx).finally(() => stop.abort())
       await (form === 'own'
         ? t.mill.consume(trigger, options, (_events, tx) => batch(tx))
         : t.mill.consume(trigger, { ...options, transaction: t.db }, (_events, tx) =>

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { inspect } from 'node:util'
 import { DatabaseError, defineJob, defineOutbox, typed } from 'millrace'
-import type { Producer } from 'millrace'
+import type { TransactionProducer } from 'millrace'
 import { news, ship } from './fixture.ts'
 import type { Fixture } from './fixture.ts'
 import type { Subject } from './subject.ts'
@@ -48,7 +48,7 @@ export function enqueueChecks<Tx>(
   subject: Subject<Tx>,
 ): Record<string, () => Promise<void>> {
   const { transact, nest } = subject
-  const produce = (work: (producer: Producer) => Promise<unknown>): Promise<unknown> =>
+  const produce = (work: (producer: TransactionProducer) => Promise<unknown>): Promise<unknown> =>
     transact(async (tx) => void (await work(subject.inside(mill, tx))))
   async function order(tx: Tx): Promise<void> {
     await subject.insert(tx, 1)
@@ -97,7 +97,7 @@ export function enqueueChecks<Tx>(
     },
 
     async 'a call after the end writes nothing'() {
-      const kept: [Tx, Producer][] = []
+      const kept: [Tx, TransactionProducer][] = []
       await transact(async (tx) => void kept.push([tx, subject.inside(mill, tx)]))
       const [[tx, producer]] = kept
       await assert.rejects(producer.enqueue(ship, 'late'), /its transaction has ended/)
@@ -167,6 +167,22 @@ export function enqueueChecks<Tx>(
           assert.deepEqual(new Set(again.map(({ outcome }) => outcome)), new Set([expected]))
         })
       }
+    },
+
+    async 'cancels and schedules take effect only with the commit'() {
+      const { id } = await mill.enqueue(ship, 'one', { dedup: '007' })
+      let record: unknown
+      async function change(producer: TransactionProducer): Promise<void> {
+        const changed = await producer.jobs.cancel({ kind: ship, dedupKey: '007' })
+        assert.deepEqual(changed, { matched: 1, applied: 1 })
+        assert.equal(await producer.schedules.remove('daily'), false)
+        record = await producer.schedule('daily', { every: '1d', kind: ship, input: 'one' })
+      }
+      await assert.rejects(produce((producer) => change(producer).then(() => Promise.reject(undo))))
+      await produce(change)
+      assert.equal((await mill.jobs.get(id))?.state, 'cancelled')
+      assert.deepEqual(await mill.schedules.list(), [record])
+      await produce(async (producer) => assert.ok(await producer.schedules.remove('daily')))
     },
 
     async 'messages, events, offsets and notifications are written too'() {

@@ -1,5 +1,5 @@
 import type { PGlite } from '@electric-sql/pglite'
-import type { Mill, Producer } from 'millrace'
+import type { Mill, Producer, TransactionProducer } from 'millrace'
 
 /** A library, used as an application uses it. The compiler checks each function against its real types. */
 export interface Subject<Tx> {
@@ -13,7 +13,7 @@ export interface Subject<Tx> {
   nest?(tx: Tx, work: (inner: Tx) => Promise<void>): Promise<unknown>
   /** Adds a row to `orders`. */
   insert(tx: Tx, id: number): unknown
-  inside(mill: Mill, tx: Tx): Producer
+  inside(mill: Mill, tx: Tx): TransactionProducer
   /** Passes the whole database to `mill.in`. */
   whole(mill: Mill): Producer
   close(): Promise<unknown>
