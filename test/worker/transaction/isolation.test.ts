@@ -69,6 +69,7 @@ test.each([
   using log = notices(t.schema)
   const client = await t.session()
   const query = vi.spyOn(client, 'query')
+  onTestFinished(() => query.mockRestore())
   await t.mill.publishMany(orders, numbered(1, 3))
   const stop = new AbortController()
   const options = { as: 'a', limit: 1, transaction: wrapperAt(level, client), signal: stop.signal }
