@@ -129,29 +129,6 @@ test('cancels and changes of schedules wait for a commit in doubt, and commit fr
   expect(await mill.schedules.list()).toEqual([])
 })
 
-test('a step cancels its own job, and sets a schedule that fires', async () => {
-  const mill = await openMill()
-  const [leave, tick] = [defineJob('leave'), defineJob('tick')]
-  const { id } = await mill.enqueue(leave)
-  await mill
-    .worker()
-    .handle(leave, async (_, run) => {
-      await run.transaction('leave', async (tx) => {
-        await tx.jobs.cancel(run.id)
-        await tx.schedule('tick', { every: '1s', kind: tick })
-      })
-      await run.sleep('rest', '1h')
-    })
-    .handle(tick, (_, run) =>
-      run.transaction(async (tx) => void (await tx.schedules.remove('tick'))),
-    )
-    .start()
-  await eventually(async () =>
-    expect(await mill.jobs.get(id)).toMatchObject({ state: 'cancelled' }),
-  )
-  await eventually(async () => expect(await mill.schedules.list()).toEqual([]))
-})
-
 test('calls wait for the jobs of a commit in doubt, and for no others', async () => {
   const mill = await openMill()
   const older = await mill.enqueue(review, 'older')

@@ -227,3 +227,26 @@ test('without the fence, a move loses confirmed jobs', async () => {
   )
   expect((await enqueueAround(() => move(cluster, schema))).lost).not.toEqual([])
 })
+
+test('a step cancels its own job, and sets a schedule that fires', async () => {
+  const { mill } = await openMember()
+  const [leave, tick] = [defineJob('leave'), defineJob('tick')]
+  const { id } = await mill.enqueue(leave)
+  await mill
+    .worker()
+    .handle(leave, async (_, run) => {
+      await run.transaction('leave', async (tx) => {
+        await tx.jobs.cancel(run.id)
+        await tx.schedule('tick', { every: '1s', kind: tick })
+      })
+      await run.sleep('rest', '1h')
+    })
+    .handle(tick, (_, run) =>
+      run.transaction(async (tx) => void (await tx.schedules.remove('tick'))),
+    )
+    .start()
+  await eventually(async () =>
+    expect(await mill.jobs.get(id)).toMatchObject({ state: 'cancelled' }),
+  )
+  await eventually(async () => expect(await mill.schedules.list()).toEqual([]))
+})

@@ -16,7 +16,7 @@ export interface TransactionProducer extends Producer, ScheduleProducer {
      *
      * @example
      * ```ts
-     * await mill.in(tx).jobs.cancel({ kind: 'remind', dedupKey: 'user:7' }, { why: 'upgraded' })
+     * await sql.begin((tx) => mill.in(tx).jobs.cancel({ kind: 'remind', dedupKey: 'user:7' }))
      * ```
      */
     cancel(which: Ids | KeyFilter, options?: DecisionOptions): Promise<Changed>

@@ -82,7 +82,11 @@ async function behindPooler() {
         const tx = await pool.connect()
         await tx.query('begin isolation level repeatable read')
         expireCaches()
-        return fn(tx).finally(() => tx.query('commit').finally(() => tx.release()))
+        try {
+          return await fn(tx)
+        } finally {
+          await tx.query('commit').finally(() => tx.release())
+        }
       },
     },
     async callEach(tx: TransactionProducer) {
