@@ -42,20 +42,23 @@ test.each([
     ...ofChild,
   ]) {
     // The operator's request fills the cache.
-    expect((await board.get(`api/jobs${path}`, OPERATOR)).text, path).toContain('PRIVATE')
+    expect((await board.get(`api/jobs${path}`, OPERATOR)).text, `api/jobs${path}`).toContain(
+      'PRIVATE',
+    )
     const { text } = await board.get(`api/jobs${path}`)
-    expect(text, path).not.toContain('PRIVATE')
-    expect(text, path).toMatch(/insert into|is missing/)
+    expect(text, `api/jobs${path}`).not.toContain('PRIVATE')
+    expect(text, `api/jobs${path}`).toMatch(/insert into|is missing/)
   }
 })
+
+const oneLineError = (value: string) => new Error(drizzleError([value]).message.replace('\n', ' '))
 
 test('parameters in the first line are hidden in groups, and a filter does not confirm them', async () => {
   await using t = await setup()
   const board = boardOf(t.mill, { access })
-  const errorOf = (value: string) => new Error(drizzleError([value]).message.replace('\n', ' '))
   const { id } = await t.mill.enqueue(save)
   const [handle] = await t.mill.claim({ kinds: [save] })
-  await handle?.fail(errorOf('PRIVATE'))
+  await handle?.fail(oneLineError('PRIVATE'))
   for (const route of ['api/failures', 'api/failures?byCause=true', 'api/overview']) {
     expect((await board.get(route, OPERATOR)).text).toContain('params: PRIVATE')
     expect((await board.get(route)).text).not.toContain('PRIVATE')
@@ -64,7 +67,7 @@ test('parameters in the first line are hidden in groups, and a filter does not c
     (
       await board.post(
         'api/jobs/query',
-        { state: 'dead', error: errorKey(errorOf(value)) },
+        { state: 'dead', error: errorKey(oneLineError(value)) },
         headers,
       )
     ).json
@@ -91,6 +94,6 @@ test('deadFirst lists dead children before the newest ones', async () => {
   const route = `api/jobs/${id}/children`
   expect((await board.get(route)).json).toMatchObject({ items: [...completed, dead] })
   expect((await board.get(`${route}?deadFirst=true`)).json).toMatchObject({
-    items: [dead, dead, ...completed],
+    items: [dead, dead, ...completed.slice(1)],
   })
 })

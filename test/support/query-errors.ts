@@ -24,7 +24,10 @@ export const PRISMA_HEADINGS = {
     '\nInvalid `prisma.user.create()` invocation in\n/app/save.js:3:21\n\n  1 \n  2 async function save(data) {\n→ 3   await prisma.user.create(',
 }
 
-export function prismaError(values: readonly string[], heading = PRISMA_HEADINGS.plain): Error {
+export function prismaError(
+  values: readonly string[],
+  heading: string = PRISMA_HEADINGS.plain,
+): Error {
   const fields = values.map((value) => `    note: ${JSON.stringify(value)},\n`).join('')
   return new Error(`${heading}{\n  data: {\n${fields}+   email: String\n  }\n}\n\n${MISSING}`)
 }

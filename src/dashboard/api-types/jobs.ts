@@ -278,7 +278,7 @@ export interface StepResponse {
 
 /** `GET api/jobs/<id>/children`: one level of the tree. */
 export interface ChildrenResponse extends PolledResponse {
-  /** The newest 10, oldest first. With `deadFirst=true`, up to 10 dead children precede them. */
+  /** The newest 10, oldest first. With `deadFirst=true`, dead children take the first places. */
   readonly items: readonly (JobResponse & { readonly hasChildren: boolean })[]
   /** `GET api/jobs?parent=<id>` has all. */
   readonly hasMore: boolean

@@ -54,10 +54,11 @@ async function readChildren(
 ): Promise<Omit<ChildrenResponse, keyof PolledResponse>> {
   const page = await mill.jobs.list({ parent }, { ...SEARCH, limit: MAX_CHILDREN }).page()
   let jobs = page.items.toReversed()
-  if (parameters.boolean('deadFirst') === true) {
+  if (parameters.boolean('deadFirst')) {
     const options = { ...SEARCH, within: '500ms', limit: MAX_CHILDREN } as const
     const dead = (await mill.jobs.list({ parent, state: 'dead' }, options).page()).items
-    jobs = [...dead.toReversed(), ...jobs.filter((job) => !dead.some(({ id }) => id === job.id))]
+    const others = page.items.filter((job) => !dead.some(({ id }) => id === job.id))
+    jobs = [...others.slice(0, MAX_CHILDREN - dead.length), ...dead].toReversed()
   }
   const items = []
   for (const job of jobs) {

@@ -97,6 +97,7 @@ export abstract class RunData implements ActiveRun {
   isLimited = false
   batchCall: BatchCall | undefined = undefined
   logLines = 0
+  declare progressSaved: Promise<unknown> | undefined
   index = -1
   ranMs: number | undefined = undefined
   asWorkflow: WorkflowSummary | undefined = undefined
@@ -205,8 +206,9 @@ export abstract class RunData implements ActiveRun {
     if (this.isLeaseLost) this.stop.abort(new LeaseLostError(this.id, this.run))
   }
 
-  flushLog(signal: AbortSignal): Promise<void> | undefined {
-    return this.logLines === 0 ? undefined : this.context.services.logs.flushAfterRun(signal)
+  flushReports(signal: AbortSignal): Promise<unknown> | undefined {
+    if (this.logLines === 0) return this.progressSaved
+    return this.context.services.logs.flushAfterRun(signal).then(() => this.progressSaved)
   }
 
   resolve(isApplied: boolean): void {

@@ -39,7 +39,7 @@ function Level({ parent }: { parent: string }): VNode {
       )}
       {data?.hasMore === true ? (
         <li class="links">
-          <span class="dim">These are the newest, with dead ones first.</span>
+          <span class="dim">Dead ones come first, then the newest.</span>
           <Link page="jobs" query={{ parent }}>
             Show all
           </Link>
