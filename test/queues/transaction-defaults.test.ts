@@ -8,7 +8,7 @@ import { watchStatements } from '../support/statements.ts'
 const plain = defineJob('plain')
 
 /** As another process would, so that the client does not notice. */
-async function setPriority(t: ManualSetup, priority: number) {
+async function setPriority(t: ManualSetup, priority: 1 | 2) {
   await using other = await manualSetup({ schema: t.schema })
   await other.mill.queues.set('default', { priority })
 }
