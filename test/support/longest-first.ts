@@ -5,7 +5,7 @@ import type { TestSpecification } from 'vitest/node'
 // lines that start processes would come last, one after the other beside nothing.
 const LONG = [
   /\/test\/(docs|database\/drivers|processes|torture|properties|worker\/transaction)\//,
-  /\/test\/(worker\/claim\/wake-up|outbox\/endings|database\/connections\/dead-connections)\./,
+  /\/test\/(worker\/claim\/wake-up|outbox\/endings|examples\/saas|database\/connections\/dead-connections)\./,
   /\/test\/(workflows\/model\.long|jobs\/add-job\/differential|dashboard\/browser\/(every-page|incidents|outage))\./,
 ]
 
