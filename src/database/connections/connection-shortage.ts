@@ -108,7 +108,9 @@ export function createConnectionShortage({
 }
 
 // After an outage, lanes that are still in backoff borrow the first new connection. No limit is involved.
-function isServerDown({ sqlstate, cause }: DatabaseError): boolean {
+function isServerDown({ sqlstate, cause, message }: DatabaseError): boolean {
+  // PgBouncer has one code for all its errors.
+  if (message.includes('server_login_retry')) return true
   // The timeout that a full pooler causes has no network error as its cause.
   return sqlstate === null ? cause !== undefined : sqlstate.startsWith('57P')
 }

@@ -251,7 +251,7 @@ function timeoutError(
 ): DatabaseError {
   return new DatabaseError(
     `statement ${statement} got no response after ${timeoutMs} ms, so its connection was closed. ` +
-      'Check for locks and load on the server (pg_stat_activity); the next call connects again.',
+      'Check for locks and load on the server (pg_stat_activity), and for a full pooler; the next call connects again.',
     { sqlstate: null, statement, retryable: true, outcomeUnknown: mayHaveApplied },
   )
 }

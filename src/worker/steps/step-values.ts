@@ -100,7 +100,8 @@ function stringifyStrict(root: unknown): string {
     if (type === 'Object' || type === 'Array') paths.set(value, path)
     else if (!SCALARS.has(type) && !Number.isFinite(value)) {
       const what = type === 'Number' ? String(value) : `a value of type ${type}`
-      throw new UnencodableError(path, `JSON cannot hold ${what}. Return plain data`)
+      const hint = type === 'BigInt' ? ': convert it with Number() or String()' : ''
+      throw new UnencodableError(path, `JSON cannot hold ${what}. Return plain data${hint}`)
     }
     return value
   })

@@ -59,6 +59,7 @@ test('a shortage of connections is logged once while it lasts, and the next one 
 test.each([
   { code: 'ECONNREFUSED', warnings: 0 },
   { code: '57P03', severity: 'FATAL', warnings: 0 },
+  { code: '08P01', severity: 'FATAL', message: '(server_login_retry)', warnings: 0 },
   { code: '53300', severity: 'FATAL', warnings: 1 },
 ])('a connection that fails with $code causes $warnings warnings of a shortage', (fields) => {
   using logged = notices('short')

@@ -33,6 +33,21 @@ function wrapperAt(level: string, client: Client) {
   }
 }
 
+test("a library's options after the function cause a warning, and the job still completes", async () => {
+  await using t = await setup()
+  using log = notices(t.schema)
+  const job = defineJob('job')
+  const db = wrapperAt('read committed', await t.session())
+  const args = [db, levelOf, { isolationLevel: 'Serializable' }]
+  await t.mill
+    .worker()
+    .handle(job, (_input, run) => Reflect.apply(run.transaction, run, args))
+    .start()
+  const { state } = await t.mill.jobs.wait((await t.mill.enqueue(job)).id)
+  expect(state).toBe('completed')
+  expect(log.facts).toContainEqual(expect.objectContaining({ code: 'ineffective-option' }))
+})
+
 test('a worker warns once for each kind whose level it lowers, unless the handler allows it', async () => {
   await using t = await setup()
   using log = notices(t.schema)

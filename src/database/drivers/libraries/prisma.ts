@@ -47,7 +47,7 @@ function isExpired(error: unknown): boolean {
 }
 
 const EXPIRED =
-  "the transaction has ended, because it exceeded Prisma's timeout (5 seconds by default). Raise transactionOptions.timeout of the PrismaClient, or the timeout of the step or of $transaction()."
+  "the transaction has ended, because it exceeded Prisma's timeout (5 seconds by default). Raise transactionOptions.timeout of the PrismaClient, or the timeout of the step or of $transaction(). For a consumer, you can also lower its limit."
 
 /** Whether Prisma could not begin a transaction because the server or its pool had no connection. */
 export function isPrismaUnavailable(error: unknown): boolean {
