@@ -1,0 +1,44 @@
+/** A statement that may change data. Neither field contains a string literal or a parameter value. */
+export interface Write {
+  readonly label: string
+  readonly sql: string
+}
+
+// Quoted names come first, because they may contain the characters that start the others.
+const TOKENS =
+  /("[^"]*")|--.*|\/\*[^]*?\*\/|\be'(?:[^'\\]|\\[^]|'')*'|'[^']*'|(\$(?:[a-z_]\w*)?\$)[^]*?\2/gi
+const NAME = String.raw`(?:"[^"]*"|[\p{L}\w$.])+`
+// A wrong match only adds a point, and a process can die anywhere.
+const WRITE = new RegExp(
+  [
+    String.raw`\b(?:insert\s+into|delete\s+from|merge\s+into|into)\s+${NAME}`,
+    String.raw`\bupdate\s+(?:only\s+)?${NAME}(?=\s+(?:as\s+)?(?:${NAME}\s+)?set\b)`,
+    String.raw`^(?:truncate(?:\s+table)?|copy|call|execute|notify|create|alter|drop)\s+${NAME}`,
+    String.raw`^(?:do|refresh|grant|revoke)\b`,
+  ].join('|'),
+  'iu',
+)
+const CALL = /(?:"([^"]+)"|(?<![\p{L}\w$])([\p{L}\w$]+))\s*\(/gu
+
+export const BEGIN: RegExp = /^\s*(?:begin|start\s+transaction)\b/i
+export const COMMIT: RegExp = /^(?:commit|end)\b/i
+export const ROLLBACK: RegExp = /^(?:rollback|abort)\b(?!.*\bto\b)/i
+
+/** Splits SQL into statements, without comments and string literals. */
+export function statementsOf(text: string): string[] {
+  return text
+    .replaceAll(TOKENS, '$1 ')
+    .replaceAll('" .', '".')
+    .replaceAll(/\bmillrace_test_\d+/g, 'millrace')
+    .split(';')
+    .map((sql) => sql.replaceAll(/\s+/g, ' ').trim())
+}
+
+export function writeOf(sql: string, volatileFunctions: ReadonlySet<unknown>): Write | undefined {
+  const label = WRITE.exec(sql)?.[0].replaceAll('"', '')
+  if (label !== undefined) return { label, sql }
+  const name = [...sql.matchAll(CALL)]
+    .map(([, quoted, plain]) => quoted ?? plain?.toLowerCase())
+    .find((called) => volatileFunctions.has(called))
+  return name === undefined ? undefined : { label: `select ${name}()`, sql }
+}
