@@ -11,8 +11,9 @@ export interface TestNamespace {
   release(): Promise<void>
 }
 
-export function openSession(engine: Engine): Promise<Session> {
-  return engine.connect({ purpose: 'testing', timeoutMs: STATEMENT_TIMEOUT_MS, prepare: false })
+export function openSession(engine: Engine, isShared = false): Promise<Session> {
+  const timeoutMs = STATEMENT_TIMEOUT_MS
+  return engine.connect({ purpose: 'testing', timeoutMs, prepare: false, isShared })
 }
 
 // From the catalogue, so that a new table needs no entry here. One without pages never had a row.

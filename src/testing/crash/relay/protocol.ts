@@ -6,32 +6,24 @@ export interface Message {
   readonly bytes: Buffer
 }
 
+export const MILLRACE_STARTUP = 'application_name\0millrace '
 const HEADER_LENGTH = 5
+const MAX_LENGTH = 2 ** 30
 
 export function onMessages(socket: Socket, listener: (message: Message) => void): void {
-  let chunks: Buffer[] = []
-  let missing = HEADER_LENGTH
-  socket.on('data', (chunk: Buffer) => {
-    chunks.push(chunk)
-    missing -= chunk.length
-    if (missing > 0) return
-    let rest = Buffer.concat(chunks)
-    while (rest.length >= lengthOf(rest)) {
-      const length = lengthOf(rest)
-      if (length < HEADER_LENGTH) return void socket.destroy()
-      const type = rest[0] === 0 ? 'startup' : rest.toString('latin1', 0, 1)
-      listener({ type, bytes: rest.subarray(0, length) })
-      rest = rest.subarray(length)
+  let header: Buffer | null = null
+  socket.on('readable', () => {
+    while ((header ??= socket.read(HEADER_LENGTH))?.length === HEADER_LENGTH && header) {
+      // A startup message has no type byte. It is short, so its length starts with a zero.
+      const type = header[0] === 0 ? 'startup' : header.toString('latin1', 0, 1)
+      const length = type === 'startup' ? header.readInt32BE(0) : header.readInt32BE(1) + 1
+      if (length < HEADER_LENGTH || length > MAX_LENGTH) return void socket.destroy()
+      const body = length === HEADER_LENGTH ? Buffer.alloc(0) : socket.read(length - HEADER_LENGTH)
+      if (body === null) return
+      listener({ type, bytes: Buffer.concat([header, body]) })
+      header = null
     }
-    chunks = [rest]
-    missing = lengthOf(rest) - rest.length
   })
-}
-
-// A startup message has no type byte. It is short, so its length starts with a zero.
-function lengthOf(bytes: Buffer): number {
-  if (bytes.length < HEADER_LENGTH) return HEADER_LENGTH
-  return bytes[0] === 0 ? bytes.readInt32BE(0) : bytes.readInt32BE(1) + 1
 }
 
 export function firstStrings({ bytes }: Message): string[] {
