@@ -122,19 +122,20 @@ test('a connection or fake without points causes one warning, unless it is allow
   expect(warnings).toEqual([
     expect.stringContaining(`:${new URL(server.url).port}, where crashTest has no points`),
     expect.stringContaining("no points at 'stub'"),
-    expect.stringContaining('No handler wrote through'),
+    expect.stringContaining('No handler used the URL'),
   ])
 })
 
 test('a crashed handler loses its lock at once, and returns its connection later', async () => {
   const [pool, warnings] = [createPool(2), watchWarnings()]
   await check(
-    async (run) => {
+    async (run, mill) => {
       const client = await pool.connect()
       try {
         await client.query('select pg_advisory_lock(1)')
         await crashPoint('locked')
-        await run.step('add', async () => void (await add(client, 'a')))
+        await add(client, 'a')
+        await mill.jobs.get(run.id)
         await client.query('select pg_advisory_unlock(1)')
       } finally {
         client.release()
@@ -169,6 +170,12 @@ describe('unusual handlers', { tags: ['slow'] }, () => {
     const [pool, warnings] = [createPool(1), watchWarnings()]
     await check(() => add(pool, 'a').catch(() => add(pool, 'failed')), ['a'])
     expect(warnings).toEqual([expect.stringContaining('holds its whole pool')])
+  })
+
+  test('a handler that only reads causes no warning', async () => {
+    const [pool, warnings] = [createPool(), watchWarnings()]
+    await check(() => hasFacts(pool), [], { only: 'clock' })
+    expect(warnings).toEqual([])
   })
 
   test('a write that is not awaited has its points', async () => {
