@@ -85,7 +85,7 @@ Job 'job', run 1:
   -- crash after the commit of select add_fact()
 Job 'job', run 2:
   'charge' took effect
-Repeat it with { only: 'crash:job/sql/2' }.`)
+Writes and jobs that belong together need one commit`)
 })
 
 test("the application's pool and client work in a transaction, without a warning", async () => {
