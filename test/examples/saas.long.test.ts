@@ -47,7 +47,7 @@ test('the example passes the type check and the lint with its own packages', asy
   const root = join(project.folder, '../..')
   cpSync('.oxlintrc.json', join(root, '.oxlintrc.json'))
   const env = { PATH: `${resolve('node_modules/.bin')}:${process.env['PATH']}` }
-  const folders = ['examples/saas/src', 'examples/saas/dev']
+  const folders = ['examples/saas/src', 'examples/saas/dev', 'examples/saas/test']
   await expect(promisify(execFile)('oxlint', folders, { cwd: root, env })).resolves.toBeDefined()
 })
 
@@ -60,6 +60,22 @@ test('the lock file names no registry, and accepts any build of Millrace', () =>
   const lock = readFileSync('examples/saas/package-lock.json', 'utf8')
   expect(lock).not.toContain('"resolved": "http')
   expect(JSON.parse(lock).packages['node_modules/millrace']).not.toHaveProperty('integrity')
+})
+
+test('each handler passes its crash test, on a database that the tests start and stop', async () => {
+  const data = join(project.folder, 'test/data')
+  onTestFinished(() => rmSync(realpathSync(data), { recursive: true }))
+  // A busy machine needs a longer timeout. Crashes alone take half the time of all faults.
+  const options = `timeout: '1m', ${isShortRun ? "faults: ['crash']," : ''}`
+  editForTest('test/handlers.test.ts', 'abort:', `${options} abort:`)
+  const env = { PGPORT: String(await freePort()), TEST_DATABASE_URL: undefined }
+  const { stdout, stderr } = await npmRun(['test'], env)
+
+  const source = readFileSync('examples/saas/src/handlers.ts', 'utf8')
+  for (const [, kind] of source.matchAll(/\.handle\((\w+)/g)) expect(stdout).toContain(` ${kind}: `)
+  expect(stdout).toMatch(/ pass 6$/m)
+  expect(stderr).not.toContain('code=')
+  expect(existsSync(join(data, 'cluster/postmaster.pid'))).toBe(false)
 })
 
 test('the dev script starts a database, rejects bad requests, reloads, and stops everything', async () => {
@@ -245,7 +261,11 @@ function editForTest(file: string, from: string, to: string): void {
   onTestFinished(() => project.edit(file, (text) => text.replace(to, from)))
 }
 
-async function npmRun(args: readonly string[], env: object): Promise<void> {
+function npmRun(args: readonly string[], env: object) {
   const options = { cwd: project.folder, env: { ...process.env, ...env } }
-  await promisify(execFile)('npm', ['run', ...args], options)
+  return promisify(execFile)('npm', ['run', ...args], options).catch(
+    (cause: Error & { stdout: string }) => {
+      throw new Error(`${cause.message}\n${cause.stdout}`, { cause })
+    },
+  )
 }

@@ -4,6 +4,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { EXAMPLE_SCENARIOS } from '../../examples/crash-scenarios.ts'
 import { runProgram } from '../../support/program.ts'
 import { JOB_SCENARIOS } from './job-scenarios.ts'
+import { LIBRARY_SCENARIOS } from './library-scenarios.ts'
 import { MIGRATION_SCENARIOS } from './migration-scenarios.ts'
 import { parseCode } from './parse.ts'
 import { runScenario } from './scenario.ts'
@@ -15,17 +16,18 @@ const HANDLER_CODE =
   /\.(?:handle|handleMany|deliver|consume)[(<]|@(?:Handle|HandleMany|Deliver)\(|\brun\.\w+[(<]/
 
 const NOT_A_JOB = 'crashTest disturbs jobs, not the consumers of streams.'
-const OWN_CONNECTION = 'crashTest does not support run.transaction(db, fn).'
 
 const EXEMPTIONS: readonly (readonly [Location, reason: string])[] = [
-  [['docs/guide/nestjs.md', 'run.transaction(this.txHost'], OWN_CONNECTION],
-  [['docs/guide/transactions.md', 'run.transaction(sql'], OWN_CONNECTION],
   [['docs/guide/streams-and-projections.md', 'insert into totals'], NOT_A_JOB],
   [['docs/guide/streams-and-projections.md', 'update documents'], NOT_A_JOB],
   [['docs/guide/workflows.md', '// crash.mts'], 'It kills its own process.'],
   [['examples/ai-report/README.md', 'run.patched('], 'It is an edit of report.ts for a deploy.'],
-  [['examples/chat/answer.ts'], 'Its own crash.test.ts runs it with the real ai package.'],
-  [['examples/saas/src/handlers.ts'], OWN_CONNECTION],
+]
+
+// These examples contain their crash tests, which need their own packages.
+const SELF_TESTED: readonly Location[] = [
+  ['examples/chat/answer.ts'],
+  ['examples/saas/src/handlers.ts'],
 ]
 
 // The blocks of this page are tests themselves.
@@ -39,8 +41,15 @@ function handlerOf({ code }: Source): string {
 }
 
 test('each handler of the README, the guide and the examples has a scenario or an exemption', () => {
-  const scenarios = [JOB_SCENARIOS, MIGRATION_SCENARIOS, WORKFLOW_SCENARIOS, EXAMPLE_SCENARIOS]
-  const tested = new Set(scenarios.flat().map(({ at }) => handlerOf(findSource(at))))
+  const scenarios = [
+    JOB_SCENARIOS,
+    MIGRATION_SCENARIOS,
+    WORKFLOW_SCENARIOS,
+    EXAMPLE_SCENARIOS,
+    LIBRARY_SCENARIOS,
+  ]
+  const locations = [...scenarios.flat().map(({ at }) => at), ...SELF_TESTED]
+  const tested = new Set(locations.map((at) => handlerOf(findSource(at))))
   const untested = ['README.md', ...filesIn('docs/guide'), ...filesIn('examples')]
     .filter((path) => path !== TESTING_GUIDE)
     .flatMap(sourcesIn)

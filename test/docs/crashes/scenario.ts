@@ -24,7 +24,10 @@ export interface Scenario extends Pick<CrashTestOptions, 'abort'> {
 export type Workflow = JobKind<KindTypes & { signals: Record<string, Schema> }>
 
 /** Throws if a case fails. Returns the mistakes that were warned about, each with its case. */
-export async function runScenario({ at, run, abort }: Scenario): Promise<readonly string[]> {
+export async function runScenario(
+  { at, run, abort }: Scenario,
+  database?: string,
+): Promise<readonly string[]> {
   const mistakes: string[] = []
   let caseId: string | null = null
   function collect(notice: unknown): void {
@@ -39,7 +42,7 @@ export async function runScenario({ at, run, abort }: Scenario): Promise<readonl
         caseId = id
         return run(mill, (fakes) => loadCode(at, fakes))
       },
-      { abort, timeout: '1m' },
+      { abort, database, timeout: '1m' },
     )
   } finally {
     noticeChannel.unsubscribe(collect)
@@ -102,12 +105,13 @@ export async function outputOf(mill: CrashMill, id: string): Promise<unknown[]> 
   return kept.map(({ data }) => data)
 }
 
-/** The handlers of a Nest provider without dependencies. */
+/** The handlers of a Nest provider. `args` is the source of its constructor's arguments. */
 export async function providerHandlers(
   code: LoadedCode,
   name: string,
+  args: string = '',
 ): Promise<Handlers<string>[]> {
-  const provider = await code.execute<object>(undefined, `new ${name}()`)
+  const provider = await code.execute<object>(undefined, `new ${name}(${args})`)
   return decoratedMethods(provider).map(({ addTo, method }) =>
     addTo(defineHandlers(), Reflect.get(provider, method).bind(provider)),
   )
