@@ -3,12 +3,16 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { open } from '../../src/index.ts'
 import { freshDatabase } from '../support/database.ts'
+import { startScramServer } from '../support/scram-server.ts'
 import { runSql } from '../support/sql.ts'
 import { isShortRun } from '../support/short-run.ts'
+import { asJestSetup, migrateApplication } from './crash-setup.ts'
 import { installProject, type Project } from './project.ts'
 import { snippet } from './snippet.ts'
 
 const FILES = ['app.module', 'jobs', 'signup.controller', 'mail.service', 'signup.spec']
+const TSC_FLAGS =
+  '--experimentalDecorators --emitDecoratorMetadata --strict --skipLibCheck --module nodenext'
 
 /** Adds the files of the guide to a project of `nest new`, builds it, and runs its tests. */
 async function testNewProject(
@@ -62,10 +66,9 @@ describe('Nest 11', () => {
     await using database = await freshDatabase()
     await using mill = await open(database.url, { migrate: 'auto', logger: false })
     await runSql(database.url, 'create table orders (id int); create table shipments (id int)')
-    project.write('cls/orders.ts', CLS_ASSUMES + snippet('nestjs.md', 'TransactionHost') + CLS_MAIN)
+    project.write('cls/orders.ts', CLS_APPLICATION + CLS_MAIN)
 
-    const flags = '--experimentalDecorators --emitDecoratorMetadata --strict --skipLibCheck'
-    await project.run(`tsc ${flags} --module nodenext cls/orders.ts; node cls/orders.js`, {
+    await project.run(`tsc ${TSC_FLAGS} cls/orders.ts; node cls/orders.js`, {
       DATABASE_URL: database.url,
     })
 
@@ -77,6 +80,36 @@ describe('Nest 11', () => {
     const ids = (table: string) => runSql(database.url, `select id from ${table} order by id`)
     expect(await ids('orders')).toEqual([{ id: 1 }, { id: 2 }])
     expect(await ids('shipments')).toEqual([{ id: 1 }])
+  })
+
+  test('the crash test of the guide passes with nestjs-cls, and fails without run.transaction', async () => {
+    await using server = await startScramServer()
+    await migrateApplication(
+      server.url,
+      'create table orders (id int); create table shipments (id int)',
+    )
+    const spec =
+      CLS_APPLICATION.replace(', retry: { failures: 1 }', '') +
+      CLS_RESET +
+      snippet('testing.md', 'findHandlers').replace(' MILL,', '').replace('60_000', '240_000')
+    project.write('crash/right.spec.ts', spec)
+    project.write(
+      'crash/wrong.spec.ts',
+      spec.replace('run.transaction(this.txHost, ', 'this.txHost.withTransaction('),
+    )
+    project.write('crash/setup.js', asJestSetup(snippet('testing.md', '// setup.ts')))
+    project.write(
+      'crash/package.json',
+      '{ "jest": { "transform": {}, "setupFiles": ["./setup.js"] } }',
+    )
+    await project.run(`tsc ${TSC_FLAGS} crash/*.ts`)
+    const jest = (name: string) =>
+      project.run(`cd crash; jest ${name}.spec.js`, { TEST_DATABASE_URL: server.url })
+
+    const output = await jest('right')
+    expect(output).toMatch(/Tests: +1 passed/)
+    expect(output).not.toContain('code=')
+    await expect(jest('wrong')).rejects.toThrow(/a crash after the commit of .*shipments/)
   })
 })
 
@@ -99,11 +132,14 @@ class Shipments {
     await tx.query('insert into shipments values ($1)', [order])
     if (order === 2) throw new Error('out of stock')
   }
+
+  async count() {
+    return (await TransactionHost.getInstance<Adapter>().tx.query('select from shipments')).length
+  }
 }
 `
 
-// Order 2 fails in its job, after a write. Order 3 is rolled back after its enqueue.
-const CLS_MAIN = `
+const CLS_APPLICATION = `${CLS_ASSUMES}${snippet('nestjs.md', 'TransactionHost')}
 const adapter = new Adapter({ dataSourceToken: DataSource })
 
 @Module({
@@ -115,7 +151,15 @@ const adapter = new Adapter({ dataSourceToken: DataSource })
   providers: [OrderService, Shipments],
 })
 class AppModule {}
+`
 
+const CLS_RESET = `
+const resetTables = (app: import('@nestjs/testing').TestingModule) =>
+  app.get(DataSource).query('truncate orders, shipments')
+`
+
+// Order 2 fails in its job, after a write. Order 3 is rolled back after its enqueue.
+const CLS_MAIN = `
 void NestFactory.createApplicationContext(AppModule).then(async (app) => {
   const orders = app.get(OrderService)
   await orders.place(1)

@@ -1,8 +1,12 @@
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import { asCommonJs, asJestSetup, migrateApplication } from '../recipes/crash-setup.ts'
+import { snippet } from '../recipes/snippet.ts'
 import { application, type Application, installed, run } from '../support/application.ts'
 import { databaseOfFile } from '../support/file-database.ts'
+import { startScramServer } from '../support/scram-server.ts'
+import { runSql } from '../support/sql.ts'
 
 const runners = fileURLToPath(new URL('../runners', import.meta.url))
 let app: Application
@@ -134,18 +138,96 @@ test.each([
   '%s runs testMill and crashTest in a .%s file, with fake and real timers',
   async (runner, extension) => {
     const text = HEADS[runner] + IMPORT + TESTS + CRASH_TESTS
-    const required = text.replaceAll(
-      /^import (?:\* as )?(.+) from (.+)$/gm,
-      'const $1 = require($2)',
-    )
     const name = `${runner}.test.${extension}`
-    app.write(name, extension === 'cjs' ? required : text)
+    app.write(name, extension === 'cjs' ? asCommonJs(text) : text)
     const env = { SERVER: await databaseOfFile() }
     // Jest needs this flag for any ES module.
     const flags = name === 'jest.test.mjs' ? ['--experimental-vm-modules'] : []
     const args = ['--liftoff-only', ...flags, ...COMMANDS[runner], name]
     const out = run('node', args, { cwd: app.folder, env })
     expect(out).toMatch(/"numPassedTests":7,|^# pass 7$/m)
+  },
+)
+
+const RELAY_TESTS = `
+import fs from 'node:fs'
+import { open } from 'millrace'
+import pg from 'pg'
+
+const database = { env: 'DATABASE_URL' }
+const db = new pg.Pool({ connectionString: process.env.DATABASE_URL })
+const order = defineJob('order')
+const mail = defineJob('mail')
+const INSERT = 'insert into orders values (1) on conflict do nothing'
+let client
+
+const crashTestOf = (handler) => crashTest(async (mill) => {
+  await db.query('delete from orders')
+  await client.enqueue(order)
+  await mill.drain(defineHandlers().handle(order, handler))
+  assert.equal((await mill.enqueued(mail)).length, 1)
+}, { database, client, faults: ['crash'], timeout: '1m' })
+
+test('both files are running', async () => {
+  client = await open(database)
+  fs.writeFileSync(process.pid + '.pid', '')
+  while (fs.readdirSync('.').filter((name) => name.endsWith('.pid')).length < 2)
+    await new Promise((resolve) => setTimeout(resolve, 50))
+})
+
+test('a lost job is found', () => assert.rejects(crashTestOf(async () => {
+  if ((await db.query(INSERT)).rowCount === 1) await client.enqueue(mail)
+}), { reason: 'assertion', message: /a crash after the commit of .*orders/ }))
+
+test('the repair passes, in one file with fake timers', async () => {
+  if (isFake) fake()
+  await crashTestOf((input, run) => run.transaction(db, async (tx) => {
+    if ((await tx.query(INSERT)).rowCount === 1) await client.in(tx).enqueue(mail)
+  })).finally(real)
+})
+
+test('all connections are back in their pools', () => Promise.all([db.end(), client.close()]))`
+
+test.each([
+  ['vitest', 'mjs', 'env.VITEST_POOL_ID'],
+  ['jest', 'cjs', 'env.JEST_WORKER_ID'],
+  ['jest', 'mjs', 'env.JEST_WORKER_ID'],
+  ['node', 'mjs', 'pid'],
+] as const)(
+  '%s runs crash tests in parallel .%s files, with the setup file of the guide',
+  async (runner, extension, workerId) => {
+    await using server = await startScramServer()
+    await migrateApplication(server.url, 'create table orders (id int primary key)')
+    const folder = `parallel-${runner}-${extension}`
+    const write = (name: string, text: string) => app.write(join(folder, name), text)
+    const setup = snippet('testing.md', 'VITEST_POOL_ID')
+      .replace('!)', ')')
+      .replace('env.VITEST_POOL_ID', workerId)
+    const setupFile = write(`setup.${extension}`, extension === 'cjs' ? asJestSetup(setup) : setup)
+    const config = { setupFiles: [setupFile], maxWorkers: 2, testTimeout: 120_000 }
+    // The application's pg.Pool hands out connections in process.nextTick.
+    const fakeTimers = { doNotFake: ['nextTick'] }
+    write('package.json', JSON.stringify({ jest: { ...config, fakeTimers, transform: {} } }))
+    write('vitest.config.mjs', `export default ${JSON.stringify({ test: config })}`)
+    for (const isFake of [true, false]) {
+      const text = `${HEADS[runner]}${IMPORT}\nconst isFake = ${isFake}${RELAY_TESTS}`
+      write(`${isFake}.test.${extension}`, extension === 'cjs' ? asCommonJs(text) : text)
+    }
+    const flags = {
+      vitest: [],
+      jest: extension === 'mjs' ? ['--experimental-vm-modules'] : [],
+      node: ['--import', setupFile, '--test-concurrency=2', '--test-timeout=120000'],
+    }
+
+    const out = run('node', [...flags[runner], ...COMMANDS[runner]], {
+      cwd: join(app.folder, folder),
+      env: { TEST_DATABASE_URL: server.url },
+    })
+
+    expect(out).toMatch(/"numPassedTests":8,|^# pass 8$/m)
+    expect(
+      await runSql(server.url, "select from pg_database where datname ~ '^app_'"),
+    ).toHaveLength(2)
   },
 )
 

@@ -7,6 +7,7 @@ import { defineJob, open } from '../../../src/index.ts'
 import { snippet } from '../../recipes/snippet.ts'
 import { application, installed } from '../../support/application.ts'
 import { freshDatabase } from '../../support/database.ts'
+import { startScramServer } from '../../support/scram-server.ts'
 import { runSql } from '../../support/sql.ts'
 
 // test/libraries is an application with the real libraries. They are too large for the project's own
@@ -66,26 +67,39 @@ test('with the real types each transaction compiles, and no whole database does'
   expect(await run(installed('.bin/tsc'), ['-p', '.'])).toBe('')
 })
 
-const CASES = readdirSync(join(source, 'cases')).flatMap((file) =>
+const FILES = readdirSync(join(source, 'cases'))
+const CASES = FILES.flatMap((file) =>
   ['read committed', 'repeatable read'].map((level) => [file, level] as const),
 )
 
-test.for(CASES)('transactions of %s pass every check at %s', async ([file, level], { skip }) => {
-  const hasNode24 = existsSync(node24)
-  const isBun = file === 'bun.ts'
-  if (isBun) skip(!existsSync(bun), 'Bun is installed on Linux x64 only')
-  else skip(!hasNode24 && Number.parseInt(process.versions.node) < 24, 'this needs Node 24')
+test.for(CASES)('transactions of %s pass every check at %s', async ([file, level], context) => {
   await using database = await freshDatabase()
   const { url, name } = database
   await runSql(url, `alter database ${name} set default_transaction_isolation = '${level}'`)
-  const path = join('cases', file)
   await using other = await freshDatabase()
-  const env = { DATABASE_URL: url, OTHER_DATABASE_URL: other.url }
-  const output = isBun
-    ? await run(bun, [path], env)
-    : await run(hasNode24 ? node24 : process.execPath, ['--liftoff-only', path], env)
+  const output = await runCase(file, { DATABASE_URL: url, OTHER_DATABASE_URL: other.url }, context)
   expect(output).toMatch(/^✔ .+: consume commits data and its offset together$/m)
 })
+
+test.for(FILES)(
+  'crashTest sees the commits of %s, with a password login',
+  async (file, context) => {
+    await using server = await startScramServer()
+    const output = await runCase(file, { DATABASE_URL: server.url, CHECKS: 'crashes' }, context)
+    expect(output).toMatch(/^✔ .+: crashTest passes the repair$/m)
+  },
+)
+
+function runCase(file: string, env: NodeJS.ProcessEnv, { skip }: TestContext): Promise<string> {
+  const path = join('cases', file)
+  if (file === 'bun.ts') {
+    skip(!existsSync(bun), 'Bun is installed on Linux x64 only')
+    return run(bun, [path], env)
+  }
+  const hasNode24 = existsSync(node24)
+  skip(!hasNode24 && Number.parseInt(process.versions.node) < 24, 'this needs Node 24')
+  return run(hasNode24 ? node24 : process.execPath, ['--liftoff-only', path], env)
+}
 
 describe('prisma migrate reset', () => {
   const recipe = snippet('bundlers-and-commonjs.md', 'migrate reset')

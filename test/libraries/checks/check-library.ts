@@ -1,7 +1,8 @@
 import { inspect } from 'node:util'
 import type { TransactionOf, TransactionSource } from 'millrace'
-import { createFixture } from './fixture.ts'
+import { createFixture, isCrashTest } from './fixture.ts'
 import { concurrentChecks } from './concurrent-checks.ts'
+import { crashChecks } from './crash-checks.ts'
 import { enqueueChecks } from './enqueue-checks.ts'
 import { fleetChecks } from './fleet-checks.ts'
 import { runChecks } from './run-checks.ts'
@@ -17,12 +18,14 @@ export async function checkLibrary<Db extends TransactionSource>(
   subject: NoInfer<TypedSubject<TransactionOf<Db>>>,
 ): Promise<void> {
   const fixture = await createFixture(subject.embedded)
-  const checks = {
-    ...enqueueChecks(fixture, subject),
-    ...concurrentChecks(fixture, subject),
-    ...runChecks(fixture, db, subject),
-    ...fleetChecks(fixture, subject),
-  }
+  const checks = isCrashTest
+    ? crashChecks(fixture, db, subject)
+    : {
+        ...enqueueChecks(fixture, subject),
+        ...concurrentChecks(fixture, subject),
+        ...runChecks(fixture, db, subject),
+        ...fleetChecks(fixture, subject),
+      }
   for (const [title, check] of Object.entries(checks)) {
     try {
       await check()

@@ -1,6 +1,7 @@
 import type { PGlite } from '@electric-sql/pglite'
 import { defineJob, defineStream, open, typed } from 'millrace'
 import type { Mill } from 'millrace'
+import { crashDatabase } from 'millrace/testing'
 import { Pool } from 'pg'
 import { startCountingProxy } from './round-trips.ts'
 
@@ -9,7 +10,8 @@ if (serverUrl === '') throw new Error('set DATABASE_URL to an empty database')
 
 /** Only the libraries connect through it. */
 export const proxy = await startCountingProxy(serverUrl)
-export const url: string = proxy.url
+export const isCrashTest: boolean = process.env.CHECKS === 'crashes'
+export const url: string = isCrashTest ? await crashDatabase(serverUrl) : proxy.url
 
 /** Contains characters that libraries treat as placeholders. */
 export const SCHEMA = 'mill? $1 $x :y'
