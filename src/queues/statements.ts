@@ -175,10 +175,10 @@ export const pauseQueue: Statement<Named & DecisionParams, Named> = statement(
 with changed as (
   insert into millrace.queues as q (queue, paused_at)
   values ($queue::text, $now::text::timestamptz)
-  on conflict (queue) do update set paused_at = coalesce(q.paused_at, excluded.paused_at)
-  returning queue, paused_at
+  on conflict (queue) do update set paused_at = excluded.paused_at where q.paused_at is null
+  returning queue
 ),
-${decided('pause-queue', { name: 'queue', changed: 'changed where paused_at = $now::text::timestamptz' })},
+${decided('pause-queue', { name: 'queue', changed: 'changed' })},
 ${ANNOUNCED}`,
 )
 

@@ -122,6 +122,17 @@ test('of two clients that pause a queue at the same time, one has decided', asyn
   expect(await t.mill.queues.list()).toMatchObject([{ pausedBy: decisions[0]?.by }])
 })
 
+test('pauses of the same millisecond are recorded once', async () => {
+  await using t = await manualSetup()
+  await using other = await manualSetup({ schema: t.schema })
+  await t.mill.schedule('nightly', { cron: '0 2 * * *', kind: visit, input: 'ada' })
+  await Promise.all(
+    [t, other].flatMap(({ mill }) => [mill.queues.pause('mail'), mill.schedules.pause('nightly')]),
+  )
+  const decisions = await collect(t.mill.decisions.list())
+  expect(decisions.map(({ what }) => what).toSorted()).toEqual(['pause-queue', 'pause-schedule'])
+})
+
 test('the pause of an earlier release, which records nothing, has no name', async () => {
   await using t = await setup()
   await t.mill.queues.pause('mail', decision)
