@@ -8,6 +8,7 @@ test.each([
   ["/* it's a comment */ truncate table a; call b()", ['truncate table a', 'call b']],
   ['select app.Book($1), now()', ['select book()']],
   ['select * from "book"(1)', ['select book()']],
+  ['select pg_notify($1, $2)', ['select pg_notify()']],
   ['do $$ begin commit; end $$', ['do']],
   ['select now() from a for update skip locked', []],
   ["select 'delete from a', e'\\' book()', $x$; call b$x$ -- insert into a", []],

@@ -39,6 +39,6 @@ export function writeOf(sql: string, volatileFunctions: ReadonlySet<unknown>): W
   if (label !== undefined) return { label, sql }
   const name = [...sql.matchAll(CALL)]
     .map(([, quoted, plain]) => quoted ?? plain?.toLowerCase())
-    .find((called) => volatileFunctions.has(called))
+    .find((called) => called === 'pg_notify' || volatileFunctions.has(called))
   return name === undefined ? undefined : { label: `select ${name}()`, sql }
 }
