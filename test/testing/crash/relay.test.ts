@@ -110,6 +110,15 @@ test("the application's pool and client work in a transaction, without a warning
   expect(warnings).toEqual([expect.stringContaining('const { enqueue } = mill')])
 })
 
+test('a suspended run has its last point before the next run starts', async () => {
+  const handlers = defineHandlers().handle(job, (_input, run) => run.sleep('wait', '1d'))
+  const { points } = await crashTest(
+    (mill) => mill.enqueue(job).then(() => mill.drain(handlers, { for: '2d' })),
+    { database, faults: ['crash'], timeout: '1m', allow: ['connection-without-points'] },
+  )
+  expect(points.map((text) => /run \d/.exec(text)?.[0]).join()).toBe('run 1,run 1,run 2,run 2')
+})
+
 test('a connection or fake without points causes one warning, unless it is allowed', async () => {
   const [direct, warnings] = [createPool(1, server.url), watchWarnings()]
   const handler = () => add(direct, 'a').then(() => runDetached(crashPoint, 'stub'))
