@@ -28,7 +28,7 @@ export type HandlerDecorator<Expected> = <Method extends Expected>(
  * class Mailer {
  *   @Handle(welcome, { concurrency: 5 })
  *   async send({ userId }: ParsedOf<typeof welcome>, run: Run<typeof welcome>) {
- *     await sendMail(userId, { signal: run.signal })
+ *     await sendMail(userId, { idempotencyKey: run.id, signal: run.signal })
  *   }
  * }
  * ```
@@ -52,7 +52,7 @@ export function Handle<K extends JobKind>(
  * class Indexer {
  *   @HandleMany(index, { size: 100, within: '50ms' })
  *   async add(jobs: readonly BatchJob<typeof index>[]) {
- *     await search.add(jobs.map(({ input }) => input))
+ *     await search.upsert(jobs.map(({ input }) => input))
  *   }
  * }
  * ```
@@ -74,12 +74,14 @@ export function HandleMany<K extends JobKind>(
  *
  * @example
  * ```ts
+ * import type { Delivery } from 'millrace'
  * import { Deliver } from 'millrace/nestjs'
  *
  * class Webhooks {
  *   @Deliver(webhooks)
- *   async post(message: { orderId: string; status: string }) {
- *     const response = await fetch(url, { method: 'POST', body: JSON.stringify(message) })
+ *   async post(message: { orderId: string; status: string }, { id, signal }: Delivery) {
+ *     const headers = { 'content-type': 'application/json', 'idempotency-key': id }
+ *     const response = await fetch(url, { method: 'POST', headers, body: JSON.stringify(message), signal })
  *     if (!response.ok) throw new Error(`the receiver responded with ${response.status}`)
  *   }
  * }

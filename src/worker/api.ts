@@ -35,8 +35,9 @@ import type { BatchHandler } from './batch/batch-handler.ts'
  * ```ts
  * import { shutdownSignal } from 'millrace'
  *
- * const worker = mill.worker({ concurrency: 20 }).use(handlers)
+ * const worker = mill.worker({ concurrency: 20, abort: 'after-grace' }).use(handlers)
  * await worker.run({ signal: shutdownSignal() })
+ * await mill.close() // its connections would keep the process alive
  * ```
  */
 export interface Worker<Names extends string = never> extends AsyncDisposable {
@@ -53,7 +54,7 @@ export interface Worker<Names extends string = never> extends AsyncDisposable {
    * @example
    * ```ts
    * worker.handle(welcome, async ({ userId }, run) => {
-   *   await sendMail(userId, { signal: run.signal })
+   *   await sendMail(userId, { idempotencyKey: run.id, signal: run.signal })
    * })
    * ```
    */
@@ -67,7 +68,7 @@ export interface Worker<Names extends string = never> extends AsyncDisposable {
    *
    * @example
    * ```ts
-   * worker.handleMany(index, (jobs) => search.add(jobs.map(({ input }) => input)), {
+   * worker.handleMany(index, (jobs) => search.upsert(jobs.map(({ input }) => input)), {
    *   size: 100,
    *   within: '50ms',
    * })
@@ -125,6 +126,7 @@ export interface Worker<Names extends string = never> extends AsyncDisposable {
    * @example
    * ```ts
    * await mill.worker().use(handlers).run({ until: 'idle' })
+   * await mill.close() // its connections would keep the process alive
    * ```
    */
   run(options?: { signal?: AbortSignal | undefined; until?: 'idle' | undefined }): Promise<void>

@@ -33,6 +33,8 @@ const definitions = {
   webhooks: defineOutbox('webhooks', { message: typed<{ orderId: string; status: string }>() }),
 }
 type App = typeof definitions
+// The key is required, so that an example without one does not compile.
+type CallOptions = { idempotencyKey: string; signal?: AbortSignal }
 
 declare global {
   const billing: App['billing'], charge: App['charge'], index: App['index'], order: App['order']
@@ -43,12 +45,12 @@ declare global {
   const signal: AbortSignal, sql: Sql, app: Express, requireLogin: RequestHandler
   const cache: { reload(): Promise<void>; update(value: unknown): void }
   const connection: { execute(text: string, values: readonly unknown[]): Promise<object[]> }
-  const search: { add(documents: readonly { id: string }[]): Promise<void> }
-  function chargeCard(payment: { cents: number; key?: string }): Promise<{ receipt: string }>
+  const search: { upsert(documents: readonly { id: string }[]): Promise<void> }
+  function chargeCard(cents: number, options: CallOptions): Promise<{ receipt: string }>
   function isAdmin(request: Request): boolean
   function isPaid(orderId: string): Promise<boolean>
-  function sendMail(userId: string, options?: { signal: AbortSignal }): Promise<void>
-  function shipOrder(orderId: string): Promise<void>
+  function sendMail(userId: string, options: CallOptions): Promise<void>
+  function shipOrder(orderId: string, options: CallOptions): Promise<void>
   function signUp(mill: Mill, userId: string): Promise<void>
   function writeReport(options: { token?: number; signal: AbortSignal }): Promise<void>
 }`

@@ -57,10 +57,11 @@ export interface Handle<K extends JobKind> extends AsyncDisposable {
    * ```ts
    * import { context, propagation, ROOT_CONTEXT } from '@opentelemetry/api'
    *
-   * for (const job of await mill.claim({ kinds: [charge] })) {
+   * for (const job of await mill.claim({ kinds: [charge], limit: 1 })) {
    *   // Spans that `chargeCard` creates become children of the enqueue span.
    *   const parent = propagation.extract(ROOT_CONTEXT, job.trace ?? {})
-   *   await job.complete(await context.with(parent, () => chargeCard(job.input)))
+   *   const pay = () => chargeCard(job.input.cents, { idempotencyKey: job.id })
+   *   await job.complete(await context.with(parent, pay))
    * }
    * ```
    */

@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 const root = new URL('../../../', import.meta.url)
 const INSTALLED_OR_BUILT = /^(?:\.|node_modules$|dist$|data$)/
 
-/** A TypeScript block of a page, or a whole file. */
+/** A TypeScript block of a page or a doc comment, or a whole file. */
 export interface Source {
   readonly path: string
   readonly line: number
@@ -15,7 +15,11 @@ export type Location = readonly [path: string, text?: string]
 
 export function sourcesIn(path: string): readonly Source[] {
   const text = readFileSync(new URL(path, root), 'utf8')
-  if (!path.endsWith('.md')) return [{ path, line: 1, code: text }]
+  if (path.startsWith('src/')) return blocksOf(path, text.replaceAll(/^ *\* ?/gm, ''))
+  return path.endsWith('.md') ? blocksOf(path, text) : [{ path, line: 1, code: text }]
+}
+
+function blocksOf(path: string, text: string): readonly Source[] {
   return [...text.matchAll(/^ *```ts\b.*\n([^]*?)^ *```$/gm)].map(({ index, 1: code = '' }) => ({
     path,
     line: text.slice(0, index).split('\n').length,
