@@ -7,6 +7,7 @@ import {
   hintsOf,
 } from '../enqueue/enqueue-statements.ts'
 import type { NewJobRow } from '../enqueue/enqueue-statements.ts'
+import { nextInputTime } from './key-rules.ts'
 
 /**
  * A new job with a dedup key. `is_rerun`: it waits until no job with its key is running. `is_live`:
@@ -76,6 +77,26 @@ export const insertKeyedJobs: Statement<KeyedInsertParams, InsertedRow> = statem
 export const insertBesideWorkflows: Statement<KeyedInsertParams, InsertedRow> = statement(
   'place_beside_workflows',
   insertIfKeyFree(true),
+)
+
+// Reruns of pending jobs that have saved their carry. Such a job has run, so the empty `sibling` is free.
+export const insertBesideCarries: Statement<KeyedInsertParams, InsertedRow> = statement(
+  'place_beside_carries',
+  `
+with ${KEYED},
+queued as (
+  ${insertKeyedReady("''")}
+  from x
+  on conflict do nothing
+  returning job_id, queue, due_at
+),
+${hintsOf('queued')}
+insert into millrace.jobs (${BODY_COLUMNS}, dedup_key, input_at)
+select ${BODY_VALUES}, ${nextInputTime('x')}
+from queued
+join x on x.id = queued.job_id
+where (select sent from hints) is not null
+returning id`,
 )
 
 // A second job with the same key, because `merge` decided `independent`. Its id is its `sibling`,

@@ -19,6 +19,7 @@ export interface KindDeclaration {
     readonly key?: string
     readonly scope?: 'pending' | 'live' | 'record'
     readonly due?: DedupDue
+    readonly keepBackoff?: boolean
     readonly rerun?: boolean
     readonly throttle?: number
     readonly debounce?: number

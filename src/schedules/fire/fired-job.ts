@@ -81,11 +81,12 @@ function modeFrom(text: string): DedupMode {
   const stored: Readonly<Record<string, unknown>> = JSON.parse(text)
   const { type, rerun, windowMs, atMostMs } = stored
   const due = stored['due'] === 'new' ? ({ due: 'new' } as const) : {}
-  if (type === 'live') return { type, rerun: rerun === true, ...due }
+  const backoff = stored['keepBackoff'] === true ? ({ keepBackoff: true } as const) : {}
+  if (type === 'live') return { type, rerun: rerun === true, ...due, ...backoff }
   if (type === 'record') return { type }
   if (type === 'throttle' && typeof windowMs === 'number') return { type, windowMs }
   if (type === 'debounce' && typeof windowMs === 'number') {
     return { type, windowMs, atMostMs: typeof atMostMs === 'number' ? atMostMs : null }
   }
-  return { type: 'pending', ...due }
+  return { type: 'pending', ...due, ...backoff }
 }

@@ -5,6 +5,7 @@ import type { TraceContext } from '../../core/contracts/tracing.ts'
 import type { CarryOf, JobKind, NameOf, ParsedOf, ResultOf } from '../../jobs/define/kind.ts'
 import type { Definition } from '../../jobs/define/definition.ts'
 import { traceContextOf } from '../../jobs/define/trace-context.ts'
+import { inputIdOf } from '../claimed-row.ts'
 import type { ClaimedRow } from '../claimed-row.ts'
 import type { StoredValues } from '../run/services/stored-values.ts'
 import {
@@ -37,6 +38,8 @@ import { isInstance } from '../is-instance.ts'
  */
 export interface Handle<K extends JobKind> extends AsyncDisposable {
   readonly id: string
+  /** Equals `id` until the input changes, like `run.inputId`. */
+  readonly inputId: string
   readonly kind: NameOf<K>
   readonly queue: string
   /** The group (such as a tenant) within the queue. Absent if there is none. */
@@ -162,6 +165,7 @@ export function createHandle(parts: HandleParts, services: HandleServices): Hand
 
   const handle: Handle<JobKind> = {
     id: job.id,
+    inputId: inputIdOf(row),
     kind: row.kind,
     ...queueFields(row.queue),
     input: parts.input,

@@ -28,6 +28,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
   'pending, keep': { dedup: key, merge: 'keep' },
   'pending, independent': { dedup: key, merge: 'independent' },
   'pending, due new': { dedup: { key, due: 'new' } },
+  'pending, keepBackoff': { dedup: { key, keepBackoff: true } },
   live: { dedup: { key, scope: 'live' } },
   'live, keep': { dedup: { key, scope: 'live' }, merge: 'keep' },
   'live, independent': { dedup: { key, scope: 'live' }, merge: 'independent' },

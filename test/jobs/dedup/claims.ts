@@ -1,5 +1,11 @@
 import type { Handle, JobKind } from '../../../src/index.ts'
 import type { Setup } from '../../support/mill.ts'
+import { until } from '../../support/until.ts'
+
+/** Waits, because the server's clock can be a moment ahead of the client's. */
+export async function claimNext({ mill }: Setup, kind: JobKind): Promise<Handle<JobKind>> {
+  return until(async () => (await mill.claim({ kinds: [kind], lease: '1h' }))[0])
+}
 
 /** Claims all due jobs of the kind, and throws unless that is exactly one. */
 export async function claimOnly({ mill }: Setup, kind: JobKind): Promise<Handle<JobKind>> {

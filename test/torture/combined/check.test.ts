@@ -156,6 +156,23 @@ const VIOLATIONS: Record<string, Example> = {
     jobs: [{}],
   },
   'no-input-copied': { facts: [a.call, b.call, { ...again.start, revisions: [2] }] },
+  'input-id-follows-input': {
+    facts: [
+      { ...a.start, inputId: 'a' },
+      { ...again.start, revisions: [2], inputId: 'a' },
+    ],
+  },
+  'backoff-is-kept': {
+    features: 'dedup=merge,keepBackoff=set',
+    jobs: [
+      {
+        journal: [
+          { outcome: 'retried', at: 0 },
+          { outcome: 'completed', at: 9, claimedAt: 5 },
+        ],
+      },
+    ],
+  },
   'duplicates-merge': { features: 'dedup=record', facts: [a.call, b.call] },
   'outbox-order': { features: 'handler=outbox', facts: [...overtaken, again.start] },
   'invalid-input-waits': { facts: [invalid], jobs: [{ id: 'x', state: 'dead' }] },

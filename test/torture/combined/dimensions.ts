@@ -61,8 +61,10 @@ export const DIMENSIONS = {
     'live',
     'rerun',
     'merging-rerun',
+    'keeping-rerun',
     'record',
   ],
+  keepBackoff: ['none', 'set'],
   /** A number is a concurrency. A cap applies to one worker. The last two depend on the input. */
   limit: ['none', 'group', 'group-1', 'queue-1', 'queue-2', 'cap-1', 'rate', 'tenant', 'cost'],
   /** How the limit is declared, and what it counts. */
@@ -157,7 +159,7 @@ export const CONSTRAINTS: readonly (readonly [Values, Values])[] = [
   [
     { event: ['restart', 'retry-from'] },
     {
-      ...except('dedup', 'keep', 'independent', 'throttle', 'record'),
+      ...except('dedup', 'keep', 'keeping-rerun', 'independent', 'throttle', 'record'),
       ...except('limit', 'group', 'cap-1'),
     },
   ],
@@ -194,6 +196,7 @@ export const CONSTRAINTS: readonly (readonly [Values, Values])[] = [
   [{ handler: ['outbox'] }, { origin: ['call', 'sql'] }],
   // Only the application's code can call a merge function.
   [{ dedup: ['merge', 'merging-rerun'] }, { origin: ['call', 'bulk'] }],
+  [{ keepBackoff: ['set'] }, { dedup: ['replace', 'merge', 'live', 'rerun', 'merging-rerun'] }],
   // A copy has no key, and a follow-up does not report what it merged with.
   [{ origin: ['copy', 'follow-up'] }, { dedup: NONE, enqueue: ['direct'], event: BASIC_EVENTS }],
   // These start workers, which would recover the leases that claims must recover.
@@ -267,6 +270,8 @@ export const PINNED: readonly string[] = [
   'event=pause,firstRun=pause,followUps=per-item,workflow=none|steps',
   'event=error|429|pause|deploy|kill|retry|bulk-retry,dedup=replace|debounce|rerun|merging-rerun,hook=set',
   'event=retry,dedup=live,calls=after',
+  'event=error,calls=after,keepBackoff=set,dedup=replace|merge,origin=call|sql',
+  'event=error,calls=after,dedup=keeping-rerun,carry=position,origin=call|sql',
   `event=timeout,timeout=set,limit=group-1,lock=inner,${ANY_HANDLER}`,
   'event=timeout|hang,timeout=set,limit=queue-1',
   'event=timeout|hang,timeout=set,dedup=live|rerun',

@@ -38,7 +38,7 @@ export async function handle(application: RunningApplication, work: Work): Promi
   const emit: Attempt['emit'] = (fact) => application.log.emit({ job: id, run: number, ...fact })
   // The first call of a patch must come before any read of the carry.
   const patch = requestPatch(application, work)
-  emit({ what: 'started', ...input, item: state.carry.item, batch })
+  emit({ what: 'started', ...input, item: state.carry.item, batch, inputId: work.run?.inputId })
   const { queue, group, deadline, failureLimit } = work.options
   emit({ what: 'options', queue, group, failureLimit, hasTimeout: Boolean(deadline) })
   const onAbort = (): void => emit({ what: 'aborted', ...describe(signal.reason) })

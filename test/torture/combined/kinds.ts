@@ -111,8 +111,15 @@ const DEDUP = {
   live: { dedup: { key, scope: 'live' } },
   rerun: { dedup: { key, scope: 'live', rerun: true } },
   'merging-rerun': { dedup: { key, scope: 'live', rerun: true }, merge },
+  'keeping-rerun': { dedup: { key, scope: 'live', rerun: true }, merge: 'keep' },
   record: { dedup: { key, scope: 'record' } },
 } as const
+
+function dedupWithBackoff({ dedup }: Trial) {
+  return dedup === 'replace' || dedup === 'merge'
+    ? { key, keepBackoff: true }
+    : { key, keepBackoff: true, scope: 'live' as const, rerun: dedup !== 'live' }
+}
 
 /** Revision 3 alone has another tenant than revisions 2 and 3 after a merge. */
 const tenantOf = ({ revisions }: Input): string => `tenant-${Math.ceil(Math.min(...revisions) / 2)}`
@@ -181,6 +188,7 @@ export function kindOf(trial: Trial): TrialKind {
     carry: { item: 0, attempts: 0 },
     ...sharedOptions(trial),
     ...DEDUP[trial.dedup],
+    ...(trial.keepBackoff === 'set' && { dedup: dedupWithBackoff(trial) }),
     ...(trial.output !== 'none' && { output: typed<Chunk>() }),
     ...(trial.workflow === 'signals' && { signals: { vote: typed<number>() } }),
     ...(trial.steps === 'checked' && { calls: { onMismatch: 'fail' } as const }),

@@ -8,6 +8,7 @@ export type RunFact =
       readonly what: 'started'
       readonly key: string
       readonly revisions: readonly number[]
+      readonly inputId?: string | undefined
       /** The position in its carry. */
       readonly item: number
       readonly batch?: string | undefined

@@ -24,6 +24,7 @@ const ADD_JOB = `add_job($1, $2::jsonb, id => $3, group_name => $4, cost => $5, 
 /** `add_job` returns only an id, so the rules expect what the kind declares for a duplicate. */
 const DUPLICATE_OUTCOMES: Partial<Record<Combination['dedup'], string>> = {
   keep: 'kept',
+  'keeping-rerun': 'kept',
   throttle: 'kept',
   record: 'kept',
   live: 'kept-or-replaced',

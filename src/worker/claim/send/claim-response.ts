@@ -82,12 +82,12 @@ export function claimedRows(
   const unusual = new Map(
     parseArray<UnusualJob>(response.unusual).map((row) => [row[0], sharedFrom(row, claimInfo)]),
   )
-  const stamps = new Map(parseArray<Stamp>(response.stamps))
+  const stamps = new Map(parseArray<Stamp>(response.stamps).map((stamp) => [stamp[0], stamp]))
   const { kind, queue, priority, lease_ms } = defaults
   // A usual job is in its first run, and has no failures, carry or dedup key.
   const usual = sharedFrom(['', kind, queue, priority, lease_ms, 1, 0, null, null], claimInfo)
   return split(response.ids, ',').map((id, index) => {
-    const options = stamps.get(id)
+    const stamp = stamps.get(id)
     const payload = payloads.indexOf(id, index)
     return new Claimed(unusual.get(id) ?? usual, {
       job_id: id,
@@ -95,7 +95,8 @@ export function claimedRows(
       bodyIndex: payload,
       payload: payloads.texts[payload] ?? null,
       decoded: payloads.values[payload],
-      options: options === undefined ? defaults.options : options,
+      options: stamp === undefined ? defaults.options : stamp[1],
+      input_version: stamp?.[2] ?? null,
     })
   })
 }
@@ -107,19 +108,21 @@ class Claimed implements ClaimedRow {
   payload: string | null
   decoded: unknown
   readonly options: string | null
+  readonly input_version: number | null
   carry: string | null
   readonly #shared: Shared
   readonly #bodyIndex: number
 
-  constructor(shared: Shared, { job_id, due_at, bodyIndex, payload, decoded, options }: OwnValues) {
-    this.job_id = job_id
-    this.due_at = due_at
-    this.payload = payload
-    this.decoded = decoded
-    this.options = options
+  constructor(shared: Shared, own: OwnValues) {
+    this.job_id = own.job_id
+    this.due_at = own.due_at
+    this.payload = own.payload
+    this.decoded = own.decoded
+    this.options = own.options
+    this.input_version = own.input_version
     this.carry = shared.carry
     this.#shared = shared
-    this.#bodyIndex = bodyIndex
+    this.#bodyIndex = own.bodyIndex
   }
 
   get created_at(): number {
@@ -168,6 +171,7 @@ class Claimed implements ClaimedRow {
 }
 
 type OwnValues = Pick<ClaimedRow, 'job_id' | 'due_at' | 'payload' | 'decoded' | 'options'> & {
+  readonly input_version: number | null
   readonly bodyIndex: number
 }
 

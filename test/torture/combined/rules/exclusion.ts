@@ -39,7 +39,7 @@ export const EXCLUSION_RULES: Readonly<Record<string, Rule>> = {
   },
 
   *'live-is-exclusive'(history) {
-    if (!['live', 'rerun', 'merging-rerun'].includes(history.trial.dedup)) return
+    if (!['live', 'rerun', 'merging-rerun', 'keeping-rerun'].includes(history.trial.dedup)) return
     for (const [first, second] of pairsOf(history.runs)) {
       if (first.key !== second.key || isCancelling(history, first, second)) continue
       if (overlaps(history.trial, first, second))

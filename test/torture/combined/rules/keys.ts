@@ -6,13 +6,14 @@ import {
   has,
   invalidJob,
   isBefore,
+  isRejection,
   isRetried,
   pairsOf,
   previousRun,
   runsOf,
 } from '../history.ts'
 import type { History, ObservedJob, Rule } from '../history.ts'
-import { isRetriedById } from '../kinds.ts'
+import { BACKOFF_MS, isRetriedById } from '../kinds.ts'
 import { only } from '../log.ts'
 
 const REPLACING = new Set(['replace', 'debounce', 'live', 'rerun'])
@@ -44,8 +45,11 @@ export const KEY_RULES: Readonly<Record<string, Rule>> = {
       if (job === undefined) continue
       if (call.outcome === 'kept' || call.outcome === 'kept-or-replaced') {
         const isLive = !isBefore(only(facts, 'drained')[0], call)
-        const keeping = ['record', 'throttle', ...(isLive ? ['keep', 'live'] : [])]
+        const keeping = ['record', 'throttle', ...(isLive ? ['keep', 'live', 'keeping-rerun'] : [])]
         if (!keeping.includes(trial.dedup)) yield `${name} was dropped as a duplicate`
+        const resumed = runsOf(history, job.id).find(({ start }) => start.at > call.since)
+        if (trial.dedup === 'keeping-rerun' && (resumed?.start.item ?? 0) > 0)
+          yield `${name} got no rerun, although ${job.id} resumed from its carry`
         continue
       }
       const ran = finalRun(history, job)?.start.revisions
@@ -80,6 +84,34 @@ export const KEY_RULES: Readonly<Record<string, Rule>> = {
     }
   },
 
+  *'input-id-follows-input'({ runs, jobs }) {
+    for (const [first, second] of pairsOf(runs)) {
+      if (first.job !== second.job || first.start.inputId === undefined) continue
+      if (first.start.inputId === second.start.inputId && first.revision !== second.revision)
+        yield `${second.name} has the inputId of ${first.name}`
+    }
+    for (const { job, start, name } of runs) {
+      // A restart is recorded as a pause.
+      const isUnchanged = jobs.some(
+        (each) => each.id === job && countEntries(each, 'merged', 'paused') === 0,
+      )
+      if (isUnchanged && (start.inputId ?? job) !== job) yield `${name} has a new inputId`
+    }
+  },
+
+  *'backoff-is-kept'({ trial, jobs }) {
+    // Steps have their own backoff, which a signal can interrupt.
+    if (trial.keepBackoff === 'none' || trial.workflow !== 'none') return
+    for (const { id, journal } of jobs) {
+      const entries = journal.filter(({ outcome }) => outcome !== 'merged')
+      for (const [index, entry] of entries.entries()) {
+        if (entry.outcome !== 'retried' || isRejection(entry)) continue
+        const waitedMs = (entries[index + 1]?.claimedAt ?? Infinity) - entry.at
+        if (waitedMs < BACKOFF_MS - 1) yield `${id} ran again after ${waitedMs} ms`
+      }
+    }
+  },
+
   *'duplicates-merge'(history) {
     const { trial, facts, jobs, runs } = history
     const calls = only(facts, 'enqueued')
@@ -100,7 +132,7 @@ export const KEY_RULES: Readonly<Record<string, Rule>> = {
           !isBefore(only(run.facts, 'aborted')[0], second),
       )
       const isSerial =
-        ['live', 'rerun', 'merging-rerun'].includes(trial.dedup) ||
+        ['live', 'rerun', 'merging-rerun', 'keeping-rerun'].includes(trial.dedup) ||
         ['group-1', 'queue-1'].includes(trial.limit)
       const mustMerge =
         trial.dedup === 'record' ||
