@@ -39,7 +39,7 @@ test('a restart changes inputId, and step keys do not contain it', async () => {
   const loop = defineJob('loop', { input })
   const seen: string[] = []
   const worker = t.mill.worker().handle(loop, async (round, run) => {
-    await run.step('send', ({ id: key }) => void seen.push(run.inputId, key))
+    await run.step('send', (key) => void seen.push(run.inputId, key))
     return round === 1 ? run.restart(2) : undefined
   })
   await worker.start()
