@@ -1,0 +1,129 @@
+import { expect, test, vi } from 'vitest'
+import * as millrace from '../../src/index.ts'
+import { testMill } from '../../src/testing/index.ts'
+import { databaseOfFile } from '../support/file-database.ts'
+import { gate } from '../support/gate.ts'
+import { manualSetup, setup } from '../support/mill.ts'
+import { until } from '../support/until.ts'
+import { loadCode } from './crashes/load.ts'
+
+const { defineHandlers, defineJob, typed } = millrace
+const CARRY_PAGE = 'docs/guide/pause-and-carry.md'
+
+test.each(['fails', 'succeeds'])(
+  'the nightly report is written once if the previous run holds the lock and then %s',
+  async (end) => {
+    await using t = await setup()
+    using previous = gate()
+    const reports: string[] = []
+    const nightlyReport = loadCode(['docs/guide/locks-and-fencing.md', 'function nightlyReport'], {
+      mill: t.mill,
+      hasReport: (day: string) => reports.includes(day),
+      async writeReport(day: string) {
+        await previous.enter(day)
+        if (end === 'fails' && previous.names.length === 1) throw new Error('503')
+        reports.push(day)
+      },
+    }).get<(day: string) => Promise<void>>('nightlyReport')
+    const first = nightlyReport('Monday').catch(() => undefined)
+    await until(() => previous.now === 1)
+    const second = nightlyReport('Monday')
+    previous.open()
+    await Promise.all([first, second])
+    expect(reports).toEqual(['Monday'])
+  },
+)
+
+test('the job that notifies all rows sends nothing if it is cancelled', async () => {
+  await using t = await setup()
+  let signal: AbortSignal | undefined
+  const code = loadCode([CARRY_PAGE, '.handle(notifyAll'], {
+    async *rowsAfter() {
+      yield { id: 1 }
+      await t.mill.jobs.cancel(id)
+      await until(() => signal?.aborted === true)
+      yield { id: 2 }
+    },
+  })
+  const { id } = await t.mill.enqueue(code.get('notifyAll'), undefined)
+  const readSignal: millrace.Middleware = ({ run }, next) => {
+    signal = run.signal
+    return next()
+  }
+  await t.mill
+    .worker({ middleware: [readSignal] })
+    .use(code.get<millrace.Handlers>('notifying'))
+    .start()
+  expect(await t.mill.jobs.wait(id)).toMatchObject({ state: 'cancelled' })
+  expect(await t.mill.jobs.count({ kind: 'notify' })).toMatchObject({ value: 0 })
+})
+
+test('polling outlasts more failed polls than the default retry allows', async () => {
+  await using mill = await testMill({ database: await databaseOfFile(), logger: false })
+  let polls = 0
+  function status() {
+    if (++polls % 2 === 0) throw new Error('503')
+    return { url: polls > 24 ? '/a.csv' : null }
+  }
+  const code = loadCode([CARRY_PAGE, '.handle(awaitExport'], { exporter: { status } })
+  const { id } = await mill.enqueue(code.get('awaitExport'), { exportId: 'a' })
+  await mill.drain(code.handlers(), { for: '1h' })
+  expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed', failures: 12 })
+})
+
+// The recipe has `await using`.
+test.runIf(Number.parseInt(process.versions.node) >= 24)(
+  'the manual claim does not send a job whose lease expired during the previous one',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const log = vi.fn()
+    const mill = {
+      enqueue: (kind: millrace.JobKind, input: unknown) =>
+        Promise.all([1, 2].map(() => t.mill.enqueue(kind, input))),
+      async claim(options: Parameters<millrace.Mill['claim']>[0]) {
+        const jobs = await t.mill.claim(options)
+        log.mockImplementationOnce(() => t.clock.advance(180_000))
+        expect(jobs).toHaveLength(2)
+        return jobs
+      },
+      async [Symbol.asyncDispose]() {},
+    }
+    await loadCode(['docs/reference/workers.md', 'mill.claim('], {
+      open: () => mill,
+      console: { log },
+    }).execute()
+    expect(log).toHaveBeenCalledOnce()
+  },
+)
+
+test('a job with a live key enqueues its successor with run.enqueue', async () => {
+  await using mill = await testMill({ database: await databaseOfFile() })
+  const sync = defineJob('sync', { input: typed<number>(), dedup: { key: 'a', scope: 'live' } })
+  const pages: number[] = []
+  await mill.enqueue(sync, 1)
+  await mill.drain(
+    defineHandlers().handle(sync, async (page, run) => {
+      if (page < 3) await run.enqueue(sync, page + 1)
+      await run.transaction(async () => void pages.push(page))
+    }),
+  )
+  expect(pages).toEqual([1, 2, 3])
+})
+
+test.each([
+  { failures: 1, resumes: true },
+  { failures: 20, resumes: false },
+])(
+  'a skipping schedule with $failures failures resumes right after an outage: $resumes',
+  async ({ failures, resumes }) => {
+    await using mill = await testMill({ database: await databaseOfFile(), logger: false })
+    const sweep = defineJob('sweep', {
+      retry: { failures, backoff: { type: 'fixed', base: '3h' } },
+    })
+    const handler = vi.fn().mockRejectedValueOnce(new Error('503'))
+    await mill.schedule('sweep', { every: '10m', kind: sweep, overlap: 'skip' })
+    await mill.drain(defineHandlers().handle(sweep, handler), { for: '30m' })
+    expect(handler.mock.calls.length > 1).toBe(resumes)
+  },
+)
