@@ -2,6 +2,7 @@
 import { defineHandlers, defineJob } from 'millrace'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { EXAMPLE_SCENARIOS } from '../../examples/crash-scenarios.ts'
+import { EDITOR_SCENARIOS } from '../../examples/editor-scenarios.ts'
 import { runProgram } from '../../support/program.ts'
 import { JOB_SCENARIOS } from './job-scenarios.ts'
 import { LIBRARY_SCENARIOS } from './library-scenarios.ts'
@@ -22,6 +23,13 @@ const EXEMPTIONS: readonly (readonly [Location, reason: string])[] = [
   [['docs/guide/streams-and-projections.md', 'update documents'], NOT_A_JOB],
   [['docs/guide/workflows.md', '// crash.mts'], 'It kills its own process.'],
   [['examples/ai-report/README.md', 'run.patched('], 'It is an edit of report.ts for a deploy.'],
+  [['src/mill.ts', "'totals', transaction"], NOT_A_JOB],
+  [['src/mill.ts', "'totals', signal"], NOT_A_JOB],
+  [['src/testing/crash/crash-test.ts'], 'It is a crash test.'],
+  [
+    ['src/worker/run/handler/public-types.ts', 'run.transaction(sql'],
+    'It needs a server. The two other overloads run the same update.',
+  ],
 ]
 
 // These examples contain their crash tests, which need their own packages.
@@ -40,17 +48,23 @@ function handlerOf({ code }: Source): string {
   return (handlers.join('\n') || body).replaceAll(/(?<=[a-z])\d\b/g, '')
 }
 
-test('each handler of the README, the guide and the examples has a scenario or an exemption', () => {
+test('each handler of the manual, the examples and the doc comments has a scenario or an exemption', () => {
   const scenarios = [
     JOB_SCENARIOS,
     MIGRATION_SCENARIOS,
     WORKFLOW_SCENARIOS,
     EXAMPLE_SCENARIOS,
+    EDITOR_SCENARIOS,
     LIBRARY_SCENARIOS,
   ]
   const locations = [...scenarios.flat().map(({ at }) => at), ...SELF_TESTED]
   const tested = new Set(locations.map((at) => handlerOf(findSource(at))))
-  const untested = ['README.md', ...filesIn('docs/guide'), ...filesIn('examples')]
+  const untested = [
+    'README.md',
+    ...filesIn('docs/guide'),
+    ...filesIn('examples'),
+    ...filesIn('src'),
+  ]
     .filter((path) => path !== TESTING_GUIDE)
     .flatMap(sourcesIn)
     .filter((source) => HANDLER_CODE.test(source.code) && !tested.has(handlerOf(source)))
