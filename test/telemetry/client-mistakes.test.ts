@@ -81,6 +81,59 @@ describe('duplicate-workflow', () => {
       expect(mistakes).toMatchObject(warns ? [{ code, kind: 'order' }] : [])
     },
   )
+
+  test('a worker reports the duplicate of a running workflow, unless it is intended', async () => {
+    const { mistakes, logger } = recordMistakes()
+    await using t = await setup({ logger })
+    const kinds = [
+      defineJob('explicit', { dedup: { key: 'a', scope: 'pending' } }),
+      defineJob('independent', { dedup: 'a', merge: 'independent' }),
+      defineJob('allow', { dedup: 'a' }),
+      defineJob('two-keys', { dedup: () => crypto.randomUUID() }),
+      defineJob('order', { dedup: 'a' }),
+    ]
+    let charges = 0
+    const worker = t.mill.worker()
+    for (const kind of kinds)
+      worker.handle(
+        kind,
+        async (_, run) => {
+          await run.step('charge', () => (charges += 1))
+          await run.step('ship', () => until(() => mistakes.length))
+        },
+        { allow: allowIf(kind.name, code) },
+      )
+    await worker.start()
+    for (const [index, kind] of kinds.flatMap((each) => [each, each]).entries()) {
+      await t.mill.enqueue(kind)
+      await until(() => charges > index)
+    }
+    await until(() => mistakes.length)
+    expect(mistakes).toMatchObject([{ code, kind: 'order' }])
+  })
+})
+
+describe('retry-of-older-workflow', () => {
+  test.each([
+    ['a dry run', true],
+    ['its id', false],
+    ['no newer job', false],
+    ['no recorded step', false],
+  ])('with %s, a retry warns: %s', async (variant, warns) => {
+    const { mistakes, logger } = recordMistakes()
+    await using mill = await testMill({ logger })
+    const index = defineJob('index', { dedup: 'a' })
+    const handlers = defineHandlers().handle(index, async (_, run) => {
+      if (variant !== 'no recorded step') await run.step('embed', () => null)
+      throw new GiveUp('rejected')
+    })
+    const { id } = await mill.enqueue(index)
+    await mill.drain(handlers)
+    if (variant !== 'no newer job') await mill.enqueue(index)
+    const dryRun = variant === 'a dry run'
+    await mill.jobs.retry(variant === 'its id' ? id : { state: 'dead' }, { dryRun })
+    expect(mistakes).toMatchObject(warns ? [{ code: 'retry-of-older-workflow', id }] : [])
+  })
 })
 
 describe('progress-erased', () => {

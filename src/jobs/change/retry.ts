@@ -84,7 +84,8 @@ export function retry(
   const decision = decisionFromOptions(options)
   const from = options.from === undefined ? undefined : checkName('step name', options.from)
   const planOptions = { from, force, isFiltered: !isIds(which) }
-  const summary = createSummary(from, context)
+  const isById = isIds(which) || which?.id !== undefined
+  const summary = createSummary(from, isById, context)
   const kinds = new Set<string>()
   const change: Change = {
     states: ['dead', 'cancelled'],
@@ -98,7 +99,7 @@ export function retry(
         states,
         ...decision,
         is_forced: force,
-        is_by_id: isIds(which) || which.id !== undefined,
+        is_by_id: isById,
         discards_signals: discardSignals,
         keeps_time: due === 'as-before',
         hint_until: context.hintUntil(),
@@ -139,14 +140,14 @@ interface Summary {
   resultOf(changed: ChangedStep, isComplete: boolean): RetryResult
 }
 
-function createSummary(from: string | undefined, { warn }: BulkContext): Summary {
+function createSummary(from: string | undefined, isById: boolean, { warn }: BulkContext): Summary {
   const repeated = new Map<string, KindStep>()
   const afterFailure = new Map<string, KindStep>()
   const otherNames = new Set<string>()
   const blocked: BlockedJob[] = []
   let [planned, skipped] = [0, 0]
   return {
-    add({ row: { job_id: id, kind, has_carry }, steps, plan, blockedBy }) {
+    add({ row: { job_id: id, kind, has_carry, is_older_workflow }, steps, plan, blockedBy }) {
       if (plan === null) {
         skipped += 1
         for (const { name } of steps) if (otherNames.size <= MAX_NAMED) otherNames.add(name)
@@ -160,6 +161,10 @@ function createSummary(from: string | undefined, { warn }: BulkContext): Summary
       }
       addSteps(repeated, kind, plan.repeat)
       addSteps(afterFailure, kind, plan.afterFailure)
+      if (is_older_workflow && !isById) {
+        const detail = `a bulk retry includes a workflow of kind "${kind}" whose key has a newer job, so it may overwrite or repeat that job's work.`
+        warn(detail, { code: 'retry-of-older-workflow', kind, id })
+      }
       if (!has_carry || plan.repeat.length === 0) return
       const detail = `retry({ from }) keeps the changed carry of a job of kind "${kind}", so its handler may skip the steps to repeat.`
       warn(detail, { code: 'retry-from-keeps-carry', kind, id })

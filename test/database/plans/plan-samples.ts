@@ -15,6 +15,7 @@ import {
   checkKeys,
   confirmStarts,
   markOvertaken,
+  overlappingJobs,
   supersedeJobs,
   unmarkOvertaken,
 } from '../../../src/jobs/dedup/admission-statements.ts'
@@ -280,6 +281,7 @@ export const SAMPLES: readonly PlanSample[] = [
   },
   hot(insertUnlessRecorded, { asks: keyedRequests, ...requestTimes }, ['jobs_pkey', 'jobs_key']),
   hot(checkKeys, { ids: ids('H'), now }, [...SUCCESSOR, 'jobs_key', 'leases_key', 'ready_key']),
+  hot(overlappingJobs, { ids: ids('H') }, ['jobs_pkey', 'leases_key']),
   hot(supersedeJobs, { ids: ids('R'), now }, [...SUCCESSOR, 'carries_pkey']),
   hot(unmarkOvertaken, { ids: ids('H'), now }, [
     'jobs_pkey',

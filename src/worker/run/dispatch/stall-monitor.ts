@@ -20,12 +20,15 @@ export interface StallMonitorOptions {
   readonly active: Pick<RunningSet, 'all' | 'size'>
   /** Called if a stall took a third of the lease of one of these runs. */
   readonly onStall: (durationMs: number, runs: readonly ActiveRun[]) => void
+  /** Called ten times a second while handlers run. */
+  readonly onCheck?: () => void
 }
 
 // The length of a stall is underestimated by up to this much.
 const CHECK_INTERVAL_MS = 100
 
-export function createStallMonitor({ clock, active, onStall }: StallMonitorOptions): StallMonitor {
+export function createStallMonitor(options: StallMonitorOptions): StallMonitor {
+  const { clock, active, onStall, onCheck } = options
   let cancelTimer: (() => void) | undefined
   // When the timer is due. `now` is on the clock that runs use, `elapsed` is immune to clock changes.
   let due = { now: 0, elapsed: 0 }
@@ -54,6 +57,7 @@ export function createStallMonitor({ clock, active, onStall }: StallMonitorOptio
   function check(): void {
     if (cancelTimer === undefined) return
     stop()
+    onCheck?.()
     if (active.size > 0) schedule()
   }
 

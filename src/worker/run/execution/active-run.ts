@@ -57,6 +57,8 @@ export interface ActiveRun extends WaitingRun, EndedRun {
   index: number
   /** Why its signal was aborted. */
   readonly abortReason: Error | undefined
+  /** Whether it keeps its slot past a timeout, or only for the backoff of a step. */
+  blocksSlot(): boolean
   /** Calls the handler. */
   start(now: number): void
   /** The worker stops. `mode` is its option `abort`. */
@@ -119,6 +121,7 @@ export abstract class RunData implements ActiveRun {
     this.context = context
   }
 
+  abstract blocksSlot(): boolean
   abstract start(now: number): void
   abstract shutDown(reason: Error, mode: AbortMode): void
   abstract abandon(): void
