@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest'
 import { defineHandlers, defineJob, GiveUp, typed } from '../../src/index.ts'
 import type { Logger, MistakeCode } from '../../src/index.ts'
 import { testMill } from '../../src/testing/index.ts'
-import { setup } from '../support/mill.ts'
+import { manualSetup, setup } from '../support/mill.ts'
 import { until } from '../support/until.ts'
 
 function recordMistakes(): { mistakes: object[]; logger: Logger } {
@@ -272,4 +272,28 @@ describe('lock-after-timeout', () => {
     expect(results).toMatchObject([{ status }])
     expect(mistakes).toMatchObject(warns ? [{ code, kind: 'slow', lock: 'account' }] : [])
   })
+})
+
+test('slots-blocked is reported once, and only when no slot is free or working', async () => {
+  const { mistakes, logger } = recordMistakes()
+  await using t = await manualSetup({ logger })
+  const sync = defineJob('sync', { dedup: { key: () => crypto.randomUUID(), scope: 'live' } })
+  const provider = new AbortController()
+  let calls = 0
+  const worker = t.mill.worker({ concurrency: 2 }).handle(sync, async () => {
+    calls += 1
+    await once(provider.signal, 'abort')
+  })
+  await worker.start()
+  const counts: number[] = []
+  for (const timeout of ['1s', '6s'] as const) {
+    await t.mill.enqueue(sync, undefined, { timeout })
+    await until(() => calls > counts.length)
+    t.clock.advance(5_000)
+    counts.push(mistakes.length)
+  }
+  t.clock.advance(9_000)
+  provider.abort()
+  expect(counts).toEqual([0, 0])
+  expect(mistakes).toMatchObject([{ code: 'slots-blocked', kind: 'sync' }])
 })

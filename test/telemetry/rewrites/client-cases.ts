@@ -1,0 +1,202 @@
+import { defineHandlers, defineJob, RateLimited, typed } from '../../../src/index.ts'
+import { failIf, onTestMill } from './case.ts'
+import type { Case, Program } from './case.ts'
+
+const RERUN = { key: 'a', scope: 'live', rerun: true } as const
+const mail = defineJob('mail', { input: typed<number>() })
+const sendMails = defineHandlers().handle(mail, () => {})
+
+/** Enqueues two inputs during an outage, and one after it. Returns those that were stored. */
+function storedInputs(
+  inputs: readonly [number, number, number],
+  dedup: typeof RERUN | { key: string; scope: 'record' | 'pending' },
+): Program {
+  return onTestMill(async (mill, isRewritten) => {
+    const store = defineJob('store', {
+      input: typed<number>(),
+      dedup: isRewritten ? dedup : 'a',
+      retry: { backoff: { type: 'fixed', base: '10m' } },
+    })
+    const stored: number[] = []
+    let isDown = true
+    const handlers = defineHandlers().handle(store, async (input, run) => {
+      await run.step('store', () => stored.push(input))
+      await run.step('confirm', () => failIf(isDown))
+    })
+    for (const input of inputs.slice(0, 2)) {
+      await mill.enqueue(store, input)
+      await mill.drain(handlers, { for: '1m' })
+    }
+    isDown = false
+    await mill.drain(handlers, { for: '1h' })
+    await mill.enqueue(store, inputs[2])
+    await mill.drain(handlers)
+    return stored
+  })
+}
+
+export const CLIENT_CASES: readonly Case[] = [
+  {
+    code: 'duplicate-workflow',
+    title: 'revisions of a document',
+    advice: "scope: 'live' and rerun: true",
+    program: storedInputs([1, 2, 3], RERUN),
+    right: [1, 2, 3],
+  },
+  {
+    code: 'duplicate-workflow',
+    title: 'a payment',
+    advice: "scope: 'record'",
+    program: storedInputs([1, 1, 1], { key: 'a', scope: 'record' }),
+    wrong: [1, 1, 1],
+    right: [1],
+  },
+  {
+    code: 'duplicate-workflow',
+    title: 'jobs that may overlap',
+    advice: "scope: 'pending'",
+    program: storedInputs([1, 2, 3], { key: 'a', scope: 'pending' }),
+    right: [1, 2, 3],
+  },
+  ...['pause', 'retry'].map((wait): Case => ({
+    code: 'progress-erased',
+    title: `a change to a copied page during a ${wait}`,
+    advice: "merge: 'keep' and dedup: { key, scope: 'live', rerun: true }",
+    program: onTestMill(async (mill, isRewritten) => {
+      const sync = defineJob('sync', {
+        carry: { page: 0 },
+        retry: { backoff: { type: 'fixed', base: '10m' } },
+        dedup: isRewritten ? RERUN : 'a',
+        merge: isRewritten ? 'keep' : undefined,
+      })
+      let revision = 1
+      const copy: number[] = []
+      const handlers = defineHandlers().handle(sync, (_, run) => {
+        copy[run.carry.page++] = revision
+        if (run.carry.page === 2) return undefined
+        failIf(wait === 'retry')
+        return run.pause({ for: '10m' })
+      })
+      await mill.enqueue(sync)
+      await mill.drain(handlers, { for: '1m' })
+      revision = 2
+      await mill.enqueue(sync)
+      await mill.drain(handlers, { for: '1h' })
+      return copy
+    }),
+    right: [2, 2],
+  })),
+  {
+    code: 'retry-of-older-workflow',
+    title: 'a document that was updated after an outage',
+    advice: 'by id',
+    program: onTestMill(async (mill, isRewritten) => {
+      const index = defineJob('index', { input: typed<[string, number]>(), retry: { failures: 1 } })
+      const stored: Record<string, number> = {}
+      let isDown = true
+      const handlers = defineHandlers().handle(index, async ([key, revision], run) => {
+        await run.step('embed', () => null)
+        failIf(isDown)
+        stored[key] = revision
+      })
+      await mill.enqueue(index, ['a', 1], { dedup: 'a' })
+      const needed = await mill.enqueue(index, ['b', 1], { dedup: 'b' })
+      await mill.drain(handlers)
+      isDown = false
+      await mill.enqueue(index, ['a', 2], { dedup: 'a' })
+      await mill.drain(handlers)
+      await mill.jobs.retry(isRewritten ? needed.id : { state: 'dead' })
+      await mill.drain(handlers)
+      return stored
+    }),
+    wrong: { a: 1, b: 1 },
+    right: { a: 2, b: 1 },
+  },
+  {
+    code: 'same-id',
+    title: 'two inputs',
+    advice: 'Pass a function',
+    program: onTestMill(async (mill, isRewritten) => {
+      const optionsOf = (n: number) => ({ id: `01JXQ00000000000000000000${n}` })
+      await mill.enqueueMany(mail, [1, 2], isRewritten ? optionsOf : optionsOf(1))
+      return (await mill.drain(sendMails)).length
+    }),
+    wrong: 1,
+    right: 2,
+  },
+  {
+    code: 'expires-before-due',
+    title: 'a delayed job',
+    advice: 'raise it',
+    program: onTestMill(async (mill, isRewritten) => {
+      const { id } = await mill.enqueue(mail, 1, {
+        delay: '2m',
+        expires: isRewritten ? '3m' : '1m',
+      })
+      await mill.drain(sendMails, { for: '5m' })
+      return (await mill.jobs.get(id))?.state
+    }),
+    wrong: 'dead',
+    right: 'completed',
+  },
+  {
+    code: 'ineffective-option',
+    title: 'a duplicate that should postpone its job',
+    advice: "dedup.due: 'new'",
+    program: onTestMill(async (mill, isRewritten) => {
+      const remind = defineJob('remind', { dedup: isRewritten ? { key: 'a', due: 'new' } : 'a' })
+      const { id } = await mill.enqueue(remind, undefined, { delay: '1m' })
+      await mill.enqueue(remind, undefined, { at: new Date('2100') })
+      await mill.drain(
+        defineHandlers().handle(remind, () => {}),
+        { for: '5m' },
+      )
+      return (await mill.jobs.get(id))?.state
+    }),
+    wrong: 'completed',
+    right: 'pending',
+  },
+  {
+    code: 'ineffective-filter',
+    title: 'a wildcard for all queues',
+    advice: 'leave',
+    program: onTestMill(async (mill, isRewritten) => {
+      await mill.enqueue(mail, 1)
+      return (await mill.jobs.count(isRewritten ? {} : { queue: '*' })).value
+    }),
+    wrong: 0,
+    right: 1,
+  },
+  {
+    code: 'hooks-skipped',
+    title: 'a cancel of all pending jobs',
+    advice: 'name their kind',
+    program: onTestMill(async (mill, isRewritten) => {
+      const refund = defineJob('refund', { input: typed<unknown>() })
+      const order = defineJob('order', { whenDead: refund, retry: { failures: 1 } })
+      await mill.enqueue(order)
+      await mill.drain(defineHandlers().handle(order, () => failIf(true)))
+      await mill.jobs.cancel(isRewritten ? { kind: refund } : { state: 'pending' })
+      return (await mill.jobs.count({ state: 'pending' })).value
+    }),
+    wrong: 1,
+    right: 0,
+  },
+  {
+    code: 'default-queue-held',
+    title: 'a 429 beside another kind',
+    advice: 'its own queue',
+    program: onTestMill(async (mill, isRewritten) => {
+      const ask = defineJob('ask', { queue: isRewritten ? 'model' : undefined })
+      const handlers = defineHandlers()
+        .handle(mail, () => {})
+        .handle(ask, () => Promise.reject(new RateLimited('1h')))
+      await mill.enqueue(ask)
+      const { id } = await mill.enqueue(mail, 1, { delay: '1m' })
+      await mill.drain(handlers, { for: '5m' })
+      return (await mill.jobs.get(id))?.state
+    }),
+    wrong: 'pending',
+    right: 'completed',
+  },
+]

@@ -1,0 +1,140 @@
+import { once } from 'node:events'
+import { Pool } from 'pg'
+import { onTestFinished } from 'vitest'
+import { defineJob } from '../../../src/index.ts'
+import { manualSetup, setup } from '../../support/mill.ts'
+import { until } from '../../support/until.ts'
+import { failIf } from './case.ts'
+import type { Case, Program } from './case.ts'
+
+const other = defineJob('other')
+
+/** A shutdown arrives during a request, and a second worker takes over. Returns the responses that were stored. */
+function deploy(request: 'finishes' | 'is cut short', rewrite: 'after-grace' | 'throw'): Program {
+  return async (isRewritten, logger) => {
+    await using t = await setup({ logger })
+    const ask = defineJob('ask')
+    const stored: string[] = []
+    let shutdown: Promise<unknown> | undefined
+    let hasStarted = false
+    const createWorker = () =>
+      t.mill
+        .worker()
+        .handle(other, async (_, { number, signal }) => {
+          if (number === 1) await (shutdown = once(signal, 'abort'))
+          signal.throwIfAborted()
+        })
+        .handle(
+          ask,
+          async (_, { signal }) => {
+            hasStarted = true
+            await shutdown
+            if (isRewritten && rewrite === 'throw') signal.throwIfAborted()
+            stored.push(request === 'is cut short' && signal.aborted ? 'half' : 'whole')
+          },
+          isRewritten && rewrite === 'after-grace' ? { abort: rewrite } : {},
+        )
+    const worker = createWorker()
+    await t.mill.enqueue(other)
+    await worker.start()
+    await until(() => shutdown !== undefined)
+    const { id } = await t.mill.enqueue(ask)
+    await until(() => hasStarted)
+    await worker.stop()
+    await createWorker().start()
+    await t.mill.jobs.wait(id)
+    return stored
+  }
+}
+
+/** Returns whether the only slot is free ten seconds after a call has failed or hung. */
+function outage(cause: 'backoff' | 'timeout' | 'step timeout'): Program {
+  return async (isRewritten, logger) => {
+    await using t = await manualSetup({ logger })
+    const retry = { failures: 5, backoff: { type: 'fixed', base: '50s' } } as const
+    const order = defineJob('order', {
+      dedup: { key: 'a', scope: 'live' },
+      retry,
+      timeout: cause === 'timeout' ? '1s' : undefined,
+      steps: {
+        retry: cause === 'backoff' && !isRewritten ? retry : undefined,
+        timeout: cause === 'step timeout' ? '1s' : undefined,
+      },
+    })
+    const { id } = await t.mill.enqueue(order)
+    const provider = new AbortController()
+    let hasStarted = false
+    await t.mill
+      .worker({ concurrency: 1 })
+      .handle(order, async (_, run) => {
+        await run.step('charge', async (_key, { signal }) => {
+          hasStarted = true
+          if (cause !== 'backoff') await once(isRewritten ? signal : provider.signal, 'abort')
+          failIf(true)
+        })
+      })
+      .start()
+    const isFree = async () => (await t.mill.jobs.get(id))?.state === 'pending'
+    await until(() => hasStarted)
+    if (cause === 'backoff') await until(async () => (await t.sql.query('table steps')).rowCount)
+    t.clock.advance(1_000)
+    if (isRewritten) await until(isFree)
+    // Each read lets the worker receive its own responses.
+    for (let second = 1; second < 10 && !(await isFree()); second += 1) t.clock.advance(1_000)
+    const result = await isFree()
+    provider.abort()
+    return result
+  }
+}
+
+export const WORKER_CASES: readonly Case[] = [
+  {
+    code: 'pool-hook-skipped',
+    title: 'a hook that changes a setting',
+    advice: 'run.transaction(pool, fn)',
+    async program(isRewritten, logger) {
+      await using base = await setup()
+      const pool = new Pool({ connectionString: base.url })
+      pool.on('connect', (client) => void client.query("set app.tenant = 'a'"))
+      onTestFinished(() => pool.end())
+      await using t = await setup({ database: pool, schema: base.schema, logger })
+      let result: unknown
+      const read = "select current_setting('app.tenant', true) as tenant"
+      const worker = t.mill
+        .worker()
+        .handle(other, (_, run) =>
+          isRewritten
+            ? run.transaction(pool, async (tx) => void (result = (await tx.query(read)).rows))
+            : run.transaction(async (tx) => void (result = (await tx.query(read)).rows)),
+        )
+      await worker.start()
+      await t.mill.jobs.wait((await t.mill.enqueue(other)).id)
+      return result
+    },
+    wrong: [{ tenant: null }],
+    right: [{ tenant: 'a' }],
+  },
+  {
+    code: 'return-after-abort',
+    title: 'a request that finishes',
+    advice: "Set abort: 'after-grace'",
+    program: deploy('finishes', 'after-grace'),
+    right: ['whole'],
+  },
+  ...(['after-grace', 'throw'] as const).map((advice): Case => ({
+    code: 'return-after-abort',
+    title: 'a stream that ends early',
+    advice,
+    program: deploy('is cut short', advice),
+    wrong: ['half'],
+    right: ['whole'],
+  })),
+  ...(['backoff', 'timeout', 'step timeout'] as const).map((cause): Case => ({
+    code: 'slots-blocked',
+    title: `a ${cause}`,
+    advice: cause === 'backoff' ? "use the kind's retry" : 'Pass the signal',
+    program: outage(cause),
+    wrong: false,
+    right: true,
+  })),
+]
