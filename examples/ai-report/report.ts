@@ -1,7 +1,7 @@
 import { writeFile } from 'node:fs/promises'
-import { streamText } from 'ai'
+import { APICallError, streamText } from 'ai'
 import type { ModelMessage } from 'ai'
-import { defineHandlers, defineJob, typed } from 'millrace'
+import { defineHandlers, defineJob, GiveUp, typed } from 'millrace'
 import type { StepContext } from 'millrace'
 import { model } from './model.ts'
 
@@ -11,6 +11,7 @@ export const report = defineJob('report', {
   input: typed<{ owner: string; messages: ModelMessage[] }>(),
   output: typed<Chunk>(),
   signals: { approved: typed<undefined>() },
+  retry: { failures: 20 }, // several hours, so that a report survives an outage of the provider
   steps: { timeout: '5m' },
 })
 
@@ -38,10 +39,17 @@ async function ask(
   // The SDK reports errors and aborts as parts. Unless they are thrown, the step records half an answer.
   for await (const part of answer.fullStream) {
     if (part.type === 'text-delta') emit({ type: 'text', text: part.text })
-    if (part.type === 'error') throw part.error
+    if (part.type === 'error') throw classify(part.error)
     if (part.type === 'abort') throw signal.reason
   }
   return [...messages, ...(await answer.response).messages]
+}
+
+/** A rejected request is final. All else is retried after a backoff, including a 429. */
+function classify(error: unknown): unknown {
+  if (!APICallError.isInstance(error)) return error
+  const { statusCode = 0, isRetryable, message } = error
+  return statusCode >= 400 && !isRetryable ? new GiveUp(message, { cause: error }) : error
 }
 
 function textOf(messages: ModelMessage[]): string {

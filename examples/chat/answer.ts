@@ -22,6 +22,12 @@ const MAX_TURNS = 5
 /** An answer has metadata once its job has ended. */
 export type Message = UIMessage<{ state: FollowEnd['state'] }>
 
+/**
+ * A tool throws this if the service has definitely not acted, and the model reads the message. Other errors are retried
+ * with the same key. The model never gets those: after a timeout, it might repeat the call with a new key.
+ */
+export class Refusal extends Error {}
+
 export interface Tool<Input = unknown> {
   description: string
   inputSchema: FlexibleSchema<Input>
@@ -37,6 +43,9 @@ interface Assistant {
 export const answer = defineJob('answer', {
   input: typed<{ chat: string; messages: Message[] }>(),
   output: jsonOf<UIMessageChunk>(),
+  // A 429 holds the whole queue, and does not count as a failure.
+  queue: 'chat',
+  expires: '10m',
   // A chat has one answer in progress at a time.
   dedup: { key: ({ chat }) => chat, scope: 'live' },
   merge: 'keep',
@@ -63,16 +72,22 @@ export function createHandlers({ model, tools }: Assistant) {
       for (const [index, { toolName, toolCallId, input, invalid }] of reply.calls.entries()) {
         if (invalid) continue // the SDK has put the error in reply.messages
         const name = `${toolName} ${turn}.${index + 1}`
-        const value = await run.step(name, async (idempotencyKey, { emit, signal }) => {
-          const result = await tools[toolName].call(input, { idempotencyKey, signal })
-          // The SDK accepts only JSON, so a Date must become a string.
-          const output: JSONValue = JSON.parse(JSON.stringify(result ?? null))
-          emit({ type: 'tool-output-available', toolCallId, output })
-          return output
+        const output = await run.step(name, async (idempotencyKey, { emit, signal }) => {
+          try {
+            const result = await tools[toolName].call(input, { idempotencyKey, signal })
+            // The SDK accepts only JSON, so a Date must become a string.
+            const value: JSONValue = JSON.parse(JSON.stringify(result ?? null))
+            emit({ type: 'tool-output-available', toolCallId, output: value })
+            return { type: 'json', value } as const
+          } catch (error) {
+            if (!(error instanceof Refusal)) throw error
+            emit({ type: 'tool-output-error', toolCallId, errorText: error.message })
+            return { type: 'error-text', value: error.message } as const
+          }
         })
         messages.push({
           role: 'tool',
-          content: [{ type: 'tool-result', toolCallId, toolName, output: { type: 'json', value } }],
+          content: [{ type: 'tool-result', toolCallId, toolName, output }],
         })
       }
     }
@@ -114,10 +129,12 @@ async function ask(
   return { messages: await reply.responseMessages, calls, usage: await reply.usage }
 }
 
-/** A 429 waits as long as the provider asks, a rejected request is final, and all else is retried. */
+/** A rate limit waits as long as the provider asks, a rejected request is final, and all else is retried. */
 function classify(error: unknown): unknown {
   if (!APICallError.isInstance(error)) return error
-  const { statusCode = 0, responseHeaders, isRetryable, message } = error
+  const { statusCode = 0, responseHeaders, responseBody, isRetryable, message } = error
+  // OpenAI also responds with 429 if the balance is empty. Check your provider's code for that.
+  if (responseBody?.includes('"insufficient_quota"')) return new GiveUp(message, { cause: error })
   if (statusCode === 429) return RateLimited.fromHeader(responseHeaders?.['retry-after'])
   return statusCode >= 400 && !isRetryable ? new GiveUp(message, { cause: error }) : error
 }
@@ -128,17 +145,31 @@ export function readAnswer(mill: Pick<Mill, 'jobs'>, id: string, signal?: AbortS
     async execute({ writer }) {
       writer.write({ type: 'start', messageId: id })
       let modelSegment
+      const openCalls = new Map<string, string>()
       for await (const event of mill.jobs.follow(answer, id, { signal })) {
         if (event.type === 'data') {
-          if (event.data.type === 'start-step') modelSegment = event.segment
-          writer.write(event.data)
+          const { data } = event
+          if (data.type === 'start-step') modelSegment = event.segment
+          if (data.type === 'tool-input-available') openCalls.set(data.toolCallId, data.toolName)
+          if (data.type === 'tool-output-available' || data.type === 'tool-output-error') {
+            openCalls.delete(data.toolCallId)
+          }
+          writer.write(data)
         }
         // `reset-step` erases the model's latest reply, including its tool calls. A repeated tool
         // must not cause that: its new output replaces the old one.
         if (event.type === 'reset' && event.segment === modelSegment) {
           writer.write({ type: 'reset-step' })
+          openCalls.clear()
         }
         if (event.type === 'end') {
+          // As text, this stays in the history of the next answer, which omits the call itself.
+          for (const [id, toolName] of openCalls) {
+            const delta = `The ${toolName} call may have taken effect. Check before you repeat it.`
+            writer.write({ type: 'text-start', id })
+            writer.write({ type: 'text-delta', id, delta })
+            writer.write({ type: 'text-end', id })
+          }
           writer.write({ type: 'finish', messageMetadata: { state: event.state } })
         }
       }

@@ -5,6 +5,7 @@ import { Hono } from 'hono'
 import type { Context } from 'hono'
 import { getCookie, setCookie } from 'hono/cookie'
 import { csrf } from 'hono/csrf'
+import { InvalidInputError, PayloadTooLargeError } from 'millrace'
 import type { Mill } from 'millrace'
 import { answer, readAnswer } from './answer.ts'
 import type { Message } from './answer.ts'
@@ -29,11 +30,15 @@ export function createApp(mill: Mill, shutdown: AbortSignal): Hono {
     const body = await c.req.json().catch(() => null)
     const parsed = await safeValidateUIMessages<Message>({ messages: body?.messages })
     if (!parsed.success) return c.text('Send { id, messages }, as useChat does.', 400)
-    const { id, outcome } = await mill.enqueue(answer, {
-      chat: chatOf(c, body.id),
-      messages: parsed.data,
-    })
-    return outcome === 'inserted' ? respond(c, id) : c.text('Another answer is in progress.', 409)
+    const input = { chat: chatOf(c, body.id), messages: parsed.data }
+    try {
+      const { id, outcome } = await mill.enqueue(answer, input)
+      return outcome === 'inserted' ? respond(c, id) : c.text('Another answer is in progress.', 409)
+    } catch (error) {
+      if (error instanceof InvalidInputError) return c.text('The message cannot be stored.', 400)
+      if (!(error instanceof PayloadTooLargeError)) throw error
+      return c.text('The chat is too large. Reload and send less, or start a new chat.', 413)
+    }
   })
 
   // The latest job has the whole chat: its input is the history, and its output is the last answer.

@@ -22,7 +22,9 @@ await build({
 })
 await mkdir('data', { recursive: true })
 // Only one process can open an embedded database, so this one is both web server and worker.
-await using mill = await open('./data/database')
+await using mill = await open('./data/database', {
+  maxPayload: 4_000_000, // a job's input is the whole chat, including its pictures
+})
 const signal = shutdownSignal()
 const streams = new AbortController()
 

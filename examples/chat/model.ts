@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto'
 import { createOpenAICompatible } from '@ai-sdk/openai-compatible'
 
 type Pace = (signal: AbortSignal | undefined, token: string) => Promise<unknown>
-type Prompt = { role: string; content: string }[]
+type Prompt = { role: string; content: string | { text?: string }[] }[]
 
 export const HELP =
   'I can track an order or refund it. Reload the page or restart the server while I write, and you still get every word once.'
@@ -14,9 +14,9 @@ export function createModel(pace: Pace) {
 
   async function fetch(_url: unknown, init?: RequestInit): Promise<Response> {
     const { messages }: { messages: Prompt } = await new Response(init?.body).json()
-    const question = messages.findLast(({ role }) => role === 'user')?.content.toLowerCase() ?? ''
+    const question = textOf(messages.findLast(({ role }) => role === 'user')).toLowerCase()
     const last = messages.at(-1)
-    const result = last?.role === 'tool' ? last.content : undefined
+    const result = last?.role === 'tool' ? textOf(last) : undefined
 
     /** Fails the request, but not its retry. */
     function failsOnce(word: string): boolean {
@@ -27,6 +27,7 @@ export function createModel(pace: Pace) {
     }
 
     if (question.includes('too long')) return errorResponse(400, 'The context is too long.')
+    if (question.includes('no credit')) return errorResponse(429, 'Top up.', 'insufficient_quota')
     if (!result && failsOnce('busy')) return errorResponse(429, 'Slow down.')
     const isBroken = failsOnce(result ? 'break after' : 'break before')
     const tool = result ? undefined : /refund|track/.exec(question)?.[0]
@@ -51,6 +52,11 @@ export function createModel(pace: Pace) {
   return createOpenAICompatible({ name: 'stub', baseURL: 'http://stub.invalid', fetch })('stub')
 }
 
+function textOf(message: Prompt[number] | undefined): string {
+  const content = message?.content ?? ''
+  return typeof content === 'string' ? content : content.map(({ text }) => text).join('')
+}
+
 function event(delta: object, reason?: string): string {
   return `data: ${JSON.stringify({ choices: [{ delta, finish_reason: reason }] })}\n\n`
 }
@@ -66,6 +72,6 @@ function streamResponse(events: AsyncIterator<string>): Response {
   return new Response(body)
 }
 
-function errorResponse(status: number, message: string): Response {
-  return Response.json({ error: { message } }, { status, headers: { 'retry-after': '2' } })
+function errorResponse(status: number, message: string, code?: string): Response {
+  return Response.json({ error: { message, code } }, { status, headers: { 'retry-after': '2' } })
 }

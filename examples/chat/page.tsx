@@ -1,5 +1,5 @@
 import { useChat } from '@ai-sdk/react'
-import { getToolName, isToolUIPart } from 'ai'
+import { APICallError, getToolName, isToolUIPart } from 'ai'
 import { useEffect, useState } from 'react'
 import { createRoot } from 'react-dom/client'
 import type { Message } from './answer.ts'
@@ -13,7 +13,7 @@ const ENDINGS = {
 }
 
 function Chat({ id, saved }: { id: string; saved: Message[] }) {
-  const { messages, status, sendMessage, resumeStream } = useChat({
+  const { messages, status, error, sendMessage, resumeStream } = useChat({
     id,
     messages: saved,
     resume: saved.length > 0,
@@ -33,6 +33,7 @@ function Chat({ id, saved }: { id: string; saved: Message[] }) {
   function describe(): string {
     if (isConnected) return 'Writing…'
     if (isUnfinished) return 'Reconnecting…'
+    if (APICallError.isInstance(error) && error.statusCode === 413) return error.message
     if (status === 'error') return 'Reload to see whether your message arrived'
     return last?.metadata ? ENDINGS[last.metadata.state] : ''
   }

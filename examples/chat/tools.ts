@@ -1,5 +1,6 @@
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { z } from 'zod'
+import { Refusal } from './answer.ts'
 import type { Tool } from './answer.ts'
 
 const DAY_MS = 86_400_000
@@ -10,6 +11,7 @@ export const refund: Tool<z.infer<typeof Order>> = {
   inputSchema: Order,
   // This stands in for a payment provider, which ignores a repeated key.
   async call({ order }, { idempotencyKey }) {
+    if (order === 0) throw new Refusal('Order 0 does not exist')
     const receipt = `data/refunds/${encodeURIComponent(idempotencyKey)}`
     if (!existsSync(receipt)) {
       mkdirSync('data/refunds', { recursive: true })

@@ -86,6 +86,22 @@ describe.skipIf(hasNoBrowser)('the chat', () => {
     expect(refunds()).toBe(1)
   })
 
+  test('answers a picture of 200 kB, and reports a chat that is too large', async () => {
+    const { page } = await ask('Hello')
+    await assertAnswer(page, 'Ready', [HELP])
+    const picture = (bytes: number) => {
+      const url = `data:image/png;base64,${Buffer.alloc(bytes).toString('base64')}`
+      const parts = [{ type: 'file', mediaType: 'image/png', url }]
+      return { id: 'picture', messages: [{ id: 'question', role: 'user', parts }] }
+    }
+    const route = new URL('/api/chat', page.url()).href
+    const response = await page.request.post(route, { data: picture(200_000) })
+    expect(await response.text()).toContain('"state":"completed"')
+    await page.route(route, (request) => request.continue({ postData: picture(3_000_000) }))
+    await send(page, 'Hello')
+    await expect.poll(() => page.getByRole('status').textContent()).toContain('too large')
+  })
+
   test("passes a tool's date to the page and the model", async () => {
     const { page } = await ask('Track order 7')
     const [json] = await until(async () =>

@@ -22,6 +22,7 @@ export const EXAMPLE_SCENARIOS: readonly Scenario[] = [
       const write = fakeService('write')
       const code = load({
         model: null,
+        APICallError: { isInstance: () => false },
         streamText: fakeStreamText(),
         writeFile: (_path: string, text: string) => write(text),
       })

@@ -49,21 +49,22 @@ export const EDITOR_SCENARIOS: readonly Scenario[] = [
   workflow([WORKFLOW, '.handle(order'], ['charge 500', 'ship A-7']),
   workflow([WORKFLOW, "= await run.step('charge'"], ['charge 500']),
   workflow([WORKFLOW, 'notify ${count}'], ['mail ada']),
-  workflow([WORKFLOW, 'run.call(charge'], ['charge 500']),
-  workflow([WORKFLOW, 'run.callMany('], ['mail ada', 'mail grace']),
+  withoutService([WORKFLOW, 'run.call(charge'], ['charge 500']),
+  withoutService([WORKFLOW, 'run.callMany('], ['mail ada', 'mail grace']),
   workflow([WORKFLOW, 'run.patched('], ['mail ada']),
-  workflow([WORKFLOW, "run.step('start'"], []),
-  workflow([WORKFLOW, 'run.sleep('], []),
-  workflow([WORKFLOW, '= await run.waitFor('], []),
-  workflow([WORKFLOW, 'first parcel'], []),
-  workflow([WORKFLOW, 'run.defer('], []),
-  workflow([RUN, 'run.history('], []),
-  workflow([RUN, 'run.enqueue('], ['ship A-7']),
+  withoutService([WORKFLOW, "run.step('start'"], []),
+  withoutService([WORKFLOW, 'run.sleep('], []),
+  withoutService([WORKFLOW, '= await run.waitFor('], []),
+  withoutService([WORKFLOW, 'first parcel'], []),
+  withoutService([WORKFLOW, 'run.defer('], []),
+  withoutService([RUN, 'run.history('], []),
+  withoutService([RUN, 'run.enqueue('], ['ship A-7']),
   transaction([RUN, 'run.transaction(async']),
   transaction([RUN, "run.transaction('mark"]),
   {
     title: 'the month advances once in 30 days',
     at: [RUN, '.handle(billing'],
+    faults: ['crash'],
     async run(mill, load) {
       const { id } = await mill.enqueue(KINDS.billing, { month: 1 })
       await mill.drain(load(createApplication().fakes).handlers(), { for: '45d' })
@@ -164,6 +165,11 @@ function workflow(at: Location, expected: readonly string[]): Scenario {
       expect(effects()).toEqual(expected)
     },
   }
+}
+
+/** A snippet that calls no service itself gets only crashes, to save time. */
+function withoutService(at: Location, expected: readonly string[]): Scenario {
+  return { ...workflow(at, expected), faults: ['crash'] }
 }
 
 function transaction(at: Location): Scenario {

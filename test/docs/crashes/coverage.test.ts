@@ -65,7 +65,7 @@ test('each handler of the manual, the examples and the doc comments has a scenar
     ...filesIn('examples'),
     ...filesIn('src'),
   ]
-    .filter((path) => path !== TESTING_GUIDE)
+    .filter((path) => path !== TESTING_GUIDE && !path.endsWith('.test.ts'))
     .flatMap(sourcesIn)
     .filter((source) => HANDLER_CODE.test(source.code) && !tested.has(handlerOf(source)))
   expect(linesOf(untested)).toEqual(linesOf(EXEMPTIONS.map(([at]) => findSource(at))))

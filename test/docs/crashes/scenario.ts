@@ -14,7 +14,7 @@ import type { Fakes, LoadedCode } from './load.ts'
 import type { Location } from './sources.ts'
 
 /** A crash test of a handler in the manual or the examples. */
-export interface Scenario extends Pick<CrashTestOptions, 'abort'> {
+export interface Scenario extends Pick<CrashTestOptions, 'abort' | 'faults'> {
   readonly title: string
   readonly at: Location
   run(mill: CrashMill, load: (fakes?: Fakes) => LoadedCode): Promise<void>
@@ -25,7 +25,7 @@ export type Workflow = JobKind<KindTypes & { signals: Record<string, Schema> }>
 
 /** Throws if a case fails. Returns the mistakes that were warned about, each with its case. */
 export async function runScenario(
-  { at, run, abort }: Scenario,
+  { at, run, abort, faults }: Scenario,
   database?: string,
 ): Promise<readonly string[]> {
   const mistakes: string[] = []
@@ -42,7 +42,7 @@ export async function runScenario(
         caseId = id
         return run(mill, (fakes) => loadCode(at, fakes))
       },
-      { abort, database, timeout: '1m' },
+      { abort, faults, database, timeout: '1m' },
     )
   } finally {
     noticeChannel.unsubscribe(collect)
