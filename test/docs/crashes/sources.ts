@@ -3,6 +3,9 @@ import { readdirSync, readFileSync } from 'node:fs'
 const root = new URL('../../../', import.meta.url)
 const INSTALLED_OR_BUILT = /^(?:\.|node_modules$|dist$|data$)/
 
+export const HANDLER_CODE: RegExp =
+  /\.(?:handle|handleMany|deliver|consume)[(<]|@(?:Handle|HandleMany|Deliver)\(|\brun\.\w+[(<]/
+
 /** A TypeScript block of a page or a doc comment, or a whole file. */
 export interface Source {
   readonly path: string

@@ -1,4 +1,4 @@
-import { defineHandlers, defineJob, typed } from 'millrace'
+import { defineHandlers, defineJob, GiveUp, typed } from 'millrace'
 import type { Handlers, Run } from 'millrace'
 import { expect } from 'vitest'
 import { fakeService } from '../../support/fake-service.ts'
@@ -50,7 +50,7 @@ export const WORKFLOW_SCENARIOS: readonly Scenario[] = [
     },
   },
   {
-    title: 'steps with their own retries reserve each item once',
+    title: 'steps in a loop reserve each item once',
     at: ['docs/guide/workflows.md', 'reserve(item'],
     async run(mill, load) {
       const reserve = fakeService('reserve')
@@ -298,7 +298,7 @@ export const WORKFLOW_SCENARIOS: readonly Scenario[] = [
       const output = fakeConsole()
       const mail = fakeService('mail')
       const send = (address: string, key: string) =>
-        address === 'nobody' ? Promise.reject(new Error('unknown')) : mail(address, key)
+        address === 'nobody' ? Promise.reject(new GiveUp('unknown')) : mail(address, key)
       const code = load({ console: output, send })
       await mill.enqueue(code.get('mailing'), { addresses: ['nobody', 'ada'] })
       await finish(mill, code.handlers())
