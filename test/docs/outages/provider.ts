@@ -80,3 +80,10 @@ export function createProvider(clock: Clock): Provider {
     },
   }
 }
+
+/** Adapts a service to a recipe that passes its key in an options object. */
+export function withOptions(
+  service: Service,
+): (value: unknown, options: { idempotencyKey?: string }) => Promise<void> {
+  return (value, { idempotencyKey }) => service(value, idempotencyKey)
+}

@@ -1,0 +1,251 @@
+import { Injectable } from '@nestjs/common'
+import type { OutboxDefinition } from 'millrace'
+import { HandleMany } from 'millrace/nestjs'
+import { expect } from 'vitest'
+import { loadCode } from '../crashes/load.ts'
+import { providerHandlers } from '../crashes/scenario.ts'
+import { withOptions } from './provider.ts'
+import type { ProviderError } from './provider.ts'
+import { assertAtLeastOnceEach, assertOnceEach, LAST_ROUND, SUBJECTS } from './scenario.ts'
+import type { OutageScenario } from './scenario.ts'
+
+const RETRIES = 'docs/guide/retries-and-giving-up.md'
+
+export const JOB_SCENARIOS: readonly OutageScenario[] = [
+  {
+    title: 'each mail is sent once',
+    at: ['docs/guide/getting-started.md', '// worker.ts'],
+    async run({ mill, provider, play }, load) {
+      const send = provider.service()
+      const sendWelcome = loadCode(['docs/guide/getting-started.md', '// jobs.ts']).get(
+        'sendWelcome',
+      )
+      const code = load({ sendWelcome, sendMail: withOptions(send) })
+      await play({
+        handlers: code.handlers(),
+        start: (email) => mill.enqueue(sendWelcome, { email }),
+      })
+      assertOnceEach(send.applied)
+    },
+  },
+  {
+    title: 'each mail is sent once',
+    at: ['docs/guide/workers.md', '.handle(welcome'],
+    async run({ mill, provider, play }, load) {
+      const send = provider.service()
+      const code = load({ sendMail: withOptions(send) })
+      await play({
+        handlers: code.handlers(),
+        start: (to) => mill.enqueue(code.get('welcome'), { to }),
+      })
+      assertOnceEach(send.applied)
+    },
+  },
+  {
+    title: 'each document is indexed, and the batches stay large',
+    at: ['docs/guide/batches.md', '.handleMany('],
+    async run({ mill, provider, play }, load) {
+      const add = provider.service((ids: string[]) => ids.map(() => ({})))
+      const bulk = (ids: string[]) =>
+        add(ids).catch((error: ProviderError) =>
+          error.status === 503 ? 'unavailable' : Promise.reject(error),
+        )
+      const code = load({ search: { bulk } })
+      await play({
+        handlers: code.handlers(),
+        start: (documentId) => mill.enqueue(code.get('index'), { documentId }),
+      })
+      assertAtLeastOnceEach(add.applied.flat())
+      expect(add.applied.length).toBeLessThan(SUBJECTS.length / 2)
+    },
+  },
+  {
+    title: 'each document is indexed',
+    at: ['docs/guide/nestjs.md', '@HandleMany('],
+    async run({ mill, provider, play }, load) {
+      const add = provider.service()
+      const code = load({ search: { add: withOptions(add) }, Injectable, HandleMany })
+      await play({
+        handlers: await providerHandlers(code, 'SearchService'),
+        start: (id) => mill.enqueue(code.get('index'), { id }),
+      })
+      assertAtLeastOnceEach(add.applied.flat())
+    },
+  },
+  {
+    title: 'the updates of each order take effect once, in order',
+    at: ['docs/guide/outbox-to-http.md', '.deliver(webhooks'],
+    async run({ mill, provider, play }, load) {
+      const { post, fetch } = provider.http()
+      const code = load({ fetch })
+      const start = (order: string, status = 0) =>
+        mill.send(code.get<OutboxDefinition>('webhooks'), { order, status })
+      await play({ handlers: code.handlers(), start, repeat: start })
+      for (const order of SUBJECTS)
+        expect(post.applied.filter((body) => body.includes(order))).toEqual(
+          Array.from({ length: LAST_ROUND + 1 }, (_, status) => JSON.stringify({ order, status })),
+        )
+    },
+  },
+  {
+    title: 'each traced order takes effect once',
+    at: ['docs/guide/monitoring.md', '.deliver(webhooks'],
+    async run({ mill, provider, play }, load) {
+      const { post, fetch } = provider.http()
+      const code = load({ fetch })
+      await play({
+        handlers: code.handlers(),
+        start: (order) => mill.send(code.get<OutboxDefinition>('webhooks'), { order }),
+      })
+      assertOnceEach(post.applied.map((body) => JSON.parse(body).order))
+    },
+  },
+  {
+    title: 'polling continues until each export is ready',
+    at: ['docs/guide/pause-and-carry.md', '.handle(awaitExport'],
+    async run({ mill, provider, play }, load) {
+      const ready = new Set<string>()
+      const status = provider.service((id: string) => ({ url: ready.has(id) ? id : null }))
+      const code = load({ exporter: { status } })
+      const kind = code.get('awaitExport')
+      await play({
+        handlers: code.handlers(),
+        start: (exportId) => mill.enqueue(kind, { exportId }),
+        repeat: async (id, round) => round === LAST_ROUND && ready.add(id),
+      })
+      const urls: unknown[] = []
+      for await (const job of mill.jobs.list({ kind }))
+        if (job.state === 'completed') urls.push(Object(job.result).url)
+      assertOnceEach(urls)
+    },
+  },
+  {
+    title: 'each row is copied',
+    at: ['docs/guide/pause-and-carry.md', '.handle(copyRows'],
+    async run({ mill, provider, play }, load) {
+      const copyRow = provider.service()
+      const rows = [{ id: 1 }, { id: 2 }]
+      const code = load({ copyRow, rowsAfter: (last: number) => rows.slice(last) })
+      await play({
+        handlers: code.handlers(),
+        start: () => mill.enqueue(code.get('copyRows'), { total: rows.length }),
+      })
+      for (const row of rows)
+        expect(copyRow.applied.filter((copy) => copy === row).length).toBeGreaterThanOrEqual(
+          SUBJECTS.length,
+        )
+    },
+  },
+  {
+    title: 'the bank charges each invoice once',
+    at: [RETRIES, 'bank.charge('],
+    async run({ mill, provider, play }, load) {
+      const debit = provider.service<number>()
+      const charge = (payment: { cents: number; idempotencyKey?: string }) =>
+        debit(payment.cents, payment.idempotencyKey)
+      const code = load({ bank: { charge } })
+      await play({
+        handlers: code.handlers(),
+        start: (invoice) =>
+          mill.enqueue(code.get('charge'), { invoice, cents: SUBJECTS.indexOf(invoice) }),
+      })
+      assertOnceEach(debit.applied.map((cents) => SUBJECTS[cents]))
+    },
+  },
+  {
+    title: 'each page is fetched',
+    at: [RETRIES, '.handle(fetchPage'],
+    async run({ mill, provider, play }, load) {
+      const { post, fetch } = provider.http()
+      const code = load({ fetch })
+      await play({
+        handlers: code.handlers(),
+        start: (url) => mill.enqueue(code.get('fetchPage'), { url }),
+      })
+      assertAtLeastOnceEach(post.applied)
+    },
+  },
+  {
+    title: 'the hook stores each status',
+    at: [RETRIES, '.handle(markFailed'],
+    async run({ mill, provider, play }, load) {
+      const store = provider.service()
+      const code = load({ setStatus: (video: string) => store(video) })
+      await play({
+        handlers: code.handlers(),
+        start: async (video) =>
+          mill.jobs.cancel((await mill.enqueue(code.get('transcode'), { video })).id),
+      })
+      assertAtLeastOnceEach(store.applied)
+    },
+  },
+  syncScenario(429),
+  syncScenario(503),
+  {
+    title: 'each push takes effect once',
+    at: ['docs/guide/from-bullmq.md', '.handle(push'],
+    async run({ mill, provider, play }, load) {
+      const { post, fetch } = provider.http(429)
+      const code = load({ fetch })
+      await play({
+        handlers: code.handlers(),
+        start: (url) => mill.enqueue(code.get('push'), { url }),
+      })
+      assertOnceEach(post.applied)
+    },
+  },
+  translatedScenario('docs/guide/from-bullmq.md'),
+  translatedScenario('docs/guide/from-pg-boss.md'),
+  {
+    title: 'each amount is booked once',
+    at: ['docs/guide/from-graphile-worker.md', '.handle(book'],
+    async run({ mill, provider, play }, load) {
+      const addToLedger = provider.service<number>()
+      const code = load({ addToLedger })
+      await play({
+        handlers: code.handlers(),
+        start: (group) =>
+          mill.enqueue(code.get('book'), { cents: SUBJECTS.indexOf(group) }, { group }),
+      })
+      assertOnceEach(addToLedger.applied.map((cents) => SUBJECTS[cents]))
+    },
+  },
+]
+
+function syncScenario(status: number): OutageScenario {
+  return {
+    title: `each request takes effect once after an hour of status ${status}`,
+    at: ['docs/guide/tenants-and-limits.md', '.handle(sync'],
+    async run({ mill, provider, play }, load) {
+      const { post, fetch } = provider.http(status)
+      const code = load({ fetch, url: '/sync' })
+      await play({
+        handlers: code.handlers(),
+        start: (tenant) => mill.enqueue(code.get('sync'), { tenant, page: 1 }),
+      })
+      assertOnceEach(post.applied.map((body) => JSON.parse(body).tenant))
+    },
+  }
+}
+
+/** These pages translate a program that makes five attempts, so its jobs die as they did before. */
+function translatedScenario(page: string): OutageScenario {
+  return {
+    title: 'a retry of the dead jobs sends each mail once',
+    at: [page, '.handle(welcome'],
+    async run({ mill, provider, play }, load) {
+      const sendWelcome = provider.service()
+      const code = load({ sendWelcome })
+      const kind = code.get('welcome')
+      await play({
+        handlers: code.handlers(),
+        start: (email) => mill.enqueue(kind, { email }),
+        async repeat(email, round) {
+          if (round === LAST_ROUND && email === SUBJECTS[0])
+            await mill.jobs.retry({ kind, state: 'dead' })
+        },
+      })
+      assertOnceEach(sendWelcome.applied)
+    },
+  }
+}

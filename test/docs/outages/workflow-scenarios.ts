@@ -1,0 +1,242 @@
+import { defineHandlers, GiveUp } from 'millrace'
+import type { Handlers, JobKind, Mill } from 'millrace'
+import { expect } from 'vitest'
+import type { LoadedCode } from '../crashes/load.ts'
+import { fakeConsole } from '../crashes/scenario.ts'
+import type { Workflow } from '../crashes/scenario.ts'
+import { withOptions } from './provider.ts'
+import { assertAtLeastOnceEach, assertOnceEach, LAST_ROUND, SUBJECTS } from './scenario.ts'
+import type { OutageScenario, Traffic } from './scenario.ts'
+
+const RECIPES = 'docs/guide/workflow-recipes.md'
+const SIGNALS = 'docs/guide/signals-and-children.md'
+
+export const WORKFLOW_SCENARIOS: readonly OutageScenario[] = [
+  {
+    title: 'each order is charged and shipped once',
+    at: ['README.md', '.handle(checkout'],
+    async run({ mill, provider, play }, load) {
+      const [charge, ship] = [provider.service(), provider.service()]
+      const code = load()
+      const handlersOf = code.get<(shop: object) => Handlers<string>>('checkoutHandlers')
+      await play({
+        handlers: [handlersOf({ charge: withOptions(charge), ship: withOptions(ship) })],
+        start: (order) => mill.enqueue(code.get('checkout'), { order }),
+      })
+      assertOnceEach(charge.applied)
+      assertOnceEach(ship.applied)
+    },
+  },
+  {
+    title: 'a loop reserves each item once',
+    at: ['docs/guide/workflows.md', 'reserve(item'],
+    async run({ mill, provider, play }, load) {
+      const reserve = provider.service<{ id: string }>()
+      await play(orderTraffic(mill, (id) => load({ reserve, items: [{ id }] })))
+      assertOnceEach(reserve.applied.map(({ id }) => id))
+    },
+  },
+  {
+    title: 'each refused shipment is refunded once',
+    at: ['docs/guide/workflows.md', 'not shipped, refunded'],
+    async run({ mill, provider, play }, load) {
+      const services = {
+        ship: () => Promise.reject(new GiveUp('out of stock')),
+        cancelShipment: provider.service(),
+        refund: provider.service(),
+      }
+      const traffic = orderTraffic(mill, (orderId) => load({ ...services, orderId }))
+      await play({ ...traffic, dead: SUBJECTS.length })
+      assertOnceEach(services.cancelShipment.applied)
+      assertOnceEach(services.refund.applied)
+    },
+  },
+  reviewScenario('archive(document'),
+  reviewScenario('remind(document'),
+  {
+    title: 'a repeated signal is credited once',
+    at: [SIGNALS, '.handle(account'],
+    async run({ mill, provider, play }, load) {
+      const credit = provider.service<number>()
+      const code = load({ credit })
+      const accounts = createWorkflows(mill, code.get('account'))
+      await play({
+        handlers: code.handlers(),
+        start: (subject) => accounts.start(subject, { points: 0 }),
+        repeat: (subject, round) =>
+          round < LAST_ROUND
+            ? accounts.signal(subject, 'earn', SUBJECTS.indexOf(subject))
+            : accounts.signal(subject, 'close'),
+      })
+      assertOnceEach(credit.applied.map((points) => SUBJECTS[points]))
+    },
+  },
+  {
+    title: 'the saga refunds cancelled orders, and charges and ships the others once',
+    at: [RECIPES, '// order.ts'],
+    async run({ mill, provider, play }, load) {
+      const [charge, ship, refund] = [
+        provider.service<string>(),
+        provider.service(),
+        provider.service(),
+      ]
+      const cancelShipment = provider.service(() => 'cancelled')
+      const code = load({ services: { charge, ship, refund, cancelShipment } })
+      const cancelled = SUBJECTS.slice(0, 10)
+      const start = (orderId: string) => mill.enqueue(code.get('order'), { orderId })
+      await play({
+        handlers: code.handlers(),
+        start,
+        async repeat(orderId) {
+          const { id } = await start(orderId)
+          if (cancelled.includes(orderId)) await mill.jobs.cancel(id)
+        },
+      })
+      expect(new Set(refund.applied)).toEqual(new Set(cancelled))
+      assertOnceEach([...cancelled, ...ship.applied])
+      assertOnceEach([...cancelled, ...charge.applied.filter((id) => !cancelled.includes(id))])
+    },
+  },
+  {
+    title: 'each cart is ordered once, with its change',
+    at: [RECIPES, '.handle(cart'],
+    async run({ mill, provider, play }, load) {
+      const order = provider.service()
+      const code = load({
+        placeOrder: (_id: string, items: string[], key: string) => order(items.join(), key),
+      })
+      const carts = createWorkflows(mill, code.get('cart'))
+      async function start(cartId: string) {
+        await carts.start(cartId, { cartId, items: [] })
+        await carts.signal(cartId, 'add', cartId)
+        await carts.signal(cartId, 'checkout')
+      }
+      await play({ handlers: code.handlers(), start, repeat: start })
+      assertOnceEach(order.applied)
+    },
+  },
+  {
+    title: 'each subscription is charged once, and none is locked',
+    at: [RECIPES, '.handle(subscription'],
+    async run({ mill, clock, provider, play }, load) {
+      const charge = provider.service()
+      const output = fakeConsole()
+      const code = load({
+        console: output,
+        charge: (id: string, _month: number, key: string) => charge(id, key),
+      })
+      const subscriptions = createWorkflows(mill, code.get('subscription'))
+      const since = new Date(clock.now()).toISOString()
+      const start = (id: string) => subscriptions.start(id, { subscriptionId: id, since, month: 0 })
+      await play({
+        handlers: code.handlers(),
+        start,
+        repeat: (id, round) =>
+          round < LAST_ROUND ? start(id) : subscriptions.signal(id, 'cancel'),
+      })
+      assertOnceEach(charge.applied)
+      expect(output.lines).toEqual([])
+    },
+  },
+  {
+    title: 'a mailing reports only the bad address',
+    at: [RECIPES, '.handle(mailing'],
+    async run({ mill, provider, play }, load) {
+      const mail = provider.service()
+      const output = fakeConsole()
+      const refuse = load().get<(address: string) => void>('send')
+      const send = (to: string, key: string) => (to === 'nobody' ? refuse(to) : mail(to, key))
+      const code = load({ console: output, send })
+      await play({
+        handlers: code.handlers(),
+        start: (to) => mill.enqueue(code.get('mailing'), { addresses: ['nobody', to] }),
+      })
+      assertOnceEach(mail.applied)
+      expect(output.lines).toEqual(SUBJECTS.map(() => '1 sent; failed: nobody: not an address'))
+    },
+  },
+  {
+    title: 'each agent refunds once',
+    at: [RECIPES, '.handle(agent'],
+    async run({ mill, provider, play }, load) {
+      const model = provider.service((messages: string[]) =>
+        messages.length === 1 ? { tool: 'refund' } : { text: 'done' },
+      )
+      const callTool = provider.service(() => 'refunded')
+      const code = load({
+        console: fakeConsole(),
+        callTool,
+        callModel: (messages: string[]) => model(messages),
+      })
+      const agents = createWorkflows(mill, code.get('agent'))
+      await play({
+        handlers: code.handlers(),
+        start: (prompt) => agents.start(prompt, { prompt }),
+        repeat: (prompt) => agents.signal(prompt, 'decision:1', { isApproved: true }),
+      })
+      assertAtLeastOnceEach(model.applied.map(([prompt]) => prompt))
+      expect(callTool.applied).toEqual(SUBJECTS.map(() => 'refund'))
+    },
+  },
+  {
+    title: 'each mail is sent once',
+    at: ['docs/guide/from-dbos-and-inngest.md', '.handle(signup'],
+    async run({ mill, provider, play }, load) {
+      const mails = { welcome: provider.service(), tips: provider.service() }
+      const code = load({
+        sendMail: (name: keyof typeof mails, to: string, key: string) => mails[name](to, key),
+      })
+      await play({
+        handlers: code.handlers(),
+        start: (email) => mill.enqueue(code.get('signup'), { email }),
+      })
+      assertOnceEach(mails.welcome.applied)
+      assertOnceEach(mails.tips.applied)
+    },
+  },
+]
+
+function reviewScenario(text: string): OutageScenario {
+  return {
+    title: `the review with ${text}) publishes each document once`,
+    at: [SIGNALS, text],
+    async run({ mill, provider, play }, load) {
+      const publish = provider.service<{ document: string }>()
+      const code = load({ publish, askReviewer: provider.service() })
+      const reviews = createWorkflows(mill, code.get('review'))
+      const start = (document: string) => reviews.start(document, { document })
+      await play({
+        handlers: code.handlers(),
+        start,
+        async repeat(document) {
+          // After a review has ended, its scope allows another.
+          if (provider.isDown) await start(document)
+          await reviews.signal(document, 'approved', { by: 'ada' })
+        },
+      })
+      assertOnceEach(publish.applied.map(({ document }) => document))
+    },
+  }
+}
+
+/** Runs a snippet that assumes `run` as the handler of its page's kind `order`. */
+function orderTraffic(mill: Mill, loadFor: (orderId: string) => LoadedCode): Traffic {
+  const order = loadFor('').get<JobKind>('order')
+  const snippets = new Map<unknown, LoadedCode>(SUBJECTS.map((id) => [id, loadFor(id)]))
+  const start = (orderId: string) => mill.enqueue(order, { orderId })
+  const handlers = defineHandlers().handle(order, (_input, run) =>
+    snippets.get(run.dedupKey)?.execute(run),
+  )
+  return { handlers: [handlers], start, repeat: start }
+}
+
+/** Addresses workflows by subject. A repeated signal is a duplicate, because its name is its id. */
+function createWorkflows(mill: Mill, kind: Workflow) {
+  const ids = new Map<string, string>()
+  return {
+    start: async (subject: string, input: object) =>
+      ids.set(subject, (await mill.enqueue(kind, input)).id),
+    signal: (subject: string, name: string, data?: unknown) =>
+      mill.signal(kind, ids.get(subject) ?? '', name, data, { id: name }),
+  }
+}

@@ -1,0 +1,6 @@
+// @module-tag slow
+import { test } from 'vitest'
+import { WORKFLOW_SCENARIOS } from './workflow-scenarios.ts'
+import { runOutageScenario } from './scenario.ts'
+
+test.each(WORKFLOW_SCENARIOS)('$at.0: $title', runOutageScenario)
