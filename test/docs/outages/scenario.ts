@@ -20,7 +20,7 @@ export const LAST_ROUND: number = REPEAT_MINUTES.length
 
 const MAX_WAIT_MS = 10_000
 const MAX_DURATION_MS = 400 * 86_400_000
-// While jobs are running or due, the clock moves in short steps, which grow while no request is made.
+// While jobs are running or due, the clock moves in short steps, which grow while nothing starts.
 const BUSY_STEP_MS = { min: 100, max: 5_000 }
 // An idle worker skips ahead, so that retries share statements. A backoff can end late by this much.
 const IDLE_STEP_MS = { down: 180_000, up: 900_000 }
@@ -88,15 +88,17 @@ async function play(simulation: Simulation, provider: Provider, traffic: Traffic
     }
     await settle()
 
-    const { running, dueAt } = await readBacklog(simulation)
-    if (running === 0 && dueAt === null && rounds.length === 0) break
+    const { runningSince, dueAt } = await readBacklog(simulation)
+    const isRunning = runningSince !== null
+    if (!isRunning && dueAt === null && rounds.length === 0) break
     if (elapsed > MAX_DURATION_MS) throw new Error('some jobs never ended')
     const idleStep = Math.min(1_000 + elapsed, IDLE_STEP_MS[elapsed < OUTAGE_MS ? 'down' : 'up'])
     const untilDue = (dueAt ?? Infinity) - now
-    const isBusy = running > 0 || untilDue <= 0
-    busyStep = isBusy && requests === provider.requests ? busyStep * 5 : BUSY_STEP_MS.min
+    const isBusy = isRunning || untilDue <= 0
+    const hasProgressed = runningSince === now || provider.requests > requests
+    busyStep = isBusy && !hasProgressed ? busyStep * 5 : BUSY_STEP_MS.min
     // Jobs can also be due for a long time because their queue is on hold.
-    const maxStep = running > 0 || probe.isWaiting ? BUSY_STEP_MS.max : idleStep
+    const maxStep = isRunning || probe.isWaiting ? BUSY_STEP_MS.max : idleStep
     // A job that waits for a signal or another job has no due time.
     const step = isBusy
       ? Math.min(busyStep, maxStep)
@@ -110,12 +112,16 @@ async function play(simulation: Simulation, provider: Provider, traffic: Traffic
   expect(provider.requests, 'requests').toBeGreaterThan(0)
 }
 
-async function readBacklog({
-  sql,
-}: Simulation): Promise<{ running: number; dueAt: number | null }> {
+interface Backlog {
+  /** When the newest of the running jobs started. */
+  readonly runningSince: number | null
+  readonly dueAt: number | null
+}
+
+async function readBacklog({ sql }: Simulation): Promise<Backlog> {
   const { rows } = await sql.query(
-    `select (select count(*)::int from leases) as running,
-            (select (extract(epoch from min(due_at)) * 1000)::float8 from ready) as "dueAt"`,
+    `select (select extract(epoch from max(started_at)) * 1000 from leases)::float8 as "runningSince",
+            (select extract(epoch from min(due_at)) * 1000 from ready)::float8 as "dueAt"`,
   )
   return rows[0]
 }

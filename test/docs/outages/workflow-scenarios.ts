@@ -1,9 +1,11 @@
 import { defineHandlers, GiveUp } from 'millrace'
-import type { Handlers, JobKind, Mill } from 'millrace'
+import type { Handlers, Mill } from 'millrace'
 import { expect } from 'vitest'
+import { loadCode } from '../crashes/load.ts'
 import type { LoadedCode } from '../crashes/load.ts'
 import { fakeConsole } from '../crashes/scenario.ts'
 import type { Workflow } from '../crashes/scenario.ts'
+import { FIRST_WORKFLOW } from './first-workflow.ts'
 import { withOptions } from './provider.ts'
 import { assertAtLeastOnceEach, assertOnceEach, LAST_ROUND, SUBJECTS } from './scenario.ts'
 import type { OutageScenario, Traffic } from './scenario.ts'
@@ -221,7 +223,7 @@ function reviewScenario(text: string): OutageScenario {
 
 /** Runs a snippet that assumes `run` as the handler of its page's kind `order`. */
 function orderTraffic(mill: Mill, loadFor: (orderId: string) => LoadedCode): Traffic {
-  const order = loadFor('').get<JobKind>('order')
+  const order = loadCode(FIRST_WORKFLOW.at).get('order')
   const snippets = new Map<unknown, LoadedCode>(SUBJECTS.map((id) => [id, loadFor(id)]))
   const start = (orderId: string) => mill.enqueue(order, { orderId })
   const handlers = defineHandlers().handle(order, (_input, run) =>
