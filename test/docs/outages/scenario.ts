@@ -37,7 +37,7 @@ export interface Traffic {
   readonly dead?: number
 }
 
-export interface Outage extends Pick<Simulation, 'mill' | 'clock' | 'sql' | 'track'> {
+export interface Outage extends Pick<Simulation, 'mill' | 'clock' | 'sql' | 'track' | 'settle'> {
   readonly provider: Provider
   /** Runs a worker until all jobs have ended. Fails on a dead job, a mistake or a delayed unrelated job. */
   play(traffic: Traffic): Promise<void>
