@@ -39,8 +39,8 @@ const EXEMPTIONS: Readonly<Record<string, readonly Location[]>> = {
   ],
 }
 
-// The blocks of this page are tests themselves.
-const TESTING_GUIDE = 'docs/guide/testing.md'
+// The blocks of these pages are tests themselves.
+const TESTING_PAGES = new Set(['docs/guide/testing.md', 'docs/reference/testing.md'])
 
 const lineOf = ({ path, line }: Source): string => `${path}:${line}`
 
@@ -48,7 +48,7 @@ test('each handler of the README and the manual has an outage scenario or an exe
   const scenarios = [FIRST_WORKFLOW, ...JOB_SCENARIOS, ...WORKFLOW_SCENARIOS]
   const tested = new Set(scenarios.map(({ at }) => lineOf(findSource(at))))
   const untested = ['README.md', ...filesIn('docs/guide'), ...filesIn('docs/reference')]
-    .filter((path) => path !== TESTING_GUIDE)
+    .filter((path) => !TESTING_PAGES.has(path))
     .flatMap(sourcesIn)
     .filter(({ code }) => HANDLER_CODE.test(code))
     .map(lineOf)

@@ -23,7 +23,7 @@ const MAX_DURATION_MS = 400 * 86_400_000
 // While jobs are running or due, the clock moves in short steps, which grow while nothing starts.
 const BUSY_STEP_MS = { min: 100, max: 5_000 }
 // An idle worker skips ahead, so that retries share statements. A backoff can end late by this much.
-const IDLE_STEP_MS = { down: 180_000, up: 900_000 }
+const IDLE_STEP_MS = { down: 300_000, up: 1_800_000 }
 
 const unrelated = defineJob('unrelated')
 
@@ -80,19 +80,23 @@ async function play(simulation: Simulation, provider: Provider, traffic: Traffic
       rounds.shift()
       const round = LAST_ROUND - rounds.length
       await Promise.all(SUBJECTS.map(async (subject) => traffic.repeat?.(subject, round)))
+      await settle()
     }
     if (now - probe.enqueuedAt > MAX_WAIT_MS) {
       if (probe.isWaiting) throw new Error(`an unrelated job waited over ${MAX_WAIT_MS} ms`)
       probe = { enqueuedAt: now, isWaiting: true }
       await mill.enqueue(unrelated)
+      await settle()
     }
-    await settle()
 
     const { runningSince, dueAt } = await readBacklog(simulation)
     const isRunning = runningSince !== null
     if (!isRunning && dueAt === null && rounds.length === 0) break
     if (elapsed > MAX_DURATION_MS) throw new Error('some jobs never ended')
-    const idleStep = Math.min(1_000 + elapsed, IDLE_STEP_MS[elapsed < OUTAGE_MS ? 'down' : 'up'])
+    const idleStep = Math.min(
+      5_000 + 2 * elapsed,
+      IDLE_STEP_MS[elapsed < OUTAGE_MS ? 'down' : 'up'],
+    )
     const untilDue = (dueAt ?? Infinity) - now
     const isBusy = isRunning || untilDue <= 0
     const hasProgressed = runningSince === now || provider.requests > requests
