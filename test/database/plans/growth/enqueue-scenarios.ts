@@ -15,6 +15,12 @@ const merged = defineJob('merged', {
 })
 const independent = defineJob('independent', { input, dedup: key, merge: 'independent' })
 const rerun = defineJob('rerun', { input, dedup: { key, scope: 'live', rerun: true } })
+const kept = defineJob('kept', {
+  input,
+  carry: { page: 0 },
+  dedup: { key, scope: 'live', rerun: true },
+  merge: 'keep',
+})
 const throttled = defineJob('throttled', { input, dedup: { key, throttle: '1m' } })
 const recorded = defineJob('recorded', { input, dedup: { key, scope: 'record' } })
 const debounced = defineJob('debounced', { input, dedup: { key, debounce: '1s' } })
@@ -78,6 +84,15 @@ export const ENQUEUE_SCENARIOS: Scenarios = {
     await advance(1_000)
     running.open()
     await drained()
+  },
+
+  async 'a rerun behind a saved carry'({ mill }) {
+    await mill.enqueue(kept, 1)
+    for (const handle of await mill.claim({ kinds: [kept] })) {
+      handle.carry.page = 1
+      await handle.retry()
+    }
+    await mill.enqueue(kept, 1)
   },
 
   async 'an overtaken job'({ mill }) {
