@@ -4,6 +4,7 @@ import type { Case, Program } from './case.ts'
 
 const RERUN = { key: 'a', scope: 'live', rerun: true } as const
 const mail = defineJob('mail', { input: typed<number>() })
+const optionsOf = (n: number) => ({ id: `01JXQ00000000000000000000${n}` })
 const sendMails = defineHandlers().handle(mail, () => {})
 
 /** Enqueues two inputs during an outage, and one after it. Returns those that were stored. */
@@ -117,7 +118,6 @@ export const CLIENT_CASES: readonly Case[] = [
     title: 'two inputs',
     advice: 'Pass a function',
     program: onTestMill(async (mill, isRewritten) => {
-      const optionsOf = (n: number) => ({ id: `01JXQ00000000000000000000${n}` })
       await mill.enqueueMany(mail, [1, 2], isRewritten ? optionsOf : optionsOf(1))
       return (await mill.drain(sendMails)).length
     }),
