@@ -80,6 +80,12 @@ groups:
         labels: { severity: page }
         annotations:
           summary: '{{ with $labels.member }}{{ . }}: {{ end }}Many runs of {{ $labels.kind }} fail'
+      - alert: MillracePatchMissing
+        expr: millrace_findings{rule="patch-missing"}
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: '{{ with $labels.member }}{{ . }}: {{ end }}Workflows of {{ $labels.kind }} wait for code that has their patch'
       - alert: MillraceJobsDied
         expr: millrace_findings{rule="jobs-died"}
         labels: { severity: ticket }

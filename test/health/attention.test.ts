@@ -45,6 +45,7 @@ function facts(
     resettingSchedules: [],
     unhandledSchedules: [],
     laggingConsumers: [],
+    missingPatches: [],
     outlivedLocks: [],
     commitDelays: [],
     isCoordinatorDown: false,
@@ -274,7 +275,14 @@ test.each<readonly [what: string, facts: Facts, expected: readonly string[]]>([
     'a consumer that stopped',
     facts({
       laggingConsumers: [
-        { has_reader: false, stream: 'orders', consumer: 'c', lag: 10_001, unread_since: 0 },
+        {
+          has_reader: false,
+          stream: 'orders',
+          consumer: 'c',
+          lag: 10_001,
+          saved: 0,
+          unread_since: 0,
+        },
       ],
     }),
     ['consumer-stopped orders'],

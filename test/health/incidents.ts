@@ -144,7 +144,11 @@ async function workOff({ mill }: Scene): Promise<void> {
   await mill.drain(works)
 }
 
-type LocalRule = Exclude<Rule, 'commit-pending' | 'coordinator-down'>
+// The other rules are tested with their features.
+type LocalRule = Exclude<
+  Rule,
+  'commit-pending' | 'coordinator-down' | 'patch-missing' | 'consumer-stuck'
+>
 /** An incident for each rule. Those that need a cluster are in test/citus. */
 export const INCIDENTS: Readonly<Record<LocalRule, Incident>> = {
   'no-worker': {

@@ -76,10 +76,13 @@ export interface Facts extends RunFacts {
   /** The schedules of kinds that have due jobs and no handler. */
   readonly unhandledSchedules: readonly KindScheduleRow[]
   readonly haltedKeys: readonly HaltedRow[]
-  readonly laggingConsumers: readonly LaggingConsumerRow[]
+  readonly laggingConsumers: readonly LaggingConsumer[]
+  readonly missingPatches: readonly failures.MissingPatchRow[]
   readonly lostRuns: LostRunsRow | null
   readonly expiredLeases: { readonly leases: number; readonly since: number | null }
 }
+
+type LaggingConsumer = LaggingConsumerRow & { readonly isStuck?: true }
 
 const MINUTE = 60_000
 
@@ -96,6 +99,8 @@ const MAX_STEADY_BACKLOG = 1_000
  */
 const RECENT_WINDOW_MS = 4 * MINUTE
 const LOST_RUNS_WINDOW_MS = 10 * MINUTE
+// Twice the longest backoff of a job whose patch is missing.
+const PATCH_WINDOW_MS = 10 * MINUTE
 const BACKLOG_WINDOW_MS = 15 * MINUTE
 const RECENT_WAITS_MS = 15 * MINUTE
 const RUNS_WINDOW_MS = 60 * MINUTE
@@ -121,12 +126,7 @@ export function areMany(due: readonly DueRow[]): boolean {
 /** Every statement here is bounded, so it is safe to run with millions of jobs. */
 export async function readFacts(
   runner: Runner,
-  {
-    clock,
-    namespace,
-    barrier,
-    distribution,
-  }: Pick<Executor, 'clock' | 'namespace' | 'barrier' | 'distribution'>,
+  { clock, namespace, barrier, distribution, origin }: Executor,
 ): Promise<Facts> {
   const now = clock.now()
   const ago = (ms: number): string => instantText(now - ms)
@@ -159,8 +159,28 @@ export async function readFacts(
     isCoordinatorDown: (await distribution?.isCoordinatorUp()) === false,
     lateSchedules: late,
     haltedKeys: halted,
-    laggingConsumers: lagging,
+    laggingConsumers: trackOffsets(origin, lagging, now),
   }
+}
+
+// The database does not record when an offset last advanced, so each client remembers when it first saw it.
+const offsetsSeenAt = new WeakMap<object, ReadonlyMap<string, number>>()
+const offsetKey = (row: LaggingConsumerRow): string =>
+  JSON.stringify([row.stream, row.consumer, row.saved])
+
+/** Keeps a running consumer with a small lag only if its offset has not advanced for a minute. */
+function trackOffsets(
+  client: object,
+  rows: readonly LaggingConsumerRow[],
+  now: number,
+): readonly LaggingConsumer[] {
+  const earlier = offsetsSeenAt.get(client)
+  const seenAt = (row: LaggingConsumerRow): number => earlier?.get(offsetKey(row)) ?? now
+  offsetsSeenAt.set(client, new Map(rows.map((row) => [offsetKey(row), seenAt(row)])))
+  return rows.flatMap((row) => {
+    if (!row.has_reader || row.lag > MAX_CONSUMER_LAG) return row
+    return now - seenAt(row) < MINUTE ? [] : { ...row, isStuck: true }
+  })
 }
 
 async function readQueueFacts(runner: Runner, now: number) {
@@ -256,6 +276,10 @@ async function readFailureFacts(runner: Runner, now: number) {
   return {
     runs,
     retrying: new Map(retrying.map(({ kind, jobs }) => [kind, jobs])),
+    missingPatches: await runner.run(failures.missingPatches, {
+      since: ago(PATCH_WINDOW_MS),
+      max_rows: MAX_FAILURES,
+    }),
     dead,
     failedSchedules,
     resettingSchedules,

@@ -70,6 +70,18 @@ function minutesText(ms: number): string {
   return ms < 60_000 ? 'less than a minute' : formatAge(ms - (ms % 60_000))
 }
 
+export function missingPatches({ command, missingPatches: rows }: Facts): readonly Finding[] {
+  return rows.map(({ kind, patch, job_id: job, jobs }) => ({
+    ...ofRule('patch-missing'),
+    level: 'error',
+    subject: kind,
+    job,
+    message: `${formatCount(jobs, 'job')} cannot continue, because the handler lacks the patch ${JSON.stringify(patch)}.`,
+    cure: `Deploy code that calls run.patched(${JSON.stringify(patch)}). To see one of the jobs: ${command('jobs show', [job])}`,
+    since: null,
+  }))
+}
+
 export function lostRuns({ command, lostRuns: row }: Facts): readonly Finding[] {
   if (row === null) return []
   const { lost, since, job_id: job, worker, is_stalled: isStalled } = row

@@ -26,10 +26,10 @@ export function haltedOutboxes({ now, command, haltedKeys }: Facts): readonly Fi
 export function laggingConsumers(facts: Facts): readonly Finding[] {
   const { now, command } = facts
   return facts.laggingConsumers.map(
-    ({ stream, consumer, lag, has_reader: hasReader, unread_since: since }) => {
+    ({ stream, consumer, lag, has_reader: hasReader, unread_since: since, isStuck }) => {
       const behind = `consumer ${consumer} has ${formatCount(lag, 'event')} to read${since === null ? '' : `, the first for ${formatAge(now - since)}`}`
       const offset = `To see its offset: ${command('streams offsets', [stream])}`
-      return {
+      const finding: Finding = {
         ...ofRule(hasReader ? 'consumer-behind' : 'consumer-stopped'),
         level: 'warning',
         subject: stream,
@@ -39,6 +39,10 @@ export function laggingConsumers(facts: Facts): readonly Finding[] {
           : `Start the program that calls mill.subscribe or mill.consume with as: ${JSON.stringify(consumer)}. ${offset}. If it is retired: ${command('streams remove-consumer', [stream, consumer])}`,
         since: since === null ? null : new Date(since),
       }
+      if (isStuck !== true) return finding
+      const message = `${behind}, and its offset does not advance.`
+      const cure = `Restart its process, and give its requests a timeout. ${offset}`
+      return { ...finding, ...ofRule('consumer-stuck'), message, cure }
     },
   )
 }

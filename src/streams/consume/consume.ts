@@ -1,3 +1,4 @@
+import { inTransaction } from '../../core/run-scope.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { forever, isOutage, withRetries } from '../../database/connections/with-retries.ts'
 import { DatabaseError, InvalidOptionError, LeaseLostError } from '../../errors.ts'
@@ -157,7 +158,9 @@ async function processBatch(batch: Batch, work: BatchWork): Promise<number> {
       if (savedOffset !== batch.startOffset) return savedOffset
       const startedAt = clock.now()
       return tryBatch(batch, work).catch((error: unknown) => {
-        const isLong = isConnectionLost(error) && clock.now() - startedAt >= setup.leaseMs
+        const wasIdle = property(error, 'sqlstate') === IDLE_TIMEOUT_CODE
+        const isLong =
+          isConnectionLost(error) && (wasIdle || clock.now() - startedAt >= setup.leaseMs)
         // The first time, the server may have restarted, or this process was suspended. The second
         // time, `fn` takes too long.
         if (isLong && (overruns += 1) > 1) throw batchTooLongError(setup, error)
@@ -178,7 +181,7 @@ async function tryBatch(batch: Batch, work: BatchWork): Promise<number> {
     const bounds = { leaseMs: setup.leaseMs, rollbackSignal, stop: setup.signal }
     await setup.transactions.run(bounds, async (tx, runner) => {
       hasStarted = true
-      if (batch.events.length > 0) await fn(batch.events, tx)
+      if (batch.events.length > 0) await inTransaction(runner, () => fn(batch.events, tx))
       lease.lost.throwIfAborted()
       const move = {
         ...consumerKey,
@@ -258,7 +261,7 @@ function batchTooLongError({ as, leaseMs }: ConsumeSetup, cause: unknown): Inval
   return new InvalidOptionError('lease', leaseMs, {
     text:
       `a batch of consumer ${JSON.stringify(as)} took longer, twice, and its transaction was lost: the server ends ` +
-      'a transaction that is idle for as long as the lease. Pass a longer lease, or a smaller limit.',
+      'a transaction that is idle for as long as the lease. Pass a longer lease, or a smaller limit. If a request hangs, give it a timeout.',
     cause,
   })
 }

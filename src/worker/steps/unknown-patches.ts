@@ -12,6 +12,9 @@ import type { ReadStepRow } from './step-statements.ts'
 // Longer than the queue holds an outcome behind a skipped one.
 const REPLAY_DELAY_MS = 2 * SKIP_DELAY_MS
 
+/** By error: the missing patch, and the number of runs since the job last recorded a step. */
+export const refusals: WeakMap<object, { patch: string; runs: number }> = new WeakMap()
+
 /** Rejects if a step of an unknown patch may have replaced this at-most-once step. */
 export async function assertNotReplaced(recorder: Recorder, step: Step): Promise<void> {
   const { log, queue } = recorder
@@ -23,7 +26,9 @@ export async function assertNotReplaced(recorder: Recorder, step: Step): Promise
     if (patch === undefined) return
     if (delivered === queue.delivered) {
       const rule = `the step ${describeValue(step.name)} is not started, because the job has recorded other steps after the patch ${describeValue(patch)}, which this handler lacks. A worker with the patch can continue the job. If you have removed the patch, restore its call of run.patched().`
-      throw new InvalidOptionError('atMostOnce', true, rule)
+      const error = new InvalidOptionError('atMostOnce', true, rule)
+      refusals.set(error, { patch, runs: Math.max(1, recorder.host.run - log.lastRun) })
+      throw error
     }
     delivered = queue.delivered
     await new Promise<void>((resolve) => void afterRealTime(REPLAY_DELAY_MS, resolve))

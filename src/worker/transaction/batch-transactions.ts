@@ -1,11 +1,12 @@
 import { untilAborted } from '../../core/async/wait.ts'
 import { createWarn } from '../../core/warn.ts'
+import type { Warn } from '../../core/warn.ts'
 import { createBorrowedTransaction } from '../../database/drivers/borrowed/borrowed.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { createConsumerGate } from './consumer-gate.ts'
 import type { ConsumerGate } from './consumer-gate.ts'
+import { withIdleTimeout } from './idle-timeout.ts'
 import { createIsolation } from './isolation.ts'
-import type { Isolation } from './isolation.ts'
 import { callWithTransaction } from './run-transaction.ts'
 import type { TransactionServices } from './settle-in-transaction.ts'
 import { createTransactionPool } from './transaction-pool.ts'
@@ -42,7 +43,7 @@ export function createBatchTransactions(
     of: (source, stream) =>
       source === undefined
         ? withGate(ownBatch(pool, services), executor)
-        : foreignBatch(source, executor, createIsolation(warn, 'consume()', stream)),
+        : foreignBatch(source, executor, { warn, stream }),
     close: pool.close,
   }
 }
@@ -74,36 +75,42 @@ function ownBatch(
   return {
     isForeign: false,
     run: (bounds, work) =>
-      pool.transaction(bounds, async (transaction, onSession) => {
-        const runner = executor.borrow(transaction)
-        const [session] = executor.engine.isSingleConnection
-          ? await runner.run(defaultPlans, {})
-          : await runner.run(boundTransaction, { idle_ms: String(Math.ceil(bounds.leaseMs)) })
-        onSession(session)
-        await executor.synchronizeClock(runner)
-        await untilAborted(
-          bounds.rollbackSignal,
-          callWithTransaction(transaction, services, (tx) => work(tx, runner)),
-        )
-      }),
+      pool.transaction(bounds, (opened, onSession) =>
+        withIdleTimeout(opened, bounds.leaseMs, async (transaction) => {
+          const runner = executor.borrow(transaction)
+          const [session] = executor.engine.isSingleConnection
+            ? await runner.run(defaultPlans, {})
+            : await runner.run(boundTransaction, { idle_ms: String(Math.ceil(bounds.leaseMs)) })
+          onSession(session)
+          await executor.synchronizeClock(runner)
+          await untilAborted(
+            bounds.rollbackSignal,
+            callWithTransaction(transaction, services, (tx) => work(tx, runner)),
+          )
+        }),
+      ),
   }
 }
 
 function foreignBatch(
   source: unknown,
   executor: TransactionServices['executor'],
-  isolation: Isolation,
+  { warn, stream }: { readonly warn: Warn; readonly stream: string },
 ): OpenBatch {
+  const isolation = createIsolation(warn, 'consume()', stream)
+  const overrun = `a batch of stream "${stream}" has run for a whole lease in your library's transaction, and blocks its consumer. Give its requests a timeout, or pass a longer lease.`
   return {
     isForeign: true,
-    async run(_bounds, work) {
+    async run({ leaseMs }, work) {
       await openOn(source, async (tx) => {
         const runner = executor.borrow(createBorrowedTransaction(tx, executor.namespace, executor))
         // The statement that moves the offset must see what was committed before it, whatever the
         // default level is.
         await isolation.enforce(runner)
         await executor.synchronizeClock(runner)
-        await work(tx, runner)
+        // It cannot be abandoned: after a rollback, a library may commit later statements of `tx` by themselves.
+        const cancelTimer = executor.clock.after(leaseMs, () => warn(overrun, { stream }))
+        await work(tx, runner).finally(cancelTimer)
       })
     },
   }
