@@ -9,12 +9,9 @@ import { LIBRARY_SCENARIOS } from './library-scenarios.ts'
 import { MIGRATION_SCENARIOS } from './migration-scenarios.ts'
 import { parseCode } from './parse.ts'
 import { runScenario } from './scenario.ts'
-import { filesIn, findSource, sourcesIn } from './sources.ts'
+import { filesIn, findSource, HANDLER_CODE, sourcesIn } from './sources.ts'
 import type { Location, Source } from './sources.ts'
 import { WORKFLOW_SCENARIOS } from './workflow-scenarios.ts'
-
-const HANDLER_CODE =
-  /\.(?:handle|handleMany|deliver|consume)[(<]|@(?:Handle|HandleMany|Deliver)\(|\brun\.\w+[(<]/
 
 const NOT_A_JOB = 'crashTest disturbs jobs, not the consumers of streams.'
 
