@@ -262,7 +262,7 @@ export const SAMPLES: readonly PlanSample[] = [
     'journal_asked',
   ]),
   hot(insertIndependentJobs, { asks: keyedRequests, ...requestTimes }, []),
-  hot(lookUpKeys, { asks: keyed(100), now }, [...KEY_LOOKUP, 'jobs_inputs']),
+  hot(lookUpKeys, { asks: keyed(100), now }, [...KEY_LOOKUP, 'jobs_inputs', 'journal_job']),
   {
     // The row itself is found by its physical location.
     ...hot(mergeIntoKeys, { merges, ...requestTimes }, [
