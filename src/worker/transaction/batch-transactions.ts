@@ -1,12 +1,12 @@
 import { untilAborted } from '../../core/async/wait.ts'
 import { createWarn } from '../../core/warn.ts'
-import type { Warn } from '../../core/warn.ts'
 import { createBorrowedTransaction } from '../../database/drivers/borrowed/borrowed.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { createConsumerGate } from './consumer-gate.ts'
 import type { ConsumerGate } from './consumer-gate.ts'
 import { withIdleTimeout } from './idle-timeout.ts'
 import { createIsolation } from './isolation.ts'
+import type { Isolation } from './isolation.ts'
 import { callWithTransaction } from './run-transaction.ts'
 import type { TransactionServices } from './settle-in-transaction.ts'
 import { createTransactionPool } from './transaction-pool.ts'
@@ -40,10 +40,21 @@ export function createBatchTransactions(
   const pool = createTransactionPool(executor)
   const warn = createWarn(executor)
   return {
-    of: (source, stream) =>
-      source === undefined
-        ? withGate(ownBatch(pool, services), executor)
-        : foreignBatch(source, executor, { warn, stream }),
+    of(source, stream) {
+      const batch =
+        source === undefined
+          ? withGate(ownBatch(pool, services), executor)
+          : foreignBatch(source, executor, createIsolation(warn, 'consume()', stream))
+      if (!batch.isForeign && !executor.engine.isSingleConnection) return batch
+      // No server ends these transactions, so a long batch may still commit.
+      const text = `a batch of stream "${stream}" has run for a whole lease, and blocks its consumer. Give its requests a timeout, or pass a longer lease.`
+      const run: OpenBatch['run'] = (bounds, work) =>
+        batch.run(bounds, (tx, runner) => {
+          const cancelTimer = executor.clock.after(bounds.leaseMs, () => warn(text, { stream }))
+          return work(tx, runner).finally(cancelTimer)
+        })
+      return { ...batch, run }
+    },
     close: pool.close,
   }
 }
@@ -75,10 +86,13 @@ function ownBatch(
   return {
     isForeign: false,
     run: (bounds, work) =>
-      pool.transaction(bounds, (opened, onSession) =>
-        withIdleTimeout(opened, bounds.leaseMs, async (transaction) => {
+      pool.transaction(bounds, (opened, onSession) => {
+        const { isSingleConnection } = executor.engine
+        return isSingleConnection ? runOn(opened) : withIdleTimeout(opened, bounds.leaseMs, runOn)
+
+        async function runOn(transaction: typeof opened): Promise<void> {
           const runner = executor.borrow(transaction)
-          const [session] = executor.engine.isSingleConnection
+          const [session] = isSingleConnection
             ? await runner.run(defaultPlans, {})
             : await runner.run(boundTransaction, { idle_ms: String(Math.ceil(bounds.leaseMs)) })
           onSession(session)
@@ -87,30 +101,26 @@ function ownBatch(
             bounds.rollbackSignal,
             callWithTransaction(transaction, services, (tx) => work(tx, runner)),
           )
-        }),
-      ),
+        }
+      }),
   }
 }
 
 function foreignBatch(
   source: unknown,
   executor: TransactionServices['executor'],
-  { warn, stream }: { readonly warn: Warn; readonly stream: string },
+  isolation: Isolation,
 ): OpenBatch {
-  const isolation = createIsolation(warn, 'consume()', stream)
-  const overrun = `a batch of stream "${stream}" has run for a whole lease in your library's transaction, and blocks its consumer. Give its requests a timeout, or pass a longer lease.`
   return {
     isForeign: true,
-    async run({ leaseMs }, work) {
+    async run(_bounds, work) {
       await openOn(source, async (tx) => {
         const runner = executor.borrow(createBorrowedTransaction(tx, executor.namespace, executor))
         // The statement that moves the offset must see what was committed before it, whatever the
         // default level is.
         await isolation.enforce(runner)
         await executor.synchronizeClock(runner)
-        // It cannot be abandoned: after a rollback, a library may commit later statements of `tx` by themselves.
-        const cancelTimer = executor.clock.after(leaseMs, () => warn(overrun, { stream }))
-        await work(tx, runner).finally(cancelTimer)
+        await work(tx, runner)
       })
     },
   }

@@ -6,7 +6,7 @@ import { DatabaseError } from '../../errors.ts'
 
 /**
  * Abandons `work` when its transaction has been idle for a lease. The server has ended the transaction by then, but a
- * function that hangs would never notice. The embedded database has no such timeout, and is rolled back by the rejection.
+ * function that hangs would never notice.
  */
 export function withIdleTimeout(
   transaction: Queryable,

@@ -34,12 +34,6 @@ test('a batch that hangs runs again, has its effect once, and cannot write later
   expect(await hangOnce(bench.mill)).toBe(1)
 })
 
-test('a batch that hangs runs again on an embedded database', SLOW, async () => {
-  await using database = await startPglite()
-  await using mill = await open(database, { migrate: 'auto', logger: false })
-  expect(await hangOnce(mill)).toBe(1)
-})
-
 test('a batch that hangs twice rejects, but a statement may outlast the lease', SLOW, async () => {
   await using bench = await setup()
   const { mill } = bench
@@ -53,25 +47,30 @@ test('a batch that hangs twice rejects, but a statement may outlast the lease', 
   expect(await mill.streams.consumers(orders)).toMatchObject([{ lag: 0 }])
 })
 
-test('a long batch in a library’s transaction is logged, and still commits', SLOW, async () => {
-  let log = ''
-  const warn = (...parts: unknown[]): void => void (log += JSON.stringify(parts))
-  const logger: Logger = { warn, error() {}, info() {}, debug() {} }
-  await using bench = await setup({ logger })
-  const { mill } = bench
-  await mill.publish(orders, { n: 1 })
-  const stop = new AbortController()
-  const transaction = await createPool()
-  await mill.consume(
-    orders,
-    { as: 'a', lease: '500ms', transaction, signal: stop.signal },
-    async () => {
-      await until(() => log.includes('blocks its consumer'))
-      stop.abort()
-    },
-  )
-  expect(await mill.streams.consumers(orders)).toMatchObject([{ lag: 0 }])
-})
+test.for(['a library’s', 'an embedded'])(
+  'a long batch in %s transaction is logged, and still commits',
+  SLOW,
+  async (type) => {
+    let log = ''
+    const warn = (...parts: unknown[]): void => void (log += JSON.stringify(parts))
+    const logger: Logger = { warn, error() {}, info() {}, debug() {} }
+    await using bench = await setup({ logger })
+    await using database = type === 'an embedded' ? await startPglite() : undefined
+    await using mill = database ? await open(database, { migrate: 'auto', logger }) : bench.mill
+    await mill.publish(orders, { n: 1 })
+    const stop = new AbortController()
+    const library = database ? {} : { transaction: await createPool() }
+    await mill.consume(
+      orders,
+      { as: 'a', lease: '500ms', ...library, signal: stop.signal },
+      async () => {
+        await until(() => log.includes('blocks its consumer'))
+        stop.abort()
+      },
+    )
+    expect(await mill.streams.consumers(orders)).toMatchObject([{ lag: 0 }])
+  },
+)
 
 test('a running consumer with old events is reported only while its offset does not advance', async () => {
   await using scene = await openScene()
