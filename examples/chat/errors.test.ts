@@ -17,8 +17,11 @@ const handlers = createHandlers({ model, tools: { refund } })
 
 await test('a lasting rate limit delays no other kind, and ends the answer', async () => {
   await using mill = await testMill()
-  const fetch = async () => new Response(null, { status: 429, headers: { 'retry-after': '3600' } })
-  const busy = createOpenAICompatible({ name: 'stub', baseURL: 'http://stub.invalid', fetch })
+  const busy = createOpenAICompatible({
+    name: 'stub',
+    baseURL: 'http://stub.invalid',
+    fetch: async () => new Response(null, { status: 429, headers: { 'retry-after': '3600' } }),
+  })
   const mail = defineJob('mail')
   const all = [
     createHandlers({ model: busy('stub'), tools: {} }),

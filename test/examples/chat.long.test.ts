@@ -89,11 +89,6 @@ describe.skipIf(hasNoBrowser)('the chat', () => {
   test('answers a picture of 200 kB, and reports a chat that is too large', async () => {
     const { page } = await ask('Hello')
     await assertAnswer(page, 'Ready', [HELP])
-    const picture = (bytes: number) => {
-      const url = `data:image/png;base64,${Buffer.alloc(bytes).toString('base64')}`
-      const parts = [{ type: 'file', mediaType: 'image/png', url }]
-      return { id: 'picture', messages: [{ id: 'question', role: 'user', parts }] }
-    }
     const route = new URL('/api/chat', page.url()).href
     const response = await page.request.post(route, { data: picture(200_000) })
     expect(await response.text()).toContain('"state":"completed"')
@@ -158,6 +153,12 @@ async function createGate(isHeld: boolean) {
       for (const response of waiting) response.end()
     },
   }
+}
+
+function picture(bytes: number) {
+  const url = `data:image/png;base64,${Buffer.alloc(bytes).toString('base64')}`
+  const parts = [{ type: 'file', mediaType: 'image/png', url }]
+  return { id: 'picture', messages: [{ id: 'question', role: 'user', parts }] }
 }
 
 function startServer(port = '0') {

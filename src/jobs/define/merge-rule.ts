@@ -38,13 +38,11 @@ export type MergeDecision<In, Carry> = 'keep' | 'replace' | 'independent' | Merg
  * import { defineJob, typed } from 'millrace'
  *
  * defineJob('recount', {
- *   input: typed<{ shop: string; products: string[] }>(),
- *   dedup: ({ shop }) => shop,
+ *   input: typed<{ shop: string; since: number }>(),
+ *   dedup: { key: ({ shop }) => shop, keepBackoff: true },
+ *   // Unlike a list of changes, this input does not grow during an outage.
  *   merge: (existing, incoming) => ({
- *     input: {
- *       shop: incoming.input.shop,
- *       products: [...existing.input.products, ...incoming.input.products],
- *     },
+ *     input: { ...incoming.input, since: Math.min(existing.input.since, incoming.input.since) },
  *   }),
  * })
  * ```
