@@ -78,6 +78,24 @@ test('each handler passes its crash test, on a database that the tests start and
   expect(existsSync(join(data, 'cluster/postmaster.pid'))).toBe(false)
 })
 
+test('the pool survives more failed begins than it has connections', async () => {
+  const { url, drop } = await freshDatabase()
+  onTestFinished(drop)
+  await (await open(url, { migrate: 'auto' })).close()
+  const program = `
+    const { db, mill } = await import('./src/db.ts')
+    for (let n = 0; n < 12; n += 1) {
+      db.$client.once('acquire', (client) => client.connection.stream.destroy())
+      await db.transaction(async () => console.log('began')).catch(() => {})
+    }
+    await db.transaction(async () => console.log('works'))
+    await Promise.all([db.$client.end(), mill.close()])`
+  const env = { ...process.env, DATABASE_URL: url, APP_ENV: 'test' }
+  const args = ['--import=tsx', '--input-type=module', '--eval', program]
+  const options = { cwd: project.folder, env, timeout: 60_000 }
+  expect((await promisify(execFile)(process.execPath, args, options)).stdout).toBe('works\n')
+})
+
 test('the dev script starts a database, rejects bad requests, reloads, and stops everything', async () => {
   vi.stubEnv('PGPORT', String(await freePort()))
   const data = join(project.folder, 'data')

@@ -25,7 +25,7 @@ export async function assertNotReplaced(recorder: Recorder, step: Step): Promise
     const patch = skippedPatch(log, (row) => isRecord(row) && !isSkippedByCarry(row))
     if (patch === undefined) return
     if (delivered === queue.delivered) {
-      const rule = `the step ${describeValue(step.name)} is not started, because the job has recorded other steps after the patch ${describeValue(patch)}, which this handler lacks. A worker with the patch can continue the job. If you have removed the patch, restore its call of run.patched().`
+      const rule = `the step ${describeValue(step.name)} is not started, because the job has recorded other steps after the patch ${describeValue(patch)}, which this handler lacks. Keep this option: a worker with the patch can continue the job. If you have removed the patch, restore its call of run.patched().`
       const error = new InvalidOptionError('atMostOnce', true, rule)
       refusals.set(error, { patch, runs: Math.max(1, recorder.host.run - log.lastRun) })
       throw error

@@ -60,7 +60,7 @@ export function cureOf(sqlstate: string, statement: string | null = null): strin
     return 'Check the names in your statement, and the search_path of the role.'
   // PgBouncer has one code for every failed login.
   if (statement === null && sqlstate === '08P01')
-    return 'Check the user, password and database name. If you connect through a pooler, see its log: it rejects what it does not support, and every login while its server is down.'
+    return 'Check the user, password and database name. If you connect through a pooler, see its log: its server may be down, or it may not support a setting.'
   const known = CURES.find(([prefix]) => sqlstate.startsWith(prefix))
   if (known !== undefined) return known[1]
   if (isRetryable(sqlstate)) return 'The same call may succeed if it is retried.'
