@@ -1,4 +1,4 @@
-import { hostname } from 'node:os'
+import { processName } from '../core/process-name.ts'
 import { toPlainArrayLiteral } from '../core/array-literal.ts'
 import { instantText } from '../core/time/instant-text.ts'
 import type { Executor, Lane } from '../database/connections/executor.ts'
@@ -45,7 +45,7 @@ export function createLockTable({
 }: LockTableOptions): LockTable {
   const { clock, aheadMs } = executor
   const lane = (): Lane => executor.lane('lock')
-  const owner = `${hostname()}:${process.pid}`
+  const owner = processName()
   return {
     async take({ name, holder, ttlMs }, waiting) {
       const connection = lane()

@@ -1,4 +1,4 @@
-import { hostname } from 'node:os'
+import { processName } from '../core/process-name.ts'
 import { FLEET_WORKER } from '../core/contracts/stored-markers.ts'
 import type { JobTracing } from '../core/contracts/tracing.ts'
 import type { Executor, Runner } from '../database/connections/executor.ts'
@@ -59,7 +59,7 @@ export type Shared<Key extends keyof SharedValues> = Pick<SharedValues, Key>
 
 /** The name of a worker: human-readable and unique. */
 export function workerId(random: string, isInFleet = false): string {
-  return `${hostname()}:${process.pid}:${isInFleet ? FLEET_WORKER : ''}${random}`
+  return `${processName()}:${isInFleet ? FLEET_WORKER : ''}${random}`
 }
 
 export function isFleetWorker(id: string): boolean {

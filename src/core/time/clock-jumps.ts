@@ -44,7 +44,7 @@ export function confirmedTime(now: number, aheadMs: number): number {
 
 /** What the machine's own clock shows. */
 export interface MachineClock {
-  /** The machine's time at the zero of monotonic time, read when the process started. */
+  /** The machine's time at the zero of monotonic time, read when the process started, plus its sleep since. */
   readonly origin: number
   /** Grows while the machine sleeps, by that time in milliseconds. */
   readonly slept: () => number

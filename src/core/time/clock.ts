@@ -117,6 +117,7 @@ const TICK_MS = 1_000
 // Read when the package is loaded. Later, the same misconfiguration that changes the server's clock
 // may also change the machine's, and tests replace it.
 const ORIGIN = Date.now() - performance.now()
+const SLEPT_AT_ORIGIN = slept()
 
 /** What the clock of this machine shows, for comparing it with the server's. */
 export function machineTime(): number {
@@ -124,7 +125,7 @@ export function machineTime(): number {
 }
 
 export function createDatabaseClock(
-  origin: number = ORIGIN,
+  origin: number = ORIGIN + Math.max(0, slept() - SLEPT_AT_ORIGIN),
   machine: Machine = MACHINE,
 ): DatabaseClock {
   const samples: ClockSample[] = []
@@ -252,7 +253,12 @@ export function createDatabaseClock(
 
 /** How long the machine has slept. Its uptime includes sleep, monotonic time does not. */
 function slept(): number {
-  return os.uptime() * 1_000 - performance.now()
+  try {
+    return os.uptime() * 1_000 - performance.now()
+  } catch {
+    // A sandbox may deny the uptime. It only confirms a jump of the clock sooner.
+    return 0
+  }
 }
 
 /** The most exact sample, which is the one with the shortest round trip (Cristian's algorithm). */
