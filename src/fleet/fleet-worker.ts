@@ -1,3 +1,4 @@
+import { anySignal } from '../core/async/signals.ts'
 import { Client } from '../client.ts'
 import type { FleetContext } from '../core/contracts/fleet-context.ts'
 import { createId } from '../core/id.ts'
@@ -133,11 +134,12 @@ function startMembers(
       counts = new Map(live().map((member) => [member, member.started.control.startedRuns()]))
       const checks = live()
         .filter((member) => !errors.has(member))
-        .map((member) =>
-          member.started.control
-            .untilIdle(AbortSignal.any([signal, member.stopping]))
-            .catch((error: unknown) => errors.set(member, error)),
-        )
+        .map(async (member) => {
+          using stop = anySignal([signal, member.stopping])
+          await member.started.control
+            .untilIdle(stop)
+            .catch((error: unknown) => errors.set(member, error))
+        })
       await Promise.all(checks)
       if (signal.aborted) return
       // Runs that started before the first round may have ended during it.

@@ -1,5 +1,5 @@
 import type { WhenPrepared } from '../core/async/call-order.ts'
-import { createSharedController } from '../core/async/signals.ts'
+import { anySignal, createSharedController } from '../core/async/signals.ts'
 import type { EventProducer, StreamDefinition } from '../core/contracts/event-producer.ts'
 import type { Documents } from '../core/json-text.ts'
 import { pauseBriefly, rejectClosed, throwClosed } from '../core/async/closed.ts'
@@ -101,8 +101,7 @@ export function createStreamService(options: StreamServiceOptions): StreamServic
     if (closed.signal.aborted) return rejectClosed()
     const { signal } = setup
     if (signal?.aborted === true) await pauseBriefly()
-    const combinedSignal =
-      signal === undefined ? closed.signal : AbortSignal.any([signal, closed.signal])
+    using combinedSignal = anySignal([signal, closed.signal])
     const transactions = options.transactions.of(readerOptions.transaction, setup.stream.name)
     const { cutOff } = executor.closing
     const work = consumeEvents(

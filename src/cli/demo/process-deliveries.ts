@@ -1,4 +1,5 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
+import { anySignal } from '../../core/async/signals.ts'
 import type { Mill, Transaction } from '../../index.ts'
 import { ACTIVITIES } from './activities.ts'
 import type { Application } from './application.ts'
@@ -70,7 +71,7 @@ async function arriveAndWatch(
 ): Promise<void> {
   const { application, schemas } = parts
   const failed = new AbortController()
-  const signal = AbortSignal.any([parts.signal, failed.signal])
+  const signal = anySignal([parts.signal, failed.signal])
   let arrived = 0
   projection.ended.catch(() => failed.abort())
   const arriving = arriveAll().catch((error: unknown) => {

@@ -1,4 +1,4 @@
-import { createSharedController } from './signals.ts'
+import { anySignal, createSharedController } from './signals.ts'
 import type { Clock } from '../time/clock.ts'
 import { createPendingWork } from './pending-work.ts'
 import type { PendingWork } from './pending-work.ts'
@@ -39,7 +39,7 @@ export function createClosing(clock: Clock, reason: () => Error): Closing {
   let onEnd: (() => void) | undefined
 
   async function waitAfterCutOff(finished: AbortSignal): Promise<void> {
-    await aborted(AbortSignal.any([cut.signal, finished]))
+    await aborted(anySignal([cut.signal, finished]))
     await wait(clock, ROLLBACK_TIMEOUT_MS, finished)
   }
 

@@ -7,10 +7,40 @@ export function createSharedController(): AbortController {
   return controller
 }
 
+// A source has one listener for all its dependents, because Node warns about more than ten on a caller's signal.
+const dependents = new WeakMap<AbortSignal, Set<(reason: unknown) => void>>()
+
+function abortDependents(this: AbortSignal): void {
+  for (const abort of dependents.get(this) ?? []) abort(this.reason)
+}
+
 /**
- * Calls `listener` once, as soon as one of the signals is aborted. Returns a function that unsubscribes.
- * `AbortSignal.any` cannot do that, and on Node 20 it leaks memory in a signal that lives long.
+ * Replaces `AbortSignal.any`. On Node 20, that keeps a signal with a listener forever, and leaks memory in
+ * each source that lives long. Dispose of the result, unless its sources end with it or it is always aborted.
  */
+export function anySignal(signals: readonly (AbortSignal | undefined)[]): AbortSignal & Disposable {
+  const sources = signals.filter((source) => source !== undefined)
+  const controller = new AbortController()
+  function dispose(): void {
+    for (const source of sources) {
+      dependents.get(source)?.delete(abort)
+      if (dependents.get(source)?.size === 0) source.removeEventListener('abort', abortDependents)
+    }
+  }
+  function abort(reason: unknown): void {
+    dispose()
+    controller.abort(reason)
+  }
+  for (const source of sources) {
+    dependents.set(source, (dependents.get(source) ?? new Set()).add(abort))
+    source.addEventListener('abort', abortDependents)
+  }
+  const first = sources.find(({ aborted }) => aborted)
+  if (first !== undefined) abort(first.reason)
+  return Object.assign(controller.signal, { [Symbol.dispose]: dispose })
+}
+
+/** Calls `listener` once, as soon as one of the signals is aborted. Returns a function that unsubscribes. */
 export function onAbort(
   signals: readonly AbortSignal[],
   listener: (reason: unknown) => void,

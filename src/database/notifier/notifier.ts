@@ -1,3 +1,4 @@
+import { anySignal } from '../../core/async/signals.ts'
 import { createId } from '../../core/id.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import { notice } from '../../core/contracts/telemetry.ts'
@@ -232,8 +233,8 @@ class ListeningNotifier implements Notifier {
 
   async #hasArrived(stage: AbortSignal): Promise<boolean> {
     const { signal } = this.#arrival
-    if (!signal.aborted)
-      await wait(this.#options.clock, PROBE_TIMEOUT_MS, AbortSignal.any([signal, stage]))
+    using either = anySignal([signal, stage])
+    if (!signal.aborted) await wait(this.#options.clock, PROBE_TIMEOUT_MS, either)
     return signal.aborted
   }
 

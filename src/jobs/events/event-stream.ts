@@ -1,3 +1,4 @@
+import { anySignal } from '../../core/async/signals.ts'
 import { checkOptions } from '../../core/options.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import { pauseBriefly } from '../../core/async/closed.ts'
@@ -44,10 +45,7 @@ export async function* createEventStream(
   { clock, notifier, closing }: EventsContext,
 ): AsyncGenerator<JobNews, void> {
   checkOptions('events()', options, ['signal'])
-  const signal = AbortSignal.any([
-    closing,
-    ...(options.signal === undefined ? [] : [options.signal]),
-  ])
+  using signal = anySignal([closing, options.signal])
   if (signal.aborted) await pauseBriefly()
   const sleeper = createSleeper(clock)
   const source = notifier()

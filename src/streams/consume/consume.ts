@@ -1,3 +1,4 @@
+import { anySignal } from '../../core/async/signals.ts'
 import { inTransaction } from '../../core/run-scope.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { forever, isOutage, withRetries } from '../../database/connections/with-retries.ts'
@@ -71,9 +72,7 @@ async function consumeWhileHeld(work: Work): Promise<void> {
   const { setup, parts } = work
   const reader = await openConsumerReader(setup, parts, setup.signal)
   if (reader === null) return
-  // Created once for all batches, because some versions of Node do not collect combined signals of
-  // long-lived ones.
-  const rollbackSignal = AbortSignal.any([reader.lease.lost, setup.cutOff])
+  using rollbackSignal = anySignal([reader.lease.lost, setup.cutOff])
   try {
     await consumeBatches(reader, { ...work, rollbackSignal })
   } catch (error) {

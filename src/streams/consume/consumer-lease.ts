@@ -1,3 +1,4 @@
+import { anySignal } from '../../core/async/signals.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import { runDetached } from '../../core/async/run-detached.ts'
 import { createSleeper, wait } from '../../core/async/wait.ts'
@@ -235,7 +236,8 @@ function createLease(
       for (let pause = MIN_WAIT_MS; isExpired() && !signal.aborted; pause = MIN_WAIT_MS * 4) {
         await withRetries({ clock, until: forever, isTransient: isOutage, signal, onFailure }, save)
         lost.signal.throwIfAborted()
-        if (isExpired()) await wait(clock, pause, AbortSignal.any([signal, lost.signal]))
+        using stop = anySignal([signal, lost.signal])
+        if (isExpired()) await wait(clock, pause, stop)
       }
       lost.signal.throwIfAborted()
     },

@@ -1,3 +1,4 @@
+import { anySignal } from '../../core/async/signals.ts'
 import type { StreamDefinition } from '../../core/contracts/event-producer.ts'
 import type { Executor } from '../../database/connections/executor.ts'
 import { forever, isOutage, withRetries } from '../../database/connections/with-retries.ts'
@@ -77,7 +78,7 @@ export async function openConsumerReader(
   }
   const lease = await takeWhenFree(consumer, signal)
   if (lease === null) return null
-  const combinedSignal = AbortSignal.any([signal, lease.lost])
+  const combinedSignal = anySignal([signal, lease.lost])
   const runner = (): ReturnType<Executor['lane']> => executor.lane('read events')
   try {
     const retryOptions = {
@@ -106,8 +107,10 @@ export async function openConsumerReader(
       options,
       events: createFeed({ ...feedOptions, signal: combinedSignal }),
       position,
+      signal: combinedSignal,
     })
   } catch (error) {
+    combinedSignal[Symbol.dispose]()
     await lease.release()
     throw error
   }
@@ -134,9 +137,16 @@ interface ReaderState {
   readonly options: ConsumerReaderOptions
   readonly events: Feed
   readonly position: number | null
+  readonly signal: Disposable
 }
 
-function createReader({ lease, options, events, position: start }: ReaderState): ConsumerReader {
+function createReader({
+  lease,
+  options,
+  events,
+  signal,
+  position: start,
+}: ReaderState): ConsumerReader {
   // A consumer that begins at the first existing event has missed none.
   let isFresh = start === null
   let position = start ?? 0
@@ -160,6 +170,7 @@ function createReader({ lease, options, events, position: start }: ReaderState):
     },
     async close() {
       events[Symbol.dispose]()
+      signal[Symbol.dispose]()
       await lease.release()
     },
   }

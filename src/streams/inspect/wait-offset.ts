@@ -1,3 +1,4 @@
+import { anySignal } from '../../core/async/signals.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import { rejectClosed } from '../../core/async/closed.ts'
 import type { Executor } from '../../database/connections/executor.ts'
@@ -28,18 +29,14 @@ export async function waitForOffset(
   using wakeup = streamWakeups.subscribe((hint) => {
     return hint.type === 'resync' || ('stream' in hint && hint.stream === event.stream)
   })
-  const combinedSignal = signal === undefined ? closed : AbortSignal.any([signal, closed])
+  using combinedSignal = anySignal([signal, closed])
   combinedSignal.addEventListener('abort', wakeup.wake)
-  try {
-    for (;;) {
-      signal?.throwIfAborted()
-      if (closed.aborted) return await rejectClosed()
-      const offset = await findOffset()
-      if (offset !== undefined) return offset
-      await wakeup.sleep(POLL_INTERVAL_MS)
-    }
-  } finally {
-    combinedSignal.removeEventListener('abort', wakeup.wake)
+  for (;;) {
+    signal?.throwIfAborted()
+    if (closed.aborted) return await rejectClosed()
+    const offset = await findOffset()
+    if (offset !== undefined) return offset
+    await wakeup.sleep(POLL_INTERVAL_MS)
   }
 
   async function findOffset(): Promise<number | undefined> {

@@ -6,7 +6,7 @@ import { checkDuration } from '../../../core/time/duration.ts'
 import type { Duration } from '../../../core/time/duration.ts'
 import { isId } from '../../../core/id.ts'
 import { runDetached } from '../../../core/async/run-detached.ts'
-import { untilAborted } from '../../../core/async/signals.ts'
+import { anySignal, untilAborted } from '../../../core/async/signals.ts'
 import { createSleeper, wait } from '../../../core/async/wait.ts'
 import type { Warn } from '../../../core/warn.ts'
 import type { Runner } from '../../../database/connections/executor.ts'
@@ -81,8 +81,7 @@ export async function waitUntil<T>(
   const cancelTimeout =
     timeoutMs === null ? undefined : clock.after(timeoutMs, () => timeout.abort())
   const { signal } = options
-  const abortOrTimeout =
-    signal === undefined ? timeout.signal : AbortSignal.any([timeout.signal, signal])
+  using abortOrTimeout = anySignal([timeout.signal, signal])
   const createTimeoutError = (): Error => timeoutError(id, timeoutMs ?? 0, step)
   try {
     for (;;) {
