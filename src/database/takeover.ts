@@ -1,6 +1,7 @@
+import { createWarn } from '../core/warn.ts'
 import type { Executor } from './connections/executor.ts'
 import { wasStoppedAt } from './drivers/pglite/exit-log.ts'
-import { embeddedDirectory } from './drivers/pglite/pglite.ts'
+import { embeddedDirectory, PgliteEngine } from './drivers/pglite/pglite.ts'
 import { NOW, unlistedStatement } from './statement.ts'
 
 // Only one client at a time can open an embedded directory. So whatever is held when it starts belongs
@@ -24,17 +25,22 @@ const found = new WeakMap<Executor, Set<FormerWorker>>()
 
 /**
  * Releases what earlier processes held in an embedded directory, and notes their leases. Recovery moves those jobs
- * when the first worker or manual claim starts, so a client that only reads changes no job.
+ * when the first worker or manual claim starts, so a client that only reads changes no job. Then starts maintenance.
  */
 export async function takeOverDirectory(executor: Executor): Promise<void> {
   const directory = embeddedDirectory(executor.engine)
-  if (directory === undefined) return
+  if (directory === undefined) return startMaintenance(executor)
   const rows = await executor.lane('enqueue').run(takeOver, {})
   const endedBy = executor.clock.now()
   const workers = rows.map(({ worker, instants, started_at }) => {
     return { worker, instants, endedBy, wasStopped: wasStoppedAt(directory, started_at) }
   })
   found.set(executor, new Set(workers))
+  await startMaintenance(executor)
+}
+
+async function startMaintenance({ engine, namespace, ...client }: Executor): Promise<void> {
+  if (engine instanceof PgliteEngine) await engine.maintain(namespace, createWarn(client))
 }
 
 /** Shared by all workers of a client. Recovery deletes an entry when it has moved its jobs. */

@@ -169,6 +169,9 @@ export async function checkDeadRows({
           since: null,
         }))
   const bloated = rows.filter(({ dead, live }) => dead >= limits.deadRows && dead > live)
+  const upkeep = executor.engine.isSingleConnection
+    ? 'PGlite has no autovacuum: clients that write vacuum the job tables'
+    : 'autovacuum keeps up with the busy tables'
   return {
     findings: [
       ...off,
@@ -181,6 +184,6 @@ export async function checkDeadRows({
         since: null,
       })),
     ],
-    passed: off.length + bloated.length === 0 ? ['autovacuum keeps up with the busy tables'] : [],
+    passed: off.length + bloated.length === 0 ? [upkeep] : [],
   }
 }

@@ -1,10 +1,13 @@
+import type { Warn } from '../../../core/warn.ts'
 import { clientError } from '../../../errors.ts'
 import type { Engine, ListenHandlers, Listening, Session, SessionOptions } from '../../database.ts'
+import type { Namespace } from '../../namespace.ts'
 import {
   openPgliteConnection,
   type PgliteConnection,
   type PgliteTarget,
 } from './pglite-connection.ts'
+import { createMaintenance, type Maintenance } from './maintenance.ts'
 import { listenOnPglite } from './pglite-listening.ts'
 import { createSession } from '../session.ts'
 
@@ -16,8 +19,6 @@ import { createSession } from '../session.ts'
  *
  * On the caller's instance each turn is a transaction of PGlite, so it never runs inside the
  * caller's. Settings are applied with `set local`, so they do not affect the caller's statements.
- * Statements that cannot run in a transaction, such as `vacuum`, therefore work only on an instance
- * that Millrace owns.
  */
 export function createPgliteEngine(target: PgliteTarget): Engine {
   return new PgliteEngine(target)
@@ -28,12 +29,14 @@ export function embeddedDirectory(engine: Engine): string | undefined {
   return engine instanceof PgliteEngine ? engine.directory : undefined
 }
 
-class PgliteEngine implements Engine {
+export class PgliteEngine implements Engine {
   readonly driver = 'pglite'
   readonly isSingleConnection = true
   readonly directory: string | undefined
   readonly #target: PgliteTarget
   #connection: Promise<PgliteConnection> | undefined
+  readonly #namespaces = new Map<string, Namespace>()
+  #maintenance: Maintenance | undefined
   #closing: Promise<void> | undefined
 
   constructor(target: PgliteTarget) {
@@ -47,9 +50,16 @@ class PgliteEngine implements Engine {
     return startedWithTables
   }
 
+  async maintain(namespace: Namespace, warn: Warn): Promise<void> {
+    this.#namespaces.set(namespace.channel, namespace)
+    this.#maintenance ??= await createMaintenance(await this.#connected(), this.#namespaces, warn)
+  }
+
   async connect(_options: SessionOptions): Promise<Session> {
     const { wire, runExclusive } = await this.#connected()
-    return createSession(wire, { runExclusive, timeoutMs: Number.POSITIVE_INFINITY })
+    const turn: typeof runExclusive = (work) =>
+      runExclusive(work).finally(this.#maintenance?.startIfDue)
+    return createSession(wire, { runExclusive: turn, timeoutMs: Number.POSITIVE_INFINITY })
   }
 
   async listen(channel: string, handlers: ListenHandlers): Promise<Listening> {
@@ -57,8 +67,9 @@ class PgliteEngine implements Engine {
   }
 
   close(): Promise<void> {
-    this.#closing ??=
-      this.#connection?.then((connection) => connection.close()) ?? Promise.resolve()
+    this.#closing ??= Promise.all([this.#connection, this.#maintenance?.finish()]).then(
+      ([connection]) => connection?.close(),
+    )
     return this.#closing
   }
 
