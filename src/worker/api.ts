@@ -2,10 +2,12 @@ import { pendingShutdowns } from '../core/async/closing.ts'
 import type { Duration } from '../core/time/duration.ts'
 import { checkDuration } from '../core/time/duration.ts'
 import { runDetached } from '../core/async/run-detached.ts'
+import { untilAborted } from '../core/async/signals.ts'
 import type { OutboxDefinition } from '../core/contracts/message-producer.ts'
 import { pauseBriefly, rejectClosed } from '../core/async/closed.ts'
 import { createWarn } from '../core/warn.ts'
 import type { Warn } from '../core/warn.ts'
+import { directoryLockOf } from '../database/drivers/pglite/pglite.ts'
 import { ClosedError, InvalidOptionError } from '../errors.ts'
 import type { JobKind, NameOf } from '../jobs/define/kind.ts'
 import type { JobAtWork } from './run/execution/active-run.ts'
@@ -118,7 +120,7 @@ export interface Worker<Names extends string = never> extends AsyncDisposable {
   stop(options?: { grace?: Duration | undefined }): Promise<void>
   /**
    * Runs the worker until `signal` aborts: calls `start`, then `stop`. Resolves when the running
-   * jobs have ended.
+   * jobs have ended. Stops and rejects if the client loses the lock of its embedded directory.
    *
    * With `until: 'idle'`, it fires the schedules that are due, and also stops when no job that it
    * could run is due. In that mode it rejects if the database keeps failing.
@@ -180,6 +182,7 @@ export class JobWorker implements Worker<string> {
   #isPaused = false
   #kinds: ReadonlyMap<string, HandledKind> = new Map()
   #runningWorker: StartedWorker | undefined
+  #lockLost: AbortSignal | undefined
   #stopping: Promise<void> | undefined
   #resolveEnd: () => void = () => undefined
   readonly #end: Promise<void>
@@ -254,6 +257,7 @@ export class JobWorker implements Worker<string> {
     if (this.#runningWorker !== undefined) return this.#runningWorker.published()
     const parts = this.#parts
     this.#warnOfOptions()
+    if (!('start' in parts)) this.#lockLost = directoryLockOf(parts.context().executor.engine)?.lost
     const setup = { ...setupOf(this.#options, this.#kinds), isPaused: this.#isPaused }
     this.#runningWorker =
       'start' in parts
@@ -321,8 +325,10 @@ export class JobWorker implements Worker<string> {
     try {
       await this.#start({ isOneOff: until === 'idle' })
       if (until === 'idle') await this.#stopWhenIdle()
-      await this.#end
-      await this.#stopping
+      await untilAborted(this.#end, this.#lockLost === undefined ? [] : [this.#lockLost])
+      // Without the lock no outcome can be recorded, so there is no grace period.
+      await (this.#stopping ?? this.stop({ grace: 0 }))
+      this.#lockLost?.throwIfAborted()
     } finally {
       signal?.removeEventListener('abort', stop)
     }

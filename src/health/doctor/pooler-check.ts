@@ -7,12 +7,22 @@ import type {
   Session,
   TransactionSession,
 } from '../../database/database.ts'
+import { directoryLockOf } from '../../database/drivers/pglite/pglite.ts'
 import { quoted } from '../../database/namespace.ts'
 import { DatabaseError } from '../../errors.ts'
 import type { Finding } from '../finding.ts'
 import type { CheckResult, CheckContext } from './check.ts'
 
 const NOTIFICATION_TIMEOUT_MS = 3_000
+
+const NO_KERNEL_LOCK: Finding = {
+  code: 'not-durable',
+  level: 'warning',
+  subject: null,
+  message: 'the directory has no kernel lock, so another container or thread can damage its data.',
+  cure: 'Use Node with addons allowed, or Bun 1.5 or later, and a local file system. For a bundle, install millrace next to it.',
+  since: null,
+}
 
 /**
  * Whether notifications arrive, and whether the connection leads to the server itself. Behind a pooler in
@@ -24,8 +34,11 @@ export async function checkPooler(
 ): Promise<CheckResult & { readonly isEmbedded?: boolean }> {
   const { executor, session } = context
   const { engine } = executor
-  if (engine.isSingleConnection)
-    return { isEmbedded: true, passed: ['the database is embedded: no network, no pooler'] }
+  if (engine.isSingleConnection) {
+    const findings = directoryLockOf(engine)?.hasKernelLock === false ? [NO_KERNEL_LOCK] : []
+    const passed = ['the database is embedded: no network, no pooler']
+    return { isEmbedded: true, findings, passed }
+  }
   const options = { purpose: 'doctor', timeoutMs: STATEMENT_TIMEOUT_MS, prepare: true }
   await using first = await engine.connect(options)
   const before = await readBackend(first)

@@ -11,13 +11,19 @@ import {
 } from 'node:fs'
 import { hostname } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
+import { createSharedController } from '../../../core/async/signals.ts'
 import { shareWithAllCopies } from '../../../core/copies.ts'
-import { InvalidOptionError } from '../../../errors.ts'
+import { clientError, InvalidOptionError } from '../../../errors.ts'
 import { property } from '../property.ts'
 import { recordExit } from './exit-log.ts'
 import { takeKernelLock } from './kernel-lock.ts'
 
 export interface DirectoryLock {
+  readonly hasKernelLock: boolean
+  /** Aborts when `whileHeld` finds the lock lost, which is final. */
+  readonly lost: AbortSignal
+  /** Checks the lock after `send` too: a new owner recovers only what was committed before it took over. */
+  whileHeld<T>(send: () => Promise<T>): Promise<T>
   /** False if the lock file was replaced or removed. Another process may have changed the data since. */
   isHeld(): boolean
   release(): void
@@ -29,13 +35,14 @@ export interface DirectoryLock {
  * locks sees, such as release 0.3.0. That process may take it over, so owners check `isHeld` (docs/adr/0065).
  */
 export async function lockDirectory(directory: string): Promise<DirectoryLock> {
+  const host = requireHostname()
   mkdirSync(resolve(directory), { recursive: true })
   // Without links, so that this process recognises its own lock under any path.
   const path = join(realpathSync.native(directory), 'millrace.lock')
   const kernelLock = await takeKernelLock(join(dirname(path), 'millrace.guard'))
   if (kernelLock.state === 'busy') throw inUseError(directory, writtenOwnerOf(path))
   const hasKernelLock = kernelLock.state === 'held'
-  const owner = `${process.pid} ${hostname()} ${randomUUID()}${hasKernelLock ? KERNEL_MARK : '\n'}`
+  const owner = `${process.pid} ${host} ${randomUUID()}@${inodeOf(path)}${hasKernelLock ? KERNEL_MARK : '\n'}`
   try {
     if (!createLockFile(path, owner)) {
       takeOver(path, directory, hasKernelLock)
@@ -59,8 +66,35 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock> {
       if (hasKernelLock) kernelLock.release()
     }
   }
-  return { isHeld, release }
+  const loss = createSharedController()
+  function check(facts?: Parameters<typeof clientError>[1]): void {
+    if (!isReleased && !isHeld()) loss.abort(clientError(LOCK_LOST))
+    if (loss.signal.aborted) throw clientError(LOCK_LOST, facts)
+  }
+  async function whileHeld<T>(send: () => Promise<T>): Promise<T> {
+    check()
+    const result = await send()
+    check({ outcomeUnknown: true, unsent: false })
+    return result
+  }
+  return { hasKernelLock, lost: loss.signal, whileHeld, isHeld, release }
 }
+
+const LOCK_LOST =
+  'this client has lost the lock of its embedded database: another process opened the directory, or removed millrace.lock. ' +
+  'Close the client. Several processes need a PostgreSQL server (DATABASE_URL).'
+
+// With a placeholder, other processes on this host would treat the owner as ended.
+function requireHostname(): string {
+  try {
+    return hostname()
+  } catch (cause) {
+    const message = `the lock of an embedded directory needs the host name, which this process may not read. Allow it (in Deno: --allow-sys=hostname), or use "memory:" or a PostgreSQL server.`
+    throw clientError(message, { cause })
+  }
+}
+
+const inodeOf = (lockPath: string): string => String(statSync(dirname(lockPath)).ino)
 
 function isLost(path: string, owner: string): boolean {
   try {
@@ -110,6 +144,8 @@ function takeOver(path: string, directory: string, hasKernelLock: boolean): void
 function isLive(path: string, owner: string): boolean {
   const [pid = '', host = ''] = owner.trim().split(' ', 2)
   if (host !== hostname()) return false
+  // A copy of an open directory, as from `dumpDataDir`, contains the lock file of the original.
+  if (/@\d/.test(owner) && /@(\d+)/.exec(owner)?.[1] !== inodeOf(path)) return false
   if (Number(pid) === process.pid) return held.has(path)
   try {
     process.kill(Number(pid), 0)
@@ -144,10 +180,12 @@ function readText(path: string): string | undefined {
 function inUseError(directory: string, owner: string): InvalidOptionError {
   const [pid, host = hostname()] = owner.trim().split(' ', 2)
   const where = host === hostname() ? '' : ` on ${host}`
+  const advice = held.has(join(realpathSync.native(directory), 'millrace.lock'))
+    ? 'That is this process. After a hot reload, close the previous client before open(), or its workers keep running the old code (docs/guide/local-development.md). Otherwise call open() only once.'
+    : 'Stop it, or use a PostgreSQL server (DATABASE_URL).'
   return new InvalidOptionError(
     'database',
     directory,
-    `process ${pid || 'unknown'}${where} has this embedded database open, and only one can. ` +
-      'Share its client, stop it, or use a PostgreSQL server (DATABASE_URL).',
+    `process ${pid || 'unknown'}${where} has this embedded database open, and only one can. ${advice}`,
   )
 }

@@ -3,7 +3,8 @@ import { property } from '../property.ts'
 import { importUnbundled } from './unbundled.ts'
 
 interface Addon {
-  tryLock(descriptor: number, offset?: number, length?: number): boolean
+  /** If the file is locked, the package returns false and its bare binary throws EAGAIN. */
+  tryLock(descriptor: number, offset: number, length: number, isExclusive: true): boolean | void
 }
 
 type KernelLock =
@@ -12,25 +13,33 @@ type KernelLock =
 
 /** Locks a file until its release or the end of this thread. The file stays, so that all processes lock the same one. */
 export async function takeKernelLock(path: string): Promise<KernelLock> {
-  // The addon calls libuv. In other runtimes, a missing function may abort the process.
-  if ('bun' in process.versions || 'deno' in process.versions) return { state: 'unsupported' }
+  // The addon calls libuv. In Deno and before Bun 1.5, a missing function may abort the process.
+  if ('deno' in process.versions || /^1\.[0-4]\./.test(process.versions['bun'] ?? ''))
+    return { state: 'unsupported' }
   try {
-    const addon = await importUnbundled<Addon>('fs-native-extensions')
+    const addon = await importUnbundled<Addon>('fs-native-extensions').catch(loadBinary)
     const descriptor = openSync(path, 'a+')
     let isHeld = false
     try {
       // Windows forbids reading a locked range, which would fail a copy of the directory.
-      isHeld =
-        process.platform === 'win32'
-          ? addon.tryLock(descriptor, 2 ** 30, 1)
-          : addon.tryLock(descriptor)
+      const [offset, length] = process.platform === 'win32' ? [2 ** 30, 1] : [0, 0]
+      isHeld = addon.tryLock(descriptor, offset, length, true) !== false
     } finally {
       if (!isHeld) closeSync(descriptor)
     }
     return isHeld ? { state: 'held', release: () => closeSync(descriptor) } : { state: 'busy' }
   } catch (error) {
-    if (property(error, 'code') === 'EBUSY') return { state: 'busy' }
+    const code = property(error, 'code')
+    if (code === 'EBUSY' || code === 'EAGAIN') return { state: 'busy' }
     // The addon has no build for this platform, or the file system has no locks.
     return { state: 'unsupported' }
   }
+}
+
+// On Alpine the package's loader accepts only a musl build. There is none, but the Linux build works.
+async function loadBinary(error: unknown): Promise<Addon> {
+  const name = `fs-native-extensions/prebuilds/${process.platform}-${process.arch}/fs-native-extensions.node`
+  const loader = property(property(error, 'referrer'), 'href')
+  if (typeof loader !== 'string') return importUnbundled<Addon>(name)
+  return process.getBuiltinModule('node:module').createRequire(loader)(name)
 }

@@ -24,15 +24,21 @@ export function createPgliteEngine(target: PgliteTarget): Engine {
   return new PgliteEngine(target)
 }
 
-/** The data directory that this engine locks. Undefined for a server, for memory and for the caller's PGlite. */
+/** The data directory that this engine opens. Undefined for a server, for memory and for the caller's PGlite. */
 export function embeddedDirectory(engine: Engine): string | undefined {
   return engine instanceof PgliteEngine ? engine.directory : undefined
+}
+
+/** The lock of a connected engine's directory, also for the caller's PGlite. */
+export function directoryLockOf(engine: Engine): PgliteConnection['lock'] {
+  return engine instanceof PgliteEngine ? engine.lock : undefined
 }
 
 export class PgliteEngine implements Engine {
   readonly driver = 'pglite'
   readonly isSingleConnection = true
   readonly directory: string | undefined
+  lock: PgliteConnection['lock']
   readonly #target: PgliteTarget
   #connection: Promise<PgliteConnection> | undefined
   readonly #namespaces = new Map<string, Namespace>()
@@ -56,7 +62,8 @@ export class PgliteEngine implements Engine {
   }
 
   async connect(_options: SessionOptions): Promise<Session> {
-    const { wire, runExclusive } = await this.#connected()
+    const { wire, runExclusive, lock } = await this.#connected()
+    this.lock = lock
     const turn: typeof runExclusive = (work) =>
       runExclusive(work).finally(this.#maintenance?.startIfDue)
     return createSession(wire, { runExclusive: turn, timeoutMs: Number.POSITIVE_INFINITY })

@@ -1,0 +1,148 @@
+import { spawnSync } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { PGlite } from '@electric-sql/pglite'
+import { defineJob, open } from 'millrace'
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { lockDirectory } from '../../../src/database/drivers/pglite/directory-lock.ts'
+import { startPglite } from '../../../src/database/drivers/pglite/start-pglite.ts'
+import { until } from '../../support/until.ts'
+
+const SLOW = { tags: ['slow'] }
+const IN_USE = 'has this embedded database open'
+const mail = defineJob('mail')
+
+let root: string
+let directory: string
+beforeEach(() => {
+  root = mkdtempSync(join(tmpdir(), 'millrace-owner-'))
+  directory = join(root, 'data')
+})
+afterEach(() => rmSync(root, { recursive: true }))
+
+const startInstance = async () => (await startPglite({ directory, withTables: true })).database
+const tryLock = async () => (await lockDirectory(directory)).release()
+const replaceOwner = () => writeFileSync(join(directory, 'millrace.lock'), '1 other-host token\n')
+
+function simulateRuntime(name: string, version: string): void {
+  process.versions[name] = version
+  onTestFinished(() => void Reflect.deleteProperty(process.versions, name))
+}
+
+/** Opens the directory in a process that has run `prelude`, and returns its error output. */
+function openElsewhere(prelude: string): string {
+  const code = `${prelude}; require('node:module').syncBuiltinESMExports()
+    import('millrace').then(({ open }) => open(process.argv[1])).then((mill) => mill.close())`
+  return spawnSync(process.execPath, ['--liftoff-only', '-e', code, directory], {
+    encoding: 'utf8',
+  }).stderr
+}
+
+describe("the directory of the caller's PGlite", () => {
+  test('is locked until its last client or the instance closes', async () => {
+    const instance = await startInstance()
+    const [first, second] = await Promise.all([open(instance), open(instance)])
+    await first.close()
+    await second.enqueue(mail)
+    await expect(tryLock()).rejects.toThrow(IN_USE)
+    await second.close()
+    await tryLock()
+
+    const third = await open(instance, { logger: false })
+    await expect(tryLock()).rejects.toThrow(IN_USE)
+    await instance.close()
+    const next = await lockDirectory(directory)
+    await third.close()
+    expect(next.isHeld()).toBe(true)
+    next.release()
+  })
+
+  test('is shared by copies of the package, also if it is not ready yet', SLOW, async () => {
+    vi.resetModules()
+    const copy = await import('../../../src/index.ts')
+    await (await startInstance()).close()
+    await using instance = new PGlite(`file://${directory}`)
+    const first = await open(instance)
+    await using second = await copy.open(instance)
+    await first.close()
+    await second.enqueue(mail)
+    await expect(tryLock()).rejects.toThrow(IN_USE)
+  })
+
+  test('is refused while it has another owner, and after a takeover', SLOW, async () => {
+    await using instance = await startInstance()
+    const other = await lockDirectory(directory)
+    await expect(open(instance)).rejects.toThrow(IN_USE)
+    other.release()
+    await using mill = await open(instance, { logger: false })
+    replaceOwner()
+    await expect(mill.enqueue(mail)).rejects.toThrow('has lost the lock')
+  })
+
+  test('can be dumped, and the copy opens even without kernel locks', SLOW, async () => {
+    await using instance = await startInstance()
+    await using mill = await open(instance)
+    await mill.enqueue(mail)
+    const loadDataDir = await instance.dumpDataDir('none')
+    expect(openElsewhere('')).toContain(IN_USE)
+
+    directory = join(root, 'copy')
+    await new PGlite(directory, { loadDataDir }).close()
+    expect(openElsewhere("process.versions.deno = '2.8.0'")).toBe('')
+    await using restored = await open(directory)
+    expect(await restored.jobs.count()).toMatchObject({ value: 1 })
+  })
+})
+
+test('doctor reports a missing kernel lock, and after a takeover worker.run() rejects', async () => {
+  simulateRuntime('deno', '2.8.0')
+  await using mill = await open(directory, { logger: false })
+  expect((await mill.health.diagnose()).findings).toMatchObject([
+    { code: 'not-durable', message: expect.stringContaining('no kernel lock') },
+  ])
+
+  const worker = mill.worker({ grace: '1h', abort: 'after-grace' })
+  const running = worker
+    .handle(mail, async (_input, run) => void (await once(run.signal, 'abort')))
+    .run()
+  await mill.enqueue(mail)
+  await until(() => worker.running.length === 1)
+  replaceOwner()
+  await Promise.all(
+    [running, mill.enqueue(mail)].map((each) => expect(each).rejects.toThrow('has lost the lock')),
+  )
+})
+
+test.each([
+  ['1.4.9', false],
+  ['1.5.0', true],
+  ['1.10.0', true],
+])('Bun %s takes the kernel lock: %s', async (version, expected) => {
+  simulateRuntime('bun', version)
+  const { hasKernelLock, release } = await lockDirectory(directory)
+  release()
+  expect(hasKernelLock).toBe(expected)
+})
+
+test('another container is refused on Alpine', async () => {
+  const { release } = await lockDirectory(directory)
+  const output = openElsewhere(`
+    const { existsSync } = fs
+    fs.existsSync = (path) => path === '/etc/alpine-release' || existsSync(path)
+    os.hostname = () => 'other-host'`)
+  release()
+  expect(output).toContain(`${IN_USE}, and only one can. Stop it`)
+})
+
+test('a second open() in one process names a hot reload as the likely cause', async () => {
+  const { release } = await lockDirectory(directory)
+  await expect(open(directory)).rejects.toThrow('That is this process. After a hot reload')
+  release()
+})
+
+test('a denied host name is explained', SLOW, () => {
+  const output = openElsewhere("os.hostname = () => { throw new Error('denied') }")
+  expect(output).toMatch(/DatabaseError.*needs the host name/)
+})
