@@ -43,6 +43,8 @@ export interface Proxy extends AsyncDisposable {
 export interface ProxyOptions {
   /** Gets the first message of a client. May return a response to send instead of connecting it. */
   readonly refuse?: ((startup: Buffer) => Buffer | undefined) | undefined
+  /** Sees all data after the first message. */
+  readonly onData?: ((from: 'client' | 'server', data: Buffer) => void) | undefined
 }
 
 export async function proxyTo(target: string, options: ProxyOptions = {}): Promise<Proxy> {
@@ -97,10 +99,12 @@ export async function proxyTo(target: string, options: ProxyOptions = {}): Promi
       const toServer = forward(client, upstream, isDropped)
       const toClient = forward(upstream, client, isDropped)
       client.on('data', (data) => {
+        options.onData?.('client', data)
         if (loss !== undefined && data.includes(loss.text)) [losing, loss] = [loss, undefined]
         toServer(data)
       })
       upstream.on('data', (data) => {
+        options.onData?.('server', data)
         if (losing === undefined) {
           toClient(data)
           return

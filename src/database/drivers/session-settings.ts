@@ -115,6 +115,19 @@ export const CONNECTION_INFO: Query = {
   isUnprepared: true,
 }
 
+/**
+ * Also makes the server drop a vanished client within ten minutes (up to ten probes), unless keepalives are configured or
+ * already shorter. `pid` is from the handshake. A pooler reports its own, so its server connections do not change.
+ */
+export function connectionInfoWithKeepalives(pid: number): Query {
+  const keepalives = `select pg_catalog.count(pg_catalog.set_config(name, seconds::text, false))
+    from (values ('tcp_keepalives_idle', 300), ('tcp_keepalives_interval', 30)) wanted (name, seconds)
+    join pg_catalog.pg_show_all_settings() using (name)
+    where pg_catalog.pg_backend_pid() = ${pid} and source = 'default'
+      and pg_catalog.current_setting(wanted.name)::int4 not between 1 and seconds`
+  return { ...CONNECTION_INFO, text: `${CONNECTION_INFO.text}, (${keepalives}) as keepalives` }
+}
+
 export function parseConnectionInfo(
   row: Row | undefined,
   sent: Readonly<Record<string, string>>,
