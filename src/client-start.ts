@@ -342,6 +342,7 @@ from (
   select ${QUICK_FACTS},
   array(select to_json(settings) from (${QUEUE_ROWS}) settings) as queues
 ) state`,
+  { withoutSettings: 'unprepared' },
 )
 
 export const fullStartState: typeof liveCatalogue = statement(
@@ -349,4 +350,5 @@ export const fullStartState: typeof liveCatalogue = statement(
   `${liveCatalogue.text}
 union all
 ${startState.text}`,
+  { withoutSettings: 'unprepared' },
 )

@@ -8,6 +8,7 @@ export interface PlanNode {
   readonly 'Relation Name'?: string
   readonly 'Index Name'?: string
   readonly 'Index Cond'?: string
+  readonly 'Total Cost'?: number
   /** Only of a plan that was run. */
   readonly 'Actual Rows'?: number
   readonly 'Actual Loops'?: number

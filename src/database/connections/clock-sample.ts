@@ -17,6 +17,7 @@ export const sampleClock: Statement<
   `
 select (extract(epoch from clock_timestamp()) * 1000)::float8 as database_time,
   extract(epoch from pg_postmaster_start_time())::text as server, ${LOADS_CITUS}`,
+  { withoutSettings: 'prepared' },
 )
 
 /** Reads the database's clock once, over the session that will be used next. */

@@ -129,6 +129,11 @@ class WireSession implements Session, WatchedSession {
     if (this.#alwaysInTransaction) return this.#transact((transaction) => transaction.query(query))
     const setup = this.#setup
     if (setup === undefined) return this.#send(query, true, (wire) => wire.query(query))
+    const { withoutSettings } = query
+    if (withoutSettings !== undefined) {
+      const sent: Query = withoutSettings === 'prepared' ? query : { ...query, isUnprepared: true }
+      return this.#send(sent, true, (wire) => wire.queryInOneTrip?.(sent) ?? wire.query(sent))
+    }
     const { queryAfter } = this.#wire
     if (queryAfter === undefined) return this.#transact((transaction) => transaction.query(query))
     return this.#send(query, true, () => queryAfter(setup, query))

@@ -14,6 +14,8 @@ export interface Wire {
    * trip. Missing if the library cannot do that.
    */
   readonly queryAfter?: ((setup: string, query: Query) => Promise<readonly Row[]>) | undefined
+  /** For a library whose `query` may take two round trips. */
+  queryInOneTrip?(query: Query): Promise<readonly Row[]>
   execute(text: string): Promise<void>
   /** True after the connection was lost, and at once after `destroy`. It never reconnects. */
   readonly isClosed: boolean

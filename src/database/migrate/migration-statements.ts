@@ -68,7 +68,8 @@ export const IS_SUSPECT_BODY = `strpos(prosrc, '{{schema}}.') = 0 and prosrc lik
 // works if the schema is missing or the role may not use it.
 //
 // It usually runs on a new connection, where planning joins of the catalogue costs as much as
-// running them. Subqueries and `offset 0` leave the planner no joins to estimate.
+// running them. Subqueries and `offset 0` leave the planner no joins to estimate. The opaque limit,
+// PostgreSQL's maximum of columns, keeps the cost below that of JIT beside many wide tables.
 export const liveCatalogue: Statement<
   { schema: string; prefix: string; names: string },
   { what: string; name: string; definition: string; readable: boolean }
@@ -166,7 +167,7 @@ from relation, lateral (
   select attname, attnum, atttypid, atttypmod, attcollation, attidentity, attgenerated, atthasdef, attnotnull
   from pg_catalog.pg_attribute
   where attrelid = relation.oid and attnum > 0::int2 and not attisdropped
-  offset 0
+  limit (select 1600)
 ) a
 union all
 select

@@ -1,4 +1,4 @@
-import { statement } from '../statement.ts'
+import { firstRows, statement } from '../statement.ts'
 import type { Statement } from '../statement.ts'
 
 export interface PrivilegeRow {
@@ -51,7 +51,7 @@ left join lateral (
 
 // The highest value in use, by sequence. Where no index provides it, only the last 10 000 rows of
 // the primary key are read, unless is_exact is set. The newest event of a stream keeps its `place`,
-// and sequencing continues from it.
+// and sequencing continues from it. The array hides the number of streams, whose cost would trigger JIT.
 const MAX_USED = Object.entries({
   journal_id_seq: `(select max(id) from millrace.journal)`,
   rollups_id_seq: `(select max(id) from millrace.rollups)`,
@@ -59,26 +59,26 @@ const MAX_USED = Object.entries({
   outbox_inbox_arrival_seq: `(select max(arrival) from millrace.outbox_inbox)`,
   totals_id_seq: `case
     when $is_exact::boolean then (select max(id) from millrace.totals)
-    else (select max(id) from (select id from millrace.totals order by queue desc, kind desc limit 10000) t)
+    else (select max(id) from (${firstRows('select id from millrace.totals order by queue desc, kind desc', '10000')}) t)
   end`,
   signals_id_seq: `case
     when $is_exact::boolean then (select max(id) from millrace.signals)
-    else (select max(id) from (select id from millrace.signals order by job_id desc, name desc, id desc limit 10000) s)
+    else (select max(id) from (${firstRows('select id from millrace.signals order by job_id desc, name desc, id desc', '10000')}) s)
   end`,
   outbox_line_position_seq: `case
     when $is_exact::boolean then (select max(position) from millrace.outbox_line)
-    else (select max(position) from (select position from millrace.outbox_line order by job_id desc limit 10000) l)
+    else (select max(position) from (${firstRows('select position from millrace.outbox_line order by job_id desc', '10000')}) l)
   end`,
   event_inbox_place_seq: `greatest(
     case
       when $is_exact::boolean then (select max(place) from millrace.event_inbox)
-      else (select max(place) from (select place from millrace.event_inbox order by stream desc, place desc limit 10000) i)
+      else (select max(place) from (${firstRows('select place from millrace.event_inbox order by stream desc, place desc', '10000')}) i)
     end,
     (
       select max((select e.place from millrace.events e where e.stream = s.stream order by e.event_offset desc limit 1))
-      from (
+      from unnest(array(
         select stream from millrace.streams order by stream desc limit case when not $is_exact::boolean then 10000 end
-      ) s
+      )) s (stream)
     )
   )`,
 })

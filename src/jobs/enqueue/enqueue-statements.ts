@@ -118,6 +118,7 @@ ${insertJobs('x')},
 ${hintsOf('queued')}
 select sent::int4 as hinted
 from hints`,
+  { withoutSettings: 'prepared' },
 )
 
 /** The shared parameters of jobs that differ only in id and payload. */
@@ -165,6 +166,7 @@ queued as (
     (select $expires_at::text::timestamptz), $lease_ms::bigint, 0, 0
   from unnest($ids::text[]) as a(id)
 )${HINTED}`,
+  { withoutSettings: 'prepared' },
 )
 
 const ONE_BODY = `body as (
@@ -189,6 +191,7 @@ select
   $id::text, $queue::text, $kind::text, $priority::smallint, $due_at::text::timestamptz,
   $expires_at::text::timestamptz, $lease_ms::bigint, 0, 0
 where $hint::text is null or not ${HINTS_FIT} or ${sqlSendHint('$hint::text')} is not null`,
+  { withoutSettings: 'prepared' },
 )
 
 // The same with less planning, once the connection has compiled the function.

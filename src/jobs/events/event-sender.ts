@@ -27,6 +27,7 @@ export const notifyEvents: Statement<{ messages: string }, { sent: number }> = s
 select count(pg_notify('{{channel}}', 'events ' || m.message))::int4 as sent
 from json_array_elements_text($messages::text::json) m (message)
 where ${HINTS_FIT}`,
+  { withoutSettings: 'prepared' },
 )
 
 // PostgreSQL allows 8 000 bytes in a notification. The prefix `events` needs some of them.

@@ -78,6 +78,7 @@ of_steps as (
 )
 select count(*)::int4 as appended
 from added`,
+  { withoutSettings: 'prepared' },
 )
 
 // Moves rows into the sums in one statement: each row is counted once, even if the statement is repeated or

@@ -75,6 +75,20 @@ describe.each(DRIVERS)('%s behind a pooler', (_name, engineOn) => {
     expect(await session.query(READ_SETTINGS)).toEqual([{ settings: 'off off off auto' }])
   })
 
+  test('a lost prepared statement that needs no settings is repeated once, without them', async () => {
+    await using engine = engineOn(pooler.url)
+    const session = await engine.connect(OPTIONS)
+    await session.execute('create temp table seen (n int, settings text)')
+    for (const n of [1, 2]) {
+      const insert = query(`insert into seen select $1::int, ${SETTINGS}`, [n])
+      await session.query({ ...insert, withoutSettings: 'prepared' })
+      await session.execute('deallocate all')
+    }
+    expect(await session.query(query('table seen'))).toEqual(
+      [1, 2].map((n) => ({ n, settings: 'on on on auto' })),
+    )
+  })
+
   test.each([true, false])(
     'a statement commits in one round trip with prepare: %s',
     async (prepare) => {
