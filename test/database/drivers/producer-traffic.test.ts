@@ -65,7 +65,9 @@ describe.each([
       await using mill = await open(sourceOf(traffic.url), { startCheck, events: true })
       await mill.enqueue(mail)
       await mill.enqueueMany(mail, [undefined, undefined])
-      await Promise.all([1, 2, 3].map((priority) => mill.enqueue(mail, undefined, { priority })))
+      await Promise.all(
+        [1_000, 2_000, 3_000].map((delay) => mill.enqueue(mail, undefined, { delay })),
+      )
       await mill.close()
       expect(traffic.requests.join().match(SETTING)).toBeNull()
     },
