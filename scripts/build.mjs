@@ -1,7 +1,8 @@
 // Builds dist: a few bundles for `import`, a few for `require`, and one declaration file per
 // module. It builds in a temporary folder and replaces dist at the end, so a failed build changes
 // nothing and no stale file is left.
-import { chmodSync, copyFileSync, renameSync, rmSync } from 'node:fs'
+import { chmodSync, copyFileSync, renameSync } from 'node:fs'
+import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { buildPage } from './build-page.mjs'
@@ -19,7 +20,7 @@ try {
   process.exitCode = tryRun(process.execPath, [tsc, '-p', 'tsconfig.build.json', '--outDir', next])
   if (process.exitCode === 0) await finish()
 } finally {
-  rmSync(next, { recursive: true, force: true })
+  await rm(next, { recursive: true, force: true })
 }
 
 async function finish() {
@@ -38,6 +39,6 @@ async function finish() {
   copyFileSync(join(packageFolder, 'build', 'page', LICENSES), join(next, 'dashboard', LICENSES))
   chmodSync(join(next, 'cli', 'main.js'), 0o755)
   await packNewDatabase(next, dist)
-  rmSync(dist, { recursive: true, force: true })
+  await rm(dist, { recursive: true, force: true })
   renameSync(next, dist)
 }

@@ -2,15 +2,9 @@
 // data directory after PGlite's `initdb`, and after the migrations. Most files are identical in
 // both, and in each of PostgreSQL's three initial databases, so each content is stored once.
 import { createHash } from 'node:crypto'
-import {
-  cpSync,
-  existsSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs'
+import { existsSync, mkdtempSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+// On Windows, cpSync and rmSync of some Node releases crash or do nothing if a path is not ASCII.
+import { cp, rm } from 'node:fs/promises'
 import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
 import { basename, join, relative, sep } from 'node:path'
@@ -32,7 +26,7 @@ const DATA = 'new-database.br'
 export async function packNewDatabase(dist, previousDist) {
   const metadata = { key: key(), migrations: checksums() }
   if (existsSync(join(previousDist, DATA)) && isUpToDate(join(previousDist, MODULE), metadata)) {
-    for (const name of [MODULE, DATA]) cpSync(join(previousDist, name), join(dist, name))
+    for (const name of [MODULE, DATA]) await cp(join(previousDist, name), join(dist, name))
     return
   }
   const folder = mkdtempSync(join(tmpdir(), 'millrace-new-database-'))
@@ -40,7 +34,7 @@ export async function packNewDatabase(dist, previousDist) {
     const bare = join(folder, 'bare')
     const migrated = join(folder, 'migrated')
     await inDatabase(bare, async () => {})
-    cpSync(bare, migrated, { recursive: true })
+    await cp(bare, migrated, { recursive: true })
     await inDatabase(migrated, async (database) => {
       const { migrations } = await import(pathToFileURL(join(dist, 'index.js')).href)
       await migrations(database).up()
@@ -54,7 +48,7 @@ exports.path = require('node:path').join(__dirname, '${DATA}')
 `,
     )
   } finally {
-    rmSync(folder, { recursive: true })
+    await rm(folder, { recursive: true })
   }
 }
 

@@ -1,6 +1,6 @@
 // Keeps only the declaration files that are reachable from the public entry points, and adds one
 // for each entry point for programs that compile to CommonJS.
-import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { readdirSync, readFileSync, unlinkSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 
 /**
@@ -19,7 +19,7 @@ export function keepPublicTypes(dist, entryPoints) {
   }
   for (const name of readdirSync(dist, { recursive: true, encoding: 'utf8' })) {
     const path = join(dist, name)
-    if (name.endsWith('.d.ts') && !reachable.has(path)) rmSync(path)
+    if (name.endsWith('.d.ts') && !reachable.has(path)) unlinkSync(path)
   }
   for (const entryPoint of entryPoints)
     writeFileSync(join(dist, `${entryPoint}.d.cts`), typesForRequire(dist, entryPoint))

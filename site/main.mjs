@@ -1,7 +1,8 @@
 // Builds the site into build/site, and fails on a dead link or a page that docs/index.md lacks.
 //   --serve  serves the last build, and builds only if there is none
 //   --check  only checks the Markdown, which is much faster than a build
-import { cpSync, existsSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, writeFileSync } from 'node:fs'
+import { cp, rm } from 'node:fs/promises'
 import { join, posix, relative } from 'node:path'
 import { parseArgs } from 'node:util'
 import { build, createMarkdownRenderer, serve } from 'vitepress'
@@ -29,7 +30,7 @@ if (!flags.serve || !existsSync(join(outputFolder, 'index.html'))) await generat
 if (flags.serve) await serve({ root: siteFolder })
 
 async function generate() {
-  rmSync(pagesFolder, { recursive: true, force: true })
+  await rm(pagesFolder, { recursive: true, force: true })
   const sources = writePages()
   await writeApi()
 
@@ -54,7 +55,7 @@ async function generate() {
 
 async function buildPages() {
   await build(siteFolder)
-  writeLlmsText()
+  await writeLlmsText()
   const llmsLinks = read('llms.txt', outputFolder).replaceAll(/\]\(([^)#]+)/g, '<a href="$1">')
   return new Map(
     list(outputFolder).map((path) => [
@@ -65,9 +66,9 @@ async function buildPages() {
 }
 
 /** Writes `llms.txt`, the index for language models, and copies the Markdown that it links to. */
-function writeLlmsText() {
+async function writeLlmsText() {
   for (const path of ['docs', 'README.md', 'ARCHITECTURE.md', 'CHANGELOG.md', 'CONTRIBUTING.md'])
-    cpSync(join(repository, path), join(outputFolder, 'markdown', path), { recursive: true })
+    await cp(join(repository, path), join(outputFolder, 'markdown', path), { recursive: true })
   const index = read('docs/index.md')
     .replace(/^# .*/, `# Millrace\n\n> ${manifest.description}`)
     .replaceAll(/(?<=\]\()[^):]+(?=\))/g, (path) => posix.join(base, 'markdown/docs', path))
