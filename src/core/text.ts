@@ -31,9 +31,15 @@ function copyText(text: string): string {
   return String(JSON.parse(JSON.stringify(text)))
 }
 
-/** Quotes a string as one word for a POSIX shell. */
+/** Quotes a string as one word of a printed command, for the shells of this platform. */
 export function shellQuote(text: string): string {
-  return /^[\w./:@-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`
+  if (/^[\w./:@-]+$/.test(text)) return text
+  // cmd.exe has only double quotes, but in those PowerShell and Git Bash interpret these characters.
+  if (process.platform === 'win32' && !/["“”„$`\p{C}\u2028\u2029]/u.test(text)) {
+    // Final backslashes are doubled, or the last would escape the quote.
+    return `"${text.replace(/\\+$/, '$&$&')}"`
+  }
+  return `'${text.replaceAll("'", "'\\''")}'`
 }
 
 export interface StorableText {

@@ -3,6 +3,7 @@ import { readdir, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
+import { shellQuote } from '../../src/core/text.ts'
 import { releasedMigrations } from '../../src/database/migration-files.ts'
 import { millrace } from '../support/command-line.ts'
 import { freshDatabase } from '../support/database.ts'
@@ -112,7 +113,7 @@ test('status does not create a missing embedded database', async () => {
 
   expect(status.code).toBe(1)
   expect(status.err).toContain(
-    `Run: npx --no-install millrace migrate up --database '${directory}'`,
+    `Run: npx --no-install millrace migrate up --database ${shellQuote(directory)}`,
   )
   expect(list.code).toBe(1)
   expect(existsSync(directory)).toBe(false)

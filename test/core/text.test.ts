@@ -1,6 +1,7 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { byteLength, storableText } from '../../src/core/text.ts'
+import { cureParts } from '../../src/core/format/cure-parts.ts'
+import { byteLength, shellQuote, storableText } from '../../src/core/text.ts'
 
 const MARK = '… [truncated]'
 
@@ -54,4 +55,26 @@ test('for any text and limit the result fits, is well-formed, and is marked if i
 test('5 MB of text are cut without reading all of it', () => {
   const huge = '\uD800'.repeat(5_000_000)
   expect(byteLength(storableText(huge, 1_000).text)).toBeLessThanOrEqual(1_000)
+})
+
+test.each([
+  ['linux', './data', './data'],
+  ['linux', "Ada's data", String.raw`'Ada'\''s data'`],
+  ['win32', './data', './data'],
+  ['win32', '', '""'],
+  ['win32', "C:\\José O'Neil & Co", `"C:\\José O'Neil & Co"`],
+  ['win32', '.\\data\\', '".\\data\\\\"'],
+  ['win32', 'Acme Inc. Europe', '"Acme Inc. Europe"'],
+  ['win32', '$price', "'$price'"],
+  ['win32', 'a "b"', `'a "b"'`],
+])('on %s, a command has %j as %s, and a cure keeps it whole', (value, text, quoted) => {
+  const { platform } = process
+  try {
+    Object.defineProperty(process, 'platform', { value })
+    expect(shellQuote(text)).toBe(quoted)
+  } finally {
+    Object.defineProperty(process, 'platform', { value: platform })
+  }
+  const command = `npx --no-install millrace queues resume ${quoted}`
+  expect(cureParts(`${command}. Then wait.`)[0]).toEqual({ text: command, isCommand: true })
 })

@@ -48,7 +48,7 @@ async function openEmbedded(config: Config): Promise<DemoDatabase> {
     schemas,
     database: directory,
     options: optionsText(directory, schemas),
-    cleanup: `rm -r ${shellQuote(directory)}`,
+    cleanup: `${process.platform === 'win32' ? 'cmd /c rmdir /s /q' : 'rm -r'} ${shellQuote(directory)}`,
     keep() {
       isKept = true
     },

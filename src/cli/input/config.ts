@@ -137,11 +137,9 @@ export function requireExistingDatabase(config: Config): Database {
     throw new InvalidOptionError('--database', withoutPassword(database), rule)
   }
   const what = `there is no embedded database at "${database}"`
-  // cmd.exe supports only double quotes.
-  const quotedPath = process.platform === 'win32' ? `"${database}"` : `'${database}'`
   const target =
     config.member === undefined
-      ? `--database ${quotedPath}`
+      ? `--database ${shellQuote(database)}`
       : `--fleet ${shellQuote(commandTarget.fleet ?? '')} --member=${shellQuote(config.member.name)}`
   const command = `npx --no-install millrace migrate up ${target}`
   throw new NotMigratedError(config.schema ?? 'millrace', [{ what, command }])

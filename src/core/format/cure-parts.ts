@@ -4,7 +4,8 @@ export interface CurePart {
 }
 
 // A command ends with its sentence. A name in quotes may contain full stops.
-const COMMAND = /(npx --no-install millrace (?:'[^']*'|\\'|[^'.]|\.(?! [A-Z]))*)(?:\. )?/
+const COMMAND =
+  /(npx --no-install millrace (?:'[^']*'|[ =]"[^"]*"|\\'|[^'.]|\.(?! [A-Z]))*)(?:\. )?/
 
 /** Splits the `cure` of a finding into sentences and the commands that they name. */
 export function cureParts(cure: string): readonly CurePart[] {
