@@ -1,14 +1,22 @@
 // Runs the tests that depend on a version: on the other PostgreSQL servers, on newer Node releases, and with the
 // oldest dependencies. The servers have their own package and lock file, so that `npm ci` stays small. Their folder
 // reaches the tests as MILLRACE_TEST_NATIVE. CI installs them itself, and passes `--short`.
+// Then it runs test/platforms on other runtimes and on Windows. `--platforms` runs only that part.
 import { spawnSync } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { dirname, join } from 'node:path'
+import { parseArgs } from 'node:util'
 import { lowestFolder } from './lowest.mjs'
 import { packageFolder, run, tryRun } from './tools.mjs'
 
-const isShort = process.argv.includes('--short')
+const { values: flags } = parseArgs({
+  options: { short: { type: 'boolean' }, platforms: { type: 'boolean' } },
+})
+const isShort = flags.short === true
+const PLATFORMS = ['bun', ...(isShort ? [] : ['deno', 'workerd', 'windows'])]
+// The exit code of test/platforms/main.ts if a program is missing.
+const NOT_RUN = 77
 // The oldest and the newest server bound the others.
 const SERVERS = ['postgres-15', ...(isShort ? [] : ['postgres-16', 'postgres-17']), 'postgres-19']
 // Migrations, catalogue, plans and each statement depend on the version; queries by one driver and a whole life
@@ -45,27 +53,56 @@ const matrixFolder = join(packageFolder, 'test', 'matrix')
 
 if (!isShort || !existsSync(join(matrixFolder, 'node_modules')))
   run('npm', ['ci', '--no-audit', '--no-fund'], { cwd: matrixFolder })
+if (!isShort)
+  run('npm', ['ci', '--no-audit', '--no-fund'], {
+    cwd: join(packageFolder, 'test', 'platforms', 'runtimes'),
+  })
 /** @type {{ place: string, passed: number, skipped: number, failed: number, seconds: number }[]} */
 const rows = []
-for (const name of SERVERS) {
-  if (!existsSync(join(matrixFolder, 'node_modules', name))) {
-    process.stdout.write(`\n${name}: skipped, because it has no build for this platform\n`)
-    continue
-  }
-  const native = nativeOf(name)
-  if (isShort) testOn(name, native, name === SERVERS.at(-1) ? OF_NEWEST : OF_VERSION)
-  else {
-    testOn(name, native, ['test/database', 'test/environments', 'test/jobs/add-job', ...NO_PGLITE])
-    testOn(`${name}-long`, native, [LONG, ...SERVER_ENVIRONMENTS])
-  }
-}
-if (!isShort) {
-  testOn('postgres-18-places', undefined, ['test/environments'])
-  testOn('postgres-18-long', undefined, [LONG, 'test/environments'])
-}
-for (const { name, binary } of nodes()) liveOn(name, binary)
-if (!isShort) testOnLowest()
+/** @type {string[]} */
+const notRun = []
+if (!flags.platforms) testVersions()
+for (const name of PLATFORMS) testPlatform(name)
 report()
+
+function testVersions() {
+  for (const name of SERVERS) {
+    if (!existsSync(join(matrixFolder, 'node_modules', name))) {
+      process.stdout.write(`\n${name}: skipped, because it has no build for this platform\n`)
+      notRun.push(name)
+      continue
+    }
+    const native = nativeOf(name)
+    if (isShort) testOn(name, native, name === SERVERS.at(-1) ? OF_NEWEST : OF_VERSION)
+    else {
+      testOn(name, native, [
+        'test/database',
+        'test/environments',
+        'test/jobs/add-job',
+        ...NO_PGLITE,
+      ])
+      testOn(`${name}-long`, native, [LONG, ...SERVER_ENVIRONMENTS])
+    }
+  }
+  if (!isShort) {
+    testOn('postgres-18-places', undefined, ['test/environments'])
+    testOn('postgres-18-long', undefined, [LONG, 'test/environments'])
+  }
+  for (const { name, binary } of nodes()) liveOn(name, binary)
+  if (!isShort) testOnLowest()
+}
+
+/** @param {string} place */
+function testPlatform(place) {
+  process.stdout.write(`\n${place}\n`)
+  const begun = process.uptime()
+  const code = tryRun(process.execPath, ['scripts/run.mjs', 'test/platforms/main.ts', place])
+  if (code === NOT_RUN && process.env['MILLRACE_REQUIRE_PROGRAMS'] !== '1') notRun.push(place)
+  else {
+    const [passed, failed] = code === 0 ? [1, 0] : [0, 1]
+    rows.push({ place, passed, failed, skipped: 0, seconds: secondsSince(begun) })
+  }
+}
 
 /**
  * The server's files are in a package per platform: the named one, or a dependency of it.
@@ -131,7 +168,7 @@ function nodes() {
   const node26 = join(packageFolder, 'build', 'node-26')
   if (spawnSync('micromamba', ['--version']).status === 0)
     run('micromamba', ['create', '-y', '-q', '-p', node26, '-c', 'conda-forge', 'nodejs=26'])
-  else process.stdout.write('\nnode 26: skipped, because micromamba is not installed\n')
+  else if (!existsSync(node26)) notRun.push('node 26 (needs micromamba)')
   const newer = [...(isShort ? [] : [join(matrixFolder, 'node_modules', 'node-24')]), node26]
     .map((folder) => join(folder, 'bin', 'node'))
     .filter((binary) => existsSync(binary))
@@ -190,5 +227,6 @@ function report() {
     .map((line) => line.map((cell, column) => cell.padEnd(widths[column] ?? 0)).join('  '))
     .join('\n')
   process.stdout.write(`\n${text}\n`)
+  if (notRun.length > 0) process.stdout.write(`not run: ${notRun.join(', ')}\n`)
   if (rows.some(({ failed }) => failed > 0)) process.exitCode = 1
 }

@@ -55,7 +55,7 @@ interface Manifest {
 
 const HEAD = `# Supported versions
 
-Millrace requires Node 20.19 or later, and either PostgreSQL 15 or later or the embedded database.
+Millrace requires Node 20.19 or later or [another supported runtime](#platforms), and either PostgreSQL 15 or later or the embedded database.
 `
 
 const NOTES = `The full test suite runs on PostgreSQL 18 and on Node 20, and most of it also on Node 24. On the other versions, a smaller suite exercises each
@@ -67,15 +67,25 @@ real packages and types, on Node 24.
 
 With \`node --enable-source-maps\`, stack traces name the files and lines of the repository. The package does not contain those files.
 
-## Operating systems
+## Platforms
 
-| System | Status |
+| Platform | What has run |
 | --- | --- |
-| Linux on x64 | Fully tested |
-| macOS, Linux on Arm | Not tested |
-| Windows | Not tested on Windows itself. Tests on Linux cover Windows paths (\`.\\data\`, \`C:\\data\`), CRLF, and starting npm without a shell |
+| Node on Debian 12, x64 | All tests |
+| Bun ${runtimeVersion('matrix', '@oven/bun-linux-x64')} and Deno ${runtimeVersion('platforms/runtimes', '@deno/linux-x64-glibc')}, on Debian | One program: jobs, schedules, outboxes, streams and locks on a server, and a workflow both there and in an embedded directory |
+| Windows | That program and the command line, with Node 22 under Wine 8. Nothing on Windows itself |
+| [Cloudflare Workers](../guide/nextjs.md#cloudflare-workers) | The guide's Worker in workerd ${runtimeVersion('platforms/runtimes', '@cloudflare/workerd-linux-64')}, without TLS. Nothing on Cloudflare itself, or through Hyperdrive |
+| Alpine Linux | Only the directory lock, in a simulation on Debian |
+| macOS, Linux on Arm | Nothing |
 
-The test suite requires a POSIX system. On Windows, use WSL.
+\`npm run matrix -- --platforms\` repeats the checks of Bun, Deno, Windows and Workers. It needs Linux on x64, Wine and micromamba.
+The GitHub workflow has jobs for the demo on macOS, Windows and Alpine, but they have not run yet.
+
+- **Deno** needs \`--allow-env --allow-net\`. An embedded directory also needs \`--allow-read --allow-write --allow-sys=hostname\`,
+  and has no kernel lock there.
+- **Bun** cannot use the embedded database after \`bun build --compile\`.
+- **On Windows**, printed commands use double quotes. Adapt a value that contains \`"\`, \`$\`, \`%\` or a backtick to your shell.
+  The test suite needs WSL.
 
 ## Poolers
 
@@ -93,14 +103,14 @@ Behind a pooler in **transaction mode**, such as PgBouncer with \`pool_mode = tr
   the role has unusual defaults, such as a different isolation level or \`DateStyle\`, or a short \`statement_timeout\`, every
   statement is wrapped in a transaction and takes three round trips. An enqueue with a dedup key always is.
 - Query plans are [pinned](../adr/0005-two-settings-pin-the-query-plans.md) and JIT is off, as on a direct connection. These
-  settings are sent with each statement and end with its transaction, so other clients and your own SQL never get them. They
+  settings are sent with each statement that needs them and end with its transaction, so other clients and your own SQL never get them. They
   add no round trip, except two with pg-native.
 
 In **session mode** everything works, and each client connection occupies a server connection. Set \`default_pool_size\` to the
 total for all processes.
 
 Hosted poolers (Supavisor, Neon, PgCat) reject connections in different ways when they are full. Millrace retries, and no run
-fails because of it. RDS Proxy accepts no connection settings, so Millrace applies them in each transaction.
+fails because of it. [RDS Proxy](client-options.md#rds-proxy) is untested, and may pin sessions.
 
 ## Connections
 
@@ -141,6 +151,10 @@ List all servers in the URL: \`postgres://a,b/app\`.
 | Synchronous | No acknowledged write is lost. Work resumes within a second of the promotion, or after about 20 seconds if the old primary hangs with its connections open |
 | Asynchronous | The most recent changes are lost, including jobs |
 `
+
+function runtimeVersion(folder: string, name: string): string {
+  return versionIn(manifest(`test/${folder}/package.json`).optionalDependencies, name)
+}
 
 function manifest(path: string): Manifest {
   return JSON.parse(read(path))
