@@ -77,7 +77,7 @@ test.runIf(Number.parseInt(process.versions.node) >= 24)(
   { tags: ['slow'] },
   async () => {
     await using t = await manualSetup()
-    const log = vi.fn()
+    const log = vi.fn<() => void>()
     const mill = {
       enqueue: (kind: millrace.JobKind, input: unknown) =>
         Promise.all([1, 2].map(() => t.mill.enqueue(kind, input))),
@@ -121,7 +121,7 @@ test.each([
     const sweep = defineJob('sweep', {
       retry: { failures, backoff: { type: 'fixed', base: '3h' } },
     })
-    const handler = vi.fn().mockRejectedValueOnce(new Error('503'))
+    const handler = vi.fn<() => Promise<void>>().mockRejectedValueOnce(new Error('503'))
     await mill.schedule('sweep', { every: '10m', kind: sweep, overlap: 'skip' })
     await mill.drain(defineHandlers().handle(sweep, handler), { for: '30m' })
     expect(handler.mock.calls.length > 1).toBe(resumes)

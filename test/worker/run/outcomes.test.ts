@@ -155,6 +155,7 @@ test('an input that is no longer JSON leaves the job dead, without a call of the
   const { mill, sql } = bench
   // The column's type rules this out, but a table that was altered manually allows it.
   await sql.query('drop view all_jobs')
+  await sql.query('drop trigger jobs_count_input on jobs')
   await sql.query('alter table jobs alter column payload type text')
   let calls = 0
   const worker = mill.worker().handle(visit, () => {
