@@ -27,6 +27,7 @@ import { statement } from './database/statement.ts'
 import type { Statement } from './database/statement.ts'
 import { takeOverDirectory } from './database/takeover.ts'
 import { identifyDatabase } from './database/transaction-guard.ts'
+import { embeddedDirectory } from './database/drivers/pglite/pglite.ts'
 import { expectedCatalogue, lookupNames, parseCatalogue } from './database/verify/catalogue.ts'
 import type { Inspection } from './database/verify/check.ts'
 import { inspectQuickly, isInconclusive, QUICK_FACTS } from './database/verify/quick-check.ts'
@@ -284,6 +285,7 @@ async function startClient(
     clock,
     ...settings,
     passed,
+    advice: engine.isSingleConnection && !embeddedDirectory(engine) ? OWN_PGLITE_ADVICE : '',
   })
   if (layout !== undefined) return layout
   // The member's earlier client may still be closing, and holds its leases until then.
@@ -291,6 +293,10 @@ async function startClient(
   if (passed === undefined) await queueSettings.readChange(runner)
   return undefined
 }
+
+// After a failed `open()`, no client holds the lock of the instance's directory.
+const OWN_PGLITE_ADVICE =
+  "Open your own PGlite with { migrate: 'auto' }. Close it before you run a command on its directory, or it loses data. "
 
 interface StartState {
   readonly passed?: Inspection | undefined

@@ -35,7 +35,7 @@ export function createTiming(manual: Clock | undefined): Timing {
 export async function startCheck(
   queryable: Queryable,
   engine: Pick<Engine, 'connect' | 'startWithTables'>,
-  { namespace, origin, clock, migrate, environment, passed }: StartCheckOptions,
+  { namespace, origin, clock, migrate, environment, passed, advice }: StartCheckOptions,
 ): Promise<Inspection['layout']> {
   const isDefault = namespace.schema === 'millrace' && namespace.prefix === ''
   if (migrate === 'auto' && isDefault && (await engine.startWithTables?.()) === true)
@@ -55,7 +55,7 @@ export async function startCheck(
     )
     ;({ problems, warning, layout } = await inspectDatabase(queryable, namespace))
   }
-  if (problems.length > 0) throw await notMigratedError(queryable, namespace, problems)
+  if (problems.length > 0) throw await notMigratedError(queryable, namespace, problems, advice)
   if (warning !== undefined) {
     const { what: message, command } = warning
     notice({ origin, level: 'warn', message, facts: { command } })
@@ -77,6 +77,8 @@ export interface StartCheckOptions {
   readonly environment?: string | undefined
   /** The result of the quick check, if that found no problem. */
   readonly passed?: Inspection | undefined
+  /** Precedes the commands in a `NotMigratedError`. */
+  readonly advice?: string
 }
 
 async function withSession(

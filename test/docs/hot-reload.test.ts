@@ -8,13 +8,18 @@ import { freshDatabase } from '../support/database.ts'
 
 const project = fileURLToPath(new URL('../../', import.meta.url))
 const page = readFileSync(join(project, 'docs/guide/local-development.md'), 'utf8')
-const [, recipe = ''] = /```ts.*\n([^]*?)```/.exec(page) ?? []
+const [recipe = '', ownPglite = ''] = [...page.matchAll(/```ts.*\n([^]*?)```/g)].map(
+  ([, code]) => code,
+)
+const ownRecipe = `import { pglite } from './pglite'
+${recipe.replace(/return open.*/, "return open(pglite, { migrate: 'auto' })")}`
 
 /** Serves the page's module with Vite, on a directory unless there is a `url`. */
-async function startVite(url?: string) {
+async function startVite(source: string, url?: string) {
   mkdirSync(join(project, 'build'), { recursive: true })
   const root = mkdtempSync(join(project, 'build', 'vite-'))
-  writeFileSync(join(root, 'mill.ts'), recipe)
+  writeFileSync(join(root, 'mill.ts'), source)
+  writeFileSync(join(root, 'pglite.ts'), ownPglite.replace('./data', join(root, 'data')))
   vi.stubEnv('DATABASE_URL', url ?? join(root, 'data'))
   onTestFinished(() => void vi.unstubAllEnvs())
   const vite = await createServer({
@@ -35,12 +40,15 @@ async function startVite(url?: string) {
         export const handlers = defineHandlers().handle(defineJob('version'), (_input, run) => run.note(${expression}))`,
       )
       vite.environments.ssr.moduleGraph.onFileChange(path)
+      vite.environments.ssr.moduleGraph.onFileChange(join(root, 'pglite.ts'))
       return (await vite.ssrLoadModule('/mill.ts'))['mill']
     },
     loadTwice: () => Promise.all(['a', 'b'].map((id) => vite.ssrLoadModule(`/mill.ts?${id}`))),
     async [Symbol.asyncDispose]() {
-      await (await Reflect.get(globalThis, 'mill'))?.close()
-      Reflect.deleteProperty(globalThis, 'mill')
+      for (const name of ['mill', 'pglite']) {
+        await (await Reflect.get(globalThis, name))?.close()
+        Reflect.deleteProperty(globalThis, name)
+      }
       await vite.close()
       rmSync(root, { recursive: true })
     },
@@ -60,7 +68,7 @@ for (const where of ['on a server', 'in a directory']) {
       await using database = isServer ? await freshDatabase() : undefined
       await using schema = database && migrations(database.url)
       await schema?.up()
-      await using vite = await startVite(database?.url)
+      await using vite = await startVite(recipe, database?.url)
       const first = await vite.save("'first'")
       expect(await runJob(first)).toMatchObject({ note: 'first' })
 
@@ -80,3 +88,20 @@ for (const where of ['on a server', 'in a directory']) {
     },
   )
 }
+
+test(
+  "reloads keep the application's own PGlite, and its one timer maintains it",
+  { tags: ['slow'] },
+  async () => {
+    using intervals = vi.spyOn(globalThis, 'setInterval')
+    await using vite = await startVite(ownRecipe)
+    for (const note of ['first', 'second'])
+      expect(await runJob(await vite.save(`'${note}'`))).toMatchObject({ note })
+    const timers = intervals.mock.calls.flatMap(([maintain, ms], index) => {
+      if (ms !== 600_000) return []
+      clearInterval(intervals.mock.results[index]?.value)
+      return Reflect.apply(maintain, undefined, [])
+    })
+    expect(await Promise.all(timers)).toMatchObject([[{ rows: [] }]])
+  },
+)
