@@ -69,7 +69,7 @@ async function play(simulation: Simulation, provider: Provider, traffic: Traffic
 
   const worker = mill.worker().handle(unrelated, () => void (probe.isWaiting = false))
   for (const handlers of traffic.handlers) worker.use(handlers)
-  await Promise.all(SUBJECTS.map((subject) => traffic.start(subject)))
+  await sendAll(simulation, (subject) => traffic.start(subject))
   await worker.start()
 
   for (let requests = 0; ; requests = provider.requests) {
@@ -79,8 +79,7 @@ async function play(simulation: Simulation, provider: Provider, traffic: Traffic
     if (now >= (rounds[0] ?? Infinity)) {
       rounds.shift()
       const round = LAST_ROUND - rounds.length
-      await Promise.all(SUBJECTS.map(async (subject) => traffic.repeat?.(subject, round)))
-      await settle()
+      await sendAll(simulation, async (subject) => traffic.repeat?.(subject, round))
     }
     if (now - probe.enqueuedAt > MAX_WAIT_MS) {
       if (probe.isWaiting) throw new Error(`an unrelated job waited over ${MAX_WAIT_MS} ms`)
@@ -114,6 +113,15 @@ async function play(simulation: Simulation, provider: Provider, traffic: Traffic
   expect(rows.length, 'dead jobs').toBe(traffic.dead ?? 0)
   expect([...simulation.mistakes], 'warnings').toEqual([])
   expect(provider.requests, 'requests').toBeGreaterThan(0)
+}
+
+/** A call that meets a locked job backs off on the clock, so time passes until all have returned. */
+async function sendAll({ clock, settle }: Simulation, send: Traffic['start']): Promise<void> {
+  let isSent = false
+  const sending = Promise.all(SUBJECTS.map(send))
+  void Promise.allSettled([sending]).then(() => (isSent = true))
+  for (await settle(); !isSent; await settle()) clock.leap(1)
+  await sending
 }
 
 interface Backlog {

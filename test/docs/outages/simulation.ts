@@ -1,13 +1,16 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Mill } from 'millrace'
 import type { Client } from 'pg'
+import { onTestFinished, vi } from 'vitest'
 import { connect } from '../../../src/client.ts'
 import { resetLastId } from '../../../src/core/id.ts'
 import { isMistakeCode } from '../../../src/core/mistakes.ts'
+import * as time from '../../../src/core/time/clock.ts'
 import { createManualClock } from '../../../src/core/time/manual-clock.ts'
 import type { ManualClock } from '../../../src/core/time/manual-clock.ts'
 import { createEngine } from '../../../src/database/connect.ts'
 import { openSettings } from '../../../src/open-options.ts'
+import { SKIP_DELAY_MS } from '../../../src/worker/steps/outcome-queue.ts'
 import { databaseOfFile, takeSchema } from '../../support/file-database.ts'
 import { keepClient, keptClient, poolOfKept } from '../../support/kept-clients.ts'
 import { NOON } from '../../support/mill.ts'
@@ -43,6 +46,8 @@ export async function createSimulation(): Promise<Simulation> {
       await nextTurn()
     }
   }
+
+  trackRealTimers(track)
 
   const config = { connectionString: await databaseOfFile() }
   const engine = await createEngine(poolOfKept(config.connectionString))
@@ -83,4 +88,23 @@ export async function createSimulation(): Promise<Simulation> {
     resetLastId()
   }
   return { mill, clock, sql, mistakes, track, settle, [Symbol.asyncDispose]: close }
+}
+
+/** Suspensions, replays and output wait briefly in real time. The clock must not run ahead meanwhile. */
+function trackRealTimers(track: Simulation['track']): void {
+  const { afterRealTime } = time
+  const spy = vi.spyOn(time, 'afterRealTime').mockImplementation((ms, callback) => {
+    if (ms > SKIP_DELAY_MS) return afterRealTime(ms, callback)
+    let end: () => void
+    void track(new Promise<void>((resolve) => (end = resolve)))
+    const cancel = afterRealTime(ms, () => {
+      end()
+      callback()
+    })
+    return () => {
+      end()
+      cancel()
+    }
+  })
+  onTestFinished(() => spy.mockRestore())
 }
