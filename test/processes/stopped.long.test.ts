@@ -78,7 +78,7 @@ test('a handler that blocks its process past its lease is aborted because the le
   const { mill, sql, schema } = bench
   await using first = await startWorkerProcess(bench)
   const folder = mkdtempSync(join(tmpdir(), 'millrace-blocked-'))
-  const { id } = await mill.enqueue(visit, { blockedBy: folder, waitMs: 500 })
+  const { id } = await mill.enqueue(visit, { blockedBy: folder, untilAborted: true })
   await until(() => first.of('started').length === 1)
   await sql.query(`update jobs set payload = '{}'`)
   await using second = await startWorkerProcess(bench)
