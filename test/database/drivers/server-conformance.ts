@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import type { Engine } from '../../../src/database/database.ts'
+import { Client } from 'pg'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import type { Engine, Queryable } from '../../../src/database/database.ts'
 import { databaseUrl, freshDatabase, type FreshDatabase } from '../../support/database.ts'
 import { proxyTo } from '../../support/proxy.ts'
 import { refusal } from '../../support/refusal.ts'
@@ -64,17 +65,15 @@ export function serverConformance(engineOn: (url: string) => Engine): void {
       'keeps the memory that a large statement freed, with keepsMemory',
       async () => {
         await using engine = engineOn(database.url)
-        const faults = async (keepsMemory: boolean): Promise<number> => {
-          await using session = await engine.connect({ ...OPTIONS, keepsMemory })
-          const [row] = await session.query(query('select pg_backend_pid()::int4 as pid'))
-          const large = query(LARGE, [], 'large')
-          for (let warm = 0; warm < 3; warm += 1) await session.query(large)
-          const before = pageFaults(Number(row?.['pid']))
-          await session.query(large)
-          return pageFaults(Number(row?.['pid'])) - before
-        }
-        expect(await faults(false)).toBeGreaterThan(100)
-        expect(await faults(true)).toBeLessThan(20)
+        await using session = await engine.connect({ ...OPTIONS, keepsMemory: true })
+        // The control has no setup, which can leave a gap in the heap that fits the statement.
+        const control = new Client(database.url)
+        await control.connect()
+        onTestFinished(() => control.end())
+        expect(
+          await countFaults(async ({ text }) => (await control.query(text)).rows),
+        ).toBeGreaterThan(100)
+        expect(await countFaults((each) => session.query(each))).toBeLessThan(20)
       },
     )
 
@@ -303,6 +302,16 @@ function refuseSettings(startup: Buffer): Buffer | undefined {
 function takeNoOptions(startup: Buffer): Buffer | undefined {
   if (!startup.includes('enable_seqscan')) return undefined
   return refusal('Feature not supported: there are no command-line options.', '0A000')
+}
+
+/** The page faults of a large statement on a warm connection. */
+async function countFaults(send: Queryable['query']): Promise<number> {
+  const [row] = await send(query('select pg_backend_pid()::int4 as pid'))
+  const large = query(LARGE, [], 'large')
+  for (let warm = 0; warm < 3; warm += 1) await send(large)
+  const before = pageFaults(Number(row?.['pid']))
+  await send(large)
+  return pageFaults(Number(row?.['pid'])) - before
 }
 
 /** Takes more than half a megabyte, in blocks of up to 128 kB, as a claim does. */
