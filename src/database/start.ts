@@ -2,13 +2,14 @@ import { createDatabaseClock } from '../core/time/clock.ts'
 import type { Clock, DatabaseClock } from '../core/time/clock.ts'
 import { notice } from '../core/contracts/telemetry.ts'
 import type { Origin } from '../core/contracts/telemetry.ts'
+import { NotMigratedError } from '../errors.ts'
 import { inspectDatabase } from './verify/check.ts'
 import type { Inspection } from './verify/check.ts'
 import { requireEnvironment, labelIfMissing } from './environment/environment.ts'
 import type { Engine, Queryable, Session } from './database.ts'
 import { dateHistory, migrateUp, MIGRATION_SESSION } from './migrate/migrate.ts'
 import type { Namespace } from './namespace.ts'
-import { notMigratedError } from './verify/other-installations.ts'
+import { installationsHint } from './verify/other-installations.ts'
 
 export interface Timing {
   readonly clock: Clock
@@ -35,7 +36,7 @@ export function createTiming(manual: Clock | undefined): Timing {
 export async function startCheck(
   queryable: Queryable,
   engine: Pick<Engine, 'connect' | 'startWithTables'>,
-  { namespace, origin, clock, migrate, environment, passed, advice }: StartCheckOptions,
+  { namespace, origin, clock, migrate, environment, passed, advice = '' }: StartCheckOptions,
 ): Promise<Inspection['layout']> {
   const isDefault = namespace.schema === 'millrace' && namespace.prefix === ''
   if (migrate === 'auto' && isDefault && (await engine.startWithTables?.()) === true)
@@ -55,7 +56,10 @@ export async function startCheck(
     )
     ;({ problems, warning, layout } = await inspectDatabase(queryable, namespace))
   }
-  if (problems.length > 0) throw await notMigratedError(queryable, namespace, problems, advice)
+  if (problems.length > 0) {
+    const hint = await installationsHint(queryable, namespace, problems)
+    throw new NotMigratedError(namespace.schema, problems, advice + hint)
+  }
   if (warning !== undefined) {
     const { what: message, command } = warning
     notice({ origin, level: 'warn', message, facts: { command } })

@@ -100,7 +100,7 @@ test(
     const timers = intervals.mock.calls.flatMap(([maintain, ms], index) => {
       if (ms !== 600_000) return []
       clearInterval(intervals.mock.results[index]?.value)
-      return Reflect.apply(maintain, undefined, [])
+      return Promise.resolve(maintain())
     })
     expect(await Promise.all(timers)).toMatchObject([[{ rows: [] }]])
   },

@@ -33,10 +33,9 @@ export async function notMigratedError(
   queryable: Queryable,
   namespace: Namespace,
   problems: readonly DatabaseProblem[],
-  advice = '',
 ): Promise<NotMigratedError> {
   const hint = await installationsHint(queryable, namespace, problems)
-  return new NotMigratedError(namespace.schema, problems, advice + hint)
+  return new NotMigratedError(namespace.schema, problems, hint)
 }
 
 /** Empty, or a text to put before the command that creates the tables. */

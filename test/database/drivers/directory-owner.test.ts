@@ -43,8 +43,9 @@ function openElsewhere(prelude: string): string {
 describe("the directory of the caller's PGlite", () => {
   test('is not recommended to a command while its tables are missing', SLOW, async () => {
     const instance = await startInstance()
-    const opening = open(instance, { schema: 'other' }).finally(() => instance.close())
+    const opening = open(instance, { schema: 'other' })
     await expect(opening).rejects.toThrow(/^Open your own PGlite with { migrate: 'auto' }/)
+    await instance.close()
   })
 
   test('is locked until its last client or the instance closes', async () => {
