@@ -13,6 +13,7 @@ export function embeddedEnvironment(
     open: () => open(database, { logger: false, migrate: 'auto', ...options }),
     table: (name) => `${quoted(schema)}.${quoted(prefix + name)}`,
     query,
+    isEmbedded: true,
     hasNotifications: true,
     transaction: null,
   }

@@ -2,6 +2,7 @@ import type { Mill } from 'millrace'
 
 /** Where Millrace runs: a kind of server, a pooler, a namespace, a role. */
 export interface Environment {
+  readonly isEmbedded?: boolean
   /** Opens a client on migrated tables. */
   open(): Promise<Mill>
   /** The quoted name of a table there, for statements of the test. */

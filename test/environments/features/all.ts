@@ -17,6 +17,8 @@ export async function checkAllFeatures(environment: Environment): Promise<void> 
   const mill = await environment.open()
   try {
     const checks = [checkJobs, checkKeys, checkSchedules, checkOutbox, checkStreams, checkLocks]
+    // On one connection, renewals of short leases would wait behind the statements of all checks.
+    if (environment.isEmbedded) for (const each of checks.splice(0)) await each(mill, environment)
     // All checks end before the client is closed, even if one fails.
     const results = await Promise.allSettled(checks.map((each) => each(mill, environment)))
     const errors = results.flatMap((end) => (end.status === 'rejected' ? [end.reason] : []))
