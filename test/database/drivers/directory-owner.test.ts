@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as pause } from 'node:timers/promises'
 import { PGlite } from '@electric-sql/pglite'
 import { defineJob, open } from 'millrace'
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
@@ -152,4 +153,23 @@ test('a second open() in one process names a hot reload as the likely cause', as
 test('a denied host name is explained', SLOW, () => {
   const output = openElsewhere("os.hostname = () => { throw new Error('denied') }")
   expect(output).toMatch(/DatabaseError.*needs the host name/)
+})
+
+test('a query warns beside a raw begin, but not beside transaction()', async () => {
+  const instance = await startInstance()
+  const warn = vi.fn<() => void>()
+  const mill = await open(instance, { logger: { warn, error() {}, info() {}, debug() {} } })
+  const { enqueuing } = await instance.transaction(async () => {
+    const started = { enqueuing: mill.enqueue(mail) }
+    await pause(20)
+    return started
+  })
+  await enqueuing
+  expect(warn).not.toHaveBeenCalled()
+
+  await instance.exec('begin')
+  await mill.jobs.count()
+  expect(warn.mock.calls).toEqual([[expect.anything(), expect.stringContaining('raw `begin`')]])
+  await mill.close()
+  await instance.close()
 })

@@ -4,6 +4,7 @@ import type { Engine, ListenHandlers, Listening, Session, SessionOptions } from 
 import type { Namespace } from '../../namespace.ts'
 import {
   openPgliteConnection,
+  warnOfRawTransaction,
   type PgliteConnection,
   type PgliteTarget,
 } from './pglite-connection.ts'
@@ -43,6 +44,7 @@ export class PgliteEngine implements Engine {
   #connection: Promise<PgliteConnection> | undefined
   readonly #namespaces = new Map<string, Namespace>()
   #maintenance: Maintenance | undefined
+  #warn: Warn | undefined
   #closing: Promise<void> | undefined
 
   constructor(target: PgliteTarget) {
@@ -57,15 +59,18 @@ export class PgliteEngine implements Engine {
   }
 
   async maintain(namespace: Namespace, warn: Warn): Promise<void> {
+    if ('instance' in this.#target) this.#warn = warn
     this.#namespaces.set(namespace.channel, namespace)
     this.#maintenance ??= await createMaintenance(await this.#connected(), this.#namespaces, warn)
   }
 
   async connect(_options: SessionOptions): Promise<Session> {
-    const { wire, runExclusive, lock } = await this.#connected()
+    const { database, wire, runExclusive, lock } = await this.#connected()
     this.lock = lock
-    const turn: typeof runExclusive = (work) =>
-      runExclusive(work).finally(this.#maintenance?.startIfDue)
+    const turn: typeof runExclusive = (work) => {
+      if (this.#warn !== undefined) warnOfRawTransaction(database, this.#warn)
+      return runExclusive(work).finally(this.#maintenance?.startIfDue)
+    }
     return createSession(wire, { runExclusive: turn, timeoutMs: Number.POSITIVE_INFINITY })
   }
 
