@@ -8,7 +8,7 @@ import type { Definition } from '../define/definition.ts'
 import { HOOK_OPTIONS } from '../define/hooks.ts'
 import { kindFrom } from '../define/kind.ts'
 import { DEFAULT_PRIORITY, stampOptions } from '../define/options.ts'
-import { decodePolicy } from '../define/policy.ts'
+import { decodePolicy, runsAtMostOnce } from '../define/policy.ts'
 import type { KnownDefaults } from '../define/queue-defaults.ts'
 import type { Settings } from '../define/stamped-options.ts'
 
@@ -92,8 +92,7 @@ export function planOptions(
 }
 
 function isAtMostOnce({ options }: StoredOptions): boolean {
-  const { failures, crashes } = decodePolicy(options)
-  return failures === 1 && crashes === 1
+  return runsAtMostOnce(decodePolicy(options))
 }
 
 /** Compares values, because SQL functions store the same options as different text. */
