@@ -1,5 +1,6 @@
 // Writes to an embedded directory and prints the id of each job that it keeps. It kills itself at the
-// nth file write inside the statements that start with the given word.
+// nth point of the statements that start with the given word. Each file write is a point. So is the end
+// of a statement, because a vacuum that truncates nothing may write no file.
 import { randomBytes } from 'node:crypto'
 import fs from 'node:fs'
 import { PGlite } from '@electric-sql/pglite'
@@ -9,14 +10,21 @@ const [directory, word, nth] = process.argv.slice(2)
 const { query } = PGlite.prototype
 const { writeSync } = fs
 let isInside = false
-let writes = 0
+let points = 0
+
+function reachPoint() {
+  if (isInside && ++points === Number(nth)) process.kill(process.pid, 'SIGKILL')
+}
 
 PGlite.prototype.query = function (text, ...rest) {
   isInside = text.startsWith(word)
-  return query.call(this, text, ...rest).finally(() => (isInside = false))
+  return query.call(this, text, ...rest).finally(() => {
+    reachPoint()
+    isInside = false
+  })
 }
 fs.writeSync = (...values) => {
-  if (isInside && ++writes === Number(nth)) process.kill(process.pid, 'SIGKILL')
+  reachPoint()
   return writeSync(...values)
 }
 
