@@ -147,8 +147,37 @@ test('a worker of a fixed release runs at its start the jobs that were unreadabl
   expect(clock.now()).toBeLessThan(late.getTime() - 1_800_000)
 })
 
+test.each([
+  { failures: 3, isSearched: false },
+  { failures: 10_000, isSearched: true },
+])(
+  'after $failures other failures, the queues are searched for unreadable jobs: $isSearched',
+  async ({ failures, isSearched }) => {
+    await using bench = await manualSetup()
+    const { mill, clock, sql } = bench
+    const { id } = await mill.enqueue(loose, { to: 'ada' }, { group: 'a', delay: '7d' })
+    await sql.query(
+      `insert into journal (job_id, at, run, failures, outcome)
+      select $1, $2, n, n, 'retried' from generate_series(1, $3) n`,
+      [id, new Date(clock.now()), failures],
+    )
+    using statements = watchStatements(bench.schema)
+    await mill
+      .worker()
+      .handle(loose, () => undefined)
+      .start()
+    // The start of the second check shows that the first has ended.
+    await until(() => {
+      const checks = statements.count('recent_refusal')
+      clock.advance(checks === 0 ? 100 : 30_000)
+      return checks >= 2
+    })
+    expect(statements.count('waiting_queues') > 0).toBe(isSearched)
+  },
+)
+
 test(
-  'so does a worker on a pattern, in queues that none of its own names lead to',
+  'a worker on a pattern frees unreadable jobs too, in queues that none of its own names lead to',
   { tags: ['slow'] },
   async () => {
     await using bench = await manualSetup()
