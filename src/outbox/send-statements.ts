@@ -1,5 +1,5 @@
 import { HINTS_FIT } from '../database/notifier/notification-queue.ts'
-import { NOW, statement } from '../database/statement.ts'
+import { NOW, readyRow, statement } from '../database/statement.ts'
 import type { Statement } from '../database/statement.ts'
 import type { NewJobRow } from '../jobs/enqueue/enqueue-statements.ts'
 
@@ -48,7 +48,7 @@ export const orderMessage: Statement<OrderParams, { sent: number }> = statement(
 with held as (
   update millrace.ready
   set due_at = 'infinity', reason = 'line', dedup_key = $key::text, sibling = job_id, slot = null
-  where job_id = $id::text
+  where ctid = (select r.ctid from ${readyRow('$id::text')})
   returning job_id, kind
 ),
 body as (

@@ -2,9 +2,10 @@ import { createBackgroundLoop } from '../core/async/background-loop.ts'
 import type { Clock } from '../core/time/clock.ts'
 import type { Lane, Runner } from '../database/connections/executor.ts'
 import type { WakeHint } from '../database/notifier/hint.ts'
+import type { SelfWake } from '../database/notifier/self-wake.ts'
 import { decodeJson } from '../core/json.ts'
 import { pruneMessages } from './outbox-admin-statements.ts'
-import { endedHeads, takeTurns } from './turn-statements.ts'
+import { endedHeads, MAX_KEYS, takeTurns } from './turn-statements.ts'
 import type { EndedHeadsRow, TurnRow } from './turn-statements.ts'
 
 /**
@@ -39,11 +40,8 @@ export interface TurnsOptions {
   /** How often to poll for messages that were not announced, while notifications arrive. */
   readonly pollMs: number
   readonly hintUntil: () => string
-  /**
-   * Called when messages have become due. Without notifications the worker would find them only at
-   * its next poll.
-   */
-  readonly onDue: () => void
+  /** Wakes the claim loop. Without notifications it would find due messages only at its next poll. */
+  readonly expectDue: SelfWake
   readonly onFailure: (error: unknown) => void
 }
 
@@ -55,7 +53,6 @@ interface Key {
 const BUSY_POLL_INTERVAL_MS = 1_000
 const CLEANUP_INTERVAL_MS = 60_000
 const MIN_RETRY_DELAY_MS = 5
-const MAX_KEYS = 200
 // How many heads are checked each second.
 const SCAN_BATCH_SIZE = 5_000
 
@@ -106,13 +103,14 @@ export function createOutboxTurns(options: TurnsOptions): OutboxTurns {
     const keys = [...freeKeys.values()].slice(0, MAX_KEYS)
     unmark(keys)
     const params = { keys: JSON.stringify(keys), most: MAX_KEYS, hint_until: hintUntil() }
+    const onDue = options.expectDue()
     const [row] = await lane.run(takeTurns, params).catch((error: unknown) => {
       markFree(keys)
       throw error
     })
     if (row === undefined) return BUSY_POLL_INTERVAL_MS
     setBusy(row.is_busy)
-    if (row.given > 0) options.onDue()
+    onDue(row.given)
     if (row.is_more) markFree(keys)
     return row.is_more ? pauseBeforeRepeat(row) : pauseUntilNextScan()
   }

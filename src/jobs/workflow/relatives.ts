@@ -1,5 +1,6 @@
 import type { JobEvents } from '../../core/contracts/job-events.ts'
 import type { Runner } from '../../database/connections/executor.ts'
+import type { SelfWake } from '../../database/notifier/self-wake.ts'
 import { idsText } from '../change/bulk-chunks.ts'
 import { cancelChildren, findRelatives, notifyParents, scanChildren } from './child-statements.ts'
 import type { RelativesRow, ScanPosition } from './child-statements.ts'
@@ -26,8 +27,8 @@ export interface RelativesOptions {
   readonly events?: JobEvents | undefined
   /** Checked between two statements. What is left then is found by a scan. */
   readonly isStopped: () => boolean
-  /** A parent has received a signal. */
-  readonly onNotified?: (() => void) | undefined
+  /** Wakes the loop that reads the signals for parents. */
+  readonly expectSignals?: SelfWake | undefined
 }
 
 // One more than is promised, so that 10 000 need no second scan.
@@ -41,8 +42,9 @@ export function createRelatives(options: RelativesOptions): Relatives {
 
   async function notify(children: readonly string[]): Promise<void> {
     const params = { ids: idsText(children), hint_until: hintUntil() }
+    const onNotified = options.expectSignals?.()
     const [row] = await runner.run(notifyParents, params)
-    if (row !== undefined && row.notified > 0) options.onNotified?.()
+    onNotified?.(row?.notified ?? 0)
   }
 
   async function cancel(parents: readonly string[]): Promise<void> {
@@ -67,7 +69,10 @@ export function createRelatives(options: RelativesOptions): Relatives {
   return {
     ended,
     notifyParents: notify,
-    cancelChildren: cancel,
+    async cancelChildren(parents) {
+      const [row] = await runner.run(findRelatives, { ids: idsText(parents) })
+      if (row !== undefined) await follow({ ...row, children: null })
+    },
     async scan() {
       const [row] = await runner.run(scanChildren, { ...scannedTo, most: SCAN_SIZE })
       const hasMore = row?.looked_at === SCAN_SIZE

@@ -3,7 +3,7 @@ import { createWarnOnce } from '../../core/warn.ts'
 import { warnAboutSuperseded } from '../../jobs/dedup/dedup-warnings.ts'
 import { supersedeJobs } from '../../jobs/dedup/admission-statements.ts'
 import { releaseReruns } from '../../jobs/dedup/rerun-statements.ts'
-import { takeTurns } from '../../outbox/turn-statements.ts'
+import { MAX_KEYS, takeTurns } from '../../outbox/turn-statements.ts'
 import { dueFire, fireKeyed, firePlain } from '../../schedules/fire/fire.ts'
 import { soonestSchedules } from '../../schedules/statements.ts'
 import type { ClaimedRow } from '../../worker/claimed-row.ts'
@@ -40,8 +40,6 @@ export interface DrainActionsOptions {
   readonly limits: LimitedQueues | undefined
   readonly run: (rows: readonly ClaimedRow[]) => Promise<void>
 }
-
-const MAX_MESSAGES = 200
 
 export function createDrainActions({
   worker,
@@ -86,7 +84,7 @@ export function createDrainActions({
     async turn({ detail: keys }) {
       const [row] = await lane.run(takeTurns, {
         keys,
-        most: MAX_MESSAGES,
+        most: MAX_KEYS,
         hint_until: hintUntil(),
       })
       return row !== undefined && (!row.is_more || row.given + row.cleared > 0)

@@ -2,13 +2,14 @@ import type { Client } from 'pg'
 import { describe, expect, test } from 'vitest'
 import { PLAN_SETTINGS } from '../../../src/database/database.ts'
 import type { Query } from '../../../src/database/database.ts'
+import { settingsSql } from '../../../src/database/drivers/session-settings.ts'
 import { createNamespace } from '../../../src/database/namespace.ts'
 import type { Namespace } from '../../../src/database/namespace.ts'
 import { bind } from '../../../src/database/statement.ts'
 import { pruneMessages, skipHalted } from '../../../src/outbox/outbox-admin-statements.ts'
 import { endedHeads, takeTurns } from '../../../src/outbox/turn-statements.ts'
 import { setup } from '../../support/mill.ts'
-import { planViolations, indexesOf, planOf } from '../../support/plan.ts'
+import { analyzedPlanOf, indexesOf, nodesOf, planOf, planViolations } from '../../support/plan.ts'
 import type { PlanMode } from '../../support/plan.ts'
 import { SEEDED_AT as now } from '../../support/seed.ts'
 
@@ -79,6 +80,19 @@ describe.each([1, 1_000, 50_000])(
     )
   },
 )
+
+test('take_turns reads its own parts once, even if it was planned for empty tables', async () => {
+  await using t = await setup()
+  await t.sql.query(`analyze ${TABLES}`)
+  await fill(t.sql, 200)
+  await t.sql.query(settingsSql(PLAN_SETTINGS, 'set'))
+  await t.sql.query(`update ready set reason = 'line'`)
+  const params = { keys, most: 200, hint_until: now, now }
+  const query = bind(takeTurns, params, createNamespace(t.schema))
+  const nodes = [...nodesOf(await analyzedPlanOf(t.sql, 'force_generic_plan', query))]
+  const parts = nodes.filter((node) => ['CTE Scan', 'Tid Scan'].includes(node['Node Type']))
+  expect(Math.max(...parts.map((node) => node['Actual Loops'] ?? 0))).toBe(1)
+})
 
 interface PlanContext {
   readonly schema: string

@@ -125,7 +125,7 @@ export const WORKFLOW_SAMPLES: readonly PlanSample[] = [
     'steps_pkey',
     'children_open',
   ]),
-  rare(children.findRelatives, { ids }, ['children_pkey', 'children_open']),
+  rare(children.findRelatives, { ids }, [...LIVE, ...OPEN]),
   rare(children.notifyParents, shared, [
     ...LIVE,
     'finished_pkey',

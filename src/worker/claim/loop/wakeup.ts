@@ -10,6 +10,8 @@ import type { StoredQueue } from '../../../core/stored-queue.ts'
 export interface Wakeup {
   /** The loop sleeps and knows of no due job, so that a new one may start at once. */
   readonly isIdle: boolean
+  /** How often `wakeFor` was called. */
+  readonly hints: number
   markIdle(): void
   /** A job may be waiting. Waking the loop implies this. */
   markActive(): void
@@ -81,8 +83,9 @@ export function createWakeup({ clock, slots }: WakeupOptions): Wakeup {
     }
   }
 
-  const wakeup: Wakeup & { isIdle: boolean } = {
+  const wakeup: Wakeup & { isIdle: boolean; hints: number } = {
     isIdle: false,
+    hints: 0,
     markIdle: () => void (wakeup.isIdle = true),
     markActive: () => void (wakeup.isIdle = false),
     watchIfFull: (free) => (isFull = free === 0),
@@ -91,6 +94,7 @@ export function createWakeup({ clock, slots }: WakeupOptions): Wakeup {
       wakeLoop()
     },
     wakeFor(queue) {
+      wakeup.hints += 1
       if (reasons !== 'all') reasons.add(queue)
       wakeLoop()
     },
