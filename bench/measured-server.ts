@@ -17,3 +17,9 @@ export function startMeasuredServer(
   reserveHugePages(SHARED_BYTES)
   return startServer({ settings: { ...SERVER_SETTINGS, ...settings } })
 }
+
+/** A durable server with PostgreSQL's default sizes, so that many fit on one machine. */
+export function startSmallServer(settings: Readonly<Record<string, string>>): Promise<TestServer> {
+  const sizes = { shared_buffers: '128MB', max_connections: '100', huge_pages: 'off' }
+  return startServer({ settings: { ...SERVER_SETTINGS, ...settings, ...sizes } })
+}

@@ -23,8 +23,11 @@ export interface Child {
   send(message: { readonly type: string; readonly [field: string]: number | string }): void
 }
 
+/** Only tasks that run side by side send `ready`. */
+type Mark = 'ready' | 'begin' | 'end'
+
 /** What the parent reads while the child waits at either end of the measured window. */
-export type AtMark = (mark: 'begin' | 'end') => Promise<void>
+export type AtMark = (mark: Mark) => Promise<void>
 
 /** Runs one task in a fresh process, which ends with it. */
 export function startChild(spec: ChildTask, atMark: AtMark = async () => {}): Child {
@@ -86,4 +89,4 @@ function resultOf(child: ChildProcess, what: string, atMark: AtMark): Promise<Ch
   })
 }
 
-type ChildMessage = { readonly mark: 'begin' | 'end' } | { readonly result: ChildResult }
+type ChildMessage = { readonly mark: Mark } | { readonly result: ChildResult }

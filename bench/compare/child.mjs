@@ -37,6 +37,11 @@ let nodeMs = 0
 
 /** Everything between the two ends of this window is measured. */
 const measured = {
+  /** Waits until the tasks that run beside this one are prepared too. */
+  async ready() {
+    process.send({ mark: 'ready' })
+    await receive('go')
+  },
   async begin() {
     process.send({ mark: 'begin' })
     await receive('go')

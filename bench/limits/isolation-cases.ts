@@ -1,4 +1,4 @@
-import { guardTime } from '../compare/goals.ts'
+import { guardCount } from '../compare/goals.ts'
 import { absolute, atLeast, atMost, BEFORE, divide, ratio } from '../production/case.ts'
 import type { Case } from '../production/case.ts'
 import { ANY_BUILD, ONCE, perGroup, perSecond, variant } from './variant.ts'
@@ -84,7 +84,7 @@ export function isolationCases(scaled: (count: number) => number): readonly Case
     {
       name: 'orders',
       title: 'Another queue of a worker that drains 200 000 groups, one run at a time for each',
-      figures: ['p50', 'p99', 'backlogRate', 'groupPeak', 'firstJobMs'],
+      figures: ['p50', 'p99', 'backlogRate', 'groupPeak', 'firstJobMs', 'buffers'],
       variants: [
         variant(
           ['no groups', 'latency'],
@@ -95,7 +95,7 @@ export function isolationCases(scaled: (count: number) => number): readonly Case
       ],
       goals: [
         absolute('groups', 'groupPeak', atMost(1)),
-        ratio(['groups', 'no groups'], 'p50', guardTime(53 / 11)),
+        absolute('groups', 'buffers', guardCount(126)),
       ],
     },
     {

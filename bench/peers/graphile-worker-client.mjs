@@ -10,10 +10,12 @@ export const IDLE_TIMEOUT_MS = 10_000
 const DAY_MS = 86_400_000
 
 /** @type {import('../production/session.mjs').Connect} */
-export async function connect(url) {
+export async function connect(url, { poolSize }) {
   const shared = { connectionString: url, logger }
   // The pool connects at the first call, so a client that only works has no connections in it.
-  const utils = await makeWorkerUtils({ preset: { worker: { ...shared, maxPoolSize: 20 } } })
+  const utils = await makeWorkerUtils({
+    preset: { worker: { ...shared, maxPoolSize: poolSize ?? 20 } },
+  })
   let runner
   return {
     install: () => utils.migrate(),
@@ -49,6 +51,7 @@ export async function connect(url) {
           worker: {
             ...shared,
             ...worker(slots),
+            ...(poolSize !== undefined && { maxPoolSize: poolSize }),
             ...(hasBacklog ? { ...BATCHING, localQueue } : {}),
           },
         },

@@ -9,3 +9,9 @@ export async function inTransaction(client, work) {
     throw error
   }
 }
+
+/** The same on a connection of a pool. */
+export async function inPoolTransaction(pool, work) {
+  const client = await pool.connect()
+  await inTransaction(client, work).finally(() => client.release())
+}

@@ -2,7 +2,7 @@
 // has the policy `short`, which drops a duplicate instead of replacing the waiting job.
 import { Pool } from 'pg'
 import { PgBoss } from 'pg-boss'
-import { inTransaction } from './in-transaction.mjs'
+import { inPoolTransaction } from './in-transaction.mjs'
 import { batches } from './pg-boss.mjs'
 
 // The default of the pool of `pg`.
@@ -11,24 +11,22 @@ const DAY_SECONDS = 86_400
 const BATCH = 20
 
 /** @type {import('../production/session.mjs').Connect} */
-export async function connect(url, { isPolling = false, isProducer = false, isInstalled = false }) {
+export async function connect(url, clientOptions) {
+  const { isPolling = false, isProducer = false, isInstalled = false, openOptions } = clientOptions
   const boss = new PgBoss({
     connectionString: url,
-    max: 20,
+    max: clientOptions.poolSize ?? 20,
     useListenNotify: !isPolling && !isProducer,
     supervise: !isProducer,
     schedule: false,
     migrate: !isInstalled,
+    ...openOptions,
   })
   boss.on('error', () => {})
   boss.on('warning', () => {})
   await boss.start()
   let pool
-
-  async function plainTransaction(work) {
-    const client = await pool.connect()
-    await inTransaction(client, work).finally(() => client.release())
-  }
+  const plainTransaction = (work) => inPoolTransaction(pool, work)
 
   // Its own transactions span a whole batch, so they are comparable only with batches of one.
   async function startTransactionalSlot(name, onJob) {
@@ -40,7 +38,7 @@ export async function connect(url, { isPolling = false, isProducer = false, isIn
   }
 
   /** Its options and its handler. */
-  function workerOf({ slots, hasBacklog, batchSize, limits, fetchers = 1 }, onJob) {
+  function workerOf({ slots, hasBacklog, batchSize, limits, fetchers = 1, workOptions }, onJob) {
     const together = (jobs) => Promise.all(jobs.map(({ data }) => onJob(data, plainTransaction)))
     if (batchSize !== undefined) {
       return [batches(batchSize, slots), (jobs) => onJob(jobs.map(({ data }) => data))]
@@ -57,7 +55,7 @@ export async function connect(url, { isPolling = false, isProducer = false, isIn
       }
       return [batches(BATCH, slots), inOrder]
     }
-    return [batches(slots, 1), together]
+    return [{ ...batches(slots, 1), ...workOptions }, together]
   }
 
   return {

@@ -25,6 +25,10 @@ export const HEADINGS = {
   idleWorker: 'idle worker',
   idleProducer: 'idle producer',
   statementRate: 'statements/s',
+  roundTripRate: 'round trips/s',
+  buffers: 'buffers per job',
+  serverMb: 'server memory MB',
+  bytesReceived: 'bytes received',
   roundTrip: 'real round trip ms',
   commitMs: 'lone commit ms',
   roundTrips: 'round trips',
@@ -66,6 +70,8 @@ export interface Case {
   readonly figures: readonly Figure[]
   /** The figures for the summary, which has a column for each contender. */
   readonly summary?: readonly Figure[]
+  /** All measurements of a round run at once, on a small server each. Their tasks call `measured.ready()`. */
+  readonly isParallel?: boolean
   readonly variants: readonly Variant[]
   readonly goals: readonly Goal[]
 }
@@ -84,6 +90,8 @@ export interface Variant {
   readonly isCurrentOnly?: boolean
   /** The peers lack the feature, or it is only a baseline for Millrace. */
   readonly isMillraceOnly?: boolean
+  /** Another configuration of a peer, which Millrace skips. */
+  readonly isPeersOnly?: boolean
   /** Only these peers run it, each with the options that differ for it. By default all do. */
   readonly peers?: Readonly<Partial<Record<System, Variant['options']>>>
   /** A build from before groups and limits skips it. */

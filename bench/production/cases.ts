@@ -233,13 +233,20 @@ export const CASES: readonly Case[] = [
   },
   {
     name: 'transaction',
-    title: 'One insert in a transaction, 2 ms round trip',
+    title: 'One insert in a plain transaction, after which the job completes, 2 ms round trip',
     figures: ['rate', 'roundTrip'],
     variants: [
       {
         name: '10 slots',
         task: 'drain',
-        options: { jobs: 5_000, concurrency: 10, effect: 'insert', durationMs: 2_000 },
+        options: {
+          jobs: 5_000,
+          concurrency: 10,
+          effect: 'insert',
+          hasPool: true,
+          isTransactional: false,
+          durationMs: 2_000,
+        },
         route: 2,
       },
     ],
@@ -267,7 +274,7 @@ export const CASES: readonly Case[] = [
   {
     name: 'pgbouncer',
     title: 'Behind PgBouncer in transaction mode',
-    figures: ['rate', 'statementRate'],
+    figures: ['rate', 'statementRate', 'roundTripRate'],
     variants: [
       {
         name: 'drain',
@@ -290,7 +297,7 @@ export const CASES: readonly Case[] = [
     goals: [
       ratio(['cleaner', 'drain'], 'rate', atLeast(1)),
       ratio(['cleaner, no statistics', 'drain'], 'rate', atLeast(1)),
-      absolute('idle', 'statementRate', guardCount(2.3)),
+      absolute('idle', 'roundTripRate', guardCount(2.7)),
     ],
   },
 ]

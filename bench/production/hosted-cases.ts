@@ -1,4 +1,4 @@
-import { absolute, atLeast, atMost, divide, ratio } from './case.ts'
+import { absolute, atLeast, atMost, BEFORE, divide, ratio } from './case.ts'
 import type { Case, Variant } from './case.ts'
 
 const GRAPHILE = 'graphile-worker'
@@ -38,6 +38,24 @@ function commits(name: string, options: Variant['options'], peers?: Variant['pee
     peers: peers ?? {},
     isSecondary: peers === undefined,
   }
+}
+
+const HOT_PATHS: readonly Variant[] = [
+  { name: 'drain', task: 'drain', options: { jobs: 200_000, concurrency: 100, durationMs: 3_000 } },
+  commits('commits', { write: 'job', durationMs: 3_000 }, {}),
+].flatMap((variant) => [
+  variant,
+  { ...variant, name: `${variant.name} behind PgBouncer`, route: 'pgbouncer' as const },
+])
+
+/** Its goals need `--before`, so the default run leaves it out. */
+export const HOT_PATHS_CASE: Case = {
+  name: 'hot-paths',
+  title: 'The drain and commits with a job, directly and behind PgBouncer, beside --before',
+  figures: ['rate'],
+  summary: ['rate'],
+  variants: HOT_PATHS.map((variant) => ({ ...variant, isMillraceOnly: true })),
+  goals: HOT_PATHS.map(({ name }) => ratio([name, BEFORE], 'rate', atLeast(0.98))),
 }
 
 /** The cases of `--only hosted`: slow commits, a network, and the default concurrency. */

@@ -1,5 +1,6 @@
 // Millrace as a client of the production cases, from any built checkout.
 import { Pool } from 'pg'
+import { inPoolTransaction } from '../peers/in-transaction.mjs'
 
 export const IDLE_TIMEOUT_MS = 20_000
 
@@ -42,10 +43,13 @@ export async function connect(url, { build, connections, isInstalled = false, op
     enqueueMany: (kind, list) => mill.enqueueMany(define(kind), list),
     schedule: (kind, data) =>
       mill.schedule(data.key, { every: '1d', kind: define(kind), input: data }),
-    async work({ kinds, concurrency, hasPool = false }, onJob) {
+    async work({ kinds, concurrency, hasPool = false, isTransactional = true }, onJob) {
       if (hasPool) pool = new Pool({ connectionString: url, max: concurrency })
-      const handler = (data, run) =>
-        onJob(data, (work) => (hasPool ? run.transaction(pool, work) : run.transaction(work)), run)
+      function transaction(run, work) {
+        if (!hasPool) return run.transaction(work)
+        return isTransactional ? run.transaction(pool, work) : inPoolTransaction(pool, work)
+      }
+      const handler = (data, run) => onJob(data, (work) => transaction(run, work), run)
       let worker = mill.worker({ concurrency })
       for (const kind of kinds) {
         worker =

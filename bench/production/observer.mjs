@@ -1,4 +1,5 @@
 // The connection of the bench itself. It goes straight to the server, and no statistics include it.
+import { readFile } from 'node:fs/promises'
 import { Client } from 'pg'
 import { until } from './load.mjs'
 
@@ -11,6 +12,11 @@ const STATEMENTS = `
   from pg_stat_statements
   where toplevel and query not like '%FOR KEY SHARE OF x' and query not like 'SET application_name=%'
     and dbid = (select oid from pg_database where datname = current_database())`
+
+const BUFFERS = `
+  select coalesce(sum(shared_blks_hit + shared_blks_read), 0)::float8 as value
+  from pg_stat_statements(false)
+  where toplevel and dbid = (select oid from pg_database where datname = current_database())`
 
 const BACKENDS = `
   from pg_stat_activity
@@ -40,6 +46,17 @@ export async function createObserver(url) {
     query,
     value,
     statements: () => value(STATEMENTS),
+    buffers: () => value(BUFFERS),
+    /** The memory of the clients' backends, without shared buffers. Null if the system does not report it. */
+    async memoryMb() {
+      let total = 0
+      for (const { pid } of (await query(`select pid ${BACKENDS}`)).rows) {
+        // The backend may have just exited.
+        const text = await readFile(`/proc/${pid}/smaps_rollup`, 'utf8').catch(() => '')
+        total += Number(/^Pss_Anon: +(\d+) kB/m.exec(text)?.[1] ?? 0)
+      }
+      return total === 0 ? null : total / 1_024
+    },
     /**
      * Call it when all clients are closed. A backend reports its counts up to ten seconds late, or when
      * it exits, so this ends those that a pooler keeps.

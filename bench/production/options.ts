@@ -7,7 +7,8 @@ import { BEFORE } from './case.ts'
 import type { Case, System } from './case.ts'
 import { CASES } from './cases.ts'
 import { parseFlushDelay } from './flush-delay.ts'
-import { HOSTED_CASES } from './hosted-cases.ts'
+import { HOSTED_CASES, HOT_PATHS_CASE } from './hosted-cases.ts'
+import { lowRateCases } from './low-rate-cases.ts'
 import { createSoakCase } from './soak.ts'
 
 export interface ProductionOptions {
@@ -38,19 +39,25 @@ export interface Contender {
 const SYSTEMS: readonly System[] = ['millrace', 'graphile-worker', 'pg-boss']
 const DEFAULT_CASES = [...CASES, ...HOSTED_CASES]
 const NAMES = DEFAULT_CASES.map(({ name }) => name)
+const GROUPS: Readonly<Record<string, readonly Case[]>> = {
+  hosted: HOSTED_CASES,
+  'low-rates': lowRateCases(1),
+}
 
 export const PRODUCTION_USAGE: string = `usage: npm run bench -- production [options]    keys, caps, transactions, many workers and round trips
 
-  --only <name,name>      of the cases below (all but soak); hosted selects those from commits to cold-start
+  --only <name,name>      of the cases below (those up to cold-start); hosted selects commits to cold-start, low-rates quiet and steady
   --peers <name,name>     of ${SYSTEMS.join(', ')} (all)
   --before <path>         a built checkout, which runs as "${BEFORE}"; repeat it for more builds
   --flush-delay <ms>      added to each WAL flush in all cases (2 in commits, otherwise 0)
   --rounds <n>            medians are shown (3)
   --backlog <n>           waiting jobs in keyed-backlog and delayed (1000000)
-  --minutes <n>           how long soak lasts (20)
+  --minutes <n>           how long soak lasts (20), and each window of the low rates (1)
   --json                  every sample and goal as one JSON document
 
-${[...DEFAULT_CASES, createSoakCase(20)].map(({ name, title }) => `  ${name.padEnd(24)}${title}`).join('\n')}
+${createCases()
+  .map(({ name, title }) => `  ${name.padEnd(24)}${title}`)
+  .join('\n')}
 `
 
 export function productionOptions(args: readonly string[]): ProductionOptions {
@@ -63,16 +70,19 @@ export function productionOptions(args: readonly string[]): ProductionOptions {
       'flush-delay': { type: 'string' },
       rounds: { type: 'string', default: '3' },
       backlog: { type: 'string', default: '1000000' },
-      minutes: { type: 'string', default: '20' },
+      minutes: { type: 'string' },
       json: { type: 'boolean', default: false },
     },
   })
+  const all = createCases(
+    values.minutes === undefined ? undefined : parsePositive('--minutes', values.minutes),
+  )
+  const choices = [...all.map(({ name }) => name), ...Object.keys(GROUPS)]
   const only = new Set(
-    parseChoices('--only', values.only, [...NAMES, 'hosted', 'soak']).flatMap((choice) =>
-      choice === 'hosted' ? HOSTED_CASES.map(({ name }) => name) : choice,
+    parseChoices('--only', values.only, choices).flatMap(
+      (choice) => GROUPS[choice]?.map(({ name }) => name) ?? choice,
     ),
   )
-  const all = [...DEFAULT_CASES, createSoakCase(parsePositive('--minutes', values.minutes))]
   const systems = parseChoices('--peers', values.peers, SYSTEMS)
   const backlog = parseCount('--backlog', values.backlog)
   const cases = all.filter(({ name }) => only.has(name))
@@ -87,6 +97,15 @@ export function productionOptions(args: readonly string[]): ProductionOptions {
     sizes: `backlog: ${backlog} jobs; flush delay: ${delay === undefined ? 'default' : `${delay} ms`}`,
     notes: NOTES,
   }
+}
+
+function createCases(minutes?: number): readonly Case[] {
+  return [
+    ...DEFAULT_CASES,
+    HOT_PATHS_CASE,
+    ...lowRateCases(minutes ?? 1),
+    createSoakCase(minutes ?? 20),
+  ]
 }
 
 function withFlushDelay(cases: readonly Case[], flushDelayMs: number): Case[] {
@@ -136,4 +155,5 @@ const NOTES = `### How it was measured
 - Variants that mostly wait run once: user-sql, connections, frozen workers, the idle worker, idle-groups without groups, and soak. So does migrate, which is a count. The peers and earlier builds also run these once: the baselines no job, no groups, no line and 4 workers, and the variants of commits that no peer has. In connections the costs include the idle time.
 - graphile-worker has no caps per kind. In front of a backlog it has a local queue of 500 jobs and batches completions; pg-boss fetches 20 jobs for each slot. Their transactions there do not include the completion of the job, except for pg-boss in run-transaction.
 - The flush delay is commit_delay with commit_siblings = 0. In commits, a job is one transaction. Round trips are counted at the sockets, TCP handshake and login included; pipelined statements count once.
+- In quiet and steady, all measurements of a round run at once. Each has its own server, with 128 MB of shared buffers and no huge pages. The costs of the idle worker are per minute. Server memory is that of the clients' backends at the end, without shared buffers.
 - A duplicate key replaces the waiting job in Millrace and graphile-worker; pg-boss drops the call.`

@@ -47,7 +47,10 @@ export function goalsText(results: readonly GoalResult[]): string {
 }
 
 /** The medians of one case, as a table in Markdown. */
-export function caseText({ name, title, figures }: Case, samples: readonly Sample[]): string {
+export function caseText(
+  { name, title, figures, isParallel }: Case,
+  samples: readonly Sample[],
+): string {
   const columns = name === 'soak' ? figures : [...figures, ...COSTS]
   const lines = new Map<string, readonly string[]>()
   for (const { variant, contender } of samples.filter((sample) => sample.case === name)) {
@@ -55,8 +58,20 @@ export function caseText({ name, title, figures }: Case, samples: readonly Sampl
     const label = `${variant}, ${contender}`
     lines.set(label, [label, ...columns.map((figure) => cell(at(variant, figure)))])
   }
+  // Parallel measurements end in any order.
+  const rows =
+    isParallel === true
+      ? [...lines].toSorted(([one], [other]) => one.localeCompare(other))
+      : [...lines]
   const headings = ['', ...columns.map((figure) => HEADINGS[figure])]
-  return [`### ${name}: ${title}`, '', ...markdown(headings, [...lines.values()])].join('\n')
+  return [
+    `### ${name}: ${title}`,
+    '',
+    ...markdown(
+      headings,
+      rows.map(([, cells]) => cells),
+    ),
+  ].join('\n')
 }
 
 /** The main figures of all cases that name some, with a column for each contender. Empty without such cases. */

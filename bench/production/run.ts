@@ -5,7 +5,9 @@ import { startRedis } from '../compare/redis-server.ts'
 import { createPostgresStore } from '../compare/stores.ts'
 import type { Store } from '../compare/stores.ts'
 import { rotate } from '../compare/run.ts'
+import { startSmallServer } from '../measured-server.ts'
 import { serverCpuMs } from '../server-cpu.ts'
+import { runTogether } from './barrier.ts'
 import { divide } from './case.ts'
 import type { Case, Sample, System, Variant } from './case.ts'
 import { delayFlushes } from './flush-delay.ts'
@@ -41,6 +43,8 @@ interface Step {
   readonly variant: Variant
   readonly contender: Contender
   readonly tasks: string
+  /** Resolves when the other steps of a parallel round are prepared. */
+  readonly ready?: () => Promise<void>
 }
 
 /** Each measurement has a new process, and a new database unless it shares a large one. */
@@ -83,23 +87,53 @@ export async function runProduction(
     }
   }
 
-  for (const step of options.cases.flatMap((each) => stepsOf(each, options))) {
+  async function record(step: Step, run: () => Promise<ChildResult>): Promise<void> {
     const labels = { case: step.name, variant: step.variant.name, contender: step.contender.name }
     const start = performance.now()
     try {
-      const sample = { ...labels, figures: await take(step) }
+      const sample = { ...labels, figures: await run() }
       samples.push(...(step.name === 'soak' ? splitSlices(sample) : [sample]))
       listener.sample(sample, (performance.now() - start) / 1_000)
     } catch (error) {
       listener.failure(Object.values(labels).join(', '), error)
     }
   }
+
+  async function recordInTurn(steps: readonly Step[]): Promise<void> {
+    for (const step of steps) await record(step, () => take(step))
+  }
+
+  /** A server's CPU time cannot be split by database, so each step has its own server. */
+  async function recordTogether(steps: readonly Step[]): Promise<void> {
+    const servers = new Map<Step, TestServer>()
+    try {
+      for (const step of steps) servers.set(step, await startSmallServer(PRODUCTION_SETTINGS))
+      await runTogether([...servers], ([step, own], ready) =>
+        record(step, () => measure(own, { url: own.url() }, { ...step, ready })),
+      )
+    } finally {
+      await Promise.all([...servers.values()].map(discard))
+    }
+  }
+
+  for (const each of options.cases) {
+    for (const steps of roundsOf(each, options)) {
+      if (each.isParallel === true) await recordTogether(steps)
+      else await recordInTurn(steps)
+    }
+  }
   for (const store of [...largeStores.values(), ...templates.values()]) await store.close()
   return samples
 }
 
+/** Closes a server without waiting for its last checkpoint. */
+async function discard(server: TestServer): Promise<void> {
+  await server.stop('immediate')
+  await server.close()
+}
+
 /** The contenders take turns, so that other load on the machine affects all of them. */
-function stepsOf({ name, variants }: Case, options: ProductionOptions): Step[] {
+function roundsOf({ name, variants }: Case, options: ProductionOptions): Step[][] {
   const { contenders, rounds, tasks } = options
   const stepsIn = (round: number): Step[] =>
     variants
@@ -113,18 +147,23 @@ function stepsOf({ name, variants }: Case, options: ProductionOptions): Step[] {
         })
         return rotate(able, round).map((contender) => ({ name, variant, contender, tasks }))
       })
-  return Array.from({ length: rounds }, (_, round) => stepsIn(round)).flat()
+  return Array.from({ length: rounds }, (_, round) => stepsIn(round))
 }
 
 export function canRun(contender: Contender, variant: Variant): boolean {
   const { name, system, lacksLimits, lacksAddJob } = contender
   if (variant.isCurrentOnly === true) return name === 'millrace'
+  if (variant.isPeersOnly === true && system === 'millrace') return false
   if (lacksAddJob === true && variant.needsAddJob === true) return false
   if (system === 'millrace') return lacksLimits !== true || variant.needsLimits !== true
   return variant.isMillraceOnly !== true && (variant.peers === undefined || system in variant.peers)
 }
 
-async function measure(server: TestServer, store: Store, step: Step): Promise<ChildResult> {
+async function measure(
+  server: TestServer,
+  store: Pick<Store, 'url'>,
+  step: Step,
+): Promise<ChildResult> {
   const { variant, contender } = step
   const { flushDelayMs } = variant
   const commitMs = flushDelayMs === undefined ? null : await delayFlushes(store.url, flushDelayMs)
@@ -146,8 +185,9 @@ async function measure(server: TestServer, store: Store, step: Step): Promise<Ch
   }
   const readings: (number | null)[] = []
   const what = `${contender.name}, ${variant.task}`
-  const child = startProcess({ what, values, execArgv: ['--expose-gc'] }, async () => {
-    readings.push(serverCpuMs((redis ?? server).pid))
+  const child = startProcess({ what, values, execArgv: ['--expose-gc'] }, async (mark) => {
+    if (mark === 'ready') await step.ready?.()
+    else readings.push(serverCpuMs((redis ?? server).pid))
   })
   const { statementsTotal, bytesTotal, roundTripsTotal, nodeMs, remoteMs, ...figures } =
     await child.result

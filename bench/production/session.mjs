@@ -19,7 +19,7 @@ import { resetPeak, socketUsage, watchSockets } from './sockets.mjs'
  * @property {(options: { kinds: Kind[], concurrency: number, hasBacklog?: boolean, isTransactional?: boolean, hasPool?: boolean }, onJob: OnJob) => Promise<void>} work
  * @property {() => Promise<unknown>} close Also stops the worker.
  *
- * @typedef {(url: string, options: { build: string, connections?: number, isPolling?: boolean, isProducer?: boolean, isInstalled?: boolean, openOptions?: object }) => Promise<Client>} Connect
+ * @typedef {(url: string, options: { build: string, connections?: number, poolSize?: number, isPolling?: boolean, isProducer?: boolean, isInstalled?: boolean, openOptions?: object }) => Promise<Client>} Connect
  */
 
 const REMOTE = new URL('remote-process.mjs', import.meta.url)

@@ -40,5 +40,6 @@ export function socketUsage() {
     roundTrips,
     open: sockets.filter((socket) => !socket.destroyed && !socket.writableEnded).length,
     bytes: sockets.reduce((sum, socket) => sum + (socket.bytesWritten ?? 0), 0),
+    bytesReceived: sockets.reduce((sum, socket) => sum + socket.bytesRead, 0),
   }
 }

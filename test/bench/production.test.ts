@@ -1,4 +1,6 @@
+import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
+import { runTogether } from '../../bench/production/barrier.ts'
 import type { Sample } from '../../bench/production/case.ts'
 import { productionOptions } from '../../bench/production/options.ts'
 import { caseText, judgeGoals, summaryText } from '../../bench/production/report.ts'
@@ -79,6 +81,46 @@ test('a goal is not measured without its peer, and a missing figure is a dash', 
   const samples = [transaction('millrace', 600)]
   expect(judgeGoals(cases, samples)).toMatchObject([{ verdict: 'not measured' }])
   expect(cases.map((each) => caseText(each, samples)).join('')).toMatch(/600 \| +– \|/)
+})
+
+test('the low rates compare with the better default at 1/s, and with the tuned peer at 20/s', () => {
+  const rows = [
+    ['quiet', '1/s', 'millrace', 3],
+    ['quiet', '1/s', 'graphile-worker', 6],
+    ['quiet', '1/s', 'pg-boss', 5],
+    ['quiet', '1/s, tuned', 'graphile-worker', 1],
+    ['steady', '20/s', 'millrace', 3],
+    ['steady', '20/s', 'graphile-worker', 4],
+    ['steady', '20/s, tuned', 'graphile-worker', 2],
+  ] as const
+  const samples = rows.map(([name, variant, contender, serverMs]) => ({
+    case: name,
+    variant,
+    contender,
+    figures: { serverMs },
+  }))
+  const goals = judgeGoals(casesOf('low-rates'), samples)
+  expect(goals.flatMap(({ measured }) => measured ?? [])).toEqual([0.6, 1.5])
+})
+
+test('only graphile-worker runs the tuned variant', () => {
+  const { cases, contenders } = productionOptions(['--only=steady'])
+  const names = cases
+    .flatMap(({ variants }) => variants)
+    .map((variant) => contenders.filter((each) => canRun(each, variant)).map(({ name }) => name))
+  expect(names).toEqual([['millrace', 'graphile-worker', 'pg-boss'], ['graphile-worker']])
+})
+
+test('parallel measurements start when all are prepared or have failed', async () => {
+  const events: string[] = []
+  await runTogether(['fast', 'slow', 'failed'], async (name, ready) => {
+    if (name === 'failed') return
+    if (name === 'slow') await setImmediate()
+    events.push(`${name} prepared`)
+    await ready()
+    events.push(`${name} started`)
+  })
+  expect(events).toEqual(['fast prepared', 'slow prepared', 'fast started', 'slow started'])
 })
 
 test('a soak is flat if only its first third grows', () => {

@@ -51,10 +51,12 @@ export async function latency(session, options, measured) {
 
   await produce({ ...WARM_UP, isWarmUp: true })
   return session.measure({ measured, count: () => started + drained, producer }, async () => {
+    const buffersBefore = await session.observer.buffers()
     const [start, first] = [now(), drained]
     await produce({ count, intervalMs })
     const backlogRate = ((drained - first) / (now() - start)) * 1_000
-    const figures = { p50: waits.at(0.5), p99: waits.at(0.99), backlogRate, firstJobMs }
+    const buffers = ((await session.observer.buffers()) - buffersBefore) / (drained - first + count)
+    const figures = { p50: waits.at(0.5), p99: waits.at(0.99), backlogRate, firstJobMs, buffers }
     gate.open()
     return { ...figures, ...meter.figures() }
   })

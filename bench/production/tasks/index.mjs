@@ -5,6 +5,7 @@ import { connections } from './connections.mjs'
 import { drain } from './drain.mjs'
 import { keyed } from './keyed.mjs'
 import { list } from './list.mjs'
+import { lowRate } from './low-rate.mjs'
 import { cleaner, idle, schedules } from './maintenance.mjs'
 import { frozen, paced } from './paced.mjs'
 import { soak } from './soak.mjs'
@@ -23,6 +24,7 @@ export const tasks = {
   idle,
   keyed,
   list,
+  lowRate,
   migrate,
   paced,
   schedules,

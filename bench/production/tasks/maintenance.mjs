@@ -1,6 +1,7 @@
 // What Millrace's workers do besides running jobs.
 import { setTimeout as pause } from 'node:timers/promises'
 import { atRate, now, range, until } from '../load.mjs'
+import { socketUsage } from '../sockets.mjs'
 import { PLAIN } from './kinds.mjs'
 
 // The workers start in this time, so that the window does not include their start.
@@ -68,8 +69,10 @@ export async function idle(session, { settleMs, durationMs }, measured) {
   await pause(settleMs)
   return session.measure({ measured, count: () => 0 }, async () => {
     const before = await session.observer.statements()
+    const { roundTrips } = socketUsage()
     await pause(durationMs)
     return {
+      roundTripRate: ((socketUsage().roundTrips - roundTrips) / durationMs) * 1_000,
       statementRate: (((await session.observer.statements()) - before) / durationMs) * 1_000,
     }
   })
