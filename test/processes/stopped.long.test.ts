@@ -39,9 +39,14 @@ test('a worker suspended past its leases first checks the clock, aborts its lost
   const since = first.messages.slice(before).flatMap(({ statement }) => statement ?? [])
   // It first sends what it was about to send when it was suspended: queries, at most.
   const sampled = since.indexOf('sample_clock')
-  expect(['next_due', 'poll_all', 'lapsed_leases', 'cancelled_runs']).toEqual(
-    expect.arrayContaining(since.slice(0, Math.max(0, sampled))),
-  )
+  expect([
+    'next_due',
+    'check_queues',
+    'poll_all',
+    'poll_changes',
+    'lapsed_leases',
+    'cancelled_runs',
+  ]).toEqual(expect.arrayContaining(since.slice(0, Math.max(0, sampled))))
   expect(sampled).not.toBe(-1)
   expect(first.of('aborted').map(({ code }) => code)).toEqual(['LEASE_LOST', 'LEASE_LOST'])
   await until(() => first.of('returned').length === 2)

@@ -1,12 +1,21 @@
 import { expect, test } from 'vitest'
 import { defineJob } from '../../../src/index.ts'
+import type { Mill } from '../../../src/index.ts'
+import { manualReplicas } from '../../limits/replicas.ts'
 import { gate } from '../../support/gate.ts'
 import { manualSetup, NOON, setup } from '../../support/mill.ts'
 import { watchStatements } from '../../support/statements.ts'
 import { until } from '../../support/until.ts'
 
 const mail = defineJob('mail')
-const POLLS = new Set(['poll_all', 'next_due', 'read_queues', 'soonest_schedules'])
+const POLLS = new Set([
+  'poll_all',
+  'poll_changes',
+  'check_queues',
+  'next_due',
+  'read_queues',
+  'soonest_schedules',
+])
 
 test(
   'an idle worker without notifications polls with one statement a second',
@@ -28,11 +37,39 @@ test(
     const before = sent.names.length
     for (let second = 0; second < 3; second += 1) await passSecond()
     const polls = sent.names.slice(before).filter((name) => POLLS.has(name))
-    expect(polls).toEqual(['poll_all', 'poll_all', 'poll_all'])
+    expect(polls).toEqual(['poll_all', 'poll_all', 'poll_changes'])
   },
 )
 
-test('that statement finds a resumed queue and a new schedule', { tags: ['slow'] }, async () => {
+test.each<[string, string, (mill: Mill) => Promise<unknown>]>([
+  ['a job', 'claim_jobs', (mill) => mill.enqueue(mail, undefined, { priority: 9 })],
+  ['a delayed job', 'poll_all', (mill) => mill.enqueue(mail, undefined, { delay: '20s' })],
+  ['a job in a group', 'seek_queues', (mill) => mill.enqueue(mail, undefined, { group: 'a' })],
+  ['a pause', 'poll_all', (mill) => mill.queues.pause('default')],
+  ['a limit', 'poll_all', (mill) => mill.queues.limit('other', { concurrency: 1 })],
+  ['a schedule', 'poll_all', (mill) => mill.schedule('daily', { every: '1d', kind: mail })],
+])(
+  'after some idle seconds a smaller statement polls, and %s leads to %s',
+  { tags: ['slow'] },
+  async (_title, expected, change) => {
+    await using t = await manualReplicas({ wake: 'poll' })
+    const other = await t.join()
+    await t.mill
+      .worker()
+      .handle(mail, () => undefined)
+      .start()
+    await t.idle()
+    await t.pass(6_000, 1_000)
+    using sent = watchStatements(t.schema)
+    await t.pass(1_000, 1_000)
+    expect([sent.count('poll_changes'), sent.count(expected)]).toEqual([1, 0])
+    await change(other)
+    t.clock.advance(1_000)
+    await until(() => sent.count(expected) > 0)
+  },
+)
+
+test('the poll finds a resumed queue and a new schedule', { tags: ['slow'] }, async () => {
   await using t = await manualSetup({ wake: 'poll' })
   await using other = await setup({ wake: 'poll', schema: t.schema })
   using sent = watchStatements(t.schema)

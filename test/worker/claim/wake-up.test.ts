@@ -190,13 +190,15 @@ test(
     clock.advance(30_000)
     await statements.quiet()
     const queryCounts = (): readonly number[] =>
-      ['next_due', 'look_before_marks', 'claim_jobs'].map((name) => statements.count(name))
-    const [due = 0, rescans, claims] = queryCounts()
+      ['check_queues', 'next_due', 'look_before_marks', 'claim_jobs'].map((name) =>
+        statements.count(name),
+      )
+    const [checks = 0, ...others] = queryCounts()
     clock.advance(30_000)
     await statements.quiet()
     clock.advance(30_000)
     await statements.quiet()
-    expect(queryCounts()).toEqual([due + 2, rescans, claims])
+    expect(queryCounts()).toEqual([checks + 2, ...others])
     await insertUnannouncedJob(sql)
     clock.advance(30_000)
     await until(() => started.includes('old'))
@@ -215,6 +217,24 @@ test.each(LISTENER_OR_NOT)(
     await until(() => started.includes('old'))
   },
 )
+
+test('lone jobs need no rescans of their own, and an unannounced job is still found', async () => {
+  await using bench = await idleWorker()
+  const producer = await bench.join()
+  async function runJob(name: string): Promise<void> {
+    await producer.enqueue(visit, name)
+    await until(() => bench.started.includes(name))
+    await bench.idle()
+    await bench.pass(1_000, 1_000)
+  }
+  await runJob('a')
+  using statements = watchStatements(bench.schema)
+  for (const name of ['b', 'c']) await runJob(name)
+  await insertUnannouncedJob(bench.sql)
+  await runJob('d')
+  await until(() => bench.started.includes('old'))
+  expect(statements.count('look_before_marks')).toBeLessThanOrEqual(1)
+})
 
 /** A job called `old`, due long ago, without a notification. */
 async function insertUnannouncedJob(sql: Setup['sql']): Promise<void> {

@@ -1,4 +1,5 @@
 import { toArrayLiteral } from '../../../core/array-literal.ts'
+import { storedText } from '../../../core/stored-queue.ts'
 import type { Clock } from '../../../core/time/clock.ts'
 import type { Runner } from '../../../database/connections/executor.ts'
 import type { QueueSettings } from '../../../queues/queue-settings.ts'
@@ -10,8 +11,14 @@ import { lowerPositions } from '../plan/scan-progress.ts'
 import { peekParams } from '../send/due-rows.ts'
 import type { PeekParams } from '../send/due-rows.ts'
 import type { DiscoveryOptions, QueueDiscovery } from './queue-finder.ts'
-import { scanBeforePositions, nextDue, pollAll } from './peek-statements.ts'
-import type { NextDueRow } from './peek-statements.ts'
+import {
+  scanBeforePositions,
+  checkQueues,
+  nextDue,
+  pollAll,
+  pollChanges,
+} from './peek-statements.ts'
+import type { NextDueRow, PollRow } from './peek-statements.ts'
 
 interface NamedQueuesOptions extends DiscoveryOptions {
   readonly slots: Room
@@ -34,8 +41,11 @@ export function createNamedQueues(options: NamedQueuesOptions): QueueDiscovery {
     busy: () => space.queues,
     hasNext: () => false,
     async nextDue() {
-      const params = peekParams(allProbes(options.slots).rows)
-      const row = await (options.nextDueReader?.(params) ?? readNextDue(options.claimLane, params))
+      const { rows } = allProbes(options.slots)
+      const params = peekParams(rows)
+      const queues = positions.areSet ? null : new Set(rows.map(({ queue }) => storedText(queue)))
+      const reading = options.nextDueReader?.(params, queues && toArrayLiteral([...queues]))
+      const row = await (reading ?? readNextDue(options.claimLane, params))
       return row?.has_groups === true && startSearching() ? clock.now() : (row?.due_at ?? null)
     },
     async rescan() {
@@ -51,8 +61,13 @@ export function createNamedQueues(options: NamedQueuesOptions): QueueDiscovery {
 /**
  * Reads when the next job is due. Without notifications a worker also has to poll for pauses and schedules. The
  * same statement reads them then, so that an idle worker sends one statement a second instead of three.
+ *
+ * If all probes start at the beginning, `queues` names their queues. While those are empty, a smaller statement is enough.
  */
-export type NextDueReader = (params: PeekParams) => Promise<NextDueRow | undefined>
+export type NextDueReader = (
+  params: PeekParams,
+  queues: string | null,
+) => Promise<NextDueRow | undefined>
 
 export interface NextDueReaderOptions {
   readonly clock: Clock
@@ -67,23 +82,43 @@ export interface NextDueReaderOptions {
 // themselves.
 const MIN_INTERVAL_MS = 900
 const POLL_TTL_MS = 1_100
+// Once the smaller statement has found a job, it would probably find one again.
+const CHECK_BACKOFF_MS = 5_000
 
 export function createNextDueReader(options: NextDueReaderOptions): NextDueReader {
   const { clock, lane } = options
   const kinds = toArrayLiteral(options.kinds)
   let polledAt = Number.NEGATIVE_INFINITY
-  return async (params) => {
-    if (options.isListening() || clock.elapsed() - polledAt < MIN_INTERVAL_MS)
+  let hadJobsAt = clock.elapsed()
+  let lastPoll: PollRow | undefined
+
+  function isEmpty([row]: readonly { readonly has_jobs: boolean }[]): boolean {
+    if (row?.has_jobs === true) hadJobsAt = clock.elapsed()
+    return row?.has_jobs === false
+  }
+
+  async function poll(params: PeekParams, queues: string | null): Promise<PollRow | undefined> {
+    const rows = queues === null ? [] : await lane.run(pollChanges, { queues, kinds })
+    if (isEmpty(rows) && lastPoll !== undefined && rows[0]?.digest === lastPoll.digest)
+      return { ...lastPoll, due_at: null, has_groups: false }
+    lastPoll = (await lane.run(pollAll, { ...params, kinds }))[0]
+    return lastPoll
+  }
+
+  return async (params, probed) => {
+    const queues = clock.elapsed() - hadJobsAt < CHECK_BACKOFF_MS ? null : probed
+    if (options.isListening() || clock.elapsed() - polledAt < MIN_INTERVAL_MS) {
+      if (queues !== null && isEmpty(await lane.run(checkQueues, { queues }))) return undefined
       return readNextDue(lane, params)
+    }
     polledAt = clock.elapsed()
     const validUntil = polledAt + POLL_TTL_MS
-    let next: NextDueRow | undefined
+    let next: PollRow | undefined
     await options.queueSettings.readWith(async () => {
-      const [row] = await lane.run(pollAll, { ...params, kinds })
-      next = row
-      options.onPolled({ fireAt: row?.fire_at ?? null, validUntil })
-      const queues: readonly QueueRow[] = JSON.parse(row?.queues ?? '[]')
-      return queues
+      next = await poll(params, queues)
+      options.onPolled({ fireAt: next?.fire_at ?? null, validUntil })
+      const settings: readonly QueueRow[] = JSON.parse(next?.queues ?? '[]')
+      return settings
     }, validUntil)
     return next
   }

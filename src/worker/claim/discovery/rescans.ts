@@ -7,6 +7,8 @@ export interface Rescans {
   run(scan: () => Promise<ScanResult>, isSearch: boolean): Promise<boolean>
   /** Notifications may have been missed, so the next rescan need not wait. */
   request(): void
+  /** Skips a rescan that is nearly due, if a recent one cost little. If it returns true, the caller must read from the start. */
+  trySkip(): boolean
   /**
    * Milliseconds until the next rescan is allowed. The pause is at least a second, and 20 times as long as the server
    * works on one, or 100 times if notifications arrive.
@@ -27,12 +29,14 @@ const MAX_DELAY_MS = 20_000
 const MAX_DURATIONS = 3
 const FAST_MS = 10
 const SLOW_MS = 1_000
+const SKIP = { maxDurationMs: 3, forMs: 10_000 }
 
 export function createRescans(clock: Clock, isListening: () => boolean): Rescans {
   let nextAt = Number.NEGATIVE_INFINITY
   /** How long the server worked on the last rescans, in milliseconds. */
   let durations: readonly number[] = []
   let isRequested = false
+  let maySkipUntil = Number.NEGATIVE_INFINITY
 
   function delayAfter(isSearch: boolean): number {
     // A search through all queues is slow, so its first duration counts already.
@@ -54,6 +58,7 @@ export function createRescans(clock: Clock, isListening: () => boolean): Rescans
         const durationMs = Math.min(clock.elapsed() - startedAt, serverMs)
         durations = [durationMs, ...durations].slice(0, MAX_DURATIONS)
         delayMs = delayAfter(isSearch)
+        maySkipUntil = startedAt + (durationMs <= SKIP.maxDurationMs ? SKIP.forMs : 0)
         return found
       } finally {
         nextAt = isRequested ? Number.NEGATIVE_INFINITY : clock.elapsed() + delayMs
@@ -62,6 +67,12 @@ export function createRescans(clock: Clock, isListening: () => boolean): Rescans
     request() {
       isRequested = true
       if (nextAt !== Number.POSITIVE_INFINITY) nextAt = Number.NEGATIVE_INFINITY
+    },
+    trySkip() {
+      const now = clock.elapsed()
+      if (isRequested || now >= maySkipUntil || nextAt - now > INTERVAL_MS / 2) return false
+      nextAt = now + INTERVAL_MS
+      return true
     },
     get untilNext() {
       return Math.max(0, nextAt - clock.elapsed())

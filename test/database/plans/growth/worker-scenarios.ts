@@ -239,6 +239,6 @@ export const WORKER_SCENARIOS: Scenarios = {
 export const POLLING_SCENARIOS: Scenarios = {
   async 'an idle worker that polls'({ mill, advance }) {
     await mill.worker().handle(plain, noop).start()
-    await advance(1_000)
+    for (let second = 0; second < 7; second += 1) await advance(1_000)
   },
 }
