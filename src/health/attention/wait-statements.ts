@@ -77,7 +77,7 @@ suspended as materialized (
     from generate_series(0, 9) p (level)
     cross join lateral (${ofLevel(HAS_TIMEOUT)}
       union ${ofLevel(HAS_TIMEOUT, 'desc')}
-      union all ${ofLevel("r.due_at = 'infinity'")}) r
+      union all ${ofLevel("r.due_at >= 'infinity'")}) r
     union all ${pending(`q.has_groups and ${sqlIsGroupOf('r.queue', 'q.queue')} and r.due_at > $now::text::timestamptz`, 'r.queue, r.priority, r.due_at, r.job_id')}
   ) r
   where (select true from millrace.steps s order by s.job_id limit 1)

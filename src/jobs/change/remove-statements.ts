@@ -1,4 +1,4 @@
-import { NOW, statement } from '../../database/statement.ts'
+import { isReadyRowOf, NOW, statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { ERASED_CONTENT, marksInParents } from '../output/erase-statements.ts'
 import { BLOCKS_CHILDREN, DEPENDENT_ROWS, idColumns, removedWith } from '../retention-statements.ts'
@@ -53,10 +53,9 @@ export const removeJobs: Statement<RemoveParams, RemovedRow> = statement(
   'remove_jobs',
   `
 with waiting as materialized (
-  select job_id
+  select ctid as tid
   from millrace.ready
-  where job_id = any ($ids::text::text[]) and 'pending' = any ($states::text::text[])
-  order by job_id
+  where ${isReadyRowOf('$ids::text::text[]')} and 'pending' = any ($states::text::text[])
   for update skip locked
 ),
 ended as materialized (
@@ -77,7 +76,7 @@ hooks as materialized (
 ),
 deleted_pending as (
   delete from millrace.ready
-  where job_id = any (array(select job_id from waiting))
+  where ctid = any (array(select tid from waiting))
   returning job_id, kind, case when run > 0 then dedup_key end as dedup_key
 ),
 deleted_ended as (

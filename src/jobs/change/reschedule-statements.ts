@@ -1,5 +1,5 @@
 import { WITH_CHOSEN_QUEUE } from '../../core/job-options.ts'
-import { statement } from '../../database/statement.ts'
+import { isReadyRowOf, statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { hintsOf } from '../enqueue/enqueue-statements.ts'
 import { sqlQueueOf, sqlWithQueue } from '../../core/stored-queue.ts'
@@ -36,11 +36,10 @@ export const rescheduleJobs: Statement<RescheduleParams, RescheduledRow> = state
   'reschedule_jobs',
   `
 with waiting as materialized (
-  select job_id, ${sqlQueueOf('queue')} as queue
+  select ctid as tid, job_id, ${sqlQueueOf('queue')} as queue
   from millrace.ready
-  where job_id = any ($ids::text::text[])
+  where ${isReadyRowOf('$ids::text::text[]')}
     and 'pending' = any ($states::text::text[])
-  order by job_id
   for update skip locked
 ),
 moment as materialized (
@@ -57,7 +56,7 @@ changed as (
     reason = case when reason = 'rerun' and exists (select from moment) then null else reason end,
     priority = coalesce($priority::int, priority),
     queue = coalesce(${sqlWithQueue('queue', '$queue::text')}, queue)
-  where job_id = any (array(select job_id from waiting))
+  where ctid = any (array(select tid from waiting))
   returning job_id, queue, due_at, run, failures, priority, reason, expires_at
 ),
 in_line as (

@@ -1,3 +1,5 @@
+import { isReadyRowOf } from '../../database/statement.ts'
+
 /**
  * The part of `redrive_jobs` that returns the outbox messages in `deleted` to their positions.
  *
@@ -5,7 +7,7 @@
  * again, and keeps its time. It frees its slot, which the earlier message may need. If it is locked, it is probably
  * being claimed. `take_turns` then finds the key in the inbox, and chooses its first message.
  */
-export const RETRIED_MESSAGES = `
+export const RETRIED_MESSAGES: string = `
 in_line as (
   update millrace.outbox_line l
   set is_over = false, due_at = (select d.due_at from deleted d where d.job_id = l.job_id)
@@ -18,24 +20,25 @@ arrived as (
   from in_line
 ),
 later_heads as materialized (
-  select r.job_id, r.due_at
+  select r.ctid as tid, r.job_id, r.due_at
   from millrace.ready r
-  where r.job_id = any (array(
+  where ${isReadyRowOf(`array(
       select h.job_id
       from in_line i
       cross join lateral (select job_id from millrace.outbox_heads h where h.kind = i.kind and h.key = i.key limit 1) h
       where i.position < (select l.position from millrace.outbox_line l where l.job_id = h.job_id)
-    ))
+    )`)}
     and r.reason is distinct from 'line'
   for update skip locked
 ),
 demoted as (
   update millrace.ready
   set due_at = 'infinity', reason = 'line', slot = null
-  where job_id = any (array(select job_id from later_heads))
+  where ctid = any (array(select tid from later_heads))
+  returning job_id
 ),
 kept_times as (
   update millrace.outbox_line l
   set due_at = (select h.due_at from later_heads h where h.job_id = l.job_id)
-  where job_id = any (array(select job_id from later_heads))
+  where job_id = any (array(select job_id from demoted))
 )`

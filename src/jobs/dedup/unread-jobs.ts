@@ -1,3 +1,4 @@
+import { readyRow } from '../../database/statement.ts'
 import { NOT_CALLED } from '../../core/contracts/stored-markers.ts'
 
 // A job is unread if workers have rejected its input in every run, so that its handler was never called. It may wait for a
@@ -33,7 +34,7 @@ export const progressOf = (id: string): string => `(
         union all (
           select nr.run, false, (nr.expires_at <= $now::text::timestamptz) is not true
             and (nr.reason = 'rerun' or nr.due_at <= $now::text::timestamptz)
-          from millrace.ready nr where nr.job_id between ${id} and ${id} order by nr.job_id limit 1
+          from ${readyRow(id, 'nr')}
         )
         limit 1
       )`

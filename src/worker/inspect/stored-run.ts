@@ -1,5 +1,5 @@
 import type { Runner } from '../../database/connections/executor.ts'
-import { statement } from '../../database/statement.ts'
+import { readyRow, statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { UnknownJobError } from '../../errors.ts'
 import { idsText } from '../../jobs/change/bulk-chunks.ts'
@@ -59,7 +59,7 @@ select
   (select c.carry::text from millrace.carries c where c.job_id = j.id) as carry
 from millrace.jobs j
 cross join (
-  select run, failures, due_at, (reason = 'suspend') is true as is_suspended from millrace.ready where job_id = $id::text
+  (select run, failures, due_at, (reason = 'suspend') is true as is_suspended from ${readyRow('$id::text')})
   union all
   select run, failures, due_at, false from millrace.leases where job_id = $id::text
   union all

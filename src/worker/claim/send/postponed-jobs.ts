@@ -1,7 +1,7 @@
 import { wait } from '../../../core/async/wait.ts'
 import { instantText } from '../../../core/time/instant-text.ts'
 import { PENDING_COMMIT_DELAY_MS } from '../../../database/citus/barrier.ts'
-import { statement } from '../../../database/statement.ts'
+import { isReadyRowOf, statement } from '../../../database/statement.ts'
 import type { Statement } from '../../../database/statement.ts'
 import { hintsOf } from '../../../jobs/enqueue/enqueue-statements.ts'
 import type { ClaimedRow } from '../../claimed-row.ts'
@@ -68,16 +68,16 @@ export const movePostponed: Statement<{ changes: string; hint_until: string }, {
     'move_postponed',
     `
 with locked as materialized (
-  select r.job_id, x.due_at
+  select r.tid, r.job_id, x.due_at
   from json_to_recordset($changes::text::json) as x(id text, expected timestamptz, due_at timestamptz)
   cross join lateral (
-    select job_id from millrace.ready where job_id = x.id and (due_at = x.expected) is true for update skip locked
+    select ctid as tid, job_id from millrace.ready where ${isReadyRowOf('array[x.id]')} and (due_at = x.expected) is true for update skip locked
   ) r
 ),
 changed as (
   update millrace.ready r
   set due_at = ((select jsonb_object_agg(job_id, due_at) from locked) ->> r.job_id)::timestamptz
-  where r.job_id = any (array(select job_id from locked))
+  where r.ctid = any (array(select tid from locked))
   returning r.queue, r.due_at
 ),
 ${hintsOf('changed')}
