@@ -31,6 +31,33 @@ export const IDENTITIES_SQL: string = [
   'alter table outbox_line alter position restart 10000',
 ].join('; ')
 
+/** Tables that keep no history, and so are often empty. */
+export const TRANSIENT_TABLES: readonly string[] = [
+  'ready',
+  'leases',
+  'suspensions',
+  'follow_ups',
+  'throttles',
+  'limit_usage',
+  'outbox_inbox',
+  'outbox_line',
+  'outbox_heads',
+  'event_inbox',
+  'locks',
+  'lock_waiters',
+  'rollups',
+  'deferred_cancels',
+  'deferred_hints',
+]
+
+/**
+ * What `analyze` records for these tables when they have pages but no live rows. It keeps the earlier statistics of their
+ * columns. The planner then expects no rows, however large a table becomes.
+ */
+export const NO_ROWS_SQL: string = `
+  update pg_class set reltuples = 0, relpages = 1
+  where oid = any ('{${TRANSIENT_TABLES.join(',')}}'::regclass[])`
+
 const AT = `timestamptz ${escapeLiteral(new Date(NOON).toISOString())}`
 // The order in time differs from the order in the table, as it does after a vacuum.
 const SPREAD = `(i * 7919 % 10007) * interval '1 second'`

@@ -6,7 +6,9 @@ import { DEFAULT_TEMPLATE } from '../../../support/migrated-template.ts'
 import { buffersOf, nodesOf } from '../../../support/plan.ts'
 import type { PlanNode } from '../../../support/plan.ts'
 import { inlineFunction } from '../inline-function.ts'
-import { backlogSql, IDENTITIES_SQL } from './backlog.ts'
+import { backlogSql, IDENTITIES_SQL, NO_ROWS_SQL } from './backlog.ts'
+import { firstColumns, wholeIndexScans } from './index-searches.ts'
+import type { FirstColumns } from './index-searches.ts'
 import type { Sample } from './recorder.ts'
 
 /** What one execution of a sample read. */
@@ -15,6 +17,8 @@ export interface Reading {
   /** The statistics and the kind of plan. */
   readonly condition: string
   readonly hasPlanSettings: boolean
+  /** Whether the plan was made for tables without rows. */
+  readonly expectsNoRows: boolean
   readonly tables: ReadonlyMap<string, Reads>
 }
 
@@ -61,6 +65,7 @@ export async function replay(
   await sql.query(`${IDENTITIES_SQL}; ${analyze}`)
   const prepared = await prepare(sql, samples)
   await sql.query(backlogSql(size))
+  const columns = await firstColumns(sql)
   const readings: Reading[] = []
 
   // A scan also reads pages once: for rows that earlier samples rolled back, and for catalogue caches that the DDL of
@@ -69,12 +74,17 @@ export async function replay(
     await sql.query(`rollback to restored; ${plan.settings}; ${cacheMode(plan.isGeneric)}`)
     const reads = readsOf(
       await explain(sql, `(analyze, buffers, timing off, format json) ${prepared(sample)}`),
+      columns,
     )
     const hasExtraPages = [...reads.values()].some(({ pages }) => pages > PAGE_MARGIN)
     return hasExtraPages && attempts > 1 ? read(sample, plan, attempts - 1) : reads
   }
 
-  async function measure(statistics: string, plans: readonly Plan[]): Promise<void> {
+  async function measure(
+    statistics: string,
+    plans: readonly Plan[],
+    hasNoRows = false,
+  ): Promise<void> {
     for (const sample of samples) {
       await sql.query(`begin; ${restoreSql(sample)}; savepoint restored`)
       for (const plan of plans) {
@@ -83,6 +93,7 @@ export async function replay(
           sample,
           condition: `${statistics}, ${plan.name}`,
           hasPlanSettings: plan.settings === PINNED,
+          expectsNoRows: hasNoRows || plan.isGeneric,
           tables: await read(sample, plan),
         })
       }
@@ -97,6 +108,9 @@ export async function replay(
     'fresh statistics',
     PLANS.filter(({ isGeneric }) => !isGeneric),
   )
+  await sql.query(NO_ROWS_SQL)
+  // lookups.test.ts checks this state with generic plans, and without the settings.
+  await measure('analyzed with pages and no rows', [PLANS[0]], true)
   return readings
 }
 
@@ -144,8 +158,9 @@ async function explain(sql: Client, what: string): Promise<PlanNode> {
   return row['QUERY PLAN'][0].Plan
 }
 
-function readsOf(plan: PlanNode): ReadonlyMap<string, Reads> {
+function readsOf(plan: PlanNode, columns: FirstColumns): ReadonlyMap<string, Reads> {
   const tables = new Map<string, Reads>()
+  const wholeScans = wholeIndexScans(plan, columns)
   for (const node of nodesOf(plan)) {
     const table = node['Relation Name']
     if (table === undefined || !node['Node Type'].endsWith('Scan')) continue
@@ -158,7 +173,10 @@ function readsOf(plan: PlanNode): ReadonlyMap<string, Reads> {
     const rows = Math.round(perLoop * loops)
     // A list of ids costs some pages for each, and more in a deeper index.
     const isOneSearch = 'Index Name' in node && node['Index Cond']?.includes('= ANY') !== true
-    const extraPages = isOneSearch ? Math.round(ownPages(node) / loops - 2 * perLoop) : 0
+    const extraPages =
+      isOneSearch || wholeScans.includes(node)
+        ? Math.round(ownPages(node) / loops - 2 * perLoop)
+        : 0
     const before = tables.get(table) ?? { rows: 0, pages: 0, scans: [] }
     const scan = `${node['Index Name'] ?? node['Node Type']} ${rows}`
     tables.set(table, {

@@ -1,0 +1,65 @@
+// @module-tag slow
+import { Client } from 'pg'
+import { beforeAll, expect, test } from 'vitest'
+import { PLAN_SETTINGS } from '../../../src/database/database.ts'
+import { settingsSql } from '../../../src/database/drivers/session-settings.ts'
+import { createNamespace } from '../../../src/database/namespace.ts'
+import { render } from '../../../src/database/statement.ts'
+import { allStatements } from '../../support/all-statements.ts'
+import { freshDatabase } from '../../support/database.ts'
+import { DEFAULT_TEMPLATE } from '../../support/migrated-template.ts'
+import { planOf } from '../../support/plan.ts'
+import { backlogSql, NO_ROWS_SQL, TRANSIENT_TABLES } from './growth/backlog.ts'
+import { firstColumns, wholeIndexScans } from './growth/index-searches.ts'
+import { SCANS_WITH_NO_ROWS } from './growth/known-scans.ts'
+import { usesTables } from './growth/recorder.ts'
+import { inlineFunction } from './inline-function.ts'
+
+// The tables were analyzed with pages and no rows, and have grown since. Unlike growth.test.ts, this file needs no
+// workload. So it covers all statements, and is cheap enough for the short matrix.
+
+// `ready` then has enough pages for the old statistics of its columns to change plans.
+const SIZE = 4_000
+
+const STATES = {
+  'with old column statistics': '',
+  'without column statistics': `delete from pg_statistic where starelid = any ('{${TRANSIENT_TABLES.join(',')}}'::regclass[])`,
+  'without the plan settings': 'set local enable_seqscan = on; set local enable_bitmapscan = on',
+}
+
+let sql: Client
+
+beforeAll(async () => {
+  const database = await freshDatabase(DEFAULT_TEMPLATE)
+  sql = new Client(database.url)
+  await sql.connect()
+  // Autovacuum cannot see the rows of an open transaction.
+  await sql.query('begin; set local search_path = millrace')
+  await sql.query(backlogSql(SIZE))
+  await sql.query(`analyze ${TRANSIENT_TABLES.join(', ')}; ${NO_ROWS_SQL}`)
+  await sql.query(`${settingsSql(PLAN_SETTINGS, 'set local')}; savepoint filled`)
+  return async () => {
+    await sql.end()
+    await database[Symbol.asyncDispose]()
+  }
+})
+
+test.each(Object.entries(STATES))('no lookup reads a whole index, %s', async (_name, state) => {
+  await sql.query(`rollback to filled; ${state}`)
+  const columns = await firstColumns(sql)
+  const namespace = createNamespace()
+  const table = new RegExp(String.raw`millrace\.(${TRANSIENT_TABLES.join('|')}|insert_\w+)\b`)
+  const found: string[] = []
+  for (const statement of await allStatements()) {
+    if (!usesTables(statement.text) || !table.test(statement.text)) continue
+    const { name, parameters } = statement
+    const query = { name, text: render(statement, namespace), values: parameters.map(() => null) }
+    const plan = await planOf(sql, 'force_generic_plan', await inlineFunction(sql, query))
+    for (const node of wholeIndexScans(plan, columns)) {
+      const index = String(node['Index Name'])
+      const scan = `${name} on ${columns.get(index)?.table}`
+      if (!(scan in SCANS_WITH_NO_ROWS)) found.push(`${scan}: ${index}`)
+    }
+  }
+  expect(found, 'See "Plans" in docs/contributing/writing-statements.md').toEqual([])
+})
