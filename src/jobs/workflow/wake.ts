@@ -1,6 +1,6 @@
 import { decodeJson } from '../../core/json.ts'
 import type { Runner } from '../../database/connections/executor.ts'
-import { WAKE_BATCH_SIZE, wakeJobs } from './signal-statements.ts'
+import { pollSignals, WAKE_BATCH_SIZE, wakeJobs } from './signal-statements.ts'
 
 /** A new signal for a job that is running. */
 export type RunSignal = readonly [job: string, name: string, id: string]
@@ -10,6 +10,8 @@ export interface WakeOptions {
   readonly hintUntil: () => string
   readonly worker: string
   readonly gatherMs: number
+  /** Nothing suggests that there are new signals. */
+  readonly isPoll?: boolean
   readonly isStopped: () => boolean
 }
 
@@ -27,6 +29,8 @@ export async function wakeSuspended(options: WakeOptions): Promise<Woken> {
   const { runner, hintUntil, worker, gatherMs: gather_ms } = options
   const forRuns: RunSignal[] = []
   const total = { woken: 0, kept: 0, forRuns, hasChildren: false }
+  const [polled] = options.isPoll === true ? await runner.run(pollSignals, {}) : []
+  if (polled?.has_signals === false) return { ...total, hasChildren: polled.has_children }
   let after = '0'
   while (!options.isStopped()) {
     const [row] = await runner.run(wakeJobs, { after, worker, gather_ms, hint_until: hintUntil() })

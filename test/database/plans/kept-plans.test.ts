@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { connect } from '../../../src/client.ts'
 import { createManualClock } from '../../../src/core/time/manual-clock.ts'
 import { createEngine } from '../../../src/database/connect.ts'
-import { defineJob, defineStream, typed } from '../../../src/index.ts'
+import { defineJob, defineOutbox, defineStream, typed } from '../../../src/index.ts'
 import type { Mill } from '../../../src/index.ts'
 import { openSettings } from '../../../src/open-options.ts'
 import { NOON, setup } from '../../support/mill.ts'
@@ -65,6 +65,20 @@ const FEATURES: Readonly<Record<string, Feature>> = {
     const stream = defineStream('clicks', { data: input })
     void mill.consume(stream, { as: 'counter' }, async () => done())
     return (producer, number) => producer.publish(stream, number)
+  },
+  async 'a child'(mill, done) {
+    const parent = defineJob('parent')
+    await mill
+      .worker()
+      .handle(plain, () => undefined)
+      .handle(parent, (_input, run) => run.call(plain, 1, { name: 'child' }).then(done))
+      .start()
+    return (producer) => producer.enqueue(parent)
+  },
+  async 'an outbox key'(mill, done) {
+    const outbox = defineOutbox('changes', { message: input, key })
+    await mill.worker().deliver(outbox, done).start()
+    return (producer, number) => producer.send(outbox, number)
   },
 }
 

@@ -69,6 +69,20 @@ test.each<[string, string, (mill: Mill) => Promise<unknown>]>([
   },
 )
 
+test('an idle worker sends none of the large statements', { tags: ['slow'] }, async () => {
+  await using t = await manualReplicas({ wake: 'poll' })
+  await t.mill
+    .worker()
+    .handle(mail, () => undefined)
+    .start()
+  await t.pass(6_000, 1_000)
+  using sent = watchStatements(t.schema)
+  await t.pass(12_000, 1_000)
+  const large = ['wake_jobs']
+  expect(large.filter((name) => sent.count(name) > 0)).toEqual([])
+  expect(sent.count('poll_signals')).toBeGreaterThan(0)
+})
+
 test('the poll finds a resumed queue and a new schedule', { tags: ['slow'] }, async () => {
   await using t = await manualSetup({ wake: 'poll' })
   await using other = await setup({ wake: 'poll', schema: t.schema })
