@@ -1,5 +1,6 @@
 import type { Clock } from '../../../core/time/clock.ts'
 import type { ClaimedRow } from '../../claimed-row.ts'
+import type { Claim } from '../claimer-types.ts'
 import { isLastChance } from './last-chance.ts'
 
 /**
@@ -20,7 +21,7 @@ export interface Prefetch {
   /** These jobs were claimed. `truncatedAfter`: see `Claim`. */
   onClaimed(rows: readonly ClaimedRow[], truncatedAfter?: number): void
   /** A claim took this long. */
-  onClaimDuration(ms: number): void
+  onClaimDuration(ms: number, claim?: Claim): void
   readonly rate: RunRate
 }
 
@@ -53,13 +54,15 @@ export function createPrefetch(
   let window = limit
   let nextNeedsSlot = false
   let roundTripMs = 0
+  let limitedClaimMs = 0
 
   return {
     rate: workerRate,
     maxWaiting(isFull = false, rate = workerRate) {
       if ((isFull && nextNeedsSlot) || limit === 0 || lastChances.value > MAX_LAST_CHANCE_SHARE)
         return 0
-      const horizon = Math.min(MAX_HORIZON_MS, Math.max(MIN_HORIZON_MS, ROUND_TRIPS * roundTripMs))
+      const claimMs = Math.max(roundTripMs, limitedClaimMs)
+      const horizon = Math.min(MAX_HORIZON_MS, Math.max(MIN_HORIZON_MS, ROUND_TRIPS * claimMs))
       const maxByMemory = Math.floor(MAX_WAITING_BYTES / Math.max(1, bytes.value))
       return Math.min(window, rate.endsWithin(horizon, clock.now()), maxByMemory)
     },
@@ -71,9 +74,12 @@ export function createPrefetch(
         lastChances.add(isLastChance(row) ? 1 : 0)
       }
     },
-    // It rises slowly, because one long claim may only mean that the machine was busy.
-    onClaimDuration(ms) {
+    onClaimDuration(ms, claim) {
+      // It rises slowly, because one long claim may only mean that the machine was busy.
       roundTripMs = Math.min(ms, roundTripMs + 2)
+      // Workers that wait for the lock of a queue make too few claims for a slow rise.
+      if (claim !== undefined && claim.jobs.length > 0)
+        limitedClaimMs = claim.isLimited === true ? ms : 0
     },
   }
 }
