@@ -24,9 +24,10 @@ export function withRotation(
   for (const [index, first] of plan.rows.entries()) {
     const { queue } = first
     if (plan.rows[index - 1]?.queue === queue) continue
-    const reservedSlots = reservedSlotsIn(first, state)
-    if (reservedSlots === null) continue
+    if (state.priorities.waitingIn(queue).length < 2) continue
     const own = plan.rows.filter((row) => row.queue === queue)
+    const reservedSlots = reservedSlotsIn(first, own, state)
+    if (reservedSlots === null) continue
     const reserving = own.flatMap((row) => withReservedSlots(row, reservedSlots))
     const rows = [...plan.rows.slice(0, index), ...reserving]
     return { rows, mustCount: true, rotated: { queue, reservedSlots } }
@@ -37,9 +38,13 @@ export function withRotation(
 /** The slots that are reserved for each priority with jobs; null if all are for the most urgent one. */
 function reservedSlotsIn(
   { queue, queue_most: free }: ProbeRow,
+  probes: readonly ProbeRow[],
   { priorities, ratio }: { readonly priorities: Priorities; readonly ratio: number },
 ): RotatedQueue['reservedSlots'] | null {
-  const waiting = priorities.waitingIn(queue)
+  // A claim or a search may have found a priority empty since. Its slot would never be filled.
+  const waiting = priorities
+    .waitingIn(queue)
+    .filter((priority) => probes.some(({ level }) => level === priority))
   if (waiting.length < 2) return null
   const ranks = reserveSlots({
     filled: priorities.filledBy(queue),
