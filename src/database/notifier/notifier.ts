@@ -208,7 +208,8 @@ class ListeningNotifier implements Notifier {
     try {
       return await this.#engine.listen(this.#channel, {
         onNotification: (payload) => {
-          if (!hasListenUrl) this.#arrival.abort()
+          // Even a repeated abort creates an error with a stack trace.
+          if (!hasListenUrl && !this.#arrival.signal.aborted) this.#arrival.abort()
           if (!hasListenUrl || this.#isListening) this.#receive(payload)
         },
         onLost: (error) => stage.abort(error),
