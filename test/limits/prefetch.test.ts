@@ -98,6 +98,25 @@ test.each([
   expect(await t.leases()).toBe(SLOTS)
 })
 
+test('the first claim after a lock timeout still prefetches', SLOW, async () => {
+  await using t = await backlog()
+  await startPrefetching(t)
+  const session = await t.session()
+  await session.query(`begin; select from queue_capacity('api', array['api'], now(), true)`)
+  t.runs.endAll()
+  await until(async () => (await t.leases()) === 0)
+  await t.idle()
+  await session.query('commit')
+  await t.sql.query(`
+    create table claims (claim int);
+    create function note_claim() returns trigger language plpgsql set search_path from current as
+      'begin insert into claims values (new.claim); return null; end';
+    create trigger note_claim after insert on leases for each row execute function note_claim()`)
+  await t.passUntil(() => countOf(t.sql, 'claims'), 1_000)
+  const first = 'claims where claim = (select min(claim) from claims)'
+  expect(await countOf(t.sql, first)).toBeGreaterThan(SLOTS)
+})
+
 test('nothing is prefetched without notifications', SLOW, async () => {
   await using t = await backlog()
   await startStuck(t, {}, await t.join({ wake: 'poll' }))

@@ -79,6 +79,18 @@ test('a worker that is far from the server prefetches for several round trips', 
   expect(prefetch.maxWaiting()).toBeGreaterThan(3 * near)
 })
 
+test('one slow limited claim raises the horizon, until another claim takes jobs', () => {
+  const { prefetch, clock } = createFixture(10)
+  runs(prefetch, clock, 200, 50)
+  const claim = { jobs: [CLAIMED], hasMore: true }
+  prefetch.onClaimDuration(200, { ...claim, isLimited: true })
+  prefetch.onClaimDuration(0, { ...claim, jobs: [] })
+  expect(prefetch.maxWaiting()).toBeGreaterThanOrEqual(50)
+  expect(prefetch.maxWaiting()).toBeLessThan(60)
+  prefetch.onClaimDuration(200, claim)
+  expect(prefetch.maxWaiting()).toBeLessThan(12)
+})
+
 test('large payloads wait in the database rather than in memory', () => {
   const { prefetch, clock } = createFixture(10)
   runs(prefetch, clock, 50, 0)

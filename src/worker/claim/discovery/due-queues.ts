@@ -48,6 +48,11 @@ export interface DueQueues {
    * A claim starts. What is added until it returns is kept, because the claim may not have seen those jobs.
    */
   beginScan(): void
+  /**
+   * A search starts. A notification names no priority or kind, so an announced group has all probes. Those that the
+   * search adds replace them, unless the group is announced again meanwhile.
+   */
+  beginSearch(): void
   /** A claim has returned, with this result for each queue that it probed. */
   scanned(results: ReadonlyMap<StoredQueue, QueueResult>): void
   /** The queues that returned all their due jobs. When their next jobs are due is not known. */
@@ -104,6 +109,7 @@ export function createDueQueues(
   const busy = new Set<StoredQueue>()
   const recent = new Set<StoredQueue>()
   const addedSinceScan = new Set<StoredQueue>()
+  const announcedBeforeSearch = new Set<StoredQueue>()
 
   const probesOf = (queue: StoredQueue): readonly number[] => dueNow.get(queue) ?? all
   const rotation = createQueueRotation(probesOf, secureRandom)
@@ -139,6 +145,7 @@ export function createDueQueues(
   }
 
   function addDue(queue: StoredQueue, added: readonly number[]): boolean {
+    const replacesKnown = announcedBeforeSearch.delete(queue)
     const unchecked = orderedOf(queue)?.unchecked
     if (unchecked !== undefined && added === all) {
       if (unchecked.size < MAX_ANNOUNCED_GROUPS) unchecked.add(queue)
@@ -147,10 +154,10 @@ export function createDueQueues(
     const known = dueNow.get(queue)
     if (known === undefined && added === all && isCrowded(queue)) return false
     addedSinceScan.add(queue)
-    if (known === undefined) {
+    if (known === undefined || (replacesKnown && known.length === probes)) {
       dueNow.set(queue, added)
-      updateRotation(queue, true)
-      return true
+      updateRotation(queue, known === undefined)
+      return known === undefined
     }
     const missing = added.filter((probe) => !known.includes(probe))
     if (missing.length === 0) return false
@@ -276,6 +283,12 @@ export function createDueQueues(
     },
     probesOf,
     beginScan: () => addedSinceScan.clear(),
+    beginSearch() {
+      announcedBeforeSearch.clear()
+      for (const [name, known] of dueNow)
+        if (known.length === probes && hasGroup(name) && orderedOf(name) === undefined)
+          announcedBeforeSearch.add(name)
+    },
     scanned(results) {
       const served: StoredQueue[] = []
       const missed: StoredQueue[] = []

@@ -5,7 +5,7 @@ import { createDueQueues } from '../../../../src/worker/claim/discovery/due-queu
 import type { DueQueues, QueueResult } from '../../../../src/worker/claim/discovery/due-queues.ts'
 import { createDueTimes } from '../../../../src/worker/claim/discovery/due-times.ts'
 import { NOON } from '../../../support/mill.ts'
-import { storedText } from '../../../../src/core/stored-queue.ts'
+import { joinQueue, storedText } from '../../../../src/core/stored-queue.ts'
 
 const BUDGET = { queues: 99, probes: 99 }
 const ANY = (): boolean => true
@@ -87,4 +87,17 @@ test('a queue whose kinds are at their caps keeps its position until they have r
   due.scanned(new Map([['a', EMPTY]]))
   expect(due.next(BUDGET, (_queue, probes) => probes.includes(0))).toEqual([])
   expect(due.next(BUDGET, (_queue, probes) => probes.includes(1))).toEqual(['a'])
+})
+
+test('a search narrows the probes of a group, unless the group is announced meanwhile', () => {
+  const due = createDueQueues(createManualClock(NOON), 4)
+  const [early, late] = [joinQueue('api', 'early'), joinQueue('api', 'late')]
+  const names = [joinQueue('api', 'quiet'), early, late]
+  for (const name of names) due.add(name, NOON)
+  due.beginSearch()
+  due.add(early, NOON)
+  for (const name of names.toReversed()) for (const probe of [1, 3]) due.add(name, NOON, [probe])
+  due.add(late, NOON)
+  expect(names.map((name) => due.probesOf(name).join(''))).toEqual(['13', '0123', '0123'])
+  expect(due.next(BUDGET, ANY)).toEqual(names)
 })
