@@ -9,7 +9,7 @@ import { allStatements } from '../../support/all-statements.ts'
 import { freshDatabase } from '../../support/database.ts'
 import { DEFAULT_TEMPLATE } from '../../support/migrated-template.ts'
 import { planOf } from '../../support/plan.ts'
-import { backlogSql, NO_ROWS_SQL, TRANSIENT_TABLES } from './growth/backlog.ts'
+import { backlogSql, NO_ROWS_SQL, PARENT, TRANSIENT_TABLES } from './growth/backlog.ts'
 import { firstColumns, wholeIndexScans } from './growth/index-searches.ts'
 import { SCANS_WITH_NO_ROWS } from './growth/known-scans.ts'
 import { usesTables } from './growth/recorder.ts'
@@ -63,3 +63,19 @@ test.each(Object.entries(STATES))('no lookup reads a whole index, %s', async (_n
   }
   expect(found, 'See "Plans" in docs/contributing/writing-statements.md').toEqual([])
 })
+
+test('offering slots to children looks up each in the primary key', async () => {
+  await sql.query(`rollback to filled;
+    insert into queue_limits (queue, declared, changed_at, used_at)
+    values ('other', '{"counts": "jobs", "concurrency": 1}', now(), now())`)
+  const before = await searchesOfPrimaryKey()
+  await sql.query(`select offer_slots(array[${PARENT}], ${SIZE - 9})`)
+  expect((await searchesOfPrimaryKey()) - before).toBe(10)
+})
+
+async function searchesOfPrimaryKey(): Promise<number> {
+  const { rows } = await sql.query<{ searches: string }>(
+    `select pg_stat_get_xact_numscans('ready_pkey'::regclass) as searches`,
+  )
+  return Number(rows[0]?.searches)
+}

@@ -68,7 +68,7 @@ const INPUT_AT = `case when dedup_key is not null then ${PAST} end`
 const KEY = `'other key ' || i`
 
 // One workflow has all the children, so the planner expects many for each parent.
-const PARENT = `'01F' || lpad('1', 23, '0')`
+export const PARENT = `'01F' || lpad('1', 23, '0')`
 
 function id(group: string): string {
   return `'01${group}' || lpad(i::text, 23, '0')`
