@@ -8,7 +8,4 @@ export const SCANS_WITH_NO_ROWS: Readonly<Record<string, string>> = {
   'list_by_kind_newest on ready': 'the same',
   'list_by_queue_oldest on ready': 'the same',
   'list_by_queue_newest on ready': 'the same',
-  'order_message on ready': 'not rewritten yet',
-  'wake_jobs on ready': 'not rewritten yet',
-  'take_turns on outbox_heads': 'not rewritten yet',
 }
