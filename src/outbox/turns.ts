@@ -77,8 +77,11 @@ export function createOutboxTurns(options: TurnsOptions): OutboxTurns {
   /** Gives turns once. Returns how long to sleep. */
   async function runOnce(): Promise<number> {
     try {
-      if (clock.elapsed() >= nextScanAt) await findEndedHeads()
-      return await giveTurns()
+      const scan = clock.elapsed() >= nextScanAt ? await findEndedHeads() : undefined
+      const hasBecomeIdle = isBusy && scan?.is_idle === true && freeKeys.size === 0
+      if (!hasBecomeIdle) return await giveTurns()
+      setBusy(false)
+      return pauseUntilNextScan()
     } catch (error) {
       isBusy = true
       options.onFailure(error)
@@ -90,13 +93,15 @@ export function createOutboxTurns(options: TurnsOptions): OutboxTurns {
    * Scans for keys whose head has ended, and once a minute deletes rows of `outbox_line` that are
    * no longer needed.
    */
-  async function findEndedHeads(): Promise<void> {
-    markFree(await endedHeadScan.next())
+  async function findEndedHeads(): Promise<EndedHeadsRow | undefined> {
+    const scan = await endedHeadScan.next()
+    markFree(keysOf(scan))
     if (clock.elapsed() >= nextCleanAt) {
       await lineCleaner.next()
       nextCleanAt = clock.elapsed() + CLEANUP_INTERVAL_MS
     }
     nextScanAt = clock.elapsed() + scanInterval()
+    return scan
   }
 
   async function giveTurns(): Promise<number> {
@@ -176,11 +181,8 @@ function idOf({ kind, key }: Key): string {
   return `${kind.length} ${kind}${key}`
 }
 
-/**
- * Scans all heads, `SCAN_BATCH_SIZE` at a time, then starts again. Returns the keys whose head has
- * ended.
- */
-function createEndedHeadScan(lane: Lane): { next(): Promise<readonly Key[]> } {
+/** Scans all heads, `SCAN_BATCH_SIZE` at a time, then starts again. */
+function createEndedHeadScan(lane: Lane): { next(): Promise<EndedHeadsRow | undefined> } {
   let after = { after_kind: '', after_key: '' }
   return {
     async next() {
@@ -190,7 +192,7 @@ function createEndedHeadScan(lane: Lane): { next(): Promise<readonly Key[]> } {
         after_kind: isLast ? '' : (row.last_kind ?? ''),
         after_key: isLast ? '' : (row.last_key ?? ''),
       }
-      return keysOf(row)
+      return row
     },
   }
 }

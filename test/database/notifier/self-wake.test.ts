@@ -77,4 +77,9 @@ test('a single message, and the end of a single child, wake each loop once', asy
     claim_jobs: 1,
   })
   expect(watched.count('cancel_children')).toBe(0)
+
+  // The scan after the last message finds that no turn is left to give.
+  const scans = watched.count('ended_heads')
+  expect(await countsOf(() => t.clock.advance(1_000), 4)).toMatchObject({ take_turns: 0 })
+  expect(watched.count('ended_heads')).toBe(scans + 1)
 })
