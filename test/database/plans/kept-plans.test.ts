@@ -71,7 +71,10 @@ const FEATURES: Readonly<Record<string, Feature>> = {
     await mill
       .worker()
       .handle(plain, () => undefined)
-      .handle(parent, (_input, run) => run.call(plain, 1, { name: 'child' }).then(done))
+      .handle(parent, async (_input, run) => {
+        await run.call(plain, 1, { name: 'child' })
+        done()
+      })
       .start()
     return (producer) => producer.enqueue(parent)
   },

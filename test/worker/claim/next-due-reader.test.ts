@@ -78,7 +78,7 @@ test('an idle worker sends none of the large statements', { tags: ['slow'] }, as
   await t.pass(6_000, 1_000)
   using sent = watchStatements(t.schema)
   await t.pass(12_000, 1_000)
-  const large = ['wake_jobs']
+  const large = ['claim_jobs', 'poll_all', 'look_before_marks', 'wake_jobs']
   expect(large.filter((name) => sent.count(name) > 0)).toEqual([])
   expect(sent.count('poll_signals')).toBeGreaterThan(0)
 })
