@@ -117,6 +117,37 @@ test('the first claim after a lock timeout still prefetches', SLOW, async () => 
   expect(await countOf(t.sql, first)).toBeGreaterThan(SLOTS)
 })
 
+test(
+  'after a long wait for the lock, a worker uses up its jobs before it claims again',
+  SLOW,
+  async () => {
+    await using t = await backlog()
+    await t.sql.query(`alter function queue_capacity set lock_timeout = '1min'`)
+    await startPrefetching(t)
+    const session = await t.session()
+    await session.query(`begin; select from queue_capacity('api', array['api'], now(), true)`)
+    async function endRuns(count: number): Promise<void> {
+      for (const _ of range(count)) {
+        await until(() => t.runs.running.length > 0)
+        t.runs.end()
+      }
+    }
+    await endRuns(await t.leases())
+    await untilBlocked(t.sql, 1)
+    await until(async () => (await t.leases()) === 0)
+    t.clock.advance(110)
+    await session.query('select pg_sleep(0.11); commit')
+    await until(() => t.runs.running.length === SLOTS)
+    await t.idle()
+    await endRuns((await t.leases()) - SLOTS)
+    await t.idle()
+    await until(async () => (await t.leases()) === SLOTS)
+    t.runs.end()
+    await until(async () => (await t.leases()) > SLOTS)
+    expect(await t.leases()).toBeGreaterThan(AHEAD)
+  },
+)
+
 test('nothing is prefetched without notifications', SLOW, async () => {
   await using t = await backlog()
   await startStuck(t, {}, await t.join({ wake: 'poll' }))

@@ -49,6 +49,8 @@ export interface Claim {
   readonly isLimited?: boolean
   /** The state of those limits after the claim. */
   readonly reports?: readonly LimitReport[]
+  /** Only if that queue allows prefetching: how long the server took, including the wait for its lock. */
+  readonly serverMs?: number
   /** They have to be dispatched before the next claim is planned. */
   readonly isImmediate?: boolean
 }

@@ -91,6 +91,17 @@ test('one slow limited claim raises the horizon, until another claim takes jobs'
   expect(prefetch.maxWaiting()).toBeLessThan(12)
 })
 
+test('a full worker claims ahead if the server is far away, but not if it waited for a lock', () => {
+  const { prefetch, clock } = createFixture(10)
+  runs(prefetch, clock, 200, 50)
+  const claim = { jobs: [CLAIMED], hasMore: true, isLimited: true }
+  prefetch.onClaimDuration(200, { ...claim, serverMs: 190 })
+  expect(prefetch.maxWaiting(true)).toBe(0)
+  expect(prefetch.maxWaiting(false)).toBeGreaterThanOrEqual(50)
+  prefetch.onClaimDuration(200, { ...claim, serverMs: 5 })
+  expect(prefetch.maxWaiting(true)).toBeGreaterThanOrEqual(50)
+})
+
 test('large payloads wait in the database rather than in memory', () => {
   const { prefetch, clock } = createFixture(10)
   runs(prefetch, clock, 50, 0)

@@ -37,6 +37,9 @@ const MIN_HORIZON_MS = 50
 const MAX_HORIZON_MS = 250
 // The next claim is sent when half of the jobs are left, and short runs may use those up in a burst.
 const ROUND_TRIPS = 8
+// Beyond this, the lock of a queue bounds the number of claims. A worker then uses up its jobs first, which makes its
+// claims twice as large.
+const CONTENDED_CLAIM_MS = 100
 // The payloads of waiting jobs need memory.
 const MAX_WAITING_BYTES = 4 * 1024 * 1024
 // The averages cover roughly this many recent jobs.
@@ -55,12 +58,13 @@ export function createPrefetch(
   let nextNeedsSlot = false
   let roundTripMs = 0
   let limitedClaimMs = 0
+  let isContended = false
 
   return {
     rate: workerRate,
     maxWaiting(isFull = false, rate = workerRate) {
-      if ((isFull && nextNeedsSlot) || limit === 0 || lastChances.value > MAX_LAST_CHANCE_SHARE)
-        return 0
+      if (isFull && (nextNeedsSlot || isContended)) return 0
+      if (limit === 0 || lastChances.value > MAX_LAST_CHANCE_SHARE) return 0
       const claimMs = Math.max(roundTripMs, limitedClaimMs)
       const horizon = Math.min(MAX_HORIZON_MS, Math.max(MIN_HORIZON_MS, ROUND_TRIPS * claimMs))
       const maxByMemory = Math.floor(MAX_WAITING_BYTES / Math.max(1, bytes.value))
@@ -77,9 +81,11 @@ export function createPrefetch(
     onClaimDuration(ms, claim) {
       // It rises slowly, because one long claim may only mean that the machine was busy.
       roundTripMs = Math.min(ms, roundTripMs + 2)
+      if (claim === undefined || claim.jobs.length === 0) return
       // Workers that wait for the lock of a queue make too few claims for a slow rise.
-      if (claim !== undefined && claim.jobs.length > 0)
-        limitedClaimMs = claim.isLimited === true ? ms : 0
+      limitedClaimMs = claim.isLimited === true ? ms : 0
+      // The server's measurement is wrong if its clock was set meanwhile.
+      isContended = Math.min(ms, claim.serverMs ?? 0) > CONTENDED_CLAIM_MS
     },
   }
 }
