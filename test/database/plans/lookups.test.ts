@@ -68,14 +68,26 @@ test('offering slots to children looks up each in the primary key', async () => 
   await sql.query(`rollback to filled;
     insert into queue_limits (queue, declared, changed_at, used_at)
     values ('other', '{"counts": "jobs", "concurrency": 1}', now(), now())`)
-  const before = await searchesOfPrimaryKey()
+  const before = await searchesOf('ready_pkey')
   await sql.query(`select offer_slots(array[${PARENT}], ${SIZE - 9})`)
-  expect((await searchesOfPrimaryKey()) - before).toBe(10)
+  expect((await searchesOf('ready_pkey')) - before).toBe(10)
 })
 
-async function searchesOfPrimaryKey(): Promise<number> {
+test.each(Object.entries(STATES))(
+  'cancelling a workflow in SQL reads no backlog for its children, %s',
+  async (_name, state) => {
+    await sql.query(`rollback to filled; ${state}; discard plans; delete from children where position > 10`)
+    const before = await searchesOf('ready_claim')
+    await sql.query(`select cancel_job(${PARENT}); set constraints all immediate`)
+    expect(await searchesOf('ready_claim')).toBe(before)
+    expect((await sql.query(`select from finished where state = 'cancelled'`)).rowCount).toBe(11)
+  },
+)
+
+async function searchesOf(index: string): Promise<number> {
   const { rows } = await sql.query<{ searches: string }>(
-    `select pg_stat_get_xact_numscans('ready_pkey'::regclass) as searches`,
+    'select pg_stat_get_xact_numscans($1::regclass) as searches',
+    [index],
   )
   return Number(rows[0]?.searches)
 }

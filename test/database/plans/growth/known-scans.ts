@@ -1,6 +1,5 @@
 /** `statement on table`: the scans that remain if the planner expects no rows (ADR 5), with the reason. */
 export const SCANS_WITH_NO_ROWS: Readonly<Record<string, string>> = {
-  'send_signals on ready': 'the function insert_signals reads ready_claim twice for each call',
   'matching_jobs on ready': 'a range of ids, not a lookup: sorts the pending jobs for each page',
   'list_jobs_oldest on ready': 'the same',
   'list_jobs_newest on ready': 'the same',
