@@ -76,7 +76,9 @@ test('offering slots to children looks up each in the primary key', async () => 
 test.each(Object.entries(STATES))(
   'cancelling a workflow in SQL reads no backlog for its children, %s',
   async (_name, state) => {
-    await sql.query(`rollback to filled; ${state}; discard plans; delete from children where position > 10`)
+    await sql.query(
+      `rollback to filled; ${state}; discard plans; delete from children where position > 10`,
+    )
     const before = await searchesOf('ready_claim')
     await sql.query(`select cancel_job(${PARENT}); set constraints all immediate`)
     expect(await searchesOf('ready_claim')).toBe(before)
