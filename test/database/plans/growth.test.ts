@@ -1,6 +1,5 @@
 import { beforeAll, expect, test } from 'vitest'
 import { allStatements } from '../../support/all-statements.ts'
-import { SCANS_WITH_NO_ROWS } from './growth/known-scans.ts'
 import { usesTables } from './growth/recorder.ts'
 import type { Sample } from './growth/recorder.ts'
 import { PAGE_MARGIN, replay } from './growth/replay.ts'
@@ -100,9 +99,7 @@ test('no statement reads more when the tables are larger', { tags: ['slow'] }, (
 
 test('the list of scans names no statement that is gone', { tags: ['slow'] }, async () => {
   const names = new Set((await allStatements()).map(({ name }) => name))
-  const gone = Object.keys({ ...SCANS, ...SCANS_WITH_NO_ROWS }).filter(
-    (scan) => !names.has(scan.replace(/ on .*/, '')),
-  )
+  const gone = Object.keys(SCANS).filter((scan) => !names.has(scan.replace(/ on .*/, '')))
   expect(gone, 'Remove these entries').toEqual([])
 })
 
@@ -114,7 +111,6 @@ function findGrowth(small: readonly Reading[], large: readonly Reading[]): Map<s
         const before = small[index]?.tables.get(table) ?? { rows: 0, pages: 0, scans: [] }
         const scan = `${sample.query.name} on ${table}`
         if (!hasPlanSettings && NEED_PLAN_SETTINGS.has(scan)) return []
-        if (expectsNoRows && scan in SCANS_WITH_NO_ROWS) return []
         // Some plans read all rows until the table has some thousands, and so show only at the small size. Without the
         // plan settings that is normal: the planner reads any table of a few pages as a whole.
         const isFound = readsMore(after, before) || (hasPlanSettings && readsMore(before, after))

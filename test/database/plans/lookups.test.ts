@@ -11,7 +11,6 @@ import { DEFAULT_TEMPLATE } from '../../support/migrated-template.ts'
 import { planOf } from '../../support/plan.ts'
 import { backlogSql, NO_ROWS_SQL, PARENT, TRANSIENT_TABLES } from './growth/backlog.ts'
 import { firstColumns, wholeIndexScans } from './growth/index-searches.ts'
-import { SCANS_WITH_NO_ROWS } from './growth/known-scans.ts'
 import { usesTables } from './growth/recorder.ts'
 import { inlineFunction } from './inline-function.ts'
 
@@ -55,11 +54,7 @@ test.each(Object.entries(STATES))('no lookup reads a whole index, %s', async (_n
     const { name, parameters } = statement
     const query = { name, text: render(statement, namespace), values: parameters.map(() => null) }
     const plan = await planOf(sql, 'force_generic_plan', await inlineFunction(sql, query))
-    for (const node of wholeIndexScans(plan, columns)) {
-      const index = String(node['Index Name'])
-      const scan = `${name} on ${columns.get(index)?.table}`
-      if (!(scan in SCANS_WITH_NO_ROWS)) found.push(`${scan}: ${index}`)
-    }
+    for (const node of wholeIndexScans(plan, columns)) found.push(`${name}: ${node['Index Name']}`)
   }
   expect(found, 'See "Plans" in docs/contributing/writing-statements.md').toEqual([])
 })

@@ -1,3 +1,4 @@
+import { firstRows } from '../../../database/statement.ts'
 import { CAUSE, IS_ACKNOWLEDGED } from '../dead/death-conditions.ts'
 import { errorMatches } from '../dead/error-key.ts'
 import type { ErrorParams } from '../dead/error-key.ts'
@@ -215,31 +216,41 @@ const EDGE = {
         )`,
 }
 
+// If `ready` was analyzed while empty, the planner expects one row, and would sort all of `ready_claim`. The series
+// adds no rows, but raises that estimate, so that a plan which stops early wins (ADR 5).
+function firstJobs({ rows, here, columns }: JobSource, order: Order, conditions: string): string {
+  const selected = `select job_id, kind, queue, ${columns}`
+  if (rows !== SOURCES.pending.rows) {
+    return `${selected}
+      from ${rows}
+      where ${here} and job_id > $after::text and job_id < $before::text${conditions}
+      order by job_id ${order}
+      limit $bound::int`
+  }
+  return firstRows(
+    `${selected}, generate_series(1, (select 1))
+      from ${rows}
+      where ${here} and job_id > (select $after::text) and job_id < (select $before::text)${conditions}
+      order by job_id ${order}`,
+    '$bound',
+  )
+}
+
 // Reading ends as soon as enough jobs match. If too few do, and there are more to read, the result says how far the
 // statement read.
 const scanSource = (name: string, source: JobSource, order: Order): string => {
   const range = name === 'completed' ? '' : ` and job_id ${EDGE[order]}`
-  const within = `
-      from ${source.rows}
-      where ${source.here} and job_id > $after::text and job_id < $before::text${range}`
   return `${name} as materialized (
   select s.job_id
-  from (
-      select job_id, kind, queue, ${source.columns}${within}
-      order by job_id ${order}
-      limit $bound::int
-  ) s
+  from (${firstJobs(source, order, range)}) s
   where ${matches(source)}
   order by s.job_id ${order}
   limit $most::int
 ),
 ${name}_end as materialized (
   select job_id
-  from (
-      select job_id${within} and (select count(*) from ${name}) < $most::int
-      order by job_id ${order}
-      limit 1 offset $bound::int - 1
-  ) e
+  from (${firstJobs(source, order, `${range} and (select count(*) from ${name}) < $most::int`)}) e
+  limit 1 offset $bound::int - 1
 )`
 }
 
@@ -296,11 +307,9 @@ export const prefersScan = (order: Order): string => `(select case
     when scanned.looked_until is null or (select count(*) from found) = $most::int then false
     else coalesce(${Object.values(SOURCES)
       .map(
-        ({ rows, here }) => `(
+        (source) => `(
       select false
-      from ${rows}
-      where ${here} and job_id > $after::text and job_id < $before::text and job_id ${upTo(order)} scanned.looked_until
-      order by job_id ${order}
+      from (${firstJobs(source, order, ` and job_id ${upTo(order)} scanned.looked_until`)}) e
       limit 1 offset $bound::int - 1
     )`,
       )
@@ -349,20 +358,14 @@ export const countedJobs = (order: Order, sources: JobSources = SOURCES): string
     order,
     Object.entries(sources)
       .map(([name, source]) => {
-        const { rows, here, ranges } = source
+        const { ranges } = source
         const edge = `${upTo(order)} (select job_id from edge)`
         if (ranges !== undefined) {
           return `select r.job_id from ${ranges} cross join lateral (${rangeJobs(source, order, ` and ${ID_KEY} ${edge}`)}) r`
         }
         // The walk over completed jobs passes dead and cancelled ones, too.
         const once = name === 'rare' ? ` and not 'completed' = any ($states::text::text[])` : ''
-        return `(
-      select job_id
-      from ${rows}
-      where ${here}${once} and job_id > $after::text and job_id < $before::text and job_id ${edge}
-      order by job_id ${order}
-      limit $bound::int
-    )`
+        return `select job_id from (${firstJobs(source, order, `${once} and job_id ${edge}`)}) r`
       })
       .join('\n    union all\n    '),
   )
