@@ -68,10 +68,10 @@ begin
       select child_id from millrace.children where parent_id = l.parent_id and outcome is null and position >= first_position offset 0
     ) c
     cross join lateral (
-      select ctid as tid from millrace.ready
+      select ctid as tid from millrace.ready, (values (1), (2)) twice
       where job_id = any (array[c.child_id]) and job_id between c.child_id and c.child_id
         and coalesce(slot, 'own') = 'own' and split_part(queue, E'\x1F', 1) = l.name and (l.covers_groups or queue = l.name) is true
-      order by job_id for no key update skip locked
+      order by job_id limit 1 for no key update skip locked
     ) r
     union all
     select r.tid
@@ -99,7 +99,7 @@ begin
   with live as materialized (
     select w.job_id
     from unnest(p_ids) x (id)
-    cross join lateral (select r.job_id from millrace.ready r where r.job_id = any (array[x.id]) and r.job_id between x.id and x.id order by r.job_id limit 1) w
+    cross join lateral (select r.job_id from millrace.ready r, (values (1), (2)) twice where r.job_id = any (array[x.id]) and r.job_id between x.id and x.id order by r.job_id limit 1) w
     union all
     (select job_id from millrace.leases where job_id = any (p_ids) order by job_id)
   ),
@@ -134,7 +134,7 @@ begin
     select r.ctid as tid
     from millrace.ready r
     where p_wakes and r.ctid = any (array(
-      select (select w.ctid from millrace.ready w where w.job_id = any (array[id]) and w.job_id between id and id order by w.job_id limit 1)
+      select (select w.ctid from millrace.ready w, (values (1), (2)) twice where w.job_id = any (array[id]) and w.job_id between id and id order by w.job_id limit 1)
       from receivers where not ((
         select t.outcome <> 'waiting' and (t.type = 'signal' and t.accepts is null and (
           select true from millrace.steps o where o.job_id = t.job_id and o.outcome = 'waiting' and o.accepts is not null limit 1
@@ -199,7 +199,7 @@ begin
   -- A claim or a settlement may move the job between two statements, and an update changes its ctid.
   for attempt in 1 .. 1000 loop
     delete from millrace.ready r
-    where r.ctid = (select w.ctid from millrace.ready w where w.job_id = any (array[of_id]) and w.job_id between of_id and of_id order by w.job_id)
+    where r.ctid = (select w.ctid from millrace.ready w, (values (1), (2)) twice where w.job_id = any (array[of_id]) and w.job_id between of_id and of_id order by w.job_id limit 1)
     returning r.kind, r.queue, r.run, r.failures, r.reason, r.due_at into deleted;
     if found then
       due := case deleted.reason
@@ -235,7 +235,7 @@ begin
     end if;
 
     perform from millrace.leases l where l.job_id = of_id
-    union all (select from millrace.ready r where r.job_id = any (array[of_id]) and r.job_id between of_id and of_id order by r.job_id);
+    union all (select from millrace.ready r, (values (1), (2)) twice where r.job_id = any (array[of_id]) and r.job_id between of_id and of_id order by r.job_id limit 1);
     if not found then
       return null;
     end if;
@@ -276,7 +276,7 @@ begin
     if coalesce(
       (
         select millrace.is_own_write(r.xmin) or millrace.holds_key_lock(r.job_id)
-        from millrace.ready r where r.job_id = any (array[request.job_id]) and r.job_id between request.job_id and request.job_id order by r.job_id
+        from millrace.ready r, (values (1), (2)) twice where r.job_id = any (array[request.job_id]) and r.job_id between request.job_id and request.job_id order by r.job_id limit 1
       ),
       (select l.cancel_requested_at is null and millrace.holds_key_lock(l.job_id) from millrace.leases l where l.job_id = request.job_id)
     ) then
@@ -316,7 +316,7 @@ begin
       children_left := children_left - 1;
       continue when coalesce(
         (
-          select true from millrace.ready r where r.job_id = any (array[link.child_id]) and r.job_id between link.child_id and link.child_id order by r.job_id
+          select true from millrace.ready r, (values (1), (2)) twice where r.job_id = any (array[link.child_id]) and r.job_id between link.child_id and link.child_id order by r.job_id limit 1
           for update skip locked
         ),
         (select true from millrace.leases l where l.job_id = link.child_id for no key update skip locked)

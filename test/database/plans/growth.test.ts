@@ -105,17 +105,16 @@ test('the list of scans names no statement that is gone', { tags: ['slow'] }, as
 
 /** For each `statement on table` that grows: its worst reading, and all conditions under which it grows. */
 function findGrowth(small: readonly Reading[], large: readonly Reading[]): Map<string, string> {
-  const found = large.flatMap(
-    ({ sample, condition, hasPlanSettings, expectsNoRows, tables }, index) =>
-      [...tables].flatMap(([table, after]) => {
-        const before = small[index]?.tables.get(table) ?? { rows: 0, pages: 0, scans: [] }
-        const scan = `${sample.query.name} on ${table}`
-        if (!hasPlanSettings && NEED_PLAN_SETTINGS.has(scan)) return []
-        // Some plans read all rows until the table has some thousands, and so show only at the small size. Without the
-        // plan settings that is normal: the planner reads any table of a few pages as a whole.
-        const isFound = readsMore(after, before) || (hasPlanSettings && readsMore(before, after))
-        return isFound ? [{ scan, sample, condition, before, after }] : []
-      }),
+  const found = large.flatMap(({ sample, condition, hasPlanSettings, tables }, index) =>
+    [...tables].flatMap(([table, after]) => {
+      const before = small[index]?.tables.get(table) ?? { rows: 0, pages: 0, scans: [] }
+      const scan = `${sample.query.name} on ${table}`
+      if (!hasPlanSettings && NEED_PLAN_SETTINGS.has(scan)) return []
+      // Some plans read all rows until the table has some thousands, and so show only at the small size. Without the
+      // plan settings that is normal: the planner reads any table of a few pages as a whole.
+      const isFound = readsMore(after, before) || (hasPlanSettings && readsMore(before, after))
+      return isFound ? [{ scan, sample, condition, before, after }] : []
+    }),
   )
   return new Map(
     found

@@ -26,6 +26,12 @@ const STATES = {
   'without the plan settings': 'set local enable_seqscan = on; set local enable_bitmapscan = on',
 }
 
+// Each level of an index adds to its estimated cost.
+const DEEPER_KEY = `
+  create temporary table few as select * from ready where dedup_key is null limit 60;
+  set constraints all immediate; truncate ready; insert into ready table few;
+  alter index ready_pkey set (fillfactor = 10); reindex index ready_pkey; ${NO_ROWS_SQL}`
+
 let sql: Client
 
 beforeAll(async () => {
@@ -43,21 +49,25 @@ beforeAll(async () => {
   }
 })
 
-test.each(Object.entries(STATES))('no lookup reads a whole index, %s', async (_name, state) => {
-  await sql.query(`rollback to filled; ${state}`)
-  const columns = await firstColumns(sql)
-  const namespace = createNamespace()
-  const table = new RegExp(String.raw`millrace\.(${TRANSIENT_TABLES.join('|')}|insert_\w+)\b`)
-  const found: string[] = []
-  for (const statement of await allStatements()) {
-    if (!usesTables(statement.text) || !table.test(statement.text)) continue
-    const { name, parameters } = statement
-    const query = { name, text: render(statement, namespace), values: parameters.map(() => null) }
-    const plan = await planOf(sql, 'force_generic_plan', await inlineFunction(sql, query))
-    for (const node of wholeIndexScans(plan, columns)) found.push(`${name}: ${node['Index Name']}`)
-  }
-  expect(found, 'See "Plans" in docs/contributing/writing-statements.md').toEqual([])
-})
+test.each(Object.entries({ ...STATES, 'with a deeper primary key': DEEPER_KEY }))(
+  'no lookup reads a whole index, %s',
+  async (_name, state) => {
+    await sql.query(`rollback to filled; ${state}`)
+    const columns = await firstColumns(sql)
+    const namespace = createNamespace()
+    const table = new RegExp(String.raw`millrace\.(${TRANSIENT_TABLES.join('|')}|insert_\w+)\b`)
+    const found: string[] = []
+    for (const statement of await allStatements()) {
+      if (!usesTables(statement.text) || !table.test(statement.text)) continue
+      const { name, parameters } = statement
+      const query = { name, text: render(statement, namespace), values: parameters.map(() => null) }
+      const plan = await planOf(sql, 'force_generic_plan', await inlineFunction(sql, query))
+      for (const node of wholeIndexScans(plan, columns))
+        found.push(`${name}: ${node['Index Name']}`)
+    }
+    expect(found, 'See "Plans" in docs/contributing/writing-statements.md').toEqual([])
+  },
+)
 
 test('offering slots to children looks up each in the primary key', async () => {
   await sql.query(`rollback to filled;

@@ -17,8 +17,6 @@ export interface Reading {
   /** The statistics and the kind of plan. */
   readonly condition: string
   readonly hasPlanSettings: boolean
-  /** Whether the plan was made for tables without rows. */
-  readonly expectsNoRows: boolean
   readonly tables: ReadonlyMap<string, Reads>
 }
 
@@ -80,11 +78,7 @@ export async function replay(
     return hasExtraPages && attempts > 1 ? read(sample, plan, attempts - 1) : reads
   }
 
-  async function measure(
-    statistics: string,
-    plans: readonly Plan[],
-    hasNoRows = false,
-  ): Promise<void> {
+  async function measure(statistics: string, plans: readonly Plan[]): Promise<void> {
     for (const sample of samples) {
       await sql.query(`begin; ${restoreSql(sample)}; savepoint restored`)
       for (const plan of plans) {
@@ -93,7 +87,6 @@ export async function replay(
           sample,
           condition: `${statistics}, ${plan.name}`,
           hasPlanSettings: plan.settings === PINNED,
-          expectsNoRows: hasNoRows || plan.isGeneric,
           tables: await read(sample, plan),
         })
       }
@@ -110,7 +103,7 @@ export async function replay(
   )
   await sql.query(NO_ROWS_SQL)
   // lookups.test.ts checks this state with generic plans, and without the settings.
-  await measure('analyzed with pages and no rows', [PLANS[0]], true)
+  await measure('analyzed with pages and no rows', [PLANS[0]])
   return readings
 }
 
