@@ -67,6 +67,10 @@ export const IS_SUSPECT_BODY = `strpos(prosrc, '{{schema}}.') = 0 and prosrc lik
 // in every namespace. It reads only the system catalogue, which every role may read, so it also
 // works if the schema is missing or the role may not use it.
 //
+// - `namespace` finds the schema, and `requested` adds the prefix to each name.
+// - `object` finds those names in `pg_class`, and `routine` in `pg_proc`. `relation` keeps the tables and views.
+// - Each branch of the union returns one type of fact, named in `what`. `restricted` means that row security may hide rows.
+//
 // It usually runs on a new connection, where planning joins of the catalogue costs as much as
 // running them. Subqueries and `offset 0` leave the planner no joins to estimate. The opaque limit,
 // PostgreSQL's maximum of columns, keeps the cost below that of JIT beside many wide tables.

@@ -45,10 +45,15 @@ where f.job_id = any ($ids::text::text[]) and ${needsSteps('f')} is true`,
 )
 
 // Deletes pending and ended jobs. No row goes into `finished`, so no hook is fired. Locked rows are skipped, and the
-// caller tries them again; so is a child whose end is not reported, or its parent would take it for cancelled. A locked
-// throttle belongs to a new job. The audit record is written in the same commit. So is the deletion of a completed
-// hook: it has a copy of the input, and after a crash nothing would lead to it. The audit record counts only the
-// selected jobs, as the result does.
+// caller tries them again.
+//
+// - `waiting` and `ended` lock the jobs. A child whose end is not reported stays, or its parent would take it for cancelled.
+// - `hooks` locks their completed hooks. Each has a copy of the input, and after a crash nothing would lead to it.
+// - `deleted_pending` and `deleted_ended` delete those rows, and `deleted` combines them for `removedWith`.
+// - `marked` finds what the jobs have emitted to parents that remain, and `erased` clears it.
+// - `deleted_messages` deletes their positions in an outbox.
+// - `windows` locks their throttles, and `unthrottled` deletes them. One that is locked already belongs to a new job.
+// - `selected` counts the jobs without the added hooks. `decided` inserts the audit record, or `counted` adds to it.
 export const removeJobs: Statement<RemoveParams, RemovedRow> = statement(
   'remove_jobs',
   `

@@ -3,9 +3,10 @@ import { isReadyRowOf } from '../../database/statement.ts'
 /**
  * The part of `redrive_jobs` that returns the outbox messages in `deleted` to their positions.
  *
- * A later message may have the turn and still be pending, as in a paused queue or a backoff. It waits for its turn
- * again, and keeps its time. It frees its slot, which the earlier message may need. If it is locked, it is probably
- * being claimed. `take_turns` then finds the key in the inbox, and chooses its first message.
+ * - `in_line` restores them. `arrived` adds them to the inbox, so that `take_turns` chooses the first of their key.
+ * - `later_heads` locks a later message that has the turn and is still pending, as in a paused queue or a backoff. If
+ *   it is locked already, it is probably being claimed.
+ * - `demoted` makes it wait again, and frees its slot, which the earlier one may need. `kept_times` saves its due time.
  */
 export const RETRIED_MESSAGES: string = `
 in_line as (

@@ -123,8 +123,14 @@ interface StatsScope {
   readonly isChosen: string
 }
 
-// One statement and so one snapshot: no job is counted twice or left out. A message that waits for its turn has no due
-// time yet, so it is not the next scheduled job.
+// One statement and so one snapshot: no job is counted twice or left out.
+//
+// - `known` has the queues to count, and `stopped` the groups that are paused or on hold.
+// - `due` counts the due jobs, and finds the oldest outside those groups. Beyond the limit, `firsts` probes each group for it.
+// - `waiting` counts the future jobs by reason. A message that waits for its turn has no due time, so it is never the next.
+// - `dead` reads the dead jobs, up to the limit.
+// - `counted` combines these with the running jobs and the rollups.
+// - `workers` counts the live workers, their slots and the busy ones.
 const stats = ({ known, dead, isChosen }: StatsScope): string => `
 with recursive ${known},
 stopped as materialized (${STOPPED_GROUPS}

@@ -7,7 +7,7 @@ export const PARENT = '(select c.parent_id from millrace.children c where c.chil
 /** The reason of its death, or `gave-up` if that is the cause. */
 export const CAUSE: string = `case when ${GAVE_UP} then 'gave-up' else f.reason end`
 
-// The acknowledgement of a workflow covers its dead descendants.
+// The acknowledgement of a workflow covers its dead descendants. `ancestors` follows the chain of dead parents.
 export const IS_ACKNOWLEDGED: string = `(
       f.acknowledged_at is not null
       or ${PARENT} is not null and exists (

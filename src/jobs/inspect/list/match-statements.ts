@@ -144,7 +144,7 @@ export function indexedSources(index: ListIndex): JobSources {
   }
 }
 
-/** Empty if the index was dropped, because each name would then cost a scan of the table. */
+/** `names` has the requested kinds or queues. It is empty unless `valid` lists the index, or each would cost a table scan. */
 export const indexedNames = (index: ListIndex): string => `valid as materialized (
   select ${VALID_INDEXES} as indexes
 ),
@@ -317,9 +317,13 @@ export const prefersScan = (order: Order): string => `(select case
   end from scanned)`
 
 /**
- * The next ids that match a filter (`found`), and the id up to which all matches are among them (`scanned`; null:
- * there are no more). Each table is read along an index in the order of ids, at most $bound rows of each. So a
- * filter that matches little costs no more than one that matches everything.
+ * Finds the next ids that match a filter. Each table is read along an index in the order of ids, at most $bound rows of
+ * each. So a filter that matches little costs no more than one that matches everything.
+ *
+ * - `completed`, `rare` (dead or cancelled), `pending` and `running` have the matches of each source.
+ * - `completed_end`, `rare_end` and so on have the id at which that source reached its bound, if it did.
+ * - `scanned` has the first of those ids, up to which all matches are known. Null: no bound was reached.
+ * - `found` merges the matches up to that id, and keeps the first `$most`.
  */
 export const foundJobs = (order: Order, sources: JobSources = SOURCES): string => `${Object.entries(
   sources,
@@ -370,6 +374,7 @@ export const countedJobs = (order: Order, sources: JobSources = SOURCES): string
       .join('\n    union all\n    '),
   )
 
+/** `edge` is the last id that the page covers. `counted` counts `jobs`, which must end there. */
 export const counted = (order: Order, jobs: string): string => {
   const last = order === 'asc' ? 'max' : 'min'
   return `edge as materialized (

@@ -95,7 +95,7 @@ interface TakeOptions {
   readonly slot?: string | undefined
 }
 
-// Deletes the chosen rows, which are locked, by ctid. All other parts read only what the DELETE returned.
+// `deleted` removes the `chosen` rows, which are locked, by ctid. `leased` inserts a lease for each row that it returned.
 //
 // A lease that is there already, left by a claim whose response was lost, does not fail the claim.
 // The statement checks for such leases itself, because `on conflict` writes a record to the WAL for
@@ -155,6 +155,7 @@ const unlessLong = (json: string, text = `${json}::text`): string => `
 
 const CARRY_TEXT = `case when c.follow_ups_from is null then '' else '${WITH_FOLLOW_UPS}' end || c.carry::text`
 
+/** `bodies` reads the payloads and options of the jobs in a CTE. */
 export const bodiesOf = (jobs: string): string => `
 bodies as materialized (
   select j.id, j.payload, j.options::text as options, j.created_at, j.input_version

@@ -61,9 +61,9 @@ interface ProbeVariant {
 }
 
 /**
- * Reads the parameters of `probeParams`. `p` has a row for each probe, but only in the priorities that have
- * a job `r` of any kind with the condition. So an empty priority costs one index lookup, however many kind sets
- * there are. The order is that of the probes if there is one kind set.
+ * Reads the parameters of `probeParams`: the kind sets (`lanes`) and the joined probes (`ranges`). `p` has a row for each
+ * probe, but only in the priorities that have a job `r` of any kind with the condition. So an empty priority costs one
+ * index lookup, however many kind sets there are. The order is that of the probes if there is one kind set.
  */
 export const probesWhere = (
   condition: string,
@@ -148,10 +148,13 @@ chosen as materialized (
   limit $most::int
 )`
 
-// With caps a kind set or a queue may find more jobs than it may run. Their rows are
-// unlocked when the statement ends. The cap of a kind set counts over all queues, that of a queue
-// over all kind sets. With rotation a job takes a slot that is reserved for its priority. A priority
-// without reserved slots comes first: it is more urgent than all that were known to have jobs.
+// With caps a kind set or a queue may find more jobs than it may run. Their rows are unlocked when the statement ends.
+//
+// - `found` locks the due jobs of each probe.
+// - `in_turns` gives each job a slot that the rotation has reserved for its priority. A priority without reserved slots
+//   comes first: it is more urgent than all that were known to have jobs.
+// - `in_lanes` ranks the jobs of each kind set, over all queues.
+// - `in_queues` drops those beyond the kind set's cap, and ranks the rest within each queue, for the queue's cap.
 const ranked = (columns: string, condition: string, inQueue?: string): string => `
 found as materialized (
   select
