@@ -59,7 +59,7 @@ curl -s http://127.0.0.1:4311/api/jobs/retry -H 'content-type: application/json'
 - **Times** are ISO 8601 strings in UTC.
 - **Lists** are paginated. To get the next page, pass the response's \`next\` as \`cursor\`. A search stops after a second, so a
   page can be empty and still have \`next\`.
-- **Responses with \`refresh\`** are cached and shared by all viewers. Poll again after that many milliseconds. If you send
+- **Responses with \`refresh\`** are cached for each access level. Poll again after that many milliseconds. If you send
   \`If-None-Match\` and nothing has changed, the status is 304, and the headers \`millrace-at\` and \`millrace-refresh\` have the new
   time and interval.
 

@@ -35,7 +35,9 @@ export async function handleApiRequest(
     method === 'POST' ? bodyParameters(await readBody(request)) : queryParameters(searchParams)
   if (route.names !== null) parameters.only(...route.names)
   const seesPayloads = maySeePayloads(viewer, shared.settings)
-  const context = { ...shared, redaction: createRedaction(shared.settings.redact, seesPayloads) }
+  const cache = shared.cache.forRights({ level: viewer.level, seesPayloads, hidesServer })
+  const redaction = createRedaction(shared.settings.redact, seesPayloads)
+  const context = { ...shared, cache, redaction }
   const call: Call = { viewer, seesPayloads, hidesServer, parameters, id: target.id }
   if (route.type === 'cached')
     return cachedResponse(await route.handle(call, context), request.headers)

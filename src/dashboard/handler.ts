@@ -12,7 +12,7 @@ import { targetOf } from './target.ts'
 import type { Target } from './target.ts'
 
 // The handler turns a `Request` into a `Response`, and checks access first. `routes` implements the JSON API, with
-// expensive reads cached for all viewers (`response-cache.ts`). `secrets` redacts payloads, and `search` matches
+// expensive reads cached per set of rights (`response-cache.ts`). `secrets` redacts payloads, and `search` matches
 // against the redacted job. `web` is a Preact application, which the build embeds in the package (`packed-page.ts`).
 
 /** A request, and what its path refers to. */

@@ -4,7 +4,7 @@ import type { PolledResponse, Time } from './api-types/values.ts'
 import { createCachedQuery, DEFAULT_MIN_TTL_MS } from './cached-query.ts'
 import type { CachedQuery } from './cached-query.ts'
 
-/** A serialized response, shared by all viewers. */
+/** A serialized response, shared by the viewers with the same rights. */
 export interface CachedResponse {
   readonly text: string
   /** A hash of the content, without the timestamp. */
@@ -23,7 +23,7 @@ export type ResponseLoader = () => Promise<{
 }>
 
 export interface CacheOptions {
-  /** Requests with the same key share a response. */
+  /** Requests with the same key and rights share a response. */
   readonly key: string
   /** The minimum time between two reads. Default 2 s. */
   readonly minTtlMs?: number
@@ -32,7 +32,9 @@ export interface CacheOptions {
 /** Caches the responses of the routes that viewers poll. */
 export interface ResponseCache {
   get(options: CacheOptions, read: ResponseLoader): Promise<CachedResponse>
-  /** Marks the entries as stale after a manual change. */
+  /** A view of the cache that shares no response with other rights. Routes get only such a view. */
+  forRights(rights: Readonly<Record<string, string | boolean>>): ResponseCache
+  /** Marks the entries of all rights as stale after a manual change. */
   expire(): void
 }
 
@@ -58,17 +60,19 @@ export function createResponseCache(clock: Clock): ResponseCache {
     if (entries.size >= MAX_ENTRIES && oldest !== undefined) entries.delete(oldest)
   }
 
-  return {
+  const createView = (prefix: string): ResponseCache => ({
     get({ key, minTtlMs = DEFAULT_MIN_TTL_MS }, read) {
-      const found = entries.get(key)
+      const found = entries.get(prefix + key)
       if (found !== undefined) return found.get()
       evict()
       const query = createCachedQuery({ clock, minTtlMs, read, finish: serialize })
-      entries.set(key, query)
+      entries.set(prefix + key, query)
       return query.get()
     },
+    forRights: (rights) => createView(prefix + JSON.stringify(rights)),
     expire() {
       for (const query of entries.values()) query.expire()
     },
-  }
+  })
+  return createView('')
 }

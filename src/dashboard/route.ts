@@ -16,7 +16,6 @@ export interface RouteContext {
   readonly clientContext: ClientContext
   readonly cache: ResponseCache
   readonly statsCache: StatsCache
-  /** It depends on `seesPayloads`, so the cache key of a response with errors must too. */
   readonly redaction: Redaction
   readonly metrics: Metrics
 }
@@ -34,8 +33,8 @@ export interface Call {
 }
 
 /**
- * A route of the JSON API. A `cached` route shares its response between viewers, and a `read` route queries
- * for one viewer. A `change` route writes, so it needs the level `operate`.
+ * A route of the JSON API. A `cached` route shares its response between viewers with the same rights, and a
+ * `read` route queries for one viewer. A `change` route writes, so it needs the level `operate`.
  */
 export type Route = { readonly names: ParameterNames } & (
   | { readonly type: 'cached'; readonly handle: RouteHandler<CachedResponse> }

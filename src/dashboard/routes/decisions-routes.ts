@@ -20,7 +20,7 @@ export const decisionsRoutes: Routes = {
         limit: Math.max(1, parameters.integer('limit', MAX_PAGE_SIZE) ?? DEFAULT_PAGE_SIZE),
       }
       const listing = mill.decisions.list(options)
-      const key = JSON.stringify(['audit', options, seesPayloads])
+      const key = JSON.stringify(['audit', options])
       return cache.get({ key }, async (): Promise<Omit<AuditResponse, 'at' | 'refresh'>> => {
         const { items, next } = await listing.page()
         return {

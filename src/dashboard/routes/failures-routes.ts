@@ -8,12 +8,11 @@ import { cachedRoute } from '../route.ts'
 import { SLOW_QUERY_TTL_MS } from '../stats-cache.ts'
 
 export const failuresRoutes: Routes = {
-  'GET failures': cachedRoute(['last', 'kind', 'byCause'], async (call, context) => {
-    const { parameters, seesPayloads } = call
+  'GET failures': cachedRoute(['last', 'kind', 'byCause'], async ({ parameters }, context) => {
     const last = duration(parameters.string('last') ?? '1h')
     const kind = parameters.string('kind')
     const byCause = parameters.boolean('byCause')
-    const key = JSON.stringify(['failures', last, kind, byCause, seesPayloads])
+    const key = JSON.stringify(['failures', last, kind, byCause])
     return context.cache.get({ key, minTtlMs: SLOW_QUERY_TTL_MS }, () =>
       readFailures(context, { last, kind, byCause }),
     )

@@ -8,7 +8,7 @@ import { cachedRoute } from '../route.ts'
 export const kindsRoutes: Routes = {
   'GET kinds/published': cachedRoute([], async ({ seesPayloads }, { cache, mill }) => {
     return cache.get(
-      { key: `published kinds ${seesPayloads}` },
+      { key: 'published kinds' },
       async (): Promise<Pick<PublishedKindsResponse, 'kinds'>> => ({
         kinds: (await mill.kinds.list()).map((record) => ({
           kind: record.kind,

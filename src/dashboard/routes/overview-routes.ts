@@ -11,7 +11,7 @@ import { cachedRoute } from '../route.ts'
 export const overviewRoutes: Routes = {
   'GET overview': cachedRoute(['byCause'], async ({ parameters, seesPayloads }, context) => {
     const byCause = parameters.boolean('byCause')
-    return context.cache.get({ key: `overview ${seesPayloads} ${byCause}` }, () =>
+    return context.cache.get({ key: `overview ${byCause}` }, () =>
       readOverview(context, seesPayloads, byCause),
     )
   }),
@@ -19,13 +19,13 @@ export const overviewRoutes: Routes = {
     [],
     async ({ seesPayloads, hidesServer }, { cache, mill, statsCache, settings: { targets } }) => {
       if (hidesServer) {
-        return cache.get({ key: `attention ${seesPayloads}` }, async () => ({
+        return cache.get({ key: 'attention' }, async () => ({
           findings: toFindingResponses(await statsCache.attention.get(), seesPayloads),
           passed: [],
           skipped: ['the server: you have no access to its checks'],
         }))
       }
-      return cache.get({ key: `doctor ${seesPayloads}`, minTtlMs: 30_000 }, async () => {
+      return cache.get({ key: 'doctor', minTtlMs: 30_000 }, async () => {
         const { findings, ...others } = await mill.health.diagnose({ targets })
         return {
           ...others,

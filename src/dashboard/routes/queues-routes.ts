@@ -29,7 +29,7 @@ export const queuesRoutes: Routes = {
       const { cache, mill } = context
       const queue = parameters.required('queue')
       const limit = parameters.integer('limit', MAX_NEXT_JOBS) ?? 50
-      const key = JSON.stringify(['next', queue, limit, seesPayloads])
+      const key = JSON.stringify(['next', queue, limit])
       return cache.get({ key }, async (): Promise<Omit<NextJobsResponse, 'at' | 'refresh'>> => {
         const jobs = await mill.queues.next(queue, { limit })
         return { jobs: await toJobRows(jobs, seesPayloads, context) }
@@ -40,7 +40,7 @@ export const queuesRoutes: Routes = {
     ['queue'],
     async ({ parameters, seesPayloads }, { cache, mill }) => {
       const queue = parameters.required('queue')
-      const key = JSON.stringify(['backlog', queue, seesPayloads])
+      const key = JSON.stringify(['backlog', queue])
       return cache.get({ key }, async (): Promise<Pick<BacklogResponse, 'backlog'>> => {
         const backlog = await mill.queues.backlog(queue)
         return {
@@ -58,7 +58,7 @@ export const queuesRoutes: Routes = {
     ['queue'],
     async ({ parameters, seesPayloads }, { cache, mill }) => {
       const queue = parameters.required('queue')
-      const key = JSON.stringify(['decisions', queue, seesPayloads])
+      const key = JSON.stringify(['decisions', queue])
       return cache.get({ key }, () => readDecisions(mill, queue, seesPayloads))
     },
   ),

@@ -17,7 +17,7 @@ export const schedulesRoutes: Routes = {
     const { parameters, seesPayloads } = call
     const [name, text, cursor] = ['name', 'text', 'cursor'].map((key) => parameters.string(key))
     const search = { text, cursor, limit: parameters.integer('limit', MAX_DETAILED, 1) }
-    const key = JSON.stringify(['schedules', name, search, seesPayloads])
+    const key = JSON.stringify(['schedules', name, search])
     const visibility = { seesPayloads, redaction: context.redaction }
     return context.cache.get(
       { key },

@@ -22,7 +22,7 @@ export const streamsRoutes: Routes = {
     const stream = streamByName(call.parameters.required('stream'))
     const after = call.parameters.integer('after', Number.MAX_SAFE_INTEGER)
     const limit = call.parameters.integer('limit', MAX_EVENTS) ?? 50
-    const key = JSON.stringify(['events', stream.name, after, limit, call.seesPayloads])
+    const key = JSON.stringify(['events', stream.name, after, limit])
     return context.cache.get({ key }, () => readEvents(call, context, { stream, after, limit }))
   }),
 }

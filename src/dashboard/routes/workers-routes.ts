@@ -16,7 +16,7 @@ export const workersRoutes: Routes = {
         kind: parameters.string('kind'),
         status: parameters.oneOf('status', WORKER_STATUSES),
       }
-      return cache.get({ key: JSON.stringify(['workers', filter, seesPayloads]) }, async () => {
+      return cache.get({ key: JSON.stringify(['workers', filter]) }, async () => {
         const workers = await statsCache.workers.get()
         return {
           workers: filterWorkers(

@@ -22,25 +22,22 @@ export const workflowRoutes: Routes = {
     })
   }),
   'GET jobs/<id>/timeline': cachedRoute([], async (call, context) =>
-    context.cache.get(
-      { key: `timeline ${call.id} ${call.seesPayloads}`, minTtlMs: 5_000 },
-      async () => {
-        const { kind, state } = await requireJob(context.mill, call.id)
-        const withoutValues = { ...call, seesPayloads: false }
-        const items = []
-        let cursor: string | undefined
-        do {
-          const page = await readSteps(withoutValues, context, { kind, cursor, limit: 200 })
-          items.push(...page.items)
-          cursor = page.next ?? undefined
-        } while (cursor !== undefined && items.length < MAX_TIMELINE_STEPS)
-        const isFinal = state !== 'pending' && state !== 'running'
-        return { items, hasMore: cursor !== undefined, isFinal }
-      },
-    ),
+    context.cache.get({ key: `timeline ${call.id}`, minTtlMs: 5_000 }, async () => {
+      const { kind, state } = await requireJob(context.mill, call.id)
+      const withoutValues = { ...call, seesPayloads: false }
+      const items = []
+      let cursor: string | undefined
+      do {
+        const page = await readSteps(withoutValues, context, { kind, cursor, limit: 200 })
+        items.push(...page.items)
+        cursor = page.next ?? undefined
+      } while (cursor !== undefined && items.length < MAX_TIMELINE_STEPS)
+      const isFinal = state !== 'pending' && state !== 'running'
+      return { items, hasMore: cursor !== undefined, isFinal }
+    }),
   ),
   'GET jobs/<id>/children': cachedRoute(['deadFirst'], async (call, context) => {
-    const key = `children ${call.id} ${call.seesPayloads} ${call.parameters.boolean('deadFirst')}`
+    const key = `children ${call.id} ${call.parameters.boolean('deadFirst')}`
     return context.cache.get({ key }, () => readChildren(call, context))
   }),
 }
