@@ -122,6 +122,18 @@ test('a lock whose row was changed by another client is lost at its next renewal
   expect(await lock?.renew()).toBe(false)
 })
 
+test("a former holder cannot release its successor's lock", async () => {
+  await using t = await manualSetup()
+  const former = await t.mill.tryLock('report', { ttl: '30s' })
+  // The holder does not learn of this, so its release reaches the server.
+  await t.sql.query('update locks set holder = null, expires_at = $1', [new Date(t.clock.now())])
+  await using other = await manualSetup({ schema: t.schema })
+  const successor = await other.mill.tryLock('report', { ttl: '30s' })
+  expect(await former?.release()).toBe(false)
+  expect(await t.mill.tryLock('report', { ttl: '30s' })).toBeNull()
+  expect(await successor?.release()).toBe(true)
+})
+
 test('a released lock keeps its row for a day, so that its tokens keep increasing', async () => {
   await using t = await manualSetup()
   const first = await t.mill.tryLock('kept', { ttl: '1s' })

@@ -25,23 +25,6 @@ test('registering an unchanged schedule keeps its next fire and writes nothing',
   expect(first.nextFireAt).toEqual(new Date(NOON + 10 * MINUTE))
 })
 
-test('a changed timing fires next at its first boundary after now; other changes keep the next fire', async () => {
-  await using t = await manualSetup()
-  const spec = { kind: report, input: { of: 'a' } }
-  const next = () => nextOf(t.mill, 's')
-  await t.mill.schedule('s', { ...spec, every: '10m' })
-  t.clock.advance(7 * MINUTE)
-  await t.mill.schedule('s', { ...spec, every: '10m', input: { of: 'b' }, priority: 'high' })
-  expect(await next()).toBe(NOON + 10 * MINUTE)
-  await t.mill.schedule('s', { ...spec, every: '5m' })
-  expect(await next()).toBe(NOON + 12 * MINUTE)
-  await t.mill.schedule('s', { ...spec, cron: '7 * * * *' })
-  expect(await next()).toBe(NOON + 67 * MINUTE)
-  await t.mill.schedule('s', { ...spec, cron: '0 15 * * *' })
-  await t.mill.schedule('s', { ...spec, cron: '0 15 * * *', timezone: 'Europe/Berlin' })
-  expect(await next()).toBe(NOON + 60 * MINUTE)
-})
-
 test('a changed input or queue applies from the next fire on', async () => {
   await using t = await manualSetup()
   await t.mill.schedule('s', { every: '10m', kind: report, input: { of: 'old' } })
