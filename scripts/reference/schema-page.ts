@@ -33,6 +33,7 @@ export async function schemaPage(runQuery: RunQuery): Promise<string> {
     HEAD,
     ...relations.filter(({ kind }) => kind === 'v').map(section),
     '## Functions',
+    'In triggers and other languages, prefer `add_job` to `enqueue`, which ignores the options of the kind.',
     ...PUBLIC_FUNCTIONS.flatMap((name) =>
       functions.filter((row) => row['name'] === name).map(functionSection),
     ),

@@ -35,7 +35,7 @@ test(
   async () => {
     const program = [
       "import { defineJob, typed } from 'millrace'",
-      findSource(['README.md', '.handle(checkout']).code.replace(/^await mill\.worker.*/m, ''),
+      findSource(['README.md', '.handle(checkout']).code.replace(/^const shopWorker[^]*/m, ''),
       findSource(['README.md', 'await crashTest']).code,
     ].join('\n')
     expect(await runProgram(program)).toMatchObject({ code: 0, err: '' })

@@ -23,14 +23,13 @@ interface CallOptions {
 
 export const JOB_SCENARIOS: readonly Scenario[] = [
   {
-    title: 'the welcome is printed at least once',
+    title: 'the welcome is the result',
     at: ['README.md', '.handle(welcome'],
     async run(mill, load) {
-      const output = fakeConsole()
-      const code = load({ console: output })
-      await mill.enqueue(code.get('welcome'), { email: 'ada' })
+      const code = load()
+      const { id } = await mill.enqueue(code.get('welcome'), { email: 'ada' })
       await finish(mill, code.handlers())
-      assertAtLeastOnce(output.lines, ['Welcome, ada'])
+      expect(await mill.jobs.get(id)).toMatchObject({ result: 'Welcome, ada' })
     },
   },
   {
