@@ -4,7 +4,6 @@ import type { PlanNode } from '../../../support/plan.ts'
 
 interface FirstColumn {
   readonly index: string
-  readonly table: string
   /** Null for an expression. */
   readonly first: string | null
 }
@@ -14,7 +13,7 @@ export type FirstColumns = ReadonlyMap<string, FirstColumn>
 
 export async function firstColumns(sql: Client): Promise<FirstColumns> {
   const { rows } = await sql.query<FirstColumn>(`
-    select c.relname as index, i.indrelid::regclass::text as table, a.attname as first
+    select c.relname as index, a.attname as first
     from pg_index i
     join pg_class c on c.oid = i.indexrelid
     left join pg_attribute a on a.attrelid = i.indrelid and a.attnum = i.indkey[0]
