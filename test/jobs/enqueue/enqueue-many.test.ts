@@ -35,7 +35,8 @@ test(
     let grown = 0
     function* inputs(): Generator<{ n: number; text: string }, void> {
       for (let n = 0; n < 100_000; n += 1) {
-        furthest = Math.max(furthest, n - 5_000 * statements.count('enqueue_alike_jobs'))
+        const sent = statements.names.filter((name) => name === 'enqueue_alike_jobs').length
+        furthest = Math.max(furthest, n - 5_000 * sent)
         if (n % 30_000 === 29_999) grown = Math.max(grown, liveHeap() - before)
         yield { n, text: `${n}`.padEnd(500, 'x') }
       }
