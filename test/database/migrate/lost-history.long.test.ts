@@ -74,8 +74,9 @@ test('tables that match no version are not changed, and the error lists the diff
 
   await session.execute(problems[0]?.command ?? '')
   const { applied, restored = 0 } = await migrateUp(session, namespace)
-  // The newest migration runs again if it only replaces a function.
-  expect(applied.length).toBeLessThanOrEqual(1)
+  // The newest migrations run again if they only replace functions.
+  for (const { sql } of released.slice(restored))
+    expect(sql).not.toMatch(/^(?:alter|drop|create (?!or replace function))/m)
   expect(restored + applied.length).toBe(released.length)
   expect(await checkDatabase(session, namespace)).toEqual([])
 })
