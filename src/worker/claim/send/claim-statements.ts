@@ -155,7 +155,6 @@ const unlessLong = (json: string, text = `${json}::text`): string => `
 
 const CARRY_TEXT = `case when c.follow_ups_from is null then '' else '${WITH_FOLLOW_UPS}' end || c.carry::text`
 
-/** `bodies` reads the payloads and options of the jobs in a CTE. */
 export const bodiesOf = (jobs: string): string => `
 bodies as materialized (
   select j.id, j.payload, j.options::text as options, j.created_at, j.input_version
