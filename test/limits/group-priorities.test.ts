@@ -5,7 +5,7 @@ import { heldRuns, manualReplicas, range, SLOW } from './replicas.ts'
 
 const order = defineJob('order', { input: typed<number>(), queue: 'api', group: () => 'a' })
 
-test('a serial key goes on after its lower priority has run out of jobs', SLOW, async () => {
+test('a serial key goes on after its lower priority has run out of jobs', async () => {
   await using t = await manualReplicas()
   await t.mill.queues.limit('api', { perGroup: { concurrency: 1 } })
   await t.mill.enqueueMany(order, range(20), { priority: 2 })

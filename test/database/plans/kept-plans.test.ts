@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, test } from 'vitest'
 import { connect } from '../../../src/client.ts'
 import { createManualClock } from '../../../src/core/time/manual-clock.ts'
@@ -8,6 +7,7 @@ import type { Mill } from '../../../src/index.ts'
 import { openSettings } from '../../../src/open-options.ts'
 import { NOON, setup } from '../../support/mill.ts'
 import { watchStatements } from '../../support/statements.ts'
+import { slowUnless } from '../../support/tags.ts'
 import { until } from '../../support/until.ts'
 import { createPlanCounter } from './plan-counter.ts'
 
@@ -91,31 +91,36 @@ const MAX_PLANS = 12
 // They run in a consumer's transaction, which has no planner settings to make a kept plan safe.
 const UNPREPARED = new Set(['bound_transaction', 'move_consumer'])
 
-test.each(Object.entries(FEATURES))(
-  'no statement is planned for each lone job with %s',
-  async (_name, feature) => {
-    await using t = await setup()
-    const clock = createManualClock(NOON)
-    const plans = createPlanCounter()
-    const settings = openSettings({ schema: t.schema, logger: false }, false)
-    const open = async (): Promise<Mill> =>
-      connect(plans.watch(await createEngine(t.url)), { ...settings, isChecked: true }, clock)
-    await using mill = await open()
-    await using producer = await open()
-    using statements = watchStatements(t.schema)
-    let done = 0
-    const add = await feature(mill, () => void (done += 1))
-    for (let number = 1; number <= JOBS; number += 1) {
-      await add(producer, number)
-      clock.advance(1_000)
-      await until(async () => {
-        await statements.quiet(5)
-        clock.advance(10)
-        return done >= number
-      })
-    }
-    const counts = [...(await plans.count())]
-    expect(counts).not.toEqual([])
-    expect(counts.filter(([name, count]) => count > MAX_PLANS && !UNPREPARED.has(name))).toEqual([])
-  },
-)
+for (const [title, feature] of Object.entries(FEATURES)) {
+  test(
+    `no statement is planned for each lone job with ${title}`,
+    slowUnless(title === 'no options'),
+    async () => {
+      await using t = await setup()
+      const clock = createManualClock(NOON)
+      const plans = createPlanCounter()
+      const settings = openSettings({ schema: t.schema, logger: false }, false)
+      const open = async (): Promise<Mill> =>
+        connect(plans.watch(await createEngine(t.url)), { ...settings, isChecked: true }, clock)
+      await using mill = await open()
+      await using producer = await open()
+      using statements = watchStatements(t.schema)
+      let done = 0
+      const add = await feature(mill, () => void (done += 1))
+      for (let number = 1; number <= JOBS; number += 1) {
+        await add(producer, number)
+        clock.advance(1_000)
+        await until(async () => {
+          await statements.quiet(5)
+          clock.advance(10)
+          return done >= number
+        })
+      }
+      const counts = [...(await plans.count())]
+      expect(counts).not.toEqual([])
+      expect(counts.filter(([name, count]) => count > MAX_PLANS && !UNPREPARED.has(name))).toEqual(
+        [],
+      )
+    },
+  )
+}

@@ -1,4 +1,3 @@
-// @module-tag slow
 import { Client } from 'pg'
 import { beforeAll, expect, test } from 'vitest'
 import { PLAN_SETTINGS } from '../../../src/database/database.ts'

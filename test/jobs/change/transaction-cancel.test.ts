@@ -215,3 +215,17 @@ test('in a test, hooks and schedules follow its clock', { tags: ['slow'] }, asyn
   expect(runs.map(({ kind }) => kind)).toEqual(['sync', 'refund', 'remind'])
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'cancelled', finishedAt: now })
 })
+
+test('a cancel that waits for an update of the pending job cancels its new row', async () => {
+  await using t = await setup()
+  const job = await t.mill.enqueue(sync, 'ada')
+  const [updater, canceller] = [await t.session(), await t.session()]
+  await updater.query('begin; update ready set priority = 1')
+  await canceller.query('begin')
+  const cancelling = t.mill.in(canceller).jobs.cancel(job.id)
+  await untilBlocked(t.sql)
+  await updater.query('commit')
+  await cancelling
+  await canceller.query('commit')
+  expect(await statesOf(t, [job])).toEqual(['cancelled'])
+})
