@@ -6,6 +6,7 @@ import { allStatements } from '../support/all-statements.ts'
 import { freshDatabase } from '../support/database.ts'
 import { DEFAULT_TEMPLATE } from '../support/migrated-template.ts'
 import { conditionsOf, isWrite } from './conditions.ts'
+import { REASONS } from './reasons.ts'
 
 test('each condition is found whole', () => {
   const sql = `delete from t where a between 1 and 2 and b = 'x and y' and exists (select from u where c) returning a`
@@ -15,6 +16,16 @@ test('each condition is found whole', () => {
     'exists (select from u where c)',
     'c',
   ])
+})
+
+test('each explained condition exists', async () => {
+  const statements = await allStatements()
+  for (const [name, explained] of REASONS.flatMap(({ conditions }) => Object.entries(conditions))) {
+    const sql = statements.find((each) => each.name === name)?.text ?? ''
+    expect(conditionsOf(sql).map(({ text }) => text)).toEqual(
+      expect.arrayContaining([...explained]),
+    )
+  }
 })
 
 // An invalid statement would fail every test, and count as caught.

@@ -1,4 +1,5 @@
 export interface Condition {
+  /** On one line. A repeated condition ends with its number, as in `a = b #2`. */
   readonly text: string
   /** The statement with this condition always true. It still uses all its parameters. */
   readonly mutant: string
@@ -14,6 +15,7 @@ const ENDING =
 export function conditionsOf(sql: string): readonly Condition[] {
   const tokens = [...sql.matchAll(TOKEN)]
   const words = joinRanges(tokens.map(([word]) => word))
+  const seen = new Map<string, number>()
   return words.flatMap((word, index) => {
     if (word !== 'where' && word !== 'and') return []
     const last = endOf(words, index + 1)
@@ -22,7 +24,13 @@ export function conditionsOf(sql: string): readonly Condition[] {
     const start = tokens[index + 1]?.index
     const end = tokens[last]?.index ?? sql.length
     const text = sql.slice(start, end).trim()
-    return { text, mutant: `${sql.slice(0, start)}(true or ${text}) ${sql.slice(end)}` }
+    const line = text.replaceAll(/\s+/g, ' ')
+    const count = (seen.get(line) ?? 0) + 1
+    seen.set(line, count)
+    return {
+      text: count === 1 ? line : `${line} #${count}`,
+      mutant: `${sql.slice(0, start)}(true or ${text}) ${sql.slice(end)}`,
+    }
   })
 }
 

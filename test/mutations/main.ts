@@ -1,47 +1,91 @@
 // Removes one condition at a time from the statements that write, and runs quick tests on the result.
-import { spawnSync } from 'node:child_process'
-import { stripVTControlCharacters } from 'node:util'
+import { createVitest, type TestCase, type TestSpecification } from 'vitest/node'
 import { exportedStatements } from '../support/all-statements.ts'
 import { conditionsOf, isWrite } from './conditions.ts'
+import { reasonFor } from './reasons.ts'
+import type { Replacement } from './setup.ts'
 
-const VITEST = ['vitest', 'run', '--config=vitest.mutations.config.ts', '--tags-filter=not slow']
-
-const [source, ...tests] = process.argv.slice(2)
-if (source === undefined || tests.length === 0)
+const [sources = '', ...filters] = process.argv.slice(2)
+if (filters.length === 0)
   stop(
-    'Pass a statement or a path in src, and its tests. For example: npm run test:mutations -- locks/ test/locks/',
+    'Pass statements or paths in src, and their tests. For example: npm run test:mutations -- locks/ test/locks/',
   )
-
-const selected = (await exportedStatements())
+const writes = (await exportedStatements())
   .map(({ file, statement: { name, text } }) => ({ file, name, text }))
-  .filter(({ file, name, text }) => isWrite(text) && (name === source || file.startsWith(source)))
-if (selected[0] === undefined)
-  stop(`"${source}" has no statement that writes. Pass a name, or a path without "src/".`)
+  .filter(({ text }) => isWrite(text))
+const selected = sources.split(',').flatMap(statementsOf)
 
-const broken = failedTestWith(selected[0])
-if (broken !== undefined) stop(`This test fails without a change: ${broken}`)
+let finished: TestCase[] = []
+// All runs share one instance, and so its server and its compiled files.
+const vitest = await createVitest('test', {
+  config: 'vitest.mutations.config.ts',
+  tagsFilter: ['not slow'],
+  watch: false,
+  reporters: [{ onTestCaseResult: (test) => void finished.push(test) }],
+})
+const counts = { caught: 0, explained: 0, survived: 0 }
+try {
+  await testAll()
+} finally {
+  await vitest.close()
+}
+print(`${counts.caught} caught, ${counts.explained} explained, ${counts.survived} survived`)
+process.exit(counts.survived > 0 ? 1 : 0)
 
-const counts = { caught: 0, survived: 0 }
-for (const statement of selected) {
-  for (const { text, mutant } of conditionsOf(statement.text)) {
-    const failed = failedTestWith({ ...statement, text: mutant })
-    const result = failed === undefined ? 'survived' : 'caught'
-    counts[result] += 1
-    process.stdout.write(`${result} ${statement.name}: ${text.replaceAll(/\s+/g, ' ')}\n`)
-    if (failed !== undefined) process.stdout.write(`  by ${failed}\n`)
+async function testAll(): Promise<void> {
+  const files = await Promise.all(filters.map((each) => vitest.globTestSpecifications([each])))
+  const broken = await failureWith(selected, [...new Set(files.flat())])
+  if (broken !== undefined) throw new Error(`This test fails without a change: ${broken}`)
+  if (finished.length === 0) throw new Error(`No quick test matches "${filters.join(' ')}".`)
+  const plans = selected.map((statement) => ({ statement, tests: testsThatUsed(statement.name) }))
+  for (const { statement, tests } of plans) {
+    for (const { text, mutant } of conditionsOf(statement.text)) {
+      const label = `${statement.name}: ${text}`
+      const reason = reasonFor(statement.name, text)
+      if (reason === undefined) {
+        const failure = await failureWith([{ ...statement, text: mutant }], tests)
+        report(failure === undefined ? 'survived' : 'caught', label, failure)
+      } else report('explained', label, reason)
+    }
   }
 }
-process.stdout.write(`${counts.caught} caught, ${counts.survived} survived\n`)
-process.exitCode = counts.survived > 0 ? 1 : 0
 
-function failedTestWith(statement: (typeof selected)[number]): string | undefined {
-  const { status, stderr } = spawnSync('npx', [...VITEST, ...tests], {
-    env: { ...process.env, MILLRACE_MUTANT: JSON.stringify(statement) },
-    encoding: 'utf8',
-    maxBuffer: Number.POSITIVE_INFINITY,
-  })
-  if (status === 0) return undefined
-  return /FAIL +(.* > .*)/.exec(stripVTControlCharacters(stderr))?.[1] ?? stop(stderr)
+function statementsOf(source: string): readonly Replacement[] {
+  const found = writes.filter(({ file, name }) => name === source || file.startsWith(source))
+  if (found.length > 0) return found
+  return stop(`"${source}" has no statement that writes. Pass a name, or a path without "src/".`)
+}
+
+function testsThatUsed(statement: string): TestSpecification[] {
+  const tests = finished.filter((test) => test.meta().statements?.[statement])
+  return [...new Set(tests.map((test) => test.module))].map((module) =>
+    module.toTestSpecification(tests.filter((test) => test.module === module)),
+  )
+}
+
+async function failureWith(
+  replacements: readonly Replacement[],
+  tests: TestSpecification[],
+): Promise<string | undefined> {
+  finished = []
+  vitest.provide('replacements', replacements)
+  const { testModules } = await vitest.runTestSpecifications(tests)
+  // A file that cannot load would let each condition survive.
+  const [loadError] = testModules.flatMap((module) => module.errors())
+  if (loadError !== undefined) throw new Error(loadError.message)
+  const failed = finished.find((test) => !test.ok())
+  const message = failed?.result().errors?.[0]?.message.split('\n')[0]?.slice(0, 80)
+  return failed && `${failed.module.relativeModuleId} > ${failed.fullName}: ${message}`
+}
+
+function report(result: keyof typeof counts, label: string, detail: string | undefined): void {
+  counts[result] += 1
+  print(`${result} ${label}`)
+  if (detail !== undefined) print(`  ${detail}`)
+}
+
+function print(line: string): void {
+  process.stdout.write(`${line}\n`)
 }
 
 function stop(message: string): never {

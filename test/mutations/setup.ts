@@ -1,7 +1,34 @@
-// Replaces the text of one statement in a test process. Programs that import `dist` are not affected.
+// Replaces the text of statements in a test process, and notes which tests use them. Programs that import `dist` are not affected.
+import { beforeEach, inject } from 'vitest'
 import { allStatements } from '../support/all-statements.ts'
 
-const { file, name, text } = JSON.parse(process.env['MILLRACE_MUTANT'] ?? '')
-const statement = (await allStatements(new RegExp(file))).find((each) => each.name === name)
-if (statement === undefined) throw new Error(`there is no statement "${name}" in ${file}`)
-Object.assign(statement, { text })
+export interface Replacement {
+  readonly file: string
+  readonly name: string
+  readonly text: string
+}
+
+declare module 'vitest' {
+  export interface ProvidedContext {
+    replacements: readonly Replacement[]
+  }
+  export interface TaskMeta {
+    statements?: Record<string, boolean>
+  }
+}
+
+let used: Record<string, boolean> = {}
+beforeEach(({ task }) => {
+  used = {}
+  task.meta.statements = used
+})
+
+for (const { file, name, text } of inject('replacements')) {
+  const statement = (await allStatements(new RegExp(file))).find((each) => each.name === name)
+  Object.defineProperty(statement, 'text', {
+    get() {
+      used[name] = true
+      return text
+    },
+  })
+}

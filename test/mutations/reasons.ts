@@ -1,0 +1,9 @@
+import { LOCKS_AND_LEASES } from './reasons/locks-and-leases.ts'
+import type { Reason } from './reasons/reason.ts'
+import { SCHEDULES_AND_RETENTION } from './reasons/schedules-and-retention.ts'
+
+export const REASONS: readonly Reason[] = [...LOCKS_AND_LEASES, ...SCHEDULES_AND_RETENTION]
+
+export function reasonFor(statement: string, condition: string): string | undefined {
+  return REASONS.find(({ conditions }) => conditions[statement]?.includes(condition))?.reason
+}

@@ -1,0 +1,3 @@
+import type { Reason } from './reason.ts'
+
+export const LOCKS_AND_LEASES: readonly Reason[] = []

@@ -1,0 +1,3 @@
+import type { Reason } from './reason.ts'
+
+export const SCHEDULES_AND_RETENTION: readonly Reason[] = []
