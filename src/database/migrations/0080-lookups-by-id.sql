@@ -331,3 +331,5 @@ begin
   return null;
 end
 $body$;
+
+comment on function millrace.enqueue(text, json, text, integer, timestamptz, text) is 'Enqueues a job in the current transaction and returns its id. If a job with this id already exists, nothing changes. Options and the dedup key from `defineJob` do not apply, so prefer `add_job`.';
