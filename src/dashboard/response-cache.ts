@@ -13,14 +13,14 @@ export interface CachedResponse {
   readonly refresh: number | null
 }
 
-/** Loads the fields of a response, except `refresh`. */
-export type ResponseLoader = () => Promise<{
+/** The fields of a response, except `refresh`. */
+export interface ResponseData {
   readonly [name: string]: unknown
   /** When the data was read. Defaults to now. */
   readonly at?: Date
   /** Whether only a manual action can change it. If so, `refresh` is null. */
   readonly isFinal?: boolean
-}>
+}
 
 export interface CacheOptions {
   /** Requests with the same key and rights share a response. */
@@ -31,7 +31,7 @@ export interface CacheOptions {
 
 /** Caches the responses of the routes that viewers poll. */
 export interface ResponseCache {
-  get(options: CacheOptions, read: ResponseLoader): Promise<CachedResponse>
+  get(options: CacheOptions, read: () => Promise<ResponseData>): Promise<CachedResponse>
   /** A view of the cache that shares no response with other rights. Routes get only such a view. */
   forRights(rights: Readonly<Record<string, string | boolean>>): ResponseCache
   /** Marks the entries of all rights as stale after a manual change. */
@@ -45,7 +45,7 @@ export function createResponseCache(clock: Clock): ResponseCache {
   const entries = new Map<string, CachedQuery<CachedResponse>>()
 
   function serialize(
-    { at, isFinal = false, ...fields }: Awaited<ReturnType<ResponseLoader>>,
+    { at, isFinal = false, ...fields }: ResponseData,
     ttlMs: number,
   ): CachedResponse {
     const refresh = isFinal ? null : Math.round(ttlMs)

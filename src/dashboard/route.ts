@@ -2,7 +2,7 @@ import type { ClientContext } from '../core/contracts/client-context.ts'
 import type { DecisionOptions, Mill } from '../index.ts'
 import type { Metrics } from '../metrics/index.ts'
 import type { Viewer } from './access.ts'
-import type { ResponseCache, CachedResponse } from './response-cache.ts'
+import type { ResponseCache, CachedResponse, CacheOptions, ResponseData } from './response-cache.ts'
 import type { StatsCache } from './stats-cache.ts'
 import type { DashboardSettings } from './options.ts'
 import type { Parameters } from './parameters.ts'
@@ -51,6 +51,11 @@ type ParameterNames = readonly string[] | null
 
 export function cachedRoute(names: ParameterNames, handle: RouteHandler<CachedResponse>): Route {
   return { type: 'cached', names, handle }
+}
+
+/** A cached route without parameters, so its key is constant. */
+export function fixedRoute(options: CacheOptions, read: RouteHandler<ResponseData>): Route {
+  return cachedRoute([], (call, context) => context.cache.get(options, () => read(call, context)))
 }
 
 export function readRoute(names: ParameterNames, handle: RouteHandler): Route {

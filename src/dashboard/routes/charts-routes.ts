@@ -3,8 +3,8 @@ import { RANGE_STEPS, TIME_RANGES } from '../../core/time/time-ranges.ts'
 import { queueKindKey } from '../../metrics/worker-counts.ts'
 import type { ChartKindsResponse, ChartsResponse } from '../api-types/charts.ts'
 import type { PolledResponse } from '../api-types/values.ts'
-import type { RouteContext, Routes } from '../route.ts'
-import { cachedRoute } from '../route.ts'
+import type { RouteContext, Routes, Call } from '../route.ts'
+import { cachedRoute, fixedRoute } from '../route.ts'
 
 const MAX_TTL_MS = 60_000
 // Clients write their counts every ten seconds, a sixth of the shortest step.
@@ -24,20 +24,16 @@ export const chartsRoutes: Routes = {
       return { at: to, from: from.toISOString(), everyMs, steps }
     })
   }),
-  'GET charts/kinds': cachedRoute([], async (_call, context) => {
-    return context.cache.get({ key: 'charts/kinds', minTtlMs: MAX_TTL_MS }, () =>
-      readKinds(context),
-    )
-  }),
+  'GET charts/kinds': fixedRoute({ key: 'charts/kinds', minTtlMs: MAX_TTL_MS }, readKinds),
 }
 
 type ChartsData = Omit<ChartsResponse, keyof PolledResponse> & { readonly at: Date }
 
 /** The totals have the kinds that run rarely, and the statistics those that were not counted yet. */
-async function readKinds({
-  mill,
-  statsCache,
-}: RouteContext): Promise<Omit<ChartKindsResponse, keyof PolledResponse>> {
+async function readKinds(
+  _call: Call,
+  { mill, statsCache }: RouteContext,
+): Promise<Omit<ChartKindsResponse, keyof PolledResponse>> {
   const totals = await mill.jobs.totals()
   const { queues } = await statsCache.stats.get()
   // The totals sum the pairs beyond their limit under this name.

@@ -10,9 +10,9 @@ import { ifPermitted, omittedOptions, sendMessage, unpublishedWarnings } from '.
 import {
   checkMayUseKeys,
   decisionFromRequest,
-  cachedRoute,
   changeRoute,
   readRoute,
+  fixedRoute,
 } from '../route.ts'
 import type { Call, RouteContext, Routes } from '../route.ts'
 import { priorityOf } from './job-selection.ts'
@@ -20,12 +20,10 @@ import { toDeclarationResponse } from './kinds-routes.ts'
 import { hasLiveWorker, readKnownNames } from './known-names.ts'
 
 export const enqueueRoutes: Routes = {
-  'GET kinds': cachedRoute([], async (_call, context) => {
-    return context.cache.get(
-      { key: 'kinds', minTtlMs: 10_000 },
-      async (): Promise<Omit<KindsResponse, 'at' | 'refresh'>> => readKnownNames(context),
-    )
-  }),
+  'GET kinds': fixedRoute(
+    { key: 'kinds', minTtlMs: 10_000 },
+    (_call, context): Promise<Omit<KindsResponse, 'at' | 'refresh'>> => readKnownNames(context),
+  ),
   'GET kinds/options': readRoute(
     ['kind'],
     async ({ parameters, seesPayloads }, context): Promise<KindOptionsResponse> => {

@@ -3,21 +3,19 @@ import type { DeclarationResponse, PublishedKindsResponse } from '../api-types/a
 import { declarationTexts } from '../published-kind.ts'
 import type { Routes } from '../route.ts'
 import { toQueueLimitsResponse } from './limits-response.ts'
-import { cachedRoute } from '../route.ts'
+import { fixedRoute } from '../route.ts'
 
 export const kindsRoutes: Routes = {
-  'GET kinds/published': cachedRoute([], async ({ seesPayloads }, { cache, mill }) => {
-    return cache.get(
-      { key: 'published kinds' },
-      async (): Promise<Pick<PublishedKindsResponse, 'kinds'>> => ({
-        kinds: (await mill.kinds.list()).map((record) => ({
-          kind: record.kind,
-          ...toDeclarationResponse(record, seesPayloads),
-          others: record.others.map((other) => toDeclarationResponse(other, seesPayloads)),
-        })),
-      }),
-    )
-  }),
+  'GET kinds/published': fixedRoute(
+    { key: 'published kinds' },
+    async ({ seesPayloads }, { mill }): Promise<Pick<PublishedKindsResponse, 'kinds'>> => ({
+      kinds: (await mill.kinds.list()).map((record) => ({
+        kind: record.kind,
+        ...toDeclarationResponse(record, seesPayloads),
+        others: record.others.map((other) => toDeclarationResponse(other, seesPayloads)),
+      })),
+    }),
+  ),
 }
 
 const PAYLOAD_OPTIONS: ReadonlySet<string> = new Set(['group', 'dedup.key'])

@@ -7,7 +7,7 @@ import type {
   QueueResponse,
   QueuesResponse,
 } from '../api-types/operations.ts'
-import { decisionFromRequest, cachedRoute, changeRoute } from '../route.ts'
+import { decisionFromRequest, cachedRoute, changeRoute, fixedRoute } from '../route.ts'
 import type { Call, RouteContext, Routes } from '../route.ts'
 import { groupField, timeOrNull } from './job-response.ts'
 import { readKindStats } from './kind-stats.ts'
@@ -20,9 +20,7 @@ const MAX_DECISIONS = 10
 const TARGET_FIELDS = ['queue', 'group', 'groupOf', 'why']
 
 export const queuesRoutes: Routes = {
-  'GET queues': cachedRoute([], async (_call, context) =>
-    context.cache.get({ key: 'queues' }, () => readQueues(context)),
-  ),
+  'GET queues': fixedRoute({ key: 'queues' }, (_call, context) => readQueues(context)),
   'GET queues/next': cachedRoute(
     ['queue', 'limit'],
     async ({ parameters, seesPayloads }, context) => {

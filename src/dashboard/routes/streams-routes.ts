@@ -2,22 +2,20 @@ import { defineStream, typed } from '../../index.ts'
 import type { Json, Mill, StreamDefinition, StreamRecord } from '../../index.ts'
 import type { EventsResponse, StreamResponse, StreamsResponse } from '../api-types/operations.ts'
 import type { RouteContext, Call, Routes } from '../route.ts'
-import { cachedRoute } from '../route.ts'
+import { cachedRoute, fixedRoute } from '../route.ts'
 
 const MAX_EVENTS = 200
 /** `mill.streams.list` stops counting at this number. */
 const MAX_WAITING_COUNT = 10_000
 
 export const streamsRoutes: Routes = {
-  'GET streams': cachedRoute([], async (_call, { cache, mill }) => {
-    return cache.get(
-      { key: 'streams' },
-      async (): Promise<Omit<StreamsResponse, 'at' | 'refresh'>> => {
-        const streams = await mill.streams.list()
-        return { streams: await Promise.all(streams.map((each) => toStreamResponse(each, mill))) }
-      },
-    )
-  }),
+  'GET streams': fixedRoute(
+    { key: 'streams' },
+    async (_call, { mill }): Promise<Omit<StreamsResponse, 'at' | 'refresh'>> => {
+      const streams = await mill.streams.list()
+      return { streams: await Promise.all(streams.map((each) => toStreamResponse(each, mill))) }
+    },
+  ),
   'GET streams/events': cachedRoute(['stream', 'after', 'limit'], async (call, context) => {
     const stream = streamByName(call.parameters.required('stream'))
     const after = call.parameters.integer('after', Number.MAX_SAFE_INTEGER)

@@ -42,7 +42,7 @@ export const workflowRoutes: Routes = {
   }),
 }
 
-export // If the records of many children were deleted, a search for the others could be slow.
+// If the records of many children were deleted, a search for the others could be slow.
 const SEARCH = { bodies: false, within: '100ms' } as const
 
 async function readChildren(

@@ -47,7 +47,7 @@ export function FormDialog(props: FormDialogProps): VNode {
     <Dialog title={title} close={close}>
       <form onSubmit={onSubmit}>
         {props.children}
-        <div class="actions">
+        <DialogActions close={close}>
           {action === null ? null : (
             <button
               type="submit"
@@ -59,11 +59,19 @@ export function FormDialog(props: FormDialogProps): VNode {
             </button>
           )}
           {props.extraButton}
-          <button type="button" onClick={close}>
-            Close
-          </button>
-        </div>
+        </DialogActions>
       </form>
     </Dialog>
+  )
+}
+
+export function DialogActions(props: { close: () => void; children?: ComponentChildren }): VNode {
+  return (
+    <div class="actions">
+      {props.children}
+      <button type="button" onClick={props.close}>
+        Close
+      </button>
+    </div>
   )
 }

@@ -9,7 +9,7 @@ import { Table } from './table.tsx'
 import type { Column } from './table.tsx'
 import { Since } from './time.tsx'
 import { Trend } from './trend.tsx'
-import { Count, Name, CountCell } from './labels.tsx'
+import { Count, CountCell, ProblemTag } from './labels.tsx'
 import { Link, NameLink } from './link.tsx'
 
 interface KindTableProps {
@@ -105,14 +105,13 @@ function Row({ kind, isPaused, limits, hasSuspended, rows }: RowProps): VNode {
         </th>
       )}
       <td class="k">
-        <Link page="jobs" query={{ kind: kind.kind, queue: kind.queue }} isRow>
-          <Name>{kind.kind}</Name>
-        </Link>
-        {hasNoWorker ? (
-          <span class="tag dead">
-            <Glyph name="warn" tone="dead" /> no worker
-          </span>
-        ) : null}
+        <NameLink
+          page="jobs"
+          query={{ kind: kind.kind, queue: kind.queue }}
+          isRow
+          name={kind.kind}
+        />
+        {hasNoWorker ? <ProblemTag text="no worker" /> : null}
       </td>
       <td class={`n due ${hasNoWorker ? 'dead b' : ''} ${kind.due.value === 0 ? 'none' : ''}`}>
         <Count of={kind.due} />

@@ -40,3 +40,11 @@ export function CountCell(props: { class: string; of: number | CountResponse }):
     </td>
   )
 }
+
+export function ProblemTag({ text }: { text: string }): VNode {
+  return (
+    <span class="tag dead">
+      <Glyph name="warn" tone="dead" /> {text}
+    </span>
+  )
+}

@@ -38,11 +38,14 @@ export function Link({
   )
 }
 
-/** A link to the page of a queue, kind or worker, which shows its name. */
-export function NameLink(props: Pick<LinkProps, 'page' | 'isRow'> & { of: string }): VNode {
+/** A link that shows a name, by default that of its queue, kind or worker. */
+export function NameLink({
+  name,
+  ...link
+}: Omit<LinkProps, 'children'> & { name?: string }): VNode {
   return (
-    <Link {...props}>
-      <Name>{props.of}</Name>
+    <Link {...link}>
+      <Name>{name ?? link.of ?? ''}</Name>
     </Link>
   )
 }

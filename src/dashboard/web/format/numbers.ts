@@ -1,4 +1,4 @@
-import { formatNumber } from '../../../core/numbers.ts'
+import { formatNumber, sum } from '../../../core/numbers.ts'
 import type { CountResponse } from '../../api-types/values.ts'
 
 /** `100,000+` if the count is a lower bound. */
@@ -26,4 +26,8 @@ export function bytesText(bytes: number): string {
   if (bytes < 1_000) return pluralize(bytes, 'byte')
   const kilo = bytes / 1_000
   return kilo < 1_000 ? `${kilo.toFixed(kilo < 10 ? 1 : 0)} kB` : `${(kilo / 1_000).toFixed(1)} MB`
+}
+
+export function sumCounts(counts: readonly CountResponse[]): CountResponse {
+  return { value: sum(counts.map(({ value }) => value)), exact: counts.every(({ exact }) => exact) }
 }

@@ -1,16 +1,7 @@
-import type { JobResponse } from '../../api-types/jobs.ts'
+import type { JobResponse, StateName, WaitingName } from '../../api-types/jobs.ts'
 
 /** The displayed status of a job: why it waits if it is pending, otherwise its state. */
-export type JobStatus =
-  | 'due'
-  | 'scheduled'
-  | 'retrying'
-  | 'paused'
-  | 'suspended'
-  | 'running'
-  | 'completed'
-  | 'dead'
-  | 'cancelled'
+export type JobStatus = WaitingName | Exclude<StateName, 'pending'>
 
 /** The available icons. */
 export type GlyphName = JobStatus | 'decision' | 'merged' | 'warn' | 'find'

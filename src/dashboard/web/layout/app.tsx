@@ -59,7 +59,11 @@ export function App(): VNode {
     isFirst.current = false
   }, [key])
   if (error?.kind === 'no-access')
-    return <FullPageMessage>You have no access to this dashboard.</FullPageMessage>
+    return (
+      <main class="alone">
+        <h1>You have no access to this dashboard.</h1>
+      </main>
+    )
   const Page = isMemberList ? MembersPage : PAGES[current.page]
   return (
     <>
@@ -72,13 +76,5 @@ export function App(): VNode {
       <DialogHost />
       <NoticeBar />
     </>
-  )
-}
-
-function FullPageMessage({ children }: { children: string }): VNode {
-  return (
-    <main class="alone">
-      <h1>{children}</h1>
-    </main>
   )
 }

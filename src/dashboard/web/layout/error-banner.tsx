@@ -4,18 +4,12 @@ import { clock } from '../clock.ts'
 import { Glyph } from '../components/glyph.tsx'
 import { Moment } from '../components/time.tsx'
 import { member } from '../store/member.ts'
-import type { QueryState } from '../store/query-cache.ts'
 import { sentence } from '../format/states.ts'
+import type { Query } from '../store/use-query.ts'
 
 /** Shown when the page could not be updated. The last data stays visible. */
-export function ErrorBanner({
-  query,
-  refetch,
-}: {
-  query: QueryState<unknown>
-  refetch: () => void
-}): VNode | null {
-  const { error, data, retryAt } = query
+export function ErrorBanner({ query }: { query: Query<unknown> }): VNode | null {
+  const { error, data, retryAt, refetch } = query
   if (error === null) return null
   if (error.kind === 'signed-out') return <SignedOut />
   if (error.kind === 'no-access') {

@@ -2,8 +2,8 @@ import type { ComponentChildren, VNode } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import { clock } from '../clock.ts'
 import { Now, Moment } from '../components/time.tsx'
-import type { QueryState } from '../store/query-cache.ts'
 import { isPaused } from '../store/use-query.ts'
+import type { Query } from '../store/use-query.ts'
 import { isMemberList, member } from '../store/member.ts'
 import { route } from '../store/route.ts'
 import type { FullRoute } from '../store/route.ts'
@@ -12,6 +12,7 @@ import { zone } from '../store/settings.ts'
 import { useValue } from '../store/value.ts'
 import { ErrorBanner } from './error-banner.tsx'
 import { PAGE_INFO } from './page-info.tsx'
+import { Link } from '../components/link.tsx'
 
 export interface PageProps {
   readonly route: FullRoute
@@ -25,13 +26,14 @@ interface PageLayoutProps {
   readonly beside?: ComponentChildren
   /** Breadcrumbs. */
   readonly crumbs?: ComponentChildren
-  readonly query: QueryState<unknown>
-  readonly refetch: () => void
+  /** The title of the list that the page of one item links back to, unless it has `crumbs`. */
+  readonly parent?: string
+  readonly query: Query<unknown>
   readonly children: ComponentChildren
 }
 
 /** The layout of every page: the heading, the time of its data, the auto-refresh switch, and the error banner. */
-export function Page({ title, query, refetch, ...props }: PageLayoutProps): VNode {
+export function Page({ title, query, parent, ...props }: PageLayoutProps): VNode {
   const environment = useValue(session)?.title
   const { page, of } = useValue(route)
   const description = of === null && !isMemberList ? PAGE_INFO[page].description : null
@@ -40,9 +42,13 @@ export function Page({ title, query, refetch, ...props }: PageLayoutProps): VNod
   }, [title, environment])
   return (
     <Now.Provider value={query.data === null ? null : query.at}>
-      {props.crumbs === undefined ? null : (
+      {of === null || (props.crumbs ?? parent) === undefined ? null : (
         <nav class="crumbs" aria-label="Breadcrumbs">
-          {props.crumbs}
+          {props.crumbs ?? (
+            <>
+              <Link page={page}>{parent}</Link> / <bdi>{of}</bdi>
+            </>
+          )}
         </nav>
       )}
       <div class="title">
@@ -51,7 +57,7 @@ export function Page({ title, query, refetch, ...props }: PageLayoutProps): VNod
         <LiveStatus hasData={query.data !== null} isFailed={query.error !== null} at={query.at} />
       </div>
       {description === null ? null : <p class="lead description">{description}</p>}
-      <ErrorBanner query={query} refetch={refetch} />
+      <ErrorBanner query={query} />
       {props.children}
     </Now.Provider>
   )

@@ -1,5 +1,5 @@
 import type { VNode } from 'preact'
-import { Dialog } from '../components/dialog.tsx'
+import { Dialog, DialogActions } from '../components/dialog.tsx'
 import { shortcutsEnabled } from '../store/settings.ts'
 import { useValue } from '../store/value.ts'
 
@@ -41,11 +41,7 @@ export function ShortcutsDialog({ close }: { close: () => void }): VNode {
         />
         Enable single-key shortcuts
       </label>
-      <div class="actions">
-        <button type="button" onClick={close}>
-          Close
-        </button>
-      </div>
+      <DialogActions close={close} />
     </Dialog>
   )
 }

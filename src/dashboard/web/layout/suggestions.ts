@@ -64,57 +64,17 @@ function cachedNames(queryCache: Pick<QueryCache, 'state'>): readonly Suggestion
   const streams = queryCache.state<StreamsResponse>('streams').data?.streams ?? []
   const locks = queryCache.state<LocksResponse>('locks').data?.locks ?? []
   const outboxes = queryCache.state<OutboxesResponse>('outboxes').data?.outboxes ?? []
-  const of = (names: readonly string[], create: (name: string) => Suggestion): Suggestion[] =>
-    [...new Set(names)].map(create)
-  return [
-    ...of(
-      kinds.map(({ kind }) => kind),
-      (name) => ({
-        category: 'Kind',
-        name,
-        fragment: fragmentOf('jobs', null, { kind: name }),
-      }),
-    ),
-    ...of(
-      kinds.map(({ queue }) => queue),
-      (name) => ({
-        category: 'Queue',
-        name,
-        fragment: fragmentOf('queues', name),
-      }),
-    ),
-    ...of(
-      schedules.map(({ name }) => name),
-      (name) => ({
-        category: 'Schedule',
-        name,
-        fragment: fragmentOf('schedules', name),
-      }),
-    ),
-    ...of(
-      streams.map(({ stream }) => stream),
-      (name) => ({
-        category: 'Stream',
-        name,
-        fragment: fragmentOf('streams', name),
-      }),
-    ),
-    ...of(
-      locks.map(({ name }) => name),
-      (name) => ({
-        category: 'Lock',
-        name,
-        fragment: '#/locks',
-        hidden: { name },
-      }),
-    ),
-    ...of(
-      outboxes.map(({ outbox }) => outbox),
-      (name) => ({
-        category: 'Outbox',
-        name,
-        fragment: fragmentOf('outboxes', name),
-      }),
-    ),
+  const all = [
+    ...kinds.map(({ kind }) => named('Kind', kind, fragmentOf('jobs', null, { kind }))),
+    ...kinds.map(({ queue }) => named('Queue', queue, fragmentOf('queues', queue))),
+    ...schedules.map(({ name }) => named('Schedule', name, fragmentOf('schedules', name))),
+    ...streams.map(({ stream }) => named('Stream', stream, fragmentOf('streams', stream))),
+    ...locks.map(({ name }) => ({ ...named('Lock', name, '#/locks'), hidden: { name } })),
+    ...outboxes.map(({ outbox }) => named('Outbox', outbox, fragmentOf('outboxes', outbox))),
   ]
+  return [...new Map(all.map((each) => [`${each.category} ${each.name}`, each])).values()]
+}
+
+function named(category: string, name: string, fragment: string): Suggestion {
+  return { category, name, fragment }
 }

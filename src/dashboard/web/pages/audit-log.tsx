@@ -10,7 +10,7 @@ import { capitalized } from '../format/states.ts'
 import { Page } from '../layout/page.tsx'
 import type { PageProps } from '../layout/page.tsx'
 import { navigate } from '../store/route.ts'
-import { queryCache, useQuery } from '../store/use-query.ts'
+import { useQuery } from '../store/use-query.ts'
 
 const TYPES = [...DECISION_TYPES].map(
   ([what, [verb, noun]]) => [what, capitalized(`${verb} ${noun}`)] as const,
@@ -23,7 +23,7 @@ export function AuditPage({ route }: PageProps): VNode {
   const query = useQuery<AuditResponse>(path)
   const { data } = query
   return (
-    <Page title="Audit log" query={query} refetch={() => queryCache.refetch(path)}>
+    <Page title="Audit log" query={query}>
       <div class="filters open">
         <div class="fields">
           <Select

@@ -4,7 +4,7 @@ import { Page } from '../layout/page.tsx'
 import { Cure, Findings } from '../components/findings.tsx'
 import { Glyph } from '../components/glyph.tsx'
 import { Sentence } from '../components/time.tsx'
-import { queryCache, useQuery } from '../store/use-query.ts'
+import { useQuery } from '../store/use-query.ts'
 import { sentence } from '../format/states.ts'
 import type { GlyphName } from '../format/states.ts'
 
@@ -14,12 +14,7 @@ export function DoctorPage(): VNode {
   const { data } = query
   const count = data?.findings.length ?? 0
   return (
-    <Page
-      title="Server"
-      heading={data === null ? 'Server' : headingOf(count)}
-      query={query}
-      refetch={() => queryCache.refetch('doctor')}
-    >
+    <Page title="Server" heading={data === null ? 'Server' : headingOf(count)} query={query}>
       <p class="lead">
         What <code>millrace doctor</code> finds in the server and the jobs.
       </p>

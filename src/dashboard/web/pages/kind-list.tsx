@@ -7,24 +7,21 @@ import type {
 } from '../../api-types/actions.ts'
 import { EnqueueButton } from '../components/enqueue-dialog.tsx'
 import { CountCell } from '../components/labels.tsx'
-import { Link, NameLink } from '../components/link.tsx'
+import { NameLink } from '../components/link.tsx'
 import { Empty, EmptyPage, Table } from '../components/table.tsx'
 import { Moment } from '../components/time.tsx'
 import { limitsText } from '../format/limits.ts'
 import { Page } from '../layout/page.tsx'
 import type { PageProps } from '../layout/page.tsx'
-import { queryCache, useQuery } from '../store/use-query.ts'
-
-const PATH = 'kinds/published'
+import { useQuery } from '../store/use-query.ts'
 
 /** The kinds that workers have published, or the declarations of one. */
 export function KindsPage({ route: { of: name } }: PageProps): VNode {
-  const query = useQuery<PublishedKindsResponse>(PATH, 5_000)
+  const query = useQuery<PublishedKindsResponse>('kinds/published', 5_000)
   const kinds = query.data?.kinds
-  const page = { query, refetch: (): void => queryCache.refetch(PATH) }
   if (name === null)
     return (
-      <Page title="Kinds" {...page}>
+      <Page title="Kinds" query={query}>
         <KindList kinds={kinds} />
       </Page>
     )
@@ -33,12 +30,8 @@ export function KindsPage({ route: { of: name } }: PageProps): VNode {
       title={`Kind ${name}`}
       heading={<bdi>{name}</bdi>}
       beside={<EnqueueButton kind={name} />}
-      crumbs={
-        <>
-          <Link page="kinds">Kinds</Link> / <bdi>{name}</bdi>
-        </>
-      }
-      {...page}
+      parent="Kinds"
+      query={query}
     >
       {kinds === undefined ? null : <Kind of={kinds.find(({ kind }) => kind === name)} />}
     </Page>

@@ -4,12 +4,12 @@ import { formatNumber } from '../../../core/numbers.ts'
 import type { LockResponse, LocksResponse } from '../../api-types/operations.ts'
 import { Page } from '../layout/page.tsx'
 import type { PageProps } from '../layout/page.tsx'
-import { Dialog } from '../components/dialog.tsx'
+import { Dialog, DialogActions } from '../components/dialog.tsx'
 import { EmptyPage, Table } from '../components/table.tsx'
 import { RelativeTime, Moment } from '../components/time.tsx'
 import { Name, CountCell } from '../components/labels.tsx'
 import { mutate } from '../store/mutate.ts'
-import { queryCache, useQuery } from '../store/use-query.ts'
+import { useQuery } from '../store/use-query.ts'
 import { useMayOperate } from '../store/session.ts'
 
 // The server's limit.
@@ -23,7 +23,7 @@ export function LocksPage({ route }: PageProps): VNode {
   const { data } = query
   const locks = data?.locks ?? []
   return (
-    <Page title="Locks" query={query} refetch={() => queryCache.refetch('locks')}>
+    <Page title="Locks" query={query}>
       {data !== null && locks.length === 0 ? (
         <EmptyPage
           title="No lock is held"
@@ -92,14 +92,11 @@ function Release({ lock, close }: { lock: LockResponse; close: () => void }): VN
   return (
     <Dialog title={`Release ${lock.name}`} close={close}>
       <p>Its holder may still be running. Its writes must check the lock's token.</p>
-      <div class="actions">
+      <DialogActions close={close}>
         <button type="button" class="main" onClick={send}>
           Release the lock
         </button>
-        <button type="button" onClick={close}>
-          Close
-        </button>
-      </div>
+      </DialogActions>
     </Dialog>
   )
 }

@@ -9,7 +9,7 @@ import { Sentence } from '../components/time.tsx'
 import { capitalized } from '../format/states.ts'
 import { Page } from '../layout/page.tsx'
 import { memberUrl } from '../store/member.ts'
-import { queryCache, useQuery } from '../store/use-query.ts'
+import { useQuery } from '../store/use-query.ts'
 
 const BADGES = {
   down: ['Down', 'dead', 'dead'],
@@ -33,7 +33,6 @@ export function MembersPage(): VNode {
       title="Members"
       beside={problems === 0 ? null : <span class="state dead">{summary}</span>}
       query={query}
-      refetch={() => queryCache.refetch('members')}
     >
       <div class="filters open">
         <div class="fields">

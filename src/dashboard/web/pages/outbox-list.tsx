@@ -8,13 +8,13 @@ import type {
 import { messageLine } from '../../../core/query-errors.ts'
 import { Page } from '../layout/page.tsx'
 import type { PageProps } from '../layout/page.tsx'
-import { Dialog } from '../components/dialog.tsx'
+import { Dialog, DialogActions } from '../components/dialog.tsx'
 import { KindTable } from '../components/kind-table.tsx'
 import { Empty, EmptyPage, Table } from '../components/table.tsx'
 import { Since } from '../components/time.tsx'
 import { Count, Name, CountCell } from '../components/labels.tsx'
-import { Link } from '../components/link.tsx'
-import { queryCache, useQuery } from '../store/use-query.ts'
+import { Link, NameLink } from '../components/link.tsx'
+import { useQuery } from '../store/use-query.ts'
 import { useMayOperate } from '../store/session.ts'
 import { retry, skipMessage } from './job/job-actions.ts'
 
@@ -26,17 +26,11 @@ export function OutboxesPage({ route }: PageProps): VNode {
   const halted = (data?.halted ?? []).filter(({ outbox }) => isSelected(outbox))
   const outboxes = (data?.outboxes ?? []).filter(({ outbox }) => isSelected(outbox))
   const kinds = (data?.kinds ?? []).filter(({ kind }) => isSelected(kind))
-  const crumbs = (
-    <>
-      <Link page="outboxes">Outboxes</Link> / <bdi>{route.of}</bdi>
-    </>
-  )
   return (
     <Page
       title={route.of === null ? 'Outboxes' : `Outbox ${route.of}`}
       query={query}
-      refetch={() => queryCache.refetch('outboxes')}
-      crumbs={route.of === null ? undefined : crumbs}
+      parent="Outboxes"
     >
       {data !== null && outboxes.length === 0 && halted.length === 0 ? (
         <EmptyPage title="No messages are waiting">
@@ -84,9 +78,7 @@ function Messages({ of, isLoading }: { of: readonly OutboxResponse[]; isLoading:
       {of.map(({ outbox, waiting, running, keys, halted }) => (
         <tr key={outbox}>
           <td class="k">
-            <Link page="jobs" query={{ kind: outbox }} isRow>
-              <Name>{outbox}</Name>
-            </Link>
+            <NameLink page="jobs" query={{ kind: outbox }} isRow name={outbox} />
           </td>
           <CountCell class="n waits" of={waiting} />
           <CountCell class="n w" of={running} />
@@ -125,9 +117,7 @@ function Halted({
         {of.map((halt) => (
           <tr key={halt.id}>
             <td class="k">
-              <Link page="jobs" of={halt.id} isRow>
-                <Name>{halt.outbox}</Name>
-              </Link>
+              <NameLink page="jobs" of={halt.id} isRow name={halt.outbox} />
             </td>
             <td class="key">
               {halt.key === null ? <span class="faint">not shown</span> : <Name>{halt.key}</Name>}
@@ -183,14 +173,11 @@ function Skip({ halt, close }: { halt: HaltedKeyResponse; close: () => void }): 
       <p>
         It will not be delivered. The <Count of={halt.waiting} /> behind it follow.
       </p>
-      <div class="actions">
+      <DialogActions close={close}>
         <button type="button" class="main" onClick={send}>
           Skip the message
         </button>
-        <button type="button" onClick={close}>
-          Close
-        </button>
-      </div>
+      </DialogActions>
     </Dialog>
   )
 }

@@ -26,12 +26,14 @@ isPaused.listen(() => queryCache.hold('paused', isPaused.get()))
 document.addEventListener('visibilitychange', () => queryCache.hold('hidden', document.hidden))
 queryCache.hold('hidden', document.hidden)
 
+export type Query<T> = QueryState<T> & { readonly refetch: () => void }
+
 /** Polls a query while the component is mounted, at most once per `minIntervalMs`. */
-export function useQuery<T>(path: string, minIntervalMs = 0): QueryState<T> {
+export function useQuery<T>(path: string, minIntervalMs = 0): Query<T> {
   const [, rerender] = useReducer<number, void>((count) => count + 1, 0)
   useLayoutEffect(
     () => queryCache.watch(path, () => rerender(), minIntervalMs),
     [path, minIntervalMs],
   )
-  return queryCache.state<T>(path)
+  return { ...queryCache.state<T>(path), refetch: () => queryCache.refetch(path) }
 }

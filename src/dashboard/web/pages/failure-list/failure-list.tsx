@@ -39,7 +39,7 @@ export function FailuresPage({ route }: PageProps): VNode {
   const period = PERIODS.find(([name]) => name === last)?.[1] ?? last
   const isEmpty = data !== null && groups.length === 0
   return (
-    <Page title="Failures" query={query} refetch={() => queryCache.refetch(path)}>
+    <Page title="Failures" query={query}>
       <div class="filters open">
         <div class="fields">
           <Select label="Last" value={last} of={PERIODS} set={(last) => set({ last, kind })} />

@@ -95,12 +95,11 @@ function Detail({
           {retrying === 0 ? '' : ` ${pluralize(retrying, 'job')} will be retried automatically.`}
         </span>
         {mayOperate && dead > 0 ? (
-          <button type="button" class="main" data-key="r" onClick={() => setRetried(deadJobs)}>
-            Retry {isComplete ? pluralize(dead, 'dead job') : 'all dead jobs with this error'}
-          </button>
-        ) : null}
-        {mayOperate && dead > 0 ? (
           <>
+            <button type="button" class="main" data-key="r" onClick={() => setRetried(deadJobs)}>
+              Retry {isComplete ? pluralize(dead, 'dead job') : 'all dead jobs with this error'}
+            </button>
+
             <button
               type="button"
               onClick={() => showBulkDialog({ ...deadJobs, verb: 'Acknowledge' })}

@@ -1,4 +1,4 @@
-import type { JobErrorResponse, StateName, WaitingName } from '../../../api-types/jobs.ts'
+import type { JobErrorResponse } from '../../../api-types/jobs.ts'
 import type { JobsFilter } from '../../../api-types/requests.ts'
 import type { FullRoute, HiddenParams } from '../../store/route.ts'
 import { JOB_STATUSES } from '../../format/states.ts'
@@ -74,10 +74,10 @@ export function filtersToRoute(filters: JobFilters): {
 /** The filter as the API takes it. `now` is the server's time. */
 export function toApiFilter(filters: JobFilters, now: number): JobsFilter {
   const age = AGES.find(([name]) => name === filters.created)?.[2]
-  const state = stateOf(filters.state)
+  const state = JOB_STATUSES.find((status) => status === filters.state)
   const { kind, queue, group, schedule, parent, dedupKey, search, error } = filters
   return {
-    ...(state === null ? {} : { state: [state] }),
+    ...(state === undefined ? {} : { state: [state] }),
     ...(kind === '' ? {} : { kind: [kind] }),
     ...(queue === '' ? {} : { queue: [queue] }),
     ...(group === '' ? {} : { group: [group] }),
@@ -89,10 +89,6 @@ export function toApiFilter(filters: JobFilters, now: number): JobsFilter {
     ...(search === '' ? {} : { search }),
     ...(error === null ? {} : { error }),
   }
-}
-
-function stateOf(name: string): StateName | WaitingName | null {
-  return JOB_STATUSES.find((status) => status === name) ?? null
 }
 
 /** For each active filter: its label, and the filters that remain without it. */

@@ -56,13 +56,8 @@ export function JobList({ route }: PageProps): VNode {
   const selectMatching =
     mayOperate && activeFilters(filters).length > 0 ? () => selectAll(true) : null
   return (
-    <Page
-      title="Jobs"
-      beside={<EnqueueButton kind={filters.kind} />}
-      query={jobs.query}
-      refetch={jobs.refetch}
-    >
-      <SearchBox filters={filters} set={show} repeat={jobs.refetch} />
+    <Page title="Jobs" beside={<EnqueueButton kind={filters.kind} />} query={jobs.query}>
+      <SearchBox filters={filters} set={show} repeat={jobs.query.refetch} />
       <Filters filters={filters} set={show} />
       <SearchStatus jobs={jobs} />
       <div class="above" hidden={isEmpty && !jobs.isStale}>
@@ -109,7 +104,7 @@ export function JobList({ route }: PageProps): VNode {
           close={() => setVerb(null)}
           changed={() => {
             if (verb === 'Delete') select(NONE)
-            jobs.refetch()
+            jobs.query.refetch()
           }}
         />
       )}
@@ -129,7 +124,7 @@ interface NewerProps {
 
 /** New jobs do not shift the rows. This line counts them, and offers a refresh. */
 function Newer({ jobs, isInOrder }: NewerProps): VNode {
-  const { query, refetch, isStale } = jobs
+  const { query, isStale } = jobs
   if (isStale) return <span role="status">Searching</span>
   const newer = query.data?.newer ?? 0
   const gone = query.data?.gone.size ?? 0
@@ -139,7 +134,7 @@ function Newer({ jobs, isInOrder }: NewerProps): VNode {
       ...(gone > 0 ? [`${gone} no longer matching`] : []),
     ]
     return (
-      <button type="button" class="quiet" onClick={refetch}>
+      <button type="button" class="quiet" onClick={query.refetch}>
         {parts.join(', ')}. Refresh the list
       </button>
     )

@@ -3,7 +3,7 @@ import type { JobRowResponse } from '../../../api-types/jobs.ts'
 import { Table } from '../../components/table.tsx'
 import { RelativeTime, Moment, Since } from '../../components/time.tsx'
 import { Name, State } from '../../components/labels.tsx'
-import { Link } from '../../components/link.tsx'
+import { NameLink } from '../../components/link.tsx'
 import { durationText } from '../../format/duration.ts'
 import { statusOf } from '../../format/states.ts'
 import { Details } from './row-details.tsx'
@@ -72,9 +72,7 @@ export function JobRows({ label, jobs, isLoading = false, ...props }: JobRowsPro
             <State of={statusOf(job)} />
           </td>
           <td class="k">
-            <Link page="jobs" of={job.id} isRow>
-              <Name>{job.kind}</Name>
-            </Link>
+            <NameLink page="jobs" of={job.id} isRow name={job.kind} />
             <code class="job-id">{job.id}</code>
           </td>
           <td class="err">

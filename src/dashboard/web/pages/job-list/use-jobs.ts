@@ -7,6 +7,7 @@ import { fetchApi } from '../../store/fetch-api.ts'
 import { ApiError } from '../../store/api-error.ts'
 import type { QueryState } from '../../store/query-cache.ts'
 import { isPaused } from '../../store/use-query.ts'
+import type { Query } from '../../store/use-query.ts'
 import { toApiFilter } from './job-filters.ts'
 import type { JobFilters } from './job-filters.ts'
 import { mergePage } from './merge-page.ts'
@@ -17,12 +18,11 @@ export interface Jobs extends JobsResponse {
 }
 
 export interface JobsState {
-  readonly query: QueryState<Jobs>
+  readonly query: Query<Jobs>
   /** `done`: the page is full, or all jobs were searched. */
   readonly phase: 'searching' | 'stopped' | 'done'
   /** The rows belong to the previous filter, and the new ones are loading. */
   readonly isStale: boolean
-  readonly refetch: () => void
   readonly stop: () => void
   /** Continues the search from where it stopped. */
   readonly resume: () => void
@@ -100,10 +100,9 @@ export function useJobs(filters: JobFilters): JobsState {
   const { data, error } = query
   const isDone = data === null || !isPartial(data)
   return {
-    query,
+    query: { ...query, refetch: () => setRound(round + 1) },
     phase: isDone ? 'done' : isStopped ? 'stopped' : 'searching',
     isStale: data !== null && error === null && shown.key !== key,
-    refetch: () => setRound(round + 1),
     stop: () => setStopped(shown),
     resume: () => setStopped(null),
   }
@@ -152,21 +151,6 @@ async function read(
 
 /** The due jobs of one queue are shown in the order in which workers take them. */
 export function isInClaimOrder(filters: JobFilters): boolean {
-  return filters.state === 'due' && filters.queue !== '' && filters.kind === '' && isPlain(filters)
-}
-
-function isPlain({
-  group,
-  dedupKey,
-  search,
-  error,
-  created,
-  ended,
-  schedule,
-  parent,
-}: JobFilters): boolean {
-  return (
-    [group, dedupKey, search, created, ended, schedule, parent].every((value) => value === '') &&
-    error === null
-  )
+  const { state, queue, from: _from, cursor: _cursor, ...others } = filters
+  return state === 'due' && queue !== '' && !Object.values(others).some(Boolean)
 }

@@ -8,6 +8,7 @@ import { Link } from '../../components/link.tsx'
 import { formatError } from '../../store/mutate.ts'
 import { useQuery } from '../../store/use-query.ts'
 import { statusOf } from '../../format/states.ts'
+import { Icon } from '../../layout/page-info.tsx'
 
 /** The child jobs of a workflow as a tree. A level is polled while it is expanded. */
 export function Children({ parent }: { parent: string }): VNode | null {
@@ -64,9 +65,7 @@ function Child({ job }: { job: ChildrenResponse['items'][number] }): VNode {
             aria-expanded={isOpen}
             onClick={() => setOpen(!isOpen)}
           >
-            <svg class="g" viewBox="0 0 16 16" aria-hidden="true">
-              <path d="M6 3l5 5-5 5" />
-            </svg>
+            <Icon path="M6 3l5 5-5 5" />
           </button>
         ) : null}
         <Link page="jobs" of={job.id} isRow>

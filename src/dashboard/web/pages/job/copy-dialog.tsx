@@ -2,7 +2,7 @@ import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import type { CopyResponse } from '../../../api-types/requests.ts'
 import type { JobDetailsResponse } from '../../../api-types/jobs.ts'
-import { Dialog } from '../../components/dialog.tsx'
+import { Dialog, DialogActions } from '../../components/dialog.tsx'
 import { JsonEditor, validateJson } from '../../components/json-editor.tsx'
 import { mutate } from '../../store/mutate.ts'
 import { navigate } from '../../store/route.ts'
@@ -65,14 +65,11 @@ export function CopyDialog({ job, close }: { job: JobDetailsResponse; close: () 
         </Checkbox>
       ) : null}
       <ReasonField value={why} set={setWhy} />
-      <div class="actions">
+      <DialogActions close={close}>
         <button type="button" class="main" disabled={error !== null} onClick={() => void send()}>
           Enqueue
         </button>
-        <button type="button" onClick={close}>
-          Close
-        </button>
-      </div>
+      </DialogActions>
     </Dialog>
   )
 }

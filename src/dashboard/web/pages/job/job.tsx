@@ -12,8 +12,8 @@ import { Page } from '../../layout/page.tsx'
 import { CopyButton } from '../../components/copy-button.tsx'
 import { Document } from '../../components/document.tsx'
 import { Sentence, useTimeContext, Moment } from '../../components/time.tsx'
-import { Name, State } from '../../components/labels.tsx'
-import { Link } from '../../components/link.tsx'
+import { State } from '../../components/labels.tsx'
+import { Link, NameLink } from '../../components/link.tsx'
 import { fetchApi } from '../../store/fetch-api.ts'
 import { queryCache, useQuery } from '../../store/use-query.ts'
 import { session, useCommand } from '../../store/session.ts'
@@ -47,16 +47,12 @@ export function JobPage({ id }: { id: string }): VNode {
       heading={job === undefined ? 'Job' : <bdi>{job.kind}</bdi>}
       beside={job === undefined ? null : <State of={statusOf(job)} />}
       query={query}
-      refetch={() => queryCache.refetch(path)}
       crumbs={
         <>
           <Link page="jobs">Jobs</Link> /{' '}
           {job === undefined ? null : (
             <>
-              <Link page="jobs" query={{ kind: job.kind }}>
-                <Name>{job.kind}</Name>
-              </Link>{' '}
-              /{' '}
+              <NameLink page="jobs" query={{ kind: job.kind }} name={job.kind} /> /{' '}
             </>
           )}
           <span class="mono">{id}</span>

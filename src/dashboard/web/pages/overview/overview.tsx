@@ -6,7 +6,7 @@ import { Findings } from '../../components/findings.tsx'
 import { EmptyPage, Empty } from '../../components/table.tsx'
 import type { QueryState } from '../../store/query-cache.ts'
 import { OVERVIEW_PATH } from '../../store/overview-path.ts'
-import { queryCache, useQuery } from '../../store/use-query.ts'
+import { useQuery } from '../../store/use-query.ts'
 import { QueueSummary } from './queue-summary.tsx'
 import { StoppedQueues } from './stopped-queues.tsx'
 import { StateCounts } from './state-counts.tsx'
@@ -21,7 +21,7 @@ export function OverviewPage(): VNode {
   // Kinds that run rarely have charts, although the last hour has nothing.
   const hasHistory = useChartKinds().length > 0
   return (
-    <Page title={headingOf(query)} query={query} refetch={() => queryCache.refetch(OVERVIEW_PATH)}>
+    <Page title={headingOf(query)} query={query}>
       {data === null || data.attention.length === 0 ? null : (
         <Findings of={data.attention} here="overview" />
       )}

@@ -1,15 +1,15 @@
 import type { VNode } from 'preact'
 import { sum } from '../../../../core/numbers.ts'
 import type { KindResponse, OverviewResponse } from '../../../api-types/overview.ts'
-import type { CountResponse } from '../../../api-types/values.ts'
 import { Glyph } from '../../components/glyph.tsx'
-import { Name, CountCell } from '../../components/labels.tsx'
+import { CountCell } from '../../components/labels.tsx'
 import { LimitSummary } from '../../components/limit-summary.tsx'
 import { Link, NameLink } from '../../components/link.tsx'
 import { Table } from '../../components/table.tsx'
 import { Since } from '../../components/time.tsx'
 import type { GlyphName } from '../../format/states.ts'
 import { heldQueues } from './stopped-queues.tsx'
+import { sumCounts } from '../../format/numbers.ts'
 
 const MAX_QUEUES = 12
 const MAX_KINDS = 3
@@ -142,24 +142,18 @@ function KindCells({ kinds }: { kinds: readonly KindResponse[] }): VNode {
     <>
       <td class="kind-links">
         {kinds.slice(0, MAX_KINDS).map(({ kind, queue }) => (
-          <Link key={kind} page="jobs" query={{ kind, queue }}>
-            <Name>{kind}</Name>
-          </Link>
+          <NameLink key={kind} page="jobs" query={{ kind, queue }} name={kind} />
         ))}
         {kinds.length > MAX_KINDS ? <span class="faint">+{kinds.length - MAX_KINDS}</span> : null}
       </td>
-      <CountCell class="n backlog" of={total(kinds.map(({ due }) => due))} />
+      <CountCell class="n backlog" of={sumCounts(kinds.map(({ due }) => due))} />
       <td class="n w dim">{oldest === undefined ? null : <Since at={oldest} />}</td>
       <CountCell class="n w" of={sum(kinds.map(({ running }) => running))} />
-      <CountCell class="n w" of={total(kinds.map(({ dead }) => dead))} />
+      <CountCell class="n w" of={sumCounts(kinds.map(({ dead }) => dead))} />
       <CountCell
         class="n w"
         of={Math.round(sum(kinds.map(({ perMinute }) => perMinute.completed)))}
       />
     </>
   )
-}
-
-function total(counts: readonly CountResponse[]): CountResponse {
-  return { value: sum(counts.map(({ value }) => value)), exact: counts.every(({ exact }) => exact) }
 }

@@ -1,8 +1,7 @@
 import type { VNode } from 'preact'
 import type { OverviewResponse } from '../../../api-types/overview.ts'
 import { Glyph } from '../../components/glyph.tsx'
-import { Name } from '../../components/labels.tsx'
-import { Link } from '../../components/link.tsx'
+import { Link, NameLink } from '../../components/link.tsx'
 import { pluralize } from '../../format/numbers.ts'
 
 const MAX_NAMES = 5
@@ -34,9 +33,7 @@ function Queues({ names, state }: { names: readonly string[]; state: string }): 
         {pluralize(names.length, 'queue')} {names.length === 1 ? 'is' : 'are'} {state}:
       </b>
       {names.slice(0, MAX_NAMES).map((queue) => (
-        <Link key={queue} page="queues" of={queue}>
-          <Name>{queue}</Name>
-        </Link>
+        <NameLink key={queue} page="queues" of={queue} />
       ))}
       {names.length > MAX_NAMES ? <Link page="queues">Show all</Link> : null}
     </p>

@@ -7,7 +7,7 @@ import { isPausedWithAll } from '../../../pause-all.ts'
 import { showDialog } from '../../components/dialog-host.tsx'
 import { FormDialog } from '../../components/dialog.tsx'
 import { ErrorMessage, filledFields, ReasonField } from '../../components/fields.tsx'
-import { pluralize } from '../../format/numbers.ts'
+import { pluralize, sumCounts } from '../../format/numbers.ts'
 import { fetchApi } from '../../store/fetch-api.ts'
 import { formatError } from '../../store/mutate.ts'
 import { notice } from '../../store/notice.ts'
@@ -66,10 +66,7 @@ function AllQueuesDialog({ verb, of, close }: DialogProps): VNode {
     verb === 'Resume' && affected.has(queue) && limits?.heldUntil ? queue : [],
   )
   const kinds = of.kinds.filter(({ queue }) => affected.has(queue) && !held.includes(queue))
-  const due = {
-    value: sum(kinds.map(({ due }) => due.value)),
-    exact: kinds.every(({ due }) => due.exact),
-  }
+  const due = sumCounts(kinds.map((kind) => kind.due))
   const running = sum(kinds.map((kind) => kind.running))
   const others = of.queues.filter((each) => each.pausedSince !== null && !isPausedWithAll(each))
   return (

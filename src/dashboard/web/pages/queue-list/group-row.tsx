@@ -2,9 +2,9 @@ import type { VNode } from 'preact'
 import type { GroupResponse } from '../../../api-types/operations.ts'
 import type { LimitsResponse } from '../../../api-types/values.ts'
 import { Glyph } from '../../components/glyph.tsx'
-import { Name, CountCell } from '../../components/labels.tsx'
+import { CountCell } from '../../components/labels.tsx'
 import { Hold } from '../../components/limit-summary.tsx'
-import { Link } from '../../components/link.tsx'
+import { NameLink } from '../../components/link.tsx'
 import { Since } from '../../components/time.tsx'
 import { limitsText, runningText } from '../../format/limits.ts'
 import { endHold, resume } from './queue-actions.ts'
@@ -29,9 +29,7 @@ export function GroupRow({ queue, perGroup, of, open }: GroupRowProps): VNode {
   return (
     <tr>
       <td class="k">
-        <Link page="jobs" query={{ queue }} hidden={{ group }} isRow>
-          <Name>{group}</Name>
-        </Link>
+        <NameLink page="jobs" query={{ queue }} hidden={{ group }} isRow name={group} />
       </td>
       <td class={`n busy ${running === 0 ? 'faint' : ''}`}>{runningText(running, concurrency)}</td>
       <CountCell class="n backlog" of={due} />

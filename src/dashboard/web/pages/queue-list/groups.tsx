@@ -7,7 +7,7 @@ import { Empty, Table } from '../../components/table.tsx'
 import { Now } from '../../components/time.tsx'
 import { ErrorBanner } from '../../layout/error-banner.tsx'
 import { useMayOperate } from '../../store/session.ts'
-import { queryCache, useQuery, withBody } from '../../store/use-query.ts'
+import { useQuery, withBody } from '../../store/use-query.ts'
 import { GroupRow } from './group-row.tsx'
 import { LimitsDialog } from './limits-dialog.tsx'
 import { PauseDialog } from './pause-dialog.tsx'
@@ -77,7 +77,7 @@ export function Groups({ queue, perGroup, start }: GroupsProps): VNode | null {
           />
         </form>
       </div>
-      <ErrorBanner query={query} refetch={() => queryCache.refetch(path)} />
+      <ErrorBanner query={query} />
       {groups.length === 0 && (query.data ?? query.error) !== null ? (
         query.error === null && (
           <Empty>

@@ -9,7 +9,7 @@ import { KindTable } from '../../components/kind-table.tsx'
 import { EmptyPage } from '../../components/table.tsx'
 import { LimitSummary } from '../../components/limit-summary.tsx'
 import { NameLink } from '../../components/link.tsx'
-import { queryCache, useQuery } from '../../store/use-query.ts'
+import { useQuery } from '../../store/use-query.ts'
 import { QueuePage } from './queue.tsx'
 import { AllQueuesButtons } from './all-queues.tsx'
 
@@ -46,12 +46,7 @@ function QueueList(): VNode {
   const sorted =
     value === undefined ? kinds : kinds.toSorted((one, other) => value(other) - value(one))
   return (
-    <Page
-      title="Queues"
-      beside={<AllQueuesButtons of={data} />}
-      query={query}
-      refetch={() => queryCache.refetch('queues')}
-    >
+    <Page title="Queues" beside={<AllQueuesButtons of={data} />} query={query}>
       {data !== null && kinds.length === 0 ? (
         <EmptyPage
           title="No queues yet"

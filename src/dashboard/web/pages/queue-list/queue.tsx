@@ -54,13 +54,8 @@ export function QueuePage({ queue, group }: { queue: string; group: string }): V
     <Page
       title={`Queue ${queue}`}
       heading={<bdi>{queue}</bdi>}
-      query={query}
-      refetch={() => queryCache.refetch()}
-      crumbs={
-        <>
-          <Link page="queues">Queues</Link> / <bdi>{queue}</bdi>
-        </>
-      }
+      query={{ ...query, refetch: () => queryCache.refetch() }}
+      parent="Queues"
     >
       {isPaused ? <Pause of={settings} /> : null}
       {limits?.heldUntil ? (
@@ -254,9 +249,7 @@ function NextRows({
         <tr key={job.id}>
           <td class="n position faint">{at + 1}</td>
           <td class="k">
-            <Link page="jobs" of={job.id} isRow>
-              <Name>{job.kind}</Name>
-            </Link>
+            <NameLink page="jobs" of={job.id} isRow name={job.kind} />
           </td>
           {hasGroups ? <td class="w">{job.group ? <Name>{job.group}</Name> : null}</td> : null}
           <td class="w">{job.dueAt === null ? null : <Moment at={job.dueAt} />}</td>

@@ -7,7 +7,7 @@ import { Link } from '../../components/link.tsx'
 import { Empty, EmptyPage, Table } from '../../components/table.tsx'
 import { fragmentOf } from '../../format/fragment.ts'
 import { navigate } from '../../store/route.ts'
-import { queryCache, useQuery } from '../../store/use-query.ts'
+import { useQuery } from '../../store/use-query.ts'
 import { ScheduleRow } from './schedule-row.tsx'
 
 /** A page of schedules, or the one that the route names, with their next times and last jobs. */
@@ -25,7 +25,7 @@ export function SchedulesPage({ route }: PageProps): VNode {
   const schedules = data?.schedules ?? []
   const isEmpty = data !== null && schedules.length === 0
   return (
-    <Page title="Schedules" query={query} refetch={() => queryCache.refetch(path)}>
+    <Page title="Schedules" query={query}>
       {isEmpty && !isPartial ? null : <SearchForm text={text} />}
       {isEmpty && isPartial ? (
         <Empty>No schedules match.</Empty>

@@ -7,11 +7,10 @@ import type {
 } from '../../../api-types/operations.ts'
 import { Page } from '../../layout/page.tsx'
 import type { PageProps } from '../../layout/page.tsx'
-import { Glyph } from '../../components/glyph.tsx'
 import { EmptyPage, Table } from '../../components/table.tsx'
-import { Count, Name } from '../../components/labels.tsx'
-import { Link, NameLink } from '../../components/link.tsx'
-import { queryCache, useQuery } from '../../store/use-query.ts'
+import { Count, Name, ProblemTag } from '../../components/labels.tsx'
+import { NameLink } from '../../components/link.tsx'
+import { useQuery } from '../../store/use-query.ts'
 import { Events } from './events.tsx'
 
 /** The streams, with the lag of each consumer. */
@@ -21,18 +20,12 @@ export function StreamsPage({ route }: PageProps): VNode {
   const { of } = route
   const streams = (data?.streams ?? []).filter(({ stream }) => of === null || stream === of)
   const [one] = streams
-  const crumbs = (
-    <>
-      <Link page="streams">Streams</Link> / <bdi>{of}</bdi>
-    </>
-  )
   return (
     <Page
       title={of === null ? 'Streams' : `Stream ${of}`}
       heading={of === null ? 'Streams' : <bdi>{of}</bdi>}
       query={query}
-      refetch={() => queryCache.refetch('streams')}
-      crumbs={of === null ? undefined : crumbs}
+      parent="Streams"
     >
       {data !== null && streams.length === 0 ? (
         <EmptyPage
@@ -108,11 +101,7 @@ function ConsumerCells({ as, offset, lag, holder }: ConsumerResponse): VNode {
     <>
       <td class="k">
         <Name>{as}</Name>
-        {isStopped ? (
-          <span class="tag dead">
-            <Glyph name="warn" tone="dead" /> stopped
-          </span>
-        ) : null}
+        {isStopped ? <ProblemTag text="stopped" /> : null}
       </td>
       <td class="n w">{formatNumber(offset)}</td>
       <td class={`n behind ${isStopped ? 'dead b' : ''}`}>

@@ -6,7 +6,7 @@ import { Page } from '../../layout/page.tsx'
 import type { PageProps } from '../../layout/page.tsx'
 import { EmptyPage, Table } from '../../components/table.tsx'
 import type { Column } from '../../components/table.tsx'
-import { queryCache, useQuery } from '../../store/use-query.ts'
+import { useQuery } from '../../store/use-query.ts'
 import { pluralize } from '../../format/numbers.ts'
 import { WorkerRow } from './worker-row.tsx'
 import { filterWorkers } from '../../../worker-filter.ts'
@@ -45,8 +45,17 @@ export function WorkersPage({ route }: PageProps): VNode {
         toggle={() => open(opened === worker.worker ? null : worker.worker)}
       />
     ))
+  const section = (status: string, of: readonly WorkerResponse[]): VNode | null =>
+    of.length === 0 ? null : (
+      <section>
+        <h2>{status} within the last day</h2>
+        <Table label={`${status} workers`} class="workers" columns={COLUMNS}>
+          {rows(of)}
+        </Table>
+      </section>
+    )
   return (
-    <Page title="Workers" query={query} refetch={() => queryCache.refetch('workers')}>
+    <Page title="Workers" query={query}>
       {data !== null && all.length === 0 ? (
         <EmptyPage title="No workers" example="await mill.worker().handle(kind, handler).start()">
           No worker was seen in the last day. Run <code>{command}</code>, or start one in your
@@ -70,22 +79,8 @@ export function WorkersPage({ route }: PageProps): VNode {
           )}
         </>
       )}
-      {lost.length === 0 ? null : (
-        <section>
-          <h2>Lost within the last day</h2>
-          <Table label="Lost workers" class="workers" columns={COLUMNS}>
-            {rows(lost)}
-          </Table>
-        </section>
-      )}
-      {stopped.length === 0 ? null : (
-        <section>
-          <h2>Stopped within the last day</h2>
-          <Table label="Stopped workers" class="workers" columns={COLUMNS}>
-            {rows(stopped)}
-          </Table>
-        </section>
-      )}
+      {section('Lost', lost)}
+      {section('Stopped', stopped)}
     </Page>
   )
 }

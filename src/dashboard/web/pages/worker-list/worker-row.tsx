@@ -7,8 +7,8 @@ import type {
 import { Glyph } from '../../components/glyph.tsx'
 import { Table } from '../../components/table.tsx'
 import { RelativeTime, Moment, Since } from '../../components/time.tsx'
-import { Name } from '../../components/labels.tsx'
-import { Link } from '../../components/link.tsx'
+import { Name, ProblemTag } from '../../components/labels.tsx'
+import { NameLink } from '../../components/link.tsx'
 import { useMayOperate } from '../../store/session.ts'
 import { cancel, force } from '../job/job-actions.ts'
 import { durationText } from '../../format/duration.ts'
@@ -31,11 +31,7 @@ export function WorkerRow({ worker, isOpen, toggle }: WorkerRowProps): VNode {
           <button type="button" class="opens" aria-expanded={isOpen} data-row="" onClick={toggle}>
             <Name>{worker.worker}</Name>
           </button>
-          {isAlive || worker.isStopped ? null : (
-            <span class="tag dead">
-              <Glyph name="warn" tone="dead" /> lost
-            </span>
-          )}
+          {isAlive || worker.isStopped ? null : <ProblemTag text="lost" />}
           {worker.isUnresponsive ? (
             <span class="tag retrying" title="A lease has expired, and it has not reported since">
               <Glyph name="warn" tone="retrying" /> unresponsive
@@ -107,9 +103,7 @@ function StallRow({ at, durationMs, jobs }: NonNullable<WorkerResponse['lastStal
           {jobs.map(({ id, kind }, index) => (
             <span key={id}>
               {index === 0 ? ' ' : ', '}
-              <Link page="jobs" of={id}>
-                <Name>{kind}</Name>
-              </Link>
+              <NameLink page="jobs" of={id} name={kind} />
             </span>
           ))}
         </p>
@@ -147,9 +141,7 @@ function Running({
       {jobs.map((job) => (
         <tr key={job.id}>
           <td class="k">
-            <Link page="jobs" of={job.id}>
-              <Name>{job.kind}</Name>
-            </Link>
+            <NameLink page="jobs" of={job.id} name={job.kind} />
           </td>
           <td class="n">{job.startedAt === null ? null : <Since at={job.startedAt} />}</td>
           <td class="w">
