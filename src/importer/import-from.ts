@@ -14,7 +14,7 @@ import type { Kinds } from './kinds.ts'
 import { declaredLimits } from './limits.ts'
 import { moveJobs } from './move-jobs.ts'
 import type { ImportContext } from './move-jobs.ts'
-import { moveSchedules } from './move-schedules.ts'
+import { moveSchedules, stayingReport } from './move-schedules.ts'
 import type { OldQuery } from './old-tables.ts'
 import { openPgBoss } from './pg-boss/source.ts'
 import { stay } from './plan.ts'
@@ -116,15 +116,7 @@ async function confirmSchedules(
   const isEmpty = visited.every(({ outcome }) => outcome === 'moves')
   if (!isEmpty || source.mayMissJobs !== true || target.isDryRun) return visited
   const added = await target.transaction(({ tables }) => source.readSchedules(tables, false))
-  return [
-    ...visited,
-    ...added.map(({ name, from }): ScheduleReport => ({
-      name,
-      from,
-      outcome: 'stays',
-      notes: [ADDED],
-    })),
-  ]
+  return [...visited, ...added.map((old) => stayingReport(old, ADDED))]
 }
 
 function skipJobs({ queue, ids }: Batch): readonly Parameters<Tally['add']>[0][] {

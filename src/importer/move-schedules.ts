@@ -37,20 +37,14 @@ export function moveSchedules({
       const { name, from } = old
       const now = clock.now()
       const plan = await planSchedule(old, { ...rules, now })
-      if (plan.type === 'stay') return { name, from, outcome: 'stays', notes: [plan.why] }
+      if (plan.type === 'stay') return stayingReport(old, plan.why)
       const { kind, queue } = plan.registration
       const row = rowOf.get(name)
       if (movedNames.has(name) || (row !== undefined && !isSame(row, old, plan.registration))) {
-        return {
-          name,
-          from,
-          outcome: 'stays',
-          notes: ['another schedule in Millrace has the same name'],
-        }
+        return stayingReport(old, 'another schedule in Millrace has the same name')
       }
       movedNames.add(name)
-      if (!isDryRun && (await old.remove()).length > 0)
-        return { name, from, outcome: 'stays', notes: [IN_USE] }
+      if (!isDryRun && (await old.remove()).length > 0) return stayingReport(old, IN_USE)
       const moved = { name, from, outcome: 'moves', kind, queue: queueOf(queue) } as const
       if (row !== undefined)
         return {
@@ -75,6 +69,10 @@ export function moveSchedules({
     for (const old of schedules) if (isSelected(old, rules)) reports.push(await move(old))
     return reports
   })
+}
+
+export function stayingReport({ name, from }: OldSchedule, why: string): ScheduleReport {
+  return { name, from, outcome: 'stays', notes: [why] }
 }
 
 function isSame(row: ScheduleRow, { isUnnamed }: OldSchedule, own: Registration): boolean {

@@ -58,15 +58,8 @@ interface MeasureContext extends BenchOptions {
 }
 
 async function measure(context: MeasureContext): Promise<BenchResults> {
-  const { database, schema } = context
-  const times = await withConnection(database, (client) => measureServer(client, schema))
-  return { ...times, ...(await measurePhases(context)) }
-}
-
-async function measurePhases(
-  context: MeasureContext,
-): Promise<Pick<BenchResults, 'phases' | 'latency'>> {
   const { database, schema, jobs, concurrency, signal, output } = context
+  const times = await withConnection(database, (client) => measureServer(client, schema))
   await using mill = await open(database, { schema, migrate: 'auto' })
   const bench: Bench = { mill, signal }
   const sizes = phaseSizes(jobs)
@@ -85,7 +78,8 @@ async function measurePhases(
   const title = `run, ${concurrency} at once`
   drained.push(await drain(bench, { name: 'drain', title, jobs }, { concurrency }))
   output.info('  measuring latency')
-  return { phases: [...enqueued, ...drained], latency: await measureLatency(bench, sizes.latency) }
+  const latency = await measureLatency(bench, sizes.latency)
+  return { ...times, phases: [...enqueued, ...drained], latency }
 }
 
 /**

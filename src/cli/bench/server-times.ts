@@ -11,7 +11,8 @@ export async function measureServer(
   client: pg.Client,
   schema: string,
 ): Promise<Pick<BenchResults, 'server' | 'roundTripMs' | 'commitMs'>> {
-  const server = await readServerInfo(client)
+  const { rows } = await client.query<ServerInfo>(READ_SERVER_INFO)
+  const server = rows[0] ?? { version: 'unknown', synchronousCommit: 'unknown' }
   const roundTripMs = await measureMedian(() => client.query('select 1'))
   const table = `${schema}.commits`
   await client.query(`create table ${table} (at timestamptz not null)`)
@@ -30,11 +31,6 @@ async function measureMedian(query: () => Promise<unknown>): Promise<number> {
     if (count >= WARM_UP_SAMPLES) times.push(elapsedSince(start))
   }
   return percentile(times, 0.5)
-}
-
-async function readServerInfo(client: pg.Client): Promise<ServerInfo> {
-  const { rows } = await client.query<ServerInfo>(READ_SERVER_INFO)
-  return rows[0] ?? { version: 'unknown', synchronousCommit: 'unknown' }
 }
 
 const READ_SERVER_INFO = `

@@ -25,15 +25,15 @@ export function addStatsCommand(program: Command): void {
       if (flags.watch !== true) warnIfIgnored(command, 'every', 'without --watch')
       return runReadOnly(
         command,
-        (mill, { output }) => {
+        async (mill, { output }) => {
           if (flags.attention === true) return showAttention(mill, output)
-          const read = (): Promise<Stats> => mill.jobs.stats({ queue: flags.queue })
-          if (flags.watch !== true) return show(read, output)
-          return watch(
-            () => read().then((json) => ({ json, text: output.isJson ? '' : statsText(json) })),
-            output,
-            everyMs,
-          )
+          async function read(): Promise<{ json: Stats; text: string }> {
+            const json = await mill.jobs.stats({ queue: flags.queue })
+            return { json, text: output.isJson ? '' : statsText(json) }
+          }
+          if (flags.watch === true) return watch(read, output, everyMs)
+          const { json, text } = await read()
+          return output.document(json, () => text)
         },
         ({ fleetStats }, invocation) => fleetStats(invocation, { ...flags, everyMs }),
       )
@@ -45,11 +45,6 @@ interface StatsFlags {
   readonly watch?: boolean
   readonly every: string
   readonly attention?: boolean
-}
-
-async function show(read: () => Promise<Stats>, output: Output): Promise<void> {
-  const stats = await read()
-  output.document(stats, () => statsText(stats))
 }
 
 async function showAttention(mill: Mill, output: Output): Promise<ExitCode> {

@@ -26,11 +26,14 @@ export interface StoredDelivery {
   readonly job: string
 }
 
-export interface RepositoryRow {
-  readonly name: string
+export interface Totals {
   readonly deliveries: number
   readonly commits: number
   readonly comments: number
+}
+
+export interface RepositoryRow extends Totals {
+  readonly name: string
 }
 
 export interface SenderRow {
@@ -39,11 +42,8 @@ export interface SenderRow {
   readonly deliveries: number
 }
 
-export interface TotalsRow {
+export interface TotalsRow extends Totals {
   readonly event: string
-  readonly deliveries: number
-  readonly commits: number
-  readonly comments: number
 }
 
 export interface JobRow {

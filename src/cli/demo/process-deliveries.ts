@@ -41,11 +41,16 @@ export async function processDeliveries(
 ): Promise<void> {
   const { mill } = parts
   const kinds = defineKinds(deliveries.map(({ event }) => event))
+  const text = withNames(RECORD_ACTIVITY, parts.schemas)
+  const webhooks = webhookHandlers(kinds, {
+    github: createSimulatedGitHub(),
+    record: (processed, transaction) => record(text, processed, transaction),
+  })
   // They end in reverse order: first the schedule, then the worker, then the projection.
   await using projection = startProjection(parts)
   await using worker = mill
     .worker({ concurrency: 10 })
-    .use(handlersFor(kinds, parts), totalsHandlers({ ...parts, log: progress.log }))
+    .use(webhooks, totalsHandlers({ ...parts, log: progress.log }))
     .use(digestHandlers(parts))
   await worker.start()
   await using _totals = await startTotals(mill)
@@ -114,17 +119,6 @@ async function arrive(
     const input = { delivery: id, payload: parseBody(body) }
     const job = await mill.in(transaction).enqueue(kind, input)
     await transaction.query(withNames(STORE_DELIVERY, schemas), [id, event, body, job.id])
-  })
-}
-
-function handlersFor(
-  kinds: ReadonlyMap<string, WebhookKind>,
-  { schemas }: DemoParts,
-): ReturnType<typeof webhookHandlers> {
-  const text = withNames(RECORD_ACTIVITY, schemas)
-  return webhookHandlers(kinds, {
-    github: createSimulatedGitHub(),
-    record: (processed, transaction) => record(text, processed, transaction),
   })
 }
 

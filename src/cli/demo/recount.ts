@@ -1,4 +1,4 @@
-import type { RepositoryRow, SenderRow, TotalsRow } from './evidence.ts'
+import type { RepositoryRow, SenderRow, TotalsRow, Totals } from './evidence.ts'
 import type { Delivery } from './payloads.ts'
 
 /**
@@ -69,13 +69,11 @@ function countEvent(events: Map<string, TotalsRow>, event: string, webhook: Webh
   events.set(event, { event, ...added(before, event, webhook) })
 }
 
-type Counts = Pick<TotalsRow, 'deliveries' | 'commits' | 'comments'>
-
 function added(
-  { deliveries, commits, comments }: Counts,
+  { deliveries, commits, comments }: Totals,
   event: string,
   webhook: Pick<Webhook, 'action' | 'commits'>,
-): Counts {
+): Totals {
   const isComment = COMMENTS.has(event) && webhook.action === 'created'
   return {
     deliveries: deliveries + 1,

@@ -2,6 +2,7 @@ import { DIGEST_SIZE } from './digest.ts'
 import type { Evidence, JobRow } from './evidence.ts'
 import type { Delivery } from './payloads.ts'
 import type { Recount } from './recount.ts'
+import { groupBy } from '../../core/group-by.ts'
 
 /** The data to compare: the tables, the webhooks, and the sums computed from these. */
 export interface CheckInput {
@@ -74,7 +75,7 @@ function checkDeadJobs({ evidence, expected }: CheckInput): readonly string[] {
 }
 
 function checkRuns({ evidence }: CheckInput): readonly string[] {
-  const recorded = byJob(evidence.runs, ({ job }) => job)
+  const recorded = new Map(groupBy(evidence.runs, ({ job }) => job))
   return evidence.jobs.flatMap((job) => {
     const runs = (recorded.get(job.id) ?? []).map(({ run }) => run)
     const isComplete = runs.length === job.run && runs.every((run, index) => run === index + 1)
@@ -83,7 +84,7 @@ function checkRuns({ evidence }: CheckInput): readonly string[] {
 }
 
 function checkFailures({ evidence }: CheckInput): readonly string[] {
-  const recorded = byJob(evidence.failures, (job) => job)
+  const recorded = new Map(groupBy(evidence.failures, (job) => job))
   const count = ({ id }: JobRow): number => recorded.get(id)?.length ?? 0
   const wrong = evidence.jobs.filter((job) => job.failures !== count(job))
   return wrong.map(
@@ -133,19 +134,6 @@ function checkDigest({ evidence, expected }: CheckInput): readonly string[] {
     new Map(busiest.map((row) => [row.name, JSON.stringify(row)])),
     evidence.digest.map((row) => [row.name, JSON.stringify(row)]),
   )
-}
-
-function byJob<Row>(
-  rows: readonly Row[],
-  jobOf: (row: Row) => string,
-): ReadonlyMap<string, readonly Row[]> {
-  const groups = new Map<string, Row[]>()
-  for (const row of rows) {
-    const group = groups.get(jobOf(row))
-    if (group === undefined) groups.set(jobOf(row), [row])
-    else group.push(row)
-  }
-  return groups
 }
 
 /** Compares names and values. Returns those that are missing, unexpected, duplicate or different. */

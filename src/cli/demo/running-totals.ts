@@ -1,22 +1,17 @@
 import { defineHandlers, defineJob } from '../../index.ts'
-import type { Handlers, JobKind, Mill } from '../../index.ts'
+import type { Handlers, Mill } from '../../index.ts'
 import type { Application } from './application.ts'
 import { withNames } from './schemas.ts'
 import type { DemoSchemas } from './schemas.ts'
 import { READ_TOTALS } from './tables.ts'
+import type { Totals } from './evidence.ts'
 
 /**
  * A schedule that prints the sums. Every second its job reads the table that the projection writes.
  */
 export const SCHEDULE = 'running-totals'
 
-const KIND: JobKind<{
-  name: 'running-totals'
-  input: undefined
-  parsed: undefined
-  carry: undefined
-  result: unknown
-}> = defineJob('running-totals', { queue: 'totals', priority: 'high' })
+const KIND = defineJob('running-totals', { queue: 'totals', priority: 'high' })
 
 export interface TotalsContext {
   readonly application: Application
@@ -42,12 +37,6 @@ export async function startTotals(mill: Mill): Promise<AsyncDisposable> {
     // has no handler for its jobs.
     [Symbol.asyncDispose]: () => mill.schedules.pause(SCHEDULE),
   }
-}
-
-interface Totals {
-  readonly deliveries: number
-  readonly commits: number
-  readonly comments: number
 }
 
 function totalsText({ deliveries, commits, comments }: Totals): string {

@@ -3,6 +3,7 @@ import type { JobRecord, JournalEntry, Mill } from '../../index.ts'
 import type { Application } from './application.ts'
 import { withNames } from './schemas.ts'
 import type { DemoSchemas } from './schemas.ts'
+import { groupBy } from '../../core/group-by.ts'
 
 /** The results by kind, and two jobs as examples. */
 export interface Summary {
@@ -45,7 +46,7 @@ export const MAX_LISTED_KINDS = 10
 
 export async function readSummary(sources: Sources): Promise<Summary> {
   const runs = await read<RunOfKind>(sources, READ_RUNS)
-  const kinds = [...byKind(runs)]
+  const kinds = groupBy(runs, ({ kind }) => kind)
     .map(([kind, group]) => summarise(kind, group))
     .toSorted((a, b) => b.jobs - a.jobs || (a.kind < b.kind ? -1 : 1))
   const largest = new Set(kinds.slice(0, MAX_LISTED_KINDS).map(({ kind }) => kind))
@@ -96,16 +97,6 @@ function read<Row extends object>(
   text: string,
 ): Promise<readonly Row[]> {
   return application.query<Row>(withNames(text, schemas))
-}
-
-function byKind(runs: readonly RunOfKind[]): ReadonlyMap<string, readonly RunOfKind[]> {
-  const groups = new Map<string, RunOfKind[]>()
-  for (const run of runs) {
-    const group = groups.get(run.kind)
-    if (group === undefined) groups.set(run.kind, [run])
-    else group.push(run)
-  }
-  return groups
 }
 
 function summarise(kind: string, runs: readonly RunOfKind[]): KindSummary {

@@ -18,8 +18,9 @@ import { repeatedLimits } from './repeated-limits.ts'
 import type { MemberLimit } from './repeated-limits.ts'
 import { createReport, printReport, sections } from './report.ts'
 import type { Report } from './report.ts'
-import { groupBy, locate, visitMembers } from './visit-members.ts'
+import { locate, visitMembers } from './visit-members.ts'
 import type { Outcome } from './visit-members.ts'
+import { groupBy } from '../../core/group-by.ts'
 
 export async function migrateFleet(
   { fleet, output }: FleetInvocation,

@@ -5,8 +5,8 @@ import { EXIT_NEGATIVE, EXIT_OK } from '../exit-code.ts'
 import type { ExitCode } from '../exit-code.ts'
 import { bold, describeError, oneLine } from '../output/output.ts'
 import type { Output } from '../output/output.ts'
-import { groupBy } from './visit-members.ts'
 import type { Outcome } from './visit-members.ts'
+import { groupBy } from '../../core/group-by.ts'
 
 export interface Report {
   readonly json: { readonly ok: boolean; readonly members: readonly unknown[] }

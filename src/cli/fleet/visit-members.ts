@@ -3,6 +3,7 @@ import { DatabaseError } from '../../errors.ts'
 import { testConnection } from '../../fleet/diagnose-member.ts'
 import type { MemberList, ResolvedMember } from '../../fleet/members.ts'
 import { checkPartitionCount } from '../../fleet/partitions.ts'
+import { groupBy } from '../../core/group-by.ts'
 
 export type Outcome<T> = { readonly member: string } & (
   | { readonly result: T }
@@ -106,18 +107,6 @@ export function locate({ database }: ResolvedMember): {
 
 // `URL` rejects a list of hosts. A password in the query may contain an @.
 const SERVER_URL = /^postgres(?:ql)?:\/\/(?:(?:(?!\?\w+=).)*@)?([^/?]*)\/?([^?]*)(.*)$/is
-
-export function groupBy<T>(
-  items: readonly T[],
-  keyOf: (item: T) => string,
-): readonly (readonly [string, readonly T[]])[] {
-  const groups = new Map<string, T[]>()
-  for (const item of items) {
-    const key = keyOf(item)
-    groups.set(key, [...(groups.get(key) ?? []), item])
-  }
-  return [...groups]
-}
 
 async function forEach<T>(
   items: readonly T[],

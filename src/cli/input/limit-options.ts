@@ -2,7 +2,13 @@ import { Option } from 'commander'
 import type { Command } from 'commander'
 import { InvalidOptionError } from '../../errors.ts'
 import type { CountedRate, Limits, Rate, Turns } from '../../index.ts'
-import { integerOption, MAX_COST, parseDuration } from './values.ts'
+import { integerOption, parseDuration } from './values.ts'
+import {
+  MAX_CONCURRENCY,
+  MAX_COUNT,
+  MAX_PERIOD_MS,
+  MIN_PERIOD_MS,
+} from '../../core/limit-bounds.ts'
 
 export interface LimitFlags {
   readonly concurrency?: string
@@ -67,17 +73,13 @@ export function changesFromFlags(flags: LimitFlags): LimitChanges {
 
 type LimitTexts = { readonly [Name in keyof Limits | 'burst']?: string | undefined }
 
-// These are the ranges of `queues.limit`. Checked here too, so that the error names the flag and needs no database.
-const MAX_CONCURRENCY = 10_000
-const MIN_PERIOD_MS = 100
-const MAX_PERIOD_MS = 86_400_000
-
 const KEYWORDS: ReadonlyMap<string, null | undefined> = new Map([
   ['none', null],
   ['default', undefined],
 ])
 const KEYWORD_HINT = 'Or pass none for no limit, or default to remove the override.'
 
+// `queues.limit` checks the same ranges. Here the error names the flag and needs no database.
 function limitsOf(prefix: string, { concurrency, rate, burst, rates, counts }: LimitTexts): Limits {
   if (burst !== undefined && (rate === undefined || KEYWORDS.has(rate))) {
     const rule = `it is part of a rate. Pass that too, like ${prefix}rate 100/1m. The burst of --rate is --burst, and that of --group-rate is --group-burst.`
@@ -154,11 +156,11 @@ function parseRate(option: string, text: string): Rate {
   const [, count, period = ''] = /^(\d+)\/(.+)$/.exec(text) ?? []
   const limit = Number(count)
   const per = parseDuration(/^[a-z]+$/.test(period) ? `1${period}` : period) ?? 0
-  if (limit >= 1 && limit <= MAX_COST && per >= MIN_PERIOD_MS && per <= MAX_PERIOD_MS)
+  if (limit >= 1 && limit <= MAX_COUNT && per >= MIN_PERIOD_MS && per <= MAX_PERIOD_MS)
     return { limit, per }
   throw new InvalidOptionError(
     option,
     text,
-    `expected a count from 1 to ${MAX_COST} and a period from 100ms to 1d, like 100/1m. ${KEYWORD_HINT}`,
+    `expected a count from 1 to ${MAX_COUNT} and a period from 100ms to 1d, like 100/1m. ${KEYWORD_HINT}`,
   )
 }

@@ -3,6 +3,7 @@ import { checkGroup, checkName } from '../../core/names.ts'
 import { MAX_DURATION_MS, parseDurationText } from '../../core/time/duration.ts'
 import type { Priority, Retry, TrimOptions } from '../../index.ts'
 import { InvalidOptionError } from '../../errors.ts'
+import { MAX_COUNT } from '../../core/limit-bounds.ts'
 
 /** Reads a time. A date alone means midnight UTC. */
 export function instantOption(option: string, text: string): Date {
@@ -121,9 +122,6 @@ export function integerOption(
   throw new InvalidOptionError(option, text, hint === undefined ? rule : `${rule} ${hint}`)
 }
 
-/** Also the largest count of a rate. */
-export const MAX_COST = 1_000_000_000
-
 export function queueArgument(text: string): string {
   return checkName('queue', text)
 }
@@ -155,7 +153,7 @@ export function addGroupOptions(command: Command): Command {
   return command
     .option('--group <name>', 'the group within the queue, such as a tenant', groupOption)
     .option('--cost <number>', 'how much of a rate limit each run uses (default: 1)', (text) =>
-      integerOption('--cost', text, { max: MAX_COST }),
+      integerOption('--cost', text, { max: MAX_COUNT }),
     )
 }
 

@@ -4,6 +4,7 @@ import { pathToFileURL } from 'node:url'
 import { isHandlers } from '../../index.ts'
 import type { Fleet, Handlers, Mill, WorkerOptions } from '../../index.ts'
 import { InvalidOptionError } from '../../errors.ts'
+import { isObject } from '../../core/objects.ts'
 
 /** The exports of a module that `millrace work` uses. */
 export interface WorkModule {
@@ -19,7 +20,7 @@ export interface WorkModule {
 export async function importWorkModule(path: string, mill: Mill | Fleet): Promise<WorkModule> {
   const exported = await importModule(path, 'work')
   const { options = {} } = exported
-  if (!isOptions(options)) throw moduleError(path, 'its export "options" is not an object')
+  if (!isObject(options)) throw moduleError(path, 'its export "options" is not an object')
   const handlers = await findHandlers(exported, mill)
   if (handlers === undefined) throw moduleError(path, 'it exports no handlers')
   if (handlers.length === 0) throw moduleError(path, 'its function returns no handlers')
@@ -93,10 +94,6 @@ type Factory = (mill: Mill | Fleet) => unknown
 
 function isFactory(value: unknown): value is Factory {
   return typeof value === 'function'
-}
-
-function isOptions(value: unknown): value is WorkerOptions {
-  return typeof value === 'object' && value !== null
 }
 
 function moduleError(path: string, why: string): InvalidOptionError {

@@ -14,6 +14,7 @@ import { holdersOf, isFull, stallOf } from './slots.ts'
 import type { Stall } from './slots.ts'
 import { DEFAULT_TARGET_MS } from '../targets.ts'
 import type { TargetOf } from '../targets.ts'
+import { groupBy } from '../../core/group-by.ts'
 
 const MINUTE = 60_000
 const FULL_WORKERS_THRESHOLD_MS = MINUTE
@@ -299,12 +300,7 @@ export function hasNoWorker({ claims }: DueJobs): boolean {
 
 /** The queue whose job has waited longest comes first. */
 function byQueue(due: readonly DueJobs[]): readonly (readonly [string, readonly DueJobs[]])[] {
-  const queues = new Map<string, DueJobs[]>()
-  for (const each of due.toSorted(byAge)) {
-    const { queue } = each.jobs
-    queues.set(queue, [...(queues.get(queue) ?? []), each])
-  }
-  return [...queues]
+  return groupBy(due.toSorted(byAge), ({ jobs }) => jobs.queue)
 }
 
 function byAge(one: DueJobs, other: DueJobs): number {

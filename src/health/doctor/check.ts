@@ -78,6 +78,15 @@ export const DOCTOR_SESSION: SessionOptions = {
   lockTimeoutMs: 1_000,
 }
 
+/** A finding that has no start time. */
+export function createFinding(
+  level: Finding['level'],
+  code: Finding['code'],
+  { subject = null, message, cure }: { subject?: string | null; message: string; cure: string },
+): Finding {
+  return { code, level, subject, message, cure, since: null }
+}
+
 export function clusterResult({ warnings, ...rest }: ClusterCheck): CheckResult {
   return { ...rest, findings: warnings.map((each) => ({ level: 'warning', ...each, since: null })) }
 }

@@ -1,6 +1,6 @@
 import { millraceCommand } from '../../database/migrate/migration-command.ts'
 import { formatAge } from '../../core/format/quantities.ts'
-import type { Finding } from '../finding.ts'
+import { createFinding } from './check.ts'
 import type { CheckResult, CheckContext } from './check.ts'
 import { writtenTimes } from './table-statements.ts'
 
@@ -14,18 +14,11 @@ export function checkClockOffset(
   if (Math.abs(offset) < limits.clockMs) {
     return { passed: [`the clocks of this machine and of the server differ by ${size}`] }
   }
-  return {
-    findings: [
-      {
-        code: 'clock-offset',
-        level: 'warning',
-        subject: null,
-        message: `the clock of this machine is ${size} ${offset > 0 ? 'ahead of' : 'behind'} the server's. Millrace uses the server's time, but a date that your code computes, as for the at option, is off by this much.`,
-        cure: 'Synchronize the clocks of both: timedatectl set-ntp true',
-        since: null,
-      },
-    ],
-  }
+  const finding = createFinding('warning', 'clock-offset', {
+    message: `the clock of this machine is ${size} ${offset > 0 ? 'ahead of' : 'behind'} the server's. Millrace uses the server's time, but a date that your code computes, as for the at option, is off by this much.`,
+    cure: 'Synchronize the clocks of both: timedatectl set-ntp true',
+  })
+  return { findings: [finding] }
 }
 
 /** Times ahead of the server's own show that its clock was set back. */
@@ -37,13 +30,9 @@ export async function checkClockJumps({
   const [row] = await runner.run(writtenTimes, {})
   const ahead = (row?.written_at ?? 0) - (row?.server_at ?? 0)
   if (ahead < limits.clockMs) return { passed: ["the server's clock was not set back"] }
-  const finding: Finding = {
-    code: 'clock-jumped',
-    level: 'error',
-    subject: null,
+  const finding = createFinding('error', 'clock-jumped', {
     message: `the tables have times that are ${formatAge(ahead)} ahead of the server's clock: it was set back, or was wrong before. What was written with these times waits until then.`,
     cure: `Correct the server's clock: timedatectl set-ntp true. Once it is correct, make the waiting jobs due: ${millraceCommand(executor.namespace, 'jobs reschedule --state pending --kind <kind> --delay 0s')}`,
-    since: null,
-  }
+  })
   return { findings: [finding] }
 }

@@ -4,7 +4,7 @@ import { quoted } from '../../database/namespace.ts'
 import { WORKER_ALIVE_TTL_MS } from '../../jobs/inspect/known-workers.ts'
 import { workerConnections } from '../../worker/presence/heartbeat-statements.ts'
 import { formatCount } from '../../core/format/quantities.ts'
-import type { Finding } from '../finding.ts'
+import { createFinding } from './check.ts'
 import type { CheckResult, CheckContext } from './check.ts'
 import { connectionCounts } from './server-statements.ts'
 
@@ -66,18 +66,13 @@ export async function checkConnections(
     with_transactions: max,
   } = live === undefined || live.workers === 0 ? ONE_WORKER : live
   const more = max > needed ? `, and ${formatNumber(max)} with run.transaction in every slot` : ''
-  const findings = limits.flatMap(({ subject, limit, used, cure }): readonly Finding[] => {
+  const findings = limits.flatMap(({ subject, limit, used, cure }) => {
     if (limit < 0 || (limit >= needed && used < limit * MAX_USED_SHARE)) return []
-    return [
-      {
-        code: 'few-connections',
-        level: 'warning',
-        subject,
-        message: `${formatNumber(used)} of ${formatCount(limit, 'connection')} are in use. ${formatCount(workers, 'worker')} may open ${formatNumber(needed)}${more}; if there are fewer, Millrace shares them, and jobs wait for each other. open({ connections }) sets a limit for each client.`,
-        cure: cure(roundUp(Math.max(limit, used) + needed)),
-        since: null,
-      },
-    ]
+    return createFinding('warning', 'few-connections', {
+      subject,
+      message: `${formatNumber(used)} of ${formatCount(limit, 'connection')} are in use. ${formatCount(workers, 'worker')} may open ${formatNumber(needed)}${more}; if there are fewer, Millrace shares them, and jobs wait for each other. open({ connections }) sets a limit for each client.`,
+      cure: cure(roundUp(Math.max(limit, used) + needed)),
+    })
   })
   const text = `${formatNumber(row.server_used)} of ${formatCount(row.server_limit, 'connection')} are in use, ${formatNumber(row.own)} by Millrace; ${formatCount(workers, 'worker')} may open ${formatNumber(needed)}${more}`
   return { findings, passed: findings.length === 0 ? [text] : [] }

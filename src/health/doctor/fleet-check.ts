@@ -1,6 +1,6 @@
 import { unlistedStatement } from '../../database/statement.ts'
 import { LIMITED_QUEUES } from '../../queues/statements.ts'
-import type { Finding } from '../finding.ts'
+import { createFinding } from './check.ts'
 import type { CheckContext, CheckResult } from './check.ts'
 
 export interface LimitedQueueRow {
@@ -43,13 +43,9 @@ export async function checkDumpLocks({ runner, limits }: CheckContext): Promise<
   if (row === undefined || row.tables <= row.locks * row.sessions * limits.dumpLocks)
     return { passed: ['the server has enough locks for pg_dump'] }
   const { tables, locks, sessions } = row
-  const finding: Finding = {
-    code: 'schema-differs',
-    level: 'warning',
-    subject: null,
+  const finding = createFinding('warning', 'schema-differs', {
     message: `pg_dump locks all ${tables} tables of this database, but the server guarantees only ${locks * sessions} locks. A dump may fail with "out of shared memory".`,
     cure: `Run this and restart the server, standbys first: alter system set max_locks_per_transaction = ${Math.ceil((2 * tables) / sessions)}`,
-    since: null,
-  }
+  })
   return { findings: [finding] }
 }

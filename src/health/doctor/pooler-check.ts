@@ -11,18 +11,15 @@ import { directoryLockOf } from '../../database/drivers/pglite/pglite.ts'
 import { quoted } from '../../database/namespace.ts'
 import { DatabaseError } from '../../errors.ts'
 import type { Finding } from '../finding.ts'
+import { createFinding } from './check.ts'
 import type { CheckResult, CheckContext } from './check.ts'
 
 const NOTIFICATION_TIMEOUT_MS = 3_000
 
-const NO_KERNEL_LOCK: Finding = {
-  code: 'not-durable',
-  level: 'warning',
-  subject: null,
+const NO_KERNEL_LOCK = createFinding('warning', 'not-durable', {
   message: 'the directory has no kernel lock, so another container or thread can damage its data.',
   cure: 'Use Node with addons allowed, or Bun 1.5 or later, and a local file system. For a bundle, install millrace next to it.',
-  since: null,
-}
+})
 
 /**
  * Whether notifications arrive, and whether the connection leads to the server itself. Behind a pooler in
@@ -103,11 +100,7 @@ async function checkListenUrl(context: CheckContext, listenEngine: Engine): Prom
 
 function noNotifications(cause: string, cure: string): CheckResult {
   const message = `${cause} Workers poll, so a job starts up to a second late, and mill.listen fails.`
-  return {
-    findings: [
-      { code: 'no-notifications', level: 'warning', subject: null, message, cure, since: null },
-    ],
-  }
+  return { findings: [createFinding('warning', 'no-notifications', { message, cure })] }
 }
 
 const STATEMENT_TIMEOUT_MS = 5_000
@@ -163,14 +156,10 @@ function poolerFinding(keepsSettings: boolean, keepsStatements: boolean): Findin
     ...(keepsStatements ? [] : ['prepared statements are lost']),
   ]
   const options = keepsStatements ? "{ wake: 'poll' }" : "{ wake: 'poll', prepare: false }"
-  return {
-    code: 'transaction-pooler',
-    level: 'warning',
-    subject: null,
+  return createFinding('warning', 'transaction-pooler', {
     message: `the connection goes through a pooler in transaction mode: ${lost.join('; ')}.`,
     cure: `${USE_LISTEN_URL} For clients that only enqueue, or to accept it: open(url, ${options})`,
-    since: null,
-  }
+  })
 }
 
 /** Uses a unique channel, so that no other process is woken. */

@@ -6,7 +6,7 @@ import { readFacts } from '../attention/facts.ts'
 import type { Facts } from '../attention/facts.ts'
 import type { Diagnosis, Finding } from '../finding.ts'
 import { checkOwners, checkViews } from './access-check.ts'
-import { clusterResult, DOCTOR_SESSION } from './check.ts'
+import { clusterResult, DOCTOR_SESSION, createFinding } from './check.ts'
 import type { Limits, CheckResult, CheckContext, CheckTarget } from './check.ts'
 import { checkClockJumps, checkClockOffset } from './clock-check.ts'
 import { checkConnections } from './connection-check.ts'
@@ -259,17 +259,13 @@ function diagnosisOf(executor: Executor, results: readonly Result[]): Diagnosis 
 /** What to check when connecting to the server fails. */
 function unreachable(error: DatabaseError): Finding {
   const problem = connectionProblemOf(error)
-  return {
-    code: 'unreachable',
-    level: 'error',
-    subject: null,
+  return createFinding('error', 'unreachable', {
     message: problem?.message ?? error.message,
     cure:
       problem?.fix ??
       CURES.find(([state]) => error.sqlstate?.startsWith(state) === true)?.[1] ??
       NO_RESPONSE,
-    since: null,
-  }
+  })
 }
 
 const NO_RESPONSE =

@@ -3,6 +3,7 @@ import type { Query } from '../../database/database.ts'
 import { quoted } from '../../database/namespace.ts'
 import { formatAge } from '../../core/format/quantities.ts'
 import type { Finding } from '../finding.ts'
+import { createFinding } from './check.ts'
 import type { CheckResult, CheckContext } from './check.ts'
 import { waitingCommits } from './server-statements.ts'
 
@@ -15,16 +16,12 @@ export function versionFindings(version: string, number: number): readonly Findi
   const isOld = number < MIN_VERSION_NUMBER
   if (!isOld && Math.floor(number / 10_000) <= MAX_MAJOR_VERSION) return []
   return [
-    {
-      code: 'server-version',
-      level: isOld ? 'error' : 'warning',
-      subject: null,
+    createFinding(isOld ? 'error' : 'warning', 'server-version', {
       message: `Millrace is tested with PostgreSQL 15 to ${MAX_MAJOR_VERSION}, and this server is ${version}.`,
       cure: isOld
         ? 'Move the database to a newer server, with pg_upgrade or with pg_dump and pg_restore'
         : 'Install a newer release of Millrace, if there is one',
-      since: null,
-    },
+    }),
   ]
 }
 
@@ -32,18 +29,17 @@ export function versionFindings(version: string, number: number): readonly Findi
 export function checkServer({ server, executor }: CheckContext): CheckResult {
   const findings = [...versionFindings(server.version, server.version_number)]
   if (server.is_standby || server.is_read_only) {
-    findings.push({
-      code: 'read-only',
-      level: 'error',
-      subject: server.database,
-      message: server.is_standby
-        ? 'this server is a standby, so no job can be enqueued or run.'
-        : 'transactions are read-only for this role, so no job can be enqueued or run.',
-      cure: server.is_standby
-        ? 'Connect to the primary server, or list all hosts: postgres://a,b/app?target_session_attrs=read-write'
-        : `See who set default_transaction_read_only, and why (a full disk?). Then: alter database ${quoted(server.database)} reset default_transaction_read_only`,
-      since: null,
-    })
+    findings.push(
+      createFinding('error', 'read-only', {
+        subject: server.database,
+        message: server.is_standby
+          ? 'this server is a standby, so no job can be enqueued or run.'
+          : 'transactions are read-only for this role, so no job can be enqueued or run.',
+        cure: server.is_standby
+          ? 'Connect to the primary server, or list all hosts: postgres://a,b/app?target_session_attrs=read-write'
+          : `See who set default_transaction_read_only, and why (a full disk?). Then: alter database ${quoted(server.database)} reset default_transaction_read_only`,
+      }),
+    )
   }
   // An embedded database always runs without fsync.
   const isEmbedded = executor.engine.isSingleConnection
@@ -52,20 +48,19 @@ export function checkServer({ server, executor }: CheckContext): CheckResult {
     ...(server.synchronous_commit === 'off' ? ['synchronous_commit'] : []),
   ]
   for (const setting of unsafeSettings) {
-    findings.push({
-      code: 'not-durable',
-      level: 'warning',
-      subject: setting,
-      message:
-        setting === 'fsync'
-          ? 'it is off. A crash of the machine can destroy the whole database.'
-          : 'it is off. A crash of the server loses the jobs of the last half second, and runs others twice.',
-      cure:
-        setting === 'fsync'
-          ? 'alter system set fsync = on; select pg_reload_conf()'
-          : `alter role ${quoted(server.role)} set synchronous_commit = on`,
-      since: null,
-    })
+    findings.push(
+      createFinding('warning', 'not-durable', {
+        subject: setting,
+        message:
+          setting === 'fsync'
+            ? 'it is off. A crash of the machine can destroy the whole database.'
+            : 'it is off. A crash of the server loses the jobs of the last half second, and runs others twice.',
+        cure:
+          setting === 'fsync'
+            ? 'alter system set fsync = on; select pg_reload_conf()'
+            : `alter role ${quoted(server.role)} set synchronous_commit = on`,
+      }),
+    )
   }
   const pages = server.huge_pages === null ? '' : `, huge pages ${server.huge_pages}`
   return {
@@ -98,18 +93,12 @@ export async function checkCheckpoints(context: CheckContext): Promise<CheckResu
   if (early < limits.earlyCheckpoints || early <= timed) {
     return { passed: ['checkpoints are triggered by time, not by WAL size'] }
   }
-  return {
-    findings: [
-      {
-        code: 'early-checkpoints',
-        level: 'warning',
-        subject: 'max_wal_size',
-        message: `${formatNumber(early)} of ${formatNumber(early + timed)} checkpoints came early, mostly because the WAL had reached ${server.max_wal_size}. After each one, the first change of a page writes the whole page.`,
-        cure: "alter system set max_wal_size = '4GB'; alter system set checkpoint_timeout = '15min'; select pg_reload_conf()",
-        since: null,
-      },
-    ],
-  }
+  const finding = createFinding('warning', 'early-checkpoints', {
+    subject: 'max_wal_size',
+    message: `${formatNumber(early)} of ${formatNumber(early + timed)} checkpoints came early, mostly because the WAL had reached ${server.max_wal_size}. After each one, the first change of a page writes the whole page.`,
+    cure: "alter system set max_wal_size = '4GB'; alter system set checkpoint_timeout = '15min'; select pg_reload_conf()",
+  })
+  return { findings: [finding] }
 }
 
 /** The notification queue fills while a session listens and stays in a transaction. */
@@ -118,18 +107,11 @@ export function checkNotificationQueue({ server, limits }: CheckContext): CheckR
   if (server.notifications < limits.notifications) {
     return { passed: [`the notification queue is ${share} % full`] }
   }
-  return {
-    findings: [
-      {
-        code: 'notifications-pile-up',
-        level: 'warning',
-        subject: null,
-        message: `the server's notification queue is ${share} % full, because a listening session has been in a transaction for a long time. Workers poll meanwhile; when it is full, mill.notify fails.`,
-        cure: "End that session. It is probably the first row of: select pid, application_name, xact_start from pg_stat_activity where state like 'idle in transaction%' order by xact_start; then: select pg_terminate_backend(<pid>)",
-        since: null,
-      },
-    ],
-  }
+  const finding = createFinding('warning', 'notifications-pile-up', {
+    message: `the server's notification queue is ${share} % full, because a listening session has been in a transaction for a long time. Workers poll meanwhile; when it is full, mill.notify fails.`,
+    cure: "End that session. It is probably the first row of: select pid, application_name, xact_start from pg_stat_activity where state like 'idle in transaction%' order by xact_start; then: select pg_terminate_backend(<pid>)",
+  })
+  return { findings: [finding] }
 }
 
 const COMMIT_SAMPLES = 5

@@ -1,6 +1,7 @@
 import { formatNumber } from '../../core/numbers.ts'
 import { quoted } from '../../database/namespace.ts'
 import type { Finding } from '../finding.ts'
+import { createFinding } from './check.ts'
 import type { CheckResult, CheckContext } from './check.ts'
 import { forText, sinceAge } from './server-check.ts'
 import { idleSlots, oldSnapshots } from './server-statements.ts'
@@ -66,14 +67,13 @@ export async function checkSlots({ runner, server, limits }: CheckContext): Prom
   if (server.is_standby) return {}
   const slots = (await runner.run(idleSlots, {})).filter(({ kept }) => kept >= limits.slotBytes)
   return {
-    findings: slots.map(({ name, kept }) => ({
-      code: 'slot-keeps-log',
-      level: 'warning',
-      subject: `replication slot ${name}`,
-      message: `nothing reads it, and the server retains ${formatNumber(Math.round(kept / 1_024 ** 2))} MB of WAL for it. The disk will eventually fill up.`,
-      cure: CURES.slot(name),
-      since: null,
-    })),
+    findings: slots.map(({ name, kept }) =>
+      createFinding('warning', 'slot-keeps-log', {
+        subject: `replication slot ${name}`,
+        message: `nothing reads it, and the server retains ${formatNumber(Math.round(kept / 1_024 ** 2))} MB of WAL for it. The disk will eventually fill up.`,
+        cure: CURES.slot(name),
+      }),
+    ),
     passed: slots.length === 0 ? ['no unused replication slot retains much WAL'] : [],
   }
 }

@@ -8,13 +8,14 @@ import type { Facts } from '../attention/facts.ts'
 import { laterJobs, crowdedQueues, SUPPORTED_GROUPS } from '../attention/facts-statements.ts'
 import type { LaterRow } from '../attention/facts-statements.ts'
 import type { CheckResult, CheckContext } from './check.ts'
-import { withoutShard } from './check.ts'
+import { withoutShard, createFinding } from './check.ts'
 import { deadRows, expiredLeases } from './table-statements.ts'
 import { releasedMigrations } from '../../database/migration-files.ts'
 import { WORKER_ALIVE_TTL_MS } from '../../jobs/inspect/known-workers.ts'
 import { olderWorkers } from '../../worker/presence/heartbeat-statements.ts'
 import { lapsedLeases } from '../attention/failure-rules.ts'
 import { createCommand } from '../command.ts'
+import { groupBy } from '../../core/group-by.ts'
 
 const MAX_COUNTED_LEASES = 10_000
 
@@ -47,14 +48,10 @@ export async function checkReleases({ runner, executor }: CheckContext): Promise
   })
   if (rows.length === 0) return { passed: ['no live worker runs an older release'] }
   const names = rows.slice(0, MAX_NAMES).map(({ worker }) => worker)
-  const finding: Finding = {
-    code: 'older-workers',
-    level: 'warning',
-    subject: null,
+  const finding = createFinding('warning', 'older-workers', {
     message: `an older release of Millrace runs in ${formatCount(rows.length, 'live worker')}: ${names.join(', ')}${rows.length > MAX_NAMES ? ', …' : ''}. It ignores newer options: see the upgrade steps in the changelog.`,
     cure: `Finish the deploy before you use those options. To list all workers: ${millraceCommand(executor.namespace, 'workers')}`,
-    since: null,
-  }
+  })
   return { findings: [finding] }
 }
 
@@ -75,36 +72,27 @@ export async function checkFutureJobs(
     if (times.length < jobs.length) return 'waits for its turn in an outbox'
     return `is due in ${formatAge(Math.min(...times) - now)}`
   }
-  const unserved = Array.from(new Set(later.map(({ queue }) => queue)))
-    .filter((queue) => !claimers.servesQueue(queue))
-    .map((queue): Finding => {
-      const jobs = later.filter((each) => each.queue === queue)
-      const next = nextOf(jobs)
-      return {
-        code: 'queue-unserved',
-        level: 'warning',
+  const unserved = groupBy(later, ({ queue }) => queue)
+    .filter(([queue]) => !claimers.servesQueue(queue))
+    .map(([queue, jobs]) =>
+      createFinding('warning', 'queue-unserved', {
         subject: queue,
-        message: `a job in this queue ${next}, and no live worker serves the queue.`,
+        message: `a job in this queue ${nextOf(jobs)}, and no live worker serves the queue.`,
         cure: `Start a worker for it: ${command(`work <module> ${flag('--queue', queue)}`)}${moveCure(facts, jobs)}`,
-        since: null,
-      }
-    })
-  const unknown = Array.from(new Set(later.map(({ kind }) => kind)))
-    .filter((kind) => !claimers.handlesKind(kind))
-    .map((kind): Finding => {
-      const next = nextOf(later.filter((each) => each.kind === kind))
-      return {
-        code: 'kind-unknown',
-        level: 'warning',
+      }),
+    )
+  const unknown = groupBy(later, ({ kind }) => kind)
+    .filter(([kind]) => !claimers.handlesKind(kind))
+    .map(([kind, jobs]) =>
+      createFinding('warning', 'kind-unknown', {
         subject: kind,
-        message: `a job of this kind ${next}, and no live worker has a handler for it.`,
+        message: `a job of this kind ${nextOf(jobs)}, and no live worker has a handler for it.`,
         cure:
           claimers.alive === 0
             ? `No worker is alive. Start one that has a handler for it: ${command('work <module>')}`
             : `Deploy a worker with a handler for it: mill.worker().handle(…). If the kind no longer exists: ${command(`jobs cancel --state pending ${flag('--kind', kind)}`)}`,
-        since: null,
-      }
-    })
+      }),
+    )
   const findings = [...unserved, ...unknown]
   return {
     findings,
@@ -119,14 +107,13 @@ export async function checkFutureJobs(
 export async function checkGroups({ runner, executor }: CheckContext): Promise<CheckResult> {
   const rows = await runner.run(crowdedQueues, {})
   return {
-    findings: rows.map(({ queue }) => ({
-      code: 'many-groups',
-      level: 'warning',
-      subject: queue,
-      message: `more than ${formatNumber(SUPPORTED_GROUPS)} of its groups have pending jobs. Limits stay exact, but the search of each worker reads all groups. That uses CPU of the server, and a job without a notification waits up to 20 seconds longer.`,
-      cure: `Use a coarser group, such as the customer. For one job at a time per order or document, use an outbox with a key. To see the groups: ${createCommand(executor.namespace)('queues groups', [queue])}`,
-      since: null,
-    })),
+    findings: rows.map(({ queue }) =>
+      createFinding('warning', 'many-groups', {
+        subject: queue,
+        message: `more than ${formatNumber(SUPPORTED_GROUPS)} of its groups have pending jobs. Limits stay exact, but the search of each worker reads all groups. That uses CPU of the server, and a job without a notification waits up to 20 seconds longer.`,
+        cure: `Use a coarser group, such as the customer. For one job at a time per order or document, use an outbox with a key. To see the groups: ${createCommand(executor.namespace)('queues groups', [queue])}`,
+      }),
+    ),
   }
 }
 
@@ -149,25 +136,21 @@ export async function checkDeadRows({
   const isOff = server.autovacuum === 'off' || server.track_counts === 'off'
   const off: readonly Finding[] = isOff
     ? [
-        {
-          code: 'autovacuum-off',
-          level: 'error',
+        createFinding('error', 'autovacuum-off', {
           subject: 'the server',
           message: 'autovacuum is off. Dead rows stay in the tables, and each claim takes longer.',
           cure: 'alter system set autovacuum = on; alter system set track_counts = on; select pg_reload_conf()',
-          since: null,
-        },
+        }),
       ]
     : rows
         .filter(({ is_vacuumed: isVacuumed }) => !isVacuumed)
-        .map(({ name }) => ({
-          code: 'autovacuum-off',
-          level: 'error',
-          subject: name,
-          message: 'autovacuum is off for this table. Dead rows stay in it.',
-          cure: `alter table ${name} reset (autovacuum_enabled)`,
-          since: null,
-        }))
+        .map(({ name }) =>
+          createFinding('error', 'autovacuum-off', {
+            subject: name,
+            message: 'autovacuum is off for this table. Dead rows stay in it.',
+            cure: `alter table ${name} reset (autovacuum_enabled)`,
+          }),
+        )
   const bloated = rows.filter(({ dead, live }) => dead >= limits.deadRows && dead > live)
   const upkeep = executor.engine.isSingleConnection
     ? 'PGlite has no autovacuum: clients that write vacuum the job tables'
@@ -175,14 +158,13 @@ export async function checkDeadRows({
   return {
     findings: [
       ...off,
-      ...bloated.map(({ name, dead, live }): Finding => ({
-        code: 'dead-rows',
-        level: 'warning',
-        subject: name,
-        message: `it has ${formatNumber(dead)} dead rows and ${formatNumber(live)} live ones. An old snapshot keeps them, or autovacuum does not keep up.`,
-        cure: `End what holds an old snapshot, then: vacuum ${name}`,
-        since: null,
-      })),
+      ...bloated.map(({ name, dead, live }): Finding =>
+        createFinding('warning', 'dead-rows', {
+          subject: name,
+          message: `it has ${formatNumber(dead)} dead rows and ${formatNumber(live)} live ones. An old snapshot keeps them, or autovacuum does not keep up.`,
+          cure: `End what holds an old snapshot, then: vacuum ${name}`,
+        }),
+      ),
     ],
     passed: off.length + bloated.length === 0 ? [upkeep] : [],
   }

@@ -52,8 +52,8 @@ export interface JobChange<Result extends Changed = Changed> {
 /** Exits with 1 if ids were passed and no job was changed. */
 export function runChange<Result extends Changed>(
   command: Command,
-  { ids, flags }: { readonly ids: readonly string[]; readonly flags: ChangeFlags },
-  change: JobChange<Result>,
+  ids: readonly string[],
+  { flags, ...change }: JobChange<Result> & { readonly flags: ChangeFlags },
 ): Promise<void> {
   const selection = selectJobs(ids, flags, command.name())
   const isDryRun = flags.dryRun === true
@@ -70,9 +70,8 @@ export function runChange<Result extends Changed>(
           apply,
         ))
     printChanged(output, changed, isDryRun ? null : change.label)
-    return (
-      change.report?.(changed, output) ?? exitCodeFor(changed, { isDryRun, hasIds: ids.length > 0 })
-    )
+    const isUnchanged = ids.length > 0 && (isDryRun ? changed.matched : changed.applied) === 0
+    return change.report?.(changed, output) ?? (isUnchanged ? EXIT_NEGATIVE : EXIT_OK)
   })
 }
 
@@ -104,13 +103,6 @@ export function createProgressReporter(output: Output): (done: number) => void {
   }
 }
 
-function exitCodeFor(
-  { matched, applied }: Changed,
-  { isDryRun, hasIds }: { readonly isDryRun: boolean; readonly hasIds: boolean },
-): ExitCode {
-  return hasIds && (isDryRun ? matched : applied) === 0 ? EXIT_NEGATIVE : EXIT_OK
-}
-
 function selectJobs(ids: readonly string[], flags: ChangeFlags, command: string): Ids | JobFilter {
   const filter = filterFromFlags(flags)
   const isFiltered = Object.keys(filter).length > 0
@@ -135,16 +127,13 @@ export function addCancelCommand(group: Command): void {
     .description('cancel pending jobs, and request cancellation of running ones')
     .option('--force', 'cancel running jobs immediately')
     .action((ids: readonly string[], flags: CancelFlags, command: Command) =>
-      runChange(
-        command,
-        { ids, flags },
-        {
-          label: 'cancelled, or asked to stop:',
-          what: flags.force === true ? 'force-cancel-jobs' : 'cancel-jobs',
-          apply: (mill, selection, options) =>
-            mill.jobs.cancel(selection, { ...options, force: flags.force }),
-        },
-      ),
+      runChange(command, ids, {
+        flags,
+        label: 'cancelled, or asked to stop:',
+        what: flags.force === true ? 'force-cancel-jobs' : 'cancel-jobs',
+        apply: (mill, selection, options) =>
+          mill.jobs.cancel(selection, { ...options, force: flags.force }),
+      }),
     )
 }
 
@@ -156,18 +145,15 @@ export function addAcknowledgeCommand(group: Command): void {
   addChangeOptions(group.command('acknowledge'))
     .description('mark dead jobs as seen, so that the finding jobs-died no longer counts them')
     .action((ids: readonly string[], flags: ChangeFlags, command: Command) =>
-      runChange(
-        command,
-        { ids, flags: { ...flags, ...decisionFromFlags(flags) } },
-        {
-          label: 'acknowledged',
-          apply: (mill, selection, options) => mill.jobs.acknowledge(selection, options),
-          report({ matched, applied }, output) {
-            if (flags.dryRun !== true && applied < matched) output.info(NOT_ACKNOWLEDGED)
-            return undefined
-          },
+      runChange(command, ids, {
+        flags: { ...flags, ...decisionFromFlags(flags) },
+        label: 'acknowledged',
+        apply: (mill, selection, options) => mill.jobs.acknowledge(selection, options),
+        report({ matched, applied }, output) {
+          if (flags.dryRun !== true && applied < matched) output.info(NOT_ACKNOWLEDGED)
+          return undefined
         },
-      ),
+      }),
     )
 }
 
@@ -183,15 +169,12 @@ export function addRescheduleCommand(group: Command): void {
     .option('--to-queue <name>', 'move them to this queue; they keep their group')
     .action((ids: readonly string[], flags: RescheduleFlags, command: Command) => {
       const to = rescheduleOf(flags)
-      return runChange(
-        command,
-        { ids, flags },
-        {
-          label: 'rescheduled',
-          what: 'reschedule-jobs',
-          apply: (mill, selection, options) => mill.jobs.reschedule(selection, to, options),
-        },
-      )
+      return runChange(command, ids, {
+        flags,
+        label: 'rescheduled',
+        what: 'reschedule-jobs',
+        apply: (mill, selection, options) => mill.jobs.reschedule(selection, to, options),
+      })
     })
 }
 

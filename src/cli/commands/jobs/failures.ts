@@ -1,11 +1,5 @@
 import type { Command } from 'commander'
-import type {
-  DeadFilter,
-  DeadListOptions,
-  DeadSummary,
-  FailuresOptions,
-  Mill,
-} from '../../../index.ts'
+import type { DeadSummary, FailuresOptions, Mill } from '../../../index.ts'
 import { messageLine } from '../../../core/query-errors.ts'
 import { addErrorOptions, parseErrorKey } from '../../input/job-filter.ts'
 import type { ErrorFlags, FilterFlags } from '../../input/job-filter.ts'
@@ -49,7 +43,11 @@ export function addFailureCommands(group: Command): void {
         cursor: flags.cursor,
         within: flags.within === undefined ? undefined : durationOption('--within', flags.within),
       }
-      return runReadOnly(command, (mill, { output }) => dead(mill, output, { filter, options }))
+      return runReadOnly(command, async (mill, { output }) => {
+        const { items, next } = await mill.jobs.dead(filter, options).page()
+        output.list(items, 'no dead jobs', deadTable)
+        if (next !== null) output.info(`more: --cursor ${next}`)
+      })
     })
 }
 
@@ -106,16 +104,6 @@ async function failures(mill: Mill, output: Output, options: FailuresOptions): P
       `Only the newest failures were read. The counts are complete since ${found.until.toISOString()}.`,
     )
   }
-}
-
-async function dead(
-  mill: Mill,
-  output: Output,
-  { filter, options }: { readonly filter: DeadFilter; readonly options: DeadListOptions },
-): Promise<void> {
-  const { items, next } = await mill.jobs.dead(filter, options).page()
-  output.list(items, 'no dead jobs', deadTable)
-  if (next !== null) output.info(`more: --cursor ${next}`)
 }
 
 function deadTable(jobs: readonly DeadSummary[]): string {

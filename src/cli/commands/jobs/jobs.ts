@@ -6,6 +6,7 @@ import type {
   JournalEntry,
   Mill,
   JobStep,
+  JobRecord,
 } from '../../../index.ts'
 import { EXIT_OK, EXIT_NEGATIVE } from '../../exit-code.ts'
 import type { ExitCode } from '../../exit-code.ts'
@@ -56,25 +57,11 @@ export function addJobsCommands(program: Command): void {
       }
       return runReadOnly(command, (mill, { output }) => list(mill, output, query))
     })
-  group
-    .command('show')
-    .description('show a job; exits with 1 if there is no such job')
-    .argument('<id>')
-    .action((id: string, _options: object, command: Command) =>
-      runReadOnly(command, (mill, { output }) => show(mill, output, id)),
-    )
-  group
-    .command('journal')
-    .description(
-      'show all runs of a job, and all manual changes; exits with 1 if there is no such job',
-    )
-    .argument('<id>')
-    .action((id: string, _options: object, command: Command) =>
-      runReadOnly(command, (mill, { output }) => journal(mill, output, id)),
-    )
+  addJobReport(group.command('show'), 'show a job', show)
+  addJobReport(group.command('journal'), 'show all runs of a job, and all manual changes', journal)
   addCountCommand(group)
   addLogCommand(group)
-  addStepsCommand(group)
+  addJobReport(group.command('steps'), 'show the steps of a workflow', printSteps)
   addFailureCommands(group)
   addExplainCommand(group)
   addWaitCommand(group)
@@ -114,10 +101,18 @@ interface Query {
 
 // Checked before the database is opened, so that a bad value is reported first.
 function queryOf(flags: ListFlags): Query {
+  const { oldest, limit, cursor, offset, all, within, trustIds } = flags
   return {
     filter: filterFromFlags(flags),
-    options: listOptionsOf(flags),
-    isAll: flags.all === true,
+    options: {
+      order: oldest === true ? 'oldest' : 'newest',
+      limit: all === true ? undefined : countOption('--limit', limit, 1),
+      cursor,
+      offset: offset === undefined ? undefined : countOption('--offset', offset, 0),
+      within: within === undefined ? undefined : durationOption('--within', within),
+      trustIds,
+    },
+    isAll: all === true,
     hasBodies: flags.bodies,
   }
 }
@@ -155,43 +150,31 @@ async function printAll(jobs: AsyncIterable<JobSummary>, output: Output): Promis
   if (rows.length > 0) output.text(jobTable(rows))
 }
 
-function listOptionsOf({
-  oldest,
-  limit,
-  cursor,
-  offset,
-  all,
-  within,
-  trustIds,
-}: ListFlags): JobListOptions {
-  return {
-    order: oldest === true ? 'oldest' : 'newest',
-    limit: all === true ? undefined : countOption('--limit', limit, 1),
-    cursor,
-    offset: offset === undefined ? undefined : countOption('--offset', offset, 0),
-    within: within === undefined ? undefined : durationOption('--within', within),
-    trustIds,
-  }
+function addJobReport(command: Command, description: string, print: typeof show): void {
+  command
+    .description(`${description}; exits with 1 if there is no such job`)
+    .argument('<id>')
+    .action((id: string) =>
+      runReadOnly(command, async (mill, { output }) => {
+        const job = await mill.jobs.get(id)
+        return job === null ? printJobNotFound(output, id) : print(mill, output, job)
+      }),
+    )
 }
 
-async function show(mill: Mill, output: Output, id: string): Promise<ExitCode> {
-  const job = await mill.jobs.get(id)
-  if (job === null) return printJobNotFound(output, id)
+async function show(mill: Mill, output: Output, job: JobRecord): Promise<void> {
   const related = output.isJson ? {} : await readRelatedDetails(mill, job)
   output.document(job, () => jobDetails(job, related))
-  return EXIT_OK
 }
 
-async function journal(mill: Mill, output: Output, id: string): Promise<ExitCode> {
-  if ((await mill.jobs.get(id)) === null) return printJobNotFound(output, id)
+async function journal(mill: Mill, output: Output, job: JobRecord): Promise<void> {
   const entries: JournalEntry[] = []
-  for await (const entry of mill.jobs.journal(id, { order: 'oldest' })) {
+  for await (const entry of mill.jobs.journal(job.id, { order: 'oldest' })) {
     if (output.isJson) output.record(entry)
     else entries.push(entry)
   }
   if (!output.isJson)
     output.text(entries.length === 0 ? 'no journal entries yet' : journalTable(entries))
-  return EXIT_OK
 }
 
 function addCountCommand(group: Command): void {
@@ -208,22 +191,11 @@ function addCountCommand(group: Command): void {
     })
 }
 
-function addStepsCommand(group: Command): void {
-  group
-    .command('steps')
-    .description('show the steps of a workflow; exits with 1 if there is no such job')
-    .argument('<id>')
-    .action((id: string, _options: object, command: Command) =>
-      runReadOnly(command, (mill, { output }) => printSteps(mill, output, id)),
-    )
-}
-
-async function printSteps(mill: Mill, output: Output, id: string): Promise<ExitCode> {
-  const job = await mill.jobs.get(id)
-  if (job === null) return printJobNotFound(output, id)
-  const report = job.state === 'running' && !output.isJson ? await mill.jobs.explain(id) : undefined
+async function printSteps(mill: Mill, output: Output, job: JobRecord): Promise<void> {
+  const report =
+    job.state === 'running' && !output.isJson ? await mill.jobs.explain(job.id) : undefined
   const steps: JobStep[] = []
-  for await (const step of mill.jobs.steps(id)) {
+  for await (const step of mill.jobs.steps(job.id)) {
     if (output.isJson) output.record(step)
     else steps.push(step)
   }
@@ -232,7 +204,6 @@ async function printSteps(mill: Mill, output: Output, id: string): Promise<ExitC
   for (let start = 0; start < rows.length; start += ROWS_PER_TABLE) {
     output.text(stepTable(rows.slice(start, start + ROWS_PER_TABLE)))
   }
-  return EXIT_OK
 }
 
 function addWaitCommand(group: Command): void {

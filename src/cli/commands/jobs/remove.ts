@@ -24,36 +24,33 @@ export function addRemoveCommand(group: Command): void {
     .option('--descendants', 'also delete the jobs that they called, at any depth, and their hooks')
     .option('--yes', 'with a filter: do not ask for confirmation')
     .action((ids: readonly string[], flags: RemoveFlags, command: Command) =>
-      runChange<RemoveResult>(
-        command,
-        { ids, flags: { ...flags, ...decisionFromFlags(flags) } },
-        {
-          label: 'removed',
-          report: (result, output) => report(result, flags, output),
-          apply: (mill, which, options) =>
-            mill.jobs.remove(which, { ...options, descendants: flags.descendants }),
-          async confirm(mill, which, output) {
-            if (ids.length > 0 || flags.yes === true || flags.dryRun === true) return true
-            const preview = await mill.jobs.remove(which, {
-              dryRun: true,
-              descendants: flags.descendants,
+      runChange<RemoveResult>(command, ids, {
+        flags: { ...flags, ...decisionFromFlags(flags) },
+        label: 'removed',
+        report: (result, output) => report(result, flags, output),
+        apply: (mill, which, options) =>
+          mill.jobs.remove(which, { ...options, descendants: flags.descendants }),
+        async confirm(mill, which, output) {
+          if (ids.length > 0 || flags.yes === true || flags.dryRun === true) return true
+          const preview = await mill.jobs.remove(which, {
+            dryRun: true,
+            descendants: flags.descendants,
+          })
+          const { matched, descendants } = preview
+          const jobs =
+            countText(matched, 'job') +
+            (descendants === undefined ? '' : ` and ${countText(descendants, 'descendant')}`)
+          return (
+            matched === 0 ||
+            confirm(output, {
+              question: `Remove ${jobs}?`,
+              flag: '--yes',
+              value: false,
+              done: `removed (${jobs} matched)`,
             })
-            const { matched, descendants } = preview
-            const jobs =
-              countText(matched, 'job') +
-              (descendants === undefined ? '' : ` and ${countText(descendants, 'descendant')}`)
-            return (
-              matched === 0 ||
-              confirm(output, {
-                question: `Remove ${jobs}?`,
-                flag: '--yes',
-                value: false,
-                done: `removed (${jobs} matched)`,
-              })
-            )
-          },
+          )
         },
-      ),
+      }),
     )
 }
 

@@ -31,7 +31,7 @@ export function addRetryCommand(group: Command): void {
     .option('--force', 'also retry workflows whose hook ran, caught failures and atMostOnce steps')
     .option('--yes', 'with --from or --force: do not ask for confirmation')
     .action((ids: readonly string[], flags: RetryJobsFlags, command: Command) =>
-      runChange(command, { ids, flags }, retryAfterPreview(flags)),
+      runChange(command, ids, { flags, ...retryAfterPreview(flags) }),
     )
 }
 

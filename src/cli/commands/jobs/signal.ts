@@ -2,10 +2,8 @@ import type { Command } from 'commander'
 import { defineJob, typed } from '../../../index.ts'
 import type { JobRecord, Mill } from '../../../index.ts'
 import { EXIT_OK, EXIT_NEGATIVE } from '../../exit-code.ts'
-import type { ExitCode } from '../../exit-code.ts'
 import { readJsonArgument } from '../../input/json-input.ts'
 import { printJobNotFound } from '../../output/job-not-found.ts'
-import type { Output } from '../../output/output.ts'
 import { runWithMill } from '../../run-command.ts'
 
 export function addSignalCommand(group: Command): void {
@@ -18,9 +16,22 @@ export function addSignalCommand(group: Command): void {
     .option('--signal-id <text>', 'an idempotency key: the job stores only one signal with this id')
     .action(async (...[id, name, json, { signalId }, command]: Arguments) => {
       const data = (await readJsonArgument(json)) ?? undefined
-      await runWithMill(command, (mill, { output }) =>
-        send(mill, output, { id, name, data, signalId }),
-      )
+      await runWithMill(command, async (mill, { output }) => {
+        const job = await mill.jobs.get(id)
+        if (job === null) return printJobNotFound(output, id)
+        const [declared = ''] = name.split(':')
+        const kind = defineJob(job.kind, { signals: { [declared]: typed<unknown>() } })
+        const warning = output.isJson ? null : await warningOf(mill, job, name)
+        const sent = await mill.jobs.signal(kind, id, name, data, { id: signalId })
+        const notSent =
+          sent.stored === undefined
+            ? `not sent: job ${id} has ended`
+            : `stored: job ${id} has ended, and gets the signal if it is retried`
+        output.line(sent, () => (sent.applied === 0 ? notSent : 'sent'))
+        if (warning !== null && (sent.applied > 0 || sent.stored !== undefined))
+          output.info(warning)
+        return sent.applied === 0 ? EXIT_NEGATIVE : EXIT_OK
+      })
     })
 }
 
@@ -31,33 +42,6 @@ type Arguments = readonly [
   flags: { readonly signalId?: string },
   command: Command,
 ]
-
-interface Signal {
-  readonly id: string
-  readonly name: string
-  readonly data: unknown
-  readonly signalId: string | undefined
-}
-
-async function send(
-  mill: Mill,
-  output: Output,
-  { id, name, data, signalId }: Signal,
-): Promise<ExitCode> {
-  const job = await mill.jobs.get(id)
-  if (job === null) return printJobNotFound(output, id)
-  const [declared = ''] = name.split(':')
-  const kind = defineJob(job.kind, { signals: { [declared]: typed<unknown>() } })
-  const warning = output.isJson ? null : await warningOf(mill, job, name)
-  const sent = await mill.jobs.signal(kind, id, name, data, { id: signalId })
-  const notSent =
-    sent.stored === undefined
-      ? `not sent: job ${id} has ended`
-      : `stored: job ${id} has ended, and gets the signal if it is retried`
-  output.line(sent, () => (sent.applied === 0 ? notSent : 'sent'))
-  if (warning !== null && (sent.applied > 0 || sent.stored !== undefined)) output.info(warning)
-  return sent.applied === 0 ? EXIT_NEGATIVE : EXIT_OK
-}
 
 const MAX_LISTED_SIGNALS = 5
 

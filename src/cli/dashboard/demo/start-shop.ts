@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { defineOutbox, defineStream, GiveUp, typed } from '../../../index.ts'
-import type { Mill, OutboxDefinition, Run, StreamDefinition, Worker } from '../../../index.ts'
+import type { Mill, Run, Worker } from '../../../index.ts'
 import type { Random } from './random.ts'
 import { fulfilmentHandlers, placeOrders } from './fulfilment.ts'
 import {
@@ -20,18 +20,14 @@ import type { Workload } from './workloads.ts'
 
 type Shipped = { readonly order: number; readonly status: string }
 
-const WEBHOOKS: OutboxDefinition<{ name: 'webhooks'; input: Shipped; message: Shipped }> =
-  defineOutbox('webhooks', {
-    message: typed<Shipped>(),
-    key: ({ order }) => `order ${order}`,
-    queue: 'partners',
-    onDead: 'halt',
-  })
+const WEBHOOKS = defineOutbox('webhooks', {
+  message: typed<Shipped>(),
+  key: ({ order }) => `order ${order}`,
+  queue: 'partners',
+  onDead: 'halt',
+})
 
-const ORDERS: StreamDefinition<{ name: 'orders'; input: Shipped; data: Shipped }> = defineStream(
-  'orders',
-  { data: typed<Shipped>() },
-)
+const ORDERS = defineStream('orders', { data: typed<Shipped>() })
 
 /** Starts what the shop does: workers, customers, workflows, schedules, a stream, an outbox and locks. */
 export async function startShop(mill: Mill, random: Random): Promise<AsyncDisposable> {

@@ -1,5 +1,6 @@
 import type { Clock } from '../../../core/time/clock.ts'
-import { DatabaseError, InvalidOptionError } from '../../../errors.ts'
+import { clientError, InvalidOptionError } from '../../../errors.ts'
+import type { DatabaseError } from '../../../errors.ts'
 import { findClient } from './client.ts'
 import type { CreateClient } from './client.ts'
 
@@ -126,10 +127,5 @@ function redisError(
     .replace(/\.$/, '')
   const tls = isConnecting && TLS_MISMATCH.test(text) ? tlsHint(name) : ''
   const hint = isUnreachable ? ' Check the server and the URL of --redis.' : ''
-  return new DatabaseError(`Redis at ${name}: ${text}.${tls}${hint}`, {
-    sqlstate: null,
-    statement: null,
-    retryable: isUnreachable,
-    outcomeUnknown: false,
-  })
+  return clientError(`Redis at ${name}: ${text}.${tls}${hint}`, { retryable: isUnreachable })
 }
