@@ -61,9 +61,10 @@ export function guardTransaction(runner: Runner, executor: Executor): Runner {
   }
 
   async function verify(identity: unknown): Promise<void> {
-    const deadline = clock.now() + RETRY_TIMEOUT_MS
     try {
-      const reading = withRetries({ clock, until: () => deadline }, () => readIdentity(executor))
+      const reading = withRetries({ clock, timeoutMs: RETRY_TIMEOUT_MS }, () =>
+        readIdentity(executor),
+      )
       // Behind a full pooler the read waits for this transaction. It continues, so that a retry finds its result.
       const own = await withTimeout(READ_TIMEOUT_MS, reading, () =>
         clientError(NO_IDENTITY, { retryable: true }),

@@ -6,7 +6,7 @@ import { createBatcher } from '../database/connections/batcher.ts'
 import type { Executor, Runner } from '../database/connections/executor.ts'
 import { withRetries } from '../database/connections/with-retries.ts'
 import type { Enqueuer } from '../jobs/enqueue/enqueuer.ts'
-import { bytesOf, retryUntil } from '../jobs/enqueue/insert.ts'
+import { bytesOf } from '../jobs/enqueue/insert.ts'
 import { writeTraced } from '../jobs/enqueue/traced-writes.ts'
 import { isKeyed, messageRows, prepareMessage } from './message.ts'
 import type { KeyedMessage, Message } from './message.ts'
@@ -52,7 +52,7 @@ export function createSender(options: SenderOptions): Sender {
   })
 
   async function flush(messages: readonly KeyedMessage[]): Promise<readonly null[]> {
-    await withRetries({ clock, until: retryUntil(clock) }, async () => {
+    await withRetries({ clock }, async () => {
       await lane.ready()
       await write(lane, messages)
     })

@@ -1,7 +1,7 @@
 import type { Clock } from '../core/time/clock.ts'
 import { createSleeper, wait } from '../core/async/wait.ts'
 import type { Runner } from '../database/connections/executor.ts'
-import { withRetries } from '../database/connections/with-retries.ts'
+import { RETRY_TIMEOUT_MS, withRetries } from '../database/connections/with-retries.ts'
 import type { Notifier } from '../database/notifier/notifier.ts'
 import { decodeDefaults } from '../jobs/define/queue-defaults.ts'
 import type { KnownDefaults } from '../jobs/define/queue-defaults.ts'
@@ -80,7 +80,6 @@ const NEVER = Number.NEGATIVE_INFINITY
 export const MAX_AGE_MS = 5_000
 const LISTENING_POLL_INTERVAL_MS = 60_000
 const POLL_INTERVAL_MS = 1_000
-const RETRY_TIMEOUT_MS = 10_000
 const WAIT_TIMEOUT_MS = 1_000
 
 export function createQueueSettings(options: QueueSettingsOptions): QueueSettings {
@@ -173,8 +172,7 @@ export function createQueueSettings(options: QueueSettingsOptions): QueueSetting
   }
 
   function reloadWithRetries(retryMs: number): Promise<void> {
-    const end = clock.now() + retryMs
-    return withRetries({ clock, until: () => end }, () => reload(options.enqueueLane()))
+    return withRetries({ clock, timeoutMs: retryMs }, () => reload(options.enqueueLane()))
   }
 
   function watch(watcher: Watcher): () => Promise<void> {

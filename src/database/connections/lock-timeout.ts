@@ -64,8 +64,7 @@ export function createBorrowedSender(
   return {
     transaction,
     query(query) {
-      const end = clock.now() + timeoutMs
-      return withRetries({ clock, until: () => end, isTransient: isLockTimeout }, () =>
+      return withRetries({ clock, timeoutMs, isTransient: isLockTimeout }, () =>
         transaction((own) => own.query(query)),
       )
     },

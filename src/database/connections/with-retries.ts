@@ -11,17 +11,28 @@ import { isFullQueue } from '../notifier/notification-queue.ts'
  */
 export interface RetryOptions {
   readonly clock: Clock
+  /** How long after the call new attempts may start. Default: `RETRY_TIMEOUT_MS`. */
+  readonly timeoutMs?: number | undefined
   /**
-   * No new attempt starts after this time. Called after each failure, since a lease may have been
-   * renewed meanwhile.
+   * Replaces `timeoutMs`: no new attempt starts after this time. Called after each failure, since a
+   * lease may have been renewed meanwhile.
    */
-  readonly until: (error: DatabaseError) => number
+  readonly until?: (error: DatabaseError) => number
   /** Whether an error is temporary. Default: `error.retryable`. */
   readonly isTransient?: ((error: DatabaseError) => boolean) | undefined
   /** When aborted, the backoff ends and one last attempt follows. */
   readonly signal?: AbortSignal | undefined
   /** Called with each error that is followed by another attempt. */
   readonly onFailure?: ((error: DatabaseError) => void) | undefined
+}
+
+/** How long a call is retried while the database cannot be reached. */
+export const RETRY_TIMEOUT_MS = 10_000
+
+/** For `until`: a deadline that several calls can share. */
+export function retryUntil(clock: Clock, timeoutMs: number = RETRY_TIMEOUT_MS): () => number {
+  const end = clock.now() + timeoutMs
+  return () => end
 }
 
 /** For `until`: as long as it takes. */
@@ -88,7 +99,8 @@ export async function withRetries<T>(
   options: RetryOptions,
   work: (isUncertain: boolean) => Promise<T>,
 ): Promise<T> {
-  const { clock, until, isTransient = isRetryable, signal } = options
+  const { clock, isTransient = isRetryable, signal } = options
+  const until = options.until ?? retryUntil(clock, options.timeoutMs)
   let isUncertain = false
   let isLast = false
   for (let backoffMs = INITIAL_BACKOFF_MS; ; backoffMs = Math.min(MAX_BACKOFF_MS, backoffMs * 2)) {

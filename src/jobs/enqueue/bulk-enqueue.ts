@@ -19,7 +19,7 @@ import type { EnqueueResult } from '../job.ts'
 import { batchesOf, prepend, readAhead, readFully } from './bulk-input.ts'
 import type { Batch, Batches, NewJobChunks } from './bulk-input.ts'
 import { enqueuedJobs } from './enqueue-statements.ts'
-import { insertFor, resultsOf, retryUntil, transientForKeyed } from './insert.ts'
+import { insertFor, resultsOf, transientForKeyed } from './insert.ts'
 import type { Insert } from './insert.ts'
 import type { NewJob } from './new-job.ts'
 
@@ -87,7 +87,7 @@ export function createBulkEnqueue(options: BulkOptions): BulkEnqueue {
     first: Batch,
     batches: AsyncIterable<Batch>,
   ): Promise<readonly EnqueueResult[]> {
-    await withRetries({ clock, until: retryUntil(clock) }, () => lane.ready())
+    await withRetries({ clock }, () => lane.ready())
     const all = readAhead(prepareBatches(prepend(first, batches)))
     const requestedAt = instantText(clock.now())
     return attempt(lane, all, { requestedAt, isUncertain: false, isReading: true })
@@ -123,7 +123,7 @@ export function createBulkEnqueue(options: BulkOptions): BulkEnqueue {
       const isUnknown = error instanceof DatabaseError && error.outcomeUnknown && results.length > 0
       if (!isUnknown) throw error
       // If the lookup fails too, the outcome stays unknown, and the caller gets the first error.
-      const isCommitted = await withRetries({ clock, until: retryUntil(clock) }, () =>
+      const isCommitted = await withRetries({ clock }, () =>
         wereWritten(lane, results, attemptInfo.requestedAt),
       ).catch(() => false)
       if (!isCommitted) throw error

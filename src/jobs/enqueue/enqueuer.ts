@@ -8,12 +8,17 @@ import type { Executor } from '../../database/connections/executor.ts'
 import { createLanePool } from '../../database/connections/lane-pool.ts'
 import { LARGE_RECORD_LENGTH, createLargeLane } from '../../database/connections/large-lane.ts'
 import type { WritingLane } from '../../database/connections/large-lane.ts'
-import { forever, isLockTimeout, withRetries } from '../../database/connections/with-retries.ts'
+import {
+  forever,
+  isLockTimeout,
+  retryUntil,
+  withRetries,
+} from '../../database/connections/with-retries.ts'
 import type { DatabaseError } from '../../errors.ts'
 import type { NewJob } from './new-job.ts'
 import { createBulkEnqueue } from './bulk-enqueue.ts'
 import { enqueuedJobs } from './enqueue-statements.ts'
-import { bytesOf, insertFor, resultsOf, retryUntil, transientForKeyed } from './insert.ts'
+import { bytesOf, insertFor, resultsOf, transientForKeyed } from './insert.ts'
 import type { EnqueueResult } from '../job.ts'
 import { isKeyed } from '../dedup/keyed-job.ts'
 import { enqueueKeyed, enqueueOneKeyed } from '../dedup/keyed-enqueue.ts'

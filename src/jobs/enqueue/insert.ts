@@ -3,7 +3,7 @@ import type { Clock } from '../../core/time/clock.ts'
 import { instantText } from '../../core/time/instant-text.ts'
 import { RECORD_SEPARATOR } from '../../core/json.ts'
 import type { Runner } from '../../database/connections/executor.ts'
-import { isLockTimeout } from '../../database/connections/with-retries.ts'
+import { isLockTimeout, RETRY_TIMEOUT_MS } from '../../database/connections/with-retries.ts'
 import { dueHint } from '../../database/notifier/hint.ts'
 import type { Statement } from '../../database/statement.ts'
 import type { DatabaseError } from '../../errors.ts'
@@ -138,15 +138,6 @@ export function resultsOf(jobs: readonly NewJob[], inserted: Inserted): readonly
 /** About how many bytes a job adds to a statement: its payload, and about 200 for the rest. */
 export function bytesOf(job: NewJob): number {
   return job.payload.length + 200
-}
-
-// How long an enqueue is retried while the database cannot be reached.
-const RETRY_TIMEOUT_MS = 10_000
-
-/** Until when an enqueue that starts now is retried. */
-export function retryUntil(clock: Clock): () => number {
-  const end = clock.now() + RETRY_TIMEOUT_MS
-  return () => end
 }
 
 // How long an enqueue waits in total for transactions of the application. Each attempt waits a second.

@@ -21,10 +21,6 @@ export async function saveForward(
   throw offsetBeyondEndError('offset', offset, { stream: consumerKey.stream, head })
 }
 
-// How long to retry while the database cannot be reached, or another transaction has saved for
-// the same name.
-const RETRY_TIMEOUT_MS = 10_000
-
 /**
  * Runs the work on a connection of its own, because it may have to wait for an application's open
  * transaction. `isTransient` says which errors to retry.
@@ -33,10 +29,7 @@ export function createSaveRunner(
   { clock, lane }: Pick<Executor, 'clock' | 'lane'>,
   isTransient?: (error: DatabaseError) => boolean,
 ): <T>(work: (runner: Runner) => Promise<T>) => Promise<T> {
-  return (work) => {
-    const end = clock.now() + RETRY_TIMEOUT_MS
-    return withRetries({ clock, until: () => end, isTransient }, () => work(lane('save offset')))
-  }
+  return (work) => withRetries({ clock, isTransient }, () => work(lane('save offset')))
 }
 
 /** Checks an offset that a caller passed. Throws `InvalidOptionError`. */

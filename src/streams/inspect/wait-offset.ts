@@ -1,5 +1,4 @@
 import { anySignal } from '../../core/async/signals.ts'
-import type { Clock } from '../../core/time/clock.ts'
 import { rejectClosed } from '../../core/async/closed.ts'
 import type { Executor } from '../../database/connections/executor.ts'
 import { isOutage, withRetries } from '../../database/connections/with-retries.ts'
@@ -16,7 +15,6 @@ export interface WaitOffsetParts {
 
 // How often to poll, in case a notification was lost.
 const POLL_INTERVAL_MS = 1_000
-const RETRY_TIMEOUT_MS = 10_000
 
 /** Returns the offset of an event, once its transaction is committed. */
 export async function waitForOffset(
@@ -40,16 +38,11 @@ export async function waitForOffset(
   }
 
   async function findOffset(): Promise<number | undefined> {
-    return withRetries({ clock, until: retryDeadline(clock), isTransient: isOutage }, async () => {
+    return withRetries({ clock, isTransient: isOutage }, async () => {
       await sequencer.scanForLate(true)
       await sequencer.catchUp()
       const [row] = await executor.lane('read').run(eventOffsetOf, event)
       return row?.event_offset
     })
   }
-}
-
-function retryDeadline(clock: Clock): () => number {
-  const end = clock.now() + RETRY_TIMEOUT_MS
-  return () => end
 }

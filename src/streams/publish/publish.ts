@@ -68,8 +68,6 @@ interface Destination {
 
 type Chunks = AsyncGenerator<readonly EventRow[], void>
 
-// How long a publish is retried while the database cannot be reached.
-const RETRY_TIMEOUT_MS = 10_000
 const EVENT_OPTIONS = ['data', 'key', 'id']
 
 export function createPublisher({
@@ -86,18 +84,13 @@ export function createPublisher({
   const lane = (): Runner & { ready(): Promise<void> } => executor.lane('publish')
   const batches = createBatcher<EventRow, true>({
     flush: (rows) =>
-      retrying(async () => {
+      withRetries({ clock }, async () => {
         await lane().ready()
         await write(lane(), rows)
         return rows.map(() => true)
       }),
     bytes: bytesOf,
   })
-
-  function retrying<T>(work: () => Promise<T>): Promise<T> {
-    const end = clock.now() + RETRY_TIMEOUT_MS
-    return withRetries({ clock, until: () => end }, work)
-  }
 
   async function write(runner: Runner, rows: readonly EventRow[]): Promise<readonly Published[]> {
     const events = JSON.stringify(rows)
@@ -132,15 +125,14 @@ export function createPublisher({
     if (first.done === true) return []
     const second = await chunks.next()
     if (second.done === true) {
-      return retrying(() => write(executor.lane('publish many'), first.value))
+      return withRetries({ clock }, () => write(executor.lane('publish many'), first.value))
     }
     const all = chain([first.value, second.value], chunks)
     return openLane.run(async (lane, isShared) => {
       if (!isShared) return writeOnOwnConnection(lane, all)
       // A shared connection hardly waits for locks.
       const read = await collect(all)
-      const end = clock.now() + RETRY_TIMEOUT_MS
-      return withRetries({ clock, until: () => end, isTransient: isLockTimeout }, () =>
+      return withRetries({ clock, isTransient: isLockTimeout }, () =>
         writeOnOwnConnection(lane, chain(read, [])),
       )
     })
@@ -151,7 +143,7 @@ export function createPublisher({
    * open, and may wait for another call of this client.
    */
   async function writeOnOwnConnection(lane: Lane, chunks: Chunks): Promise<readonly Published[]> {
-    await retrying(() => lane.ready())
+    await withRetries({ clock }, () => lane.ready())
     return lane.transaction(async (runner) => {
       await runner.run(allowIdling, {})
       return writeAll(runner, chunks)

@@ -2,7 +2,7 @@ import { runDetached } from '../../core/async/run-detached.ts'
 import { rejectClosed } from '../../core/async/closed.ts'
 import { wait } from '../../core/async/wait.ts'
 import { secureRandom } from '../../core/id.ts'
-import { withRetries } from '../../database/connections/with-retries.ts'
+import { RETRY_TIMEOUT_MS, withRetries } from '../../database/connections/with-retries.ts'
 import type { QueueSettings } from '../../queues/queue-settings.ts'
 import { latestDueTime } from '../claim/send/claim-sender.ts'
 import type { ClaimedRow } from '../claimed-row.ts'
@@ -39,8 +39,6 @@ export interface HandleClaimerOptions extends Omit<HandleMaintenanceOptions, 'lo
   readonly signal: AbortSignal
 }
 
-/** How long to retry a statement while the database is unreachable. */
-export const RETRY_TIMEOUT_MS = 10_000
 const SEARCH_TIMEOUT_MS = 60_000
 const SEARCH_INTERVAL_MS = 1_000
 // A slow network makes the clock uncertain by a quarter of a second at most. If it is more, the

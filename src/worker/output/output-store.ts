@@ -149,10 +149,9 @@ export function createOutputStore({
 
   return {
     async load({ id, run }, toParent) {
-      const end = clock.now() + LOAD_TIMEOUT_MS
       try {
         const [row] = await withRetries(
-          { clock, until: () => end, isTransient: () => true, signal },
+          { clock, timeoutMs: LOAD_TIMEOUT_MS, isTransient: () => true, signal },
           () => executor.lane('read').run(readOutputHistory, { id, run, to_parent: toParent }),
         )
         return row

@@ -53,8 +53,7 @@ export function createLateHandlers({
       suspendDelays.set(id, 2 * afterMs)
       const [oldest = ''] = suspendDelays.keys()
       if (suspendDelays.size > MAX_TRACKED_JOBS) suspendDelays.delete(oldest)
-      const end = clock.now() + WAKE_RETRY_TIMEOUT_MS
-      withRetries({ clock, until: () => end }, () =>
+      withRetries({ clock, timeoutMs: WAKE_RETRY_TIMEOUT_MS }, () =>
         runner.run(wakeAgain, { id, hint_until: hintUntil() }),
       ).catch(warnNotWoken)
     },

@@ -206,10 +206,9 @@ function isRecorded(
 ): Promise<boolean> {
   if ('record' in run) return run.isRecorded()
   const lane = executor.lane('settle alone')
-  const end = executor.clock.now() + run.leaseMs
   const pair = { id: run.id, run: run.run }
   return withRetries(
-    { clock: executor.clock, until: () => end, isTransient: isOutage },
+    { clock: executor.clock, timeoutMs: run.leaseMs, isTransient: isOutage },
     async () => {
       await lane.run(lockLease, { ...pair, worker })
       return (await lane.run(settledRuns, { runs: JSON.stringify([pair]), worker })).length > 0

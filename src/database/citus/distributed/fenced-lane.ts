@@ -139,9 +139,9 @@ export function createFencedLane(
       if (guardOf(bind(statement, { now: null, ...params }, shards), shards) === undefined)
         return calls.run(statement, params)
       // Retried outside the queue, so that calls for other jobs do not wait for this one.
-      const deadline = clock.now() + GUARD_TIMEOUT_MS
-      return withRetries({ clock, signal, until: () => deadline, isTransient: isLockTimeout }, () =>
-        calls.transaction((runner) => runner.run(statement, params)),
+      return withRetries(
+        { clock, signal, timeoutMs: GUARD_TIMEOUT_MS, isTransient: isLockTimeout },
+        () => calls.transaction((runner) => runner.run(statement, params)),
       )
     },
   }

@@ -13,20 +13,15 @@ import type { Warnings } from '../../warnings.ts'
  */
 export type ReadLargeValues = (row: ClaimedRow) => Promise<boolean>
 
-// How long to retry while the database cannot be reached.
-const RETRY_TIMEOUT_MS = 10_000
-
 export function createLargeValueReader(executor: Executor, warn: Warnings['of']): ReadLargeValues {
   const { clock } = executor
   const lane = createLargeLane(executor, 'read')
   const warnNotRead = warn('a large input could not be read; its job goes back to the queue')
 
   return async (row) => {
-    const end = clock.now() + RETRY_TIMEOUT_MS
     try {
-      const [values] = await withRetries(
-        { clock, until: () => end, isTransient: isRetryableWhileLeased },
-        () => lane.run(claimedTexts, { id: row.job_id }),
+      const [values] = await withRetries({ clock, isTransient: isRetryableWhileLeased }, () =>
+        lane.run(claimedTexts, { id: row.job_id }),
       )
       row.payload = values?.payload ?? null
       row.carry = values?.carry ?? null
