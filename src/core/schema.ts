@@ -1,5 +1,5 @@
-import { InvalidInputError } from '../errors.ts'
-import { decodeJson, encodeJson, stringifyJson } from './json.ts'
+import { InvalidInputError, InvalidOptionError } from '../errors.ts'
+import { decodeJson, encodeJson, stringifyJson, UnencodableError } from './json.ts'
 import type { MustBeJson } from './json.ts'
 import type { JsonOf } from './json-of.ts'
 import { reportLosses } from './lost-data.ts'
@@ -131,6 +131,21 @@ export function encodeFor(
   return text
 }
 
+/** The same for what a caller passed. Throws `InvalidInputError` with the path of the bad value. */
+export function encodeOrThrow(
+  target: { readonly name: string; readonly input?: Schema | null },
+  value: unknown,
+  report: LossReport | undefined,
+): string {
+  try {
+    return encodeFor(target.input, value, report)
+  } catch (error) {
+    if (!(error instanceof UnencodableError)) throw error
+    const issue = { message: error.reason, path: error.segments }
+    throw new InvalidInputError(target.name, [issue], { cause: error })
+  }
+}
+
 // How `JSON.stringify` writes a `Uint8Array`. Files may be too rare for a sample.
 const BYTES_START = '{"0":'
 // A prime, so that values that alternate in a pattern are all sampled.
@@ -143,6 +158,15 @@ function isSampled(schema: Schema): boolean {
   if (encoded === undefined) encodedCounts.set(schema, (encoded = { count: 0 }))
   encoded.count += 1
   return encoded.count < SAMPLE_INTERVAL || encoded.count % SAMPLE_INTERVAL === 0
+}
+
+export function checkSchema(option: string, schema: unknown): Schema {
+  if (isSchema(schema)) return schema
+  throw new InvalidOptionError(
+    option,
+    schema,
+    'it is not a Standard Schema. Pass a zod, valibot or arktype schema, or typed<T>().',
+  )
 }
 
 /** Whether the value is a schema. Some libraries make them functions. */

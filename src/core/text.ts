@@ -52,7 +52,7 @@ const encoder = new TextEncoder()
 const MARK = '… [truncated]'
 const MARK_BYTES = 15
 
-function fits(text: string, maxBytes: number): boolean {
+export function fits(text: string, maxBytes: number): boolean {
   // A UTF-16 unit takes at most three bytes, so short strings need no counting.
   return text.length * 3 <= maxBytes || byteLength(text) <= maxBytes
 }

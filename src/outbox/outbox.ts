@@ -2,7 +2,7 @@ import { shareWithAllCopies } from '../core/copies.ts'
 import type { OutboxDefinition } from '../core/contracts/message-producer.ts'
 import { checkName } from '../core/names.ts'
 import { checkOptions } from '../core/options.ts'
-import { isSchema } from '../core/schema.ts'
+import { checkSchema } from '../core/schema.ts'
 import type { MustStoreJson, Schema, SchemaIn, SchemaOut, SchemaStored } from '../core/schema.ts'
 import { InvalidOptionError } from '../errors.ts'
 import { defineJob } from '../jobs/define/kind.ts'
@@ -146,22 +146,13 @@ function sourceFrom(name: string, options: object): OutboxSource {
   for (const option of KIND_OPTIONS) checkNotFunction(option, checked[option])
   const kind = defineJob(name, {
     ...settings,
-    input: checkMessageSchema(checked['message']),
+    input: checkSchema('message', checked['message']),
     dedup: checkKeyFunction(checked['key']),
   })
   outboxKinds.add(kind)
   const halts = checkOnDead(checked['onDead'])
   if (halts) haltingKinds.add(kind)
   return Object.freeze({ kind, halts })
-}
-
-function checkMessageSchema(schema: unknown): Schema {
-  if (isSchema(schema)) return schema
-  throw new InvalidOptionError(
-    'message',
-    schema,
-    'it is not a Standard Schema. Pass a zod, valibot or arktype schema, or typed<T>().',
-  )
 }
 
 type KeyFunction = (message: unknown) => string | undefined

@@ -4,14 +4,14 @@ import type {
   StreamSource,
 } from '../core/contracts/event-producer.ts'
 import { isId, createId } from '../core/id.ts'
-import { decodeJson, UnencodableError } from '../core/json.ts'
+import { decodeJson } from '../core/json.ts'
 import { plainValue } from '../core/json-text.ts'
 import { checkKey } from '../core/names.ts'
 import { checkOptions } from '../core/options.ts'
-import { encodeFor, validate } from '../core/schema.ts'
-import { byteLength } from '../core/text.ts'
+import { encodeOrThrow, validate } from '../core/schema.ts'
+import { byteLength, fits } from '../core/text.ts'
 import type { Warn } from '../core/warn.ts'
-import { InvalidInputError, InvalidOptionError, PayloadTooLargeError } from '../errors.ts'
+import { InvalidOptionError, PayloadTooLargeError } from '../errors.ts'
 import type { EventRow } from './publish/publish-statements.ts'
 import type { StoredEvent } from './inspect/read-statements.ts'
 import { sourceOf } from './stream.ts'
@@ -100,25 +100,11 @@ const ULID_RULE =
   'an id is a ULID in canonical form, 26 characters in upper case. Leave it out to have one generated.'
 
 function encodeData(
-  stream: StreamSource,
+  { name, data: input }: StreamSource,
   data: unknown,
   { maxPayload: maxBytes, warn }: EventContext,
 ): string {
-  const text = encodeOrThrow(stream, data, warn)
-  // A UTF-16 unit has at most three bytes, so short strings need not be counted.
-  const bytes = text.length * 3 <= maxBytes ? text.length : byteLength(text)
-  if (bytes > maxBytes) {
-    throw new PayloadTooLargeError(`the data of an event of "${stream.name}"`, bytes, maxBytes)
-  }
-  return text
-}
-
-function encodeOrThrow(stream: StreamSource, data: unknown, warn: Warn): string {
-  try {
-    return encodeFor(stream.data, data, { warn, part: 'an event', name: stream.name })
-  } catch (error) {
-    if (!(error instanceof UnencodableError)) throw error
-    const issue = { message: error.reason, path: error.segments }
-    throw new InvalidInputError(stream.name, [issue], { cause: error })
-  }
+  const text = encodeOrThrow({ name, input }, data, { warn, part: 'an event', name })
+  if (fits(text, maxBytes)) return text
+  throw new PayloadTooLargeError(`the data of an event of "${name}"`, byteLength(text), maxBytes)
 }

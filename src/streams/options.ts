@@ -87,21 +87,13 @@ function readerSetup(stream: StreamDefinition, options: SubscribeOptions): Reade
       lease === undefined
         ? DEFAULT_LEASE_MS
         : checkLeaseDuration('lease', lease, { max: MAX_LEASE_MS }),
-    onTrimmed: onTrimmedOption(onTrimmed),
-    onInvalid: onInvalidOption(onInvalid),
+    onTrimmed: throwOrSkip('onTrimmed', onTrimmed),
+    onInvalid: throwOrSkip('onInvalid', onInvalid),
     signal,
   }
 }
 
-export function onTrimmedOption(value: unknown): 'throw' | 'skip' {
-  return throwOrSkip('onTrimmed', value)
-}
-
-export function onInvalidOption(value: unknown): 'throw' | 'skip' {
-  return throwOrSkip('onInvalid', value)
-}
-
-function throwOrSkip(option: string, value: unknown = 'throw'): 'throw' | 'skip' {
+export function throwOrSkip(option: string, value: unknown = 'throw'): 'throw' | 'skip' {
   if (value === 'throw' || value === 'skip') return value
   throw new InvalidOptionError(option, value, "pass 'throw' or 'skip'")
 }

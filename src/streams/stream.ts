@@ -1,7 +1,7 @@
 import type { StreamDefinition, StreamSource } from '../core/contracts/event-producer.ts'
 import { checkName } from '../core/names.ts'
 import { checkOptions } from '../core/options.ts'
-import { isSchema } from '../core/schema.ts'
+import { checkSchema } from '../core/schema.ts'
 import type { MustStoreJson, Schema, SchemaIn, SchemaOut } from '../core/schema.ts'
 import { InvalidOptionError } from '../errors.ts'
 
@@ -38,7 +38,7 @@ export function defineStream<const Name extends string, S extends Schema>(
   const checked = checkOptions(`defineStream(${JSON.stringify(name)})`, options, ['data'])
   const stream: StreamDefinition<Types> & Defined = {
     name,
-    [source]: Object.freeze({ name, data: schemaOf(checked['data']) }),
+    [source]: Object.freeze({ name, data: checkSchema('data', checked['data']) }),
   }
   // Hides it from `Object.keys` and logs: only Millrace reads it.
   Object.defineProperty(stream, source, { enumerable: false })
@@ -64,13 +64,4 @@ interface Defined {
 
 function isDefined(stream: unknown): stream is Defined {
   return typeof stream === 'object' && stream !== null && source in stream
-}
-
-function schemaOf(schema: unknown): Schema {
-  if (isSchema(schema)) return schema
-  throw new InvalidOptionError(
-    'data',
-    schema,
-    'it is not a Standard Schema. Pass a zod, valibot or arktype schema, or typed<T>().',
-  )
 }

@@ -13,3 +13,11 @@ export function waitRealTime(ms: number): Promise<void> {
 export function pollDelay(checks: number): Promise<void> {
   return waitRealTime(Math.min(MAX_POLL_INTERVAL_MS, checks))
 }
+
+/** Resolves like `work`, which must not reject, or with undefined after the timeout. */
+export function waitWithTimeout<T>(timeoutMs: number, work: Promise<T>): Promise<T | undefined> {
+  return new Promise((resolve) => {
+    const cancel = afterRealTime(timeoutMs, () => resolve(undefined))
+    void work.then(resolve).then(cancel)
+  })
+}

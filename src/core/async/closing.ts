@@ -1,4 +1,4 @@
-import { anySignal, createSharedController } from './signals.ts'
+import { createSharedController, onAbort } from './signals.ts'
 import type { Clock } from '../time/clock.ts'
 import { createPendingWork } from './pending-work.ts'
 import type { PendingWork } from './pending-work.ts'
@@ -39,7 +39,7 @@ export function createClosing(clock: Clock, reason: () => Error): Closing {
   let onEnd: (() => void) | undefined
 
   async function waitAfterCutOff(finished: AbortSignal): Promise<void> {
-    await aborted(anySignal([cut.signal, finished]))
+    await new Promise((resolve) => void onAbort([cut.signal, finished], resolve))
     await wait(clock, ROLLBACK_TIMEOUT_MS, finished)
   }
 
@@ -77,11 +77,4 @@ export async function closeInOrder(
     }
   }
   if (failures.length > 0) throw failures[0]
-}
-
-function aborted(signal: AbortSignal): Promise<void> {
-  if (signal.aborted) return Promise.resolve()
-  return new Promise((resolve) => {
-    signal.addEventListener('abort', () => resolve(), { once: true })
-  })
 }

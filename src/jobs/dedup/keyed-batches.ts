@@ -1,4 +1,5 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
+import { append, groupBy } from '../../core/maps.ts'
 import { instantText } from '../../core/time/instant-text.ts'
 import { runDetached } from '../../core/async/run-detached.ts'
 import { MAX_BATCH_BYTES } from '../../database/connections/batcher.ts'
@@ -152,8 +153,7 @@ export function createKeyedBatches({
   }
 
   function retryAlone(calls: readonly Call[], failure: Failure): void {
-    const byKeys = new Map<string, Call[]>()
-    for (const call of calls) append(byKeys, call)
+    const byKeys = groupBy(calls, ({ job }) => kindAndKey(job))
     for (const [key, ofKey] of byKeys) void writeInTurn(key, ofKey, failure)
     // Without a connection each further batch could take as long as the connect timeout.
     if (!(failure.error instanceof DatabaseError) || failure.error.statement !== null) return
@@ -198,7 +198,7 @@ export function createKeyedBatches({
   return {
     add: (job) =>
       new Promise((resolve, reject) => {
-        append(waiting, {
+        append(waiting, kindAndKey(job), {
           job,
           at: clock.now(),
           isTransient: transientForKeyed(clock),
@@ -208,13 +208,6 @@ export function createKeyedBatches({
         start()
       }),
   }
-}
-
-function append(calls: Map<string, Call[]>, call: Call): void {
-  const key = kindAndKey(call.job)
-  const ofKey = calls.get(key)
-  if (ofKey === undefined) calls.set(key, [call])
-  else ofKey.push(call)
 }
 
 /** A merge validates its inputs. An asynchronous schema could delay the whole batch, or wait for a later one. */

@@ -1,8 +1,7 @@
-import { decodeJson, UnencodableError } from '../../core/json.ts'
+import { decodeJson } from '../../core/json.ts'
 import { plainValue } from '../../core/json-text.ts'
-import { encodeFor, isJsonOf, validate } from '../../core/schema.ts'
-import { byteLength } from '../../core/text.ts'
-import type { LossReport } from '../../core/lost-data.ts'
+import { encodeOrThrow, isJsonOf, validate } from '../../core/schema.ts'
+import { byteLength, fits } from '../../core/text.ts'
 import type { Warn } from '../../core/warn.ts'
 import { InvalidInputError, PayloadTooLargeError } from '../../errors.ts'
 import type { Definition } from './definition.ts'
@@ -22,12 +21,8 @@ export function encodeInput(definition: Target, input: unknown, context: InputCo
   const { maxPayload: maxBytes, warn } = context
   const report = warn && { warn, part: 'the input', name: definition.name }
   const text = encodeOrThrow(definition, input, report)
-  // A UTF-16 unit has at most three bytes in UTF-8, so the bytes of short payloads need not be counted.
-  const bytes = text.length * 3 <= maxBytes ? text.length : byteLength(text)
-  if (bytes > maxBytes) {
-    throw new PayloadTooLargeError(`the input of "${definition.name}"`, bytes, maxBytes)
-  }
-  return text
+  if (fits(text, maxBytes)) return text
+  throw new PayloadTooLargeError(`the input of "${definition.name}"`, byteLength(text), maxBytes)
 }
 
 /**
@@ -68,16 +63,6 @@ export function inputFrom(definition: Definition, stored: unknown): unknown {
 /** The carry to store. Throws `InvalidInputError` with the path of the bad value. */
 export function encodeCarry({ name }: Definition, carry: unknown, warn?: Warn): string {
   return encodeOrThrow({ name }, carry, warn && { warn, part: 'the carry', name })
-}
-
-function encodeOrThrow(definition: Target, input: unknown, report: LossReport | undefined): string {
-  try {
-    return encodeFor(definition.input, input, report)
-  } catch (error) {
-    if (!(error instanceof UnencodableError)) throw error
-    const issue = { message: error.reason, path: error.segments }
-    throw new InvalidInputError(definition.name, [issue], { cause: error })
-  }
 }
 
 /** The value of `first`, or of `second` if `first` fails. A promise only if one of them returns one. */

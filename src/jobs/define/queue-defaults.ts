@@ -1,5 +1,5 @@
-import { decodeJson, encodeJson } from '../../core/json.ts'
-import { isObject } from '../../core/objects.ts'
+import { parseFields } from '../../core/job-options.ts'
+import { encodeJson } from '../../core/json.ts'
 import { checkOptions } from '../../core/options.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { readOption, STAMPED_OPTIONS } from './stamped-options.ts'
@@ -48,7 +48,7 @@ export function encodeDefaults(defaults: QueueDefaults): string | null {
 
 /** Reads what was stored. An option that cannot be read is left out: another release may have written it. */
 export function decodeDefaults(text: string): Settings {
-  const stored = parseObject(text)
+  const stored = parseFields(text)
   const settings: Settings = {}
   for (const option of OPTIONS) {
     const value = stored[option]
@@ -63,12 +63,7 @@ export function decodeDefaults(text: string): Settings {
 
 /** The stored defaults, as they were passed. */
 export function defaultsFrom(text: string): QueueDefaults {
-  return parseObject(text)
-}
-
-function parseObject(text: string): Readonly<Record<string, unknown>> {
-  const value = tryRead((): unknown => decodeJson(text))
-  return isObject(value) ? value : {}
+  return parseFields(text)
 }
 
 function tryRead<T>(read: () => T): T | undefined {

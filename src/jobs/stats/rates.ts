@@ -1,3 +1,4 @@
+import { sum } from '../../core/numbers.ts'
 import { checkOptions } from '../../core/options.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import { increase, readHistogram } from '../../core/time/duration-buckets.ts'
@@ -117,11 +118,7 @@ export async function readRates(
 
 /** Clients before migration 0016 wrote no histogram. */
 function countRuns({ completed, failed, lost }: Steps, { coarse }: Histogram): number {
-  return Math.max(sumOf(completed) + sumOf(failed), sumOf(coarse) + sumOf(lost))
-}
-
-function sumOf(counts: readonly number[]): number {
-  return counts.reduce((total, count) => total + count, 0)
+  return Math.max(sum(completed) + sum(failed), sum(coarse) + sum(lost))
 }
 
 function readRatesOptions(options: RatesOptions): { lastMs: number; everyMs: number } {

@@ -5,7 +5,7 @@ import { checkInteger, coerceBoolean } from '../../core/options.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { readOrSkip } from '../consume/consumer-reader.ts'
 import type { StreamEvent } from '../event.ts'
-import { onInvalidOption, onTrimmedOption } from '../options.ts'
+import { throwOrSkip } from '../options.ts'
 import { gapBefore } from '../consume/position.ts'
 import { streamEnds } from '../consume/position-statements.ts'
 import { visibleEvents } from '../visible-events.ts'
@@ -65,8 +65,8 @@ export async function readStream(
   const { after, key, sequence = true } = options
   const limit = pageSizeOf(options.limit)
   const from = after === undefined ? null : checkOffset('after', after, 0)
-  const onTrimmed = onTrimmedOption(options.onTrimmed)
-  const onInvalid = onInvalidOption(options.onInvalid)
+  const onTrimmed = throwOrSkip('onTrimmed', options.onTrimmed)
+  const onInvalid = throwOrSkip('onInvalid', options.onInvalid)
   if (limit === 0) return []
   const params = { stream: name, after: from ?? 0, most: limit }
   let stored = await readOnce(runner, params, key)

@@ -1,3 +1,4 @@
+import { append } from '../../core/maps.ts'
 import type { NewJob } from '../../jobs/enqueue/new-job.ts'
 import { identityOf } from './call-identity.ts'
 import type { CallIdentity } from './call-identity.ts'
@@ -334,8 +335,5 @@ function groupByKind<C extends CallIdentity>(calls: readonly C[]): Map<string, C
 }
 
 function push<K, V>(map: Map<K, V[]>, key: K | undefined, value: V): void {
-  if (key === undefined) return
-  const values = map.get(key)
-  if (values === undefined) map.set(key, [value])
-  else values.push(value)
+  if (key !== undefined) append(map, key, value)
 }

@@ -1,3 +1,4 @@
+import { groupBy } from '../../core/maps.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import { dateFrom, instantText } from '../../core/time/instant-text.ts'
 import type { Runner } from '../../database/connections/executor.ts'
@@ -105,12 +106,7 @@ export function createWorkers({ runner, clock }: WorkersOptions): Workers {
         alive_after: instantText(now - WORKER_ALIVE_TTL_MS),
         now: instantText(now),
       })
-      const ofWorker = new Map<string, WorkerRow[]>()
-      for (const row of rows) {
-        const others = ofWorker.get(row.holder)
-        if (others === undefined) ofWorker.set(row.holder, [row])
-        else others.push(row)
-      }
+      const ofWorker = groupBy(rows, (row) => row.holder)
       return [...ofWorker.values()].flatMap(recordOf)
     },
   }

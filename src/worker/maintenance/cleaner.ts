@@ -83,6 +83,11 @@ export function createCleaner(options: CleanerOptions): Cleaner {
     return intervalMs
   })
   const trim = createJournalTrim(lane)
+  const prune = pruning((most) => lane.run(pruneJobs, { most }))
+  const pruneSteps = pruning((size) => lane.run(pruneTimeSeries, { max_rows: size }))
+  const pruneWindows = pruning((most) => lane.run(pruneThrottles, { most }))
+  const forgetDecisions = pruning((most) => lane.run(pruneDecisions, { most }))
+  const forgetLimits = pruning((most) => lane.run(pruneLimits, { most }))
   const pruneLocks: CleanupTask = (size) => deleteOldLocks(lane, size)
   const sumRollups: CleanupTask = (size) => addUpRollups(lane, safeClock, size)
   const pruneRollups: CleanupTask = (size) => deleteOldRollups(lane, safeClock, size)
@@ -171,11 +176,6 @@ export function createCleaner(options: CleanerOptions): Cleaner {
     return ended > 0 ? expired.length : 0
   }
 
-  async function prune(size: number): Promise<number> {
-    const [row] = await lane.run(pruneJobs, { most: size })
-    return row?.pruned ?? 0
-  }
-
   /** There is one sample in a pass, so this is never a full batch. */
   async function sample(): Promise<number> {
     await lane.run(sampleBacklog, { now: instantText(safeClock.now()) })
@@ -187,26 +187,6 @@ export function createCleaner(options: CleanerOptions): Cleaner {
     return (row?.summed ?? 0) * ROWS_PER_STEP
   }
 
-  async function pruneSteps(size: number): Promise<number> {
-    const [row] = await lane.run(pruneTimeSeries, { max_rows: size })
-    return row?.pruned ?? 0
-  }
-
-  async function pruneWindows(size: number): Promise<number> {
-    const [row] = await lane.run(pruneThrottles, { most: size })
-    return row?.pruned ?? 0
-  }
-
-  async function forgetDecisions(size: number): Promise<number> {
-    const [row] = await lane.run(pruneDecisions, { most: size })
-    return row?.pruned ?? 0
-  }
-
-  async function forgetLimits(size: number): Promise<number> {
-    const [row] = await lane.run(pruneLimits, { most: size })
-    return row?.pruned ?? 0
-  }
-
   return {
     run: loop.run,
     sweep,
@@ -215,6 +195,10 @@ export function createCleaner(options: CleanerOptions): Cleaner {
     expireBatch: () => expire(MAX_BATCH_SIZE),
     stop: loop.stop,
   }
+}
+
+function pruning(run: (size: number) => Promise<readonly { pruned: number }[]>): CleanupTask {
+  return async (size) => (await run(size))[0]?.pruned ?? 0
 }
 
 const LEFTOVER_BATCH_SIZE = 10_000

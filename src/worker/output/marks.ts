@@ -1,4 +1,4 @@
-import { decodeValue } from '../steps/step-values.ts'
+import { documentOf } from '../../jobs/inspect/records.ts'
 import type { OutputHistory } from './output-statements.ts'
 
 /**
@@ -82,7 +82,7 @@ type StoredStep = readonly [name: string, outcome: string, run: number]
 
 /** Decides which chunks of earlier runs stay: those whose work this run will not repeat. */
 export function planResume(history: OutputHistory, starting: StartingRun): ResumePlan {
-  const steps = decodeValue<readonly StoredStep[]>(history.steps ?? '[]')
+  const steps = documentOf<readonly StoredStep[]>(history.steps ?? '[]')
   const completedIn = new Map(
     steps.map(([name, outcome, run]) => [name, outcome === 'completed' && run]),
   )
@@ -102,7 +102,7 @@ export function planResume(history: OutputHistory, starting: StartingRun): Resum
     return Math.min(Math.max(kept, saved), stale === -1 ? Infinity : stale)
   }
 
-  const batches = decodeValue<readonly BatchMarks[]>(history.marks ?? '[]')
+  const batches = documentOf<readonly BatchMarks[]>(history.marks ?? '[]')
   const marks: Mark[] = []
   const replayed = [...readSegments(batches, history, starting.carry)].flatMap(
     ([segment, stored]) => {
@@ -123,7 +123,7 @@ export function planResume(history: OutputHistory, starting: StartingRun): Resum
 
 /** Discards what is left of the chunks of children that a manual retry has replaced. */
 export function resetsOfReplaced(history: OutputHistory): readonly Mark[] {
-  const batches = decodeValue<readonly BatchMarks[]>(history.marks ?? '[]')
+  const batches = documentOf<readonly BatchMarks[]>(history.marks ?? '[]')
   return [...readSegments(batches, history)]
     .filter(([, { run, end }]) => run === null && end > 0)
     .map(([segment]) => ({ type: 'reset', segment, count: 0 }))
@@ -134,11 +134,11 @@ function readSegments(
   history: OutputHistory,
   carry?: string,
 ): ReadonlyMap<string, StoredSegment> {
-  const paused = new Set(decodeValue<readonly (number | null)[]>(history.paused_runs ?? '[]'))
+  const paused = new Set(documentOf<readonly (number | null)[]>(history.paused_runs ?? '[]'))
   const segments = new Map<string, StoredSegment>()
   for (const [run, text] of batches) {
     const hasPaused = run !== null && paused.has(run)
-    for (const mark of decodeValue<readonly Mark[]>(text)) {
+    for (const mark of documentOf<readonly Mark[]>(text)) {
       if (mark.type === 'restart' && hasPaused) segments.clear()
       if (mark.type === 'bind-carry') bindToCarry(segments.values())
       if (mark.type === 'open' && mark.index === 0)

@@ -2,7 +2,7 @@ import { runDetached } from '../../core/async/run-detached.ts'
 import { afterRealTime } from '../../core/time/clock.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { isOutageOrClientError, withRetries } from '../../database/connections/with-retries.ts'
-import { waitRealTime } from '../real-time.ts'
+import { waitRealTime, waitWithTimeout } from '../real-time.ts'
 import type { StepOwner, StepStoreOptions } from '../steps/step-store.ts'
 import { createWarnings } from '../warnings.ts'
 import type { BatchParams, OutputBuffer } from './output-buffer.ts'
@@ -141,10 +141,7 @@ export function createOutputStore({
 
   /** Undefined: it takes too long. Behind a pooler, transactions that wait like this may have all connections. */
   function flushBriefly(buffer: OutputBuffer): Promise<boolean | undefined> {
-    return new Promise((resolve) => {
-      const cancel = afterRealTime(TRANSACTION_WAIT_MS, () => resolve(undefined))
-      void flush(buffer).then(resolve).then(cancel)
-    })
+    return waitWithTimeout(TRANSACTION_WAIT_MS, flush(buffer))
   }
 
   return {

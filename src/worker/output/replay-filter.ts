@@ -1,3 +1,4 @@
+import { groupBy } from '../../core/maps.ts'
 import type { ChunkIdentity, StoredChunk } from './marks.ts'
 
 export type EmittedChunk = Omit<ChunkIdentity, 'before'>
@@ -122,13 +123,6 @@ class ChunkIndex {
   }
 
   #groupByHash({ positions, start }: ChunkList): Map<string | undefined, number[]> {
-    const stacks = new Map<string | undefined, number[]>()
-    for (const position of positions.slice(start).toReversed()) {
-      const hash = this.#stored[position]?.hash
-      const stack = stacks.get(hash)
-      if (stack === undefined) stacks.set(hash, [position])
-      else stack.push(position)
-    }
-    return stacks
+    return groupBy(positions.slice(start).toReversed(), (position) => this.#stored[position]?.hash)
   }
 }

@@ -3,7 +3,7 @@ import type { Runner } from '../../database/connections/executor.ts'
 import { LOCK_NOT_AVAILABLE } from '../../database/drivers/errors/sqlstates.ts'
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
-import { DatabaseError } from '../../errors.ts'
+import { clientError } from '../../errors.ts'
 import { CHUNK_SIZE, idsText } from '../../jobs/change/bulk-chunks.ts'
 import { statesOfJobs } from '../../jobs/change/bulk-statements.ts'
 import { cancelJobs } from '../../jobs/change/cancel-statements.ts'
@@ -48,15 +48,11 @@ async function cancelChildren(
   const others = await runner.run(statesOfJobs, { ids: idsText(ids.filter((id) => !done.has(id))) })
   const locked = others.find(({ state }) => state === 'pending' || state === 'running')
   if (locked === undefined) return rows
-  throw new DatabaseError(
-    `the child job ${locked.id} is locked, so its parent cannot restart yet.`,
-    {
-      sqlstate: LOCK_NOT_AVAILABLE,
-      statement: cancelJobs.name,
-      retryable: true,
-      outcomeUnknown: false,
-    },
-  )
+  throw clientError(`the child job ${locked.id} is locked, so its parent cannot restart yet.`, {
+    sqlstate: LOCK_NOT_AVAILABLE,
+    statement: cancelJobs.name,
+    retryable: true,
+  })
 }
 
 // By primary key: ctid would miss a signal that wake_jobs updates at the same moment.

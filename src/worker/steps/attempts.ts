@@ -13,6 +13,7 @@ import {
 } from '../../errors.ts'
 import { DEFAULT_STEP_BACKOFF } from '../../jobs/define/step-options.ts'
 import type { AttemptSettings } from '../../jobs/define/step-options.ts'
+import { documentOf } from '../../jobs/inspect/records.ts'
 import { isFinal } from '../final-errors.ts'
 import { isInstance } from '../is-instance.ts'
 import { controlErrorOf, GiveUp, RateLimited, retryDelayOf } from '../settle/control-errors.ts'
@@ -24,7 +25,6 @@ import type { Backoff } from './backoffs.ts'
 import { withFailedAttempt } from './failed-attempts.ts'
 import type { Step } from './recorder.ts'
 import type { ReadStepRow, StepRow } from './step-statements.ts'
-import { decodeValue } from './step-values.ts'
 import type { WorkflowHost } from './workflow-host.ts'
 import type { Workflow } from './workflow.ts'
 
@@ -228,7 +228,7 @@ function afterFailure(
   const failures = (row.failures ?? 0) + 1
   const failure = { attempt: failures, run: host.run, error: recordError(error) }
   host.onStepFailure({ ...failure, step: row.name })
-  const wasInDoubt = decodeValue<StepErrorValue | undefined>(row.value)?.inDoubt === true
+  const wasInDoubt = documentOf<StepErrorValue | undefined>(row.value)?.inDoubt === true
   const delay = retryDelayOf(error, () => backoffOf(attempts, failures))
   return {
     ...withFailedAttempt(row, { ...failure, startedAt: row.started_at, finishedAt: now }),

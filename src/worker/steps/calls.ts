@@ -9,6 +9,7 @@ import { checkOnMismatch } from '../../jobs/define/call-options.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'
 import type { JobKind } from '../../jobs/define/kind.ts'
 import { STAMPED_OPTIONS } from '../../jobs/define/stamped-options.ts'
+import { documentOf } from '../../jobs/inspect/records.ts'
 import { enqueueError, isFinal } from '../final-errors.ts'
 import { CallCheck } from './call-check.ts'
 import { childChunks, createChildFactory, MAX_CHILDREN } from './child-jobs.ts'
@@ -20,7 +21,6 @@ import { CHILD_POLL_INTERVAL_MS } from './retry-children.ts'
 import { CallFailedError } from './step-errors.ts'
 import type { StepRef } from './step-log.ts'
 import type { StepRow } from './step-statements.ts'
-import { decodeValue } from './step-values.ts'
 import type { CallCounts } from './workflow-run.ts'
 import type { StepCall, Workflow } from './workflow.ts'
 
@@ -126,10 +126,10 @@ function createStepCall(
   return {
     ...ref,
     verify,
-    resultOf: ({ value }) => decodeValue(value),
-    errorOf: ({ value }) => new CallFailedError(kind.name, decodeValue(value)),
+    resultOf: ({ value }) => documentOf(value),
+    errorOf: ({ value }) => new CallFailedError(kind.name, documentOf(value)),
     isFailure: ({ value, children }) =>
-      ref.type === 'call-many' && decodeValue<CallCounts>(value).completed < (children ?? 0),
+      ref.type === 'call-many' && documentOf<CallCounts>(value).completed < (children ?? 0),
     async work(step, row, isNew) {
       if (!row.is_starting) return workflow.waits.open({ step, row }, false)
       const reuseChildren = await prepareReuse(workflow, row, check)

@@ -7,12 +7,12 @@ import { validate } from '../../core/schema.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'
 import { signalSchema } from '../../jobs/define/signals.ts'
+import { documentOf } from '../../jobs/inspect/records.ts'
 import { signalLabel } from '../../jobs/workflow/send-signal.ts'
 import { checkWaitDuration, tryRead } from './arguments.ts'
 import type { Outcome } from './recorder.ts'
 import { saveStart } from './sleeps-and-signals.ts'
 import { StepFailedError, withAdvice } from './step-errors.ts'
-import { decodeValue } from './step-values.ts'
 import type { StepCall, Workflow } from './workflow.ts'
 
 interface Received {
@@ -46,7 +46,7 @@ export function prepareReceive(
 
   async function parse({ value }: Outcome): Promise<Received | null> {
     if (value === null) return null
-    const { signal, data } = decodeValue<Received>(value)
+    const { signal, data } = documentOf<Received>(value)
     const schema = signalSchema(definition, signal)
     return { signal, data: await validate(schema, signalLabel(definition.name, signal), data) }
   }
@@ -75,7 +75,7 @@ export function prepareReceive(
     // A manual retry repeats a timeout, unless the handler continued past it.
     isFailure: ({ value }) => value === null,
     errorOf({ value }) {
-      const cause = decodeValue<RecordedError>(value)
+      const cause = documentOf<RecordedError>(value)
       return withAdvice(new StepFailedError(name, cause), DISCARD_SIGNAL)
     },
     async work(step, startRow, isNew) {

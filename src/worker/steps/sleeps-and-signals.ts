@@ -7,11 +7,11 @@ import { validate } from '../../core/schema.ts'
 import { InvalidOptionError, describeValue, WaitTimeoutError } from '../../errors.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'
 import { signalSchema } from '../../jobs/define/signals.ts'
+import { documentOf } from '../../jobs/inspect/records.ts'
 import { signalLabel } from '../../jobs/workflow/send-signal.ts'
 import { checkWaitDuration, tryRead } from './arguments.ts'
 import type { Outcome } from './recorder.ts'
 import type { StepRow } from './step-statements.ts'
-import { decodeValue } from './step-values.ts'
 import type { StepCall, Workflow } from './workflow.ts'
 
 // The end of a sleep or a timeout is recorded when it starts, so a release with another duration does
@@ -57,7 +57,7 @@ export function prepareWaitFor(
   function parse({ value }: Outcome): unknown {
     if (hasRoundedInteger(value ?? ''))
       warnOfRounding(host.services.warn, `the signal "${name}"`, { kind: kind.name, id: host.id })
-    return validate(schema, signalLabel(kind.name, name), decodeValue(value))
+    return validate(schema, signalLabel(kind.name, name), documentOf(value))
   }
 
   /** Data that this release rejects is not recorded, and the run fails. A later signal of the name can correct it. */

@@ -11,6 +11,7 @@ import { idsText } from '../../jobs/change/bulk-chunks.ts'
 import { bytesOf } from '../../jobs/enqueue/insert.ts'
 import { newJobRow } from '../../jobs/enqueue/new-job.ts'
 import type { NewJob } from '../../jobs/enqueue/new-job.ts'
+import { documentOf } from '../../jobs/inspect/records.ts'
 import type { CallIdentity } from '../follow-ups/call-identity.ts'
 import { readWrittenCalls } from '../follow-ups/saved-calls.ts'
 import { createTransientCheck } from '../settle/batch-settler.ts'
@@ -30,7 +31,6 @@ import type {
   StepRow,
   WrittenStep,
 } from './step-statements.ts'
-import { decodeValue } from './step-values.ts'
 import { millraceCommand } from '../../database/migrate/migration-command.ts'
 import type { Shared } from '../worker-context.ts'
 
@@ -250,7 +250,7 @@ export function createStepStore(options: StepStoreOptions): StepStore {
 export function storedLogOf(rows: readonly LogRow[]): StoredLog {
   return {
     rows: rows.filter((row) => row.name !== null),
-    lostRuns: decodeValue<readonly LostRun[]>(rows[0]?.lost_runs ?? '[]'),
+    lostRuns: documentOf<readonly LostRun[]>(rows[0]?.lost_runs ?? '[]'),
     hasFollowUps: rows[0]?.has_follow_ups === true,
   }
 }

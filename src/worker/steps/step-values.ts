@@ -6,6 +6,7 @@ import { encodeFor, isJsonOf, validate } from '../../core/schema.ts'
 import type { Schema } from '../../core/schema.ts'
 import { byteLength } from '../../core/text.ts'
 import { InvalidInputError, PayloadTooLargeError, describeValue } from '../../errors.ts'
+import { documentOf } from '../../jobs/inspect/records.ts'
 import { asFinal } from '../final-errors.ts'
 import type { StepRow } from './step-statements.ts'
 
@@ -50,7 +51,7 @@ export function encodeResult(
  */
 export async function parseResult({ name, value }: StepRow, schema: Schema): Promise<unknown> {
   try {
-    return await validate(schema, name, decodeValue(value))
+    return await validate(schema, name, documentOf(value))
   } catch (cause) {
     if (!(cause instanceof InvalidInputError)) throw cause
     const issues = cause.issues.map(({ path, message }) =>
@@ -61,12 +62,6 @@ export async function parseResult({ name, value }: StepRow, schema: Schema): Pro
       { cause },
     )
   }
-}
-
-/** A value of the log, of the type that its row says. */
-export function decodeValue<T = unknown>(text: string | null): T {
-  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- a run or a statement wrote this JSON
-  return (text === null ? undefined : decodeJson(text)) as T
 }
 
 /** Encodes the result of a step, or a chunk. */

@@ -1,5 +1,6 @@
 import { storedFields } from '../../../core/job-options.ts'
 import { MAX_COUNT } from '../../../core/limit-bounds.ts'
+import { append } from '../../../core/maps.ts'
 import type { StoredQueue } from '../../../core/stored-queue.ts'
 import type { Turns } from '../../../jobs/define/turns.ts'
 import type { ClaimedRow } from '../../claimed-row.ts'
@@ -104,11 +105,7 @@ function costsByGroup(
   isByCost: boolean,
 ): ReadonlyMap<StoredQueue, readonly number[]> {
   const costs = new Map<StoredQueue, number[]>()
-  for (const job of jobs) {
-    const own = costs.get(job.queue) ?? []
-    costs.set(job.queue, own)
-    own.push(isByCost ? costOf(job) : 1)
-  }
+  for (const job of jobs) append(costs, job.queue, isByCost ? costOf(job) : 1)
   return costs
 }
 

@@ -1,3 +1,4 @@
+import { sum } from '../../../core/numbers.ts'
 import type { StoredQueue } from '../../../core/stored-queue.ts'
 import type { Ledger } from './ledger.ts'
 
@@ -142,7 +143,7 @@ export function createTier({ ledger, isByCost, isWaiting }: TierOptions): Tier {
 
   /** Returns the virtual time at which the last of the jobs started. */
   function charge(name: StoredQueue, costs: readonly number[]): number {
-    const total = sumOf(costs)
+    const total = sum(costs)
     ledger.charge(name, total)
     const tag = ledger.tagOf(name)
     const member = members.get(name)
@@ -183,7 +184,7 @@ export function createTier({ ledger, isByCost, isWaiting }: TierOptions): Tier {
       const maxGroups = Math.min(size.limit, useful) + spareTurns
       const found = candidates(maxGroups + 1, filter)
       const shares = allocate(found, maxGroups, size)
-      const newCount = sumOf([...lines.values()].map(({ ofNew }) => ofNew.length))
+      const newCount = sum([...lines.values()].map(({ ofNew }) => ofNew.length))
       round.left = Math.min(round.left, newCount)
       if (round.left <= 0) round = { size: Math.max(1, newCount), left: newCount }
       return {
@@ -196,16 +197,12 @@ export function createTier({ ledger, isByCost, isWaiting }: TierOptions): Tier {
           areNewFirst = found[0]?.isNew !== true
           const starts = [...costs].map(([name, ofJobs]) => charge(name, ofJobs))
           const ofNew = found.flatMap(({ name, isNew }) => (isNew ? (costs.get(name) ?? []) : []))
-          advance(found, Math.min(...starts), sumOf(ofNew) / round.size)
+          advance(found, Math.min(...starts), sum(ofNew) / round.size)
           round.left -= ofNew.length
         },
       }
     },
   }
-}
-
-function sumOf(values: readonly number[]): number {
-  return values.reduce((sum, value) => sum + value, 0)
 }
 
 /** Where the member is, or belongs, by binary search. */

@@ -1,10 +1,10 @@
 import { inspect } from 'node:util'
-import { afterRealTime } from '../../../core/time/clock.ts'
 import { runDetached } from '../../../core/async/run-detached.ts'
 import { untilAborted } from '../../../core/async/wait.ts'
 import type { Runner } from '../../../database/connections/executor.ts'
 import { isOutage } from '../../../database/connections/with-retries.ts'
 import { appendLogs, MAX_LOG_LINES } from '../../../journal/log-statements.ts'
+import { waitWithTimeout } from '../../real-time.ts'
 import { noteText } from '../handler/public-types.ts'
 import type { Shared } from '../../worker-context.ts'
 
@@ -171,13 +171,6 @@ export function createLogWriter({ worker, clock, runner, onFailure }: LogWriterO
       if (cancelTimer !== undefined) await flush()
     },
   }
-}
-
-export function waitWithTimeout(timeoutMs: number, work: Promise<void>): Promise<void> {
-  return new Promise((resolve) => {
-    const cancel = afterRealTime(timeoutMs, resolve)
-    void work.then(cancel).then(resolve)
-  })
 }
 
 function sizeOf(lines: readonly WaitingLine[]): number {

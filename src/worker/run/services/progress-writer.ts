@@ -4,7 +4,7 @@ import type { Progress } from '../../../jobs/job.ts'
 import { saveProgress } from '../../lease/lease-statements.ts'
 import { saveLastProgress } from '../../output/output-statements.ts'
 import type { WorkerEnv } from '../../part.ts'
-import { waitWithTimeout } from './log-writer.ts'
+import { waitWithTimeout } from '../../real-time.ts'
 
 export type RunProgress = Progress & { readonly id: string; readonly run: number }
 
