@@ -1,10 +1,7 @@
 import { checkBoolean, checkOptions } from '../core/options.ts'
-import type { Clock } from '../core/time/clock.ts'
 import type { Documents } from '../core/json-text.ts'
 import type { JobEvents } from '../core/contracts/job-events.ts'
-import type { Warn } from '../core/warn.ts'
 import type { Runner } from '../database/connections/executor.ts'
-import type { Notifier } from '../database/notifier/notifier.ts'
 import { InvalidOptionError, UnknownJobError } from '../errors.ts'
 import { acknowledge } from './change/acknowledge.ts'
 import { applyOptions } from './change/apply-options.ts'
@@ -35,7 +32,7 @@ import { readStats } from './stats/stats.ts'
 import { listJobSignals } from './inspect/history/signals.ts'
 import { listJobSteps } from './inspect/history/steps.ts'
 import type { JobTexts } from './inspect/records.ts'
-import type { WaitOptions } from './inspect/wait/wait.ts'
+import type { EndWatcherOptions, WaitOptions } from './inspect/wait/wait.ts'
 import { createWaitForStep } from './inspect/wait/wait-for-step.ts'
 import type { StepErrorFactory } from './inspect/wait/wait-for-step.ts'
 import { warnAboutFilter } from './inspect/list/filter.ts'
@@ -50,22 +47,15 @@ import { createSharedController } from '../core/async/signals.ts'
 import { isId } from '../core/id.ts'
 import { getJob } from './inspect/inspect-statements.ts'
 import { storedKind } from './define/stored-kind.ts'
-import type { CommitBarrier } from '../database/citus/barrier.ts'
 
-export interface JobsOptions {
-  readonly runner: () => Runner
+export interface JobsOptions extends EndWatcherOptions {
   /** For reads that may take long. Short ones do not wait for them. */
   readonly longRunner: () => Runner
   /** For the frequent reads of `follow`. */
   readonly followRunner: () => Runner
-  readonly barrier: CommitBarrier
-  readonly clock: Clock
   /** How far the clock may be ahead, in milliseconds. */
   readonly aheadMs: () => number
   readonly events: JobEvents
-  readonly warn: Warn
-  readonly notifier: () => Notifier
-  readonly hintUntil: () => string
   readonly documents: Documents
   readonly maxPayload: number
   readonly sendSignal: Jobs['signal']

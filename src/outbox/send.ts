@@ -3,9 +3,9 @@ import type { Preparation } from '../jobs/enqueue/producer.ts'
 import type { JobTracing } from '../core/contracts/tracing.ts'
 import type { Warn } from '../core/warn.ts'
 import { createBatcher } from '../database/connections/batcher.ts'
-import type { Executor, Runner } from '../database/connections/executor.ts'
+import type { Runner } from '../database/connections/executor.ts'
 import { withRetries } from '../database/connections/with-retries.ts'
-import type { Enqueuer } from '../jobs/enqueue/enqueuer.ts'
+import type { Enqueuer, EnqueuerOptions } from '../jobs/enqueue/enqueuer.ts'
 import { bytesOf } from '../jobs/enqueue/insert.ts'
 import { writeTraced } from '../jobs/enqueue/traced-writes.ts'
 import { isKeyed, messageRows, prepareMessage } from './message.ts'
@@ -33,12 +33,9 @@ export interface Sender {
 
 export type WithRunner = <R>(work: (runner: Runner) => Promise<R>) => Promise<R>
 
-export interface SenderOptions extends Preparation {
-  readonly executor: Executor
+export interface SenderOptions extends Preparation, Omit<EnqueuerOptions, 'queues'> {
   readonly enqueuer: Enqueuer
   readonly warn: Warn
-  readonly maxPayload: number
-  readonly hintUntil: () => string
   readonly tracing: JobTracing | undefined
 }
 

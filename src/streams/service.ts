@@ -4,7 +4,6 @@ import type { EventProducer, StreamDefinition } from '../core/contracts/event-pr
 import type { Documents } from '../core/json-text.ts'
 import { pauseBriefly, rejectClosed, throwClosed } from '../core/async/closed.ts'
 import { notice } from '../core/contracts/telemetry.ts'
-import type { Executor } from '../database/connections/executor.ts'
 import type { Notifier } from '../database/notifier/notifier.ts'
 import { InvalidOptionError } from '../errors.ts'
 import { createStreamWakeups } from './consume/stream-wakeups.ts'
@@ -14,7 +13,7 @@ import type { ConsumerReaderParts } from './consume/consumer-reader.ts'
 import { consumeSetup, subscribeSetup } from './options.ts'
 import type { ConsumeOptions, SubscribeOptions } from './options.ts'
 import { createPublisher } from './publish/publish.ts'
-import type { WithRunner } from './publish/publish.ts'
+import type { PublisherOptions, WithRunner } from './publish/publish.ts'
 import { createSequencers } from './publish/sequence.ts'
 import { createStreams } from './inspect/streams.ts'
 import type { Streams } from './inspect/streams.ts'
@@ -51,13 +50,9 @@ export interface StreamService {
   close(): Promise<void>
 }
 
-export interface StreamServiceOptions {
-  readonly executor: Executor
+export interface StreamServiceOptions extends PublisherOptions {
   readonly notifier: () => Notifier
-  readonly maxPayload: number
   readonly documents: Documents
-  /** Whether to send notifications. */
-  readonly isAnnounced: boolean
   /** Creates a unique name for a reader: `host:pid:random`. */
   readonly newHolder: () => string
   /**

@@ -71,19 +71,15 @@ export interface WorkerOptions {
 export type WorkerChanges = Pick<WorkerOptions, 'concurrency' | 'queues'>
 
 /** The checked options, with defaults filled in, and the handlers. */
-export interface WorkerSetup {
+export interface WorkerSetup extends Pick<
+  CheckedWorkerOptions,
+  'concurrency' | 'ratio' | 'failures' | 'ahead' | 'abort'
+> {
   readonly kinds: ReadonlyMap<string, HandledKind>
   /** Names and patterns, as the caller wrote them. */
   readonly queues: readonly string[]
   readonly served: ServedQueues
   readonly queueCaps: QueueCaps
-  readonly concurrency: number
-  /** One slot in this many is for a lower priority; null: never. */
-  readonly ratio: number | null
-  /** Null: the limit of each job. */
-  readonly failures: number | null
-  readonly ahead: number
-  readonly abort: AbortMode
   readonly pollMs: number
   /** The poll interval while no notifications arrive. */
   readonly fallbackPollMs: number
@@ -96,7 +92,9 @@ export interface CheckedWorkerOptions {
   /** By name or pattern, as the caller wrote it. */
   readonly queueCaps: ReadonlyMap<string, number>
   readonly concurrency: number
+  /** One slot in this many is for a lower priority; null: never. */
   readonly ratio: number | null
+  /** Null: the limit of each job. */
   readonly failures: number | null
   readonly ahead: number
   readonly abort: AbortMode

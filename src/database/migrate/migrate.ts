@@ -328,11 +328,8 @@ function findUnrecorded(
   return released.filter(({ id }) => id <= (version ?? 0))
 }
 
-interface SchemaState {
+interface SchemaState extends Pick<LiveCatalogue, 'hasCitus' | 'hasSchema' | 'hasHistory'> {
   readonly encoding: DatabaseProblem | undefined
-  readonly hasCitus: boolean
-  readonly hasSchema: boolean
-  readonly hasHistory: boolean
   readonly applied: readonly AppliedMigration[]
 }
 

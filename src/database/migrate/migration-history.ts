@@ -35,11 +35,7 @@ export type ProblemCode =
   | 'unreadable'
 
 /** One row of the history. */
-export interface AppliedMigration {
-  readonly id: number
-  readonly name: string
-  readonly checksum: string
-  readonly compatibleFrom: number
+export interface AppliedMigration extends Omit<Migration, 'sql'> {
   /** Milliseconds since the Unix epoch. */
   readonly appliedAt: number
   readonly release: string | null

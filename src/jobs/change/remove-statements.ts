@@ -4,15 +4,12 @@ import { ERASED_CONTENT, marksInParents } from '../output/erase-statements.ts'
 import { BLOCKS_CHILDREN, DEPENDENT_ROWS, idColumns, removedWith } from '../retention-statements.ts'
 import { hasOpenChild } from '../workflow/open-children.ts'
 import { isLive } from '../workflow/signal-statements.ts'
+import type { ChangeParams } from './cancel-statements.ts'
 
-export type RemoveParams = {
-  readonly ids: string
-  readonly states: string
+export type RemoveParams = ChangeParams & {
   /** The row of `decisions` that an earlier chunk of this call has written. */
   readonly decision: string | null
   readonly name: string
-  readonly by: string | null
-  readonly why: string | null
 }
 
 export interface RemovedRow {

@@ -3,10 +3,9 @@ import { isReadyRowOf, statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { hintsOf } from '../enqueue/enqueue-statements.ts'
 import { sqlQueueOf, sqlWithQueue } from '../../core/stored-queue.ts'
+import type { ChangeParams } from './cancel-statements.ts'
 
-export type RescheduleParams = {
-  readonly ids: string
-  readonly states: string
+export type RescheduleParams = ChangeParams & {
   /** The new time, or the delay from now; both null: unchanged. A time in the past means now. */
   readonly due_at: string | null
   readonly delay_ms: number | null
@@ -14,8 +13,6 @@ export type RescheduleParams = {
   readonly priority: number | null
   /** Null: unchanged. A job keeps its group. */
   readonly queue: string | null
-  readonly by: string | null
-  readonly why: string | null
   readonly hint_until: string
 }
 

@@ -263,16 +263,10 @@ where id = any ($ids::text::text[])
   and created_at = $asked_at::text::timestamptz`,
 )
 
-export type StartingParams = {
+export type StartingParams = Omit<CommonParams, 'due_at' | 'expires_at' | 'hint'> & {
   readonly id: string
-  readonly kind: string
-  readonly queue: StoredQueue
   readonly payload: string
-  readonly priority: number
-  readonly options: string | null
-  readonly lease_ms: number
   readonly worker: string
-  readonly now: string
 }
 
 // For a single job that starts at once.

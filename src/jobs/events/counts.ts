@@ -1,5 +1,6 @@
 import { FINE_BUCKET_COUNT, fineBucketOf, packHistogram } from '../../core/time/duration-buckets.ts'
 import type { EventJob, JobEventName } from '../../core/contracts/job-events.ts'
+import type { TotalsRow } from '../stats/rates-statements.ts'
 
 /**
  * What was counted for one queue and kind: numbers in one array, so that an addition allocates nothing.
@@ -62,18 +63,9 @@ function add(counts: Counts, index: number, value: number): void {
 }
 
 /** What one client has counted for a queue and kind, as a row of `rollups`. */
-export interface RollupRow {
-  readonly queue: string
-  readonly kind: string
-  readonly enqueued: number
-  readonly completed: number
-  readonly failed: number
-  readonly dead: number
-  readonly lost: number
+export interface RollupRow extends Omit<TotalsRow, 'run_times' | 'waits'> {
   /** Added to `totals` directly. */
   readonly step_failures: number
-  readonly run_ms: number
-  readonly wait_ms: number
   /** Omitted if nothing was measured. */
   readonly run_times?: readonly number[] | undefined
   readonly waits?: readonly number[] | undefined

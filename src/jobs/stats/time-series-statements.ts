@@ -4,6 +4,7 @@ import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { fineSum, histogramSum } from '../events/rollup-statements.ts'
 import { KNOWN_QUEUES } from '../inspect/group-statements.ts'
+import type { RatesParams } from './rates-statements.ts'
 import { exceeded, walked } from './stats-statements.ts'
 
 // 90 days of rollups have 2 160 rows for each queue and kind, too many to read for each chart. So workers store the sums of
@@ -181,10 +182,7 @@ export interface TimeStepRow {
   readonly has_more_due: boolean
 }
 
-export type TimeSeriesParams = {
-  readonly from: string
-  readonly every_ms: number
-  readonly last_step: number
+export type TimeSeriesParams = RatesParams & {
   /** Empty: all. */
   readonly queue: string
   readonly kind: string

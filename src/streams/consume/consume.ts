@@ -3,15 +3,12 @@ import { inTransaction } from '../../core/run-scope.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { forever, isOutage, withRetries } from '../../database/connections/with-retries.ts'
 import { DatabaseError, InvalidOptionError, LeaseLostError } from '../../errors.ts'
+import type { ReaderSetup } from '../options.ts'
 import { moveConsumer } from './consumer-statements.ts'
 import type { ConsumerKey, MoveParams } from './consumer-statements.ts'
 import type { StreamEvent } from '../event.ts'
 import { openConsumerReader, readOrSkip } from './consumer-reader.ts'
-import type {
-  ConsumerReader,
-  ConsumerReaderOptions,
-  ConsumerReaderParts,
-} from './consumer-reader.ts'
+import type { ConsumerReader, ConsumerReaderParts } from './consumer-reader.ts'
 import { InvalidEventError } from '../stream-errors.ts'
 import { disconnectedError, translateError } from '../../database/drivers/errors/translate-error.ts'
 import { isPrismaUnavailable } from '../../database/drivers/libraries/prisma.ts'
@@ -26,7 +23,7 @@ import { property } from '../../database/drivers/property.ts'
  * another process has taken over, and everything is rolled back. If the response to the commit is
  * lost, the saved offset tells whether it took effect.
  */
-export interface ConsumeSetup extends ConsumerReaderOptions {
+export interface ConsumeSetup extends ReaderSetup {
   readonly limit: number
   readonly signal: AbortSignal
   /**

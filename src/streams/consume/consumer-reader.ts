@@ -1,7 +1,7 @@
 import { anySignal } from '../../core/async/signals.ts'
-import type { StreamDefinition } from '../../core/contracts/event-producer.ts'
 import type { Executor } from '../../database/connections/executor.ts'
 import { forever, isOutage, withRetries } from '../../database/connections/with-retries.ts'
+import type { ReaderSetup } from '../options.ts'
 import type { StreamWakeups } from './stream-wakeups.ts'
 import { takeWhenFree } from './consumer-lease.ts'
 import type { ConsumerLease } from './consumer-lease.ts'
@@ -10,7 +10,6 @@ import type { StreamEvent } from '../event.ts'
 import { createFeed } from './feed.ts'
 import type { Feed } from './feed.ts'
 import { gapBefore, positionOf } from './position.ts'
-import type { From } from './position.ts'
 import type { StoredEvent } from '../inspect/read-statements.ts'
 import type { Sequencers } from '../publish/sequence.ts'
 import { EventsTrimmedError, InvalidEventError } from '../stream-errors.ts'
@@ -34,15 +33,6 @@ export interface ConsumerReader {
   close(): Promise<void>
 }
 
-export interface ConsumerReaderOptions {
-  readonly stream: StreamDefinition
-  readonly as: string
-  readonly from: From
-  readonly leaseMs: number
-  readonly onTrimmed: 'throw' | 'skip'
-  readonly onInvalid: 'throw' | 'skip'
-}
-
 /** What all readers of one client share. */
 export interface ConsumerReaderParts {
   readonly executor: Executor
@@ -56,7 +46,7 @@ export interface ConsumerReaderParts {
 
 /** Waits until the consumer's name is free. Returns null if the signal aborts before that. */
 export async function openConsumerReader(
-  options: ConsumerReaderOptions,
+  options: ReaderSetup,
   parts: ConsumerReaderParts,
   signal: AbortSignal,
 ): Promise<ConsumerReader | null> {
@@ -134,7 +124,7 @@ async function startPosition(
 
 interface ReaderState {
   readonly lease: ConsumerLease
-  readonly options: ConsumerReaderOptions
+  readonly options: ReaderSetup
   readonly events: Feed
   readonly position: number | null
   readonly signal: Disposable
@@ -181,7 +171,7 @@ function createReader({
  * otherwise rejects with `InvalidEventError`.
  */
 export async function readOrSkip(
-  { stream, onInvalid }: Pick<ConsumerReaderOptions, 'stream' | 'onInvalid'>,
+  { stream, onInvalid }: Pick<ReaderSetup, 'stream' | 'onInvalid'>,
   stored: StoredEvent,
 ): Promise<StreamEvent | null> {
   try {

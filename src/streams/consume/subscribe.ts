@@ -1,13 +1,10 @@
 import { pauseBriefly } from '../../core/async/closed.ts'
+import type { ReaderSetup } from '../options.ts'
 import { createBatchSize } from './batch-size.ts'
 import { readEvent } from '../event.ts'
 import type { StreamEvent } from '../event.ts'
 import { openConsumerReader, readOrSkip } from './consumer-reader.ts'
-import type {
-  ConsumerReader,
-  ConsumerReaderOptions,
-  ConsumerReaderParts,
-} from './consumer-reader.ts'
+import type { ConsumerReader, ConsumerReaderParts } from './consumer-reader.ts'
 import type { StoredEvent } from '../inspect/read-statements.ts'
 import { isOutage } from '../../database/connections/with-retries.ts'
 
@@ -28,14 +25,10 @@ export interface Subscription<Data> extends AsyncIterable<StreamEvent<Data>>, As
   close(): Promise<void>
 }
 
-export interface SubscriptionSetup extends ConsumerReaderOptions {
-  readonly signal: AbortSignal | undefined
-}
-
 const MAX_BATCH_SIZE = 1_000
 
 export function createSubscription(
-  setup: SubscriptionSetup,
+  setup: ReaderSetup,
   parts: ConsumerReaderParts,
   onClosed: () => void,
 ): Subscription<unknown> {
@@ -45,7 +38,7 @@ export function createSubscription(
 type Step = IteratorResult<StreamEvent, undefined>
 
 class OpenSubscription implements Subscription<unknown>, AsyncIterator<StreamEvent, undefined> {
-  readonly #setup: SubscriptionSetup
+  readonly #setup: ReaderSetup
   readonly #parts: ConsumerReaderParts
   readonly #onClosed: () => void
   readonly #stop = new AbortController()
@@ -64,7 +57,7 @@ class OpenSubscription implements Subscription<unknown>, AsyncIterator<StreamEve
   #closing: Promise<void> | undefined
   readonly #removeListener: () => void
 
-  constructor(setup: SubscriptionSetup, parts: ConsumerReaderParts, onClosed: () => void) {
+  constructor(setup: ReaderSetup, parts: ConsumerReaderParts, onClosed: () => void) {
     this.#setup = setup
     this.#parts = parts
     this.#onClosed = onClosed
@@ -218,10 +211,7 @@ class OpenSubscription implements Subscription<unknown>, AsyncIterator<StreamEve
  * Undefined if the schema is asynchronous, or does not accept the event. `readOrSkip` then parses
  * it again.
  */
-function tryReadSync(
-  stream: SubscriptionSetup['stream'],
-  stored: StoredEvent,
-): StreamEvent | undefined {
+function tryReadSync(stream: ReaderSetup['stream'], stored: StoredEvent): StreamEvent | undefined {
   try {
     const event = readEvent(stream, stored)
     if (!(event instanceof Promise)) return event

@@ -5,19 +5,18 @@ import { checkKey, checkName } from '../../core/names.ts'
 import type { PendingWork } from '../../core/async/pending-work.ts'
 import { checkOptions } from '../../core/options.ts'
 import { confirmedTime } from '../../core/time/clock-jumps.ts'
-import type { Executor, Runner } from '../../database/connections/executor.ts'
+import type { Runner } from '../../database/connections/executor.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { deleteConsumer, listConsumers, listStreams } from './admin-statements.ts'
-import type { StreamWakeups } from '../consume/stream-wakeups.ts'
 import type { StreamEvent } from '../event.ts'
 import { readStream } from './read.ts'
 import type { ReadOptions } from './read.ts'
 import { createSaveRunner, checkOffset, saveForward } from '../consume/save-offset.ts'
-import type { Sequencers } from '../publish/sequence.ts'
 import { sourceOf } from '../stream.ts'
 import { trimStream } from './trim.ts'
 import type { Trimmed, TrimOptions } from './trim.ts'
 import { waitForOffset } from './wait-offset.ts'
+import type { WaitOffsetParts } from './wait-offset.ts'
 
 /** A stream, as listed by `mill.streams.list`. */
 export interface StreamRecord {
@@ -104,12 +103,8 @@ export interface Streams {
   list(): Promise<readonly StreamRecord[]>
 }
 
-export interface StreamsOptions {
-  readonly executor: Executor
+export interface StreamsOptions extends WaitOffsetParts {
   readonly documents: Documents
-  readonly sequencers: Sequencers
-  readonly streamWakeups: StreamWakeups
-  readonly closed: AbortSignal
   /** Adds work that a closing client waits for. */
   readonly track: PendingWork['track']
 }

@@ -1,16 +1,11 @@
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
-
-type OfRun = {
-  readonly id: string
-  readonly run: number
-  readonly worker: string
-}
+import type { LeaseParams } from '../transaction/transaction-statements.ts'
 
 // Only before the lease has ended, even if no worker has taken the job. Running it twice does no
 // harm: the end never moves back. A locked lease is skipped.
 export const extendLease: Statement<
-  OfRun & { readonly extend_ms: number },
+  LeaseParams & { readonly extend_ms: number },
   { lease_ends_at: number }
 > = statement(
   'extend_lease',
@@ -26,7 +21,7 @@ returning (extract(epoch from lease_ends_at) * 1000)::float8 as lease_ends_at`,
 
 // For `strict`: locks the lease if it has not ended, for the settlement that follows in the
 // transaction. Renewals and cancels pass this lock; workers that would take the job skip it.
-export const lockLivingLease: Statement<OfRun, { locked: number }> = statement(
+export const lockLivingLease: Statement<LeaseParams, { locked: number }> = statement(
   'lock_living_lease',
   `
 select 1 as locked

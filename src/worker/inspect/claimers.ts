@@ -133,11 +133,7 @@ interface KnownWorker extends ServedJobs {
   capacityFor(queue: string, kind: string): Capacity
 }
 
-interface Capacity {
-  readonly slots: number
-  readonly busy: number
-  readonly holders: readonly RunningRow[]
-}
+type Capacity = Pick<Claims, 'slots' | 'busy' | 'holders'>
 
 function readWorker(row: ReportRow, running: readonly RunningRow[]): KnownWorker {
   const queues = parseLimits(row.queues)

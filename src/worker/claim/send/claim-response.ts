@@ -16,13 +16,7 @@ import type { StoredQueue } from '../../../core/stored-queue.ts'
  *
  * The defaults are those of the last job claimed. If they are wrong, the response is only longer.
  */
-export interface ClaimDefaults {
-  readonly kind: string
-  readonly queue: StoredQueue
-  readonly priority: number
-  readonly lease_ms: number
-  readonly options: string | null
-}
+export type ClaimDefaults = Pick<ClaimedRow, 'kind' | 'queue' | 'priority' | 'lease_ms' | 'options'>
 
 const INITIAL_PRIORITY = 5
 const INITIAL_LEASE_MS = 60_000
