@@ -50,7 +50,8 @@ export function decisionOptions(
   return checkOptions(call, isCallback ? {} : options, ['by', 'why', ...more])
 }
 
-export function readDecision({ by, why }: RawOptions): DecisionParams {
+/** Who makes a change, and why. Null if the caller did not specify it. Throws `InvalidOptionError`. */
+export function readDecision({ by, why }: { by?: unknown; why?: unknown }): DecisionParams {
   return { by: decisionText('by', by), why: decisionText('why', why) }
 }
 

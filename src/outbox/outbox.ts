@@ -1,6 +1,7 @@
 import { shareWithAllCopies } from '../core/copies.ts'
 import type { OutboxDefinition } from '../core/contracts/message-producer.ts'
 import { checkName } from '../core/names.ts'
+import { isFunction } from '../core/objects.ts'
 import { checkOptions } from '../core/options.ts'
 import { checkSchema } from '../core/schema.ts'
 import type { MustStoreJson, Schema, SchemaIn, SchemaOut, SchemaStored } from '../core/schema.ts'
@@ -158,16 +159,12 @@ function sourceFrom(name: string, options: object): OutboxSource {
 type KeyFunction = (message: unknown) => string | undefined
 
 function checkKeyFunction(key: unknown): KeyFunction | undefined {
-  if (key === undefined || isKeyFunction(key)) return key
+  if (key === undefined || isFunction<KeyFunction>(key)) return key
   throw new InvalidOptionError(
     'key',
     key,
     'expected a function of the message that returns a string, or undefined for no key.',
   )
-}
-
-function isKeyFunction(key: unknown): key is KeyFunction {
-  return typeof key === 'function'
 }
 
 function checkOnDead(onDead: unknown): boolean {

@@ -3,7 +3,7 @@ import type { Clock } from '../core/time/clock.ts'
 import type { Lane, Runner } from '../database/connections/executor.ts'
 import type { WakeHint } from '../database/notifier/hint.ts'
 import type { SelfWake } from '../database/notifier/self-wake.ts'
-import { decodeJson } from '../core/json.ts'
+import { documentOf } from '../jobs/inspect/records.ts'
 import { pruneMessages } from './outbox-admin-statements.ts'
 import { endedHeads, MAX_KEYS, takeTurns } from './turn-statements.ts'
 import type { EndedHeadsRow, TurnRow } from './turn-statements.ts'
@@ -95,7 +95,7 @@ export function createOutboxTurns(options: TurnsOptions): OutboxTurns {
    */
   async function findEndedHeads(): Promise<EndedHeadsRow | undefined> {
     const scan = await endedHeadScan.next()
-    markFree(keysOf(scan))
+    markFree(documentOf<readonly Key[]>(scan?.keys ?? '[]'))
     if (clock.elapsed() >= nextCleanAt) {
       await lineCleaner.next()
       nextCleanAt = clock.elapsed() + CLEANUP_INTERVAL_MS
@@ -195,13 +195,6 @@ function createEndedHeadScan(lane: Lane): { next(): Promise<EndedHeadsRow | unde
       return row
     },
   }
-}
-
-/** The only cast: the statement builds this JSON. */
-function keysOf(row: EndedHeadsRow | undefined): readonly Key[] {
-  if (row === undefined || row.keys === null) return []
-  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the only cast
-  return decodeJson(row.keys) as readonly Key[]
 }
 
 /**

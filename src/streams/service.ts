@@ -4,6 +4,7 @@ import type { EventProducer, StreamDefinition } from '../core/contracts/event-pr
 import type { Documents } from '../core/json-text.ts'
 import { pauseBriefly, rejectClosed, throwClosed } from '../core/async/closed.ts'
 import { notice } from '../core/contracts/telemetry.ts'
+import { isFunction } from '../core/objects.ts'
 import type { Notifier } from '../database/notifier/notifier.ts'
 import { InvalidOptionError } from '../errors.ts'
 import { createStreamWakeups } from './consume/stream-wakeups.ts'
@@ -92,7 +93,8 @@ export function createStreamService(options: StreamServiceOptions): StreamServic
     ...[stream, readerOptions, fn]: Parameters<StreamService['consume']>
   ): Promise<void> {
     const setup = consumeSetup(stream, readerOptions)
-    if (!isConsume(fn)) throw new InvalidOptionError('fn', fn, 'pass a function of (events, tx).')
+    if (!isFunction<Consume>(fn))
+      throw new InvalidOptionError('fn', fn, 'pass a function of (events, tx).')
     if (closed.signal.aborted) return rejectClosed()
     const { signal } = setup
     if (signal?.aborted === true) await pauseBriefly()
@@ -134,8 +136,4 @@ export function createStreamService(options: StreamServiceOptions): StreamServic
       await options.transactions.close()
     },
   }
-}
-
-function isConsume(fn: unknown): fn is Consume {
-  return typeof fn === 'function'
 }

@@ -1,5 +1,6 @@
 import { storedOption } from '../core/job-options.ts'
 import type { MessageOf, OutboxDefinition } from '../core/contracts/message-producer.ts'
+import { isFunction } from '../core/objects.ts'
 import { InvalidOptionError } from '../errors.ts'
 import type { JobKind } from '../jobs/define/kind.ts'
 import { outboxSource } from '../outbox/outbox.ts'
@@ -48,7 +49,7 @@ export interface Delivering {
 
 export function createDelivery(outbox: OutboxDefinition, deliver: unknown): Delivering {
   const { kind } = outboxSource(outbox)
-  if (!isDeliver(deliver)) {
+  if (!isFunction(deliver)) {
     throw new InvalidOptionError('deliver', deliver, `pass a function for outbox "${kind.name}"`)
   }
   return {
@@ -57,12 +58,6 @@ export function createDelivery(outbox: OutboxDefinition, deliver: unknown): Deli
       await deliver(message, deliveryOf(run))
     },
   }
-}
-
-type AnyDeliver = (message: unknown, delivery: Delivery) => unknown
-
-function isDeliver(deliver: unknown): deliver is AnyDeliver {
-  return typeof deliver === 'function'
 }
 
 function deliveryOf(run: Run): Delivery {

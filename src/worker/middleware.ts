@@ -1,3 +1,4 @@
+import { isFunction } from '../core/objects.ts'
 import { InvalidOptionError } from '../errors.ts'
 import { isInstance } from './is-instance.ts'
 import { pausedValue } from './run/handler/public-types.ts'
@@ -44,16 +45,12 @@ export interface Chain {
 /** Checks the option `middleware`, and copies the array. Throws `InvalidOptionError`. */
 export function checkMiddleware(value: unknown = []): readonly Middleware[] {
   const list: readonly unknown[] | undefined = Array.isArray(value) ? [...value] : undefined
-  if (list?.every(isMiddleware)) return list
+  if (list?.every(isFunction<Middleware>)) return list
   throw new InvalidOptionError(
     'middleware',
     value,
     'pass an array of functions, such as [({ input, run }, next) => next()]',
   )
-}
-
-function isMiddleware(value: unknown): value is Middleware {
-  return typeof value === 'function'
 }
 
 type Layer = (context: MiddlewareContext) => Promise<unknown>

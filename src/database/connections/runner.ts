@@ -44,7 +44,7 @@ export function runnerOn(queryable: Queryable, lane: string, options: RunnerOpti
  * The only cast of rows. The statement's type says what its columns are, and a test checks every
  * statement's columns against a database.
  */
-function rowsOf<Result>(rows: readonly Row[]): readonly Result[] {
+export function rowsOf<Result>(rows: readonly Row[]): readonly Result[] {
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the only cast
   return rows as readonly unknown[] as readonly Result[]
 }

@@ -55,7 +55,9 @@ export async function withMigrationLock<T>(
   try {
     return await session.transaction(async (transaction) => {
       await limitWaits(transaction, namespace, 0)
-      await transaction.query(bind(lockMigrations, { key: lockKey(namespace) }, namespace))
+      await transaction.query(
+        bind(lockMigrations, { key: lockKey('migrations', namespace) }, namespace),
+      )
       await limitWaits(transaction, namespace, MIN_LOCK_TIMEOUT_MS)
       await transaction.execute('savepoint step')
       return retry({ transaction, namespace, clock }, work, options)
@@ -219,9 +221,9 @@ function nowOf(clock: DatabaseClock): string {
   return new Date(clock.now()).toISOString()
 }
 
-// One number for schema and prefix. Neither can contain NUL, so it separates them.
-function lockKey({ schema, prefix }: Namespace): string {
-  const digest = createHash('sha256').update(`migrations\0${schema}\0${prefix}`).digest()
+// One number for each purpose, schema and prefix. None can contain NUL, so it separates them.
+export function lockKey(purpose: 'migrations' | 'indexes', { schema, prefix }: Namespace): string {
+  const digest = createHash('sha256').update(`${purpose}\0${schema}\0${prefix}`).digest()
   return digest.readBigInt64BE().toString()
 }
 

@@ -1,3 +1,4 @@
+import { rowsOf } from '../connections/runner.ts'
 import type { Queryable, TransactionSession } from '../database.ts'
 import type { Namespace } from '../namespace.ts'
 import { bind } from '../statement.ts'
@@ -29,7 +30,7 @@ export async function findBlockers(
   // The server caches pg_stat_activity until the transaction ends.
   await transaction.execute('select pg_stat_clear_snapshot()')
   const params = { now, schema, prefix, name: lock?.name ?? null, compatible }
-  return blockersOf(await transaction.query(bind(lockHolders, params, namespace)))
+  return rowsOf(await transaction.query(bind(lockHolders, params, namespace)))
 }
 
 export async function findSnapshots(
@@ -37,7 +38,7 @@ export async function findSnapshots(
   namespace: Namespace,
   now: string,
 ): Promise<readonly BlockerRow[]> {
-  return blockersOf(await queryable.query(bind(snapshotHolders, { now }, namespace)))
+  return rowsOf(await queryable.query(bind(snapshotHolders, { now }, namespace)))
 }
 
 /** Other roles cannot see its `backend_type`, but they can see that it has no user. */
@@ -67,9 +68,4 @@ function blockerText(blocker: BlockerRow): string {
     ageMs === null ? null : `open for ${Math.max(0, Math.round(ageMs / 1_000))} s`,
   ]
   return `pid ${pid} (${facts.filter((fact) => fact !== null).join(', ')})`
-}
-
-function blockersOf(rows: readonly unknown[]): readonly BlockerRow[] {
-  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the tests check the columns of each statement
-  return rows as readonly BlockerRow[]
 }

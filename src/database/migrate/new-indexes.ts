@@ -1,8 +1,8 @@
-import { createHash } from 'node:crypto'
 import { DatabaseError, MigrationError } from '../../errors.ts'
 import type { Session, TransactionSession } from '../database.ts'
 import { currentTimestamp } from '../connections/clock-sample.ts'
 import type { WaitOptions } from './migration-lock.ts'
+import { lockKey } from './migration-lock.ts'
 import type { NewIndex } from './migration-plan.ts'
 import { blockersText, findSnapshots, pidsOf } from './migration-wait.ts'
 import { indexStates, lockIndexes, unlockIndexes } from './migration-statements.ts'
@@ -35,7 +35,8 @@ export async function indexesToBuild(
   // Dropping an invalid index in the migration would block readers too, whatever the size of the table.
   const missing = states.filter((state) => (state.is_large || state.is_there) && !state.is_valid)
   if (missing.length === 0) return []
-  const key = buildingKey(namespace)
+  // Another number than the lock that the processes take turns with.
+  const key = lockKey('indexes', namespace)
   const [row] = await transaction.query(bind(lockIndexes, { key }, namespace))
   return row?.['is_locked'] === true ? missing : null
 }
@@ -76,7 +77,7 @@ export async function buildIndexes(
     throw new MigrationError(migration, why, { cause: error })
   } finally {
     if (!session.isLost)
-      await session.query(bind(unlockIndexes, { key: buildingKey(namespace) }, namespace))
+      await session.query(bind(unlockIndexes, { key: lockKey('indexes', namespace) }, namespace))
   }
 }
 
@@ -117,10 +118,4 @@ async function statesOf(
       is_large: row?.['is_large'] === true,
     }
   })
-}
-
-// Another number than the lock that the processes take turns with.
-function buildingKey({ schema, prefix }: Namespace): string {
-  const digest = createHash('sha256').update(`indexes\0${schema}\0${prefix}`).digest()
-  return digest.readBigInt64BE().toString()
 }

@@ -1,5 +1,6 @@
 import { memberOf } from '../../core/contracts/command-target.ts'
 import { checkOptions } from '../../core/options.ts'
+import { STATEMENT_TIMEOUT_MS } from '../start.ts'
 import { inspectDatabase } from './check.ts'
 import type { Inspection } from './check.ts'
 import { createEngine } from '../connect.ts'
@@ -117,8 +118,6 @@ export async function verify(
     describable: describable.filter(({ name }) => name !== 'lagging_sequences'),
   })
 }
-
-const STATEMENT_TIMEOUT_MS = 30_000
 
 async function verifyOn(
   session: Session,

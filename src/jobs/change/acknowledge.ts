@@ -1,11 +1,12 @@
 import { checkOptions } from '../../core/options.ts'
 import { instantText } from '../../core/time/instant-text.ts'
+import { readDecision } from '../../journal/decisions.ts'
 import { closeDecision } from '../../journal/job-decisions.ts'
 import { rejectUndefined } from '../inspect/list/filter.ts'
 import type { JobFilter } from '../inspect/list/list-options.ts'
 import { acknowledgeJobs } from './acknowledge-statements.ts'
 import { parseBulkCursor } from './bulk-chunks.ts'
-import { changeJobs, decisionFromOptions, isIds, STEP_OPTIONS } from './bulk.ts'
+import { changeJobs, isIds, STEP_OPTIONS } from './bulk.ts'
 import type { BulkContext, Change, ChangedStep, Ids, StepOptions } from './bulk.ts'
 
 /** Marks dead jobs as seen. A job keeps its first acknowledgement. */
@@ -17,7 +18,7 @@ export async function acknowledge(
   checkOptions('acknowledge()', options, STEP_OPTIONS)
   // Otherwise a variable that is not set would silence the deaths of all kinds.
   if (!isIds(which)) rejectUndefined(which)
-  const byAndWhy = decisionFromOptions(options)
+  const byAndWhy = readDecision(options)
   const { startedAt, now } = parseBulkCursor(options.cursor, context.clock)
   let decision: string | null = null
 

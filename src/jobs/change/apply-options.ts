@@ -7,6 +7,7 @@ import { describeQueue, queueOf } from '../../core/stored-queue.ts'
 import type { StoredQueue } from '../../core/stored-queue.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { InvalidOptionError, UnknownKindError } from '../../errors.ts'
+import { readDecision } from '../../journal/decisions.ts'
 import { definitionOf } from '../define/definition.ts'
 import type { Definition } from '../define/definition.ts'
 import { readInput } from '../define/input.ts'
@@ -21,7 +22,7 @@ import { constantDefinition, readDeclaration } from '../kinds/declared-kind.ts'
 import { readJobOptions, writeJobOptions } from './apply-options-statements.ts'
 import type { JobOptionsRow, OptionsUpdate } from './apply-options-statements.ts'
 import { CHUNK_SIZE, idsOf, idsText } from './bulk-chunks.ts'
-import { changeJobs, decisionFromOptions, STEP_OPTIONS } from './bulk.ts'
+import { changeJobs, STEP_OPTIONS } from './bulk.ts'
 import type { BulkContext, Change, ChangedStep, StepOptions } from './bulk.ts'
 import { APPLIED_OPTIONS, planOptions } from './options-plan.ts'
 import type { OptionsPlan } from './options-plan.ts'
@@ -77,7 +78,7 @@ export async function applyOptions(
   checkOptions('applyOptions()', options, [...STEP_OPTIONS, 'force'])
   checkFilter(filter)
   const isForced = checkBoolean('force', options.force)
-  const decision = decisionFromOptions(options)
+  const decision = readDecision(options)
   const definition = await resolveKind(kind, context)
   await context.queueSettings.readChange(context.runner())
   const review = createReviewer(definition, isForced, context)
@@ -233,7 +234,7 @@ function createReviewer(
 /** Returns the ids of the jobs that were changed. The other outdated ones have changed meanwhile, or are locked. */
 async function write(
   jobs: readonly ReviewedJob[],
-  decision: ReturnType<typeof decisionFromOptions>,
+  decision: ReturnType<typeof readDecision>,
   { runner, hintUntil }: ApplyContext,
 ): Promise<ReadonlySet<string>> {
   const updates = new Map<string, OptionsUpdate>()

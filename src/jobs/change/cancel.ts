@@ -1,7 +1,8 @@
 import { BY_LABEL } from '../../core/contracts/stored-markers.ts'
 import { checkOptions, coerceBoolean } from '../../core/options.ts'
 import type { Runner } from '../../database/connections/executor.ts'
-import { changeJobs, isIds, decisionFromOptions, STEP_OPTIONS, withoutSkipped } from './bulk.ts'
+import { readDecision } from '../../journal/decisions.ts'
+import { changeJobs, isIds, STEP_OPTIONS, withoutSkipped } from './bulk.ts'
 import type { BulkContext, ChangedStep, Ids, StepOptions } from './bulk.ts'
 import { cancelJobs, forceCancelJobs, hooksAmong } from './cancel-statements.ts'
 import type { CancelledRow } from './cancel-statements.ts'
@@ -30,7 +31,7 @@ export function cancel(
   checkOptions('cancel()', options, ['force', ...STEP_OPTIONS])
   // An unset variable in a template string must not force.
   const force = coerceBoolean(options.force) && !/^(undefined|null)$/.test(String(options.force))
-  const decision = decisionFromOptions(options)
+  const decision = readDecision(options)
 
   // The hooks of one cancel match the filter of the next, and their refunds must not get lost.
   const skipsHooks =

@@ -1,4 +1,5 @@
 import { checkBoolean, checkOptions } from '../../core/options.ts'
+import { readDecision } from '../../journal/decisions.ts'
 import { releaseRerunsOf } from '../dedup/rerun-statements.ts'
 import { ANY_KIND, closeDecision } from '../../journal/job-decisions.ts'
 import { kindOption, rejectUndefined, STATES } from '../inspect/list/filter.ts'
@@ -6,7 +7,7 @@ import type { JobFilter } from '../inspect/list/list-options.ts'
 import { eraseChildOutputs } from '../output/erase-statements.ts'
 import { createRelatives } from '../workflow/relatives.ts'
 import { idsOf, idsText, parseBulkCursor } from './bulk-chunks.ts'
-import { changeJobs, decisionFromOptions, isIds, STEP_OPTIONS, withoutSkipped } from './bulk.ts'
+import { changeJobs, isIds, STEP_OPTIONS, withoutSkipped } from './bulk.ts'
 import type { BulkContext, ChangedStep, Ids, StepOptions } from './bulk.ts'
 import { pendingHooksAmong } from './cancel-statements.ts'
 import { isCompletedHook, planTrees, relatedJobs } from './related-jobs.ts'
@@ -69,7 +70,7 @@ export async function remove(
   const withDescendants = checkBoolean('descendants', options.descendants)
   if (!isIds(which)) rejectUndefined(which)
   const { runner, warn } = context
-  const byAndWhy = decisionFromOptions(options)
+  const byAndWhy = readDecision(options)
   // As for a cancel: a refund must not get lost with a purge of its queue.
   const skipsHooks = !isIds(which) && (which?.kind ?? which?.id) === undefined
   const relatives = createRelatives({

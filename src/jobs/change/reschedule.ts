@@ -5,7 +5,8 @@ import { instantText } from '../../core/time/instant-text.ts'
 import { checkInstant } from '../../core/time/instant.ts'
 import { checkStoredQueue } from '../../core/names.ts'
 import { InvalidOptionError } from '../../errors.ts'
-import { changeJobs, decisionFromOptions, STEP_OPTIONS } from './bulk.ts'
+import { readDecision } from '../../journal/decisions.ts'
+import { changeJobs, STEP_OPTIONS } from './bulk.ts'
 import type { BulkContext, ChangedStep, Ids, StepOptions } from './bulk.ts'
 import type { JobFilter } from '../inspect/list/list-options.ts'
 import type { Priority } from '../define/stamped-options.ts'
@@ -42,7 +43,7 @@ export function reschedule(
   { options, context }: { readonly options: RescheduleOptions; readonly context: BulkContext },
 ): Promise<ChangedStep> {
   checkOptions('reschedule()', options, STEP_OPTIONS)
-  const changes = { ...toRescheduleParams(to), ...decisionFromOptions(options) }
+  const changes = { ...toRescheduleParams(to), ...readDecision(options) }
   const hasTime = changes.due_at !== null || changes.delay_ms !== null
 
   async function apply(ids: string, states: string): Promise<readonly string[]> {

@@ -1,7 +1,8 @@
 import { checkName } from '../../core/names.ts'
 import { checkBoolean, checkOptions } from '../../core/options.ts'
 import { InvalidOptionError, describeValue } from '../../errors.ts'
-import { changeJobs, decisionFromOptions, isIds, STEP_OPTIONS } from './bulk.ts'
+import { readDecision } from '../../journal/decisions.ts'
+import { changeJobs, isIds, STEP_OPTIONS } from './bulk.ts'
 import type { BulkContext, Change, ChangedStep, Ids, StepOptions } from './bulk.ts'
 import { declaresExpiry } from '../define/computed-options.ts'
 import type { JobFilter } from '../inspect/list/list-options.ts'
@@ -81,7 +82,7 @@ export function retry(
   }
   const force = checkBoolean('force', options.force)
   const discardSignals = checkBoolean('discardSignals', options.discardSignals)
-  const decision = decisionFromOptions(options)
+  const decision = readDecision(options)
   const from = options.from === undefined ? undefined : checkName('step name', options.from)
   const planOptions = { from, force, isFiltered: !isIds(which) }
   const isById = isIds(which) || which?.id !== undefined

@@ -1,4 +1,4 @@
-import { isObject } from '../../core/objects.ts'
+import { isFunction, isObject } from '../../core/objects.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import type { JournalEntry } from '../job.ts'
 import type { DedupRule } from './dedup-options.ts'
@@ -108,8 +108,4 @@ export function decisionFrom(returned: unknown, hasCarry: boolean): Decision {
 
 function isStrategy(value: unknown): value is MergeStrategy {
   return STRATEGIES.has(value)
-}
-
-function isFunction(value: unknown): value is (existing: unknown, incoming: unknown) => unknown {
-  return typeof value === 'function'
 }

@@ -9,11 +9,11 @@ import { firstStepAt } from '../../core/time/time-ranges.ts'
 import { checkDuration } from '../../core/time/duration.ts'
 import type { Duration } from '../../core/time/duration.ts'
 import { dateFrom, instantText } from '../../core/time/instant-text.ts'
-import { decodeJson } from '../../core/json.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { InvalidOptionError } from '../../errors.ts'
+import { documentOf } from '../inspect/records.ts'
 import { jobRates, jobRatesByHour } from './rates-statements.ts'
-import type { RateRow, RateStep } from './rates-statements.ts'
+import type { RateStep } from './rates-statements.ts'
 
 /** Options for `mill.jobs.rates`. */
 export interface RatesOptions {
@@ -89,7 +89,7 @@ export async function readRates(
   const waits = readHistogram(null, null)
   const kinds = rows.map((row) => {
     const own = emptySteps(steps)
-    for (const step of parseSteps(row)) {
+    for (const step of documentOf<readonly RateStep[]>(row.steps)) {
       add(step, own)
       add(step, all)
     }
@@ -157,9 +157,4 @@ function add([step, enqueued, completed, failed, dead, lost]: RateStep, steps: S
   increase(steps.failed, step, failed)
   increase(steps.dead, step, dead)
   increase(steps.lost, step, lost)
-}
-
-function parseSteps({ steps }: RateRow): readonly RateStep[] {
-  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the statement builds this JSON
-  return decodeJson(steps) as readonly RateStep[]
 }

@@ -273,9 +273,7 @@ function createChunkBuilder(): ChunkBuilder {
 const NONE: readonly (readonly EventRow[])[] = []
 
 async function* readAhead(chunks: Chunks): Chunks {
-  const all: (readonly EventRow[])[] = []
-  for await (const chunk of chunks) all.push(chunk)
-  yield* all
+  yield* await collect(chunks)
 }
 
 async function* chain(ahead: readonly (readonly EventRow[])[], rest: Chunks | readonly []): Chunks {

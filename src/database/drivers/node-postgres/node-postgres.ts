@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto'
 import { runDetached } from '../../../core/async/run-detached.ts'
+import { isFunction } from '../../../core/objects.ts'
 import type { Engine, Query, Row, ServerAddress } from '../../database.ts'
 import { hasPassword, parameterOf, urlsByHost, rejectCutPassword } from '../connection-url.ts'
 import { closeOrDestroy } from '../deadline.ts'
@@ -68,7 +69,7 @@ function poolHosts(pool: PgPool, address?: ServerAddress): readonly OpenWire[] {
       : urlsByHost(url).map((each) => ({ ...config, connectionString: each }))
   return hosts.map(
     (host) => async (options) =>
-      openClient(isClientClass(Client) ? Client : await importClientClass(), host, {
+      openClient(isFunction<PgClientClass>(Client) ? Client : await importClientClass(), host, {
         ...options,
         address,
       }),
@@ -324,8 +325,4 @@ function streamOf(client: PgClient): unknown {
 // The queries of pg-native do not write their own messages.
 function isQueryClass(value: unknown): value is PgQueryClass {
   return ['prepare', 'hasBeenParsed'].every((name) => hasMethod(property(value, 'prototype'), name))
-}
-
-function isClientClass(value: unknown): value is PgClientClass {
-  return typeof value === 'function'
 }

@@ -2,10 +2,10 @@ import { AsyncResource } from 'node:async_hooks'
 import { runChannel } from '../../../core/contracts/telemetry.ts'
 import type { Origin } from '../../../core/contracts/telemetry.ts'
 import type { JobTracing, ProcessSpan, TracedEnd } from '../../../core/contracts/tracing.ts'
+import { documentOf } from '../../../jobs/inspect/records.ts'
 import type { ActiveRun } from '../execution/active-run.ts'
 import type { HandlerEnd } from '../handler/internals.ts'
 import { queueFields } from '../../../core/stored-queue.ts'
-import { decodeJson } from '../../../core/json.ts'
 import type { RecordedError } from '../../../core/recorded-error.ts'
 import { CancelledError } from '../../../errors.ts'
 import { traceContextOf } from '../../../jobs/define/trace-context.ts'
@@ -93,11 +93,6 @@ function tracedEnd(run: ActiveRun, end: HandlerEnd): TracedEnd {
   if (outcome === 'stale-recovered') return { outcome: 'lost', error: null }
   return {
     outcome,
-    error: error === undefined || outcome === 'released' ? null : decodeError(error),
+    error: error === undefined || outcome === 'released' ? null : documentOf<RecordedError>(error),
   }
-}
-
-function decodeError(error: string): RecordedError {
-  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the settlement has just encoded it
-  return decodeJson(error) as RecordedError
 }
