@@ -85,7 +85,7 @@ function startMembers(
       .catch((error: unknown) => {
         if (error instanceof ClosedError) return
         failed.set(client, { name, error })
-        createWarnings({ ...parts, worker: id }).of(
+        createWarnings({ ...parts, worker: id })(
           `the worker of member ${JSON.stringify(name)} could not start, and will try again`,
         )(error)
       })

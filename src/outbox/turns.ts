@@ -60,8 +60,8 @@ export function createOutboxTurns(options: TurnsOptions): OutboxTurns {
   const { clock, lane, outboxes, hintUntil } = options
   const loop = createBackgroundLoop(clock, runOnce)
   const freeKeys = new Map<string, Key>()
-  const endedHeadScan = createEndedHeadScan(lane)
-  const lineCleaner = createLineCleaner(lane)
+  const scanEndedHeads = createEndedHeadScan(lane)
+  const cleanLine = createLineCleaner(lane)
   let isBusy = false
   let retryDelayMs = MIN_RETRY_DELAY_MS
   let nextScanAt = Number.NEGATIVE_INFINITY
@@ -94,10 +94,10 @@ export function createOutboxTurns(options: TurnsOptions): OutboxTurns {
    * no longer needed.
    */
   async function findEndedHeads(): Promise<EndedHeadsRow | undefined> {
-    const scan = await endedHeadScan.next()
+    const scan = await scanEndedHeads()
     markFree(documentOf<readonly Key[]>(scan?.keys ?? '[]'))
     if (clock.elapsed() >= nextCleanAt) {
-      await lineCleaner.next()
+      await cleanLine()
       nextCleanAt = clock.elapsed() + CLEANUP_INTERVAL_MS
     }
     nextScanAt = clock.elapsed() + scanInterval()
@@ -182,18 +182,16 @@ function idOf({ kind, key }: Key): string {
 }
 
 /** Scans all heads, `SCAN_BATCH_SIZE` at a time, then starts again. */
-function createEndedHeadScan(lane: Lane): { next(): Promise<EndedHeadsRow | undefined> } {
+function createEndedHeadScan(lane: Lane): () => Promise<EndedHeadsRow | undefined> {
   let after = { after_kind: '', after_key: '' }
-  return {
-    async next() {
-      const [row] = await lane.run(endedHeads, { ...after, most: SCAN_BATCH_SIZE })
-      const isLast = row === undefined || row.looked_at < SCAN_BATCH_SIZE
-      after = {
-        after_kind: isLast ? '' : (row.last_kind ?? ''),
-        after_key: isLast ? '' : (row.last_key ?? ''),
-      }
-      return row
-    },
+  return async () => {
+    const [row] = await lane.run(endedHeads, { ...after, most: SCAN_BATCH_SIZE })
+    const isLast = row === undefined || row.looked_at < SCAN_BATCH_SIZE
+    after = {
+      after_kind: isLast ? '' : (row.last_kind ?? ''),
+      after_key: isLast ? '' : (row.last_key ?? ''),
+    }
+    return row
   }
 }
 
@@ -201,20 +199,18 @@ function createEndedHeadScan(lane: Lane): { next(): Promise<EndedHeadsRow | unde
  * Scans the `outbox_line` rows of dead and cancelled messages, and deletes those whose record is
  * gone.
  */
-function createLineCleaner(lane: Lane): { next(): Promise<void> } {
+function createLineCleaner(lane: Lane): () => Promise<void> {
   let after = '0'
-  return {
-    async next() {
-      const [row] = await lane.run(pruneMessages, { after, most: SCAN_BATCH_SIZE })
-      after = row === undefined || row.looked_at < SCAN_BATCH_SIZE ? '0' : (row.last ?? '0')
-    },
+  return async () => {
+    const [row] = await lane.run(pruneMessages, { after, most: SCAN_BATCH_SIZE })
+    after = row === undefined || row.looked_at < SCAN_BATCH_SIZE ? '0' : (row.last ?? '0')
   }
 }
 
 /** Gives the turn to the next message of these keys, from any client. The scans of the workers find what it leaves. */
 export async function freeMessageKeys(
   runner: Runner,
-  keys: readonly { readonly kind: string; readonly key: string }[],
+  keys: readonly Key[],
   hintUntil: string,
 ): Promise<void> {
   await runner.run(takeTurns, { keys: JSON.stringify(keys), most: MAX_KEYS, hint_until: hintUntil })

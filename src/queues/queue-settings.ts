@@ -1,7 +1,7 @@
 import type { Clock } from '../core/time/clock.ts'
 import { createSleeper, wait } from '../core/async/wait.ts'
 import type { Runner } from '../database/connections/executor.ts'
-import { RETRY_TIMEOUT_MS, withRetries } from '../database/connections/with-retries.ts'
+import { withRetries } from '../database/connections/with-retries.ts'
 import type { Notifier } from '../database/notifier/notifier.ts'
 import { decodeDefaults } from '../jobs/define/queue-defaults.ts'
 import type { KnownDefaults } from '../jobs/define/queue-defaults.ts'
@@ -149,12 +149,10 @@ export function createQueueSettings(options: QueueSettingsOptions): QueueSetting
     return nextReading
   }
 
-  function fresh(
-    maxAgeMs: number = MAX_AGE_MS,
-    retryMs: number = RETRY_TIMEOUT_MS,
-  ): Promise<void> | undefined {
+  function fresh(maxAgeMs: number = MAX_AGE_MS, retryMs?: number): Promise<void> | undefined {
     const state = freshness(maxAgeMs)
-    if (state === 'expired') return reloadWithRetries(retryMs)
+    if (state === 'expired')
+      return withRetries({ clock, timeoutMs: retryMs }, () => reload(options.enqueueLane()))
     if (state === 'stale') prefetch()
     return undefined
   }
@@ -169,10 +167,6 @@ export function createQueueSettings(options: QueueSettingsOptions): QueueSetting
 
   function prefetch(): void {
     if (reading === undefined) reload(options.enqueueLane()).catch(() => undefined)
-  }
-
-  function reloadWithRetries(retryMs: number): Promise<void> {
-    return withRetries({ clock, timeoutMs: retryMs }, () => reload(options.enqueueLane()))
   }
 
   function watch(watcher: Watcher): () => Promise<void> {

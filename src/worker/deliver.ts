@@ -3,7 +3,6 @@ import type { MessageOf, OutboxDefinition } from '../core/contracts/message-prod
 import { isFunction } from '../core/objects.ts'
 import { InvalidOptionError } from '../errors.ts'
 import type { JobKind } from '../jobs/define/kind.ts'
-import { outboxSource } from '../outbox/outbox.ts'
 import type { Run } from './run/handler/public-types.ts'
 import { stampedOn } from './run/handler/stamped.ts'
 
@@ -41,22 +40,16 @@ export type Deliver<O extends OutboxDefinition> = (
   delivery: Delivery,
 ) => unknown
 
-/** An outbox as a kind of job, and its handler. */
-export interface Delivering {
-  readonly kind: JobKind
-  readonly handler: (message: unknown, run: Run) => Promise<void>
-}
-
-export function createDelivery(outbox: OutboxDefinition, deliver: unknown): Delivering {
-  const { kind } = outboxSource(outbox)
+/** The handler for the kind of an outbox. */
+export function deliveryHandler(
+  kind: JobKind,
+  deliver: unknown,
+): (message: unknown, run: Run) => Promise<void> {
   if (!isFunction(deliver)) {
     throw new InvalidOptionError('deliver', deliver, `pass a function for outbox "${kind.name}"`)
   }
-  return {
-    kind,
-    async handler(message, run) {
-      await deliver(message, deliveryOf(run))
-    },
+  return async (message, run) => {
+    await deliver(message, deliveryOf(run))
   }
 }
 

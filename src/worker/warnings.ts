@@ -6,11 +6,10 @@ import type { Shared } from './worker-context.ts'
  * Reports failures that repeat without flooding the log: while a database is down, four loops of
  * every worker fail each second. The first failure is reported at once, then one every ten seconds,
  * with the number of those left out.
+ *
+ * It returns a listener that reports failures with this message, again after `quietMs` at the earliest.
  */
-export interface Warnings {
-  /** A listener that reports failures with this message, again after `quietMs` at the earliest. */
-  of(message: string, quietMs?: number): (error: unknown) => void
-}
+export type Warnings = (message: string, quietMs?: number) => (error: unknown) => void
 
 export interface WarningsOptions extends Shared<'worker' | 'clock'> {
   readonly origin: Origin
@@ -19,22 +18,20 @@ export interface WarningsOptions extends Shared<'worker' | 'clock'> {
 const DEFAULT_QUIET_MS = 10_000
 
 export function createWarnings({ worker, origin, clock }: WarningsOptions): Warnings {
-  return {
-    of(message, quietMs = DEFAULT_QUIET_MS) {
-      let quietUntil = Number.NEGATIVE_INFINITY
-      let leftOut = 0
-      return (error) => {
-        const now = clock.now()
-        if (now < quietUntil) {
-          leftOut += 1
-          return
-        }
-        const facts = { worker, error: messageOf(error), ...(leftOut === 0 ? {} : { leftOut }) }
-        quietUntil = now + quietMs
-        leftOut = 0
-        notice({ origin, level: 'warn', message, facts })
+  return (message, quietMs = DEFAULT_QUIET_MS) => {
+    let quietUntil = Number.NEGATIVE_INFINITY
+    let leftOut = 0
+    return (error) => {
+      const now = clock.now()
+      if (now < quietUntil) {
+        leftOut += 1
+        return
       }
-    },
+      const facts = { worker, error: messageOf(error), ...(leftOut === 0 ? {} : { leftOut }) }
+      quietUntil = now + quietMs
+      leftOut = 0
+      notice({ origin, level: 'warn', message, facts })
+    }
   }
 }
 

@@ -51,6 +51,7 @@ export async function openConsumerReader(
   signal: AbortSignal,
 ): Promise<ConsumerReader | null> {
   const { executor, sequencers, streamWakeups, isAnnounced } = parts
+  const { clock, barrier } = executor
   const stream = options.stream.name
   const sequencer = sequencers.of(stream)
   const onFailure = (error: unknown): void => parts.onFailure(stream, error)
@@ -59,7 +60,7 @@ export async function openConsumerReader(
     consumerKey,
     holder: parts.newHolder(),
     leaseMs: options.leaseMs,
-    clock: executor.clock,
+    clock,
     lane: () => executor.lane('consumers'),
     blockingLane: () => executor.lane('save offset'),
     streamWakeups,
@@ -71,13 +72,7 @@ export async function openConsumerReader(
   const combinedSignal = anySignal([signal, lease.lost])
   const runner = (): ReturnType<Executor['lane']> => executor.lane('read events')
   try {
-    const retryOptions = {
-      clock: executor.clock,
-      until: forever,
-      isTransient: isOutage,
-      signal,
-      onFailure,
-    }
+    const retryOptions = { clock, until: forever, isTransient: isOutage, signal, onFailure }
     const position = await startPosition(lease, () =>
       withRetries(retryOptions, () =>
         positionOf(options.from, { stream, runner: runner(), sequencer }),
@@ -85,8 +80,8 @@ export async function openConsumerReader(
     )
     const feedOptions = {
       ...consumerKey,
-      barrier: executor.barrier,
-      clock: executor.clock,
+      barrier,
+      clock,
       runner,
       sequencer,
       streamWakeups,

@@ -21,7 +21,7 @@ export interface HandleMaintenanceOptions extends Shared<'worker' | 'executor' |
   readonly clockJumps: () => number
   /** Whether a handle is writing the outcome of this job. */
   readonly isSettling: (id: string) => boolean
-  readonly warn: Warnings['of']
+  readonly warn: Warnings
 }
 
 const SHORT_INTERVAL_MS = 1_000

@@ -126,7 +126,7 @@ export function createCleaner(options: CleanerOptions): Cleaner {
 
   async function removeRecords(): Promise<boolean> {
     const pruned = await runInBatches(prune)
-    const trimmed = await runInBatches(trim.batch)
+    const trimmed = await runInBatches(trim)
     const forgotten = await runInBatches(pruneRollups)
     return pruned + trimmed + forgotten > 0
   }
@@ -216,27 +216,20 @@ export function createLeftoverPruning(runner: Runner): () => Promise<number> {
   }
 }
 
-/**
- * Keeps the newest 1 000 journal entries of each job that has not ended: the journal of a job that
- * pauses every second would grow forever. Each pass checks the entries written since the last one.
- */
-export interface JournalTrim {
-  /** One batch. Returns how many entries it deleted. */
-  batch(limit: number): Promise<number>
-}
-
 const MAX_JOURNAL_ENTRIES = 1_000
 // The first pass starts as far back as one batch reaches.
 const INITIAL_CURSOR = '0'
 
-export function createJournalTrim(lane: Lane): JournalTrim {
+/**
+ * Keeps the newest 1 000 journal entries of each job that has not ended: the journal of a job that
+ * pauses every second would grow forever. Each pass checks the entries written since the last one.
+ */
+export function createJournalTrim(lane: Lane): CleanupTask {
   let after = INITIAL_CURSOR
-  return {
-    async batch(limit) {
-      const [row] = await lane.run(trimJournal, { after, keep: MAX_JOURNAL_ENTRIES, most: limit })
-      // After a full batch there may be more to delete among the same entries.
-      if (row !== undefined && row.trimmed < limit) after = row.top
-      return row?.trimmed ?? 0
-    },
+  return async (limit) => {
+    const [row] = await lane.run(trimJournal, { after, keep: MAX_JOURNAL_ENTRIES, most: limit })
+    // After a full batch there may be more to delete among the same entries.
+    if (row !== undefined && row.trimmed < limit) after = row.top
+    return row?.trimmed ?? 0
   }
 }

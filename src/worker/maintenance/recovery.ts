@@ -129,7 +129,7 @@ export function createRecovery(options: RecoveryOptions): Recovery {
       const moved = updates.length === 0 ? 0 : await recover(updates, instantText(before))
       if (rows.length === BATCH_SIZE && moved > 0 && !loop.isStopped) continue
       mark = nextMark(rows, before)
-      return soonest(rows.slice(expired.length))
+      return rows[expired.length]?.lease_ends_at ?? null
     }
   }
 
@@ -233,10 +233,6 @@ function updateOfFormer(
 /** Where the next scan may start: the leases that end before it are all known. */
 function nextMark(rows: readonly ExpiredLeaseRow[], before: number): number {
   return Math.min(before - MAX_COMMIT_DELAY_MS, rows[0]?.lease_ends_at ?? before)
-}
-
-function soonest(rows: readonly ExpiredLeaseRow[]): number | null {
-  return rows[0]?.lease_ends_at ?? null
 }
 
 /** How often to check for expired leases. */

@@ -40,10 +40,8 @@ export function createOutputStore({
 }: StepStoreOptions): OutputStore {
   const { clock, origin } = executor
   const warn = createWarnings({ worker, origin, clock })
-  const warnNotWritten = warn.of(
-    'chunks of run.emit() could not be written; their runs wait for that',
-  )
-  const warnNotRead = warn.of(
+  const warnNotWritten = warn('chunks of run.emit() could not be written; their runs wait for that')
+  const warnNotRead = warn(
     'the earlier output of a job could not be read; it goes back to the queue',
   )
   const waiting = new Set<OutputBuffer>()

@@ -36,7 +36,10 @@ export interface Attempts {
   /** An attempt that does not end is rolled back, so it is never in doubt. */
   readonly isTransaction: boolean
   /** Makes one attempt, and records it if it succeeds. Otherwise returns what the step threw. */
-  readonly perform: (attempt: Attempt) => Promise<{ readonly error: unknown } | undefined>
+  readonly perform: (
+    step: Step,
+    attempt: Attempt,
+  ) => Promise<{ readonly error: unknown } | undefined>
 }
 
 export interface Attempt {
@@ -178,7 +181,7 @@ async function attempt(attempts: Attempts, previous: StepRow): Promise<void> {
   host.services.onAttemptsChanged?.(recorder)
   let thrown: Backoff['thrown']
   try {
-    thrown = await attempts.perform({ row, number, timeout, timer, withTimeout })
+    thrown = await attempts.perform(step, { row, number, timeout, timer, withTimeout })
     if (timeout?.aborted === true) await overrun()
   } finally {
     timer?.cancel()

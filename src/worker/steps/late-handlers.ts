@@ -19,7 +19,7 @@ export interface LateHandlers {
 
 export interface LateHandlersOptions extends Shared<'clock' | 'hintUntil'> {
   readonly runner: Runner
-  readonly warn: Warnings['of']
+  readonly warn: Warnings
   readonly warnOnce: Warn
 }
 

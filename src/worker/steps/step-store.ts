@@ -119,7 +119,7 @@ export function createStepStore(options: StepStoreOptions): StepStore {
   const { worker, executor, hintUntil, signal } = options
   const { clock, events } = executor
   const lane = executor.lane('steps')
-  const onFailure = createWarnings({ worker, origin: executor.origin, clock }).of(
+  const onFailure = createWarnings({ worker, origin: executor.origin, clock })(
     `the tables of Millrace reject a step; the worker retries until they are repaired. Run: ${millraceCommand(executor.origin, 'doctor')}`,
   )
 

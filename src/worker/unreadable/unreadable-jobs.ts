@@ -25,7 +25,7 @@ export interface UnreadableJobs {
 
 export interface UnreadableJobsOptions {
   readonly lane: Lane
-  readonly warn: Warnings['of']
+  readonly warn: Warnings
 }
 
 // Unreadable jobs come back again and again, so the warning is repeated only after ten minutes.

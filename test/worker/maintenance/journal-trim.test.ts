@@ -35,7 +35,7 @@ test('a job keeps its newest 1 000 journal entries, and jobs with fewer keep all
 
   const gone: number[] = []
   for (let left = 500; left === 500;) {
-    left = await trim.batch(500)
+    left = await trim(500)
     gone.push(left)
   }
 
@@ -54,10 +54,10 @@ test('entries that were checked are not checked again, later ones are', async ()
   const [first, second] = [createId(NOON), createId(NOON)]
   const trim = createJournalTrim(statements.lane('maintenance'))
   await write(t, [first], 1_000)
-  expect(await trim.batch(500)).toBe(0)
+  expect(await trim(500)).toBe(0)
   await write(t, [second], 1_200)
-  expect(await trim.batch(500)).toBe(200)
-  expect(await trim.batch(500)).toBe(0)
+  expect(await trim(500)).toBe(200)
+  expect(await trim(500)).toBe(0)
 })
 
 test('two workers at once trim the same entries once', async () => {
@@ -66,7 +66,7 @@ test('two workers at once trim the same entries once', async () => {
   const id = createId(NOON)
   await write(t, [id], 1_400)
   const lanes = [0, 1].map((index) => createJournalTrim(statements.lane('maintenance', index)))
-  const gone = await Promise.all(lanes.map((each) => each.batch(1_000)))
+  const gone = await Promise.all(lanes.map((each) => each(1_000)))
   expect(gone.reduce((sum, each) => sum + each)).toBe(400)
   expect(await runsOf(t)).toMatchObject([{ entries: 1_000, first: 401 }])
 })

@@ -6,7 +6,7 @@ import { checkDuration } from '../../../core/time/duration.ts'
 import type { Duration } from '../../../core/time/duration.ts'
 import { isId } from '../../../core/id.ts'
 import { runDetached } from '../../../core/async/run-detached.ts'
-import { anySignal, untilAborted } from '../../../core/async/signals.ts'
+import { anySignal, onAbort, untilAborted } from '../../../core/async/signals.ts'
 import { createSleeper, wait } from '../../../core/async/wait.ts'
 import type { Warn } from '../../../core/warn.ts'
 import type { Runner } from '../../../database/connections/executor.ts'
@@ -236,14 +236,18 @@ export function createEndWatcher(options: EndWatcherOptions): EndWatcher {
       if (isClosed) return Promise.reject(new ClosedError())
       if (signal.aborted) return Promise.resolve()
       subscribe()
-      const { promise, waiter: baseWaiter } = createWaiter(id, signal)
-      const waiter = { ...baseWaiter, step }
-      waiters.add(waiter)
+      let waiter: Waiter
+      const promise = new Promise<void>((resolve, reject) => {
+        waiter = { id, step, resolve, reject }
+        waiters.add(waiter)
+      })
+      const removeListener = onAbort([signal], () => waiter.resolve())
       unannounced.push(id)
       intervalMs = MIN_POLL_INTERVAL_MS
       sleeper.wake()
       if (!isPolling) void runDetached(poll)
       return promise.finally(() => {
+        removeListener()
         waiters.delete(waiter)
         if (waiters.size === 0) sleeper.wake()
       })
@@ -256,30 +260,6 @@ export function createEndWatcher(options: EndWatcherOptions): EndWatcher {
       sleeper.wake()
     },
   }
-}
-
-function createWaiter(
-  id: string,
-  signal: AbortSignal,
-): { readonly promise: Promise<void>; readonly waiter: Waiter } {
-  let waiter: Waiter = { id, resolve: () => undefined, reject: () => undefined }
-  const promise = new Promise<void>((resolve, reject) => {
-    const onAbort = (): void => resolve()
-    signal.addEventListener('abort', onAbort, { once: true })
-    const removeListener = (): void => signal.removeEventListener('abort', onAbort)
-    waiter = {
-      id,
-      resolve() {
-        removeListener()
-        resolve()
-      },
-      reject(error) {
-        removeListener()
-        reject(error)
-      },
-    }
-  })
-  return { promise, waiter }
 }
 
 /** What a call of `jobs.waitForStep` waits for. */

@@ -19,7 +19,7 @@ export interface HoldsOptions {
   readonly lane: Runner
   readonly settings: Pick<QueueSettings, 'limited' | 'readChange'>
   readonly onStored?: () => void
-  readonly warn: Warnings['of']
+  readonly warn: Warnings
 }
 
 export function createHolds({ lane, settings, onStored, warn }: HoldsOptions): Holds {

@@ -13,7 +13,7 @@ import type { Warnings } from '../../warnings.ts'
  */
 export type ReadLargeValues = (row: ClaimedRow) => Promise<boolean>
 
-export function createLargeValueReader(executor: Executor, warn: Warnings['of']): ReadLargeValues {
+export function createLargeValueReader(executor: Executor, warn: Warnings): ReadLargeValues {
   const { clock } = executor
   const lane = createLargeLane(executor, 'read')
   const warnNotRead = warn('a large input could not be read; its job goes back to the queue')
