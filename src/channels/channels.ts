@@ -33,8 +33,6 @@ export interface ChannelsOptions {
   readonly notifier: () => Notifier
 }
 
-const RETRY_TIMEOUT_MS = 10_000
-
 export function createChannels({ executor, wake, notifier }: ChannelsOptions): Channels {
   const { clock, namespace } = executor
   const listeners = new Set<Listener>()
@@ -42,8 +40,7 @@ export function createChannels({ executor, wake, notifier }: ChannelsOptions): C
 
   return {
     notify: createNotify(namespace, (work) => {
-      const end = clock.now() + RETRY_TIMEOUT_MS
-      return withRetries({ clock, until: () => end, isTransient: isRetryableUnlessQueueFull }, () =>
+      return withRetries({ clock, isTransient: isRetryableUnlessQueueFull }, () =>
         work(executor.lane('enqueue')),
       )
     }),

@@ -20,7 +20,7 @@ import { createReport, printReport, sections } from './report.ts'
 import type { Report } from './report.ts'
 import { locate, visitMembers } from './visit-members.ts'
 import type { Outcome } from './visit-members.ts'
-import { groupBy } from '../../core/group-by.ts'
+import { groupBy } from '../../core/maps.ts'
 
 export async function migrateFleet(
   { fleet, output }: FleetInvocation,
@@ -137,7 +137,7 @@ export async function diagnoseFleet({ fleet, output }: FleetInvocation): Promise
     })
   }
   const report = createReport(outcomes, { isOk: (found) => !hasErrors(found), text: problemsText })
-  const byName = groupBy(databases, ({ database }) => `database ${database}`)
+  const byName = [...groupBy(databases, ({ database }) => `database ${database}`)]
   const shared = sections(
     byName.map(([name, logins]) => ({
       name,

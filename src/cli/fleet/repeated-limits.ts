@@ -1,6 +1,6 @@
 import type { ResolvedMember } from '../../fleet/members.ts'
 import type { Finding } from '../../index.ts'
-import { groupBy } from '../../core/group-by.ts'
+import { groupBy } from '../../core/maps.ts'
 
 export interface MemberLimit {
   readonly member: ResolvedMember

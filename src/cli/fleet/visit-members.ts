@@ -3,7 +3,7 @@ import { DatabaseError } from '../../errors.ts'
 import { testConnection } from '../../fleet/diagnose-member.ts'
 import type { MemberList, ResolvedMember } from '../../fleet/members.ts'
 import { checkPartitionCount } from '../../fleet/partitions.ts'
-import { groupBy } from '../../core/group-by.ts'
+import { groupBy } from '../../core/maps.ts'
 
 export type Outcome<T> = { readonly member: string } & (
   | { readonly result: T }
@@ -60,12 +60,12 @@ export async function visitMembers<T>(
   }
 
   await forEach(
-    groupBy(members, (member) => locate(member).server),
+    [...groupBy(members, (member) => locate(member).server)],
     Infinity,
     ([server, onServer]) => {
       // An embedded database can be opened only once at a time.
       const isEmbedded = server === EMBEDDED
-      const databases = groupBy(onServer, (member) => locate(member).database)
+      const databases = [...groupBy(onServer, (member) => locate(member).database)]
       return forEach(databases, DATABASES_PER_SERVER, ([, inDatabase]) =>
         forEach(
           inDatabase,

@@ -14,7 +14,7 @@ import { holdersOf, isFull, stallOf } from './slots.ts'
 import type { Stall } from './slots.ts'
 import { DEFAULT_TARGET_MS } from '../targets.ts'
 import type { TargetOf } from '../targets.ts'
-import { groupBy } from '../../core/group-by.ts'
+import { groupBy } from '../../core/maps.ts'
 
 const MINUTE = 60_000
 const FULL_WORKERS_THRESHOLD_MS = MINUTE
@@ -300,7 +300,7 @@ export function hasNoWorker({ claims }: DueJobs): boolean {
 
 /** The queue whose job has waited longest comes first. */
 function byQueue(due: readonly DueJobs[]): readonly (readonly [string, readonly DueJobs[]])[] {
-  return groupBy(due.toSorted(byAge), ({ jobs }) => jobs.queue)
+  return [...groupBy(due.toSorted(byAge), ({ jobs }) => jobs.queue)]
 }
 
 function byAge(one: DueJobs, other: DueJobs): number {

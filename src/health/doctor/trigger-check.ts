@@ -4,7 +4,7 @@ import { quoted } from '../../database/namespace.ts'
 import type { Finding } from '../finding.ts'
 import type { CheckContext, CheckResult } from './check.ts'
 import { skippedHooks, skippedTriggers, strandedMessages } from './trigger-statements.ts'
-import { groupBy } from '../../core/group-by.ts'
+import { groupBy } from '../../core/maps.ts'
 
 const ERROR = { code: 'schema-differs', level: 'error', since: null } as const
 const CREATED_TRIGGER = /^create (?:or replace |constraint )?trigger \{\{(\w+)\}\}/gm
@@ -24,7 +24,7 @@ export async function checkTriggers({
   )
   const rows = await runner.run(skippedTriggers, { schema, names: JSON.stringify(names) })
   const disabled = rows.filter(({ is_disabled }) => is_disabled)
-  const findings = groupBy(disabled, (row) => row.table_name).map(([table, own]): Finding => {
+  const findings = [...groupBy(disabled, (row) => row.table_name)].map(([table, own]): Finding => {
     const triggers = own.map(({ name }) => name)
     const actions = triggers.map((name) => `enable trigger ${quoted(name)}`)
     const alter = `alter table ${quoted(schema)}.${quoted(table)}`

@@ -15,7 +15,7 @@ import { WORKER_ALIVE_TTL_MS } from '../../jobs/inspect/known-workers.ts'
 import { olderWorkers } from '../../worker/presence/heartbeat-statements.ts'
 import { lapsedLeases } from '../attention/failure-rules.ts'
 import { createCommand } from '../command.ts'
-import { groupBy } from '../../core/group-by.ts'
+import { groupBy } from '../../core/maps.ts'
 
 const MAX_COUNTED_LEASES = 10_000
 
@@ -72,7 +72,7 @@ export async function checkFutureJobs(
     if (times.length < jobs.length) return 'waits for its turn in an outbox'
     return `is due in ${formatAge(Math.min(...times) - now)}`
   }
-  const unserved = groupBy(later, ({ queue }) => queue)
+  const unserved = [...groupBy(later, ({ queue }) => queue)]
     .filter(([queue]) => !claimers.servesQueue(queue))
     .map(([queue, jobs]) =>
       createFinding('warning', 'queue-unserved', {
@@ -81,7 +81,7 @@ export async function checkFutureJobs(
         cure: `Start a worker for it: ${command(`work <module> ${flag('--queue', queue)}`)}${moveCure(facts, jobs)}`,
       }),
     )
-  const unknown = groupBy(later, ({ kind }) => kind)
+  const unknown = [...groupBy(later, ({ kind }) => kind)]
     .filter(([kind]) => !claimers.handlesKind(kind))
     .map(([kind, jobs]) =>
       createFinding('warning', 'kind-unknown', {
