@@ -1,5 +1,6 @@
 import type { Clock } from '../../core/time/clock.ts'
 import type { Queryable, Session } from '../database.ts'
+import { withOneRetry } from '../drivers/session.ts'
 import { statement } from '../statement.ts'
 import type { Statement } from '../statement.ts'
 import type { Runner } from './runner.ts'
@@ -65,7 +66,7 @@ export function createBorrowedSender(
     transaction,
     query(query) {
       return withRetries({ clock, timeoutMs, isTransient: isLockTimeout }, () =>
-        transaction((own) => own.query(query)),
+        withOneRetry(() => transaction((own) => own.query(query))),
       )
     },
   }

@@ -66,9 +66,7 @@ class WireSession implements Session, WatchedSession {
   }
 
   query(query: Query): Promise<readonly Row[]> {
-    return this.#enqueue(() =>
-      this.#runQuery(query).catch((error) => this.#retryQuery(error, query)),
-    )
+    return this.#enqueue(() => withOneRetry(() => this.#runQuery(query)))
   }
 
   execute(text: string): Promise<void> {
@@ -137,16 +135,6 @@ class WireSession implements Session, WatchedSession {
     const { queryAfter } = this.#wire
     if (queryAfter === undefined) return this.#transact((transaction) => transaction.query(query))
     return this.#send(query, true, () => queryAfter(setup, query))
-  }
-
-  // Retries a statement once in two cases. Behind a pooler it may have been prepared on another
-  // connection, or by another client; then this and all later statements are sent unprepared. Or
-  // its commit found the server's queue of notifications full; the second attempt then sends no
-  // hint. In both cases it had no effect.
-  #retryQuery(error: unknown, query: Query): Promise<readonly Row[]> {
-    if (!(error instanceof DatabaseError)) throw error
-    if (!isUnprepared(error.sqlstate) && !isFullQueue(error)) throw error
-    return this.#runQuery(query)
   }
 
   async #transact<T>(
@@ -235,6 +223,20 @@ class WireSession implements Session, WatchedSession {
       if (this.#current === sentStatement) this.#current = undefined
     }
   }
+}
+
+/**
+ * Retries a statement once in two cases. Behind a pooler it may have been prepared on another
+ * connection, or by another client; then this and all later statements are sent unprepared. Or
+ * its commit found the server's queue of notifications full; the second attempt then sends no
+ * hint. In both cases it had no effect.
+ */
+export function withOneRetry<T>(send: () => Promise<T>): Promise<T> {
+  return send().catch((error: unknown) => {
+    if (!(error instanceof DatabaseError)) throw error
+    if (!isUnprepared(error.sqlstate) && !isFullQueue(error)) throw error
+    return send()
+  })
 }
 
 // In characters. Over a slow network a longer value takes so long to arrive that a missing response
