@@ -178,6 +178,18 @@ test.skipIf(pgBouncerVersion() === undefined)(
   },
 )
 
+test.skipIf(pgBouncerVersion() === undefined).each([2, 3, 4])(
+  'a pooler that rotates %i server connections is not mistaken for one in session mode',
+  async (size) => {
+    const settings = { server_round_robin: '1', default_pool_size: String(size) }
+    await using pooler = await startPgBouncer(url, { mode: 'transaction', settings })
+    await Promise.all(
+      Array.from({ length: size }, () => runSql(pooler.url, 'select pg_sleep(0.5)')),
+    )
+    expect((await diagnose(pooler.url)).findings).toMatchObject([{ code: 'transaction-pooler' }])
+  },
+)
+
 /** The statements that the check has prepared, on the connections that a pooler gives to others next. */
 async function leftoverStatements(poolerUrl: string): Promise<readonly unknown[]> {
   return runSql(poolerUrl, `select name from pg_prepared_statements where name like 'doctor%'`)

@@ -41,12 +41,7 @@ export async function checkPooler(
   const before = await readBackend(first)
   // Prepared here, and then tried on a different server connection.
   await first.query(PREPARED)
-  const { after, keepsStatements } = await session.transaction(async (transaction) => {
-    await transaction.query(READ_BACKEND)
-    const seen = { after: await readBackend(first), keepsStatements: await isPrepared(first) }
-    if (!seen.keepsStatements) await deallocateStatement(transaction)
-    return seen
-  })
+  const { after, keepsStatements } = await probeBackends(first, session, before)
   const keepsSettings = before.seqscan === 'off' && after.seqscan === 'off'
   const isPooled = after.pid !== before.pid
   if (isPooled && engine.listenEngine === undefined)
@@ -58,6 +53,30 @@ export async function checkPooler(
     ? checkNotifications(context)
     : checkListenUrl(context, engine.listenEngine))
   return { findings, passed: [route, ...passed] }
+}
+
+// A busy pooler may assign the same server connection again by chance.
+const MAX_PROBES = 5
+
+/** Uses `first` while `second` occupies a server connection, until it gets another one than `before`. */
+async function probeBackends(
+  first: Session,
+  second: Session,
+  before: Backend,
+): Promise<{ readonly after: Backend; readonly keepsStatements: boolean }> {
+  let keepsStatements = true
+  for (let probes = 1; ; probes += 1) {
+    const after = await second.transaction(async (transaction) => {
+      await transaction.query(READ_BACKEND)
+      const backend = await readBackend(first)
+      keepsStatements &&= await isPrepared(first)
+      if (!keepsStatements) await deallocateStatement(transaction)
+      return backend
+    })
+    const hasSettings = after.seqscan === 'off'
+    if (after.pid !== before.pid || hasSettings || probes === MAX_PROBES)
+      return { after, keepsStatements }
+  }
 }
 
 function sessionText(keepsSettings: boolean): string {
