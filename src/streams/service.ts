@@ -5,6 +5,8 @@ import type { Documents } from '../core/json-text.ts'
 import { pauseBriefly, rejectClosed, throwClosed } from '../core/async/closed.ts'
 import { notice } from '../core/contracts/telemetry.ts'
 import { isFunction } from '../core/objects.ts'
+import { throttleNotices } from '../core/failure-notices.ts'
+import { isOutage } from '../database/connections/with-retries.ts'
 import type { Notifier } from '../database/notifier/notifier.ts'
 import { InvalidOptionError } from '../errors.ts'
 import { createStreamWakeups } from './consume/stream-wakeups.ts'
@@ -81,12 +83,14 @@ export function createStreamService(options: StreamServiceOptions): StreamServic
   const publishing = createPublisher({ executor, maxPayload, isAnnounced })
   const shared = { executor, sequencers: sequencing, streamWakeups }
   const readerParts: ConsumerReaderParts = { ...shared, isAnnounced, newHolder, onFailure }
+  const reportOutage = throttleNotices(executor.clock)
 
   function onFailure(stream: string, error: unknown): void {
     const facts = { stream, error: error instanceof Error ? error.message : String(error) }
     const next = closed.signal.aborted ? 'The client is closed.' : 'Millrace tries again.'
     const message = `events could not be read or saved. ${next}`
-    notice({ origin: executor.origin, level: 'warn', message, facts })
+    const report = isOutage(error) && !closed.signal.aborted ? reportOutage : notice
+    report({ origin: executor.origin, level: 'warn', message, facts })
   }
 
   async function consume(

@@ -54,10 +54,12 @@ function originFields({ member, schema, prefix }: Origin): object {
 /** Writes a message as one line. On a terminal the stack trace follows on separate lines. */
 function writeLine(level: string, facts: object, message: string): void {
   const known: Readonly<Record<string, unknown>> = { ...facts }
-  const { stack, error: _error, ...others } = known
+  const { stack, error, ...others } = known
   const isBelow = typeof stack === 'string' && process.stderr.isTTY
-  // The stack contains the error, so it need not be repeated.
-  const shown = stack === undefined ? known : isBelow ? others : { ...others, stack }
+  // A stack usually contains the error. Those of Sequelize do not.
+  const isInStack = typeof error !== 'string' || String(stack).includes(error.slice(0, 100))
+  const fields = isInStack ? others : { ...others, error }
+  const shown = stack === undefined ? known : isBelow ? fields : { ...fields, stack }
   const pairs = Object.entries(shown).map(([name, value]) => `${name}=${JSON.stringify(value)}`)
   const line = oneLine(['millrace', `${level}:`, message, ...pairs].join(' '))
   process.stderr.write(isBelow ? `${line}\n${printable(stack)}\n` : `${line}\n`)

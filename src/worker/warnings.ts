@@ -1,4 +1,4 @@
-import { notice } from '../core/contracts/telemetry.ts'
+import { throttleNotices } from '../core/failure-notices.ts'
 import type { Origin } from '../core/contracts/telemetry.ts'
 import type { Shared } from './worker-context.ts'
 
@@ -15,23 +15,11 @@ export interface WarningsOptions extends Shared<'worker' | 'clock'> {
   readonly origin: Origin
 }
 
-const DEFAULT_QUIET_MS = 10_000
-
 export function createWarnings({ worker, origin, clock }: WarningsOptions): Warnings {
-  return (message, quietMs = DEFAULT_QUIET_MS) => {
-    let quietUntil = Number.NEGATIVE_INFINITY
-    let leftOut = 0
-    return (error) => {
-      const now = clock.now()
-      if (now < quietUntil) {
-        leftOut += 1
-        return
-      }
-      const facts = { worker, error: messageOf(error), ...(leftOut === 0 ? {} : { leftOut }) }
-      quietUntil = now + quietMs
-      leftOut = 0
-      notice({ origin, level: 'warn', message, facts })
-    }
+  return (message, quietMs) => {
+    const report = throttleNotices(clock, quietMs)
+    return (error) =>
+      report({ origin, level: 'warn', message, facts: { worker, error: messageOf(error) } })
   }
 }
 

@@ -1,4 +1,5 @@
 import { anySignal } from '../../core/async/signals.ts'
+import { noticeErrorAfterCommit } from '../../core/failure-notices.ts'
 import { inTransaction } from '../../core/run-scope.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { forever, isOutage, withRetries } from '../../database/connections/with-retries.ts'
@@ -199,6 +200,7 @@ async function tryBatch(batch: Batch, work: BatchWork): Promise<number> {
     if (!isMoved || !mayHaveCommitted(error, setup.transactions)) throw error
     const savedOffset = await lease.readSavedOffset()
     if (savedOffset === batch.startOffset) throw error
+    noticeErrorAfterCommit(work.parts.executor.origin, consumerKey, error)
     return savedOffset
   }
   // The caller's library has resolved although its function rejected.

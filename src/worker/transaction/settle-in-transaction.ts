@@ -1,3 +1,4 @@
+import { noticeErrorAfterCommit } from '../../core/failure-notices.ts'
 import type { Executor, Runner } from '../../database/connections/executor.ts'
 import { isOutage, withRetries } from '../../database/connections/with-retries.ts'
 import type { Queryable } from '../../database/database.ts'
@@ -109,6 +110,7 @@ export async function settleInTransaction<T>(
     const { settled } = attempt
     if (settled === undefined || !mayHaveCommitted(error)) throw error
     if (!(await isRecorded(run, services).catch(() => false))) throw error
+    noticeErrorAfterCommit(services.executor.origin, { job: run.id, run: run.run }, error)
     return settled.value
   } finally {
     for (const release of releases.splice(0)) release()

@@ -197,7 +197,7 @@ function snakeCase(column: string): string {
 // Without a transaction the statement would be committed at once.
 function endedError(statement: string, cause?: unknown): DatabaseError {
   return new DatabaseError(
-    `statement ${statement} was not sent: its transaction has ended, or none was started. Enqueue inside it, before the commit, or use mill.enqueue().`,
+    `statement ${statement} was not sent: its transaction has ended, or none was started. Enqueue inside it, before the commit, or use mill.enqueue(). In run.transaction() and consume(), do not commit or roll back yourself.`,
     { sqlstate: null, statement, retryable: false, outcomeUnknown: false },
     cause === undefined ? undefined : { cause },
   )
