@@ -67,33 +67,29 @@ test('a lock released with locks.release() goes to the waiting client, and a lis
   await listening
 })
 
-test(
-  'locks that were free for a day and abandoned waits are removed, others are not',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await manualSetup()
-    await using executor = await executorOn(t, t.clock)
-    const lane = executor.lane('maintenance')
-    const old = await t.mill.tryLock('old', { ttl: '1s' })
-    await old?.release()
-    await t.sql.query('insert into lock_waiters values ($1, $2, $3)', [
-      'old',
-      'dead',
-      new Date(t.clock.now()),
-    ])
-    t.clock.advance(DAY)
-    await t.mill.tryLock('held', { ttl: '1h' })
-    const names = async () => (await t.sql.query('select name from locks order by 1')).rows
-    expect(await deleteOldLocks(lane, 10)).toBe(0)
-    expect(await names()).toEqual([{ name: 'held' }, { name: 'old' }])
-    t.clock.advance(1)
-    expect(await deleteOldLocks(lane, 10)).toBe(1)
-    expect(await names()).toEqual([{ name: 'held' }])
-    expect((await t.sql.query('select 1 from lock_waiters')).rows).toEqual([])
-    const again = await t.mill.tryLock('old', { ttl: '1s' })
-    expect(again?.token).toBeGreaterThan(old?.token ?? Infinity)
-  },
-)
+test('locks that were free for a day and abandoned waits are removed, others are not', async () => {
+  await using t = await manualSetup()
+  await using executor = await executorOn(t, t.clock)
+  const lane = executor.lane('maintenance')
+  const old = await t.mill.tryLock('old', { ttl: '1s' })
+  await old?.release()
+  await t.sql.query('insert into lock_waiters values ($1, $2, $3)', [
+    'old',
+    'dead',
+    new Date(t.clock.now()),
+  ])
+  t.clock.advance(DAY)
+  await t.mill.tryLock('held', { ttl: '1h' })
+  const names = async () => (await t.sql.query('select name from locks order by 1')).rows
+  expect(await deleteOldLocks(lane, 10)).toBe(0)
+  expect(await names()).toEqual([{ name: 'held' }, { name: 'old' }])
+  t.clock.advance(1)
+  expect(await deleteOldLocks(lane, 10)).toBe(1)
+  expect(await names()).toEqual([{ name: 'held' }])
+  expect((await t.sql.query('select 1 from lock_waiters')).rows).toEqual([])
+  const again = await t.mill.tryLock('old', { ttl: '1s' })
+  expect(again?.token).toBeGreaterThan(old?.token ?? Infinity)
+})
 
 test('a worker removes old locks', { tags: ['slow'] }, async () => {
   await using t = await manualSetup()

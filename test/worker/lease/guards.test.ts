@@ -137,3 +137,32 @@ test.each([RETRIED, DEAD])(
     expect(await lane.run(settledRuns, runsOf(own))).toHaveLength(1)
   },
 )
+
+test('a batch gives each job the progress and steps of its own, current run', async () => {
+  await using t = await manualSetup()
+  await using executor = await executorOn(t, t.clock)
+  const [one, other] = [await insertLease(t.sql, LEASE), await insertLease(t.sql, LEASE)]
+  const runs = JSON.stringify([
+    { id: one, run: LEASE.run - 1, done: 1, steps: ['outdated'] },
+    { id: one, run: LEASE.run, done: 2, steps: ['one'] },
+    { id: other, run: LEASE.run, done: 3, steps: ['other'] },
+  ])
+  for (const statement of [saveProgress, saveRunningSteps])
+    await executor.lane('settle').run(statement, { runs, worker: LEASE.worker })
+  const { rows } = await t.sql.query(
+    'select job_id as id, progress_done as done, running_steps as steps from leases order by done',
+  )
+  expect(rows).toEqual([
+    { id: one, done: 2, steps: ['one'] },
+    { id: other, done: 3, steps: ['other'] },
+  ])
+})
+
+test('a lease that has expired cannot be extended', async () => {
+  await using t = await manualSetup()
+  await using executor = await executorOn(t, t.clock)
+  const id = await insertLease(t.sql, { ...LEASE, endsAt: NOON })
+  expect(
+    await executor.lane('settle').run(extendLease, { ...LEASE, id, extend_ms: 5_000 }),
+  ).toEqual([])
+})
