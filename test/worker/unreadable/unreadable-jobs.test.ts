@@ -155,11 +155,13 @@ test.each([
   async ({ failures, isSearched }) => {
     await using bench = await manualSetup()
     const { mill, clock, sql } = bench
-    const { id } = await mill.enqueue(loose, { to: 'ada' }, { group: 'a', delay: '7d' })
+    // Maintenance would trim the journal of a single job to 1 000 entries.
+    const inputs = Array.from({ length: 20 }, () => ({ to: 'ada' }))
+    const jobs = await mill.enqueueMany(loose, inputs, { group: 'a', delay: '7d' })
     await sql.query(
       `insert into journal (job_id, at, run, failures, outcome)
-      select $1, $2, n, n, 'retried' from generate_series(1, $3) n`,
-      [id, new Date(clock.now()), failures],
+      select ($1::text[])[n % 20 + 1], $2, n, n, 'retried' from generate_series(1, $3) n`,
+      [jobs.map(({ id }) => id), new Date(clock.now()), failures],
     )
     using statements = watchStatements(bench.schema)
     await mill
