@@ -3,6 +3,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { defineJob, typed } from '../../src/index.ts'
+import { isWrite } from '../mutations/conditions.ts'
+import { allStatements } from '../support/all-statements.ts'
 import { collect } from '../support/collect.ts'
 import {
   assertEachJobInOneTable,
@@ -21,6 +23,8 @@ const visit = defineJob('visit', {
 })
 
 test('a worker suspended past its leases first checks the clock, aborts its lost runs, and settles nothing twice', async () => {
+  const statements = await allStatements()
+  const writes = new Set(statements.filter(({ text }) => isWrite(text)).map(({ name }) => name))
   await using bench = await setup()
   const { mill, sql, schema } = bench
   await using first = await startWorkerProcess(bench)
@@ -39,14 +43,7 @@ test('a worker suspended past its leases first checks the clock, aborts its lost
   const since = first.messages.slice(before).flatMap(({ statement }) => statement ?? [])
   // It first sends what it was about to send when it was suspended: queries, at most.
   const sampled = since.indexOf('sample_clock')
-  expect([
-    'next_due',
-    'check_queues',
-    'poll_all',
-    'poll_changes',
-    'lapsed_leases',
-    'cancelled_runs',
-  ]).toEqual(expect.arrayContaining(since.slice(0, Math.max(0, sampled))))
+  expect(since.slice(0, sampled).filter((name) => writes.has(name))).toEqual([])
   expect(sampled).not.toBe(-1)
   expect(first.of('aborted').map(({ code }) => code)).toEqual(['LEASE_LOST', 'LEASE_LOST'])
   await until(() => first.of('returned').length === 2)

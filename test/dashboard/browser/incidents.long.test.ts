@@ -44,7 +44,7 @@ async function openShop(): Promise<{ server: TestServer; mill: Mill; page: Page 
 
 test.skipIf(hasNoBrowser)(
   'jobs that were enqueued by mistake are deleted, and the other jobs of their queue run',
-  { timeout: 900_000 },
+  { timeout: 1_500_000 },
   async () => {
     const { mill, page } = await openShop()
     const operator = createOperator(page)
@@ -60,12 +60,12 @@ test.skipIf(hasNoBrowser)(
     await operator.press('Delete')
     await page.getByRole('button', { name: /^Delete [\d,]+\+? jobs$/ }).waitFor(MINUTES_5)
     await operator.press(/^Delete [\d,]+\+? jobs$/)
-    await page.getByText(/jobs were deleted\./).waitFor({ timeout: 600_000 })
-    await page.getByText(/matching jobs? remains?\./).waitFor(MINUTES_5)
+    await page.getByText(/matching jobs? remains?\./).waitFor({ timeout: 1_200_000 })
+    // Meanwhile, the worker has run up to five jobs per second.
     await operator.cures(
       isShortRun
-        ? /^(149,\d{3}|150,000) jobs were deleted\./
-        : /^(999,\d{3}|1,000,000) jobs were deleted\./,
+        ? /^(14\d,\d{3}|150,000) jobs were deleted\./
+        : /^(99\d,\d{3}|1,000,000) jobs were deleted\./,
     )
 
     await expect

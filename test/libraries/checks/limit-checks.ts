@@ -36,16 +36,16 @@ export async function checkBusyPool(
   assert.equal((await mill.streams.consumers(news))[0]?.offset, 1)
 }
 
-/** Too short for any transaction. */
-export const SHORT_TIMEOUT = { maxWait: 60_000, timeout: 1 }
+/** It expires while the callback waits. A query that coincides with the expiry can get another error of Prisma. */
+export const SHORT_TIMEOUT = { maxWait: 60_000, timeout: 1_000 }
 
 /** `db` is a Prisma client with `SHORT_TIMEOUT`, or wraps one. */
 export async function checkPrismaTimeout(db: TransactionSource): Promise<void> {
   await using mill = await openMill(false)
   const slow = defineJob('slow', { retry: { failures: 1 } })
   const worker = mill.worker().handle(slow, async (_input, run) => {
-    await run.transaction('extended', db, () => setTimeout(50), { timeout: '1m' })
-    await run.transaction('expired', db, () => setTimeout(50))
+    await run.transaction('extended', db, () => setTimeout(2_000), { timeout: '1m' })
+    await run.transaction('expired', db, () => setTimeout(2_000))
   })
   await worker.start()
   const job = await mill.jobs.wait((await mill.enqueue(slow)).id)
