@@ -4,6 +4,7 @@ import { PLAN_SETTINGS } from '../../../src/database/database.ts'
 import { settingsSql } from '../../../src/database/drivers/session-settings.ts'
 import { createNamespace } from '../../../src/database/namespace.ts'
 import { render } from '../../../src/database/statement.ts'
+import { matchingJobs } from '../../../src/jobs/change/bulk-statements.ts'
 import { allStatements } from '../../support/all-statements.ts'
 import { freshDatabase } from '../../support/database.ts'
 import { DEFAULT_TEMPLATE } from '../../support/migrated-template.ts'
@@ -87,6 +88,19 @@ test.each(Object.entries(STATES))(
     await sql.query(`select cancel_job(${PARENT}); set constraints all immediate`)
     expect(await searchesOf('ready_claim')).toBe(before)
     expect((await sql.query(`select from finished where state = 'cancelled'`)).rowCount).toBe(11)
+  },
+)
+
+test.each(Object.entries({ ...STATES, 'with current statistics': 'analyze ready' }))(
+  'a search among pending jobs stops when its page is full, %s',
+  async (_name, state) => {
+    await sql.query(`rollback to filled; ${state}`)
+    const range = { after: '', before: '~', bound: 1_000, most: 10 }
+    const params: Record<string, unknown> = { ...range, states: '{pending}', asks_body: true }
+    const values = matchingJobs.parameters.map((name) => params[name] ?? null)
+    const before = await searchesOf('jobs_pkey')
+    await sql.query(render(matchingJobs, createNamespace()), values)
+    expect((await searchesOf('jobs_pkey')) - before).toBe(range.most)
   },
 )
 

@@ -233,6 +233,7 @@ function firstJobs({ rows, here, columns }: JobSource, order: Order, conditions:
       where ${here} and job_id > (select $after::text) and job_id < (select $before::text)${conditions}
       order by job_id ${order}`,
     '$bound',
+    `job_id ${order}`,
   )
 }
 
