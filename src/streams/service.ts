@@ -7,6 +7,7 @@ import { notice } from '../core/contracts/telemetry.ts'
 import { isFunction } from '../core/objects.ts'
 import { throttleNotices } from '../core/failure-notices.ts'
 import { isOutage } from '../database/connections/with-retries.ts'
+import { property } from '../database/drivers/property.ts'
 import type { Notifier } from '../database/notifier/notifier.ts'
 import { InvalidOptionError } from '../errors.ts'
 import { createStreamWakeups } from './consume/stream-wakeups.ts'
@@ -83,13 +84,21 @@ export function createStreamService(options: StreamServiceOptions): StreamServic
   const publishing = createPublisher({ executor, maxPayload, isAnnounced })
   const shared = { executor, sequencers: sequencing, streamWakeups }
   const readerParts: ConsumerReaderParts = { ...shared, isAnnounced, newHolder, onFailure }
-  const reportOutage = throttleNotices(executor.clock)
+  // By statement, so that failing reads do not hide a failed renewal.
+  const throttles = new Map<unknown, typeof notice>()
+
+  function throttleOf(error: unknown): typeof notice {
+    const statement = property(error, 'statement')
+    const throttle = throttles.get(statement) ?? throttleNotices(executor.clock)
+    throttles.set(statement, throttle)
+    return throttle
+  }
 
   function onFailure(stream: string, error: unknown): void {
     const facts = { stream, error: error instanceof Error ? error.message : String(error) }
     const next = closed.signal.aborted ? 'The client is closed.' : 'Millrace tries again.'
     const message = `events could not be read or saved. ${next}`
-    const report = isOutage(error) && !closed.signal.aborted ? reportOutage : notice
+    const report = isOutage(error) && !closed.signal.aborted ? throttleOf(error) : notice
     report({ origin: executor.origin, level: 'warn', message, facts })
   }
 
