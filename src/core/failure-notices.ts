@@ -1,3 +1,4 @@
+import { messageOf } from './error-message.ts'
 import { DatabaseError } from '../errors.ts'
 import { notice } from './contracts/telemetry.ts'
 import type { Notice, Origin } from './contracts/telemetry.ts'
@@ -24,5 +25,5 @@ export function throttleNotices(clock: Clock, quietMs: number = 10_000): (each: 
 export function noticeErrorAfterCommit(origin: Origin, facts: object, error: unknown): void {
   if (error instanceof DatabaseError) return
   const message = 'a transaction was committed, but its library reported an error'
-  notice({ origin, level: 'warn', message, facts: { ...facts, error: String(error) } })
+  notice({ origin, level: 'warn', message, facts: { ...facts, error: messageOf(error) } })
 }

@@ -1,3 +1,4 @@
+import { messageOf } from './error-message.ts'
 import { depthOf, JsonText } from './json-text.ts'
 import { reportCount, reportGetters } from './lost-data.ts'
 import type { LossReport } from './lost-data.ts'
@@ -158,7 +159,7 @@ function checkedText(json: JsonText): string {
   try {
     json.toJSON()
   } catch (error) {
-    const why = error instanceof Error ? error.message : String(error)
+    const why = messageOf(error)
     throw new UnencodableError([], `the text is not valid JSON (${why})`, { cause: error })
   }
   if (depthOf(text) > MAX_DEPTH) throw new UnencodableError([], TOO_DEEP)

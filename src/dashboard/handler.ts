@@ -1,3 +1,4 @@
+import { messageOf } from '../core/error-message.ts'
 import { notice } from '../core/contracts/telemetry.ts'
 import type { Origin } from '../core/contracts/telemetry.ts'
 import { parseAccess } from './access.ts'
@@ -120,7 +121,7 @@ export async function reportErrors(
 
 /** Logs an error with the name of the route, but never with its parameters. */
 function report(origin: Origin, route: string, error: unknown): void {
-  const { name, message, stack } = error instanceof Error ? error : new Error(String(error))
+  const { name, message, stack } = error instanceof Error ? error : new Error(messageOf(error))
   const facts = { route, error: `${name}: ${message}`, stack }
   notice({ origin, level: 'error', message: 'a dashboard request failed', facts })
 }

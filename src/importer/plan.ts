@@ -1,3 +1,4 @@
+import { messageOf } from '../core/error-message.ts'
 import { JsonText } from '../core/json-text.ts'
 import { checkKey } from '../core/names.ts'
 import { PayloadTooLargeError } from '../errors.ts'
@@ -170,7 +171,7 @@ export function isSelected({ from }: OldWork, { only }: SourceOptions): boolean 
 /** For an error thrown by a check, or by a function among the options of a kind. */
 export function stayOnError(error: unknown): Stay {
   if (error instanceof PayloadTooLargeError) return stay(TOO_LARGE)
-  return stay(error instanceof Error ? error.message : String(error))
+  return stay(messageOf(error))
 }
 
 function lostFeatures({ features }: OldWork): readonly Loss[] {

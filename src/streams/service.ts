@@ -1,3 +1,4 @@
+import { messageOf } from '../core/error-message.ts'
 import type { WhenPrepared } from '../core/async/call-order.ts'
 import { anySignal, createSharedController } from '../core/async/signals.ts'
 import type { EventProducer, StreamDefinition } from '../core/contracts/event-producer.ts'
@@ -84,21 +85,21 @@ export function createStreamService(options: StreamServiceOptions): StreamServic
   const publishing = createPublisher({ executor, maxPayload, isAnnounced })
   const shared = { executor, sequencers: sequencing, streamWakeups }
   const readerParts: ConsumerReaderParts = { ...shared, isAnnounced, newHolder, onFailure }
-  // By statement, so that failing reads do not hide a failed renewal.
-  const throttles = new Map<unknown, typeof notice>()
+  // By stream and statement, so that failing reads hide neither a failed renewal nor another stream.
+  const throttles = new Map<string, typeof notice>()
 
-  function throttleOf(error: unknown): typeof notice {
-    const statement = property(error, 'statement')
-    const throttle = throttles.get(statement) ?? throttleNotices(executor.clock)
-    throttles.set(statement, throttle)
+  function throttleOf(stream: string, error: unknown): typeof notice {
+    const key = JSON.stringify([stream, property(error, 'statement')])
+    const throttle = throttles.get(key) ?? throttleNotices(executor.clock)
+    throttles.set(key, throttle)
     return throttle
   }
 
   function onFailure(stream: string, error: unknown): void {
-    const facts = { stream, error: error instanceof Error ? error.message : String(error) }
+    const facts = { stream, error: messageOf(error) }
     const next = closed.signal.aborted ? 'The client is closed.' : 'Millrace tries again.'
     const message = `events could not be read or saved. ${next}`
-    const report = isOutage(error) && !closed.signal.aborted ? throttleOf(error) : notice
+    const report = isOutage(error) && !closed.signal.aborted ? throttleOf(stream, error) : notice
     report({ origin: executor.origin, level: 'warn', message, facts })
   }
 

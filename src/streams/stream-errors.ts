@@ -1,3 +1,4 @@
+import { messageOf } from '../core/error-message.ts'
 import { recogniseInAllCopies } from '../core/copies.ts'
 import { InvalidInputError, MillraceError } from '../errors.ts'
 import type { InputIssue } from '../errors.ts'
@@ -56,5 +57,5 @@ recogniseInAllCopies({ EventsTrimmedError, InvalidEventError })
 
 function issuesOf(cause: unknown): readonly InputIssue[] {
   if (cause instanceof InvalidInputError) return cause.issues
-  return [{ message: cause instanceof Error ? cause.message : String(cause), path: [] }]
+  return [{ message: messageOf(cause), path: [] }]
 }

@@ -1,3 +1,4 @@
+import { messageOf } from '../core/error-message.ts'
 import { throttleNotices } from '../core/failure-notices.ts'
 import type { Origin } from '../core/contracts/telemetry.ts'
 import type { Shared } from './worker-context.ts'
@@ -33,8 +34,4 @@ export function forEachKind(
     if (listener === undefined) listeners.set(kind, (listener = create(kind)))
     listener(error)
   }
-}
-
-export function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error)
 }

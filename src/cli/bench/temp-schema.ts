@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import type pg from 'pg'
+import { messageOf } from '../../core/error-message.ts'
 import { DatabaseError } from '../../errors.ts'
 
 /**
@@ -53,7 +54,7 @@ const GRANT_CREATE_HINT =
   'Grant the role CREATE on the database, or pass another database with --database.'
 
 function schemaError(what: string, cause: unknown, cure: string): DatabaseError {
-  const why = cause instanceof Error ? cause.message : String(cause)
+  const why = messageOf(cause)
   const facts = { sqlstate: null, statement: null, retryable: false, outcomeUnknown: false }
   return new DatabaseError(`${what}: ${why}. ${cure}`, facts, { cause })
 }

@@ -1,4 +1,5 @@
 import { readFile } from 'node:fs/promises'
+import { messageOf } from '../../core/error-message.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import type { ImportOptions } from '../../importer/options.ts'
 import type { Feature } from '../../importer/source.ts'
@@ -149,7 +150,7 @@ function parsePriorities(values: readonly string[] | undefined): ImportOptions['
 
 async function readCrontab(path: string): Promise<string> {
   const bytes = await readFile(path).catch((cause: unknown) => {
-    const why = cause instanceof Error ? cause.message : String(cause)
+    const why = messageOf(cause)
     const text = `it cannot be read (${why}). Pass the path of the file, like ./crontab`
     throw new InvalidOptionError('--crontab', path, { text, cause })
   })

@@ -1,3 +1,4 @@
+import { messageOf } from '../../core/error-message.ts'
 import { JsonText } from '../../index.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { readStandardInput } from './standard-input.ts'
@@ -42,7 +43,7 @@ function problemOf(text: string, isStdin: boolean, cause: unknown): string {
   if (quote !== undefined) {
     return `it is not valid JSON: it contains ${quote}, a typographic quote. Replace it with "`
   }
-  const why = cause instanceof Error ? cause.message : String(cause)
+  const why = messageOf(cause)
   return `it is not valid JSON (${why})${isStdin ? '' : QUOTING_HINT}`
 }
 

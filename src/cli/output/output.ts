@@ -1,5 +1,6 @@
 import Table from 'cli-table3'
 import colors from 'picocolors'
+import { messageOf } from '../../core/error-message.ts'
 import { oneLine, printable } from '../../core/format/printable.ts'
 import { MillraceError } from '../../errors.ts'
 import { hidePasswords } from './hide-passwords.ts'
@@ -65,7 +66,7 @@ export function printError(error: unknown, isJson: boolean, argv: readonly strin
 
 export function describeError(error: unknown): { readonly code: string; readonly message: string } {
   const code = error instanceof MillraceError ? error.code : 'FAILED'
-  return { code, message: error instanceof Error ? error.message : String(error) }
+  return { code, message: messageOf(error) }
 }
 
 /** An error may have several lines, but the arguments that it quotes must not add any. */

@@ -1,3 +1,4 @@
+import { messageOf } from '../../core/error-message.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import { DatabaseError, MigrationError, NotMigratedError } from '../../errors.ts'
 import type { applyDistributed } from '../citus/distributed/later-migrations.ts'
@@ -397,7 +398,7 @@ async function record(
 }
 
 function failureMessage(error: unknown, namespace: Namespace): string {
-  const message = error instanceof Error ? error.message : String(error)
+  const message = messageOf(error)
   const sqlstate = error instanceof DatabaseError ? error.sqlstate : null
   if (sqlstate !== '42501') return `${message} The migration was rolled back.`
   const owner = `create schema ${quoted(namespace.schema)} authorization the_role`

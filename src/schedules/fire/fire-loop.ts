@@ -1,3 +1,4 @@
+import { messageOf } from '../../core/error-message.ts'
 import { toArrayLiteral } from '../../core/array-literal.ts'
 import { createBackgroundLoop } from '../../core/async/background-loop.ts'
 import type { Lane } from '../../database/connections/executor.ts'
@@ -262,6 +263,6 @@ function untilSoonest(rows: readonly ScheduleRow[], now: number): number {
 }
 
 function withScheduleName(schedule: string, cause: unknown): Error {
-  const why = cause instanceof Error ? cause.message : String(cause)
+  const why = messageOf(cause)
   return new Error(`schedule ${JSON.stringify(schedule)}: ${why}`, { cause })
 }

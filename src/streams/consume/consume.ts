@@ -200,7 +200,9 @@ async function tryBatch(batch: Batch, work: BatchWork): Promise<number> {
     if (!isMoved || !mayHaveCommitted(error, setup.transactions)) throw error
     const savedOffset = await lease.readSavedOffset()
     if (savedOffset === batch.startOffset) throw error
-    noticeErrorAfterCommit(work.parts.executor.origin, consumerKey, error)
+    // At any other offset, the commit may have failed while someone else moved the consumer.
+    if (savedOffset === batch.offset)
+      noticeErrorAfterCommit(work.parts.executor.origin, consumerKey, error)
     return savedOffset
   }
   // The caller's library has resolved although its function rejected.

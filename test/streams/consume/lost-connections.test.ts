@@ -1,5 +1,6 @@
 import { Pool } from 'pg'
 import { expect, test } from 'vitest'
+import { defineStream, typed } from '../../../src/index.ts'
 import { loadCode } from '../../docs/crashes/load.ts'
 import { manualSetup, setup } from '../../support/mill.ts'
 import { notices } from '../../support/notices.ts'
@@ -43,6 +44,19 @@ test("the guide's loop applies a batch once, although its library loses the conn
   expect(errors).not.toEqual([])
 })
 
+test("the guide's loop ends when the client closes", async () => {
+  await using t = await setup()
+  const loop = loadCode(['docs/guide/streams-and-projections.md', 'update documents'], {
+    mill: t.mill,
+    orders,
+    pool: await createPool(),
+    signal: new AbortController().signal,
+    console: { error: expect.unreachable },
+  }).execute()
+  await t.mill.close()
+  await expect(loop).resolves.toBeUndefined()
+})
+
 test('during an outage, a consumer warns every ten seconds', async () => {
   await using t = await manualSetup()
   using logged = notices(t.schema)
@@ -67,4 +81,23 @@ test('during an outage, a consumer warns every ten seconds', async () => {
   expect(logged.messages.length).toBeLessThanOrEqual((t.clock.now() - start) / 10_000 + 1)
   stop.abort()
   await consuming
+})
+
+test("one stream's outage warning does not hide another's", async () => {
+  await using t = await manualSetup()
+  using logged = notices(t.schema)
+  const pool = await createPool()
+  pool.connect = () => Promise.reject(Object.assign(new Error('refused'), { code: 'ECONNREFUSED' }))
+  const stop = new AbortController()
+  const options = { as: 'a', transaction: pool, signal: stop.signal }
+  const consumers = []
+  for (const stream of [orders, defineStream('refunds', { data: typed<{ n: number }>() })]) {
+    await t.mill.publish(stream, { n: 1 })
+    await t.mill.streams.read(stream)
+    consumers.push(t.mill.consume(stream, options, async () => {}))
+    await until(() => logged.facts.some((facts) => facts['stream'] === stream.name))
+  }
+  expect(logged.facts).toMatchObject([{ stream: 'orders' }, { stream: 'refunds' }])
+  stop.abort()
+  await Promise.all(consumers)
 })

@@ -1,3 +1,4 @@
+import { messageOf } from '../../../core/error-message.ts'
 import type { Clock } from '../../../core/time/clock.ts'
 import { clientError, InvalidOptionError } from '../../../errors.ts'
 import type { DatabaseError } from '../../../errors.ts'
@@ -121,7 +122,7 @@ function redisError(
   { isUnreachable, isConnecting }: ConnectionState,
 ): DatabaseError {
   const cause: unknown = error instanceof AggregateError ? error.errors[0] : error
-  const text = (cause instanceof Error ? cause.message : String(cause))
+  const text = messageOf(cause)
     // A server that does not know a command quotes its arguments, also those of a login.
     .replace(/, with args beginning with.*/s, '')
     .replace(/\.$/, '')

@@ -1,3 +1,4 @@
+import { messageOf } from '../../../core/error-message.ts'
 import { DatabaseError } from '../../../errors.ts'
 import type { Target } from '../../target.ts'
 import { holdJobs, listHolds, releaseJobs } from './hold-scripts.ts'
@@ -101,7 +102,7 @@ const HELD_ELSEWHERE =
 
 function stillHeldError(queues: ReadonlySet<OldQueue>, cause: unknown): DatabaseError {
   const names = [...queues].map(({ name }) => `"${name}"`).join(', ')
-  const why = cause instanceof Error ? cause.message : String(cause)
+  const why = messageOf(cause)
   return new DatabaseError(
     `${why}\nSome jobs of ${names} may still be held in Redis, where no worker takes them. None is lost. Run this command again to release them.`,
     cause instanceof DatabaseError

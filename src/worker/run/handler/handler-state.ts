@@ -1,3 +1,4 @@
+import { messageOf } from '../../../core/error-message.ts'
 import { decodeJson, encodeJson } from '../../../core/json.ts'
 import type { LossReport } from '../../../core/lost-data.ts'
 import type { Warn } from '../../../core/warn.ts'
@@ -126,7 +127,7 @@ function carryText(carry: unknown, report: LossReport | undefined): string {
   try {
     return encodeJson(carry, false, report)
   } catch (cause) {
-    const reason = cause instanceof Error ? cause.message : String(cause)
+    const reason = messageOf(cause)
     throw asFinal(new UnstorableCarryError(`the carry cannot be stored: ${reason}`, { cause }))
   }
 }
