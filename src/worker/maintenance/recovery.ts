@@ -79,10 +79,12 @@ export function createRecovery(options: RecoveryOptions): Recovery {
   /** One pass, and how long to wait after it. */
   async function pass(): Promise<number> {
     const intervalMs = options.intervalMs()
+    const jumpsBefore = jumpsSeen
     try {
-      if (mustHoldOff()) return await sweepFormer().then(() => intervalMs)
-      const next = await sweep(intervalMs)
-      if (next === null) return intervalMs
+      const next = mustHoldOff() ? await sweepFormer().then(() => null) : await sweep(intervalMs)
+      // A blocked event loop also counts as a jump, so an idle worker must not skip its whole, longer interval.
+      if (next === null)
+        return jumpsSeen === jumpsBefore ? intervalMs : Math.min(intervalMs, RECOVERY_INTERVAL_MS)
       return Math.max(0, Math.min(intervalMs, next + 1 - expiredBefore()))
     } catch (error) {
       options.onFailure(error)

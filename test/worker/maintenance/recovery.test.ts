@@ -275,6 +275,29 @@ test('after a clock jump a worker recovers nothing for one period, and then cont
   expect(await bench.mill.jobs.get(id)).toMatchObject({ state: 'pending' })
 })
 
+test('after a clock jump an idle worker waits ten seconds, and not its whole interval', async () => {
+  await using bench = await manualSetup()
+  const { clock } = bench
+  const pauses: number[] = []
+  let jumps = 0
+  await using recovering = await recovery(bench, (options) => ({
+    clock: { ...options.clock, after: (ms, wake) => (pauses.push(ms), clock.after(ms, wake)) },
+    intervalMs: () => 30_000,
+    clockJumps: () => jumps,
+  }))
+  const id = await insertLease(bench.sql, { kind: 'visit' })
+  jumps = 1
+  const running = recovering.run()
+  await until(() => pauses.length === 1)
+  expect(await bench.mill.jobs.get(id)).toMatchObject({ state: 'running' })
+  clock.advance(10_000)
+  await until(() => pauses.length === 2)
+  expect(await bench.mill.jobs.get(id)).toMatchObject({ state: 'pending' })
+  expect(pauses).toEqual([10_000, 30_000])
+  recovering.stop()
+  await running
+})
+
 test('a process whose clock jumps all the time still recovers jobs', async () => {
   await using bench = await setup()
   let jumps = 0
