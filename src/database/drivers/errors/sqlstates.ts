@@ -125,7 +125,10 @@ const MIGRATE =
   'If you set a schema or a prefix, add --schema or --prefix to this command. Run: npx --no-install millrace migrate up'
 
 const CURES: readonly (readonly [prefix: string, cure: string])[] = [
-  ['08P01', 'If you connect through a pooler, see its log: it rejects what it does not support.'],
+  [
+    '08P01',
+    'If you connect through a pooler, see its log: it lost the server, or rejects what it does not support.',
+  ],
   ['08', 'Check that the server is reachable; the next call connects again.'],
   ['22', 'Check the values that were passed.'],
   [
