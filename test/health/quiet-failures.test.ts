@@ -15,6 +15,7 @@ import {
 } from './incidents.ts'
 import { untilRules, openScene } from './scene.ts'
 import { millrace } from '../support/command-line.ts'
+import { until } from '../support/until.ts'
 
 const SLOW = { tags: ['slow'] }
 
@@ -129,8 +130,11 @@ describe('dead jobs', SLOW, () => {
       dies.handle(parent, (_input, run) => run.call(task, undefined).then(() => undefined)),
       { for: '1m' },
     )
-    const finding = (await t.mill.health.attention()).find(({ subject }) => subject === task.name)
-    expect(finding?.cure).toContain('jobs retry --state dead --kind parent')
+    // The client writes its counts in the background.
+    const finding = await until(async () =>
+      (await t.mill.health.attention()).find(({ subject }) => subject === task.name),
+    )
+    expect(finding.cure).toContain('jobs retry --state dead --kind parent')
   })
 
   test('with a hook are explained with it, by the finding and by jobs explain', async () => {
