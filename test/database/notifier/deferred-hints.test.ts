@@ -186,10 +186,14 @@ test('the relay does not read the rows that an old snapshot preserves', async ()
   )
   await t.expireLease()
   await t.relay(50_000)
-  const { rows } = await t.sql.query(
-    "explain (analyze, buffers, format json) select relay_hints('test', null)",
-  )
-  expect(rows[0]['QUERY PLAN'][0].Plan['Shared Hit Blocks']).toBeLessThan(150)
+  async function blocksOfCall(): Promise<number> {
+    const { rows } = await t.sql.query(
+      "explain (analyze, buffers, format json) select relay_hints('test', null)",
+    )
+    return rows[0]['QUERY PLAN'][0].Plan['Shared Hit Blocks']
+  }
+  // Other tests can reset the session's caches, and the next call then also reads the catalogue.
+  expect(Math.min(await blocksOfCall(), await blocksOfCall())).toBeLessThan(150)
 })
 
 test.each([45, null])(
