@@ -1,3 +1,5 @@
+import { postgresVersion } from '../support/database.ts'
+
 /** Settings that a role or a database may have, and that break code which relies on defaults. */
 export const UNUSUAL_SETTINGS: readonly string[] = [
   `default_transaction_isolation = 'serializable'`,
@@ -8,7 +10,8 @@ export const UNUSUAL_SETTINGS: readonly string[] = [
   `extra_float_digits = -15`,
   `bytea_output = 'escape'`,
   `xmlbinary = 'hex'`,
-  `standard_conforming_strings = off`,
+  // PostgreSQL 19 rejects it.
+  ...((await postgresVersion()) < 19 ? [`standard_conforming_strings = off`] : []),
   `backslash_quote = on`,
   `quote_all_identifiers = on`,
   `transform_null_equals = on`,

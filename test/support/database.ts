@@ -19,6 +19,12 @@ export function postgresUrl(): Promise<string> {
   return server
 }
 
+/** The major version of that server. It differs in the matrix. */
+export async function postgresVersion(): Promise<number> {
+  const [row] = await runSql(await postgresUrl(), 'show server_version_num')
+  return Math.floor(Number(row?.['server_version_num']) / 10_000)
+}
+
 async function requestServer(): Promise<string> {
   const response = await text(connect(inject('postgresPort'), '127.0.0.1'))
   if (!response.startsWith('postgres:'))

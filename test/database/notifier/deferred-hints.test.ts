@@ -186,14 +186,15 @@ test('the relay does not read the rows that an old snapshot preserves', async ()
   )
   await t.expireLease()
   await t.relay(50_000)
-  async function blocksOfCall(): Promise<number> {
-    const { rows } = await t.sql.query(
-      "explain (analyze, buffers, format json) select relay_hints('test', null)",
-    )
-    return rows[0]['QUERY PLAN'][0].Plan['Shared Hit Blocks']
-  }
-  // Other tests can reset the session's caches, and the next call then also reads the catalogue.
-  expect(Math.min(await blocksOfCall(), await blocksOfCall())).toBeLessThan(150)
+  // Only this table counts, because other tests can make the session reread the catalogue.
+  const count = "select pg_stat_get_xact_blocks_fetched('deferred_hints'::regclass)::int as blocks"
+  const blocks = async (): Promise<number> => (await t.sql.query(count)).rows[0].blocks
+  await t.sql.query('begin')
+  const before = await blocks()
+  await t.relay()
+  const read = (await blocks()) - before
+  await t.sql.query('commit')
+  expect(read).toBeLessThan(10)
 })
 
 test.each([45, null])(

@@ -7,10 +7,9 @@ import { defineJob, defineOutbox, defineStream, open, typed } from '../../../src
 import type { Mill } from '../../../src/index.ts'
 import { manualReplicas } from '../../limits/replicas.ts'
 import { allStatements } from '../../support/all-statements.ts'
-import { postgresUrl } from '../../support/database.ts'
+import { postgresVersion } from '../../support/database.ts'
 import { startServer } from '../../support/postgres-server.ts'
 import type { TestServer } from '../../support/postgres-server.ts'
-import { runSql } from '../../support/sql.ts'
 import { until } from '../../support/until.ts'
 import { warningsInto } from '../../support/warnings.ts'
 
@@ -20,8 +19,7 @@ const placed = defineStream('placed', { data: typed<number>() })
 const webhooks = defineOutbox('webhooks', { message: typed<number>() })
 
 // Before version 17 the queue has a fixed size of 8 GB, which is too much to fill.
-const [version] = await runSql(await postgresUrl(), 'show server_version_num')
-const canFill = Number(version?.['server_version_num']) >= 170_000
+const canFill = (await postgresVersion()) >= 17
 
 let server: TestServer
 let mill: Mill

@@ -7,17 +7,15 @@ import { definedStatements } from '../../../src/database/statement.ts'
 import { migrations, NotMigratedError, statements, verify } from '../../../src/index.ts'
 import type { Disagreement } from '../../../src/index.ts'
 import { allStatements } from '../../support/all-statements.ts'
-import { freshDatabase, postgresUrl } from '../../support/database.ts'
+import { freshDatabase, postgresVersion } from '../../support/database.ts'
 import { sessionOn } from '../../support/migrated.ts'
 import { databaseOfFile } from '../../support/file-database.ts'
 import { setup } from '../../support/mill.ts'
 import type { Setup } from '../../support/mill.ts'
 import { startPglite } from '../../support/pglite.ts'
-import { runSql } from '../../support/sql.ts'
 
 // Before version 16 the server reports the parameters of a prepared statement, but not its result columns.
-const [server] = await runSql(await postgresUrl(), 'show server_version_num')
-const reportsColumns = Number(server?.['server_version_num']) >= 160_000
+const reportsColumns = (await postgresVersion()) >= 16
 
 test.runIf(reportsColumns)(
   'the expected types are those that the server reports (else: npm run generate)',
