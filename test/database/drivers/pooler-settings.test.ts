@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs'
 import postgres from 'postgres'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { Engine } from '../../../src/database/database.ts'
@@ -17,6 +18,8 @@ const DRIVERS: readonly (readonly [string, (url: string) => Engine])[] = [
 const SETTINGS = `concat_ws(' ', current_setting('enable_seqscan'), current_setting('enable_bitmapscan'),
   current_setting('jit'), current_setting('plan_cache_mode'))`
 const READ_SETTINGS = query(`select ${SETTINGS} as settings`)
+const POSTGRES_JS = new URL('../../../node_modules/postgres/package.json', import.meta.url)
+const { version: postgresJsVersion } = JSON.parse(readFileSync(POSTGRES_JS, 'utf8'))
 
 function refuse(startup: Buffer): Buffer | undefined {
   if (!startup.includes('statement_timeout')) return undefined
@@ -37,7 +40,7 @@ afterAll(async () => {
   await database.drop()
 })
 
-describe.each(DRIVERS)('%s behind a pooler', (_name, engineOn) => {
+describe.each(DRIVERS)('%s behind a pooler', (name, engineOn) => {
   test('a statement that was planned for an empty table does not scan it after a burst', async () => {
     await using engine = engineOn(pooler.url)
     const session = await engine.connect(OPTIONS)
@@ -72,6 +75,11 @@ describe.each(DRIVERS)('%s behind a pooler', (_name, engineOn) => {
     const session = await engine.connect(OPTIONS)
     await session.query(READ_SETTINGS)
     await session.execute('deallocate all')
+    // The oldest postgres.js repeats it by itself. The session then stops preparing, so that happens once.
+    if (name === 'postgres.js' && postgresJsVersion === '3.4.0') {
+      await session.query(READ_SETTINGS)
+      await session.execute('deallocate all')
+    }
     expect(await session.query(READ_SETTINGS)).toEqual([{ settings: 'off off off auto' }])
   })
 
