@@ -162,13 +162,19 @@ async function runAll(
     for (const [index, wave] of pending) {
       if (now() >= end || (bails && results.flat().some(isViolated))) return
       results[index] = (await runner.run(wave)).map((history) => resultOf(history, wave))
-      print?.(
-        `wave ${index + 1} of ${waves.length}: ${results[index].filter(isViolated).length} of ${wave.length} trials failed`,
-      )
+      print?.(`wave ${index + 1} of ${waves.length}: ${summaryOf(results[index])}`)
     }
   }
   await Promise.all(Array.from({ length: runner.concurrency }, runWaves))
   return results.flat()
+}
+
+/** Names the rules at once, because an error in a later wave would end the run without a report. */
+function summaryOf(results: readonly Result[]): string {
+  const failed = results.filter(isViolated)
+  const rules = new Set(failed.flatMap(({ violations }) => violations.map(({ rule }) => rule)))
+  const count = `${failed.length} of ${results.length} trials failed`
+  return rules.size === 0 ? count : `${count} (${[...rules].join(', ')})`
 }
 
 function isViolated({ violations }: Result): boolean {

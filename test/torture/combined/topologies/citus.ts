@@ -35,7 +35,9 @@ export async function startCitus(options: TopologyOptions): Promise<Topology> {
   return {
     directory: coordinator.directory,
     place: (schema) => Promise.resolve([{ url: coordinator.url(), schema, loses: 'effects' }]),
-    remove: (schema) => coordinator.sql(`drop schema if exists ${schema} cascade`),
+    // After a drop, Citus locks every local table that it manages, so two drops could deadlock.
+    remove: (schema) =>
+      coordinator.sql(`select pg_advisory_xact_lock(1); drop schema if exists ${schema} cascade`),
     faults: [crash(nodes[0]), drain, crash(nodes[1]), rebalance, crash(nodes[2])],
     repeats: true,
     [Symbol.asyncDispose]: close,
