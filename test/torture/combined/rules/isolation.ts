@@ -31,7 +31,9 @@ export function* isolationViolations(history: History): Iterable<string> {
 
   for (const run of runs) {
     if (wasInterrupted(history, run) || !isSuspect(spanOf(run), run.start.process)) continue
-    if (run.isLost) yield `${run.name} lost its lease while another server was down`
+    if (run.isLost && !wasForced(history, run)) {
+      yield `${run.name} lost its lease while another server was down`
+    }
     // These end a session on purpose.
     if (has(run, 'aborted') || ['ended-session', 'deadlock'].includes(trial.event)) continue
     const error = run.entry?.error ?? ''
@@ -54,6 +56,15 @@ export function* isolationViolations(history: History): Iterable<string> {
       yield `the probe ${job} ran twice while another server was down`
     }
   }
+}
+
+/** A forced cancellation takes the lease on purpose. */
+function wasForced({ trial, facts }: History, run: ObservedRun): boolean {
+  const [aborted] = only(run.facts, 'aborted')
+  if (trial.cancel !== 'forced' || aborted === undefined) return false
+  return only(facts, 'cancelling').some(
+    ({ job, position }) => job === run.start.job && position < aborted.position,
+  )
 }
 
 /** The worker records the outcome after the last fact, within the lease. */
