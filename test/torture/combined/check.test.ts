@@ -309,16 +309,17 @@ test.each<[string, Example]>([
   expect(violatedRules({ ...example, loses: 'nothing', facts })).not.toContain(rule)
 })
 
+const rulesOfCancel = (cancel: string, facts: readonly FactData[]) =>
+  violatedRules({ loses: 'nothing', features: `event=cancel,cancel=${cancel}`, facts })
+
 test('a forced cancellation explains only the lease that it took', () => {
   const rule = 'healthy-runs-succeed'
   const lost = a.abort('LeaseLostError')
   const cancelling = { what: 'cancelling', job: 'a' } as const
-  const rulesOf = (cancel: string, facts: readonly FactData[]) =>
-    violatedRules({ loses: 'nothing', features: `event=cancel,cancel=${cancel}`, facts })
-  expect(rulesOf('forced', [a.start, cancelling, lost])).not.toContain(rule)
-  expect(rulesOf('forced', [a.start, lost, cancelling])).toContain(rule)
-  expect(rulesOf('forced', [a.start, { ...cancelling, job: 'b' }, lost])).toContain(rule)
-  expect(rulesOf('cooperative', [a.start, cancelling, lost])).toContain(rule)
+  expect(rulesOfCancel('forced', [a.start, cancelling, lost])).not.toContain(rule)
+  expect(rulesOfCancel('forced', [a.start, lost, cancelling])).toContain(rule)
+  expect(rulesOfCancel('forced', [a.start, { ...cancelling, job: 'b' }, lost])).toContain(rule)
+  expect(rulesOfCancel('cooperative', [a.start, cancelling, lost])).toContain(rule)
 })
 
 const refusedAt = (loses: Member['loses'], at: number) =>
