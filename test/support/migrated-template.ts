@@ -4,6 +4,7 @@ import { existsSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { migrations } from '../../src/migrations.ts'
+import { acquireSchema } from '../../src/testing/namespace/schemas.ts'
 import { postgresBinaries, publish } from './postgres-binaries.ts'
 import { startServer } from './postgres-server.ts'
 import { ROW_RULES } from './row-rules.ts'
@@ -62,6 +63,11 @@ async function makeTemplates(server: string): Promise<void> {
     await tables.up()
     await runSql(url.href, `set search_path to ${schemaOf(number)}; ${ROW_RULES}`)
   }
+  // Otherwise `testMill()` would migrate its schema in each copy of the database.
+  const { schema, release } = await acquireSchema(url.href)
+  await using tables = migrations(url.href, { schema })
+  await tables.up()
+  await release()
 }
 
 export function schemaOf(number: number): string {
@@ -73,6 +79,7 @@ function digestOfSources(): string {
   const folders = ['../../src/database/migrations', '../../src/database/migrate'].map(pathOf)
   const files = [
     ...folders.flatMap((folder) => readdirSync(folder).map((name) => join(folder, name))),
+    pathOf('../../src/testing/namespace/schemas.ts'),
     pathOf('./row-rules.ts'),
     pathOf('./migrated-template.ts'),
   ]
