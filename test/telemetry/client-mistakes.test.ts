@@ -4,6 +4,7 @@ import { describe, expect, test } from 'vitest'
 import { defineHandlers, defineJob, GiveUp, typed } from '../../src/index.ts'
 import type { Logger, MistakeCode } from '../../src/index.ts'
 import { testMill } from '../../src/testing/index.ts'
+import { poolOfFile } from '../support/file-database.ts'
 import { manualSetup, setup } from '../support/mill.ts'
 import { until } from '../support/until.ts'
 
@@ -64,7 +65,11 @@ describe('duplicate-workflow', () => {
     'with %s, three calls charge %i times; warns: %s',
     async (variant, expected, warns, scope, dedup) => {
       const { mistakes, logger } = recordMistakes()
-      await using mill = await testMill({ logger, allow: allowIf(variant, code) })
+      await using mill = await testMill({
+        database: await poolOfFile(),
+        logger,
+        allow: allowIf(variant, code),
+      })
       const order = defineJob('order', {
         dedup: scope === undefined ? 'key' : { key: 'key', scope },
       })
@@ -121,7 +126,7 @@ describe('retry-of-older-workflow', () => {
     ['no recorded step', false],
   ])('with %s, a retry warns: %s', async (variant, warns) => {
     const { mistakes, logger } = recordMistakes()
-    await using mill = await testMill({ logger })
+    await using mill = await testMill({ database: await poolOfFile(), logger })
     const index = defineJob('index', { dedup: 'a' })
     const handlers = defineHandlers().handle(index, async (_, run) => {
       if (variant !== 'no recorded step') await run.step('embed', () => null)
@@ -147,7 +152,11 @@ describe('progress-erased', () => {
       ['allow', 1, false],
     ])('with %s is followed by page %i; warns: %s', async (variant, page, warns) => {
       const { mistakes, logger } = recordMistakes()
-      await using mill = await testMill({ logger, allow: allowIf(variant, code) })
+      await using mill = await testMill({
+        database: await poolOfFile(),
+        logger,
+        allow: allowIf(variant, code),
+      })
       const sync = defineJob('sync', {
         input: typed<string>(),
         carry: { page: 0 },
@@ -211,7 +220,11 @@ describe('retry-from-keeps-carry', () => {
     ['allow', 1, false, 'write'],
   ])('with %s, the step runs %i times; warns: %s', async (variant, expected, warns, from) => {
     const { mistakes, logger } = recordMistakes()
-    await using mill = await testMill({ logger, allow: allowIf(variant, code) })
+    await using mill = await testMill({
+      database: await poolOfFile(),
+      logger,
+      allow: allowIf(variant, code),
+    })
     const book = defineJob('book', { carry: { isWritten: false } })
     let writes = 0
     const handlers = defineHandlers().handle(book, async (_, run) => {

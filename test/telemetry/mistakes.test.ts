@@ -91,7 +91,7 @@ test('a drain reports a schedule that erases a carry, unless the handler allows 
   await mill.schedule('hourly', { every: '1h', kind: sync })
   await mill.drain(defineHandlers({ allow: ['progress-erased'] }).handle(sync, page), { for: '3h' })
   expect(warnings).toEqual([])
-  await mill.drain(defineHandlers().handle(sync, page), { for: '2d' })
+  await mill.drain(defineHandlers().handle(sync, page), { for: '3h' })
   expect(warnings).toMatchObject([{ code: 'progress-erased', kind: 'sync' }])
 })
 

@@ -1,6 +1,7 @@
 import type { Logger, MistakeCode } from '../../../src/index.ts'
 import { testMill } from '../../../src/testing/index.ts'
 import type { TestMill } from '../../../src/testing/index.ts'
+import { poolOfFile } from '../../support/file-database.ts'
 
 export type Program = (isRewritten: boolean, logger: Logger) => Promise<unknown>
 
@@ -20,7 +21,7 @@ export function onTestMill(
   run: (mill: TestMill, isRewritten: boolean) => Promise<unknown>,
 ): Program {
   return async (isRewritten, logger) => {
-    await using mill = await testMill({ logger })
+    await using mill = await testMill({ database: await poolOfFile(), logger })
     return await run(mill, isRewritten)
   }
 }
