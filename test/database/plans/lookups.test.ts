@@ -9,6 +9,7 @@ import { allStatements } from '../../support/all-statements.ts'
 import { freshDatabase } from '../../support/database.ts'
 import { DEFAULT_TEMPLATE } from '../../support/migrated-template.ts'
 import { planOf } from '../../support/plan.ts'
+import { slowUnless } from '../../support/tags.ts'
 import { backlogSql, NO_ROWS_SQL, PARENT, TRANSIENT_TABLES } from './growth/backlog.ts'
 import { firstColumns, wholeIndexScans } from './growth/index-searches.ts'
 import { usesTables } from './growth/recorder.ts'
@@ -49,9 +50,11 @@ beforeAll(async () => {
   }
 })
 
-test.each(Object.entries({ ...STATES, 'with a deeper primary key': DEEPER_KEY }))(
-  'no lookup reads a whole index, %s',
-  async (_name, state) => {
+for (const [title, state] of Object.entries({
+  ...STATES,
+  'with a deeper primary key': DEEPER_KEY,
+})) {
+  test(`no lookup reads a whole index, ${title}`, slowUnless(state === ''), async () => {
     await sql.query(`rollback to filled; ${state}`)
     const columns = await firstColumns(sql)
     const namespace = createNamespace()
@@ -66,8 +69,8 @@ test.each(Object.entries({ ...STATES, 'with a deeper primary key': DEEPER_KEY })
         found.push(`${name}: ${node['Index Name']}`)
     }
     expect(found, 'See "Plans" in docs/contributing/writing-statements.md').toEqual([])
-  },
-)
+  })
+}
 
 test('offering slots to children looks up each in the primary key', async () => {
   await sql.query(`rollback to filled;
