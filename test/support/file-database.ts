@@ -138,8 +138,9 @@ function isUntouched(database: SharedDatabase): Promise<boolean> {
 /** Sessions of the database that are not kept for reuse. */
 async function otherSessions(client: Client): Promise<readonly number[]> {
   const { rows } = await client.query<{ pid: number }>(
-    `select pid from pg_stat_activity
-     where datname = current_database() and backend_type = 'client backend' and pid <> pg_backend_pid()`,
+    `select pid from pg_stat_get_activity(null)
+     where datid = (select oid from pg_database where datname = current_database())
+       and backend_type = 'client backend' and pid <> pg_backend_pid()`,
   )
   const kept = keptProcessIds()
   return rows.map(({ pid }) => pid).filter((pid) => !kept.has(pid))

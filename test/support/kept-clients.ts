@@ -1,7 +1,8 @@
 import { EventEmitter } from 'node:events'
 import { Client } from 'pg'
-import type { ClientConfig } from 'pg'
+import type { ClientConfig, QueryConfig } from 'pg'
 import type { PgPool } from '../../src/database/connect.ts'
+import { CONNECTION_INFO } from '../../src/database/drivers/session-settings.ts'
 
 /**
  * Connections that are reused by later tests. Opening one costs the server more than most tests do. So
@@ -70,6 +71,14 @@ export function poolOfKept(url: string): PgPool {
   return pool
 }
 
+const checks = new WeakMap<Client, unknown>()
+
+// The driver checks each new connection, which takes milliseconds. After `CLEAN` the result would be the same.
+async function checkOnce(client: Client, query: QueryConfig): Promise<unknown> {
+  if (!checks.has(client)) checks.set(client, await client.query(query))
+  return checks.get(client)
+}
+
 /** The part of a node-postgres client that the driver uses. */
 class KeptClient extends EventEmitter {
   readonly #config: ClientConfig
@@ -88,8 +97,9 @@ class KeptClient extends EventEmitter {
     client.on('notification', (notification) => this.emit('notification', notification))
   }
 
-  query(query: string): Promise<unknown> {
+  query(query: QueryConfig): Promise<unknown> {
     if (this.#client === undefined) throw new Error('the client is closed')
+    if (query.text.startsWith(CONNECTION_INFO.text)) return checkOnce(this.#client, query)
     return this.#client.query(query)
   }
 

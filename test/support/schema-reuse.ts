@@ -6,7 +6,7 @@ import type { Client } from 'pg'
 // A changed catalog row has a new xmin. ANALYZE and VACUUM change reltuples in place.
 const objectsIn = (condition: string): string => `
   with n as materialized (select oid, xmin from pg_namespace where ${condition}),
-  c as materialized (select oid, xmin, reltuples from pg_class where oid >= 16384 and relnamespace in (select oid from n))
+  c as materialized (select oid, xmin, reltuples from pg_class where oid >= 16384 and relnamespace = any (array(select oid from n)))
   select xmin::text from n
   union all select concat_ws(' ', oid, xmin, reltuples) from c
   union all select xmin::text from pg_attribute where attrelid = any (array(select oid from c)) and attnum > 0
@@ -14,9 +14,9 @@ const objectsIn = (condition: string): string => `
   union all select xmin::text from pg_rewrite where ev_class = any (array(select oid from c))
   union all select xmin::text from pg_trigger where tgrelid = any (array(select oid from c))
   union all select xmin::text from pg_constraint where conrelid = any (array(select oid from c))
-  union all select xmin::text from pg_proc where oid >= 16384 and pronamespace in (select oid from n)
-  union all select xmin::text from pg_type where oid >= 16384 and typnamespace in (select oid from n)
-  union all select xmin::text from pg_default_acl where defaclnamespace in (select oid from n)`
+  union all select xmin::text from pg_proc where oid >= 16384 and pronamespace = any (array(select oid from n))
+  union all select xmin::text from pg_type where oid >= 16384 and typnamespace = any (array(select oid from n))
+  union all select xmin::text from pg_default_acl where defaclnamespace = any (array(select oid from n))`
 
 async function hashOf(client: Client, versions: string): Promise<string> {
   const { rows } = await client.query(
