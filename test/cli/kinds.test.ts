@@ -32,7 +32,7 @@ async function publish({ mill, url, schema }: Awaited<ReturnType<typeof setup>>)
   return (line: string) => millrace([...line.split(' '), '-d', url, '-s', schema])
 }
 
-test('--declared stores what the typed call stores', SLOW, async () => {
+test('--declared stores what the typed call stores', async () => {
   await using t = await setup()
   const run = await publish(t)
   await t.mill.enqueue(pay, 1)

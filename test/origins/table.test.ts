@@ -100,7 +100,6 @@ const QUICK_ORIGINS = new Set([
   'Hook',
   '`mill.schedule`',
   'SQL `add_job`',
-  'CLI `enqueue --declared`',
 ])
 
 for (const [name, create] of Object.entries(ORIGINS)) {

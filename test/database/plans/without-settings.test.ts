@@ -90,19 +90,23 @@ async function problemsOfReads(): Promise<readonly string[]> {
   return problems
 }
 
-test('the other statements read a bounded number of rows and need no JIT, whatever the statistics', async () => {
-  expect(statementsSent('unprepared')).toContain(fullStartState)
-  // Autovacuum does not see the rows of an open transaction.
-  await sql.query(`begin; ${ANALYZE}`)
-  const empty = await problemsOfReads()
-  for (const [table, rows] of Object.entries(ROWS))
-    await sql.query(`insert into ${table} ${rows} from generate_series(1, ${SIZE}) i`)
-  // The application has wide relations.
-  const columns = Array.from({ length: 1_000 }, (_, index) => `1 as c${index}`).join()
-  for (let view = 0; view < 30; view += 1)
-    await sql.query(`create view public.wide_${view} as select ${columns}`)
-  const stale = await problemsOfReads()
-  await sql.query(ANALYZE)
-  const fresh = await problemsOfReads()
-  expect({ empty, stale, fresh }).toEqual({ empty: [], stale: [], fresh: [] })
-})
+test(
+  'the other statements read a bounded number of rows and need no JIT, whatever the statistics',
+  { tags: ['slow'] },
+  async () => {
+    expect(statementsSent('unprepared')).toContain(fullStartState)
+    // Autovacuum does not see the rows of an open transaction.
+    await sql.query(`begin; ${ANALYZE}`)
+    const empty = await problemsOfReads()
+    for (const [table, rows] of Object.entries(ROWS))
+      await sql.query(`insert into ${table} ${rows} from generate_series(1, ${SIZE}) i`)
+    // The application has wide relations.
+    const columns = Array.from({ length: 1_000 }, (_, index) => `1 as c${index}`).join()
+    for (let view = 0; view < 30; view += 1)
+      await sql.query(`create view public.wide_${view} as select ${columns}`)
+    const stale = await problemsOfReads()
+    await sql.query(ANALYZE)
+    const fresh = await problemsOfReads()
+    expect({ empty, stale, fresh }).toEqual({ empty: [], stale: [], fresh: [] })
+  },
+)

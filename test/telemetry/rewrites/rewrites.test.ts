@@ -52,8 +52,8 @@ async function observe(program: Program, isRewritten: boolean) {
   return { result, warnings }
 }
 
-for (const [index, { code, title, advice, program, right, wrong = right }] of CASES.entries()) {
-  const options = slowUnless(CASES[index - 1]?.code !== code)
+for (const { code, title, advice, program, right, wrong = right } of CASES) {
+  const options = slowUnless(wrong !== right)
   test(`${code}: for ${title}, "${advice}" is right and silences it`, options, async () => {
     const original = await observe(program, false)
     expect(original).toEqual({

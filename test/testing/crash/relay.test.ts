@@ -11,6 +11,8 @@ import { freshDatabase } from '../../support/database.ts'
 import type { FreshDatabase } from '../../support/database.ts'
 import { job, mail } from './scenario.ts'
 
+const SLOW = { tags: ['slow'] }
+
 let server: FreshDatabase
 let database: string
 
@@ -110,7 +112,7 @@ test("the application's pool and client work in a transaction, without a warning
   expect(warnings).toEqual([expect.stringContaining('const { enqueue } = mill')])
 })
 
-test('a suspended run has its last point before the next run starts', async () => {
+test('a suspended run has its last point before the next run starts', SLOW, async () => {
   const handlers = defineHandlers().handle(job, (_input, run) => run.sleep('wait', '1d'))
   const { points } = await crashTest(
     (mill) => mill.enqueue(job).then(() => mill.drain(handlers, { for: '2d' })),
@@ -135,25 +137,29 @@ test('a connection or fake without points causes one warning, unless it is allow
   ])
 })
 
-test('a crashed handler loses its lock at once, and returns its connection later', async () => {
-  const [pool, warnings] = [createPool(2), watchWarnings()]
-  await check(
-    async (run, mill) => {
-      const client = await pool.connect()
-      try {
-        await client.query('select pg_advisory_lock(1)')
-        await crashPoint('locked')
-        await add(client, 'a')
-        await mill.jobs.get(run.id)
-        await client.query('select pg_advisory_unlock(1)')
-      } finally {
-        client.release()
-      }
-    },
-    ['a'],
-  )
-  expect(warnings).toEqual([])
-})
+test(
+  'a crashed handler loses its lock at once, and returns its connection later',
+  SLOW,
+  async () => {
+    const [pool, warnings] = [createPool(2), watchWarnings()]
+    await check(
+      async (run, mill) => {
+        const client = await pool.connect()
+        try {
+          await client.query('select pg_advisory_lock(1)')
+          await crashPoint('locked')
+          await add(client, 'a')
+          await mill.jobs.get(run.id)
+          await client.query('select pg_advisory_unlock(1)')
+        } finally {
+          client.release()
+        }
+      },
+      ['a'],
+    )
+    expect(warnings).toEqual([])
+  },
+)
 
 test.each([
   [undefined, 'TCP address'],
@@ -174,7 +180,7 @@ test("crashTest rejects the server's own URL, a wrong client and a concurrent te
   await first
 })
 
-describe('unusual handlers', { tags: ['slow'] }, () => {
+describe('unusual handlers', SLOW, () => {
   test('with a pool of one, the handler unwinds before the next run, and cannot write', async () => {
     const [pool, warnings] = [createPool(1), watchWarnings()]
     await check(() => add(pool, 'a').catch(() => add(pool, 'failed')), ['a'])
