@@ -75,7 +75,9 @@ const checks = new WeakMap<Client, unknown>()
 
 // The driver checks each new connection, which takes milliseconds. After `CLEAN` the result would be the same.
 async function checkOnce(client: Client, query: QueryConfig): Promise<unknown> {
-  if (!checks.has(client)) checks.set(client, await client.query(query))
+  // Like the check, this fails if a test has just ended the server process.
+  if (checks.has(client)) await client.query('select')
+  else checks.set(client, await client.query(query))
   return checks.get(client)
 }
 
