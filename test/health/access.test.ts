@@ -17,33 +17,37 @@ async function createRole(url: string, username: string): Promise<URL> {
   return Object.assign(new URL(url), { username })
 }
 
-test("after an administrator's upgrade, doctor and grants name the owners and the repair", async () => {
-  await using database = await freshDatabase()
-  const owner = await createRole(database.url, `owner_${database.name}`)
-  const early = await createRole(database.url, `early_${database.name}`)
-  const app = await createRole(database.url, `app_${database.name}`)
-  await runSql(database.url, `create schema millrace authorization ${owner.username}`)
-  await using session = await sessionOn(owner.href)
-  const earlier = (await releasedMigrations()).slice(0, 45)
-  await migrateUp(session, createNamespace(), { migrations: earlier })
-  await using asAdmin = migrations(database.url)
-  await using asOwner = migrations(owner.href)
-  await asAdmin.up()
+test(
+  "after an administrator's upgrade, doctor and grants name the owners and the repair",
+  { tags: ['slow'] },
+  async () => {
+    await using database = await freshDatabase()
+    const owner = await createRole(database.url, `owner_${database.name}`)
+    const early = await createRole(database.url, `early_${database.name}`)
+    const app = await createRole(database.url, `app_${database.name}`)
+    await runSql(database.url, `create schema millrace authorization ${owner.username}`)
+    await using session = await sessionOn(owner.href)
+    const earlier = (await releasedMigrations()).slice(0, 45)
+    await migrateUp(session, createNamespace(), { migrations: earlier })
+    await using asAdmin = migrations(database.url)
+    await using asOwner = migrations(owner.href)
+    await asAdmin.up()
 
-  // These leave the role with all privileges, so they succeed.
-  await asAdmin.grants(early.username)
-  await asOwner.grants(early.username)
-  const [finding] = await findings(app.href)
-  expect(finding).toMatchObject({ level: 'warning', message: expect.stringContaining('owners') })
-  await expect(asOwner.grants(app.username)).rejects.toMatchObject({
-    problems: [{ command: finding?.cure }],
-  })
+    // These leave the role with all privileges, so they succeed.
+    await asAdmin.grants(early.username)
+    await asOwner.grants(early.username)
+    const [finding] = await findings(app.href)
+    expect(finding).toMatchObject({ level: 'warning', message: expect.stringContaining('owners') })
+    await expect(asOwner.grants(app.username)).rejects.toMatchObject({
+      problems: [{ command: finding?.cure }],
+    })
 
-  await runSql(database.url, finding?.cure ?? '')
-  await asOwner.grants(app.username)
-  await (await open(app.href)).close()
-  expect(await findings(app.href)).toEqual([])
-})
+    await runSql(database.url, finding?.cure ?? '')
+    await asOwner.grants(app.username)
+    await (await open(app.href)).close()
+    expect(await findings(app.href)).toEqual([])
+  },
+)
 
 test('doctor reports views that show rows which row-level security hides', async () => {
   await using database = await freshDatabase(DEFAULT_TEMPLATE)

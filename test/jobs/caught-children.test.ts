@@ -67,22 +67,25 @@ describe.each([
   { level: 'child', called: ship },
   { level: 'grandchild', called: pack },
 ])('a retry by filter of a $level', ({ called }) => {
-  test.each(Object.entries(REACTIONS))(
-    'skips it if the workflow catches the failure and %s, also after its deletion',
-    slowUnless(called === pack),
-    async (_name, reaction) => {
-      await using mill = await newMill()
-      const { id } = await mill.enqueue(order)
-      await mill.drain([ordering(called, reaction), children])
+  for (const [name, reaction] of Object.entries(REACTIONS)) {
+    const options = slowUnless(called === pack && name.startsWith('refunds'))
+    test(
+      `skips it if the workflow catches the failure and ${name}, also after its deletion`,
+      options,
+      async () => {
+        await using mill = await newMill()
+        const { id } = await mill.enqueue(order)
+        await mill.drain([ordering(called, reaction), children])
 
-      await expectSkipped(mill, id)
-      await mill.jobs.remove(id)
-      await expectSkipped(mill, id)
-      await mill.jobs.remove({ kind: 'pack' })
-      await expectSkipped(mill, id)
-      expect(await mill.jobs.retry(SHIPMENTS, { force: true })).toMatchObject({ applied: 1 })
-    },
-  )
+        await expectSkipped(mill, id)
+        await mill.jobs.remove(id)
+        await expectSkipped(mill, id)
+        await mill.jobs.remove({ kind: 'pack' })
+        await expectSkipped(mill, id)
+        expect(await mill.jobs.retry(SHIPMENTS, { force: true })).toMatchObject({ applied: 1 })
+      },
+    )
+  }
 
   test(
     'skips it after a cleanup of the workflow, and a retry by id does not',

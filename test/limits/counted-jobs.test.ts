@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { defineHandlers, defineJob, RateLimited, typed } from '../../src/index.ts'
 import type { HookInput, Mill, QueueLimits } from '../../src/index.ts'
 import { manualSetup } from '../support/mill.ts'
+import { slowUnless } from '../support/tags.ts'
 import { until } from '../support/until.ts'
 import { ENVIRONMENTS } from '../testing/shop.ts'
 import { countOf, setupReplicas, manualReplicas, range, repeated, SLOW } from './replicas.ts'
@@ -47,18 +48,22 @@ const FAMILIES = ['a', 'b'].flatMap((name) =>
   ['', ' child', ' grandchild', ' end'].map((part) => name + part),
 )
 
-test.each([PER_KEY, SERIAL])(
-  'workflows with descendants run one after another: %j',
-  async (limits) => {
-    await using t = await setupReplicas()
-    const log: string[] = []
-    await t.mill.queues.limit('orders', limits)
-    await t.mill.enqueueMany(order, ['a', 'b'])
-    for (const mill of [t.mill, await t.join()]) await mill.worker().use(families(log)).start()
-    await t.completed(8)
-    expect(log).toEqual(FAMILIES)
-  },
-)
+for (const limits of [PER_KEY, SERIAL]) {
+  const options = slowUnless(limits === PER_KEY)
+  test(
+    `workflows with descendants run one after another: ${JSON.stringify(limits)}`,
+    options,
+    async () => {
+      await using t = await setupReplicas()
+      const log: string[] = []
+      await t.mill.queues.limit('orders', limits)
+      await t.mill.enqueueMany(order, ['a', 'b'])
+      for (const mill of [t.mill, await t.join()]) await mill.worker().use(families(log)).start()
+      await t.completed(8)
+      expect(log).toEqual(FAMILIES)
+    },
+  )
+}
 
 test.each(ENVIRONMENTS)('a drain counts jobs too: %s', SLOW, async (_name, open) => {
   await using mill = await open()

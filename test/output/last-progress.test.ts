@@ -4,6 +4,7 @@ import type { Mill, Run } from '../../src/index.ts'
 import { collect } from '../support/collect.ts'
 import { gate } from '../support/gate.ts'
 import { manualSetup, setup } from '../support/mill.ts'
+import { slowUnless } from '../support/tags.ts'
 import { until } from '../support/until.ts'
 
 const load = defineJob('load')
@@ -28,9 +29,9 @@ const HANDLERS: Record<string, (run: Run) => unknown> = {
   },
 }
 
-test.each(Object.entries(HANDLERS))(
-  'a job without output ends with its last progress if it %s',
-  async (_how, handler) => {
+for (const [how, handler] of Object.entries(HANDLERS)) {
+  const options = slowUnless(how === 'returns' || how === 'rolls back')
+  test(`a job without output ends with its last progress if it ${how}`, options, async () => {
     await using t = await setup()
     const { id } = await t.mill.enqueue(load)
     const live = collect(t.mill.jobs.follow(id))
@@ -46,8 +47,8 @@ test.each(Object.entries(HANDLERS))(
       expect(events.slice(-2)).toMatchObject([{ progress: LAST }, { type: 'end', progress: LAST }])
     // The child has reported no progress, so it has no row.
     expect((await t.sql.query('select job_id from outputs')).rows).toEqual([{ job_id: id }])
-  },
-)
+  })
+}
 
 async function currentProgress(mill: Mill, id: string): Promise<number | undefined> {
   for await (const event of mill.jobs.follow(id))

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { defineHandlers } from 'millrace'
 import type { Run } from 'millrace'
 import { testMill } from 'millrace/testing'
+import { poolOfFile } from '../support/file-database.ts'
 import { setup } from '../support/mill.ts'
 import { fail } from '../workflows/flows.ts'
 import { outputOf, report, start } from './reports.ts'
@@ -9,7 +10,7 @@ import { outputOf, report, start } from './reports.ts'
 const SLOW = { tags: ['slow'] }
 
 async function drained(handler: (run: Run) => unknown): Promise<readonly unknown[]> {
-  await using mill = await testMill()
+  await using mill = await testMill({ database: await poolOfFile() })
   const { id } = await mill.enqueue(report)
   await mill.drain(
     defineHandlers().handle(report, (_input, run) => handler(run)),

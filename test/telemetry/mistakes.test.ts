@@ -5,6 +5,7 @@ import { defineHandlers, defineJob, defineOutbox, open, openFleet, typed } from 
 import type { Run } from '../../src/index.ts'
 import { logNotices, stderrLogger } from '../../src/telemetry/logger.ts'
 import { runHandler, testMill } from '../../src/testing/index.ts'
+import { poolOfFile } from '../support/file-database.ts'
 import { setup } from '../support/mill.ts'
 
 const ship = defineJob('ship')
@@ -43,7 +44,7 @@ test('a worker logs each mistake once per kind, and an error after the transacti
 
 test("a handler's allow covers its worker and the client, but no other kind or later drain", async () => {
   const warnings = printed()
-  await using mill = await testMill()
+  await using mill = await testMill({ database: await poolOfFile() })
   function handler(input: unknown, run: Run): void {
     mill.jobs.list({ queue: '*' })
     forgetAwait(input, run)
@@ -65,7 +66,7 @@ test("a handler's allow covers its worker and the client, but no other kind or l
 
 test('a client and a batch handler silence only the codes that they allow', async () => {
   const warnings = printed()
-  await using mill = await testMill({ allow: ['missing-await'] })
+  await using mill = await testMill({ database: await poolOfFile(), allow: ['missing-await'] })
   for (const kind of [ship, bill]) await mill.enqueue(kind)
   await mill.drain(
     defineHandlers()
@@ -82,7 +83,7 @@ test('a client and a batch handler silence only the codes that they allow', asyn
 
 test('a drain reports a schedule that erases a carry, unless the handler allows it', async () => {
   const warnings = printed()
-  await using mill = await testMill()
+  await using mill = await testMill({ database: await poolOfFile() })
   const sync = defineJob('sync', { dedup: 'all', carry: 0 })
   function page(_input: unknown, run: Run<typeof sync>) {
     run.carry += 1
@@ -97,7 +98,7 @@ test('a drain reports a schedule that erases a carry, unless the handler allows 
 
 test("a delivery function's allow covers the client", async () => {
   const warnings = printed()
-  await using mill = await testMill()
+  await using mill = await testMill({ database: await poolOfFile() })
   const mails = defineOutbox('mails', { message: typed<string>() })
   const deliver = () => void mill.jobs.list({ queue: '*' })
   await mill.send(mails, 'a')
@@ -137,7 +138,7 @@ test('allow must be an array of known codes', async () => {
 
 test("a handler's allow covers the merge of a job that it enqueues", async () => {
   const warnings = printed()
-  await using mill = await testMill()
+  await using mill = await testMill({ database: await poolOfFile() })
   const enqueueAt = (year: string) =>
     mill.enqueue(bill, undefined, { dedup: 'ada', at: new Date(year) })
   await enqueueAt('2100')

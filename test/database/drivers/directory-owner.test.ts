@@ -104,24 +104,30 @@ describe("the directory of the caller's PGlite", () => {
   })
 })
 
-test('doctor reports a missing kernel lock, and after a takeover worker.run() rejects', async () => {
-  simulateRuntime('deno', '2.8.0')
-  await using mill = await open(directory, { logger: false })
-  expect((await mill.health.diagnose()).findings).toMatchObject([
-    { code: 'not-durable', message: expect.stringContaining('no kernel lock') },
-  ])
+test(
+  'doctor reports a missing kernel lock, and after a takeover worker.run() rejects',
+  SLOW,
+  async () => {
+    simulateRuntime('deno', '2.8.0')
+    await using mill = await open(directory, { logger: false })
+    expect((await mill.health.diagnose()).findings).toMatchObject([
+      { code: 'not-durable', message: expect.stringContaining('no kernel lock') },
+    ])
 
-  const worker = mill.worker({ grace: '1h', abort: 'after-grace' })
-  const running = worker
-    .handle(mail, async (_input, run) => void (await once(run.signal, 'abort')))
-    .run()
-  await mill.enqueue(mail)
-  await until(() => worker.running.length === 1)
-  replaceOwner()
-  await Promise.all(
-    [running, mill.enqueue(mail)].map((each) => expect(each).rejects.toThrow('has lost the lock')),
-  )
-})
+    const worker = mill.worker({ grace: '1h', abort: 'after-grace' })
+    const running = worker
+      .handle(mail, async (_input, run) => void (await once(run.signal, 'abort')))
+      .run()
+    await mill.enqueue(mail)
+    await until(() => worker.running.length === 1)
+    replaceOwner()
+    await Promise.all(
+      [running, mill.enqueue(mail)].map((each) =>
+        expect(each).rejects.toThrow('has lost the lock'),
+      ),
+    )
+  },
+)
 
 test.each([
   ['1.4.9', false],

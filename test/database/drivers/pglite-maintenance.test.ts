@@ -43,14 +43,23 @@ test('a client without a worker vacuums, freezes and takes checkpoints', async (
   const { mill, session, read } = await openOwn('memory:')
   await mill.enqueueMany(webhook, FIVE_MEGABYTES)
   await mill.jobs.remove({ kind: webhook })
-  async function afterWrite(sql: string): Promise<unknown> {
+  await session.execute(USE_XIDS)
+  const frozenAndCheckpointed = `select least(datfrozenxid::text::int, split_part(next_xid, ':', 2)::int)
+    from pg_database, pg_control_checkpoint() where datname = current_database()`
+  const afterWrite = () => session.execute(MAKE_DUE).then(() => read(frozenAndCheckpointed))
+  await expect.poll(afterWrite, POLL).toBeGreaterThan(10_000)
+  expect(await read(JOBS_MB)).toBe(0)
+})
+
+// The templates are advanced after the vacuums, so this takes several passes.
+test('the oldest transaction id of all databases advances', { tags: ['slow'] }, async () => {
+  const { session, read } = await openOwn('memory:')
+  async function afterWrite(): Promise<unknown> {
     await session.execute(USE_XIDS)
     await session.execute(MAKE_DUE)
-    return read(sql)
+    return read('select oldest_xid::text::int from pg_control_checkpoint()')
   }
-  const oldest = 'select oldest_xid::text::int from pg_control_checkpoint()'
-  await expect.poll(() => afterWrite(oldest), POLL).toBeGreaterThan(10_000)
-  expect(await read(JOBS_MB)).toBe(0)
+  await expect.poll(afterWrite, POLL).toBeGreaterThan(10_000)
 })
 
 describe('a directory', { tags: ['slow'] }, () => {

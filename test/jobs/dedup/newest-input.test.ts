@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { defineHandlers, defineJob, RateLimited, typed } from '../../../src/index.ts'
 import type { Handle, JobKind } from '../../../src/index.ts'
 import { testMill } from '../../../src/testing/index.ts'
-import { databaseOfFile } from '../../support/file-database.ts'
+import { databaseOfFile, poolOfFile } from '../../support/file-database.ts'
 import { gate } from '../../support/gate.ts'
 import { manualSetup, setup } from '../../support/mill.ts'
 import type { Setup } from '../../support/mill.ts'
@@ -201,7 +201,7 @@ test('if the response to the check is lost, the job runs once', { tags: ['slow']
 })
 
 test('the testing kit supersedes a debounced job, but no started workflow', async () => {
-  await using mill = await testMill()
+  await using mill = await testMill({ database: await poolOfFile() })
   const draft = defineJob('draft', { input, dedup: { key: 'k', debounce: '1s' } })
   const done: number[] = []
   const handlers = defineHandlers().handle(draft, async (revision, run) => {

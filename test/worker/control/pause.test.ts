@@ -5,6 +5,7 @@ import type { Middleware, Mill, Run, Worker } from '../../../src/index.ts'
 import { testMill } from '../../../src/testing/index.ts'
 import { gate } from '../../support/gate.ts'
 import { countRows, manualSetup } from '../../support/mill.ts'
+import { slowUnless } from '../../support/tags.ts'
 import { until } from '../../support/until.ts'
 
 const task = defineJob('task', { input: typed<number>() })
@@ -135,30 +136,38 @@ const places: Readonly<Record<string, Place>> = {
   'a lock': inHandler((call, run, mill) => mill.withLock(run.id, { ttl: '1m' }, call)),
 }
 
-test.each(Object.entries(places))('pause in %s waits only for other runs', async (_, place) => {
-  await using t = await manualSetup()
-  using runs = gate()
-  const seen: number[] = []
-  const worker = t.mill.worker()
-  worker.handle(slow, () => runs.enter(''))
-  async function call(): Promise<void> {
-    await worker.pause()
-    seen.push(runs.now)
-  }
-  place(worker, call, t.mill)
-  await t.mill.enqueue(slow)
-  await worker.start()
-  await until(() => runs.now === 1)
-  await t.mill.enqueueMany(task, [1, 2])
-  await until(() => worker.isPaused)
-  const fromOutside = worker.pause()
-  expect(await isPending(fromOutside)).toBe(true)
-  runs.open()
-  await until(() => seen.length > 0)
-  await fromOutside
-  expect(new Set(seen)).toEqual(new Set([0]))
-  expect(await countRows(t.sql, t.schema)).toMatchObject({ leases: 0 })
-})
+const QUICK_PLACES = new Set(['a handler', 'a timing wrapper', 'a batch handler', 'a transaction'])
+
+for (const [name, place] of Object.entries(places)) {
+  test(
+    `pause in ${name} waits only for other runs`,
+    slowUnless(QUICK_PLACES.has(name)),
+    async () => {
+      await using t = await manualSetup()
+      using runs = gate()
+      const seen: number[] = []
+      const worker = t.mill.worker()
+      worker.handle(slow, () => runs.enter(''))
+      async function call(): Promise<void> {
+        await worker.pause()
+        seen.push(runs.now)
+      }
+      place(worker, call, t.mill)
+      await t.mill.enqueue(slow)
+      await worker.start()
+      await until(() => runs.now === 1)
+      await t.mill.enqueueMany(task, [1, 2])
+      await until(() => worker.isPaused)
+      const fromOutside = worker.pause()
+      expect(await isPending(fromOutside)).toBe(true)
+      runs.open()
+      await until(() => seen.length > 0)
+      await fromOutside
+      expect(new Set(seen)).toEqual(new Set([0]))
+      expect(await countRows(t.sql, t.schema)).toMatchObject({ leases: 0 })
+    },
+  )
+}
 
 test('two runs that both await pause continue together', async () => {
   await using t = await manualSetup()

@@ -5,6 +5,7 @@ import { metrics } from '../../../src/metrics/index.ts'
 import { gate } from '../../support/gate.ts'
 import { manualSetup, NOON } from '../../support/mill.ts'
 import type { ManualSetup } from '../../support/mill.ts'
+import { slowUnless } from '../../support/tags.ts'
 import { until } from '../../support/until.ts'
 
 const send = defineJob('send', { input: typed<number>(), queue: 'mail-eu', lease: '1h' })
@@ -105,15 +106,23 @@ const CASES: readonly Case[] = [
   },
 ]
 
-test.each(CASES)('each view shows $name as documented', async ({ arrange, expected }) => {
-  await using t = await manualSetup()
-  using runs = gate()
-  await arrange({ ...t, runs })
-  const { id } = await t.mill.enqueue(send, 0)
-  // Findings ignore a short wait.
-  await t.sql.query('update ready set due_at = $1', [new Date(t.clock.now() - 90_000)])
-  expect(await readViews(t, id)).toEqual(expected)
-})
+const QUICK_CASES = new Set([
+  'a batch with more jobs than slots',
+  'a paused worker',
+  'a manual claim',
+])
+
+for (const { name, arrange, expected } of CASES) {
+  test(`each view shows ${name} as documented`, slowUnless(QUICK_CASES.has(name)), async () => {
+    await using t = await manualSetup()
+    using runs = gate()
+    await arrange({ ...t, runs })
+    const { id } = await t.mill.enqueue(send, 0)
+    // Findings ignore a short wait.
+    await t.sql.query('update ready set due_at = $1', [new Date(t.clock.now() - 90_000)])
+    expect(await readViews(t, id)).toEqual(expected)
+  })
+}
 
 async function readViews({ mill }: ManualSetup, id: string) {
   const workers = await mill.workers.list()

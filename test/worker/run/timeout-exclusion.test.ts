@@ -3,6 +3,7 @@ import { expect, test } from 'vitest'
 import { defineHandlers, defineJob, defineOutbox, typed } from '../../../src/index.ts'
 import type { Middleware, Mill, Run, Worker } from '../../../src/index.ts'
 import { testMill } from '../../../src/testing/index.ts'
+import { poolOfFile } from '../../support/file-database.ts'
 import { gate } from '../../support/gate.ts'
 import type { Gate } from '../../support/gate.ts'
 import { manualSetup } from '../../support/mill.ts'
@@ -148,7 +149,7 @@ test('a job without a limit or a live key fails at once', async () => {
 })
 
 test('a drain does not wait for a clock that stands still', async () => {
-  await using mill = await testMill()
+  await using mill = await testMill({ database: await poolOfFile() })
   const { id } = await mill.enqueue(limited, undefined, { retry: { failures: 1 } })
   await mill.drain(defineHandlers().handle(limited, () => new Promise(() => mill.advance('10s'))))
   expect(await mill.jobs.get(id)).toMatchObject({ error: { name: 'RunTimeoutError' } })
