@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { defineJob, open, typed } from 'millrace'
 import { millrace, millraceProcess, moduleFolder } from '../support/command-line.ts'
@@ -5,9 +6,8 @@ import { freshNamespace } from './namespace.ts'
 
 const input = typed<string>()
 const once = defineJob('order', { input, retry: { failures: 1, crashes: 1 } })
-const SLOW = { tags: ['slow'] }
 
-test('jobs apply-options applies the published kind, and is audited', SLOW, async () => {
+test('jobs apply-options applies the published kind, and is audited', async () => {
   const { url, schema, args } = await freshNamespace()
   await using mill = await open(url, { schema, logger: false })
   const run = (...flags: string[]) =>
@@ -30,7 +30,7 @@ test('jobs apply-options applies the published kind, and is audited', SLOW, asyn
   expect(JSON.parse((await run('--force', '--json')).out)).toMatchObject({ changes: { retry: 1 } })
 })
 
-test('--module computes options, and a skipped job makes the exit code 1', SLOW, async () => {
+test('--module computes options, and a skipped job makes the exit code 1', async () => {
   const { url, schema, args } = await freshNamespace()
   await using mill = await open(url, { schema })
   await using folder = await moduleFolder({
@@ -59,29 +59,18 @@ test('--module computes options, and a skipped job makes the exit code 1', SLOW,
   expect(await mill.jobs.get(good.id)).toMatchObject({ group: 'acme' })
 })
 
-test.for(['', '() =>'])(
-  '--module accepts the module of a worker: %s handlers',
-  SLOW,
-  async (prefix) => {
-    const { url, schema, args } = await freshNamespace()
-    await using mill = await open(url, { schema })
-    await using folder = await moduleFolder({
-      'worker.mjs': `
+test.for(['', '() =>'])('--module accepts the module of a worker: %s handlers', async (prefix) => {
+  const { url, schema, args } = await freshNamespace()
+  await using mill = await open(url, { schema })
+  await using folder = await moduleFolder({
+    'worker.mjs': `
       import { defineHandlers, defineJob, typed } from 'millrace'
       const order = defineJob('order', { input: typed(), group: (tenant) => tenant })
       export const handlers = ${prefix} defineHandlers().handle(order, () => {})`,
-    })
-    const run = (kind: string) =>
-      millraceProcess([
-        'jobs',
-        'apply-options',
-        kind,
-        '--module',
-        folder.path('worker.mjs'),
-        ...args,
-      ])
-    await mill.enqueue(once, 'acme')
-    expect(await run('order')).toMatchObject({ code: 0, out: 'updated 1 of 1 (group: 1)\n' })
-    expect((await run('other')).err).toContain('one of: order')
-  },
-)
+  })
+  const run = (kind: string) =>
+    millraceProcess(['jobs', 'apply-options', kind, '--module', folder.path('worker.mjs'), ...args])
+  await mill.enqueue(once, 'acme')
+  expect(await run('order')).toMatchObject({ code: 0, out: 'updated 1 of 1 (group: 1)\n' })
+  expect((await run('other')).err).toContain('one of: order')
+})

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { millrace } from '../support/command-line.ts'
 import { runSql } from '../support/sql.ts'
@@ -30,7 +31,7 @@ const COMMANDS = [
   'jobs explain NAME',
 ]
 
-test('commands escape the control characters of names', { tags: ['slow'] }, async () => {
+test('commands escape the control characters of names', async () => {
   const { args, url, schema } = await freshNamespace()
   const enqueued = await millrace(['enqueue', NAME, '--queue', NAME, '--json', ...args])
   const values: Record<string, string> = { NAME, ID: JSON.parse(enqueued.out).id }

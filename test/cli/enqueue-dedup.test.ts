@@ -1,8 +1,9 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { millrace } from '../support/command-line.ts'
 import { setup } from '../support/mill.ts'
 
-test('enqueue takes a dedup key with its rule', { tags: ['slow'] }, async () => {
+test('enqueue takes a dedup key with its rule', async () => {
   await using t = await setup()
   async function enqueue(...args: readonly string[]): Promise<string> {
     const target = ['-d', t.url, '--schema', t.schema]
@@ -24,7 +25,7 @@ test.each([
   ['--dedup-key k --dedup-scope record --dedup-due new', 'never changes'],
   ['--dedup-key k --dedup-scope record --merge replace', 'never changes'],
   ['--dedup-key k --merge keep --dedup-due new', 'never changes'],
-])('enqueue %s is refused before it needs a database', { tags: ['slow'] }, async (args, text) => {
+])('enqueue %s is refused before it needs a database', async (args, text) => {
   const { err } = await millrace(['enqueue', 'remind', ...args.split(' ')])
   expect(err).toContain(text)
 })

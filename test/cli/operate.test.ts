@@ -1,3 +1,4 @@
+// @module-tag slow
 import { userInfo } from 'node:os'
 import { expect, test } from 'vitest'
 import { defineJob, open, typed } from 'millrace'
@@ -7,7 +8,7 @@ import { freshNamespace } from './namespace.ts'
 
 const visit = defineJob('visit', { input: typed<string>() })
 
-test('queues next, jobs copy, workers and decisions', { tags: ['slow'] }, async () => {
+test('queues next, jobs copy, workers and decisions', async () => {
   const { url, schema, args: namespaceArgs } = await freshNamespace()
   const run = (...args: string[]) => millrace([...args, ...namespaceArgs])
   expect(await run('workers')).toMatchObject({ code: 0, out: 'no workers within a day\n' })
@@ -44,45 +45,37 @@ test('queues next, jobs copy, workers and decisions', { tags: ['slow'] }, async 
   expect((await run('decisions', '--jobs')).err).toBe('')
 })
 
-test(
-  'workers shows a worker whose lease has expired as unresponsive',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await setup()
-    await t.mill.enqueue(visit, 'ada')
-    await t.mill.claim({ kinds: [visit] })
-    await t.sql.query(`
+test('workers shows a worker whose lease has expired as unresponsive', async () => {
+  await using t = await setup()
+  await t.mill.enqueue(visit, 'ada')
+  await t.mill.claim({ kinds: [visit] })
+  await t.sql.query(`
     update leases set started_at = now() - interval '1 minute', lease_ends_at = now() - interval '1 second';
     insert into workers select worker, now(), now() - interval '5 seconds', 10, 1, '{"*":null}', '{}' from leases`)
-    const { out } = await millrace(['workers', '--schema', t.schema], {
-      env: { DATABASE_URL: t.url },
-    })
-    expect(out).toMatch(/ unresponsive .* 1 of 10 /)
-  },
-)
+  const { out } = await millrace(['workers', '--schema', t.schema], {
+    env: { DATABASE_URL: t.url },
+  })
+  expect(out).toMatch(/ unresponsive .* 1 of 10 /)
+})
 
-test(
-  'commands that change jobs are in the audit log, unless they change nothing',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await setup()
-    const run = (...args: string[]) =>
-      millrace([...args, '--schema', t.schema], { env: { DATABASE_URL: t.url } })
-    const { id } = await t.mill.enqueue(visit, 'ada')
-    await t.mill.enqueue(visit, 'bob')
+test('commands that change jobs are in the audit log, unless they change nothing', async () => {
+  await using t = await setup()
+  const run = (...args: string[]) =>
+    millrace([...args, '--schema', t.schema], { env: { DATABASE_URL: t.url } })
+  const { id } = await t.mill.enqueue(visit, 'ada')
+  await t.mill.enqueue(visit, 'bob')
 
-    await run('jobs', 'reschedule', id, '--delay', '1h')
-    await run('jobs', 'cancel', '--kind', 'visit', '--dry-run')
-    await run('jobs', 'cancel', '--kind', 'visit', '--force', '--by', 'ada', '--why', 'a test')
-    await run('jobs', 'retry', id)
-    await run('jobs', 'retry', id)
-    await run('jobs', 'cancel', 'no-such-id')
+  await run('jobs', 'reschedule', id, '--delay', '1h')
+  await run('jobs', 'cancel', '--kind', 'visit', '--dry-run')
+  await run('jobs', 'cancel', '--kind', 'visit', '--force', '--by', 'ada', '--why', 'a test')
+  await run('jobs', 'retry', id)
+  await run('jobs', 'retry', id)
+  await run('jobs', 'cancel', 'no-such-id')
 
-    expect((await t.mill.decisions.list({ what: 'all' }).page()).items).toMatchObject([
-      { what: 'retry-jobs', jobId: id, count: 1, by: userInfo().username },
-      { what: 'force-cancel-jobs', name: 'visit', jobId: null, count: 2, by: 'ada', why: 'a test' },
-      { what: 'reschedule-jobs', jobId: id, count: 1 },
-    ])
-    expect((await run('decisions')).out).toBe('no decisions\n')
-  },
-)
+  expect((await t.mill.decisions.list({ what: 'all' }).page()).items).toMatchObject([
+    { what: 'retry-jobs', jobId: id, count: 1, by: userInfo().username },
+    { what: 'force-cancel-jobs', name: 'visit', jobId: null, count: 2, by: 'ada', why: 'a test' },
+    { what: 'reschedule-jobs', jobId: id, count: 1 },
+  ])
+  expect((await run('decisions')).out).toBe('no decisions\n')
+})

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { randomUUID } from 'node:crypto'
 import { expect, test } from 'vitest'
 import { defineJob, migrations, open, typed } from '../../src/index.ts'
@@ -23,7 +24,6 @@ const greet = defineJob('grüße 👋', { input: typed<string>(), result: typed<
 
 test.each(['LATIN1', 'EUC_JP'])(
   'a database with encoding %s is rejected, with the command that creates one in UTF-8',
-  { tags: ['slow'] },
   async (encoding) => {
     await using database = await databaseIn(encoding)
     const expectedError = {
@@ -48,64 +48,56 @@ test.each(['LATIN1', 'EUC_JP'])(
   },
 )
 
-test(
-  'tables that an earlier release created in such a database still work, with a warning',
-  { tags: ['slow'] },
-  async () => {
-    await using database = await databaseIn('UTF8')
-    await using tables = migrations(database.url)
-    await tables.up()
-    // The tables that an earlier release would have created there. All their text fits LATIN1.
-    await runSql(
-      await postgresUrl(),
-      `update pg_database set encoding = pg_char_to_encoding('LATIN1') where datname = '${database.name}'`,
-    )
-    const warnings: string[] = []
-    const logger: Logger = {
-      error: () => undefined,
-      warn: (_facts, message) => void warnings.push(message),
-      info: () => undefined,
-      debug: () => undefined,
-    }
+test('tables that an earlier release created in such a database still work, with a warning', async () => {
+  await using database = await databaseIn('UTF8')
+  await using tables = migrations(database.url)
+  await tables.up()
+  // The tables that an earlier release would have created there. All their text fits LATIN1.
+  await runSql(
+    await postgresUrl(),
+    `update pg_database set encoding = pg_char_to_encoding('LATIN1') where datname = '${database.name}'`,
+  )
+  const warnings: string[] = []
+  const logger: Logger = {
+    error: () => undefined,
+    warn: (_facts, message) => void warnings.push(message),
+    info: () => undefined,
+    debug: () => undefined,
+  }
 
-    await using mill = await open(database.url, { logger })
+  await using mill = await open(database.url, { logger })
 
-    expect(warnings).toEqual([expect.stringContaining('has encoding LATIN1')])
-    const plain = defineJob('plain')
-    const worker = mill.worker().handle(plain, () => undefined)
-    await worker.start()
-    expect(await mill.jobs.wait((await mill.enqueue(plain)).id)).toMatchObject({
-      state: 'completed',
-    })
-    expect((await tables.up()).applied).toEqual([])
-  },
-)
+  expect(warnings).toEqual([expect.stringContaining('has encoding LATIN1')])
+  const plain = defineJob('plain')
+  const worker = mill.worker().handle(plain, () => undefined)
+  await worker.start()
+  expect(await mill.jobs.wait((await mill.enqueue(plain)).id)).toMatchObject({
+    state: 'completed',
+  })
+  expect((await tables.up()).applied).toEqual([])
+})
 
-test(
-  'a database with encoding SQL_ASCII keeps every string unchanged',
-  { tags: ['slow'] },
-  async () => {
-    await using database = await databaseIn('SQL_ASCII')
-    await using mill = await open(database.url, { migrate: 'auto', logger: false })
-    const worker = mill.worker().handle(greet, (input, run) => {
-      run.note(`👋 ${input}`)
-      return `${input} 世界`
-    })
-    await worker.start()
+test('a database with encoding SQL_ASCII keeps every string unchanged', async () => {
+  await using database = await databaseIn('SQL_ASCII')
+  await using mill = await open(database.url, { migrate: 'auto', logger: false })
+  const worker = mill.worker().handle(greet, (input, run) => {
+    run.note(`👋 ${input}`)
+    return `${input} 世界`
+  })
+  await worker.start()
 
-    const { id } = await mill.enqueue(greet, 'Grüße', { dedup: 'ключ' })
-    await mill.jobs.wait(id)
+  const { id } = await mill.enqueue(greet, 'Grüße', { dedup: 'ключ' })
+  await mill.jobs.wait(id)
 
-    expect(await mill.jobs.get(greet, id)).toMatchObject({
-      kind: 'grüße 👋',
-      input: 'Grüße',
-      note: '👋 Grüße',
-      result: 'Grüße 世界',
-    })
-  },
-)
+  expect(await mill.jobs.get(greet, id)).toMatchObject({
+    kind: 'grüße 👋',
+    input: 'Grüße',
+    note: '👋 Grüße',
+    result: 'Grüße 世界',
+  })
+})
 
-test('the SQL functions work with encoding SQL_ASCII', { tags: ['slow'] }, async () => {
+test('the SQL functions work with encoding SQL_ASCII', async () => {
   await using database = await databaseIn('SQL_ASCII')
   await using mill = await open(database.url, { migrate: 'auto', logger: false })
   await mill

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -10,36 +11,32 @@ import { until } from '../support/until.ts'
 const root = fileURLToPath(new URL('../../', import.meta.url))
 const page = readFileSync(join(root, 'docs/guide/getting-started.md'), 'utf8')
 
-test(
-  'the application of Getting started compiles with its tsconfig.json, and its worker runs the job',
-  { tags: ['slow'] },
-  async () => {
-    await using database = await freshDatabase()
-    const cwd = writeApplication()
-    const options = { cwd, env: { ...process.env, DATABASE_URL: database.url } }
-    const node = (script: string, ...args: readonly string[]) =>
-      spawnSync(process.execPath, [join(root, script), ...args], { ...options, encoding: 'utf8' })
+test('the application of Getting started compiles with its tsconfig.json, and its worker runs the job', async () => {
+  await using database = await freshDatabase()
+  const cwd = writeApplication()
+  const options = { cwd, env: { ...process.env, DATABASE_URL: database.url } }
+  const node = (script: string, ...args: readonly string[]) =>
+    spawnSync(process.execPath, [join(root, script), ...args], { ...options, encoding: 'utf8' })
 
-    // Emitting with the page's settings checks the types, and yields files that Node 20 can run.
-    const emit = ['--noEmit', 'false', '--rewriteRelativeImportExtensions']
-    expect(node('node_modules/typescript/bin/tsc', ...emit).stdout).toBe('')
-    expect(node('dist/cli/main.js', 'migrate', 'up').status).toBe(0)
+  // Emitting with the page's settings checks the types, and yields files that Node 20 can run.
+  const emit = ['--noEmit', 'false', '--rewriteRelativeImportExtensions']
+  expect(node('node_modules/typescript/bin/tsc', ...emit).stdout).toBe('')
+  expect(node('dist/cli/main.js', 'migrate', 'up').status).toBe(0)
 
-    const worker = spawn(process.execPath, ['worker.js'], options)
-    const closed = once(worker, 'close')
-    onTestFinished(() => void worker.kill('SIGKILL'))
-    let output = ''
-    for (const stream of [worker.stdout, worker.stderr])
-      stream.on('data', (chunk: Buffer) => (output += chunk.toString()))
+  const worker = spawn(process.execPath, ['worker.js'], options)
+  const closed = once(worker, 'close')
+  onTestFinished(() => void worker.kill('SIGKILL'))
+  let output = ''
+  for (const stream of [worker.stdout, worker.stderr])
+    stream.on('data', (chunk: Buffer) => (output += chunk.toString()))
 
-    expect(spawnSync(process.execPath, ['signup.js'], options).status).toBe(0)
-    await until(() => output.endsWith('\n'))
-    worker.kill('SIGTERM')
+  expect(spawnSync(process.execPath, ['signup.js'], options).status).toBe(0)
+  await until(() => output.endsWith('\n'))
+  worker.kill('SIGTERM')
 
-    expect(await closed).toEqual([0, null])
-    expect(page).toContain(`The worker prints:\n\n\`\`\`text\n${output}\`\`\``)
-  },
-)
+  expect(await closed).toEqual([0, null])
+  expect(page).toContain(`The worker prints:\n\n\`\`\`text\n${output}\`\`\``)
+})
 
 /** Writes the page's tsconfig.json and its `ts file` blocks, whose first line is the file name. */
 function writeApplication(): string {

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { Client } from 'pg'
 import { expect, onTestFinished, test } from 'vitest'
 import { collect } from '../support/collect.ts'
@@ -10,7 +11,6 @@ const WAITING = `select from pg_stat_activity where datname = current_database()
 
 test.each(['express', 'fastify', 'hono'])(
   '%s stores a user with a job, runs it, and finishes a request after SIGTERM',
-  { tags: ['slow'] },
   async (name) => {
     const { url, mill } = await migratedDatabase()
     const server = startProcess(`node scripts/run.mjs examples/servers/${name}.ts`, url)

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { once } from 'node:events'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { defineJob, open } from 'millrace'
@@ -20,7 +21,7 @@ async function fleetOf(members: object, options: object = {}) {
   return { path, run: (...args: string[]) => millraceProcess([...args, '--fleet', path], { env }) }
 }
 
-describe('--fleet', { tags: ['slow'] }, () => {
+describe('--fleet', () => {
   test('migrate up continues after a failure, and suggested commands select the member', async () => {
     await using fresh = await freshDatabase()
     const database = fresh.url

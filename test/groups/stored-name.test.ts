@@ -1,3 +1,4 @@
+// @module-tag slow
 import { channel } from 'node:diagnostics_channel'
 import { inspect } from 'node:util'
 import { expect, onTestFinished, test } from 'vitest'
@@ -68,7 +69,7 @@ async function readEverything(mill: Mill): Promise<readonly unknown[]> {
   ])
 }
 
-test('nothing that a user sees has the separator of a group', { tags: ['slow'] }, async () => {
+test('nothing that a user sees has the separator of a group', async () => {
   const seen: unknown[] = []
   const lines: unknown[] = []
   const log = (facts: unknown, text: unknown): void => void lines.push({ facts, text })

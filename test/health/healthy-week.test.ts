@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { defineHandlers, defineJob, GiveUp, RateLimited, typed } from 'millrace'
 import type { HookInput } from 'millrace'
@@ -113,7 +114,7 @@ async function whileSlotsAreBusy(t: ManualSetup, check: () => Promise<void>): Pr
 
 test(
   `a healthy shop has no finding and no alert in ${HOURS} hours`,
-  { tags: ['slow'], timeout: 120_000 + HOURS * 10_000 },
+  { timeout: 120_000 + HOURS * 10_000 },
   async () => {
     await using t = await manualSetup()
     const { mill, clock } = t

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { describe, expect, test } from 'vitest'
 import { defineHandlers, defineJob, GiveUp, RateLimited, typed } from 'millrace'
 import type { HookInput } from 'millrace'
@@ -10,14 +11,13 @@ import { openScene, untilRules } from './scene.ts'
 
 // Incidents, each beside the healthy situation that looks most like it.
 
-const SLOW = { tags: ['slow'] }
 const times = <T>(length: number, value: T): T[] => Array.from({ length }, () => value)
 
 async function expectPages({ mill }: Scene, ...names: readonly string[]): Promise<void> {
   expectAlerts([await metrics(mill).text()], names)
 }
 
-describe('rate limits', SLOW, () => {
+describe('rate limits', () => {
   const sync = defineJob('sync', {
     input: typed<string>(),
     queue: 'sync',
@@ -74,35 +74,30 @@ describe('rate limits', SLOW, () => {
   })
 })
 
-test(
-  'kinds without a worker page behind 100 000 other due jobs, and between them',
-  SLOW,
-  async () => {
-    await using t = await openScene(1)
-    const now = new Date()
-    const flood = (jobs: number, secondsAgo: number) =>
-      t.sql.query(
-        `insert into ready (job_id, queue, kind, priority, due_at, lease_ms, run, failures)
+test('kinds without a worker page behind 100 000 other due jobs, and between them', async () => {
+  await using t = await openScene(1)
+  const now = new Date()
+  const flood = (jobs: number, secondsAgo: number) =>
+    t.sql.query(
+      `insert into ready (job_id, queue, kind, priority, due_at, lease_ms, run, failures)
        select $2 || '-' || n, 'default', 'bulk', 5, $3::timestamptz - $2::int * interval '1 second', 60000, 0, 0 from generate_series(1, $1::int) n`,
-        [jobs, secondsAgo, now],
-      )
-    await reportWorker(t.sql, defineJob('bulk'))
-    await flood(100_010, 180)
-    await t.mill.enqueue(defineJob('between'))
-    await flood(6_000, 30)
-    t.mill.advance('2m')
-    await t.sql.query(`select enqueue('last', due_at => $1)`, [now])
-    await until(async () => (await t.mill.jobs.totals()).length)
+      [jobs, secondsAgo, now],
+    )
+  await reportWorker(t.sql, defineJob('bulk'))
+  await flood(100_010, 180)
+  await t.mill.enqueue(defineJob('between'))
+  await flood(6_000, 30)
+  t.mill.advance('2m')
+  await t.sql.query(`select enqueue('last', due_at => $1)`, [now])
+  await until(async () => (await t.mill.jobs.totals()).length)
 
-    const text = await metrics(t.mill).text()
-    for (const kind of ['between', 'last'])
-      expect(text).toContain(`kind="${kind}",state="due"} 1\n`)
-    expectAlerts([text], ['NoWorker'])
-    expect(await t.mill.health.attention()).toMatchObject([
-      { rule: 'no-worker', message: expect.stringContaining('between and last') },
-    ])
-  },
-)
+  const text = await metrics(t.mill).text()
+  for (const kind of ['between', 'last']) expect(text).toContain(`kind="${kind}",state="due"} 1\n`)
+  expectAlerts([text], ['NoWorker'])
+  expect(await t.mill.health.attention()).toMatchObject([
+    { rule: 'no-worker', message: expect.stringContaining('between and last') },
+  ])
+})
 
 /** Adds counts of the kind `order`, one pair for each of the last minutes. */
 async function addRuns({ sql }: Scene, minutes: readonly (readonly number[])[]): Promise<void> {
@@ -129,7 +124,7 @@ test.for([
   ['a second outage', [...times(5, [0, 20]), ...times(20, [9, 0]), [0, 12]], true],
   ['many failures after an outage', [...times(5, [0, 20]), ...times(30, [8, 2])], true],
   ['a steady tenth', times(55, [9, 1]), true],
-] as const)('runs-fail judges %s', SLOW, async ([, minutes, isReported]) => {
+] as const)('runs-fail judges %s', async ([, minutes, isReported]) => {
   await using t = await openScene()
   await addRuns(t, minutes)
   await untilRules(t, ...(isReported ? ['runs-fail'] : []))
@@ -140,30 +135,26 @@ test.for([
   ['whose hook fails', 'no refund', 400, true],
   ['that fail and are compensated', 'bug', 400, true],
   ['some of which give up', 'declined', 400, false],
-] as const)(
-  'sagas %s page only if that is an incident',
-  SLOW,
-  async ([, cause, completed, pages]) => {
-    await using t = await openScene()
-    const undo = defineJob('undo', { input: typed<HookInput>(), retry: { failures: 1 } })
-    const order = defineJob('order', { whenDead: undo, retry: { failures: 1 } })
-    await addRuns(t, [[completed, 0]])
-    await t.mill.enqueueMany(order, times(50, undefined))
-    await t.mill
-      .worker()
-      .handle(order, () => Promise.reject(cause === 'bug' ? new Error(cause) : new GiveUp(cause)))
-      .handle(undo, () => (cause === 'no refund' ? Promise.reject(new Error(cause)) : undefined))
-      .run({ until: 'idle' })
-    t.mill.advance('10s')
-    await until(async () => (await t.mill.jobs.totals()).some(({ dead }) => dead === 50))
+] as const)('sagas %s page only if that is an incident', async ([, cause, completed, pages]) => {
+  await using t = await openScene()
+  const undo = defineJob('undo', { input: typed<HookInput>(), retry: { failures: 1 } })
+  const order = defineJob('order', { whenDead: undo, retry: { failures: 1 } })
+  await addRuns(t, [[completed, 0]])
+  await t.mill.enqueueMany(order, times(50, undefined))
+  await t.mill
+    .worker()
+    .handle(order, () => Promise.reject(cause === 'bug' ? new Error(cause) : new GiveUp(cause)))
+    .handle(undo, () => (cause === 'no refund' ? Promise.reject(new Error(cause)) : undefined))
+    .run({ until: 'idle' })
+  t.mill.advance('10s')
+  await until(async () => (await t.mill.jobs.totals()).some(({ dead }) => dead === 50))
 
-    const findings = (await t.mill.health.attention()).filter(({ subject }) => subject === 'order')
-    expect(findings).toMatchObject(pages ? [{ rule: 'runs-fail', level: 'error' }] : [])
-    await expectPages(t, ...(pages ? ['RunsFail'] : []))
-  },
-)
+  const findings = (await t.mill.health.attention()).filter(({ subject }) => subject === 'order')
+  expect(findings).toMatchObject(pages ? [{ rule: 'runs-fail', level: 'error' }] : [])
+  await expectPages(t, ...(pages ? ['RunsFail'] : []))
+})
 
-describe('a limited backlog pages', SLOW, () => {
+describe('a limited backlog pages', () => {
   const sync = defineJob('sync', { queue: 'sync' })
   const other = defineJob('other')
 

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { metrics } from 'millrace/metrics'
 import { boardOf } from '../dashboard/board.ts'
@@ -21,7 +22,6 @@ const PAGES = new Set([
 
 test.for(Object.entries(INCIDENTS))(
   '%s is one finding in attention, doctor, the dashboard and Prometheus, its commands work and change no other job, and it clears',
-  { tags: ['slow'] },
   async ([rule, { minutes, cause, cure, shows, alert, page }]) => {
     await using scene = await openScene(minutes)
     const { mill, url } = scene

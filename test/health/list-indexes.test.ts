@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { createNamespace, quoted } from '../../src/database/namespace.ts'
 import { defineJob } from '../../src/index.ts'
@@ -8,10 +9,9 @@ import type { Setup } from '../support/mill.ts'
 import { watchStatements } from '../support/statements.ts'
 import { until } from '../support/until.ts'
 
-const SLOW = { tags: ['slow'] }
 const suggestionsOf = async ({ mill }: Setup) => (await mill.health.diagnose()).suggestions ?? []
 
-test('a large history gets suggestions whose SQL runs as printed', SLOW, async () => {
+test('a large history gets suggestions whose SQL runs as printed', async () => {
   const names = { schema: `Ada's $jobs`, prefix: 'app_' }
   await using t = await setup(names)
   expect(await t.mill.health.diagnose()).not.toHaveProperty('suggestions')
@@ -34,7 +34,7 @@ test('a large history gets suggestions whose SQL runs as printed', SLOW, async (
   expect(diagnosis.passed).toContain('lists by queue use the index app_finished_by_queue')
 })
 
-test('a build blocks no write, and lists ignore the index if it fails', SLOW, async () => {
+test('a build blocks no write, and lists ignore the index if it fails', async () => {
   await using t = await setup()
   const [writer, builder] = [await t.session(), await t.session()]
   const { rows } = await builder.query('select pg_backend_pid() as pid')

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { describe, expect, test } from 'vitest'
 import { defineHandlers, defineJob, RateLimited, typed } from 'millrace'
 import type { HookInput } from 'millrace'
@@ -17,9 +18,7 @@ import { untilRules, openScene } from './scene.ts'
 import { millrace } from '../support/command-line.ts'
 import { until } from '../support/until.ts'
 
-const SLOW = { tags: ['slow'] }
-
-test('long sleeps, limits, holds and a few retries need no attention', SLOW, async () => {
+test('long sleeps, limits, holds and a few retries need no attention', async () => {
   await using t = await openScene()
   const { mill, sql } = t
   const trial = defineJob('trial')
@@ -52,22 +51,18 @@ test('long sleeps, limits, holds and a few retries need no attention', SLOW, asy
   }
 })
 
-test(
-  'a schedule is not called unserved if the application enqueues its kind too',
-  SLOW,
-  async () => {
-    await using t = await openScene()
-    await reportWorker(t.sql, order)
-    await t.mill.schedule('night', { every: '1d', kind: task })
-    await t.mill.schedules.runNow('night')
-    await untilRules(t, 'schedule-unserved')
+test('a schedule is not called unserved if the application enqueues its kind too', async () => {
+  await using t = await openScene()
+  await reportWorker(t.sql, order)
+  await t.mill.schedule('night', { every: '1d', kind: task })
+  await t.mill.schedules.runNow('night')
+  await untilRules(t, 'schedule-unserved')
 
-    await t.mill.enqueue(task)
-    await untilRules(t, 'no-worker')
-  },
-)
+  await t.mill.enqueue(task)
+  await untilRules(t, 'no-worker')
+})
 
-describe('dead jobs', SLOW, () => {
+describe('dead jobs', () => {
   test('count without the counts of their worker, until they are deleted or a day old', async () => {
     await using t = await openScene()
     const { mill, sql } = t
@@ -157,7 +152,7 @@ describe('dead jobs', SLOW, () => {
   })
 })
 
-describe('a schedule whose job died', SLOW, () => {
+describe('a schedule whose job died', () => {
   test('needs attention while its next job runs, and none after that succeeded', async () => {
     await using t = await openScene()
     const { mill } = t
@@ -189,7 +184,7 @@ describe('a schedule whose job died', SLOW, () => {
   })
 })
 
-describe('a long run', SLOW, () => {
+describe('a long run', () => {
   test('needs no attention if a few runs of its kind are always that long', async () => {
     await using t = await openScene()
     const { mill, sql } = t
@@ -222,60 +217,52 @@ describe('a long run', SLOW, () => {
   })
 })
 
-test(
-  'short runs that hang in all slots are an error after a minute, which leads to the running jobs',
-  SLOW,
-  async () => {
-    await using t = await openScene()
-    await completeTasks(t.mill)
-    await reportWorker(t.sql, task, 1)
-    await enqueueTasks(t.mill, 3)
-    await hang(t)
-    t.mill.advance('2m')
+test('short runs that hang in all slots are an error after a minute, which leads to the running jobs', async () => {
+  await using t = await openScene()
+  await completeTasks(t.mill)
+  await reportWorker(t.sql, task, 1)
+  await enqueueTasks(t.mill, 3)
+  await hang(t)
+  t.mill.advance('2m')
 
-    await expect
-      .poll(() => t.mill.health.attention())
-      .toMatchObject([{ rule: 'workers-full', level: 'error' }])
-    expect((await boardOf(t.mill).get('api/overview')).json).toMatchObject({
-      attention: [{ page: { name: 'jobs', query: { state: 'running' } } }],
-    })
-  },
-)
+  await expect
+    .poll(() => t.mill.health.attention())
+    .toMatchObject([{ rule: 'workers-full', level: 'error' }])
+  expect((await boardOf(t.mill).get('api/overview')).json).toMatchObject({
+    attention: [{ page: { name: 'jobs', query: { state: 'running' } } }],
+  })
+})
 
-test(
-  'doctor does not pass leases that have just expired, and reports the loss of all workers once',
-  SLOW,
-  async () => {
-    await using t = await openScene(2.5)
-    const { mill } = t
-    await enqueueTasks(mill, 6)
-    await mill.claim({ kinds: [task], limit: 6, lease: '1s' })
-    mill.advance('30s')
-    expect((await mill.health.diagnose()).passed.join()).not.toMatch(/\blease/)
+test('doctor does not pass leases that have just expired, and reports the loss of all workers once', async () => {
+  await using t = await openScene(2.5)
+  const { mill } = t
+  await enqueueTasks(mill, 6)
+  await mill.claim({ kinds: [task], limit: 6, lease: '1s' })
+  mill.advance('30s')
+  expect((await mill.health.diagnose()).passed.join()).not.toMatch(/\blease/)
 
-    await mill.enqueue(task)
-    await mill.enqueue(order, 1, { delay: '1h' })
-    mill.advance('2m')
-    const { findings } = await mill.health.diagnose()
-    const aboutWorkers = findings.filter(({ message }) => message.includes('worker'))
-    expect(aboutWorkers.map(({ code }) => code)).toEqual([
-      'no-worker',
-      'expired-leases',
-      'queue-unserved',
-      'kind-unknown',
-    ])
-    const { out } = await millrace(['doctor', '--schema', mill.schema], {
-      env: { DATABASE_URL: t.url },
-    })
-    expect(out).toContain('no worker is alive')
-    expect(out).not.toMatch(/\blease |is due in/)
-    expect((await boardOf(mill).get('api/doctor')).text).toMatch(
-      /^(?!.*expired-leases).*no worker is alive/s,
-    )
-  },
-)
+  await mill.enqueue(task)
+  await mill.enqueue(order, 1, { delay: '1h' })
+  mill.advance('2m')
+  const { findings } = await mill.health.diagnose()
+  const aboutWorkers = findings.filter(({ message }) => message.includes('worker'))
+  expect(aboutWorkers.map(({ code }) => code)).toEqual([
+    'no-worker',
+    'expired-leases',
+    'queue-unserved',
+    'kind-unknown',
+  ])
+  const { out } = await millrace(['doctor', '--schema', mill.schema], {
+    env: { DATABASE_URL: t.url },
+  })
+  expect(out).toContain('no worker is alive')
+  expect(out).not.toMatch(/\blease |is due in/)
+  expect((await boardOf(mill).get('api/doctor')).text).toMatch(
+    /^(?!.*expired-leases).*no worker is alive/s,
+  )
+})
 
-describe('a wait for a signal', SLOW, () => {
+describe('a wait for a signal', () => {
   test.each([
     ['paid', 'paid'],
     ['paid:ada@example.com', "'paid:<suffix>'"],

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { describe, expect, test } from 'vitest'
 import { defineHandlers, defineJob, RetryIn } from 'millrace'
 import type { Mill } from 'millrace'
@@ -14,7 +15,7 @@ const MESSAGE = 'resets its failures'
 const findingsOf = async (mill: Mill) =>
   (await mill.health.attention()).filter(({ message }) => message.includes(MESSAGE))
 
-describe('a schedule with a dedup key', { tags: ['slow'] }, () => {
+describe('a schedule with a dedup key', () => {
   test('is reported from when its job would have died until it completes', async () => {
     await using t = await openScene(5 * 60)
     const { mill } = t

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { describe, expect, test } from 'vitest'
 import { defineHandlers, defineJob, typed } from 'millrace'
 import type { HookInput, Mill } from 'millrace'
@@ -17,7 +18,7 @@ const refunding = defineHandlers().handle(refund, () => undefined)
 const idOf = async (mill: Mill, kind: string) =>
   (await mill.jobs.list({ kind }).page()).items[0]?.id
 
-describe('a child job', { tags: ['slow'] }, () => {
+describe('a child job', () => {
   const ship = defineJob('ship', { retry: { failures: 1 } })
   const shipping = defineHandlers().handle(ship, () => fail())
 

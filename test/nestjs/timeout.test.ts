@@ -1,3 +1,4 @@
+// @module-tag slow
 import { once } from 'node:events'
 import { defineJob, defineOutbox, typed } from 'millrace'
 import { Deliver, Handle, HandleMany, MillraceModule } from 'millrace/nestjs'
@@ -34,7 +35,7 @@ class Hanging {
   }
 }
 
-test('the timeout of each decorator ends a run', { tags: ['slow'] }, async () => {
+test('the timeout of each decorator ends a run', async () => {
   const { mill } = await start({
     imports: [MillraceModule.forRoot(await freshOptions())],
     providers: [Hanging],

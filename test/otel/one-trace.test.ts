@@ -1,3 +1,4 @@
+// @module-tag slow
 import { trace } from '@opentelemetry/api'
 import type { Tracer } from '@opentelemetry/api'
 import { createServer } from 'node:http'
@@ -66,59 +67,51 @@ function portOf(server: Server): number {
   return address.port
 }
 
-test(
-  'each run starts a trace with a link to the enqueue, across a restart and a retry',
-  { tags: ['slow'] },
-  async () => {
-    const { otel, id } = await requestToRetry(false)
-    await using _ = otel
-    const received = otel.span('POST /signup').spanContext()
-    const sent = otel.span('send welcome')
-    expect(sent.parentSpanContext?.spanId).toBe(received.spanId)
-    expect(sent.attributes).toEqual({
-      'messaging.system': 'millrace',
-      'messaging.operation.name': 'send',
-      'messaging.operation.type': 'send',
-      'messaging.destination.name': 'default',
-      'messaging.millrace.kind': 'welcome',
-      'messaging.message.id': id,
-    })
+test('each run starts a trace with a link to the enqueue, across a restart and a retry', async () => {
+  const { otel, id } = await requestToRetry(false)
+  await using _ = otel
+  const received = otel.span('POST /signup').spanContext()
+  const sent = otel.span('send welcome')
+  expect(sent.parentSpanContext?.spanId).toBe(received.spanId)
+  expect(sent.attributes).toEqual({
+    'messaging.system': 'millrace',
+    'messaging.operation.name': 'send',
+    'messaging.operation.type': 'send',
+    'messaging.destination.name': 'default',
+    'messaging.millrace.kind': 'welcome',
+    'messaging.message.id': id,
+  })
 
-    const runs = otel.spans('process welcome')
-    expect(runs.map((run) => run.attributes['messaging.millrace.run'])).toEqual([1, 2])
-    expect(runs.map((run) => run.attributes['messaging.millrace.outcome'])).toEqual([
-      'retried',
-      'completed',
-    ])
-    expect(runs.map((run) => run.parentSpanContext)).toEqual([undefined, undefined])
-    const [failed, completed] = runs
-    for (const run of runs) {
-      expect(run.links.map((link) => link.context.spanId)).toEqual([sent.spanContext().spanId])
-      expect(run.spanContext().traceId).not.toBe(received.traceId)
-    }
-    expect(failed?.attributes['error.type']).toBe('RangeError')
-    expect(failed?.status).toEqual({ code: 2, message: 'the mail server is busy' })
-    expect(failed?.events.map((event) => event.name)).toEqual(['exception'])
-    expect(completed?.status.code).toBe(0)
-    expect(otel.span('smtp').parentSpanContext?.spanId).toBe(completed?.spanContext().spanId)
-    expect(sent.instrumentationScope.schemaUrl).toBe('https://opentelemetry.io/schemas/1.44.0')
-  },
-)
+  const runs = otel.spans('process welcome')
+  expect(runs.map((run) => run.attributes['messaging.millrace.run'])).toEqual([1, 2])
+  expect(runs.map((run) => run.attributes['messaging.millrace.outcome'])).toEqual([
+    'retried',
+    'completed',
+  ])
+  expect(runs.map((run) => run.parentSpanContext)).toEqual([undefined, undefined])
+  const [failed, completed] = runs
+  for (const run of runs) {
+    expect(run.links.map((link) => link.context.spanId)).toEqual([sent.spanContext().spanId])
+    expect(run.spanContext().traceId).not.toBe(received.traceId)
+  }
+  expect(failed?.attributes['error.type']).toBe('RangeError')
+  expect(failed?.status).toEqual({ code: 2, message: 'the mail server is busy' })
+  expect(failed?.events.map((event) => event.name)).toEqual(['exception'])
+  expect(completed?.status.code).toBe(0)
+  expect(otel.span('smtp').parentSpanContext?.spanId).toBe(completed?.spanContext().spanId)
+  expect(sent.instrumentationScope.schemaUrl).toBe('https://opentelemetry.io/schemas/1.44.0')
+})
 
-test(
-  'with `parent` the request, the enqueue, both runs and their spans are one trace',
-  { tags: ['slow'] },
-  async () => {
-    const { otel } = await requestToRetry(true)
-    await using _ = otel
-    const { traceId } = otel.span('POST /signup').spanContext()
-    const sent = otel.span('send welcome')
-    const runs = otel.spans('process welcome')
-    expect(runs.map((run) => run.parentSpanContext?.spanId)).toEqual([
-      sent.spanContext().spanId,
-      sent.spanContext().spanId,
-    ])
-    const others = [sent, ...runs, otel.span('smtp')]
-    expect(new Set(others.map((span) => span.spanContext().traceId))).toEqual(new Set([traceId]))
-  },
-)
+test('with `parent` the request, the enqueue, both runs and their spans are one trace', async () => {
+  const { otel } = await requestToRetry(true)
+  await using _ = otel
+  const { traceId } = otel.span('POST /signup').spanContext()
+  const sent = otel.span('send welcome')
+  const runs = otel.spans('process welcome')
+  expect(runs.map((run) => run.parentSpanContext?.spanId)).toEqual([
+    sent.spanContext().spanId,
+    sent.spanContext().spanId,
+  ])
+  const others = [sent, ...runs, otel.span('smtp')]
+  expect(new Set(others.map((span) => span.spanContext().traceId))).toEqual(new Set([traceId]))
+})

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
@@ -10,14 +11,14 @@ beforeAll(() => {
 })
 afterAll(() => app[Symbol.dispose]())
 
-test('require and import of one program get the same module', { tags: ['slow'] }, () => {
+test('require and import of one program get the same module', () => {
   const program = `
     const required = require('millrace')
     import('millrace').then(({ open }) => console.log(open === required.open))`
   expect(run('node', ['--eval', program], { cwd: app.folder })).toBe('true\n')
 })
 
-test('`millrace/otel` can be required, and is not loaded by the others', { tags: ['slow'] }, () => {
+test('`millrace/otel` can be required, and is not loaded by the others', () => {
   const program = `
     const { open } = require('millrace')
     const isLoaded = Object.keys(require.cache).some((path) => path.includes('opentelemetry'))
@@ -26,28 +27,24 @@ test('`millrace/otel` can be required, and is not loaded by the others', { tags:
   expect(run('node', ['--liftoff-only', '--eval', program], { cwd: app.folder })).toBe('false\n')
 })
 
-test(
-  'tools without support for ES modules get CommonJS files with the same exports and no import()',
-  { tags: ['slow'] },
-  () => {
-    const files = readdirSync(join(app.millrace, 'dist'), { recursive: true, encoding: 'utf8' })
-    const sources = files
-      .filter((name) => name.endsWith('.cjs'))
-      .map((name) => readFileSync(join(app.millrace, 'dist', name), 'utf8'))
-    expect(sources.length).toBeGreaterThan(1)
-    expect(sources.filter((text) => /\bimport\(|\bimport\.meta\b/.test(text))).toEqual([])
+test('tools without support for ES modules get CommonJS files with the same exports and no import()', () => {
+  const files = readdirSync(join(app.millrace, 'dist'), { recursive: true, encoding: 'utf8' })
+  const sources = files
+    .filter((name) => name.endsWith('.cjs'))
+    .map((name) => readFileSync(join(app.millrace, 'dist', name), 'utf8'))
+  expect(sources.length).toBeGreaterThan(1)
+  expect(sources.filter((text) => /\bimport\(|\bimport\.meta\b/.test(text))).toEqual([])
 
-    const program = `
+  const program = `
     for (const entryPoint of ['index', 'define', 'dashboard/index', 'testing/index', 'otel/index', 'nestjs/index', 'metrics/index']) {
       const required = require('./node_modules/millrace/dist/' + entryPoint + '.cjs')
       const names = import('./node_modules/millrace/dist/' + entryPoint + '.js').then(Object.keys)
       names.then((names) => console.log(String(names) === String(Object.keys(required).sort())))
     }`
-    expect(run('node', ['--eval', program], { cwd: app.folder })).toBe('true\n'.repeat(7))
-  },
-)
+  expect(run('node', ['--eval', program], { cwd: app.folder })).toBe('true\n'.repeat(7))
+})
 
-test('the ES module and the CommonJS form work together in one process', { tags: ['slow'] }, () => {
+test('the ES module and the CommonJS form work together in one process', () => {
   const program = `
     import { open, GiveUp, defineHandlers } from 'millrace'
     import { createRequire } from 'node:module'

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { databaseOfFile } from '../support/file-database.ts'
 import { actionSpecsOfKey } from './lifecycle-actions.ts'
@@ -6,19 +7,14 @@ import { checkAgainstModel } from './lifecycle-property.ts'
 
 // The same sequences each time. `npm run test:long` draws many more, and `npm run torture --
 // lifecycle` uses other seeds.
-test(
-  'jobs behave as the model says, whatever is done to them, one after another or two at once',
-  { tags: ['slow'] },
-  async () => {
-    await using mill = await createLifecycleMill(await databaseOfFile())
-    const counts = await checkAgainstModel(mill, { sequences: 20, maxActions: 40, seed: 1 })
-    expect(counts.sequences).toBe(20)
-  },
-)
+test('jobs behave as the model says, whatever is done to them, one after another or two at once', async () => {
+  await using mill = await createLifecycleMill(await databaseOfFile())
+  const counts = await checkAgainstModel(mill, { sequences: 20, maxActions: 40, seed: 1 })
+  expect(counts.sequences).toBe(20)
+})
 
 test.each(['rerun', 'live', 'debounced', 'folds'] as const)(
   'the jobs of one key of the kind %s keep its promises',
-  { tags: ['slow'] },
   async (kind) => {
     await using mill = await createLifecycleMill(await databaseOfFile())
     const actions = actionSpecsOfKey(kind)

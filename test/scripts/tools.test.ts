@@ -1,8 +1,9 @@
+// @module-tag slow
 import { execFileSync } from 'node:child_process'
 import { expect, test } from 'vitest'
 import { moduleFolder } from '../support/command-line.ts'
 
-test('on Windows npx gets a path unchanged, without a shell', { tags: ['slow'] }, async () => {
+test('on Windows npx gets a path unchanged, without a shell', async () => {
   const path = String.raw`C:\Users\Ada L\R&D\%TEMP%`
   await using folder = await moduleFolder({
     'npx-cli.js': 'process.stdout.write(JSON.stringify(process.argv.slice(2)))',

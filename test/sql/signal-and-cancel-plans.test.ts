@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { setup } from '../support/mill.ts'
 import { claimWithSql } from '../support/transitions.ts'
@@ -24,7 +25,6 @@ const READS = `
 
 test.each(['auto', 'force_generic_plan'])(
   'signals and cancels do not read the backlog, with statistics from empty tables (%s)',
-  { tags: ['slow'] },
   async (mode) => {
     await using t = await setup()
     const { mill, sql } = t

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { defineHandlers, defineJob, GiveUp, typed } from 'millrace'
 import type { HookInput } from 'millrace'
@@ -61,57 +62,42 @@ async function afterDetach({ isLive = false, isHookBroken = false } = {}) {
 test.each([
   [false, ['old gave-up']],
   [true, ['old gave-up', 'old cancelled']],
-])(
-  'each end of a detached child fires one hook (live: %s)',
-  { tags: ['slow'] },
-  async (isLive, refunds) => {
-    await using t = await afterDetach({ isLive })
-    expect(await t.mill.jobs.retry({ state: ['dead', 'cancelled'] })).toMatchObject({ applied: 0 })
-    await t.drain()
-    expect(t.refunds).toEqual(refunds)
-  },
-)
+])('each end of a detached child fires one hook (live: %s)', async (isLive, refunds) => {
+  await using t = await afterDetach({ isLive })
+  expect(await t.mill.jobs.retry({ state: ['dead', 'cancelled'] })).toMatchObject({ applied: 0 })
+  await t.drain()
+  expect(t.refunds).toEqual(refunds)
+})
 
-test(
-  'a filter retries the dead hook of a detached child, but not the child',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await afterDetach({ isHookBroken: true })
-    expect(await t.mill.jobs.retry({ state: 'dead' })).toMatchObject({
-      applied: 1,
-      blocked: [{ id: t.old }],
-    })
-    await t.drain()
-    expect(t.refunds).toEqual(['old gave-up'])
-  },
-)
+test('a filter retries the dead hook of a detached child, but not the child', async () => {
+  await using t = await afterDetach({ isHookBroken: true })
+  expect(await t.mill.jobs.retry({ state: 'dead' })).toMatchObject({
+    applied: 1,
+    blocked: [{ id: t.old }],
+  })
+  await t.drain()
+  expect(t.refunds).toEqual(['old gave-up'])
+})
 
-test(
-  'the children of a detached child are cancelled before its replacement starts',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await setup()
-    let input = 1
-    const id = await startFlow(t.mill, (run) => run.call(child, input))
-    await untilSuspended(t.sql, id)
-    const [old = ''] = await childrenOf(t.sql, id)
-    await t.mill.jobs.cancel(id)
-    await t.mill.jobs.retry(old)
-    await workOnChildren(t.mill, async (n, run) =>
-      n === 1
-        ? run.call(ship, 'old')
-        : (await collect(t.mill.jobs.list({ kind: 'ship' })))[0]?.state,
-    )
-    await untilSuspended(t.sql, old)
-    input = 2
-    await t.mill.jobs.retry(id, { from: 'child' })
-    expect(await endOf(t, id)).toBe('cancelled')
-  },
-)
+test('the children of a detached child are cancelled before its replacement starts', async () => {
+  await using t = await setup()
+  let input = 1
+  const id = await startFlow(t.mill, (run) => run.call(child, input))
+  await untilSuspended(t.sql, id)
+  const [old = ''] = await childrenOf(t.sql, id)
+  await t.mill.jobs.cancel(id)
+  await t.mill.jobs.retry(old)
+  await workOnChildren(t.mill, async (n, run) =>
+    n === 1 ? run.call(ship, 'old') : (await collect(t.mill.jobs.list({ kind: 'ship' })))[0]?.state,
+  )
+  await untilSuspended(t.sql, old)
+  input = 2
+  await t.mill.jobs.retry(id, { from: 'child' })
+  expect(await endOf(t, id)).toBe('cancelled')
+})
 
 test.each([false, true])(
   'removing descendants erases a detached child with its hooks and children (live: %s)',
-  { tags: ['slow'] },
   async (isLive) => {
     await using t = await afterDetach({ isLive })
     expect(await t.mill.jobs.remove(t.id, { descendants: true })).not.toHaveProperty('left')
@@ -119,7 +105,7 @@ test.each([false, true])(
   },
 )
 
-test('removing only the parent reports a detached child as left', { tags: ['slow'] }, async () => {
+test('removing only the parent reports a detached child as left', async () => {
   await using t = await afterDetach()
   expect(await t.mill.jobs.remove(t.id)).toMatchObject({
     left: 3,
@@ -127,27 +113,19 @@ test('removing only the parent reports a detached child as left', { tags: ['slow
   })
 })
 
-test(
-  'removing a detached child erases its hooks, and the parent still leads to its children',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await afterDetach({ isLive: true })
-    expect(await t.mill.jobs.remove(t.old)).toMatchObject({ applied: 1, left: 1 })
-    expect(await t.kinds()).toEqual(['flow', 'order', 'ship'])
-    await t.mill.jobs.remove(t.id, { descendants: true })
-    expect(await t.kinds()).toEqual([])
-  },
-)
+test('removing a detached child erases its hooks, and the parent still leads to its children', async () => {
+  await using t = await afterDetach({ isLive: true })
+  expect(await t.mill.jobs.remove(t.old)).toMatchObject({ applied: 1, left: 1 })
+  expect(await t.kinds()).toEqual(['flow', 'order', 'ship'])
+  await t.mill.jobs.remove(t.id, { descendants: true })
+  expect(await t.kinds()).toEqual([])
+})
 
-test(
-  'a pending hook of a detached child delays the erasure of the parent',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await afterDetach({ isHookBroken: true })
-    await t.mill.jobs.retry({ kind: 'refund' })
-    expect(await t.mill.jobs.remove(t.id, { descendants: true })).toMatchObject({ applied: 0 })
-    await t.drain()
-    await t.mill.jobs.remove(t.id, { descendants: true })
-    expect([t.refunds, await t.kinds()]).toEqual([['old gave-up'], []])
-  },
-)
+test('a pending hook of a detached child delays the erasure of the parent', async () => {
+  await using t = await afterDetach({ isHookBroken: true })
+  await t.mill.jobs.retry({ kind: 'refund' })
+  expect(await t.mill.jobs.remove(t.id, { descendants: true })).toMatchObject({ applied: 0 })
+  await t.drain()
+  await t.mill.jobs.remove(t.id, { descendants: true })
+  expect([t.refunds, await t.kinds()]).toEqual([['old gave-up'], []])
+})

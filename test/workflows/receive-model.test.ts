@@ -1,3 +1,4 @@
+// @module-tag slow
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { defineHandlers, defineJob, typed } from 'millrace'
@@ -45,49 +46,45 @@ const inbox = defineJob('inbox', {
   retry: { failures: 2 },
 })
 
-test(
-  'signals are handled as the model says, across restarts, failures and manual retries',
-  { tags: ['slow'] },
-  async () => {
-    const database = await databaseOfFile()
-    const samples = fc.sample(
-      fc.tuple(
-        fc.array(anySignal, { minLength: 4, maxLength: 8 }),
-        fc.array(anyRead, { minLength: 4, maxLength: 8 }),
-      ),
-      { seed: 30, numRuns: 25 },
+test('signals are handled as the model says, across restarts, failures and manual retries', async () => {
+  const database = await databaseOfFile()
+  const samples = fc.sample(
+    fc.tuple(
+      fc.array(anySignal, { minLength: 4, maxLength: 8 }),
+      fc.array(anyRead, { minLength: 4, maxLength: 8 }),
+    ),
+    { seed: 30, numRuns: 25 },
+  )
+  for (const [signals, reads] of samples) {
+    await using mill = await testMill({ database })
+    const handled: number[] = []
+    const failures = reads.map(({ next }) =>
+      next === 'die once' ? 2 : Number(next === 'fail once'),
     )
-    for (const [signals, reads] of samples) {
-      await using mill = await testMill({ database })
-      const handled: number[] = []
-      const failures = reads.map(({ next }) =>
-        next === 'die once' ? 2 : Number(next === 'fail once'),
-      )
-      const handlers = defineHandlers().handle(inbox, async (first, run) => {
-        for (const [index, { names, next }] of [...reads.entries()].slice(first)) {
-          const { data } = await run.receive(`read ${index - first}`, names)
-          await run.step(`handle ${index}`, () => void handled.push(data))
-          if (next === 'restart') return run.restart(index + 1)
-          if (next === 'sleep') await run.sleep(`sleep ${index}`, '1s')
-          const left = failures[index] ?? 0
-          failures[index] = left - 1
-          if (left > 0) fail()
-        }
-        return undefined
-      })
-      const { id } = await mill.enqueue(inbox, 0)
-      for (const [number, signal] of signals.entries()) {
-        await mill.signal(inbox, id, signal.name, number, { id: signal.id })
-        if (signal.isDrained) await mill.drain(handlers, { for: '1m' })
+    const handlers = defineHandlers().handle(inbox, async (first, run) => {
+      for (const [index, { names, next }] of [...reads.entries()].slice(first)) {
+        const { data } = await run.receive(`read ${index - first}`, names)
+        await run.step(`handle ${index}`, () => void handled.push(data))
+        if (next === 'restart') return run.restart(index + 1)
+        if (next === 'sleep') await run.sleep(`sleep ${index}`, '1s')
+        const left = failures[index] ?? 0
+        failures[index] = left - 1
+        if (left > 0) fail()
       }
-      do await mill.drain(handlers, { for: '1m' })
-      while ((await mill.jobs.retry(id)).applied > 0)
-
-      expect({ signals, reads, handled }).toEqual({
-        signals,
-        reads,
-        handled: expectedReads(signals, reads),
-      })
+      return undefined
+    })
+    const { id } = await mill.enqueue(inbox, 0)
+    for (const [number, signal] of signals.entries()) {
+      await mill.signal(inbox, id, signal.name, number, { id: signal.id })
+      if (signal.isDrained) await mill.drain(handlers, { for: '1m' })
     }
-  },
-)
+    do await mill.drain(handlers, { for: '1m' })
+    while ((await mill.jobs.retry(id)).applied > 0)
+
+    expect({ signals, reads, handled }).toEqual({
+      signals,
+      reads,
+      handled: expectedReads(signals, reads),
+    })
+  }
+})

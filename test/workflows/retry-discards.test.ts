@@ -1,12 +1,12 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { GiveUp } from 'millrace'
 import { setup } from '../support/mill.ts'
 import { child, endOf, fail, flow, startFlow, workOnChildren } from './flows.ts'
 
-const SLOW = { tags: ['slow'] }
 const giveUp = (message = 'rejected'): never => fail(new GiveUp(message))
 
-test('a discarded signal is not accepted again under its id', SLOW, async () => {
+test('a discarded signal is not accepted again under its id', async () => {
   await using t = await setup()
   const id = await startFlow(t.mill, async (run) => giveUp(String(await run.waitFor('go'))))
   await t.mill.signal(flow, id, 'go', 'old', { id: 'first' })
@@ -17,7 +17,7 @@ test('a discarded signal is not accepted again under its id', SLOW, async () => 
   expect(await endOf(t, id)).toBe('dead: GiveUp: new')
 })
 
-test('a signal that names its draft never approves another one', SLOW, async () => {
+test('a signal that names its draft never approves another one', async () => {
   await using t = await setup()
   let drafts = 0
   const id = await startFlow(t.mill, async (run) => {
@@ -33,7 +33,6 @@ test('a signal that names its draft never approves another one', SLOW, async () 
 
 test.each(['call', 'callMany'])(
   'a retry by filter skips the child of a discarded %s that the workflow has not repeated',
-  SLOW,
   async (method) => {
     await using t = await setup()
     let drafts = 0

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { GiveUp } from 'millrace'
 import type { Run } from 'millrace'
@@ -9,7 +10,6 @@ import { setup } from '../support/mill.ts'
 import type { Setup } from '../support/mill.ts'
 import { child, childrenOf, endOf, fail, startFlow, workOnChildren } from './flows.ts'
 
-const SLOW = { tags: ['slow'] }
 const giveUp = (): never => fail(new GiveUp('rejected'))
 
 async function pruneAfterDays(t: Setup, ...days: readonly number[]): Promise<void> {
@@ -20,34 +20,30 @@ async function pruneAfterDays(t: Setup, ...days: readonly number[]): Promise<voi
   }
 }
 
-test(
-  'retention keeps the steps of descendants while their workflow can be retried',
-  SLOW,
-  async () => {
-    await using t = await setup()
-    const keep = { dead: 0 }
-    let faxes = 0
-    await workOnChildren(t.mill, async (depth, run) => {
-      if (depth === 1) return run.call(child, 2, { keep })
-      await run.step('fax', () => (faxes += 1), { atMostOnce: true })
-      return giveUp()
-    })
-    const id = await startFlow(t.mill, (run) => run.call(child, 1, { keep }))
-    await endOf(t, id)
-    await pruneAfterDays(t, 8, 10)
-    await t.mill.jobs.retry(id)
-    await endOf(t, id)
-    expect(faxes).toBe(1)
+test('retention keeps the steps of descendants while their workflow can be retried', async () => {
+  await using t = await setup()
+  const keep = { dead: 0 }
+  let faxes = 0
+  await workOnChildren(t.mill, async (depth, run) => {
+    if (depth === 1) return run.call(child, 2, { keep })
+    await run.step('fax', () => (faxes += 1), { atMostOnce: true })
+    return giveUp()
+  })
+  const id = await startFlow(t.mill, (run) => run.call(child, 1, { keep }))
+  await endOf(t, id)
+  await pruneAfterDays(t, 8, 10)
+  await t.mill.jobs.retry(id)
+  await endOf(t, id)
+  expect(faxes).toBe(1)
 
-    await pruneAfterDays(t, 31, 31, 33)
-    expect((await t.sql.query('select id from jobs')).rows).toEqual([])
-  },
-)
+  await pruneAfterDays(t, 31, 31, 33)
+  expect((await t.sql.query('select id from jobs')).rows).toEqual([])
+})
 
 test.each([
   { has: 'no progress', hasStep: false, end: giveUp },
   { has: 'a completed parent', hasStep: true, end: () => null },
-])('retention deletes a dead child with $has on time', SLOW, async ({ hasStep, end }) => {
+])('retention deletes a dead child with $has on time', async ({ hasStep, end }) => {
   await using t = await setup()
   await workOnChildren(t.mill, (_, run) => (hasStep ? run.step('fax', giveUp) : giveUp()))
   const id = await startFlow(t.mill, (run) => run.call(child, 1, { keep: { dead: 0 } }).catch(end))
@@ -56,7 +52,7 @@ test.each([
   expect((await t.sql.query('select id from jobs')).rows).toEqual([{ id }])
 })
 
-test('a discarded call recognises a restarted child by its first input', SLOW, async () => {
+test('a discarded call recognises a restarted child by its first input', async () => {
   await using t = await setup()
   await workOnChildren(t.mill, (round, run) => (round < 2 ? run.restart(round + 1) : giveUp()))
   const id = await startFlow(t.mill, async (run) => {
@@ -87,16 +83,12 @@ async function keysOf(names: readonly (readonly [string, string?])[], isRepeated
   return keys.map((key) => key.replace(id, ''))
 }
 
-test(
-  'a failed step keeps its key if renamedFrom is removed, or it is renamed again',
-  SLOW,
-  async () => {
-    const keys = await keysOf([['b', 'a'], ['b'], ['c', 'b'], ['c'], ['a', 'c'], ['a']], false)
-    expect(keys).toEqual(['/a', '/a', '/a', '/a', '/a', '/a'])
-  },
-)
+test('a failed step keeps its key if renamedFrom is removed, or it is renamed again', async () => {
+  const keys = await keysOf([['b', 'a'], ['b'], ['c', 'b'], ['c'], ['a', 'c'], ['a']], false)
+  expect(keys).toEqual(['/a', '/a', '/a', '/a', '/a', '/a'])
+})
 
-test('a repeated step gets a new key after its renaming was rolled back', SLOW, async () => {
+test('a repeated step gets a new key after its renaming was rolled back', async () => {
   expect(await keysOf([['b', 'a'], ['a'], ['a']], true)).toEqual(['/a', '.1/a', '.2/a'])
 })
 
@@ -109,7 +101,7 @@ test.each<[string, (run: Run) => unknown]>([
       await run.step('new', () => 1, { renamedFrom: 'old' })
     },
   ],
-])('a retry keeps a chunk after %s in its place', SLOW, async (_, begin) => {
+])('a retry keeps a chunk after %s in its place', async (_, begin) => {
   await using t = await setup()
   const id = await start(t.mill, async (run) => {
     await begin(run)

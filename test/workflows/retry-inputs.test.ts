@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { defineHandlers, GiveUp } from 'millrace'
 import { collect } from '../support/collect.ts'
@@ -44,45 +45,33 @@ test.each([
   { before: [2, 3], after: [3, 2, 2], charged: [2] },
   { before: [2, 3, 4], after: [4], charged: [] },
   { before: [2], after: [], charged: [] },
-])(
-  'a discarded call of $before runs with $after',
-  { tags: ['slow'] },
-  async ({ before, after, charged }) => {
-    await using t = await afterFirstRound(before)
-    await t.mill.jobs.retry(t.id, FROM)
-    const effects = await t.round(after)
-    const inputs = [after].flat()
-    expect(effects.charged).toEqual(charged)
-    expect(effects.shipped.toSorted((a, b) => a - b)).toEqual(inputs.toSorted((a, b) => a - b))
-    expect(await t.mill.jobs.get(t.id)).toMatchObject({ result: inputs.length })
-    await t.mill.jobs.retry({ state: 'dead' })
-    expect((await t.round(after)).ids).toEqual([])
-  },
-)
+])('a discarded call of $before runs with $after', async ({ before, after, charged }) => {
+  await using t = await afterFirstRound(before)
+  await t.mill.jobs.retry(t.id, FROM)
+  const effects = await t.round(after)
+  const inputs = [after].flat()
+  expect(effects.charged).toEqual(charged)
+  expect(effects.shipped.toSorted((a, b) => a - b)).toEqual(inputs.toSorted((a, b) => a - b))
+  expect(await t.mill.jobs.get(t.id)).toMatchObject({ result: inputs.length })
+  await t.mill.jobs.retry({ state: 'dead' })
+  expect((await t.round(after)).ids).toEqual([])
+})
 
-test.each([2, 3])(
-  'a deleted child keeps its id only for the same input: %i',
-  { tags: ['slow'] },
-  async (input) => {
-    await using t = await afterFirstRound(2)
-    await t.mill.jobs.remove(t.first.ids)
-    await t.mill.jobs.retry(t.id, FROM)
-    const { ids, shipped } = await t.round(input)
-    expect([shipped, ids[0] === t.first.ids[0]]).toEqual([[input], input === 2])
-  },
-)
+test.each([2, 3])('a deleted child keeps its id only for the same input: %i', async (input) => {
+  await using t = await afterFirstRound(2)
+  await t.mill.jobs.remove(t.first.ids)
+  await t.mill.jobs.retry(t.id, FROM)
+  const { ids, shipped } = await t.round(input)
+  expect([shipped, ids[0] === t.first.ids[0]]).toEqual([[input], input === 2])
+})
 
-test(
-  'a call that ignores its input keeps its child and the steps of that child',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await afterFirstRound(2, { onMismatch: 'ignore' })
-    await t.mill.jobs.retry(t.id, FROM)
-    expect(await t.round(3)).toEqual({ charged: [], shipped: [2], ids: t.first.ids })
-  },
-)
+test('a call that ignores its input keeps its child and the steps of that child', async () => {
+  await using t = await afterFirstRound(2, { onMismatch: 'ignore' })
+  await t.mill.jobs.retry(t.id, FROM)
+  expect(await t.round(3)).toEqual({ charged: [], shipped: [2], ids: t.first.ids })
+})
 
-test('a call stays discarded until it has started, and no longer', { tags: ['slow'] }, async () => {
+test('a call stays discarded until it has started, and no longer', async () => {
   await using t = await afterFirstRound(2)
   await t.mill.jobs.retry(t.id, FROM)
   await t.mill.jobs.cancel(t.id)
@@ -92,36 +81,32 @@ test('a call stays discarded until it has started, and no longer', { tags: ['slo
   expect((await t.round(4)).ids).toEqual([])
 })
 
-test(
-  'a running child is cancelled, and ends before its replacement starts',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await setup()
-    using slow = gate()
-    let input = 1
-    let signal: AbortSignal | undefined
-    const id = await startFlow(t.mill, (run) => run.call(child, input))
-    await untilSuspended(t.sql, id)
-    await t.mill.jobs.cancel(id)
-    await t.mill.jobs.retry({ parent: id }, { force: true })
-    await t.mill
-      .worker()
-      .handle(child, (n, run) => {
-        signal = run.signal
-        return slow.enter('child').then(() => n)
-      })
-      .start()
-    await until(() => signal)
-    input = 2
-    await t.mill.jobs.retry(id, FROM)
-    await until(() => signal?.aborted)
-    expect(await collect(t.mill.jobs.list({ kind: 'child' }))).toHaveLength(1)
-    slow.open()
-    expect(await endOf(t, id)).toBe(2)
-  },
-)
+test('a running child is cancelled, and ends before its replacement starts', async () => {
+  await using t = await setup()
+  using slow = gate()
+  let input = 1
+  let signal: AbortSignal | undefined
+  const id = await startFlow(t.mill, (run) => run.call(child, input))
+  await untilSuspended(t.sql, id)
+  await t.mill.jobs.cancel(id)
+  await t.mill.jobs.retry({ parent: id }, { force: true })
+  await t.mill
+    .worker()
+    .handle(child, (n, run) => {
+      signal = run.signal
+      return slow.enter('child').then(() => n)
+    })
+    .start()
+  await until(() => signal)
+  input = 2
+  await t.mill.jobs.retry(id, FROM)
+  await until(() => signal?.aborted)
+  expect(await collect(t.mill.jobs.list({ kind: 'child' }))).toHaveLength(1)
+  slow.open()
+  expect(await endOf(t, id)).toBe(2)
+})
 
-test('children are matched across chunks and runs', { tags: ['slow'] }, async () => {
+test('children are matched across chunks and runs', async () => {
   await using t = await setup()
   const id = await startFlow(t.mill, (run) => {
     function* inputs() {
@@ -146,7 +131,6 @@ test.each<[string, FlowHandler]>([
   ['callMany', (run) => run.callMany(child, [1]).then(() => fail(new GiveUp('incomplete')))],
 ])(
   'a filter repeats a failed at-most-once step only with force, also through %s',
-  { tags: ['slow'] },
   async (_, call) => {
     await using t = await deploys()
     const send = () => (t.effects.push('sent'), fail(new Error('socket hang up')))

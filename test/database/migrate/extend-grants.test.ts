@@ -1,3 +1,4 @@
+// @module-tag slow
 import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -37,7 +38,6 @@ async function setup(version = 11) {
 
 test.each([11, 21])(
   'after an upgrade from version %i the role has exactly the privileges of migrate grants',
-  { tags: ['slow'] },
   async (version) => {
     await using t = await setup(version)
     await using control = await createRole(t.database, 'control')
@@ -55,7 +55,7 @@ test.each([
   'revoke delete on millrace.finished',
   'revoke all on millrace.outbox_inbox, millrace.outbox_line, millrace.outbox_heads',
   'revoke usage on schema millrace',
-])('a role gains nothing after: %s', { tags: ['slow'] }, async (revoke) => {
+])('a role gains nothing after: %s', async (revoke) => {
   await using t = await setup()
   await t.owner.execute(`${revoke} from ${t.app.name}`)
   const before = await t.app.privileges()
@@ -69,7 +69,7 @@ test.each([
   'delete on millrace.steps',
   'all on millrace.environments',
   'all on function millrace.readable',
-])('a revoked right is not granted again: %s', { tags: ['slow'] }, async (right) => {
+])('a revoked right is not granted again: %s', async (right) => {
   await using t = await setup()
   await migrateUp(t.owner, namespace)
   await t.owner.execute(`revoke ${right} from ${t.app.name}`)
@@ -77,83 +77,63 @@ test.each([
   expect(await migrateUp(t.owner, namespace)).toEqual({ applied: [] })
 })
 
-test(
-  'a group gets the privileges, but not its members, PUBLIC or the role of another prefix',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await setup()
-    await using member = await createRole(t.database, 'member')
-    await using neighbour = await createRole(t.database, 'neighbour')
-    await t.owner.execute(`grant ${t.app.name} to ${member.name};
+test('a group gets the privileges, but not its members, PUBLIC or the role of another prefix', async () => {
+  await using t = await setup()
+  await using member = await createRole(t.database, 'member')
+  await using neighbour = await createRole(t.database, 'neighbour')
+  await t.owner.execute(`grant ${t.app.name} to ${member.name};
     grant usage on schema millrace to public; grant all on all tables in schema millrace to public`)
-    const other = createNamespace('millrace', 'other_')
-    await migrateUp(t.owner, other)
-    await grantRole(t.owner, other, neighbour.name)
+  const other = createNamespace('millrace', 'other_')
+  await migrateUp(t.owner, other)
+  await grantRole(t.owner, other, neighbour.name)
 
-    expect(await migrateUp(t.owner, namespace)).toMatchObject({ granted: [t.app.name] })
+  expect(await migrateUp(t.owner, namespace)).toMatchObject({ granted: [t.app.name] })
 
-    await using session = await sessionOn(member.url)
-    expect(await checkDatabase(session, namespace)).toEqual([])
-  },
-)
+  await using session = await sessionOn(member.url)
+  expect(await checkDatabase(session, namespace)).toEqual([])
+})
 
-test(
-  'default privileges that give a part of the privileges do not hide the role',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await setup()
-    await t.owner.execute(`alter default privileges grant select on tables to ${t.app.name}`)
-    await migrateUp(t.owner, namespace)
-    expect(await t.app.privileges()).toContain('steps INSERT')
-  },
-)
+test('default privileges that give a part of the privileges do not hide the role', async () => {
+  await using t = await setup()
+  await t.owner.execute(`alter default privileges grant select on tables to ${t.app.name}`)
+  await migrateUp(t.owner, namespace)
+  expect(await t.app.privileges()).toContain('steps INSERT')
+})
 
-test(
-  'a read-only role follows upgrades by default privileges, and stays read-only',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await setup()
-    await using reader = await createRole(t.database, 'reader')
-    await t.owner.execute(`grant usage on schema millrace to ${reader.name};
+test('a read-only role follows upgrades by default privileges, and stays read-only', async () => {
+  await using t = await setup()
+  await using reader = await createRole(t.database, 'reader')
+  await t.owner.execute(`grant usage on schema millrace to ${reader.name};
     grant select on all tables in schema millrace to ${reader.name};
     alter default privileges in schema millrace grant select on tables to ${reader.name}`)
 
-    await migrateUp(t.owner, namespace)
+  await migrateUp(t.owner, namespace)
 
-    await using session = await sessionOn(reader.url)
-    expect(await checkDatabase(session, namespace)).toEqual([])
-    expect((await reader.privileges()).filter((each) => !each.endsWith(' SELECT'))).toEqual([])
-  },
-)
+  await using session = await sessionOn(reader.url)
+  expect(await checkDatabase(session, namespace)).toEqual([])
+  expect((await reader.privileges()).filter((each) => !each.endsWith(' SELECT'))).toEqual([])
+})
 
-test(
-  'grants are committed with their migration, even if a later one fails',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await setup()
-    const migrations = await withLater(laterMigration(released.length + 1, 'select 1 / 0'))
-    await expect(migrateUp(t.owner, namespace, { migrations })).rejects.toThrow('division by zero')
-    expect(await t.app.privileges()).toContain('steps INSERT')
-  },
-)
+test('grants are committed with their migration, even if a later one fails', async () => {
+  await using t = await setup()
+  const migrations = await withLater(laterMigration(released.length + 1, 'select 1 / 0'))
+  await expect(migrateUp(t.owner, namespace, { migrations })).rejects.toThrow('division by zero')
+  expect(await t.app.privileges()).toContain('steps INSERT')
+})
 
-test(
-  'after exported migrations, migrate up adds the grants once, also in two processes',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await setup()
-    const directory = await mkdtemp(join(tmpdir(), 'millrace-export-'))
-    const files = await exportMigrations(directory, namespace)
-    for (const file of files.slice(11)) await t.owner.execute(await readFile(file, 'utf8'))
-    await rm(directory, { recursive: true })
-    await using session = await sessionOn(t.app.url)
-    await using second = await sessionOn(t.database.url)
-    expect(await migrateUp(session, namespace)).toEqual({ applied: [] })
-    expect(await checkDatabase(session, namespace)).toMatchObject([{ code: 'unreadable' }])
+test('after exported migrations, migrate up adds the grants once, also in two processes', async () => {
+  await using t = await setup()
+  const directory = await mkdtemp(join(tmpdir(), 'millrace-export-'))
+  const files = await exportMigrations(directory, namespace)
+  for (const file of files.slice(11)) await t.owner.execute(await readFile(file, 'utf8'))
+  await rm(directory, { recursive: true })
+  await using session = await sessionOn(t.app.url)
+  await using second = await sessionOn(t.database.url)
+  expect(await migrateUp(session, namespace)).toEqual({ applied: [] })
+  expect(await checkDatabase(session, namespace)).toMatchObject([{ code: 'unreadable' }])
 
-    const results = await Promise.all([t.owner, second].map((each) => migrateUp(each, namespace)))
+  const results = await Promise.all([t.owner, second].map((each) => migrateUp(each, namespace)))
 
-    expect(results.flatMap(({ granted }) => granted ?? [])).toEqual([t.app.name])
-    expect(await checkDatabase(session, namespace)).toEqual([])
-  },
-)
+  expect(results.flatMap(({ granted }) => granted ?? [])).toEqual([t.app.name])
+  expect(await checkDatabase(session, namespace)).toEqual([])
+})

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { migrateUp } from '../../../src/database/migrate/migrate.ts'
 import { releasedMigrations } from '../../../src/database/migration-files.ts'
@@ -22,7 +23,7 @@ const DEFINITIONS = `
 
 test(
   'whichever rows of the history are missing, the advised command works and changes no object',
-  { tags: ['slow'], timeout: 120_000 },
+  { timeout: 120_000 },
   async () => {
     await using database = await freshDatabase()
     await using session = await sessionOn(database.url)
@@ -48,7 +49,6 @@ test(
 
 test.each([6, 7, 16])(
   'version %i without its last row is restored and upgraded',
-  { tags: ['slow'] },
   async (version) => {
     await using database = await freshDatabase()
     await using session = await sessionOn(database.url)
@@ -62,7 +62,7 @@ test.each([6, 7, 16])(
   },
 )
 
-test("open() names the lost row, and migrate: 'auto' restores it", { tags: ['slow'] }, async () => {
+test("open() names the lost row, and migrate: 'auto' restores it", async () => {
   await using database = await freshDatabase()
   await using session = await sessionOn(database.url)
   await migrateUp(session, namespace)
@@ -72,7 +72,7 @@ test("open() names the lost row, and migrate: 'auto' restores it", { tags: ['slo
   await (await open(database.url, { migrate: 'auto' })).close()
 })
 
-test('a migration that was skipped is applied, not only recorded', { tags: ['slow'] }, async () => {
+test('a migration that was skipped is applied, not only recorded', async () => {
   await using database = await freshDatabase()
   await using session = await sessionOn(database.url)
   await migrateUp(session, namespace, { migrations: released.filter(({ id }) => id !== 19) })
@@ -82,20 +82,16 @@ test('a migration that was skipped is applied, not only recorded', { tags: ['slo
   })
 })
 
-test(
-  'a migration does not run again if a later one has replaced its function',
-  { tags: ['slow'] },
-  async () => {
-    await using database = await freshDatabase()
-    await using session = await sessionOn(database.url)
-    const sql = `create or replace function millrace.readable(document json) returns json return '1'::json`
-    const migrations = await withLater(laterMigration(released.length + 1, sql))
-    await migrateUp(session, namespace, { migrations })
-    await session.execute('delete from millrace.migrations where id = 14')
+test('a migration does not run again if a later one has replaced its function', async () => {
+  await using database = await freshDatabase()
+  await using session = await sessionOn(database.url)
+  const sql = `create or replace function millrace.readable(document json) returns json return '1'::json`
+  const migrations = await withLater(laterMigration(released.length + 1, sql))
+  await migrateUp(session, namespace, { migrations })
+  await session.execute('delete from millrace.migrations where id = 14')
 
-    expect(await migrateUp(session, namespace, { migrations })).toEqual({
-      applied: [],
-      restored: 1,
-    })
-  },
-)
+  expect(await migrateUp(session, namespace, { migrations })).toEqual({
+    applied: [],
+    restored: 1,
+  })
+})

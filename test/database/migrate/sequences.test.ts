@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { grantRole } from '../../../src/database/migrate/grants.ts'
 import { migrateUp } from '../../../src/database/migrate/migrate.ts'
@@ -30,7 +31,7 @@ async function setup() {
   }
 }
 
-test('every sequence of the migrations is checked and advanced', { tags: ['slow'] }, async () => {
+test('every sequence of the migrations is checked and advanced', async () => {
   await using t = await setup()
   await t.sql(`${JOURNAL};
     insert into millrace.rollups (at, queue, kind, enqueued, completed, failed) values (now(), 'q', 'k', 0, 0, 0);
@@ -50,7 +51,7 @@ test('every sequence of the migrations is checked and advanced', { tags: ['slow'
   expect(await checkDatabase(t.session, namespace)).toEqual([])
 })
 
-test('events that have left the inbox count for its sequence', { tags: ['slow'] }, async () => {
+test('events that have left the inbox count for its sequence', async () => {
   await using t = await setup()
   await t.sql(`insert into millrace.streams values ('s', now());
     insert into millrace.events values ('s', 1, 9007199254740993, now(), 'a', null, '1')`)
@@ -62,83 +63,65 @@ test('events that have left the inbox count for its sequence', { tags: ['slow'] 
   ])
 })
 
-test(
-  "open() rejects, doctor reports, and only the owner's migrate: 'auto' repairs",
-  { tags: ['slow'] },
-  async () => {
-    await using t = await setup()
-    await using app = await createRole(t.database, 'app')
-    await grantRole(t.session, namespace, app.name)
-    await t.sql(JOURNAL_BEHIND)
-    const message = /journal_id_seq\. The owner .* Run: npx --no-install millrace migrate up$/
+test("open() rejects, doctor reports, and only the owner's migrate: 'auto' repairs", async () => {
+  await using t = await setup()
+  await using app = await createRole(t.database, 'app')
+  await grantRole(t.session, namespace, app.name)
+  await t.sql(JOURNAL_BEHIND)
+  const message = /journal_id_seq\. The owner .* Run: npx --no-install millrace migrate up$/
 
-    await expect(open(app.url)).rejects.toThrow(message)
-    await expect(open(app.url, { migrate: 'auto' })).rejects.toThrow(message)
-    expect((await diagnose(app.url)).findings).toContainEqual(
-      expect.objectContaining({
-        code: 'not-migrated',
-        level: 'error',
-        message: expect.stringContaining('journal_id_seq'),
-      }),
-    )
+  await expect(open(app.url)).rejects.toThrow(message)
+  await expect(open(app.url, { migrate: 'auto' })).rejects.toThrow(message)
+  expect((await diagnose(app.url)).findings).toContainEqual(
+    expect.objectContaining({
+      code: 'not-migrated',
+      level: 'error',
+      message: expect.stringContaining('journal_id_seq'),
+    }),
+  )
 
-    await (await open(t.database.url, { migrate: 'auto' })).close()
-    expect(await t.sql(NEXT_ID)).toEqual([{ id: 101 }])
-  },
-)
+  await (await open(t.database.url, { migrate: 'auto' })).close()
+  expect(await t.sql(NEXT_ID)).toEqual([{ id: 101 }])
+})
 
-test(
-  'a role that may not read the sequences skips the check, and doctor says so',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await setup()
-    await using app = await createRole(t.database, 'app')
-    await app.grantAsReleased(namespace)
-    await t.sql(JOURNAL_BEHIND)
+test('a role that may not read the sequences skips the check, and doctor says so', async () => {
+  await using t = await setup()
+  await using app = await createRole(t.database, 'app')
+  await app.grantAsReleased(namespace)
+  await t.sql(JOURNAL_BEHIND)
 
-    await (await open(app.url)).close()
-    expect((await diagnose(app.url)).skipped).toContainEqual(
-      expect.stringMatching(/^the sequences/),
-    )
-  },
-)
+  await (await open(app.url)).close()
+  expect((await diagnose(app.url)).skipped).toContainEqual(expect.stringMatching(/^the sequences/))
+})
 
-test(
-  'a sequence that was restarted ahead of its table is left alone',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await setup()
-    await t.sql(`${JOURNAL}; alter sequence millrace.journal_id_seq restart 5000`)
+test('a sequence that was restarted ahead of its table is left alone', async () => {
+  await using t = await setup()
+  await t.sql(`${JOURNAL}; alter sequence millrace.journal_id_seq restart 5000`)
 
-    expect(await migrateUp(t.session, namespace)).toEqual({ applied: [] })
-    expect(await t.sql(NEXT_ID)).toEqual([{ id: 5000 }])
-  },
-)
+  expect(await migrateUp(t.session, namespace)).toEqual({ applied: [] })
+  expect(await t.sql(NEXT_ID)).toEqual([{ id: 5000 }])
+})
 
-test(
-  'a sequence that a writer advances during the repair does not move backward',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await setup()
-    await using writer = await sessionOn(t.database.url)
-    await t.sql(JOURNAL_BEHIND)
+test('a sequence that a writer advances during the repair does not move backward', async () => {
+  await using t = await setup()
+  await using writer = await sessionOn(t.database.url)
+  await t.sql(JOURNAL_BEHIND)
 
-    const { repair } = await writer.transaction(async (transaction) => {
-      await transaction.execute(NEXT_ID)
-      const repair = migrateUp(t.session, namespace)
-      const waiting =
-        "select from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'"
-      await until(async () => (await t.sql(waiting)).length > 0)
-      await transaction.execute(`${NEXT_ID} from generate_series(2, 500)`)
-      return { repair }
-    })
-    await repair
+  const { repair } = await writer.transaction(async (transaction) => {
+    await transaction.execute(NEXT_ID)
+    const repair = migrateUp(t.session, namespace)
+    const waiting =
+      "select from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'"
+    await until(async () => (await t.sql(waiting)).length > 0)
+    await transaction.execute(`${NEXT_ID} from generate_series(2, 500)`)
+    return { repair }
+  })
+  await repair
 
-    expect(await t.sql(NEXT_ID)).toEqual([{ id: 501 }])
-  },
-)
+  expect(await t.sql(NEXT_ID)).toEqual([{ id: 501 }])
+})
 
-test('concurrent inserts cause no false alarm', { tags: ['slow'] }, async () => {
+test('concurrent inserts cause no false alarm', async () => {
   await using t = await setup()
   await using writer = await sessionOn(t.database.url)
   let isWriting = true

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { beforeAll, expect, test } from 'vitest'
 import { allStatements } from '../../support/all-statements.ts'
 import { usesTables } from './growth/recorder.ts'
@@ -72,22 +73,18 @@ beforeAll(async () => {
   growth = findGrowth(small, large)
 }, 300_000)
 
-test(
-  'the workload sends every statement that enqueues, claims, settles or maintains jobs',
-  { tags: ['slow'] },
-  async () => {
-    const sent = new Set(samples.map(({ query }) => query.name))
-    const missing = (await allStatements(PATHS))
-      .filter(({ name, text }) => usesTables(text) && !sent.has(name) && !(name in SCANS))
-      .map(({ name }) => name)
-    expect(
-      missing,
-      'Make a scenario in growth/*-scenarios.ts send these statements, or list them in SCANS with a reason',
-    ).toEqual([])
-  },
-)
+test('the workload sends every statement that enqueues, claims, settles or maintains jobs', async () => {
+  const sent = new Set(samples.map(({ query }) => query.name))
+  const missing = (await allStatements(PATHS))
+    .filter(({ name, text }) => usesTables(text) && !sent.has(name) && !(name in SCANS))
+    .map(({ name }) => name)
+  expect(
+    missing,
+    'Make a scenario in growth/*-scenarios.ts send these statements, or list them in SCANS with a reason',
+  ).toEqual([])
+})
 
-test('no statement reads more when the tables are larger', { tags: ['slow'] }, () => {
+test('no statement reads more when the tables are larger', () => {
   const unexpected = [...growth]
     .filter(([scan]) => !(scan in SCANS))
     .map(([scan, details]) => `${scan}: ${details}`)
@@ -97,7 +94,7 @@ test('no statement reads more when the tables are larger', { tags: ['slow'] }, (
   ).toEqual([])
 })
 
-test('the list of scans names no statement that is gone', { tags: ['slow'] }, async () => {
+test('the list of scans names no statement that is gone', async () => {
   const names = new Set((await allStatements()).map(({ name }) => name))
   const gone = Object.keys(SCANS).filter((scan) => !names.has(scan.replace(/ on .*/, '')))
   expect(gone, 'Remove these entries').toEqual([])

@@ -1,3 +1,4 @@
+// @module-tag slow
 import type { Client } from 'pg'
 import { describe, expect, test } from 'vitest'
 import { PLAN_SETTINGS } from '../../../src/database/database.ts'
@@ -92,25 +93,21 @@ const SAMPLES: readonly Sample[] = [
 describe.each([1, 1_000, 50_000])(
   'statements of streams use the expected index, with %d events',
   (events) => {
-    test(
-      'without statistics, with those of empty tables, and with fresh ones',
-      { tags: ['slow'] },
-      async () => {
-        await using t = await setup()
-        const { sql, schema } = t
-        for (const [setting, value] of Object.entries(PLAN_SETTINGS)) {
-          await sql.query(`set ${setting} = ${value}`)
-        }
-        const problems: string[] = []
-        for (const state of ['none', 'stale', 'fresh']) {
-          if (state === 'stale') await sql.query('truncate events, event_inbox, consumers, streams')
-          if (state !== 'none') await sql.query('analyze events, event_inbox, consumers, streams')
-          if (state !== 'fresh') await fill(sql, events)
-          problems.push(...(await findPlanProblems(sql, { schema, state, isTiny: events === 1 })))
-        }
-        expect(problems).toEqual([])
-      },
-    )
+    test('without statistics, with those of empty tables, and with fresh ones', async () => {
+      await using t = await setup()
+      const { sql, schema } = t
+      for (const [setting, value] of Object.entries(PLAN_SETTINGS)) {
+        await sql.query(`set ${setting} = ${value}`)
+      }
+      const problems: string[] = []
+      for (const state of ['none', 'stale', 'fresh']) {
+        if (state === 'stale') await sql.query('truncate events, event_inbox, consumers, streams')
+        if (state !== 'none') await sql.query('analyze events, event_inbox, consumers, streams')
+        if (state !== 'fresh') await fill(sql, events)
+        problems.push(...(await findPlanProblems(sql, { schema, state, isTiny: events === 1 })))
+      }
+      expect(problems).toEqual([])
+    })
   },
 )
 

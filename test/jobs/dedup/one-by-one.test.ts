@@ -1,3 +1,4 @@
+// @module-tag slow
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { typed } from '../../../src/core/schema.ts'
@@ -75,29 +76,25 @@ async function waiting({ sql }: ManualSetup): Promise<readonly unknown[]> {
   return rows
 }
 
-test(
-  'jobs with keys have the same outcome in one call, and in concurrent calls, as one by one',
-  { tags: ['slow'] },
-  async () => {
-    await using alone = await manualSetup()
-    await using together = await manualSetup()
-    await using concurrent = await manualSetup()
-    await fc.assert(
-      fc.asyncProperty(fc.constantFrom(...KINDS), lists, async (kind, list) => {
-        const results: EnqueueResult[] = []
-        for (const { item, options } of list) {
-          results.push(await alone.mill.enqueue(kind, item, options))
-        }
-        const inputs = list.map(({ item }) => item)
-        const optionsOf = (_item: Item, index: number) => list[index]?.options ?? {}
-        const bulkResults = await together.mill.enqueueMany(kind, inputs, optionsOf)
-        expect(outcomes(bulkResults)).toEqual(outcomes(results))
-        expect(await waiting(together)).toEqual(await waiting(alone))
-        const calls = list.map(({ item, options }) => concurrent.mill.enqueue(kind, item, options))
-        expect(outcomes(await Promise.all(calls))).toEqual(outcomes(results))
-        expect(await waiting(concurrent)).toEqual(await waiting(alone))
-      }),
-      { numRuns: 40 },
-    )
-  },
-)
+test('jobs with keys have the same outcome in one call, and in concurrent calls, as one by one', async () => {
+  await using alone = await manualSetup()
+  await using together = await manualSetup()
+  await using concurrent = await manualSetup()
+  await fc.assert(
+    fc.asyncProperty(fc.constantFrom(...KINDS), lists, async (kind, list) => {
+      const results: EnqueueResult[] = []
+      for (const { item, options } of list) {
+        results.push(await alone.mill.enqueue(kind, item, options))
+      }
+      const inputs = list.map(({ item }) => item)
+      const optionsOf = (_item: Item, index: number) => list[index]?.options ?? {}
+      const bulkResults = await together.mill.enqueueMany(kind, inputs, optionsOf)
+      expect(outcomes(bulkResults)).toEqual(outcomes(results))
+      expect(await waiting(together)).toEqual(await waiting(alone))
+      const calls = list.map(({ item, options }) => concurrent.mill.enqueue(kind, item, options))
+      expect(outcomes(await Promise.all(calls))).toEqual(outcomes(results))
+      expect(await waiting(concurrent)).toEqual(await waiting(alone))
+    }),
+    { numRuns: 40 },
+  )
+})

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { instantText } from '../../../src/core/time/instant-text.ts'
 import { PLAN_SETTINGS } from '../../../src/database/database.ts'
@@ -75,7 +76,7 @@ async function minBuffers(...args: Parameters<typeof analyzedPlanOf>): Promise<n
   return Math.min(...counts)
 }
 
-describe('with the optional indexes', { tags: ['slow'] }, () => {
+describe('with the optional indexes', () => {
   beforeAll(async () => {
     t = await setup()
     await fill()

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { randomUUID } from 'node:crypto'
 import { describe, expect, test } from 'vitest'
 import { fakeService } from '../../support/fake-service.ts'
@@ -206,7 +207,7 @@ const RIGHT: Record<string, CrashScenario> = {
   },
 }
 
-describe('handlers', { tags: ['slow'], timeout: 120_000 }, () => {
+describe('handlers', { timeout: 120_000 }, () => {
   describe.each(['crash', 'deploy', 'error', 'clock'] as const)('the fault %s', (fault) => {
     test.each(Object.entries(WRONG[fault]))('exposes %s', async (_name, scenario) => {
       await expect(crashTest(scenario, { faults: [fault] })).rejects.toMatchObject({

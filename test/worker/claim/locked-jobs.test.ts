@@ -1,3 +1,4 @@
+// @module-tag slow
 import type { Client } from 'pg'
 import { expect, test } from 'vitest'
 import { defineJob } from '../../../src/index.ts'
@@ -28,7 +29,6 @@ const TOUCHES: readonly Touch[] = [
 
 test.each(TOUCHES)(
   'a claim skips jobs that other transactions have locked, and a later one takes them: $what',
-  { tags: ['slow'] },
   async ({ sessions, sql }) => {
     for (const end of ['rollback', 'commit']) {
       await using t = await setup()

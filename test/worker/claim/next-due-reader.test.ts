@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { defineJob } from '../../../src/index.ts'
 import type { Mill } from '../../../src/index.ts'
@@ -17,29 +18,25 @@ const POLLS = new Set([
   'soonest_schedules',
 ])
 
-test(
-  'an idle worker without notifications polls with one statement a second',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await manualSetup({ wake: 'poll' })
-    using sent = watchStatements(t.schema)
-    await t.mill
-      .worker()
-      .handle(mail, () => undefined)
-      .start()
-    async function passSecond(): Promise<void> {
-      t.clock.advance(1_000)
-      await sent.quiet()
-    }
+test('an idle worker without notifications polls with one statement a second', async () => {
+  await using t = await manualSetup({ wake: 'poll' })
+  using sent = watchStatements(t.schema)
+  await t.mill
+    .worker()
+    .handle(mail, () => undefined)
+    .start()
+  async function passSecond(): Promise<void> {
+    t.clock.advance(1_000)
     await sent.quiet()
-    await passSecond()
-    await passSecond()
-    const before = sent.names.length
-    for (let second = 0; second < 3; second += 1) await passSecond()
-    const polls = sent.names.slice(before).filter((name) => POLLS.has(name))
-    expect(polls).toEqual(['poll_all', 'poll_all', 'poll_changes'])
-  },
-)
+  }
+  await sent.quiet()
+  await passSecond()
+  await passSecond()
+  const before = sent.names.length
+  for (let second = 0; second < 3; second += 1) await passSecond()
+  const polls = sent.names.slice(before).filter((name) => POLLS.has(name))
+  expect(polls).toEqual(['poll_all', 'poll_all', 'poll_changes'])
+})
 
 test.each<[string, string, (mill: Mill) => Promise<unknown>]>([
   ['a job', 'claim_jobs', (mill) => mill.enqueue(mail, undefined, { priority: 9 })],
@@ -50,7 +47,6 @@ test.each<[string, string, (mill: Mill) => Promise<unknown>]>([
   ['a schedule', 'poll_all', (mill) => mill.schedule('daily', { every: '1d', kind: mail })],
 ])(
   'after some idle seconds a smaller statement polls, and %s leads to %s',
-  { tags: ['slow'] },
   async (_title, expected, change) => {
     await using t = await manualReplicas({ wake: 'poll' })
     const other = await t.join()
@@ -69,7 +65,7 @@ test.each<[string, string, (mill: Mill) => Promise<unknown>]>([
   },
 )
 
-test('an idle worker sends none of the large statements', { tags: ['slow'] }, async () => {
+test('an idle worker sends none of the large statements', async () => {
   await using t = await manualReplicas({ wake: 'poll' })
   await t.mill
     .worker()
@@ -83,7 +79,7 @@ test('an idle worker sends none of the large statements', { tags: ['slow'] }, as
   expect(sent.count('poll_signals')).toBeGreaterThan(0)
 })
 
-test('the poll finds a resumed queue and a new schedule', { tags: ['slow'] }, async () => {
+test('the poll finds a resumed queue and a new schedule', async () => {
   await using t = await manualSetup({ wake: 'poll' })
   await using other = await setup({ wake: 'poll', schema: t.schema })
   using sent = watchStatements(t.schema)
@@ -107,25 +103,21 @@ test('the poll finds a resumed queue and a new schedule', { tags: ['slow'] }, as
   await until(() => sent.count('fire_schedules') === 1)
 })
 
-test(
-  'a worker without free slots still polls for pauses and schedules',
-  { tags: ['slow'] },
-  async () => {
-    await using t = await manualSetup({ wake: 'poll' })
-    using sent = watchStatements(t.schema)
-    using runs = gate()
-    await t.mill.enqueue(mail)
-    await t.mill
-      .worker({ concurrency: 1, ahead: 0 })
-      .handle(mail, () => runs.enter('mail'))
-      .start()
-    await until(() => runs.now === 1)
-    await sent.quiet()
-    const before = sent.names.length
-    t.clock.advance(1_100)
-    await until(() => sent.names.slice(before).filter((name) => POLLS.has(name)).length === 2)
-    expect(sent.names.slice(before)).toEqual(
-      expect.arrayContaining(['read_queues', 'soonest_schedules']),
-    )
-  },
-)
+test('a worker without free slots still polls for pauses and schedules', async () => {
+  await using t = await manualSetup({ wake: 'poll' })
+  using sent = watchStatements(t.schema)
+  using runs = gate()
+  await t.mill.enqueue(mail)
+  await t.mill
+    .worker({ concurrency: 1, ahead: 0 })
+    .handle(mail, () => runs.enter('mail'))
+    .start()
+  await until(() => runs.now === 1)
+  await sent.quiet()
+  const before = sent.names.length
+  t.clock.advance(1_100)
+  await until(() => sent.names.slice(before).filter((name) => POLLS.has(name)).length === 2)
+  expect(sent.names.slice(before)).toEqual(
+    expect.arrayContaining(['read_queues', 'soonest_schedules']),
+  )
+})

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest'
 import { defineJob, typed } from '../../../src/index.ts'
 import { assertEachJobInOneTable, countRows, manualSetup } from '../../support/mill.ts'
@@ -10,7 +11,7 @@ const SLOTS = 100
 
 test(
   'a worker drains 20 000 jobs that waited before its start at full speed at once',
-  { tags: ['slow'], timeout: 300_000 },
+  { timeout: 300_000 },
   async () => {
     await using t = await manualSetup()
     const { mill, schema } = t

@@ -1,3 +1,4 @@
+// @module-tag slow
 import type { Client } from 'pg'
 import { expect, test } from 'vitest'
 import { defineJob, typed } from '../../../src/index.ts'
@@ -54,7 +55,6 @@ const CASES: readonly (readonly [string, (mill: Mill) => Promise<unknown>])[] = 
 
 test.each(CASES)(
   'when %s, and the connection is lost during the commit, the worker reports no lost lease',
-  { tags: ['slow'] },
   async (_what, end) => {
     await using proxy = await proxyTo(await databaseOfFile())
     await using bench = await setup({ database: proxy.url })
