@@ -19,6 +19,7 @@ jobs:
           - test:long -- --shard=1/3
           - test:long -- --shard=2/3
           - test:long -- --shard=3/3
+          - test:slow
           - matrix
     # install_programs installs Debian packages, which needs root.
     container:

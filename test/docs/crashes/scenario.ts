@@ -5,6 +5,7 @@ import type { CrashMill, CrashTestOptions } from 'millrace/testing'
 import { expect } from 'vitest'
 import { fakeService } from '../../support/fake-service.ts'
 import type { FakeService } from '../../support/fake-service.ts'
+import { isShortRun } from '../../support/short-run.ts'
 import { noticeChannel } from '../../../src/core/contracts/telemetry.ts'
 import { isMistakeCode } from '../../../src/core/mistakes.ts'
 import type { Schema } from '../../../src/core/schema.ts'
@@ -23,9 +24,11 @@ export interface Scenario extends Pick<CrashTestOptions, 'abort' | 'faults'> {
 /** A kind that accepts any signal. */
 export type Workflow = JobKind<KindTypes & { signals: Record<string, Schema> }>
 
+const DEFAULT_FAULTS: Scenario['faults'] = isShortRun ? ['crash'] : undefined
+
 /** Throws if a case fails. Returns the mistakes that were warned about, each with its case. */
 export async function runScenario(
-  { at, run, abort, faults }: Scenario,
+  { at, run, abort, faults = DEFAULT_FAULTS }: Scenario,
   database?: string,
 ): Promise<readonly string[]> {
   const mistakes: string[] = []
