@@ -11,8 +11,7 @@ import { checkPlacement } from './database/citus/placement.ts'
 import { createDatabaseConnections } from './database/connections/database-connections.ts'
 import { createExecutor, createExecutorOn } from './database/connections/executor.ts'
 import type { Executor, ExecutorOptions, Lane } from './database/connections/executor.ts'
-import { createOutages } from './database/connections/outages.ts'
-import type { Outages } from './database/connections/outages.ts'
+import { createReconnectGate } from './database/connections/reconnect-gate.ts'
 import { runnerOn } from './database/connections/runner.ts'
 import { createStartSessions } from './database/connections/start-sessions.ts'
 import type { StartAccess } from './database/connections/start-sessions.ts'
@@ -40,7 +39,6 @@ import { QUEUE_ROWS } from './queues/statements.ts'
 import type { QueueRow } from './queues/statements.ts'
 import { createFailureNotices } from './telemetry/failures.ts'
 import { logNotices } from './telemetry/logger.ts'
-import type { Logger } from './telemetry/logger.ts'
 
 /** The dependencies of a client. */
 export interface ClientParts {
@@ -88,8 +86,7 @@ export function createMemberStarter(
     { ...common, namespace, deferNotify: undefined },
     manualClock,
   )
-  const outages = createOutages(base.clock)
-  const shared = engine.isSingleConnection ? undefined : { outages }
+  const shared = engine.isSingleConnection ? undefined : { gate: createReconnectGate() }
   const database = createDatabaseConnections({ ...base, shared })
   const owner = createExecutorOn(() => database, base, 'owner')
   const notifier = createSharedNotifier(owner, common.wake)
@@ -109,31 +106,26 @@ export function createMemberStarter(
       const clock = manualClock ?? withPhase(base.clock, started++)
       const options = { ...base, namespace: own, origin, clock, deferNotify: settings.deferNotify }
       const executor = createExecutorOn(() => database, options, 'member')
-      const logger = settings.logger && withoutOutages(settings.logger, outages)
-      return startParts(
-        executor,
-        { ...settings, logger },
-        {
-          options,
-          notifier: createSharedNotifier(executor, settings.wake, notifier),
-          async start(queueSettings) {
-            const isReopened = opened.has(own.channel)
-            let layout: Layout | undefined
-            await runStart(executor, async (access) => {
-              layout = await startClient(executor, queueSettings, {
-                ...settings,
-                access,
-                isReopened,
-              })
+      return startParts(executor, settings, {
+        options,
+        notifier: createSharedNotifier(executor, settings.wake, notifier),
+        async start(queueSettings) {
+          const isReopened = opened.has(own.channel)
+          let layout: Layout | undefined
+          await runStart(executor, async (access) => {
+            layout = await startClient(executor, queueSettings, {
+              ...settings,
+              access,
+              isReopened,
             })
-            await identifyDatabase(executor)
-            opened.add(own.channel)
-            return layout
-          },
-          shareNodes: (create) => (nodes ??= create(owner, database.options)),
-          close: () => Promise.resolve(),
+          })
+          await identifyDatabase(executor)
+          opened.add(own.channel)
+          return layout
         },
-      )
+        shareNodes: (create) => (nodes ??= create(owner, database.options)),
+        close: () => Promise.resolve(),
+      })
     },
     close() {
       closed.abort(new ClosedError())
@@ -163,19 +155,6 @@ function executorOptions(
   const origin: Origin = { schema: namespace.schema, prefix: namespace.prefix }
   const timing = { ...createTiming(manualClock), timeoutMs: STATEMENT_TIMEOUT_MS }
   return { engine, namespace, origin, prepare, connections, deferNotify, ...timing }
-}
-
-/** Leaves out the warnings that only repeat an outage. Those about a job stay. */
-function withoutOutages(logger: Logger, outages: Outages): Logger {
-  return {
-    error: (facts, message) => logger.error(facts, message),
-    warn(facts, message) {
-      const isRepeated = 'error' in facts && !('job' in facts) && outages.isReported(facts.error)
-      if (!isRepeated) logger.warn(facts, message)
-    },
-    info: (facts, message) => logger.info(facts, message),
-    debug: (facts, message) => logger.debug(facts, message),
-  }
 }
 
 interface StartSteps {

@@ -54,6 +54,7 @@ export function createFleetWorker(parts: FleetWorkerParts): FleetWorker {
     options: parts.options,
     onStopped: parts.onStopped,
     warn: createWarn(parts),
+    origin: parts.origin,
     start: (setup, isOneOff) => startMembers({ ...parts, id, isOneOff }, { ...setup }),
   })
 }

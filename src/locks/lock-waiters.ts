@@ -5,6 +5,7 @@ import type { Warn } from '../core/warn.ts'
 import { ClosedError, DatabaseError } from '../errors.ts'
 import type { TakeRow } from './lock-statements.ts'
 import { isOutage, isRetryableOrClientError } from '../database/connections/with-retries.ts'
+import { reportOutage } from '../database/connections/outage-log.ts'
 
 /**
  * The callers of this client that wait for one lock, in the order of their calls. Each has a row in
@@ -113,9 +114,10 @@ export function createLockWaiters(options: LockWaitersOptions): LockWaiters {
       onLostResponse(first, error)
       // A login that is refused at the first attempt is reported at once, as for any other call.
       if (isRetryableOrClientError(error) || (hasConnected && isOutage(error))) {
-        options.warn('a lock could not be requested. Millrace tries again.', {
-          error: String(error),
-        })
+        if (!reportOutage(error))
+          options.warn('a lock could not be requested. Millrace tries again.', {
+            error: String(error),
+          })
         return RETRY_DELAY_MS
       }
       rejectAll(error)

@@ -24,6 +24,7 @@ import { createStreams } from './inspect/streams.ts'
 import type { Streams } from './inspect/streams.ts'
 import { createSubscription } from './consume/subscribe.ts'
 import type { Subscription } from './consume/subscribe.ts'
+import { reportOutage } from '../database/connections/outage-log.ts'
 
 /**
  * The streams of one client: append-only lists of events. A publisher writes an event to the inbox
@@ -96,6 +97,7 @@ export function createStreamService(options: StreamServiceOptions): StreamServic
   }
 
   function onFailure(stream: string, error: unknown): void {
+    if (!closed.signal.aborted && reportOutage(error)) return
     const facts = { stream, error: messageOf(error) }
     const next = closed.signal.aborted ? 'The client is closed.' : 'Millrace tries again.'
     const message = `events could not be read or saved. ${next}`

@@ -56,6 +56,7 @@ export function createFailureNotices({
   const unsubscribe = events.subscribe((event, job) => {
     const level = levelOf(event)
     if (level === undefined || !noticeChannel.hasSubscribers) return
+    if (event === 'retried' && job.update?.isStepFailure === true) return
     const key = `${event} ${job.kind} ${throwLocationOf(job.update?.error)}`
     const summary =
       level === 'error' ? 'more jobs are dead in the same way' : 'more runs failed in the same way'

@@ -29,6 +29,8 @@ import type { StartedWorker } from './worker.ts'
 import type { WorkerContext } from './worker-context.ts'
 import { ineffectiveOptions } from './option-warnings.ts'
 import type { BatchHandler } from './batch/batch-handler.ts'
+import { notice } from '../core/contracts/telemetry.ts'
+import type { Origin } from '../core/contracts/telemetry.ts'
 
 /**
  * Claims and runs jobs of the kinds that it has handlers for. Create one with `mill.worker()`.
@@ -167,6 +169,7 @@ export interface WorkerParts {
 interface CustomParts extends Omit<WorkerParts, 'context'> {
   readonly start: (setup: WorkerSetup, isOneOff: boolean) => StartedWorker
   readonly warn: Warn
+  readonly origin: Origin
 }
 
 export function createWorker(parts: WorkerParts | CustomParts): Worker {
@@ -183,6 +186,8 @@ export class JobWorker implements Worker<string> {
   #kinds: ReadonlyMap<string, HandledKind> = new Map()
   #runningWorker: StartedWorker | undefined
   #lockLost: AbortSignal | undefined
+  /** Set when the start is logged. */
+  #origin: Origin | undefined
   #stopping: Promise<void> | undefined
   #resolveEnd: () => void = () => undefined
   readonly #end: Promise<void>
@@ -263,7 +268,18 @@ export class JobWorker implements Worker<string> {
       'start' in parts
         ? runDetached(parts.start, setup, isOneOff)
         : runDetached(startWorker, this.id, setup, { ...parts.context(), isOneOff })
+    this.#origin = 'origin' in parts ? parts.origin : parts.context().executor.origin
+    this.#log('a worker has started', {
+      kinds: [...this.#kinds.keys()],
+      concurrency: setup.concurrency,
+    })
     await this.#published()
+  }
+
+  #log(message: string, facts?: object): void {
+    const origin = this.#origin
+    if (origin !== undefined)
+      notice({ origin, level: 'info', message, facts: { worker: this.id, ...facts } })
   }
 
   async #published(): Promise<void> {
@@ -377,6 +393,7 @@ export class JobWorker implements Worker<string> {
   async #stop(graceMs: number): Promise<void> {
     try {
       await this.#runningWorker?.stop(graceMs)
+      this.#log('a worker has stopped')
     } finally {
       this.#parts.onStopped()
       this.#resolveEnd()

@@ -2,25 +2,32 @@ import { messageOf } from '../core/error-message.ts'
 import { throttleNotices } from '../core/failure-notices.ts'
 import type { Origin } from '../core/contracts/telemetry.ts'
 import type { Shared } from './worker-context.ts'
+import { reportOutage } from '../database/connections/outage-log.ts'
 
 /**
- * Reports failures that repeat without flooding the log: while a database is down, four loops of
- * every worker fail each second. The first failure is reported at once, then one every ten seconds,
- * with the number of those left out.
- *
- * It returns a listener that reports failures with this message, again after `quietMs` at the earliest.
+ * Returns a listener that reports failures with this message, without flooding the log. The first failure is reported at
+ * once, then one every ten seconds, with the number of those left out. An outage is logged for the whole client instead.
  */
-export type Warnings = (message: string, quietMs?: number) => (error: unknown) => void
+export type Warnings = (message: string, options?: WarningOptions) => (error: unknown) => void
+
+interface WarningOptions {
+  /** Replaces the ten seconds. */
+  readonly quietMs?: number
+  /** The work is not retried, so the warning is needed during an outage too. */
+  readonly isFinal?: boolean
+}
 
 export interface WarningsOptions extends Shared<'worker' | 'clock'> {
   readonly origin: Origin
 }
 
 export function createWarnings({ worker, origin, clock }: WarningsOptions): Warnings {
-  return (message, quietMs) => {
+  return (message, { quietMs, isFinal = false } = {}) => {
     const report = throttleNotices(clock, quietMs)
-    return (error) =>
+    return (error) => {
+      if (!isFinal && reportOutage(error)) return
       report({ origin, level: 'warn', message, facts: { worker, error: messageOf(error) } })
+    }
   }
 }
 

@@ -4,7 +4,7 @@ import { createManualClock } from '../../src/core/time/manual-clock.ts'
 import { withPhase } from '../../src/core/time/timer-phase.ts'
 import { createEngine } from '../../src/database/connect.ts'
 import { createDatabaseConnections } from '../../src/database/connections/database-connections.ts'
-import { createOutages } from '../../src/database/connections/outages.ts'
+import { createReconnectGate } from '../../src/database/connections/reconnect-gate.ts'
 import { createNamespace } from '../../src/database/namespace.ts'
 import { unlistedStatement } from '../../src/database/statement.ts'
 import { databaseOfFile } from '../support/file-database.ts'
@@ -27,7 +27,7 @@ test(
       databaseClock: null,
       timeoutMs: 30_000,
       prepare: true,
-      shared: { outages: createOutages(clock) },
+      shared: { gate: createReconnectGate() },
     })
     onTestFinished(() => database.close().then(() => engine.close()))
     const count = unlistedStatement<Record<string, never>, { prepared: number }>(

@@ -236,7 +236,7 @@ test('an outage is logged once for all members, and they work again afterwards',
   const logged = [...warnings]
   isDown = false
   await Promise.all(mills.map(runOne))
-  expect(logged).toEqual([expect.stringContaining('All members in that database')])
+  expect(logged).toEqual([expect.stringContaining('the connection to the database failed')])
 })
 
 test('members share an embedded database', async () => {

@@ -89,6 +89,8 @@ export interface EventOutcome {
   readonly due_ms?: number | undefined
   /** JSON of a `RecordedError`. */
   readonly error?: string | undefined
+  /** The run has failed only because an attempt of a step did, which is logged already. Not stored. */
+  readonly isStepFailure?: boolean | undefined
 }
 
 /** The events of one client. */
@@ -106,6 +108,8 @@ export interface AttemptFailure {
   readonly attempt: number
   readonly run: number
   readonly error: RecordedError
+  /** The backoff. Absent after the last attempt. */
+  readonly retryInMs?: number
 }
 
 type StepFailureEvent = TracedJob & AttemptFailure & { readonly worker: string }

@@ -4,6 +4,7 @@ import type { Origin } from '../../core/contracts/telemetry.ts'
 import type { DatabaseError } from '../../errors.ts'
 import type { Connection, LaneConnection } from './lane-connection.ts'
 import type { LaneTraits } from './lane-traits.ts'
+import { isLoginRefused, isWriteRefused } from './with-retries.ts'
 
 /**
  * What happens when the server allows a client fewer connections than it has lanes. A lane without
@@ -93,7 +94,7 @@ export function createConnectionShortage({
       releaseSpare = giveUp
     },
     warn(purpose, error) {
-      if (isServerDown(error)) return
+      if (isServerDown(error) || isLoginRefused(error) || isWriteRefused(error)) return
       const isNew = clock.elapsed() - sharedAt > SHORTAGE_RESET_MS
       sharedAt = clock.elapsed()
       if (!isNew) return

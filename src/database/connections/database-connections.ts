@@ -14,6 +14,8 @@ import { openLane } from './lane.ts'
 import type { LaneOptions, OpenLane } from './lane.ts'
 import { createSharedSessions } from './shared-sessions.ts'
 import type { SharedSessions } from './shared-sessions.ts'
+import { CONNECT, createOutageLog } from './outage-log.ts'
+import type { OutageLog } from './outage-log.ts'
 
 /** The connections to one database. The executors of all namespaces in it may share them (ADR 61). */
 export interface DatabaseConnections {
@@ -25,6 +27,7 @@ export interface DatabaseConnections {
   readonly budget: ConnectionBudget
   readonly shortage: ConnectionShortage
   readonly sharedSessions: SharedSessions
+  readonly outages: OutageLog
   sweep(): void
   /** Closes the lanes that belong to a namespace. */
   release(owner: Namespace): Promise<void>
@@ -47,7 +50,11 @@ export function createDatabaseConnections(options: DatabaseOptions): DatabaseCon
   const connections = engine.isSingleConnection ? null : (options.connections ?? null)
   if (connections !== null) engine.limitConnections?.(connections)
   const budget = createConnectionBudget(connections)
-  const sharedSessions = createSharedSessions(options, budget)
+  const outages = createOutageLog(options.clock, engine.isSingleConnection)
+  const sharedSessions = createSharedSessions(
+    { ...options, onConnected: () => outages.succeeded(CONNECT) },
+    budget,
+  )
   const sweepLanes = createIdleLaneSweep(lanes)
   // On the machine's timers, like all timeouts of connections.
   const sweeper = engine.isSingleConnection
@@ -79,7 +86,7 @@ export function createDatabaseConnections(options: DatabaseOptions): DatabaseCon
     const key = traits.runsCallerCode === true ? keyOf(owner) + name : name
     const existing = lanes.get(key)
     if (existing !== undefined) return existing
-    const dependencies = { options, deadConnections, shortage, budget, laneOf: lane }
+    const dependencies = { options, deadConnections, shortage, budget, outages, laneOf: lane }
     const created = openLane(name, traits, dependencies)
     // A lane that is requested after `close` is closed too, so its statements reject.
     if (isClosed) void created.close()
@@ -111,11 +118,13 @@ export function createDatabaseConnections(options: DatabaseOptions): DatabaseCon
     budget,
     shortage,
     sharedSessions,
+    outages,
     sweep,
     release: (owner) => closeLanes(keyOf(owner)),
     close() {
       isClosed = true
       clearInterval(sweeper)
+      outages.close()
       return closeLanes('')
     },
   }

@@ -29,6 +29,8 @@ import type { Runner } from './runner.ts'
 import type { SharedSessions } from './shared-sessions.ts'
 import { createCommitBarrier } from '../citus/barrier.ts'
 import type { CommitBarrier } from '../citus/barrier.ts'
+import { reportOutage } from './outage-log.ts'
+import type { OutageLog } from './outage-log.ts'
 
 export type { Lane, Runner }
 
@@ -55,7 +57,7 @@ export type { Lane, Runner }
  *   been silent for as long are dropped too.
  * - If a statement gets no response for three seconds, the client checks its backend over a new connection, and
  *   abandons the statement if the backend is idle.
- * - Outcomes are kept in memory until a connection is available.
+ * - Outcomes are kept in memory until the database can write them.
  * - If the database rejects a batch because of one item, the client bisects the batch to isolate that item.
  */
 export interface Executor {
@@ -77,6 +79,7 @@ export interface Executor {
   disconnect(purpose: Purpose, index?: number): Promise<void>
   readonly budget: ConnectionBudget
   readonly sharedSessions: SharedSessions
+  readonly outages: OutageLog
   /** Closes connections that have been idle for several sweeps. A timer calls it. */
   sweep(): void
   /**
@@ -178,7 +181,7 @@ export function createExecutorOn(
     try {
       return await send()
     } catch (error) {
-      route().options.shared?.outages.report(error, options.origin)
+      if (options.origin.member !== undefined) reportOutage(error)
       throw error
     }
   }
@@ -228,6 +231,9 @@ export function createExecutorOn(
     },
     get sharedSessions() {
       return route().sharedSessions
+    },
+    get outages() {
+      return route().outages
     },
     sweep: () => route().sweep(),
     unprepared: { query: async (query) => lane('enqueue').query({ ...query, isUnprepared: true }) },

@@ -13,7 +13,7 @@ export interface NamespaceLane extends Lane, Queryable {}
 /** Runs the statements of one namespace on the lane that `find` returns at the time. */
 export function createNamespaceLane(find: () => OpenLane, scope: RunnerOptions): NamespaceLane {
   return {
-    ready: () => find().ready(),
+    ready: () => find().ready(scope),
     query: (query) => find().query(scope, query),
     run: (statement, params) => find().run(scope, statement, params),
     transaction: (work) => find().transaction(scope, work),

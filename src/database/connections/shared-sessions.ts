@@ -40,10 +40,11 @@ export interface SharedSessionsOptions {
   readonly prepare: boolean
   readonly clock: Clock
   readonly origin: Origin
+  readonly onConnected?: () => void
 }
 
 export function createSharedSessions(
-  { engine, prepare, clock, origin }: SharedSessionsOptions,
+  { engine, prepare, clock, origin, onConnected }: SharedSessionsOptions,
   budget: ConnectionBudget,
 ): SharedSessions {
   const permits = new Map<Session, Permit>()
@@ -174,6 +175,7 @@ export function createSharedSessions(
         isPipelined: true,
       })
       permits.set(session, permit)
+      onConnected?.()
       return session
     } catch (error) {
       permit.release()

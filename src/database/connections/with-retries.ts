@@ -1,7 +1,12 @@
 import type { Clock } from '../../core/time/clock.ts'
 import { wait } from '../../core/async/wait.ts'
 import { DatabaseError } from '../../errors.ts'
-import { LOCK_NOT_AVAILABLE } from '../drivers/errors/sqlstates.ts'
+import {
+  DISK_FULL,
+  endsSession,
+  LOCK_NOT_AVAILABLE,
+  READ_ONLY,
+} from '../drivers/errors/sqlstates.ts'
 import { isFullQueue } from '../notifier/notification-queue.ts'
 
 /**
@@ -51,6 +56,25 @@ export function isOutage(error: unknown): boolean {
   // use.
   if (error.sqlstate === null) return error.unsent && error.cause !== undefined
   return error.unsent || error.outcomeUnknown
+}
+
+/** The server responds, but cannot write: it is read-only, or its disk is full. */
+export function isWriteRefused(error: unknown): boolean {
+  return (
+    error instanceof DatabaseError && (error.sqlstate === READ_ONLY || error.sqlstate === DISK_FULL)
+  )
+}
+
+/** A new connection fails until an operator acts, for example after a password rotation. */
+export function isLoginRefused(error: unknown): boolean {
+  return error instanceof DatabaseError && error.statement === null && !error.retryable
+}
+
+/** Like `isOutage`, but without the errors that concern only one statement, such as a deadlock. */
+export function isUnavailable(error: DatabaseError): boolean {
+  const { sqlstate, unsent, outcomeUnknown } = error
+  if (sqlstate === null) return isOutage(error)
+  return unsent || outcomeUnknown || endsSession(sqlstate) || isWriteRefused(error)
 }
 
 /** Whether a statement gave up because another transaction holds the lock it needs. */

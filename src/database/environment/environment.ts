@@ -12,6 +12,7 @@ import {
 import { flag, migrationCommand } from '../migrate/migration-command.ts'
 import type { Namespace } from '../namespace.ts'
 import { bind } from '../statement.ts'
+import { READ_ONLY } from '../drivers/errors/sqlstates.ts'
 
 /**
  * The label that says which environment the data belongs to. The first client that names its
@@ -86,8 +87,6 @@ export async function labelIfMissing(
   }
   await requireEnvironment(session, namespace, environment)
 }
-
-const READ_ONLY = '25006'
 
 /** Replaces the label, and returns the former ones. */
 export async function replaceLabel(

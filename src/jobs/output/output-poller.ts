@@ -7,6 +7,7 @@ import { announceWaits } from '../inspect/wait/wait-statements.ts'
 import type { EndWatcherOptions } from '../inspect/wait/wait.ts'
 import { readOutputs } from './follow-statements.ts'
 import type { OutputPage } from './follow-statements.ts'
+import { reportOutage } from '../../database/connections/outage-log.ts'
 
 /**
  * Reads for all readers of a client, with one statement at a time. A reader requests a page only when it has consumed
@@ -91,7 +92,8 @@ export function createOutputPoller(options: Omit<EndWatcherOptions, 'clock'>): O
       for (const reader of batch) takeRequest(reader)?.reject(error)
       return READ_PAUSE_MS
     }
-    if (readers.size > 0) options.warn(READ_FAILED, { error: String(error) })
+    if (readers.size > 0 && !reportOutage(error))
+      options.warn(READ_FAILED, { error: String(error) })
     batch.forEach(markStale)
     return RETRY_DELAY_MS
   }

@@ -2,7 +2,12 @@ import { anySignal } from '../../core/async/signals.ts'
 import { noticeErrorAfterCommit } from '../../core/failure-notices.ts'
 import { inTransaction } from '../../core/run-scope.ts'
 import type { Runner } from '../../database/connections/executor.ts'
-import { forever, isOutage, withRetries } from '../../database/connections/with-retries.ts'
+import {
+  forever,
+  isOutage,
+  isWriteRefused,
+  withRetries,
+} from '../../database/connections/with-retries.ts'
 import { DatabaseError, InvalidOptionError, LeaseLostError } from '../../errors.ts'
 import type { ReaderSetup } from '../options.ts'
 import { moveConsumer } from './consumer-statements.ts'
@@ -197,7 +202,8 @@ async function tryBatch(batch: Batch, work: BatchWork): Promise<number> {
       return batch.startOffset
     if (!hasStarted) throw beginError(error)
     if (isMissed) return offsetAfterMiss(batch, work, error)
-    if (!isMoved || !mayHaveCommitted(error, setup.transactions)) throw error
+    if (!isMoved) throw batchError(error)
+    if (!mayHaveCommitted(error, setup.transactions)) throw error
     const savedOffset = await lease.readSavedOffset()
     if (savedOffset === batch.startOffset) throw error
     // At any other offset, the commit may have failed while someone else moved the consumer.
@@ -217,6 +223,12 @@ function beginError(error: unknown): unknown {
     return disconnectedError(error, circumstances)
   const translated = translateError(error, circumstances)
   return isOutage(translated) ? translated : error
+}
+
+/** A database that cannot write lets the transaction begin, so the outage shows as an error of the caller's library. */
+function batchError(error: unknown): unknown {
+  const translated = translateError(error, { statement: 'consume', mayHaveApplied: false })
+  return isWriteRefused(translated) ? translated : error
 }
 
 const POOL_TIMEOUTS = new Set(['KnexTimeoutError', 'SequelizeConnectionAcquireTimeoutError'])

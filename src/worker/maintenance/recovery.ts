@@ -2,7 +2,7 @@ import { toArrayLiteral } from '../../core/array-literal.ts'
 import { createBackgroundLoop } from '../../core/async/background-loop.ts'
 import type { JobEvents } from '../../core/contracts/job-events.ts'
 import { instantText } from '../../core/time/instant-text.ts'
-import type { Lane } from '../../database/connections/executor.ts'
+import type { Lane, Runner } from '../../database/connections/executor.ts'
 import { bisectBatch } from '../../database/connections/bisect-batch.ts'
 import type { FormerWorker } from '../../database/takeover.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'
@@ -18,10 +18,12 @@ import type { ExpiredLeaseRow } from '../lease/lease-statements.ts'
 import { positionText } from '../claim/plan/scan-positions.ts'
 import type { TrackedRuns } from '../lease/tracked-runs.ts'
 import { recoverRuns } from '../settle/settle-statements.ts'
-import type { JobUpdateRow } from '../settle/settle-statements.ts'
+import type { JobUpdateRow, SettledRow } from '../settle/settle-statements.ts'
 import type { LostClaims } from '../claim/send/lost-claims.ts'
 import { emitSettled } from '../settle/run-events.ts'
 import type { Shared } from '../worker-context.ts'
+import { isOutage, isUnavailable } from '../../database/connections/with-retries.ts'
+import { DatabaseError } from '../../errors.ts'
 
 /**
  * Takes over the jobs of workers that died. Any worker does this, at its start and then on a timer: it
@@ -66,6 +68,8 @@ const BATCH_SIZE = 500
 const FAILURE_DELAY_MS = 1_000
 const NO_LOSSES: Losses = new Map()
 const HOLD_OFF_PERIODS = 3
+// Workers retry the outcomes that they have kept every second.
+const KEPT_OUTCOMES_DELAY_MS = 5_000
 // Every statement has ended by then, so no lease can appear that expired before it.
 const MAX_COMMIT_DELAY_MS = 60_000
 
@@ -75,6 +79,8 @@ export function createRecovery(options: RecoveryOptions): Recovery {
   let jumpsSeen = options.clockJumps()
   let holdsAgainAt = Number.NEGATIVE_INFINITY
   let mark = Number.NEGATIVE_INFINITY
+  let wasUnavailable = false
+  let resumesAt = Number.NEGATIVE_INFINITY
 
   /** One pass, and how long to wait after it. */
   async function pass(): Promise<number> {
@@ -82,11 +88,13 @@ export function createRecovery(options: RecoveryOptions): Recovery {
     const jumpsBefore = jumpsSeen
     try {
       const next = mustHoldOff() ? await sweepFormer().then(() => null) : await sweep(intervalMs)
+      if (clock.elapsed() < resumesAt) return resumesAt - clock.elapsed()
       // A blocked event loop also counts as a jump, so an idle worker must not skip its whole, longer interval.
       if (next === null)
         return jumpsSeen === jumpsBefore ? intervalMs : Math.min(intervalMs, RECOVERY_INTERVAL_MS)
       return Math.max(0, Math.min(intervalMs, next + 1 - expiredBefore()))
     } catch (error) {
+      wasUnavailable ||= error instanceof DatabaseError && isUnavailable(error)
       options.onFailure(error)
       return FAILURE_DELAY_MS
     }
@@ -128,7 +136,7 @@ export function createRecovery(options: RecoveryOptions): Recovery {
       const expired = rows.filter((row) => row.lease_ends_at < before)
       const losses = await lossesWith(expired)
       const updates = expired.flatMap((row) => updateOf(row, losses))
-      const moved = updates.length === 0 ? 0 : await recover(updates, instantText(before))
+      const moved = await recoverExpired(updates, instantText(before))
       if (rows.length === BATCH_SIZE && moved > 0 && !loop.isStopped) continue
       mark = nextMark(rows, before)
       return rows[expired.length]?.lease_ends_at ?? null
@@ -147,17 +155,54 @@ export function createRecovery(options: RecoveryOptions): Recovery {
     if (moved === rows.length) options.formerWorkers?.delete(former)
   }
 
+  /**
+   * While the database cannot write, the leases of live workers expire too. Those workers must record their outcomes
+   * first. So after an outage, recovery rolls back the first attempt that works, and then waits.
+   */
+  async function recoverExpired(updates: readonly JobUpdateRow[], before: string): Promise<number> {
+    if (updates.length === 0) {
+      wasUnavailable = false
+      return 0
+    }
+    if (wasUnavailable) {
+      await assertWritable(updates, before)
+      wasUnavailable = false
+      resumesAt = clock.elapsed() + KEPT_OUTCOMES_DELAY_MS
+    }
+    return clock.elapsed() < resumesAt ? 0 : recover(updates, before)
+  }
+
+  async function assertWritable(updates: readonly JobUpdateRow[], before: string): Promise<void> {
+    try {
+      await lane.transaction(async (runner) => {
+        await move(runner, updates, before)
+        throw new Error('roll back')
+      })
+    } catch (error) {
+      // `recover` handles the errors of single jobs.
+      if (isOutage(error)) throw error
+    }
+  }
+
+  function move(
+    runner: Runner,
+    updates: readonly JobUpdateRow[],
+    before: string,
+  ): Promise<readonly SettledRow[]> {
+    return runner.run(recoverRuns, {
+      fates: JSON.stringify(updates),
+      recovered_by: worker,
+      lapsed_before: before,
+      hint_until: options.hintUntil(),
+    })
+  }
+
   async function recover(all: readonly JobUpdateRow[], before: string): Promise<number> {
     let moved = 0
     await bisectBatch(
       all,
       async (batch) => {
-        const rows = await lane.run(recoverRuns, {
-          fates: JSON.stringify(batch),
-          recovered_by: worker,
-          lapsed_before: before,
-          hint_until: options.hintUntil(),
-        })
+        const rows = await move(lane, batch, before)
         moved += rows.length
         const updates = new Map(batch.map((each) => [each.id, each]))
         emitSettled(

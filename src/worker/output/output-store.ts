@@ -43,6 +43,7 @@ export function createOutputStore({
   const warnNotWritten = warn('chunks of run.emit() could not be written; their runs wait for that')
   const warnNotRead = warn(
     'the earlier output of a job could not be read; it goes back to the queue',
+    { isFinal: true },
   )
   const waiting = new Set<OutputBuffer>()
   // How often in a row the database has rejected a statement with this buffer.

@@ -4,7 +4,11 @@ import { createBatcher, SKIPPED } from '../../database/connections/batcher.ts'
 import type { Batcher, BatchEntry } from '../../database/connections/batcher.ts'
 import { LARGE_RECORD_LENGTH } from '../../database/connections/large-lane.ts'
 import type { WritingLane } from '../../database/connections/large-lane.ts'
-import { isRetryableWhileLeased, withRetries } from '../../database/connections/with-retries.ts'
+import {
+  isRetryableWhileLeased,
+  isUnavailable,
+  withRetries,
+} from '../../database/connections/with-retries.ts'
 import { DatabaseError } from '../../errors.ts'
 import { createLockWait, findSkipped } from '../lease/locked-leases.ts'
 import type { LockWait } from '../lease/locked-leases.ts'
@@ -49,7 +53,7 @@ export interface BatchSettlerOptions extends Shared<'worker' | 'clock' | 'hintUn
   readonly largeLane?: WritingLane | undefined
   /**
    * The application waits for the result, so it gets an error when there is no connection until the
-   * lease ends. Default: settlements are kept until there is a connection.
+   * lease ends. Default: settlements are kept until the database can write them.
    */
   readonly isAwaited?: true | undefined
   /** Aborts at the end of a shutdown: each statement is tried once more, then recovery gets the jobs. */
@@ -204,12 +208,13 @@ function isAlreadyFinished({ sqlstate, message }: DatabaseError): boolean {
 }
 
 /**
- * How long to repeat a settlement: until the lease ends. Without a connection it is kept until
- * there is one, even if the lease has ended. Meanwhile this worker does not recover its own job. If
+ * How long to repeat a settlement: until the lease ends. While the database is unavailable or cannot
+ * write, it is kept even if the lease has ended. Meanwhile this worker does not recover its own job. If
  * another worker has taken the job, the settlement does not apply.
  */
 export function whileHeld(leaseEndsAt: () => number): (error: DatabaseError) => number {
-  return ({ unsent }) => (unsent ? Number.POSITIVE_INFINITY : leaseEndsAt())
+  return (error) =>
+    error.unsent || isUnavailable(error) ? Number.POSITIVE_INFINITY : leaseEndsAt()
 }
 
 /** The settlements that have no row among these. Nearly always none, and then the counts are equal. */

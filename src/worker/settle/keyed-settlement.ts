@@ -16,6 +16,7 @@ import { mayWriteJobs, updatesAt } from './settlement.ts'
 import type { Settlement } from './settlement.ts'
 import { emitSettled } from './run-events.ts'
 import type { Shared } from '../worker-context.ts'
+import { reportOutage } from '../../database/connections/outage-log.ts'
 
 /**
  * Settles a run that enqueues jobs with dedup keys or with ids that the handler chose. Such a job may
@@ -89,6 +90,7 @@ export async function settleKeyed(
     isTransient: createTransientCheck(),
     onFailure: (error) => {
       if (isLockTimeout(error)) options.onLocked?.(settlement.kind, error)
+      else reportOutage(error)
     },
     signal,
   }

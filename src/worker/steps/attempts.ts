@@ -203,7 +203,7 @@ async function attempt(attempts: Attempts, previous: StepRow): Promise<void> {
     throw error
   }
   const failed = afterFailure(attempts, row, { error, isInterrupted: timeout?.aborted === true })
-  if (isLast || isFinal(error) || controlErrorOf(error) instanceof GiveUp)
+  if (endsStep(attempts, number, error))
     return recorder.record(
       step,
       { ...failed, until: null },
@@ -230,15 +230,22 @@ function afterFailure(
   const now = host.services.clock.now()
   const failures = (row.failures ?? 0) + 1
   const failure = { attempt: failures, run: host.run, error: recordError(error) }
-  host.onStepFailure({ ...failure, step: row.name })
   const wasInDoubt = documentOf<StepErrorValue | undefined>(row.value)?.inDoubt === true
-  const delay = retryDelayOf(error, () => backoffOf(attempts, failures))
+  const retryInMs = Math.floor(retryDelayOf(error, () => backoffOf(attempts, failures)))
+  const isLast = endsStep(attempts, failures, error)
+  host.onStepFailure({ ...failure, step: row.name, ...(!isLast && { retryInMs }) })
   return {
     ...withFailedAttempt(row, { ...failure, startedAt: row.started_at, finishedAt: now }),
     failures,
-    until: now + Math.floor(delay),
+    until: now + retryInMs,
     value: errorText(failure.error, !attempts.isTransaction && (wasInDoubt || isInterrupted)),
   }
+}
+
+function endsStep(attempts: Attempts, failures: number, error: unknown): boolean {
+  return (
+    failures >= maxFailuresOf(attempts) || isFinal(error) || controlErrorOf(error) instanceof GiveUp
+  )
 }
 
 function backoffOf({ workflow: { host }, settings }: Attempts, failures: number): number {

@@ -33,6 +33,7 @@ import type {
 } from './step-statements.ts'
 import { millraceCommand } from '../../database/migrate/migration-command.ts'
 import type { Shared } from '../worker-context.ts'
+import { reportOutage } from '../../database/connections/outage-log.ts'
 
 /**
  * Reads and writes the logs of workflows, in batches for all runs of a worker. Every write is safe to
@@ -128,7 +129,10 @@ export function createStepStore(options: StepStoreOptions): StepStore {
     work: () => Promise<T>,
   ): Promise<T> {
     const until = (): number => Math.max(...items.map(({ run }) => run.leaseEndsAt))
-    return withRetries({ clock, until, isTransient: createTransientCheck(), signal }, work)
+    return withRetries(
+      { clock, until, isTransient: createTransientCheck(), signal, onFailure: reportOutage },
+      work,
+    )
   }
 
   async function read(items: readonly Read[]): Promise<readonly StoredLog[]> {

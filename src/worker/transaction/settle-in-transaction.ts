@@ -22,7 +22,7 @@ export type RunTransaction = SelfSettling | StepTransaction
 
 export interface StepTransaction extends Pick<
   SelfSettling,
-  'id' | 'run' | 'leaseMs' | 'rollbackSignal' | 'timeouts'
+  'id' | 'run' | 'leaseMs' | 'rollbackSignal' | 'timeouts' | 'runStop'
 > {
   /** Records the step, with the value that `fn` returned. */
   readonly record: (runner: Runner, value: unknown) => Promise<void>
@@ -40,6 +40,8 @@ export interface SelfSettling {
   readonly rollbackSignal: AbortSignal
   /** Those of the run and the step. A wait for a connection extends them. */
   readonly timeouts: readonly (Timeout | undefined)[]
+  /** Tells whether the run was asked to stop, without reading its signal. */
+  readonly runStop: { readonly reason: Error | undefined }
   /** Called before the settlement is written. */
   readonly onSettling: () => void
   /**

@@ -3,20 +3,27 @@ import { createPoolHookCheck } from '../../database/drivers/node-postgres/pool-h
 import type { Query, Queryable, Row, Session } from '../../database/database.ts'
 import type { Executor } from '../../database/connections/executor.ts'
 import { mayPrepare } from '../../database/connections/prepared-namespaces.ts'
-import { withRetries } from '../../database/connections/with-retries.ts'
+import {
+  isUnavailable,
+  isWriteRefused,
+  withRetries,
+} from '../../database/connections/with-retries.ts'
 import { USER_STATEMENT } from '../../database/drivers/errors/sqlstates.ts'
-import type { Timeout } from '../timeout.ts'
+import type { ConnectionWait, Timeout } from '../timeout.ts'
 import { SAVEPOINT } from './nested-transactions.ts'
 import { watchTransaction } from './transaction-watch.ts'
 import type { ServerSession } from './transaction-watch.ts'
+import type { RetryOptions } from '../../database/connections/with-retries.ts'
+import { reportOutage } from '../../database/connections/outage-log.ts'
+import { DatabaseError, LeaseLostError } from '../../errors.ts'
 
 /**
  * The transactions of one worker or of the consumers, each on a session of its own (`shared-sessions.ts`).
  */
 export interface TransactionPool {
   /**
-   * Runs `work` in a transaction. `work` has to report the server session as soon as it knows it;
-   * the pool then checks that the session still exists. A connection whose transaction was told to
+   * Runs `work` in a transaction. `work` has to report the server session before it calls the application:
+   * until then it may be repeated. The pool then checks that the session still exists. A connection whose transaction was told to
    * roll back is not reused, because the server may be ending its session. Millrace's statements
    * keep the reported role, even if the application sets another.
    */
@@ -44,12 +51,17 @@ export interface TransactionBounds {
   readonly timeouts?: readonly (Timeout | undefined)[]
   /** Aborts when the caller no longer waits for a connection. Default: `rollbackSignal`. */
   readonly stop?: AbortSignal | undefined
+  /** Only for a run, which waits through an outage until it is cancelled or its worker stops. */
+  readonly runStop?: { readonly reason: Error | undefined }
 }
 
 const CONNECT_TIMEOUT_MS = 30_000
+// The names of operations in the outage log.
+const BEGIN = 'begin transaction'
+const COMMIT = 'commit transaction'
 
 export function createTransactionPool(executor: Executor): TransactionPool {
-  const { clock, origin, sharedSessions } = executor
+  const { clock, origin, outages, sharedSessions } = executor
   const mayWait = executor.budget.max !== null || executor.engine.isSingleConnection
   const open = new Set<Session>()
   const checkPoolHooks = createPoolHookCheck(executor.engine, origin)
@@ -59,31 +71,29 @@ export function createTransactionPool(executor: Executor): TransactionPool {
     executor.distribution === undefined ? [origin] : [origin, executor.budget]
 
   /**
-   * Waits for a connection if the server has none left. One becomes free when another
-   * transaction ends, or when the client closes one of its own. That can take long, but the
-   * lease is renewed meanwhile.
+   * Until when to retry a transaction that could not begin. That is never the fault of a run, so it waits indefinitely.
+   * Other callers, and runs that were told to stop, wait until `end`, or while an open transaction may free a connection.
    */
-  function acquire(signal: AbortSignal): Promise<Session> {
-    const end = clock.now() + CONNECT_TIMEOUT_MS
-    return withRetries(
-      {
-        clock,
-        signal,
-        until() {
-          if (signal.aborted) return Number.NEGATIVE_INFINITY
-          return sharedSessions.isAnyBusy ? Number.POSITIVE_INFINITY : end
-        },
-        onFailure: () => void executor.makeRoom('transaction'),
-      },
-      () => sharedSessions.acquire(signal, holdsLock(), groups()),
-    )
+  function retryDeadline(bounds: TransactionBounds, error: DatabaseError, end: number): number {
+    if ((bounds.stop ?? bounds.rollbackSignal).aborted) return Number.NEGATIVE_INFINITY
+    if (bounds.runStop !== undefined && stopReasonOf(bounds) === undefined)
+      return Number.POSITIVE_INFINITY
+    if (!error.retryable || isWriteRefused(error)) return Number.NEGATIVE_INFINITY
+    return sharedSessions.isAnyBusy ? Number.POSITIVE_INFINITY : end
+  }
+
+  function onBeginFailure(error: DatabaseError): void {
+    outages.failed(BEGIN, error, origin)
+    reportOutage(error)
+    // After a refused login, the client could not replace the connection that it closes.
+    if (error.statement === null && error.retryable) executor.makeRoom('transaction')
   }
 
   const transact: TransactionPool['transaction'] = async (
     { rollbackSignal, leaseMs, stop = rollbackSignal },
     work,
   ) => {
-    const session = await acquire(stop)
+    const session = await sharedSessions.acquire(stop, holdsLock(), groups())
     open.add(session)
     const watch = watchTransaction(
       { leaseMs, rollbackSignal, giveUp: () => session.destroy() },
@@ -120,17 +130,56 @@ export function createTransactionPool(executor: Executor): TransactionPool {
   }
 
   return {
-    transaction(bounds, work) {
-      if (!mayWait) return transact(bounds, work)
-      const waits = (bounds.timeouts ?? []).map((timeout) => timeout?.startWait())
-      return transact(bounds, (transaction, onSession) => {
-        for (const wait of waits) wait?.connected()
-        return work(transaction, onSession)
-      }).finally(() => waits.forEach((wait) => wait?.ended()))
+    async transaction(bounds, work) {
+      const end = clock.now() + CONNECT_TIMEOUT_MS
+      let waits = mayWait ? startWaits(bounds) : undefined
+      let hasBegun = false
+      const isTransient = (error: unknown): boolean =>
+        !hasBegun &&
+        !executor.engine.isSingleConnection &&
+        error instanceof DatabaseError &&
+        isUnavailable(error)
+      const retrying: RetryOptions = {
+        clock,
+        isTransient,
+        signal: bounds.stop ?? bounds.rollbackSignal,
+        until: (error) => retryDeadline(bounds, error, end),
+        onFailure(error) {
+          waits ??= startWaits(bounds)
+          onBeginFailure(error)
+        },
+      }
+      const begin: typeof work = (transaction, onSession) =>
+        work(transaction, (session) => {
+          hasBegun = true
+          outages.succeeded(BEGIN)
+          for (const wait of waits ?? []) wait.connected()
+          onSession(session)
+        })
+      try {
+        const result = await withRetries(retrying, () => transact(bounds, begin))
+        outages.succeeded(COMMIT)
+        return result
+      } catch (error) {
+        // Other errors may be the caller's fault, such as a transaction that was idle for too long.
+        if (!hasBegun || isWriteRefused(error)) outages.failed(COMMIT, error, origin)
+        throw isTransient(error) ? (stopReasonOf(bounds) ?? error) : error
+      } finally {
+        for (const wait of waits ?? []) wait.ended()
+      }
     },
     async close() {
       for (const session of open) session.destroy()
       await sharedSessions.closeIdle()
     },
   }
+}
+
+function startWaits({ timeouts = [] }: TransactionBounds): readonly ConnectionWait[] {
+  return timeouts.flatMap((timeout) => timeout?.startWait() ?? [])
+}
+
+/** An expired lease does not end the wait: the transaction checks whether another worker has taken the job. */
+function stopReasonOf({ runStop }: TransactionBounds): Error | undefined {
+  return runStop?.reason instanceof LeaseLostError ? undefined : runStop?.reason
 }

@@ -37,7 +37,7 @@ export function createUnreadableJobs({ lane, warn }: UnreadableJobsOptions): Unr
   const warnOfKind = forEachKind((kind) =>
     warn(
       `jobs of kind "${kind}" cannot be read by this worker. They wait for up to a week for a worker that can: correct the kind's schema, or finish the deploy`,
-      WARNING_INTERVAL_MS,
+      { quietMs: WARNING_INTERVAL_MS },
     ),
   )
   // Thousands may be unreadable at once, so one statement queries all that arrived while the last

@@ -7,7 +7,7 @@ import type {
 } from '../../connections/database-connections.ts'
 import { createExecutorOn } from '../../connections/executor.ts'
 import type { Executor } from '../../connections/executor.ts'
-import { createOutages } from '../../connections/outages.ts'
+import { createReconnectGate } from '../../connections/reconnect-gate.ts'
 import type { Engine, Query, ServerAddress, Session, SessionOptions } from '../../database.ts'
 import { createSharedNotifier } from '../../notifier/shared-notifier.ts'
 import type { SharedNotifier } from '../../notifier/shared-notifier.ts'
@@ -58,10 +58,10 @@ export function createNode(
   // The listener tests itself on a channel that no namespace has.
   const namespace = { ...coordinator.namespace, channel: `millrace_${createId(0)}` }
   const options = { ...coordinator, ...timing, engine, namespace, deferNotify: undefined }
-  // A fleet has one warning for all members of the coordinator. Other clients warn as usual.
-  const report = coordinator.shared?.outages.report ?? ((): void => undefined)
-  const outages = { ...createOutages(timing.clock), report }
-  const database = createDatabaseConnections({ ...options, shared: { outages } })
+  const database = createDatabaseConnections({
+    ...options,
+    shared: { gate: createReconnectGate() },
+  })
   const executor = createExecutorOn(() => database, options, 'owner')
   let notifier = createSharedNotifier(executor, 'listen')
   let listeners = 0

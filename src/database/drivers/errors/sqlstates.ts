@@ -6,6 +6,9 @@ import { definedStatements } from '../../statement.ts'
  */
 
 export const LOCK_NOT_AVAILABLE = '55P03'
+export const READ_ONLY = '25006'
+export const DISK_FULL = '53100'
+export const TOO_MANY_CONNECTIONS = '53300'
 
 /** True when the same call may succeed later, unchanged. */
 export function isRetryable(sqlstate: string): boolean {
@@ -155,6 +158,7 @@ const CURES: readonly (readonly [prefix: string, cure: string])[] = [
   ['42P05', 'Behind a pooler, pass prepare: false to open(), and to your own driver.'],
   ['42P01', MIGRATE],
   ['42883', MIGRATE],
+  [DISK_FULL, 'Free space on the disk of the database, or enlarge it.'],
   ['53300', 'Raise max_connections, or run fewer processes.'],
   ['57P01', 'The server or an administrator ended the session; the next call connects again.'],
   [

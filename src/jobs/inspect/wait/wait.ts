@@ -26,6 +26,7 @@ import { PENDING_COMMIT_DELAY_MS } from '../../../database/citus/barrier.ts'
 import type { CommitBarrier } from '../../../database/citus/barrier.ts'
 import { MAX_SHOWN_STEPS } from './wait-errors.ts'
 import type { AwaitedStepRow } from './wait-statements.ts'
+import { reportOutage } from '../../../database/connections/outage-log.ts'
 
 /** Options for `mill.jobs.wait`. */
 export interface WaitOptions {
@@ -173,8 +174,8 @@ export function createEndWatcher(options: EndWatcherOptions): EndWatcher {
       try {
         await pollOnce()
       } catch (error) {
-        if (isOutageOrClientError(error)) options.warn(POLL_FAILED, { error: String(error) })
-        else rejectAll(error)
+        if (!isOutageOrClientError(error)) rejectAll(error)
+        else if (!reportOutage(error)) options.warn(POLL_FAILED, { error: String(error) })
       }
       if (waiters.size > 0) await sleeper.sleep(intervalMs)
       intervalMs = [...waiters].some(({ step }) => step !== undefined)

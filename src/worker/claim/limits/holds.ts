@@ -23,7 +23,7 @@ export interface HoldsOptions {
 }
 
 export function createHolds({ lane, settings, onStored, warn }: HoldsOptions): Holds {
-  const onFailure = warn('the hold of a RateLimited could not be stored')
+  const onFailure = warn('the hold of a RateLimited could not be stored', { isFinal: true })
   const onCorrected = warn('the delay of a RateLimited was corrected')
   /** The latest end of each hold that is being stored. */
   const pending = new Map<StoredQueue, number>()

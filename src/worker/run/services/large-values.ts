@@ -16,7 +16,9 @@ export type ReadLargeValues = (row: ClaimedRow) => Promise<boolean>
 export function createLargeValueReader(executor: Executor, warn: Warnings): ReadLargeValues {
   const { clock } = executor
   const lane = createLargeLane(executor, 'read')
-  const warnNotRead = warn('a large input could not be read; its job goes back to the queue')
+  const warnNotRead = warn('a large input could not be read; its job goes back to the queue', {
+    isFinal: true,
+  })
 
   return async (row) => {
     try {

@@ -1,0 +1,161 @@
+import { runDetached } from '../../core/async/run-detached.ts'
+import { notice } from '../../core/contracts/telemetry.ts'
+import type { Origin } from '../../core/contracts/telemetry.ts'
+import type { Clock } from '../../core/time/clock.ts'
+import { DatabaseError } from '../../errors.ts'
+import { DISK_FULL, READ_ONLY, TOO_MANY_CONNECTIONS } from '../drivers/errors/sqlstates.ts'
+import { isLoginRefused, isUnavailable, isWriteRefused } from './with-retries.ts'
+
+/**
+ * Logs the outages of one database: a warning for each cause, rare reminders, and a warning at the end.
+ *
+ * The connections tell it what fails and what works. That alone logs nothing, because a caller may get the error, or a retry
+ * may hide it. Code that would warn about such an error calls `reportOutage` first.
+ */
+export interface OutageLog {
+  /** `operation` is `CONNECT`, or the name of a statement or a transaction. */
+  failed(operation: string, error: unknown, origin: Origin): void
+  succeeded(operation: string): void
+  close(): void
+}
+
+export const CONNECT = 'connect'
+
+const CAUSES = {
+  connection: 'the connection to the database failed',
+  login: 'the database refuses new logins',
+  'connection-limit': 'the database has no free connection',
+  'read-only': 'the database is read-only',
+  'disk-full': 'the disk of the database is full',
+} as const
+
+type Cause = keyof typeof CAUSES
+
+interface Problem {
+  /** The problem ends when one of these works. Empty after a lost connection, where any response will do. */
+  readonly operations: Set<string>
+  failedAt: number
+  warnedAt: number
+  /** Set once an operation has worked. Another failure cancels it. */
+  ending?: { readonly at: number; readonly cancel: () => void } | undefined
+}
+
+const REMINDER_INTERVAL_MS = 600_000
+// Failing loops retry each second, so the end is certain after this time without a failure.
+const CONFIRM_MS = 2_000
+// For a database that has just had an outage, and for a full disk, on which some writes still succeed.
+const UNSTABLE_CONFIRM_MS = 60_000
+
+// By error, so that a failure of the application's own pool never counts as an outage of the client.
+const reporters = new WeakMap<object, () => boolean>()
+
+/** Logs the outage that caused an error, unless that is known. False: there is none, so the caller must warn. */
+export function reportOutage(error: unknown): boolean {
+  if (!(error instanceof Error)) return false
+  return (reporters.get(error) ?? reporters.get(Object(error.cause)))?.() ?? false
+}
+
+export function createOutageLog(clock: Clock, isEmbedded: boolean): OutageLog {
+  const problems = new Map<Cause, Problem>()
+  let startedAt = 0
+  let endedAt = Number.NEGATIVE_INFINITY
+  let isRelapse = false
+  // In a fleet, the member that failed last.
+  let reporter: Origin | undefined
+  let isClosed = false
+
+  function warn(message: string, facts: Record<string, unknown>): void {
+    if (reporter !== undefined) notice({ origin: reporter, level: 'warn', message, facts })
+  }
+
+  function report(operation: string, error: DatabaseError, origin: Origin): boolean {
+    if (isClosed) return false
+    const now = clock.elapsed()
+    const cause = causeOf(error)
+    // An operation that is never repeated must not keep an outage open.
+    for (const [each, { failedAt, ending }] of problems)
+      if (ending === undefined && now - failedAt > REMINDER_INTERVAL_MS) problems.delete(each)
+    const known = problems.get(cause)
+    if (known === undefined && cause === 'connection' && error.statement !== null) {
+      // A timeout has no cause, and may come from a lock.
+      if (error.cause === undefined) return false
+      // The client closes read-only connections itself, which fails the statements that wait for them.
+      if (problems.has('read-only')) return true
+    }
+    reporter = origin
+    const facts = { cause, error: error.message }
+    if (known === undefined) {
+      if (problems.size === 0) {
+        startedAt = now
+        isRelapse = now - endedAt < UNSTABLE_CONFIRM_MS
+      }
+      problems.set(cause, { operations: new Set(), failedAt: now, warnedAt: now })
+      prolong(operation, error)
+      warn(`${CAUSES[cause]}. Millrace keeps retrying, and logs when it works again.`, facts)
+    } else if (now - known.warnedAt >= REMINDER_INTERVAL_MS) {
+      known.warnedAt = now
+      const durationMs = Math.round(now - startedAt)
+      const message = `the outage continues after ${secondsText(durationMs)}: ${CAUSES[cause]}`
+      warn(message, { ...facts, durationMs })
+    }
+    return true
+  }
+
+  function prolong(operation: string, error: DatabaseError): void {
+    const problem = problems.get(causeOf(error))
+    if (problem === undefined) return
+    problem.failedAt = clock.elapsed()
+    problem.ending?.cancel()
+    problem.ending = undefined
+    if (error.statement === null) problem.operations.add(CONNECT)
+    else if (isWriteRefused(error)) problem.operations.add(operation)
+  }
+
+  function end(cause: Cause, { ending }: Problem): void {
+    if (ending === undefined) return
+    ending.cancel()
+    problems.delete(cause)
+    endedAt = Math.max(endedAt, ending.at)
+    if (problems.size > 0) return
+    const durationMs = Math.round(endedAt - startedAt)
+    warn(`the database works again after ${secondsText(durationMs)}`, { durationMs })
+  }
+
+  return {
+    failed(operation, error, origin) {
+      if (!(error instanceof DatabaseError)) return
+      if (!(isEmbedded ? isWriteRefused(error) : isUnavailable(error))) return
+      prolong(operation, error)
+      reporters.set(error, () => report(operation, error, origin))
+    },
+    succeeded(operation) {
+      if (problems.size === 0) return
+      for (const [cause, problem] of problems) {
+        const { operations, ending } = problem
+        if (ending !== undefined || (operations.size > 0 && !operations.has(operation))) continue
+        const at = clock.elapsed()
+        const isUnstable = cause === 'disk-full' || isRelapse
+        const delayMs = isUnstable ? UNSTABLE_CONFIRM_MS : CONFIRM_MS
+        const cancel = runDetached(clock.after, delayMs, () => end(cause, problem))
+        problem.ending = { at, cancel }
+      }
+    },
+    close() {
+      isClosed = true
+      for (const [cause, problem] of problems) end(cause, problem)
+      problems.clear()
+    },
+  }
+}
+
+function causeOf(error: DatabaseError): Cause {
+  const { sqlstate } = error
+  if (sqlstate === READ_ONLY) return 'read-only'
+  if (sqlstate === DISK_FULL) return 'disk-full'
+  if (sqlstate === TOO_MANY_CONNECTIONS) return 'connection-limit'
+  return isLoginRefused(error) ? 'login' : 'connection'
+}
+
+function secondsText(ms: number): string {
+  return `${Math.ceil(ms / 1_000)} s`
+}

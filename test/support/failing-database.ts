@@ -1,0 +1,116 @@
+import { grantRole } from '../../src/database/migrate/grants.ts'
+import { createNamespace } from '../../src/database/namespace.ts'
+import { sessionOn } from './migrated.ts'
+import { manualSetup } from './mill.ts'
+import type { ManualSetup } from './mill.ts'
+import { proxyTo } from './proxy.ts'
+import { refusal } from './refusal.ts'
+import { watchStatements } from './statements.ts'
+
+export type DatabaseState = 'down' | 'read-only' | 'disk full' | 'logins refused' | 'switching'
+
+/** A client on a manual clock, whose database can fail in several ways. `admin` is never affected. */
+export interface FailingDatabase extends Pick<ManualSetup, 'mill' | 'clock'>, AsyncDisposable {
+  readonly admin: ManualSetup
+  /** For further connections that fail with it. */
+  readonly url: string
+  readonly warnings: readonly Readonly<Record<string, unknown>>[]
+  /** How often a statement was sent. */
+  sent(statement: string): number
+  /** How often the client has tried to connect for a purpose. */
+  logins(purpose: string): number
+  fail(state: DatabaseState): Promise<void>
+  repair(): Promise<void>
+  /** Moves the clock, and lets the client react to each second. */
+  pass(seconds: number): Promise<void>
+}
+
+let count = 0
+
+export async function failingDatabase(): Promise<FailingDatabase> {
+  const admin = await manualSetup()
+  const { sql, schema } = admin
+  // Two roles stand for two servers with the same data.
+  const blue = `blue_${process.pid}_${++count}`
+  const green = blue.replace('blue', 'next')
+  await sql.query(`
+    create role ${blue} login; create role ${green} login in role ${blue};
+    create table effects (name text); create table full_disk ();
+    grant all on effects, full_disk to ${blue};
+    create function check_disk() returns trigger language plpgsql as $$ begin
+      if session_user = '${blue}' and exists (select from ${schema}.full_disk) then raise disk_full; end if;
+      return new;
+    end $$`)
+  await using owner = await sessionOn(admin.url)
+  await grantRole(owner, createNamespace(schema), blue)
+
+  let state: DatabaseState | 'up' | 'switched' = 'up'
+  const startups: Buffer[] = []
+  const proxy = await proxyTo(admin.url, {
+    refuse(startup) {
+      startups.push(startup)
+      if (state === 'switched') startup.write(green, startup.indexOf(blue))
+      return state === 'down' ? refusal('the database system is starting up', '57P03') : undefined
+    },
+  })
+  const url = new URL(proxy.url)
+  url.username = blue
+  const warnings: Record<string, unknown>[] = []
+  const warn = (facts: object, message: string): void => void warnings.push({ ...facts, message })
+  const logger = { error: warn, warn, info() {}, debug() {} }
+  const client = await manualSetup({ database: url.href, schema, logger })
+  const statements = watchStatements(schema)
+
+  return {
+    admin,
+    warnings,
+    url: url.href,
+    mill: client.mill,
+    clock: client.clock,
+    sent: statements.count,
+    logins: (purpose) => startups.filter((each) => each.includes(`millrace ${purpose}`)).length,
+    async fail(next) {
+      await statements.quiet(20)
+      state = next
+      if (next === 'disk full') await sql.query(FILL_DISK)
+      else if (next === 'logins refused') await sql.query(`alter role ${blue} nologin`)
+      else {
+        if (next !== 'down')
+          await sql.query(`alter role ${blue} set default_transaction_read_only = on`)
+        proxy.reset()
+      }
+    },
+    async repair() {
+      state = state === 'switching' ? 'switched' : 'up'
+      if (state === 'switched') return
+      await sql.query(
+        `delete from full_disk; alter role ${blue} login; alter role ${blue} reset all`,
+      )
+    },
+    async pass(seconds) {
+      for (let second = 0; second < seconds; second += 1) {
+        client.clock.advance(1_000)
+        await statements.quiet(20)
+      }
+    },
+    async [Symbol.asyncDispose]() {
+      statements[Symbol.dispose]()
+      // A shutdown may wait for timers.
+      const ticking = setInterval(() => client.clock.advance(1_000), 20)
+      await client.close().finally(() => clearInterval(ticking))
+      await proxy.close()
+      await sql.query(`drop owned by ${blue}; drop role ${green}, ${blue}`)
+      await admin.close()
+    },
+  }
+}
+
+// The application's own table still has room: errors of a handler's SQL count as its failures.
+const FILL_DISK = `
+do $$ declare name text; begin
+  for name in select tablename from pg_tables where schemaname = current_schema and tablename <> 'effects' loop
+    execute format('create trigger check_disk before insert or update on %I for each row execute function check_disk()', name);
+    commit;
+  end loop;
+  insert into full_disk default values;
+end $$`
