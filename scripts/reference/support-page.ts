@@ -118,7 +118,7 @@ fails because of it. [RDS Proxy](client-options.md#rds-proxy) is untested, and m
 limit them. Without a limit, a client that uses every feature concurrently opens about 40.
 
 If the server, the role or a pooler allows fewer connections than Millrace would use, it shares them and warns once. Every feature
-still works with two. With only one there are no notifications, and \`run.transaction\`, \`consume\` and
+still works with two. With only one there are no notifications, \`run.transaction\` and \`consume\` wait with a warning, and
 long-running reads fail.
 
 ## Roles and settings
