@@ -42,7 +42,7 @@ interface CachedDefaults {
 
 type WithRunner = (work: (runner: Runner) => Promise<void>) => Promise<void>
 
-const OLD_SNAPSHOT_TIMEOUT_MS = 1_000
+const SHARED_READ_TIMEOUT_MS = 1_000
 // The transaction's server may be up while the holder is down. Long retries would then exhaust the application's pool.
 const HOLDER_RETRY_MS = 250
 
@@ -58,6 +58,8 @@ export function createTransactionDefaults(
   const cache = new WeakMap<object, CachedDefaults>()
   const retryMs = distribution === undefined ? undefined : HOLDER_RETRY_MS
   const readShared = async (): Promise<void> => shared.fresh(MAX_AGE_MS, retryMs)
+  const readSharedSoon = (): Promise<void> =>
+    withTimeout(SHARED_READ_TIMEOUT_MS, readShared(), Error)
 
   function isFresh(holder: object): boolean {
     return shared.revalidate() || clock.elapsed() < (cache.get(holder)?.expiresAt ?? -Infinity)
@@ -72,21 +74,34 @@ export function createTransactionDefaults(
     const readAt = now - access.snapshot_age_ms
     const isOld = access.snapshot_age_ms >= MAX_AGE_MS
     // Only another connection can see newer defaults. If none is free, the snapshot's must do.
-    if (isOld) {
-      await withTimeout(OLD_SNAPSHOT_TIMEOUT_MS, readShared(), Error).catch(() => undefined)
-    }
+    if (isOld) await readSharedSoon().catch(() => undefined)
     if (isFresh(holder)) return
     const defaults = new Map((await runner.run(readDefaults, {})).flatMap(defaultsIn))
     cache.set(holder, { defaults, readAt, expiresAt: (isOld ? now : readAt) + MAX_AGE_MS })
   }
 
-  return (holder, withRunner) => ({
-    fresh: () => (isFresh(holder) ? undefined : withRunner((runner) => read(holder, runner))),
-    defaultsOf(queue) {
+  /** After one failed wait the call continues with the cached defaults, which `isFresh` reloads in the background. */
+  function freshOutside(holder: object): KnownDefaults['fresh'] {
+    let hasFailed = false
+    return () => {
+      if (isFresh(holder) || hasFailed) return undefined
+      return readSharedSoon().catch(() => {
+        hasFailed = true
+      })
+    }
+  }
+
+  return (holder, withRunner) => {
+    function defaultsOf(queue: string): Settings | undefined {
       const own = cache.get(holder)
       return own === undefined || shared.isReadSince(own.readAt)
         ? shared.defaultsOf(queue)
         : own.defaults.get(queue)
-    },
-  })
+    }
+    return {
+      defaultsOf,
+      fresh: () => (isFresh(holder) ? undefined : withRunner((runner) => read(holder, runner))),
+      outsideTransaction: () => ({ defaultsOf, fresh: freshOutside(holder) }),
+    }
+  }
 }

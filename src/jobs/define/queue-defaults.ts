@@ -23,6 +23,8 @@ export interface KnownDefaults {
   readonly defaultsOf: DefaultsOf
   /** Reads the defaults again if they are too old for an enqueue. Undefined if they are not. */
   fresh(): Promise<void> | undefined
+  /** Only in a transaction: the defaults for one call that must not query it, because a cursor may occupy it. */
+  outsideTransaction?(): KnownDefaults
 }
 
 const OPTIONS = STAMPED_OPTIONS.filter((option) => !['queue', 'group', 'cost'].includes(option))

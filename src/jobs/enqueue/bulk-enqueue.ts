@@ -9,7 +9,8 @@ import {
 import { createLanePool } from '../../database/connections/lane-pool.ts'
 import { allowIdling } from '../../database/connections/lock-timeout.ts'
 import { forever, withRetries } from '../../database/connections/with-retries.ts'
-import { withSavepoint } from '../../database/connections/savepoint.ts'
+import { writeInSavepoint } from '../../database/connections/bulk-source.ts'
+import type { BulkSource } from '../../database/connections/bulk-source.ts'
 import { DatabaseError } from '../../errors.ts'
 import { mergedRequests } from '../dedup/dedup-statements.ts'
 import { isKeyed } from '../dedup/keyed-job.ts'
@@ -35,7 +36,7 @@ export interface BulkEnqueue {
   /** In the client's own transaction. */
   own(chunks: NewJobChunks): Promise<readonly EnqueueResult[]>
   /** In the caller's transaction. */
-  on(runner: Runner, chunks: NewJobChunks): Promise<readonly EnqueueResult[]>
+  on(runner: Runner, chunks: NewJobChunks, source?: BulkSource): Promise<readonly EnqueueResult[]>
 }
 
 export interface BulkOptions extends KeyedBulkOptions {
@@ -178,9 +179,9 @@ export function createBulkEnqueue(options: BulkOptions): BulkEnqueue {
 
   return {
     own,
-    on: (runner, chunks) =>
-      withSavepoint(runner, () =>
-        write(runner, prepareBatches(batchesOf(chunks)), {
+    on: (runner, chunks, source) =>
+      writeInSavepoint(runner, { batches: batchesOf(chunks), source }, (batches) =>
+        write(runner, prepareBatches(batches), {
           requestedAt: instantText(clock.now()),
           isUncertain: false,
         }),

@@ -1,5 +1,6 @@
 import { buffered } from '../../core/async/iterable.ts'
 import { MAX_BATCH_BYTES, MAX_BATCH_ROWS } from '../../database/connections/batcher.ts'
+import type { BulkSource } from '../../database/connections/bulk-source.ts'
 import type { NewJob } from './new-job.ts'
 import { bytesOf } from './insert.ts'
 
@@ -20,9 +21,11 @@ const MAX_CHUNK_BYTES = 500_000
 export async function* newJobChunks<Input>(
   inputs: Iterable<Input> | AsyncIterable<Input>,
   prepare: (input: Input) => NewJob | Promise<NewJob>,
+  source?: BulkSource,
 ): AsyncGenerator<readonly NewJob[], void> {
   if (Symbol.asyncIterator in inputs) {
     for await (const input of inputs) yield [await prepare(input)]
+    if (source !== undefined) source.isOpen = false
     return
   }
   let chunk: NewJob[] = []

@@ -1,4 +1,5 @@
 import type { JobEvents, EventJob } from '../../core/contracts/job-events.ts'
+import type { BulkSource } from '../../database/connections/bulk-source.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import type { NewJob } from './new-job.ts'
 import type { NewJobChunks } from './bulk-input.ts'
@@ -15,7 +16,11 @@ export interface JobWriter {
   /** Any number of jobs, all or none. */
   enqueueMany(chunks: NewJobChunks): Promise<readonly EnqueueResult[]>
   enqueueOn(runner: Runner, job: NewJob): Promise<EnqueueResult>
-  enqueueManyOn(runner: Runner, chunks: NewJobChunks): Promise<readonly EnqueueResult[]>
+  enqueueManyOn(
+    runner: Runner,
+    chunks: NewJobChunks,
+    source?: BulkSource,
+  ): Promise<readonly EnqueueResult[]>
 }
 
 /**
@@ -56,8 +61,8 @@ export function withEnqueueEvents(writer: JobWriter, events: JobEvents): JobWrit
     enqueue: (job) => one(job, writer.enqueue(job), false),
     enqueueMany: (chunks) => many(chunks, writer.enqueueMany, false),
     enqueueOn: (runner, job) => one(job, writer.enqueueOn(runner, job), true),
-    enqueueManyOn: (runner, chunks) =>
-      many(chunks, (all) => writer.enqueueManyOn(runner, all), true),
+    enqueueManyOn: (runner, chunks, source) =>
+      many(chunks, (all) => writer.enqueueManyOn(runner, all, source), true),
   }
 }
 

@@ -14,8 +14,8 @@ type Writes = Pick<Destination, 'one' | 'many'>
 export function traceWrites(tracing: JobTracing, { one, many }: Writes): Writes {
   return {
     one: (job) => writeTraced(tracing, job, one),
-    many: (chunks, kind, isSmall) =>
-      writeManyTraced(tracing, chunks, { kind, many: (traced) => many(traced, kind, isSmall) }),
+    many: (chunks, kind, source) =>
+      writeManyTraced(tracing, chunks, { kind, many: (traced) => many(traced, kind, source) }),
   }
 }
 

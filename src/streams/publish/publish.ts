@@ -20,7 +20,8 @@ import type { Executor, Lane, Runner } from '../../database/connections/executor
 import { createDedicatedLanes } from '../../database/connections/least-busy-lane.ts'
 import { allowIdling } from '../../database/connections/lock-timeout.ts'
 import { isLockTimeout, withRetries } from '../../database/connections/with-retries.ts'
-import { isSmallArray, withSavepoint } from '../../database/connections/savepoint.ts'
+import { createBulkSource, writeInSavepoint } from '../../database/connections/bulk-source.ts'
+import type { BulkSource } from '../../database/connections/bulk-source.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { eventOf, prepareEvent } from '../event.ts'
 import { publishEvents } from './publish-statements.ts'
@@ -49,7 +50,10 @@ export interface Publisher {
   idle(): Promise<void>
 }
 
-export type WithRunner = <R>(work: (runner: Runner) => Promise<R>) => Promise<R>
+export type WithRunner = <R>(
+  work: (runner: Runner) => Promise<R>,
+  source?: BulkSource,
+) => Promise<R>
 
 export interface PublisherOptions {
   readonly executor: Executor
@@ -61,7 +65,7 @@ export interface PublisherOptions {
 /** Writes checked events: in a transaction of ours, or of the caller. */
 interface Destination {
   readonly one: (row: EventRow) => Promise<unknown>
-  readonly many: (chunks: Chunks, isSmall: boolean) => Promise<readonly Published[]>
+  readonly many: (chunks: Chunks, source: BulkSource) => Promise<readonly Published[]>
   readonly withRunner: WithRunner
   readonly whenPrepared: WhenPrepared
 }
@@ -171,16 +175,16 @@ export function createPublisher({
           ? whenPrepared(prepared, publishRow)
           : publishRow(prepared)
       },
-      publishMany: (stream, events) =>
-        many(
-          chunksOf(events, (event) =>
-            prepare(stream, {
-              ...checkOptions('publishMany()', event, EVENT_OPTIONS),
-              data: event.data,
-            }),
-          ),
-          isSmallArray(events),
-        ),
+      publishMany(stream, events) {
+        const source = createBulkSource(events)
+        const chunks = chunksOf(events, source, (event) =>
+          prepare(stream, {
+            ...checkOptions('publishMany()', event, EVENT_OPTIONS),
+            data: event.data,
+          }),
+        )
+        return many(chunks, source)
+      },
       async saveOffset(stream, as, offset) {
         const consumerKey = { stream: sourceOf(stream).name, consumer: checkName('consumer', as) }
         const checked = checkOffset('offset', offset, 0)
@@ -201,11 +205,13 @@ export function createPublisher({
         withRunner,
         whenPrepared,
         one: (row) => withRunner((runner) => write(runner, [row])),
-        many: (chunks, isSmall) =>
+        many: (chunks, source) =>
           withRunner(async (runner) => {
-            const all = isSmall ? await buffered(chunks) : chunks
-            return withSavepoint(runner, () => writeAll(runner, all))
-          }),
+            const all = source.isSmall ? await buffered(chunks) : chunks
+            return writeInSavepoint(runner, { batches: all, source }, (read) =>
+              writeAll(runner, read),
+            )
+          }, source),
       }),
     track: writing.track,
     async idle() {
@@ -223,12 +229,14 @@ function bytesOf({ stream, data }: EventRow): number {
 /** Reads the events as they are needed, in chunks that fit one statement. */
 async function* chunksOf<T>(
   events: Iterable<T> | AsyncIterable<T>,
+  source: BulkSource,
   prepare: (event: T) => EventRow | Promise<EventRow>,
 ): Chunks {
   const chunks = createChunkBuilder()
   if (!isIterable(events)) throw new InvalidOptionError('events', events, ITERABLE_RULE)
   if (Symbol.asyncIterator in events) {
     for await (const event of events) yield* chunks.add(await prepare(event))
+    source.isOpen = false
   } else {
     // Awaits only promises: an `await` costs as much as the rest of the row.
     for (const event of events) {

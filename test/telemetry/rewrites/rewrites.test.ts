@@ -24,6 +24,7 @@ const TESTED_IN: Readonly<Record<string, readonly MistakeCode[]>> = {
     'retry-from-keeps-carry',
     'lock-after-timeout',
   ],
+  'test/jobs/enqueue/cursor-source.test.ts': ['cursor-blocks-write'],
   'test/output/step-emit.test.ts': ['emit-in-wrong-context'],
   'test/schedules/time/cron-days.test.ts': ['ambiguous-cron'],
   'test/testing/crash/relay.test.ts': ['connection-without-points', 'fake-without-points'],
