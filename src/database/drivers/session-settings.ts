@@ -52,6 +52,21 @@ export function sessionSettings({
   }
 }
 
+/**
+ * The settings for the startup packet, given the caller's `options`. The caller's `jit` must arrive unchanged: Supabase's
+ * pooler reads it as a request for a token login. The engine then turns JIT off after the login.
+ */
+export function startupSettings(
+  settings: Readonly<Record<string, string>>,
+  caller: { readonly options: string | undefined; readonly jit?: unknown },
+): Readonly<Record<string, string>> {
+  if (caller.jit === undefined && !JIT_OPTION.test(caller.options ?? '')) return settings
+  const { jit: _jit, ...others } = settings
+  return others
+}
+
+const JIT_OPTION = /(?:^|\s)(?:-c|--)?jit=/i
+
 export const IDLE_TRANSACTION_TIMEOUT = { idle_in_transaction_session_timeout: '30s' } as const
 
 /** For all sessions. */

@@ -9,6 +9,7 @@ import { callMethod, hasMethod, property, textProperty } from '../property.ts'
 import { type PgCallback, type PgQueryClass, queryAfter } from './query-after.ts'
 import { withoutRootSpans } from './root-spans.ts'
 import { createServerEngine } from '../server-engine.ts'
+import { startupSettings } from '../session-settings.ts'
 import { USER_STATEMENT } from '../errors/sqlstates.ts'
 import type { LoginContext } from '../errors/login-advice.ts'
 import type { TlsContext } from '../errors/tls-advice.ts'
@@ -280,7 +281,7 @@ function commandLine(
   settings: Readonly<Record<string, string>>,
 ): string | undefined {
   const own = textProperty(config, 'options') ?? process.env['PGOPTIONS']
-  const ours = Object.entries(settings).map(
+  const ours = Object.entries(startupSettings(settings, { options: own })).map(
     ([name, value]) => `-c ${name}=${value.replace(/[\\\s]/g, '\\$&')}`,
   )
   return [own, ...ours].filter(Boolean).join(' ') || undefined
