@@ -93,6 +93,7 @@ export function createLaneConnection(options: LaneConnectionOptions): LaneConnec
   let permit: Permit | undefined
   let borrowsLeft = 0
   let retired: Promise<void> = Promise.resolve()
+  let draining: Promise<void> | undefined
 
   function ownConnection(): Promise<Connection> {
     if (opening === undefined) {
@@ -182,7 +183,7 @@ export function createLaneConnection(options: LaneConnectionOptions): LaneConnec
   /** Another lane's idle connection, which saves the time to connect. */
   function borrowIdle(): Connection | undefined {
     const shared = borrowsLeft > 0 ? borrow() : undefined
-    if (shared?.health.running !== 0) return undefined
+    if (shared?.health.running !== 0 || shared.session.isRetired === true) return undefined
     borrowsLeft -= 1
     return shared
   }
@@ -195,6 +196,11 @@ export function createLaneConnection(options: LaneConnectionOptions): LaneConnec
 
   return {
     async get() {
+      if (current?.session.isRetired === true) {
+        // One wait for all calls keeps their order, and lets a busy connection become idle.
+        draining ??= destroyIfDrained(current).finally(() => (draining = undefined))
+        await draining
+      }
       if (current !== undefined) {
         if (!current.session.isLost) return current
         current = undefined
@@ -242,6 +248,18 @@ export function createLaneConnection(options: LaneConnectionOptions): LaneConnec
 async function closeDrained(connection: Connection | undefined): Promise<void> {
   if (connection === undefined) return
   // `close` waits for the statements that were sent. A statement that waits for a lock is sent repeatedly.
+  await drain(connection)
+  await connection.session.close().catch(() => undefined)
+}
+
+/** A connection that stays busy remains in use, and the next call tries again. */
+async function destroyIfDrained(connection: Connection): Promise<void> {
+  await drain(connection)
+  if (connection.health.running === 0) connection.session.destroy()
+}
+
+/** Waits up to about a second until nothing runs on the connection. */
+async function drain(connection: Connection): Promise<void> {
   for (
     let checks = 0;
     checks === 0 || (checks < MAX_DRAIN_CHECKS && connection.health.running > 0);
@@ -249,7 +267,6 @@ async function closeDrained(connection: Connection | undefined): Promise<void> {
   ) {
     await pause(DRAIN_INTERVAL_MS)
   }
-  await connection.session.close().catch(() => undefined)
 }
 
 /** True if the server refused a connection. It may accept one after another was closed. */

@@ -87,7 +87,7 @@ export function createSharedSessions(
   async function acquireAny(signal: AbortSignal, holdsLock: boolean): Promise<Session> {
     for (let last = idle.pop(); last !== undefined; last = idle.pop()) {
       permits.get(last.session)?.keep()
-      if (!last.session.isLost) return last.session
+      if (!last.session.isLost && last.session.isRetired !== true) return last.session
       void close(last.session)
     }
     const permit = budget.tryAcquire()
@@ -199,7 +199,7 @@ export function createSharedSessions(
     release(session, isReusable) {
       leaveGroups(session)
       const [waiter] = waiters.keys()
-      if (!isReusable || session.isLost) void close(session, passOn)
+      if (!isReusable || session.isLost || session.isRetired === true) void close(session, passOn)
       else if (waiter !== undefined) waiter(session)
       else {
         idle.push({ session, since: sweeps })

@@ -91,6 +91,8 @@ export const NO_TRANSACTION_TIMEOUT: Readonly<Record<string, string>> = { transa
 /** What the check of a new connection found. */
 export interface ConnectionInfo {
   readonly isWritable: boolean
+  /** Identifies the server and its database, until it restarts. A clone would have the same system identifier. */
+  readonly server: string
   /** Our settings arrived. */
   readonly hasSettings: boolean
   /** Statements mean the same without our settings. */
@@ -117,6 +119,8 @@ export const CONNECTION_INFO: Query = {
     select extract(epoch from backend_start)::text
     from pg_catalog.pg_stat_get_activity(pg_catalog.pg_backend_pid())
   ) as began,
+  extract(epoch from pg_catalog.pg_postmaster_start_time())::text as server_began,
+  pg_catalog.current_database()::text as database,
   pg_catalog.current_setting('transaction_read_only') as read_only,
   pg_catalog.current_setting('enable_seqscan') as seqscan,
   pg_catalog.current_setting('jit') as jit,
@@ -150,6 +154,7 @@ export function parseConnectionInfo(
   const limits = [Number(row?.['seconds']), Number(row?.['lifetime'])]
   return {
     isWritable: row?.['read_only'] === 'off',
+    server: `${String(row?.['server_began'])} ${String(row?.['database'])}`,
     // A pooler passes all of them or none.
     hasSettings:
       'enable_seqscan' in sent

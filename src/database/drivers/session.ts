@@ -35,6 +35,8 @@ export interface WireSessionOptions {
   readonly setup?: string | undefined
   /** Whether queries that are `isPinned` are planned without sequential scans. Default: false. */
   readonly canPin?: boolean | undefined
+  /** Default: never. */
+  readonly isRetired?: (() => boolean) | undefined
 }
 
 const BEGIN = 'begin isolation level read committed'
@@ -49,6 +51,7 @@ class WireSession implements Session, WatchedSession {
   readonly #alwaysInTransaction: boolean
   readonly #setup: string | undefined
   readonly #canPin: boolean
+  readonly #isRetired: WireSessionOptions['isRetired']
   #last: Promise<unknown> = Promise.resolve()
   #closing: Promise<void> | undefined
   #hasTimedOut = false
@@ -63,6 +66,7 @@ class WireSession implements Session, WatchedSession {
     this.#alwaysInTransaction = options.alwaysInTransaction ?? false
     this.#setup = options.setup
     this.#canPin = options.canPin ?? false
+    this.#isRetired = options.isRetired
   }
 
   query(query: Query): Promise<readonly Row[]> {
@@ -81,6 +85,10 @@ class WireSession implements Session, WatchedSession {
 
   get isLost(): boolean {
     return this.#wire.isClosed
+  }
+
+  get isRetired(): boolean {
+    return this.#isRetired?.() === true
   }
 
   get hasTimedOut(): boolean {

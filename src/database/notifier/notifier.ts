@@ -76,6 +76,9 @@ export interface NotifierOptions {
 export const PING_INTERVAL_MS = 30_000
 const PING_TIMEOUT_MS = 10_000
 const PROBE_TIMEOUT_MS = 5_000
+// During a switch of servers, LISTEN and the test notification may reach different ones. So an address that has worked
+// gets more attempts before it counts as a pooler, which ends the loops of `mill.listen`.
+const MAX_PROBE_RETRIES = 8
 const INITIAL_BACKOFF_MS = 500
 const MAX_BACKOFF_MS = 60_000
 // Behind a pooler each attempt leaves a LISTEN on a connection that others use next, so attempts
@@ -108,6 +111,7 @@ class ListeningNotifier implements Notifier {
   #queue = EMPTY_QUEUE
   #isWarned = false
   #hasConnection = false
+  #probeRetriesLeft = 0
   #problem: unknown
 
   constructor(engine: Engine, channel: string, options: NotifierOptions) {
@@ -229,7 +233,10 @@ class ListeningNotifier implements Notifier {
     if (channel !== undefined) await listening.add(channel, () => this.#arrival.abort())
     const [row] = await this.#notify({ ...NOTIFY, values: [channel ?? this.#channel, 'proof'] })
     if (await this.#hasArrived(stage)) return parseNotifyQueue(row)
-    throw stage.aborted ? stage.reason : new NotListeningError(channel !== undefined)
+    stage.throwIfAborted()
+    if (this.#probeRetriesLeft === 0) throw new NotListeningError(channel !== undefined)
+    this.#probeRetriesLeft -= 1
+    throw new Error('the test notification did not arrive')
   }
 
   async #hasArrived(stage: AbortSignal): Promise<boolean> {
@@ -281,6 +288,7 @@ class ListeningNotifier implements Notifier {
   #begin(listening: Listening, stage: AbortController): void {
     if (this.#isClosed) return
     this.#isListening = true
+    if (this.#privateChannel === undefined) this.#probeRetriesLeft = MAX_PROBE_RETRIES
     this.#isWarned = false
     this.#problem = undefined
     this.#channelListeners.begin(listening, (error) => stage.abort(error))
