@@ -68,6 +68,12 @@ export interface OpenOptions {
    * listening process then receives about one extra notification per 40 events. Default: `false`.
    */
   events?: boolean | undefined
+  /**
+   * Whether an embedded directory syncs each commit to the disk. `false` is faster, but a power
+   * failure can then destroy the whole directory, so use it only for throwaway data. Has no effect
+   * on a server, in memory, or on your own PGlite. Default: `true`.
+   */
+  durable?: boolean | undefined
   /** The maximum size of a payload, in bytes of JSON. Default: 262 144 (256 kB). */
   maxPayload?: number | undefined
   /**
@@ -144,6 +150,7 @@ export const OPEN_OPTIONS: readonly (keyof OpenOptions)[] = [
   'deferNotify',
   'connections',
   'events',
+  'durable',
   'maxPayload',
   'prepare',
   'documents',
@@ -154,6 +161,7 @@ export const OPEN_OPTIONS: readonly (keyof OpenOptions)[] = [
 
 export function openSettings(options: OpenOptions, isEmbedded: boolean): OpenSettings {
   checkOptions('open()', options, OPEN_OPTIONS)
+  checkBoolean('durable', options.durable, 'expected true or false.')
   return {
     schema: options.schema,
     prefix: options.prefix,

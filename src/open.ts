@@ -35,7 +35,7 @@ export async function open(
   // Checks the options before opening anything. Only the engine knows whether the database is
   // embedded, so the settings are resolved afterwards.
   openSettings(options, false)
-  const engine = await (given.length === 0 ? createEngine() : createEngine(given[0]))
+  const engine = await (given.length === 0 ? createEngine() : createEngine(given[0], options))
   const mill = await connect(
     withListenUrl(engine, options.listenUrl),
     openSettings(options, isOurs && engine.driver === 'pglite'),

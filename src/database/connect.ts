@@ -59,6 +59,11 @@ export interface Embedded {
  */
 export type Database = string | { readonly env: string } | PgPool | PostgresJs | Embedded
 
+interface EngineOptions {
+  /** Whether an embedded directory survives a power failure. Default: true. */
+  readonly durable?: boolean | undefined
+}
+
 /**
  * Chooses the engine for a database; connects to nothing yet. Without an argument the database is
  * embedded, in memory. An `undefined` argument is an error: it is usually a variable that was not
@@ -67,12 +72,13 @@ export type Database = string | { readonly env: string } | PgPool | PostgresJs |
  * Rejects with InvalidOptionError if the argument is not a `Database`.
  */
 export async function createEngine(
-  ...args: readonly [] | readonly [database: Database]
+  ...args: readonly [] | readonly [database: Database, options?: EngineOptions]
 ): Promise<Engine> {
   if (args.length === 0) return createPgliteEngine({ memory: true })
-  const [database] = args
-  if (typeof database === 'string') return engineForString('database', database)
-  if (isVariable(database)) return engineForString(database.env, readVariable(database.env))
+  const [database, options = {}] = args
+  if (typeof database === 'string') return engineForString('database', database, options)
+  if (isVariable(database))
+    return engineForString(database.env, readVariable(database.env), options)
   return engineForObject(database)
 }
 
@@ -138,7 +144,7 @@ function readVariable(name: string): string {
 
 // Only a string that looks like a path is treated as one. Otherwise a mistyped URL would create a
 // directory.
-function engineForString(option: string, text: string): Engine {
+function engineForString(option: string, text: string, { durable }: EngineOptions): Engine {
   if (SERVER_URL.test(text)) return createNodePostgresEngine({ url: text })
   if (/postgres(?:ql)?:\/\/|^\/\/[^/:]*:.*@/i.test(text) || hasMistypedColon(text)) {
     const rule =
@@ -146,11 +152,12 @@ function engineForString(option: string, text: string): Engine {
     throw new InvalidOptionError(option, withoutPassword(text), rule)
   }
   if (text === 'memory:') return createPgliteEngine({ memory: true })
-  if (text.startsWith('file:')) return createPgliteEngine({ directory: directoryOf(option, text) })
-  if (/^(?:\.{1,2}\/|\/)/.test(text)) return createPgliteEngine({ directory: text })
+  const embedded = (directory: string): Engine => createPgliteEngine({ directory, durable })
+  if (text.startsWith('file:')) return embedded(directoryOf(option, text))
+  if (/^(?:\.{1,2}\/|\/)/.test(text)) return embedded(text)
   // On every system, because teams share scripts and .env files.
-  if (/^\.{1,2}\\/.test(text)) return createPgliteEngine({ directory: text.replaceAll('\\', '/') })
-  if (win32.isAbsolute(text)) return createPgliteEngine({ directory: windowsPath(option, text) })
+  if (/^\.{1,2}\\/.test(text)) return embedded(text.replaceAll('\\', '/'))
+  if (win32.isAbsolute(text)) return embedded(windowsPath(option, text))
   const suggestion = /^[\w.-]+$/.test(text) ? `did you mean "./${text}"? ` : ''
   throw new InvalidOptionError(
     option,

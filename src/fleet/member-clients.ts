@@ -100,7 +100,7 @@ export function createMemberClients({
     database,
     listenUrl,
   }: ResolvedMember): NonNullable<FleetDatabase['started']> {
-    const engine = withListenUrl(await createEngine(database), listenUrl)
+    const engine = withListenUrl(await createEngine(database, options), listenUrl)
     const settings = openSettings(
       options,
       typeof database === 'string' && engine.driver === 'pglite',

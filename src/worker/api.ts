@@ -7,7 +7,7 @@ import type { OutboxDefinition } from '../core/contracts/message-producer.ts'
 import { pauseBriefly, rejectClosed } from '../core/async/closed.ts'
 import { createWarn } from '../core/warn.ts'
 import type { Warn } from '../core/warn.ts'
-import { directoryLockOf } from '../database/drivers/pglite/pglite.ts'
+import { failureSignalsOf } from '../database/drivers/pglite/pglite.ts'
 import { ClosedError, InvalidOptionError } from '../errors.ts'
 import type { JobKind, NameOf } from '../jobs/define/kind.ts'
 import type { JobAtWork } from './run/execution/active-run.ts'
@@ -182,7 +182,7 @@ export class JobWorker implements Worker<string> {
   #isPaused = false
   #kinds: ReadonlyMap<string, HandledKind> = new Map()
   #runningWorker: StartedWorker | undefined
-  #lockLost: AbortSignal | undefined
+  #failures: readonly AbortSignal[] = []
   #stopping: Promise<void> | undefined
   #resolveEnd: () => void = () => undefined
   readonly #end: Promise<void>
@@ -257,13 +257,20 @@ export class JobWorker implements Worker<string> {
     if (this.#runningWorker !== undefined) return this.#runningWorker.published()
     const parts = this.#parts
     this.#warnOfOptions()
-    if (!('start' in parts)) this.#lockLost = directoryLockOf(parts.context().executor.engine)?.lost
+    if (!('start' in parts)) this.#failures = failureSignalsOf(parts.context().executor.engine)
     const setup = { ...setupOf(this.#options, this.#kinds), isPaused: this.#isPaused }
     this.#runningWorker =
       'start' in parts
         ? runDetached(parts.start, setup, isOneOff)
         : runDetached(startWorker, this.id, setup, { ...parts.context(), isOneOff })
+    if (this.#failures.length > 0) this.#stopOnFailure().catch(() => {})
     await this.#published()
+  }
+
+  async #stopOnFailure(): Promise<void> {
+    await untilAborted(this.#end, this.#failures)
+    // No outcome can be recorded any more, so there is no grace period.
+    await (this.#stopping ?? this.stop({ grace: 0 }))
   }
 
   async #published(): Promise<void> {
@@ -325,10 +332,8 @@ export class JobWorker implements Worker<string> {
     try {
       await this.#start({ isOneOff: until === 'idle' })
       if (until === 'idle') await this.#stopWhenIdle()
-      await untilAborted(this.#end, this.#lockLost === undefined ? [] : [this.#lockLost])
-      // Without the lock no outcome can be recorded, so there is no grace period.
-      await (this.#stopping ?? this.stop({ grace: 0 }))
-      this.#lockLost?.throwIfAborted()
+      await this.#stopOnFailure()
+      for (const failure of this.#failures) failure.throwIfAborted()
     } finally {
       signal?.removeEventListener('abort', stop)
     }

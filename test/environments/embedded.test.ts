@@ -15,7 +15,7 @@ test(
     const directory = mkdtempSync(join(tmpdir(), 'millrace-environment-'))
     try {
       await checkAllFeatures(embeddedEnvironment(`file:${directory}/data`))
-      await using mill = await open(`file:${directory}/data`, { logger: false })
+      await using mill = await open(`file:${directory}/data`, { logger: false, durable: false })
       const jobs = await collect(mill.jobs.list({ kind: 'echo', state: 'completed' }))
       expect(jobs.length).toBeGreaterThan(5)
       expect((await mill.streams.list())[0]).toMatchObject({ stream: 'orders', head: 5 })

@@ -1,5 +1,5 @@
 import type pg from 'pg'
-import { migrations } from '../../index.ts'
+import { NotMigratedError, open } from '../../index.ts'
 import type { Database } from '../../index.ts'
 
 /**
@@ -56,8 +56,12 @@ export async function createEmbeddedApplication(directory: string): Promise<Appl
  * Lets Millrace create the database, because it has the files ready. PGlite needs seconds to create them.
  */
 async function createDataDirectory(directory: string): Promise<void> {
-  await using tables = migrations(directory)
-  await tables.status()
+  try {
+    await (await open(directory, { durable: false, migrate: 'check', logger: false })).close()
+  } catch (error) {
+    // Expected: the demo creates the tables later, in its own schema.
+    if (!(error instanceof NotMigratedError)) throw error
+  }
 }
 
 const POOL_SIZE = 5

@@ -58,7 +58,7 @@ export async function isInstalled(queryable: Queryable, namespace: Namespace): P
   return (await readCatalogue(queryable, namespace, [HISTORY])).hasHistory
 }
 
-/** The embedded database runs without `fsync`, so a power failure could otherwise undo its last commit. */
+/** An older PGlite never syncs, so a power failure could otherwise undo its last commit. */
 export async function flushWal({ directory }: CopySource): Promise<void> {
   const folder = join(directory, 'pg_wal')
   for (const entry of await readdir(folder, { withFileTypes: true })) {

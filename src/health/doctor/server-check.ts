@@ -41,7 +41,7 @@ export function checkServer({ server, executor }: CheckContext): CheckResult {
       }),
     )
   }
-  // An embedded database always runs without fsync.
+  // An embedded database runs without fsync only by the caller's choice, and `alter system` cannot change that.
   const isEmbedded = executor.engine.isSingleConnection
   const unsafeSettings = [
     ...(server.fsync === 'off' && !isEmbedded ? ['fsync'] : []),

@@ -47,7 +47,11 @@ const countJobs = async (url: string): Promise<number> =>
 describe('a copy of an embedded directory', { tags: ['slow'], timeout: 120_000 }, () => {
   test('is exact, needs no superuser, and continues workflows and outboxes', async () => {
     const from = join(folder, 'exact')
-    const { database: source } = await startPglite({ directory: from, withTables: true })
+    const { database: source } = await startPglite({
+      directory: from,
+      withTables: true,
+      durable: false,
+    })
     const effects: unknown[] = []
     const startWorker = (mill: Awaited<ReturnType<typeof open>>) =>
       mill
@@ -106,7 +110,11 @@ describe('a copy of an embedded directory', { tags: ['slow'], timeout: 120_000 }
 
   test('is never usable on both sides, and a repeated call finishes it', async () => {
     const from = join(folder, 'interrupted')
-    const { database: source } = await startPglite({ directory: from, withTables: true })
+    const { database: source } = await startPglite({
+      directory: from,
+      withTables: true,
+      durable: false,
+    })
     const first = await open(source)
     const { id } = await first.enqueue(order)
     await first.close()

@@ -23,7 +23,8 @@ beforeEach(() => {
 })
 afterEach(() => rmSync(root, { recursive: true }))
 
-const startInstance = async () => (await startPglite({ directory, withTables: true })).database
+const startInstance = async () =>
+  (await startPglite({ directory, withTables: true, durable: false })).database
 const tryLock = async () => (await lockDirectory(directory)).release()
 const replaceOwner = () => writeFileSync(join(directory, 'millrace.lock'), '1 other-host token\n')
 
@@ -99,7 +100,7 @@ describe("the directory of the caller's PGlite", () => {
     directory = join(root, 'copy')
     await new PGlite(directory, { loadDataDir }).close()
     expect(openElsewhere("process.versions.deno = '2.8.0'")).toBe('')
-    await using restored = await open(directory)
+    await using restored = await open(directory, { durable: false })
     expect(await restored.jobs.count()).toMatchObject({ value: 1 })
   })
 })
@@ -109,7 +110,7 @@ test(
   SLOW,
   async () => {
     simulateRuntime('deno', '2.8.0')
-    await using mill = await open(directory, { logger: false })
+    await using mill = await open(directory, { logger: false, durable: false })
     expect((await mill.health.diagnose()).findings).toMatchObject([
       { code: 'not-durable', message: expect.stringContaining('no kernel lock') },
     ])

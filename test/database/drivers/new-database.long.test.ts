@@ -26,7 +26,7 @@ afterEach(() => {
 })
 
 async function rowsIn(location: string, text: string): Promise<Rows> {
-  const { database } = await startPglite({ directory: location })
+  const { database } = await startPglite({ directory: location, durable: false })
   try {
     return (await database.query<Readonly<Record<string, unknown>>>(text)).rows
   } finally {

@@ -76,7 +76,7 @@ describe('a directory', { tags: ['slow'] }, () => {
 
   test('is caught up by its first writer, not by readers, and a used template keeps its age', async () => {
     const directory = createDirectory()
-    await (await open(directory)).close()
+    await (await open(directory, { durable: false })).close()
     const template = await PGlite.create(directory, { database: 'template1' })
     await template.exec('create table notes as select 1')
     await template.exec(USE_XIDS)
@@ -98,7 +98,7 @@ describe('a directory', { tags: ['slow'] }, () => {
 describe("the caller's PGlite", () => {
   let database: PGlite
   beforeAll(async () => {
-    database = (await startPglite({ withTables: true })).database
+    database = (await startPglite({ withTables: true, durable: false })).database
     await (await open(database, { migrate: 'auto' })).close()
     await database.exec('create table millrace.notes as select 1 as id')
   })

@@ -150,12 +150,12 @@ describe('in a directory', () => {
     'only one engine may have a directory open, and the next one finds the data',
     { tags: ['slow'] },
     async () => {
-      const first = createPgliteEngine({ directory })
+      const first = createPgliteEngine({ directory, durable: false })
       const session = await first.connect(OPTIONS)
       await session.execute('create table taken (id int4 primary key)')
       await session.query(insert(1))
 
-      await using second = createPgliteEngine({ directory })
+      await using second = createPgliteEngine({ directory, durable: false })
       const rejected = second.connect(OPTIONS)
       await expect(rejected).rejects.toThrow(InvalidOptionError)
       await expect(rejected).rejects.toThrow(
@@ -169,13 +169,13 @@ describe('in a directory', () => {
   )
 
   test('no timeout of the role ends its only session', { tags: ['slow'] }, async () => {
-    const first = createPgliteEngine({ directory })
+    const first = createPgliteEngine({ directory, durable: false })
     const names = ['transaction_timeout', 'idle_session_timeout', 'statement_timeout']
     const shortTimeouts = names.map((name) => `alter role postgres set ${name} = '1min'`)
     await (await first.connect(OPTIONS)).execute(shortTimeouts.join('; '))
     await first.close()
 
-    await using second = createPgliteEngine({ directory })
+    await using second = createPgliteEngine({ directory, durable: false })
     const session = await second.connect(OPTIONS)
     const shown = names.map((name) => `current_setting('${name}') as ${name}`)
     expect(await session.query(query(`select ${shown.join()}`))).toEqual([

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { PGlite } from '@electric-sql/pglite'
 import { encodeTime } from 'ulid'
 import { sqlQueueOf } from '../../../core/stored-queue.ts'
-import { migrations, open } from '../../../index.ts'
+import { open } from '../../../index.ts'
 import type { Mill } from '../../../index.ts'
 import { createRandom } from './random.ts'
 import { generateHistory } from './history.ts'
@@ -79,8 +79,7 @@ async function backdate(database: PGlite, queue: string, ageMs: number): Promise
 }
 
 async function createTables(directory: string): Promise<void> {
-  await using tables = migrations(directory)
-  await tables.up()
+  await (await open(directory, { durable: false, logger: false })).close()
 }
 
 async function databaseTime(database: PGlite): Promise<number> {

@@ -12,6 +12,10 @@ import { createMaintenance, type Maintenance } from './maintenance.ts'
 import { listenOnPglite } from './pglite-listening.ts'
 import { createSession } from '../session.ts'
 
+const NOT_SYNCED =
+  'The embedded database cannot sync its files, so a power failure can destroy it. Use a PostgreSQL server, or pass durable: false for throwaway data.'
+const ABORTED = 'The embedded database has stopped. Its calls reject until it is opened again.'
+
 /**
  * The engine for PGlite, PostgreSQL in this process. All sessions share one connection, with the
  * application too if it passed the instance. Statements take turns. Queries have no timeout, since
@@ -35,16 +39,24 @@ export function directoryLockOf(engine: Engine): PgliteConnection['lock'] {
   return engine instanceof PgliteEngine ? engine.lock : undefined
 }
 
+/** One of these aborts when a connected embedded database can never be used again. None for a server. */
+export function failureSignalsOf(engine: Engine): readonly AbortSignal[] {
+  if (!(engine instanceof PgliteEngine)) return []
+  return [engine.aborted, engine.lock?.lost].filter((signal) => signal !== undefined)
+}
+
 export class PgliteEngine implements Engine {
   readonly driver = 'pglite'
   readonly isSingleConnection = true
   readonly directory: string | undefined
   lock: PgliteConnection['lock']
+  aborted: AbortSignal | undefined
   readonly #target: PgliteTarget
   #connection: Promise<PgliteConnection> | undefined
   readonly #namespaces = new Map<string, Namespace>()
   #maintenance: Maintenance | undefined
   #warn: Warn | undefined
+  #stopReporting: (() => void) | undefined
   #closing: Promise<void> | undefined
 
   constructor(target: PgliteTarget) {
@@ -60,13 +72,25 @@ export class PgliteEngine implements Engine {
 
   async maintain(namespace: Namespace, warn: Warn): Promise<void> {
     if ('instance' in this.#target) this.#warn = warn
+    const isFirst = this.#namespaces.size === 0
     this.#namespaces.set(namespace.channel, namespace)
-    this.#maintenance ??= await createMaintenance(await this.#connected(), this.#namespaces, warn)
+    const connection = await this.#connected()
+    if (isFirst) this.#reportFaults(connection, warn)
+    this.#maintenance ??= await createMaintenance(connection, this.#namespaces, warn)
+  }
+
+  #reportFaults({ unsyncedReason, aborted }: PgliteConnection, warn: Warn): void {
+    const { directory } = this
+    if (unsyncedReason !== undefined) warn(NOT_SYNCED, { directory, reason: unsyncedReason })
+    const report = (): void => warn(ABORTED, { directory, error: aborted.reason })
+    aborted.addEventListener('abort', report)
+    this.#stopReporting = () => aborted.removeEventListener('abort', report)
   }
 
   async connect(_options: SessionOptions): Promise<Session> {
-    const { database, wire, runExclusive, lock } = await this.#connected()
+    const { database, wire, runExclusive, lock, aborted } = await this.#connected()
     this.lock = lock
+    this.aborted = aborted
     const turn: typeof runExclusive = (work) => {
       if (this.#warn !== undefined) warnOfRawTransaction(database, this.#warn)
       return runExclusive(work).finally(this.#maintenance?.startIfDue)
@@ -79,9 +103,9 @@ export class PgliteEngine implements Engine {
   }
 
   close(): Promise<void> {
-    this.#closing ??= Promise.all([this.#connection, this.#maintenance?.finish()]).then(
-      ([connection]) => connection?.close(),
-    )
+    this.#closing ??= Promise.all([this.#connection, this.#maintenance?.finish()])
+      .then(([connection]) => connection?.close())
+      .finally(this.#stopReporting)
     return this.#closing
   }
 

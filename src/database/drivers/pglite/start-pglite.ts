@@ -1,7 +1,18 @@
-import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
 import { join, resolve } from 'node:path'
 import { clearInterval, setInterval } from 'node:timers'
 import type { PGlite, PGliteOptions } from '@electric-sql/pglite'
+import { clientError } from '../../../errors.ts'
+import { property } from '../property.ts'
+import { createDiskSync, SYNC_PARAMETERS, type DiskSync } from './disk-sync.ts'
 import { readNewDatabase } from './new-database.ts'
 import type { NewDatabase, NewFile } from './new-database.ts'
 import { importPglite, withMatchingPglite } from './pglite-library.ts'
@@ -17,13 +28,25 @@ export interface StartOptions {
    * them.
    */
   readonly withTables?: boolean | undefined
+  /** Whether the directory survives a power failure. Default: true. */
+  readonly durable?: boolean | undefined
 }
 
 export interface StartedPglite {
   readonly database: PGlite
   /** The database is new, and was created with the tables. */
   readonly startedWithTables: boolean
+  /** Why a directory that should be durable is not. */
+  readonly unsyncedReason?: string | undefined
 }
+
+interface Storage {
+  readonly directory?: string | undefined
+  readonly disk?: DiskSync | undefined
+}
+
+// `PG_VERSION` marks a complete database, so it has this name until all files are on the disk.
+const PENDING_VERSION = 'PG_VERSION.new'
 
 /**
  * Starts a PGlite that belongs to Millrace. A new database starts from files that come with this
@@ -31,33 +54,61 @@ export interface StartedPglite {
  * there are no such files, PGlite creates the database itself, which takes seconds.
  */
 export async function startPglite(options: StartOptions = {}): Promise<StartedPglite> {
-  const { directory, withTables = false } = options
-  if (directory !== undefined && !isNew(directory)) {
-    const major = readFileSync(join(directory, 'PG_VERSION'), 'utf8').trim()
-    const database = await withMatchingPglite({ directory: resolve(directory), major }, (library) =>
-      createInstance(library, directory),
-    )
-    return { database, startedWithTables: false }
-  }
-  const [library, packed] = await Promise.all([importPglite(), readNewDatabase(withTables)])
-  if (packed === undefined)
-    return { database: await createInstance(library, directory), startedWithTables: false }
+  const { directory, withTables = false, durable = true } = options
+  if (directory === undefined) return startNew({}, withTables)
+  const disk = durable ? createDiskSync(directory) : undefined
   try {
-    if (directory !== undefined) writeFiles(directory, packed)
-    const database = await createInstance(library, directory, packed)
-    return { database, startedWithTables: packed.hasTables }
-  } catch {
-    if (directory !== undefined) removeFiles(directory, packed)
-    return { database: await createInstance(library, directory), startedWithTables: false }
+    const started = isNew(directory)
+      ? await startNew({ directory, disk }, withTables)
+      : await startExisting(directory, disk)
+    return { ...started, unsyncedReason: disk?.unsupportedReason() }
+  } catch (cause) {
+    if (property(cause, 'syscall') === undefined) throw cause
+    const message = `the embedded database in "${resolve(directory)}" could not be opened (${String(property(cause, 'message'))}). Check the disk, its free space and the permissions.`
+    throw clientError(message, { cause })
   }
+}
+
+async function startExisting(directory: string, disk?: DiskSync): Promise<StartedPglite> {
+  const major = readFileSync(join(directory, 'PG_VERSION'), 'utf8').trim()
+  removeBlankPidFile(directory)
+  // A checkpoint assumes that all older files are on the disk, but the last owner may not have synced them.
+  await disk?.syncDirectory()
+  const database = await withMatchingPglite({ directory: resolve(directory), major }, (library) =>
+    createInstance(library, { directory, disk }),
+  )
+  return { database, startedWithTables: false }
+}
+
+/** A power failure can leave PostgreSQL's own lock file empty or zeroed, and it then refuses to start. */
+function removeBlankPidFile(directory: string): void {
+  const path = join(directory, 'postmaster.pid')
+  if (existsSync(path) && !/^-?\d/.test(readFileSync(path, 'utf8'))) rmSync(path)
+}
+
+async function startNew(storage: Storage, withTables: boolean): Promise<StartedPglite> {
+  const { directory, disk } = storage
+  const [library, packed] = await Promise.all([importPglite(), readNewDatabase(withTables)])
+  if (packed !== undefined) {
+    if (directory !== undefined) await writeFiles(directory, packed, disk)
+    try {
+      const database = await createInstance(library, storage, packed)
+      return { database, startedWithTables: packed.hasTables }
+    } catch {
+      if (directory !== undefined) await removeFiles(directory, packed, disk)
+    }
+  }
+  if (directory !== undefined && disk !== undefined) await runInitdb(library, directory, disk)
+  return { database: await createInstance(library, storage), startedWithTables: false }
 }
 
 async function createInstance(
   library: PgliteLibrary,
-  directory: string | undefined,
+  { directory, disk }: Storage,
   packed?: NewDatabase,
 ): Promise<PGlite> {
-  const options: PGliteOptions = { startParams: startParameters(library, directory) }
+  const options: PGliteOptions = { startParams: startParameters(library, { directory, disk }) }
+  if (disk !== undefined) options.extensions = { sync: disk.extension }
   if (directory !== undefined) options.dataDir = directory
   else if (packed !== undefined) options.fs = createMemoryFs(library, packed)
   // A timer keeps the event loop alive while V8 compiles the WebAssembly. Without it Node waits for
@@ -79,13 +130,14 @@ export function isNew(directory: string): boolean {
 const SHARED_BUFFERS = '16MB'
 const INITDB_SHARED_BUFFERS = '128MB'
 
-function startParameters({ PGlite }: PgliteLibrary, directory: string | undefined): string[] {
+function startParameters({ PGlite }: PgliteLibrary, { directory, disk }: Storage): string[] {
   // PGlite 0.3 and older have no start parameters.
   if (!Array.isArray(PGlite.defaultStartParams)) return []
   const own = directory === undefined ? [] : configuredBuffers(directory)
   const isCustomized = own.some((value) => value !== INITDB_SHARED_BUFFERS)
   return [
     ...PGlite.defaultStartParams,
+    ...(disk === undefined ? [] : SYNC_PARAMETERS),
     ...(isCustomized ? [] : ['-c', `shared_buffers=${SHARED_BUFFERS}`]),
   ]
 }
@@ -126,12 +178,47 @@ function createMemoryFs({ MemoryFS }: PgliteLibrary, { folders, files }: NewData
   })()
 }
 
-function writeFiles(directory: string, { folders, files }: NewDatabase): void {
+async function writeFiles(
+  directory: string,
+  { folders, files }: NewDatabase,
+  disk?: DiskSync,
+): Promise<void> {
   for (const name of folders) mkdirSync(join(directory, name), { recursive: true })
-  for (const file of files) writeFileSync(join(directory, file.path), fullContent(file))
+  for (const file of files) writeFileSync(pendingPath(directory, file.path), fullContent(file))
+  await markComplete(directory, disk)
 }
 
-function removeFiles(directory: string, { folders, files }: NewDatabase): void {
+/** PGlite writes `PG_VERSION` before other files, so it creates the database in a temporary folder. */
+async function runInitdb(library: PgliteLibrary, directory: string, disk: DiskSync): Promise<void> {
+  const temporary = join(directory, 'millrace.new')
+  rmSync(temporary, { recursive: true, force: true })
+  mkdirSync(temporary, { recursive: true })
+  await (await createInstance(library, { directory: temporary })).close()
+  for (const name of readdirSync(temporary)) {
+    rmSync(pendingPath(directory, name), { recursive: true, force: true })
+    renameSync(join(temporary, name), pendingPath(directory, name))
+  }
+  rmSync(temporary, { recursive: true })
+  await markComplete(directory, disk)
+}
+
+function pendingPath(directory: string, name: string): string {
+  return join(directory, name === 'PG_VERSION' ? PENDING_VERSION : name)
+}
+
+async function markComplete(directory: string, disk?: DiskSync): Promise<void> {
+  await disk?.syncDirectory()
+  renameSync(join(directory, PENDING_VERSION), join(directory, 'PG_VERSION'))
+  await disk?.syncDirectory()
+}
+
+async function removeFiles(
+  directory: string,
+  { folders, files }: NewDatabase,
+  disk?: DiskSync,
+): Promise<void> {
+  rmSync(join(directory, 'PG_VERSION'))
+  await disk?.syncDirectory()
   for (const name of [...files.map(({ path }) => path), ...folders])
     if (!name.includes('/')) rmSync(join(directory, name), { recursive: true, force: true })
 }
