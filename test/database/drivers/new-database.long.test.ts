@@ -7,6 +7,7 @@ import { migrations, open } from 'millrace'
 import type { NewDatabase } from '../../../src/database/drivers/pglite/new-database.ts'
 import { readNewDatabase } from '../../../src/database/drivers/pglite/new-database.ts'
 import { startPglite } from '../../../src/database/drivers/pglite/start-pglite.ts'
+import { createTrial } from './power-cut/trial.ts'
 
 // Files before this one may have loaded what imports the module; this one's shall import the mock.
 vi.hoisted(() => vi.resetModules())
@@ -126,6 +127,16 @@ describe('a new embedded database', () => {
       expect((await mill.jobs.stats()).queues).toEqual([])
     }
   })
+})
+
+test('a directory that PGlite creates survives power cuts too', async () => {
+  vi.mocked(readNewDatabase).mockResolvedValueOnce(undefined)
+  using trial = createTrial(1)
+  const mill = await trial.cutDuring(3, () => trial.open())
+  await trial.enqueue(mill)
+  trial.cutNow('nothing')
+  await mill.close()
+  expect(await trial.verify()).toEqual({ cuts: 4, problems: [] })
 })
 
 function ofAnotherVersion(packed: NewDatabase): NewDatabase {

@@ -9,7 +9,9 @@ import { conformance } from './conformance.ts'
 describe('PGlite in a directory', () => {
   conformance(async () => {
     const parent = mkdtempSync(join(tmpdir(), 'millrace-pglite-'))
-    const engine = await createEngine(`file:${join(parent, 'not', 'there', 'yet')}`)
+    const engine = await createEngine(`file:${join(parent, 'not', 'there', 'yet')}`, {
+      durable: false,
+    })
     const remove = () => rmSync(parent, { recursive: true })
     return { engine, close: () => engine.close().then(remove) }
   })

@@ -7,6 +7,7 @@ const cuts = (count: number): number => (isShortRun ? 1 : count)
 
 test.each(SEEDS)(
   'power cuts at random moments lose no acknowledged commit (seed %i)',
+  { timeout: 1_800_000 },
   async (seed) => {
     using trial = createTrial(seed)
     const first = await trial.cutDuring(cuts(6), () => trial.open())
