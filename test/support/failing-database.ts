@@ -7,7 +7,13 @@ import { proxyTo } from './proxy.ts'
 import { refusal } from './refusal.ts'
 import { watchStatements } from './statements.ts'
 
-export type DatabaseState = 'down' | 'read-only' | 'disk full' | 'logins refused' | 'switching'
+export type DatabaseState =
+  | 'down'
+  | 'read-only'
+  | 'disk full'
+  | 'logins refused'
+  | 'wrong password'
+  | 'switching'
 
 /** A client on a manual clock, whose database can fail in several ways. `admin` is never affected. */
 export interface FailingDatabase extends Pick<ManualSetup, 'mill' | 'clock'>, AsyncDisposable {
@@ -50,6 +56,7 @@ export async function failingDatabase(): Promise<FailingDatabase> {
     refuse(startup) {
       startups.push(startup)
       if (state === 'switched') startup.write(green, startup.indexOf(blue))
+      if (state === 'wrong password') return refusal('password authentication failed', '28P01')
       return state === 'down' ? refusal('the database system is starting up', '57P03') : undefined
     },
   })
@@ -74,7 +81,7 @@ export async function failingDatabase(): Promise<FailingDatabase> {
       state = next
       if (next === 'disk full') await sql.query(FILL_DISK)
       else if (next === 'logins refused') await sql.query(`alter role ${blue} nologin`)
-      else {
+      else if (next !== 'wrong password') {
         if (next !== 'down')
           await sql.query(`alter role ${blue} set default_transaction_read_only = on`)
         proxy.reset()

@@ -130,10 +130,12 @@ describe.each(CAUSES.slice(1, 3))('an outcome that is kept while %s', (state, ca
     expect(await stateOf(db, id)).toBe('cancelled')
   })
 
-  test('does not extend a shutdown, which logs its loss', options, async () => {
+  test('is given up and logged when the grace period ends', options, async () => {
     await using db = await failingDatabase()
     const { id, worker } = await keepOutcome(db)
-    await worker.stop({ grace: 0 })
+    const stopped = worker.stop({ grace: '2s' })
+    db.clock.advance(2_000)
+    await stopped
     expect(db.warnings).toContainEqual(
       expect.objectContaining({
         job: id,
@@ -252,7 +254,13 @@ test('a new cause is logged during an outage', async () => {
   await passUntil(db, () => db.warnings.length > 0)
   await db.fail('logins refused')
   await passUntil(db, () => db.warnings.length > 1)
-  expect(db.warnings).toMatchObject([{ cause: 'connection' }, { cause: 'login' }])
+  await db.fail('wrong password')
+  await passUntil(db, () => db.warnings.length > 2)
+  expect(db.warnings).toMatchObject([
+    { cause: 'connection' },
+    { cause: 'login', error: expect.stringContaining('28000') },
+    { cause: 'login', error: expect.stringContaining('28P01') },
+  ])
 })
 
 test("a consumer retries when its library's transaction cannot write", async () => {

@@ -5,6 +5,7 @@ import type { Clock } from '../../core/time/clock.ts'
 import { DatabaseError } from '../../errors.ts'
 import { DISK_FULL, READ_ONLY, TOO_MANY_CONNECTIONS } from '../drivers/errors/sqlstates.ts'
 import { isLoginRefused, isUnavailable, isWriteRefused } from './with-retries.ts'
+import { textProperty } from '../drivers/property.ts'
 
 /**
  * Logs the outages of one database: a warning for each cause, rare reminders, and a warning at the end.
@@ -34,6 +35,8 @@ type Cause = keyof typeof CAUSES
 interface Problem {
   /** The problem ends when one of these works. Empty after a lost connection, where any response will do. */
   readonly operations: Set<string>
+  /** The results of `refusalOf` that are logged. */
+  readonly refusals: Set<string | undefined>
   failedAt: number
   warnedAt: number
   /** Set once an operation has worked. Another failure cancels it. */
@@ -45,6 +48,9 @@ const REMINDER_INTERVAL_MS = 600_000
 const CONFIRM_MS = 2_000
 // For a database that has just had an outage, and for a full disk, on which some writes still succeed.
 const UNSTABLE_CONFIRM_MS = 60_000
+
+// The server is shutting down or starting up.
+const RESTART_CODES: ReadonlySet<unknown> = new Set(['57P01', '57P03', 'ECONNRESET', 'EPIPE'])
 
 // By error, so that a failure of the application's own pool never counts as an outage of the client.
 const reporters = new WeakMap<object, () => boolean>()
@@ -84,15 +90,18 @@ export function createOutageLog(clock: Clock, isEmbedded: boolean): OutageLog {
     }
     reporter = origin
     const facts = { cause, error: error.message }
+    const refusal = refusalOf(error)
     if (known === undefined) {
       if (problems.size === 0) {
         startedAt = now
         isRelapse = now - endedAt < UNSTABLE_CONFIRM_MS
       }
-      problems.set(cause, { operations: new Set(), failedAt: now, warnedAt: now })
+      const refusals = new Set([undefined, refusal])
+      problems.set(cause, { operations: new Set(), refusals, failedAt: now, warnedAt: now })
       prolong(operation, error)
       warn(`${CAUSES[cause]}. Millrace keeps retrying, and logs when it works again.`, facts)
-    } else if (now - known.warnedAt >= REMINDER_INTERVAL_MS) {
+    } else if (!known.refusals.has(refusal) || now - known.warnedAt >= REMINDER_INTERVAL_MS) {
+      known.refusals.add(refusal)
       known.warnedAt = now
       const durationMs = Math.round(now - startedAt)
       const message = `the outage continues after ${secondsText(durationMs)}: ${CAUSES[cause]}`
@@ -108,7 +117,9 @@ export function createOutageLog(clock: Clock, isEmbedded: boolean): OutageLog {
     problem.ending?.cancel()
     problem.ending = undefined
     if (error.statement === null) problem.operations.add(CONNECT)
-    else if (isWriteRefused(error)) problem.operations.add(operation)
+    // At a limit, the operation may succeed without a new connection.
+    if (isWriteRefused(error) || error.sqlstate === TOO_MANY_CONNECTIONS)
+      problem.operations.add(operation)
   }
 
   function end(cause: Cause, { ending }: Problem): void {
@@ -154,6 +165,12 @@ function causeOf(error: DatabaseError): Cause {
   if (sqlstate === DISK_FULL) return 'disk-full'
   if (sqlstate === TOO_MANY_CONNECTIONS) return 'connection-limit'
   return isLoginRefused(error) ? 'login' : 'connection'
+}
+
+/** The code of a failed attempt to connect. Undefined for other errors, and for those that every restart causes. */
+function refusalOf({ statement, sqlstate, cause }: DatabaseError): string | undefined {
+  const code = statement === null ? (sqlstate ?? textProperty(cause, 'code')) : undefined
+  return RESTART_CODES.has(code) ? undefined : code
 }
 
 function secondsText(ms: number): string {

@@ -202,7 +202,7 @@ async function tryBatch(batch: Batch, work: BatchWork): Promise<number> {
       return batch.startOffset
     if (!hasStarted) throw beginError(error)
     if (isMissed) return offsetAfterMiss(batch, work, error)
-    if (!isMoved) throw batchError(error)
+    if (!isMoved) throw setup.transactions.isForeign ? batchError(error) : error
     if (!mayHaveCommitted(error, setup.transactions)) throw error
     const savedOffset = await lease.readSavedOffset()
     if (savedOffset === batch.startOffset) throw error

@@ -8,7 +8,7 @@ import {
   isWriteRefused,
   withRetries,
 } from '../../database/connections/with-retries.ts'
-import { USER_STATEMENT } from '../../database/drivers/errors/sqlstates.ts'
+import { TOO_MANY_CONNECTIONS, USER_STATEMENT } from '../../database/drivers/errors/sqlstates.ts'
 import type { ConnectionWait, Timeout } from '../timeout.ts'
 import { SAVEPOINT } from './nested-transactions.ts'
 import { watchTransaction } from './transaction-watch.ts'
@@ -84,7 +84,8 @@ export function createTransactionPool(executor: Executor): TransactionPool {
 
   function onBeginFailure(error: DatabaseError): void {
     outages.failed(BEGIN, error, origin)
-    reportOutage(error)
+    // To wait for the connection of another transaction is no outage.
+    if (error.sqlstate !== TOO_MANY_CONNECTIONS || !sharedSessions.isAnyBusy) reportOutage(error)
     // After a refused login, the client could not replace the connection that it closes.
     if (error.statement === null && error.retryable) executor.makeRoom('transaction')
   }
