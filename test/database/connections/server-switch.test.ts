@@ -129,8 +129,8 @@ describe.each([
 
       servers.switchAddress()
       await runSql(blue.url, REFUSE_WRITES)
-      const isListening = (url: string) => hasSession(url, "application_name = 'millrace listen'")
-      await advanceUntil(t, 2_000, async () => !(await isListening(blue.url)))
+      const listensToBlue = () => hasSession(blue.url, "application_name = 'millrace listen'")
+      await advanceUntil(t, 2_000, async () => !(await listensToBlue()))
       await advanceUntil(t, 20, () => runs === 1 && messages.length === 1)
       await producer.mill.notify('news')
       await reading
@@ -161,9 +161,9 @@ describe.each([
     for (const table of ['millrace.jobs', 'millrace.leases']) {
       const [row] = await runSql(
         blue.url,
-        `select quote_literal(json_agg(t)) as rows from ${table} t`,
+        `select quote_literal(array_agg(t)) as rows from ${table} t`,
       )
-      const rows = `json_populate_recordset(null::${table}, ${String(row?.['rows'])})`
+      const rows = `unnest(${String(row?.['rows'])}::${table}[])`
       await runSql(green.url, `insert into ${table} select * from ${rows}`)
     }
     servers.switchAddress()

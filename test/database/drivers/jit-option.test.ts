@@ -15,7 +15,9 @@ function requireJit(startup: Buffer): Buffer | undefined {
 }
 
 function refuseSettings(startup: Buffer): Buffer | undefined {
-  return startup.includes('statement_timeout') ? refusal('unsupported parameter') : undefined
+  return startup.includes('statement_timeout')
+    ? refusal('unsupported parameter')
+    : requireJit(startup)
 }
 
 describe.each([
@@ -36,8 +38,7 @@ describe.each([
   })
 
   test('behind a pooler, JIT is off only during our statements', async () => {
-    const refuse = (startup: Buffer) => requireJit(startup) ?? refuseSettings(startup)
-    await using proxy = await proxyTo(await databaseOfFile(), { refuse })
+    await using proxy = await proxyTo(await databaseOfFile(), { refuse: refuseSettings })
     await using engine = await createEngine(withJit(proxy.url))
     const session = await engine.connect(OPTIONS)
     expect(await session.query(query(JIT))).toEqual([{ jit: 'off' }])

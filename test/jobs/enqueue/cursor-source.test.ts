@@ -38,7 +38,11 @@ async function* cursor(tx: TransactionSql, [from, to] = [1, 300], onPage?: () =>
 
 async function inTransaction(url: string, work: (tx: TransactionSql) => Promise<void>) {
   const sql = postgres(url, { max: 1, prepare: false })
-  await sql.begin(work).finally(() => sql.end())
+  try {
+    await sql.begin(work)
+  } finally {
+    await sql.end()
+  }
 }
 
 async function jobsByPriority({ sql }: Setup) {
