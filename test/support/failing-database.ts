@@ -25,6 +25,8 @@ export interface FailingDatabase extends Pick<ManualSetup, 'mill' | 'clock'>, As
   sent(statement: string): number
   /** How often the client has tried to connect for a purpose. */
   logins(purpose: string): number
+  /** Drops the data of the connections with this name. */
+  freeze(name: string): void
   fail(state: DatabaseState): Promise<void>
   repair(): Promise<void>
   /** Moves the clock, and lets the client react to each second. */
@@ -74,6 +76,7 @@ export async function failingDatabase(): Promise<FailingDatabase> {
     url: url.href,
     mill: client.mill,
     clock: client.clock,
+    freeze: proxy.freeze,
     sent: statements.count,
     logins: (purpose) => startups.filter((each) => each.includes(`millrace ${purpose}`)).length,
     async fail(next) {

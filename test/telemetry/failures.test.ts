@@ -13,12 +13,12 @@ const visit = defineJob('visit', {
   retry: { failures: 2, backoff: { type: 'fixed', base: '20ms' } },
 })
 
-/** A logger that records its messages. */
+/** A logger that records its messages, except those at `info`. */
 function createRecordingLogger() {
   const lines: { readonly level: string; readonly message: string; readonly facts: object }[] = []
   const at = (level: string) => (facts: object, message: string) =>
     void lines.push({ level, message, facts })
-  return { lines, error: at('error'), warn: at('warn'), info: at('info'), debug: at('debug') }
+  return { lines, error: at('error'), warn: at('warn'), info() {}, debug: at('debug') }
 }
 
 test('each failure is logged with its job, the next step and where it was thrown, and a dead job as an error', async () => {

@@ -259,7 +259,7 @@ test('a new cause is logged during an outage', async () => {
   expect(db.warnings).toMatchObject([
     { cause: 'connection' },
     { cause: 'login', error: expect.stringContaining('28000') },
-    { cause: 'login', error: expect.stringContaining('28P01') },
+    { cause: 'login', error: expect.stringContaining('requires a password') },
   ])
 })
 
@@ -284,3 +284,40 @@ test("a consumer retries when its library's transaction cannot write", async () 
   await pool.end()
   expect((await t.sql.query('select from seen')).rowCount).toBe(1)
 })
+
+test(
+  'an at-most-once job survives a claim that took longer than its lease',
+  { tags: ['slow'] },
+  async () => {
+    await using db = await failingDatabase()
+    const { mill, sql } = db.admin
+    // The claim waits for a lock of the test.
+    await sql.query(`
+    create function hold() returns trigger language plpgsql as $$ begin
+      perform pg_advisory_xact_lock(1); return new;
+    end $$;
+    create trigger hold before insert on leases for each row execute function hold();
+    select pg_advisory_lock(1)`)
+    const { id } = await mill.enqueue(pay)
+    await db.mill
+      .worker()
+      .handle(pay, () => {})
+      .start()
+    await until(
+      async () =>
+        (
+          await sql.query(
+            'select from pg_locks where not granted and pg_backend_pid() = any (pg_blocking_pids(pid))',
+          )
+        ).rowCount,
+    )
+    // The worker returns the job once it has given up on this connection.
+    db.freeze('millrace settle')
+    db.clock.advance(10_000)
+    await sql.query('select pg_advisory_unlock(1)')
+    await until(() => db.logins('settle') > 0)
+    await db.pass(8)
+    await passUntil(db, async () => ['completed', 'dead'].includes(String(await stateOf(db, id))))
+    expect(await stateOf(db, id)).toBe('completed')
+  },
+)

@@ -6,6 +6,7 @@ import { DatabaseError } from '../../errors.ts'
 import { DISK_FULL, READ_ONLY, TOO_MANY_CONNECTIONS } from '../drivers/errors/sqlstates.ts'
 import { isLoginRefused, isUnavailable, isWriteRefused } from './with-retries.ts'
 import { textProperty } from '../drivers/property.ts'
+import { hasDatabaseStopped } from '../drivers/errors/stopped-database.ts'
 
 /**
  * Logs the outages of one database: a warning for each cause, rare reminders, and a warning at the end.
@@ -58,6 +59,8 @@ const reporters = new WeakMap<object, () => boolean>()
 /** Logs the outage that caused an error, unless that is known. False: there is none, so the caller must warn. */
 export function reportOutage(error: unknown): boolean {
   if (!(error instanceof Error)) return false
+  // The embedded engine has logged that.
+  if (error instanceof DatabaseError && hasDatabaseStopped(error)) return true
   return (reporters.get(error) ?? reporters.get(Object(error.cause)))?.() ?? false
 }
 

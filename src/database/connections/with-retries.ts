@@ -8,6 +8,7 @@ import {
   READ_ONLY,
 } from '../drivers/errors/sqlstates.ts'
 import { isFullQueue } from '../notifier/notification-queue.ts'
+import { hasDatabaseStopped } from '../drivers/errors/stopped-database.ts'
 
 /**
  * Retries work after temporary failures: a lost connection, a restart, a deadlock. The work must be
@@ -50,7 +51,7 @@ export function forever(): number {
  * as while a password is rotated. A single call reports it at once instead.
  */
 export function isOutage(error: unknown): boolean {
-  if (!(error instanceof DatabaseError)) return false
+  if (!(error instanceof DatabaseError) || hasDatabaseStopped(error)) return false
   if (error.retryable) return true
   // Without a cause the client itself rejected the call: it is closed, or its only connection is in
   // use.
@@ -103,12 +104,16 @@ export function isRetryableWhileLeased(error: DatabaseError): boolean {
 
 /** For polls that wait for a job. An error without an SQLSTATE comes from the client or its connection. */
 export function isOutageOrClientError(error: unknown): boolean {
-  return error instanceof DatabaseError && (isOutage(error) || error.sqlstate === null)
+  return error instanceof DatabaseError && (isOutage(error) || isClientError(error))
 }
 
 /** For lock waiters. Unlike `isOutageOrClientError`, it excludes a refused login. */
 export function isRetryableOrClientError(error: unknown): boolean {
-  return error instanceof DatabaseError && (error.retryable || error.sqlstate === null)
+  return error instanceof DatabaseError && (error.retryable || isClientError(error))
+}
+
+function isClientError(error: DatabaseError): boolean {
+  return error.sqlstate === null && !hasDatabaseStopped(error)
 }
 
 /** A full notification queue stays full until an operator ends the session that blocks it. */

@@ -29,6 +29,8 @@ export interface TrackedRuns {
   /** Call it once for each run that was added. */
   remove(run: TrackedRun): void
   has(id: string, run: number): boolean
+  /** Until `returned` resolves, `has` is true for this unstarted run, so that recovery does not take it for an interrupted one. */
+  whileReturned(run: Pick<TrackedRun, 'id' | 'run'>, returned: Promise<void>): Promise<void>
   /** The run is over, but its lease is still there. When it is recovered, that counts as a failure. */
   leave(run: TrackedRun): void
   wasLeft(id: string, run: number): boolean
@@ -55,6 +57,7 @@ export function createTrackedRuns(): TrackedRuns {
   const others = new Set<TrackedRun>()
   // Never many: each is a handler that hangs in a transaction.
   const left = new Map<string, number>()
+  const returning = new Map<string, number>()
   let shortestLease = Number.POSITIVE_INFINITY
 
   function get(id: string, run: number): TrackedRun | undefined {
@@ -95,7 +98,11 @@ export function createTrackedRuns(): TrackedRuns {
     remove(run) {
       if (others.size === 0 || !others.delete(run)) latest.delete(run.id)
     },
-    has: (id, run) => get(id, run) !== undefined,
+    has: (id, run) => get(id, run) !== undefined || returning.get(id) === run,
+    whileReturned({ id, run }, returned) {
+      returning.set(id, run)
+      return returned.finally(() => returning.delete(id))
+    },
     leave: ({ id, run }) => void left.set(id, run),
     wasLeft: (id, run) => left.get(id) === run,
     get,

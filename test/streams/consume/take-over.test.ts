@@ -13,6 +13,7 @@ import { notices } from '../../support/notices.ts'
 import { proxyTo } from '../../support/proxy.ts'
 import { numbered, orders, savedOffset, takeUntil } from '../../support/streams.ts'
 import { until } from '../../support/until.ts'
+import { watchStatements } from '../../support/statements.ts'
 
 test('a second subscriber with the same name waits as a standby, and takes over at once when the first closes', async () => {
   await using bench = await setup()
@@ -68,9 +69,11 @@ test(
     await mine.next()
     const { rows } = await sql.query('select lease_ends_at from consumers')
     using logged = notices(bench.schema)
+    using statements = watchStatements(bench.schema)
     proxy.killSilently()
     clock.advance(10_000)
-    await until(() => logged.facts.some(({ error }) => String(error).includes('keep_consumer')))
+    await until(() => logged.facts.some((facts) => 'error' in facts))
+    await statements.quiet()
     const later = 'select from consumers where lease_ends_at > $1'
     // Slowly, because the next attempt comes one second of this clock after the last one failed.
     await until(

@@ -100,7 +100,7 @@ test('a deadlock, a serialization failure or a full disk counts no failure of th
     begin
       case nextval('tries')
         when 1 then raise exception 'deadlock' using errcode = '40P01';
-        when 2 then raise exception 'disk' using errcode = '53100';
+        when 2 then raise exception 'memory' using errcode = '53200';
         else return new;
       end case;
     end $$`)
@@ -123,12 +123,12 @@ test(
     const { mill, sql, schema } = bench
     using log = notices(schema)
     await sql.query(`
-    create function full_disk() returns trigger language plpgsql as $$
+    create function out_of_memory() returns trigger language plpgsql as $$
     begin
-      raise exception 'disk' using errcode = '53100';
+      raise exception 'memory' using errcode = '53200';
     end $$`)
     await sql.query(
-      'create trigger full_disk before insert on finished for each row execute function full_disk()',
+      'create trigger out_of_memory before insert on finished for each row execute function out_of_memory()',
     )
     let calls = 0
     const worker = mill.worker().handle(visit, (name) => {
@@ -140,7 +140,7 @@ test(
     await until(() =>
       log.messages.some((message) => message.startsWith('a run could not be settled')),
     )
-    await sql.query('drop trigger full_disk on finished')
+    await sql.query('drop trigger out_of_memory on finished')
     await until(async () => (await countRows(sql, schema)).finished === 1)
     expect(calls).toBe(2)
     // Its own worker put it back: a lease in its name that it does not run.

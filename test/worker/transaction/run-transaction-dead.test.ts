@@ -56,7 +56,7 @@ test('a run whose transaction is on a dead connection does not keep its job', as
   await assertRunsRecordedOnce(sql, schema)
 })
 
-test('a run whose transaction never began because of a dead connection does not keep its job', async () => {
+test('a transaction that never began because of a dead connection begins on a new one', async () => {
   await using proxy = await proxyTo(await databaseOfFile())
   await using bench = await setup({ database: proxy.url })
   const { mill } = bench
@@ -76,7 +76,7 @@ test('a run whose transaction never began because of a dead connection does not 
   await mill.jobs.wait(warm.id)
   const { id } = await mill.enqueue(shortLease, 'x')
   await until(async () => (await mill.jobs.get(id))?.state === 'completed')
-  expect(await done.runs()).toEqual([1, 2])
+  expect(await done.runs()).toEqual([1, 1])
   await worker.stop()
 })
 

@@ -3,6 +3,7 @@ import { shareWithAllCopies } from '../../../core/copies.ts'
 import { clientError } from '../../../errors.ts'
 import { callMethod, hasMethod, property } from '../property.ts'
 import { nodeFsOf } from './disk-sync.ts'
+import { markStopped } from '../errors/stopped-database.ts'
 
 // PostgreSQL aborts if it cannot write or sync its log. PGlite swallows that exception and calls it again
 // forever, which blocks the process. Its memory is inconsistent by then, so it must never run again.
@@ -40,8 +41,8 @@ function installGuard(database: object): AbortSignal {
       `the embedded database has stopped (${String(property(cause, 'message'))}). ` +
       'Check the disk and its free space, then close the client and open() a new one.'
     stopTimer(database)
-    controller.abort(clientError(message, { cause }))
-    return clientError(message, { cause, outcomeUnknown: true, unsent: false })
+    controller.abort(markStopped(clientError(message, { cause })))
+    return markStopped(clientError(message, { cause, outcomeUnknown: true, unsent: false }))
   }
 
   // The exception of an abort does not say why.

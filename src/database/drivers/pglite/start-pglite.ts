@@ -137,6 +137,9 @@ function startParameters({ PGlite }: PgliteLibrary, { directory, disk }: Storage
   const isCustomized = own.some((value) => value !== INITDB_SHARED_BUFFERS)
   return [
     ...PGlite.defaultStartParams,
+    // After a failed recovery, this timer would keep the process alive.
+    '-c',
+    'log_startup_progress_interval=0',
     ...(disk === undefined ? [] : SYNC_PARAMETERS),
     ...(isCustomized ? [] : ['-c', `shared_buffers=${SHARED_BUFFERS}`]),
   ]

@@ -3,7 +3,7 @@ import { existsSync, mkdtempSync, realpathSync, rmSync, statSync } from 'node:fs
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { PGlite } from '@electric-sql/pglite'
-import { defineJob, open } from 'millrace'
+import { defineJob, defineStream, open, typed } from 'millrace'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { startPglite } from '../../../../src/database/drivers/pglite/start-pglite.ts'
 import { memoryFolder } from '../../../support/memory-folder.ts'
@@ -78,6 +78,16 @@ for (const [call, code, options] of [
       )
       await createWorker().start()
       await until(() => signals.length === 3)
+      await mill.lock('report', { ttl: '1h' })
+      const waits = [
+        mill.jobs.wait(jobs[0]?.id ?? ''),
+        mill.lock('report', { ttl: '1h' }),
+        mill.consume(
+          defineStream('orders', { data: typed() }),
+          { as: 'a', lease: '3s' },
+          async () => {},
+        ),
+      ].map((wait) => wait.catch(String))
 
       fail(call, code, isWal)
       const final = {
@@ -88,7 +98,7 @@ for (const [call, code, options] of [
       await expect(mill.enqueue(mail)).rejects.toMatchObject(final)
       const calls = recordCalls()
       await expect(mill.jobs.count()).rejects.toMatchObject({ ...final, outcomeUnknown: false })
-      for (const run of runs) expect(await run).toContain(STOPPED)
+      for (const run of [...runs, ...waits]) expect(await run).toContain(STOPPED)
       await until(() => signals.every(({ aborted }) => aborted))
       await mill.close()
       expect(calls.filter((each) => each !== 'unlink')).toEqual([])
