@@ -42,16 +42,17 @@ export function createDiskSync(directory: string): DiskSync {
     if (!isFolder) refusal ??= String(error)
   }
 
+  const syncEntry = ({ path, isFolder }: Omit<Entry, 'stamp'>): Promise<void> =>
+    syncPath(path, isFolder).catch((error: unknown) => ignoreUnsupported(error, isFolder))
+
   async function syncDirectory(): Promise<void> {
     const stampsPath = join(directory, STAMPS_FILE)
     const synced = new Set((await readFile(stampsPath, 'utf8').catch(() => '')).split('\n'))
     const names = readdirSync(directory).filter((name) => POSTGRES_NAME.test(name))
     const entries = names.flatMap((name) => listEntries(join(directory, name)))
     const changed = entries.filter(({ stamp }) => !synced.has(stamp))
-    const sync = ({ path, isFolder }: Omit<Entry, 'stamp'>): Promise<void> =>
-      syncPath(path, isFolder).catch((error: unknown) => ignoreUnsupported(error, isFolder))
-    while (changed.length > 0) await Promise.all(changed.splice(0, CONCURRENCY).map(sync))
-    await sync({ path: directory, isFolder: true })
+    while (changed.length > 0) await Promise.all(changed.splice(0, CONCURRENCY).map(syncEntry))
+    await syncEntry({ path: directory, isFolder: true })
     // The parents may be new too. One that is read-only or forbidden was not created for this directory.
     for (let path = await realpath(directory); path !== dirname(path); path = dirname(path))
       await syncPath(dirname(path), true).catch(() => {})
@@ -130,7 +131,11 @@ function listEntries(path: string): Entry[] {
 async function syncPath(path: string, isFolder: boolean): Promise<void> {
   // Windows syncs only files that are open for writing.
   const file = await open(path, process.platform === 'win32' && !isFolder ? 'r+' : 'r')
-  await file.sync().finally(() => file.close())
+  try {
+    await file.sync()
+  } finally {
+    await file.close()
+  }
 }
 
 function syncFolder(path: string): void {

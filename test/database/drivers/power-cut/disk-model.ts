@@ -28,11 +28,6 @@ const PAGE_BYTES = 4_096
 export function createDiskModel(root: string, random: Random): DiskModel {
   const inodes = new Map<string, Inode>()
 
-  function keyOf(path: string): string {
-    const stats = statSync(path)
-    return `${stats.ino}${stats.isDirectory() ? '/' : ''}`
-  }
-
   function inodeOf(path: string): Inode {
     const key = keyOf(path)
     const inode = inodes.get(key) ?? { content: key.endsWith('/') ? new Map() : Buffer.alloc(0) }
@@ -83,6 +78,11 @@ export function createDiskModel(root: string, random: Random): DiskModel {
       return image
     },
   }
+}
+
+function keyOf(path: string): string {
+  const stats = statSync(path)
+  return `${stats.ino}${stats.isDirectory() ? '/' : ''}`
 }
 
 function syncedOnly({ content }: Inode): Buffer | Image {

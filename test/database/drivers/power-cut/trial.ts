@@ -68,6 +68,8 @@ export function createTrial(seed: number): Trial {
     }
   }
 
+  const walFiles = () => readdirSync(join(directory, 'pg_wal')).toSorted()
+
   async function enqueue(mill: Mill): Promise<void> {
     acknowledged.push((await mill.enqueue(mail)).id)
   }
@@ -79,7 +81,6 @@ export function createTrial(seed: number): Trial {
       return open(directory, { schema, logger: false })
     },
     async maintain(mill) {
-      const walFiles = () => readdirSync(join(directory, 'pg_wal')).toSorted()
       const [oldest] = walFiles()
       await mill.enqueue(switchWal)
       await mill
