@@ -27,6 +27,12 @@ groups:
         labels: { severity: page }
         annotations:
           summary: '{{ with $labels.member }}{{ . }}: {{ end }}A job of {{ $labels.kind }} in {{ $labels.queue }} has waited for {{ $value | humanizeDuration }}'
+      - alert: MillraceBlockedTooLong
+        expr: millrace_findings{rule="blocked-too-long"}
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: '{{ with $labels.member }}{{ . }}: {{ end }}Work in {{ $labels.queue }} has waited for another job for longer than its target'
       - alert: MillraceAlwaysRateLimited
         expr: millrace_findings{rule="always-rate-limited"}
         for: 15m
@@ -80,6 +86,12 @@ groups:
         labels: { severity: page }
         annotations:
           summary: '{{ with $labels.member }}{{ . }}: {{ end }}Many runs of {{ $labels.kind }} fail'
+      - alert: MillraceKeepsFailing
+        expr: millrace_findings{rule="keeps-failing"}
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: '{{ with $labels.member }}{{ . }}: {{ end }}A job of {{ $labels.kind }} keeps failing'
       - alert: MillracePatchMissing
         expr: millrace_findings{rule="patch-missing"}
         for: 5m
@@ -142,6 +154,12 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: '{{ with $labels.member }}{{ . }}: {{ end }}A consumer of {{ $labels.stream }} is far behind'
+      - alert: MillraceConsumerStuck
+        expr: millrace_findings{rule="consumer-stuck"}
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: '{{ with $labels.member }}{{ . }}: {{ end }}A consumer of {{ $labels.stream }} runs, but does not advance'
       - alert: MillracePauseForgotten
         expr: millrace_findings{rule="pause-forgotten"}
         labels: { severity: ticket }

@@ -11,7 +11,10 @@ import { readTargets } from './targets.ts'
 
 /** Options for the methods of `mill.health`. */
 export interface HealthOptions {
-  /** How long a due job may wait before it is reported, per queue name. Default: 5 minutes. */
+  /**
+   * How long a due job may wait before it is reported, per queue name. Default: 5 minutes. A target
+   * that you set also covers work that waits for another job, such as the later messages of a key.
+   */
   targets?: Readonly<Record<string, Duration>> | undefined
 }
 
@@ -65,7 +68,7 @@ export function createHealth({ executor, runner }: HealthParts): Health {
     async attention(options = {}) {
       checkOptions('attention()', options, ['targets'])
       const targetOf = readTargets(options.targets)
-      return attention(await readFacts(runner(), executor), targetOf)
+      return attention(await readFacts(runner(), executor, targetOf), targetOf)
     },
     async diagnose(options = {}) {
       checkOptions('diagnose()', options, ['targets'])

@@ -8,6 +8,8 @@ export const DEFAULT_TARGET_MS = 300_000
 /** How long a due job of a queue may wait, in milliseconds. Undefined: the caller has set no target for it. */
 export type TargetOf = (queue: string) => number | undefined
 
+export const NO_TARGETS: TargetOf = () => undefined
+
 export function readTargets(targets: Readonly<Record<string, Duration>> = {}): TargetOf {
   if (typeof targets !== 'object' || targets === null) {
     throw new InvalidOptionError(
@@ -22,6 +24,7 @@ export function readTargets(targets: Readonly<Record<string, Duration>> = {}): T
       checkDuration(`targets.${queue}`, target),
     ]),
   )
+  if (known.size === 0) return NO_TARGETS
   // Names and patterns apply as in the limits of a worker.
   const byPattern = queueCapsOf(known)
   return (queue) => known.get(queue) ?? byPattern.get(queue)

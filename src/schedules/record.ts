@@ -53,7 +53,11 @@ export function recordOf(row: ScheduleRow): ScheduleRecord {
   }
 }
 
-export function timingOf({ cron, timezone, every_ms: everyMs }: ScheduleRow): Timing {
+export function timingOf({
+  cron,
+  timezone,
+  every_ms: everyMs,
+}: Pick<ScheduleRow, 'cron' | 'timezone' | 'every_ms'>): Timing {
   return cron === null
     ? { type: 'every', everyMs: everyMs ?? 1 }
     : { type: 'cron', cron, timezone: timezone ?? UTC }

@@ -46,6 +46,8 @@ function facts(
     unhandledSchedules: [],
     laggingConsumers: [],
     missingPatches: [],
+    failingJobs: [],
+    blocked: [],
     outlivedLocks: [],
     commitDelays: [],
     isCoordinatorDown: false,

@@ -1,12 +1,23 @@
 // @module-tag slow
 import { expect, test } from 'vitest'
-import { defineHandlers, defineJob, GiveUp, RateLimited, typed } from 'millrace'
+import {
+  defineHandlers,
+  defineJob,
+  defineOutbox,
+  defineStream,
+  GiveUp,
+  RateLimited,
+  RetryIn,
+  typed,
+} from 'millrace'
 import type { HookInput } from 'millrace'
 import { metrics } from 'millrace/metrics'
 import { manualSetup } from '../support/mill.ts'
 import type { ManualSetup } from '../support/mill.ts'
 import { until } from '../support/until.ts'
 import { expectAlerts } from './alerts.ts'
+import { reportWorker } from './incidents.ts'
+import { openScene } from './scene.ts'
 
 // A shop on two real workers and a manual clock. SHOP_HOURS=168 runs the whole week. The first hours have each event once.
 const HOURS = Number(process.env['SHOP_HOURS'] ?? 5)
@@ -158,3 +169,62 @@ test(
     expectAlerts(scrapes, [], '.*')
   },
 )
+
+test('intended waits have no finding and no alert in a week', async () => {
+  await using t = await openScene()
+  const { mill } = t
+  const key = { key: () => 'acme' }
+  const trial = defineJob('trial', {
+    queue: 'trials',
+    group: key.key,
+    limits: { perGroup: { concurrency: 1, counts: 'jobs' } },
+  })
+  const review = defineJob('review', {
+    signals: { approved: typed<true>(), other: typed<true>() },
+    dedup: { ...key, scope: 'live', rerun: true },
+  })
+  const poller = defineJob('poller')
+  const rare = defineJob('rare', { queue: 'rare', limits: { rate: { limit: 1, per: '1d' } } })
+  const lone = defineJob('lone', {
+    retry: { failures: 100, backoff: { type: 'fixed', base: '8h' } },
+  })
+  const index = defineJob('index', { dedup: { ...key, debounce: '1d' } })
+  const hooks = defineOutbox('hooks', { message: typed<number>(), ...key })
+  const tried = new Set<number>()
+  const waits = defineHandlers()
+    .handle(trial, (_input, run) => run.sleep('trial', '30d'))
+    .handle(review, (_input, run) => run.waitFor('approved'))
+    .handle(poller, (_input, run) => run.pause({ for: '8h' }))
+    .handle(rare, () => undefined)
+    .handle(lone, () => Promise.reject(new Error('status 500')))
+    .handle(index, () => undefined)
+    .deliver(hooks, (n) => {
+      if (tried.has(n)) return
+      tried.add(n)
+      throw new RetryIn('2d')
+    })
+  for (const kind of [trial, rare]) {
+    await reportWorker(t.sql, kind)
+    await mill.enqueueMany(kind, noInputs(20))
+  }
+  for (const n of numbers(9)) await mill.send(hooks, n)
+  await mill.enqueue(lone)
+  const { id } = await mill.enqueue(review)
+  await mill.schedule('poller', { every: '6h', kind: poller, overlap: 'skip' })
+  await mill.schedule('paused', { every: '1h', kind: report })
+  await mill.schedules.pause('paused')
+  await mill.publish(defineStream('unread', { data: typed<number>() }), 1)
+  await mill.tryLock('held', { ttl: '20d' })
+  await mill.drain(waits)
+  await mill.enqueue(review)
+  await mill.signal(review, id, 'other', true)
+
+  const scrapes: string[] = []
+  for (const halfDay of numbers(14)) {
+    await mill.enqueue(index)
+    await mill.drain(waits, { for: '12h' })
+    expect(await mill.health.attention(), `day ${halfDay / 2}`).toEqual([])
+    scrapes.push(await metrics(mill).text())
+  }
+  expectAlerts(scrapes, [], '.*')
+})

@@ -147,7 +147,7 @@ async function workOff({ mill }: Scene): Promise<void> {
 // The other rules are tested with their features.
 type LocalRule = Exclude<
   Rule,
-  'commit-pending' | 'coordinator-down' | 'patch-missing' | 'consumer-stuck'
+  'commit-pending' | 'coordinator-down' | 'patch-missing' | 'consumer-stuck' | 'blocked-too-long'
 >
 /** An incident for each rule. Those that need a cluster are in test/citus. */
 export const INCIDENTS: Readonly<Record<LocalRule, Incident>> = {
@@ -275,6 +275,18 @@ export const INCIDENTS: Readonly<Record<LocalRule, Incident>> = {
     shows: 'the partner is down',
     alert: 'RunsFail',
     page: 'failures',
+  },
+  'keeps-failing': {
+    minutes: 330,
+    async cause({ mill }) {
+      await mill.schedule(SCHEDULE, { every: '1h', kind: task, overlap: 'skip' })
+      const fails = defineHandlers().handle(task, () => Promise.reject(new Error('status 500')))
+      await mill.drain(fails, { for: '330m' })
+    },
+    cure: recover,
+    shows: 'status 500',
+    alert: 'KeepsFailing',
+    page: 'jobs',
   },
   'schedule-failed': {
     minutes: 30 * 60,

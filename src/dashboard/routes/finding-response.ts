@@ -68,6 +68,8 @@ function pagesOf(finding: Finding): readonly [page: LinkResponse, related?: Link
     'workflow-stuck': [jobs({ state: 'suspended' }), job],
     'lock-outlives-run': [{ name: 'locks', of: null }, job],
     'patch-missing': [job],
+    'keeps-failing': [job, failures('1d')],
+    'blocked-too-long': [job, page('queues')],
     'runs-fail': [failures('1h')],
     'schedule-failed': [page('schedules'), job],
     'jobs-died': [failures('1d'), jobs({ state: 'dead', ended })],

@@ -32,6 +32,9 @@ import type { FailedScheduleRow, ResettingScheduleRow, LostRunsRow } from './fai
 import { readRunFacts } from './hung-runs.ts'
 import type { RunFacts } from './hung-runs.ts'
 import { stalledMsOf } from './slots.ts'
+import { readStalls } from './stalls.ts'
+import type { StallFacts } from './stalls.ts'
+import type { TargetOf } from '../targets.ts'
 import { createCommand } from '../command.ts'
 import type { Command } from '../command.ts'
 import { LIMITS } from '../doctor/check.ts'
@@ -44,7 +47,7 @@ import type { StoppedRow } from '../../queues/status-statements.ts'
 import type { CommitDelay } from '../../database/citus/barrier.ts'
 
 /** Everything that the rules evaluate. Times are in milliseconds since the Unix epoch. */
-export interface Facts extends RunFacts {
+export interface Facts extends RunFacts, StallFacts {
   readonly now: number
   readonly command: Command
   readonly due: readonly DueRow[]
@@ -127,6 +130,7 @@ export function areMany(due: readonly DueRow[]): boolean {
 export async function readFacts(
   runner: Runner,
   { clock, namespace, barrier, distribution, origin }: Executor,
+  targetOf: TargetOf,
 ): Promise<Facts> {
   const now = clock.now()
   const ago = (ms: number): string => instantText(now - ms)
@@ -153,6 +157,7 @@ export async function readFacts(
     command: createCommand(namespace),
     ...ofQueues,
     ...ofFailures,
+    ...(await readStalls(runner, now, targetOf)),
     stuckWaits: stuck,
     outlivedLocks: locks,
     commitDelays: await barrier.delays(runner),

@@ -232,7 +232,7 @@ async function checkAttention(
   { runner, executor }: CheckContext,
   targetOf: RunDiagnosisOptions['targetOf'],
 ): Promise<CheckResult & { readonly facts: Facts }> {
-  const facts = await readFacts(runner, executor)
+  const facts = await readFacts(runner, executor, targetOf)
   const findings = attention(facts, targetOf)
   const isHealthy = findings.length === 0
   const passed = isHealthy ? ['no queue, kind, schedule or consumer needs attention'] : []
