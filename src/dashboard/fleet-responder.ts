@@ -33,7 +33,7 @@ export function createFleetResponder<Context>(
 ): Responder<Context> {
   const { clock, origin } = fleetContextOf(fleet)
   const listMembers = createMemberList(fleet, settings)
-  const scrape = createFleetScrape(fleet)
+  const scrape = createFleetScrape(fleet, { targets: settings.targets })
   // A member that is removed or reopened loses its caches with its client.
   const routeContexts = new WeakMap<Mill, RouteContext>()
 

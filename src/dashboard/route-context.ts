@@ -1,6 +1,6 @@
 import { contextOf } from '../core/contracts/client-context.ts'
 import type { Mill } from '../index.ts'
-import { metrics } from '../metrics/index.ts'
+import { createExporter, createScrape } from '../metrics/metrics.ts'
 import { createResponseCache } from './response-cache.ts'
 import type { RouteContext } from './route.ts'
 import { createRedaction } from './secrets/redaction.ts'
@@ -17,6 +17,6 @@ export function createRouteContext(mill: Mill, settings: RouteContext['settings'
     cache: createResponseCache(clientContext.clock),
     statsCache: createStatsCache(mill, clientContext.clock, settings),
     redaction: createRedaction(settings.redact),
-    metrics: metrics(mill),
+    metrics: createExporter(createScrape(mill, { targets: settings.targets })),
   }
 }

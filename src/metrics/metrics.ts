@@ -1,6 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { contextOf } from '../core/contracts/client-context.ts'
 import { checkOptions } from '../core/options.ts'
+import { checkDuration } from '../core/time/duration.ts'
 import { InvalidOptionError } from '../errors.ts'
 import type { Fleet, Mill } from '../index.ts'
 import { createFleetScrape, MAX_SCRAPE_WAIT_MS } from './fleet-scrape.ts'
@@ -70,11 +71,15 @@ export function metrics(mill: Mill): Metrics
 export function metrics(mill: Mill | Fleet, ...rest: unknown[]): Metrics {
   // As in `mills.map(metrics)`, which passes an index or key, and the collection.
   const [options = {}] = typeof rest[0] === 'number' || rest.length > 1 ? [] : rest
-  const { schedulesBy = 'name' } = checkOptions('metrics()', options, ['schedulesBy'])
+  const { schedulesBy = 'name', targets = {} } = checkOptions('metrics()', options, [
+    'schedulesBy',
+    'targets',
+  ])
   if (schedulesBy !== 'name' && schedulesBy !== 'kind')
     throw new InvalidOptionError('schedulesBy', schedulesBy, "expected 'name' or 'kind'.")
-  if (!isOpenedFleet(mill)) return createExporter(createScrape(mill, { schedulesBy }))
-  const scrape = createFleetScrape(mill, { schedulesBy })
+  const checked: MetricsOptions = { schedulesBy, targets: checkTargets(targets) }
+  if (!isOpenedFleet(mill)) return createExporter(createScrape(mill, checked))
+  const scrape = createFleetScrape(mill, checked)
   return {
     ...createExporter(() => scrape(memberNames(mill), MAX_SCRAPE_WAIT_MS)),
     // A program that calls this once needs all members, however many there are.
@@ -82,7 +87,18 @@ export function metrics(mill: Mill | Fleet, ...rest: unknown[]): Metrics {
   }
 }
 
-function createScrape(mill: Mill, options: MetricsOptions): () => Promise<string> {
+/** Checked here, because a failed scrape would blame the database. */
+function checkTargets(targets: unknown): MetricsOptions['targets'] {
+  if (typeof targets !== 'object' || targets === null || Symbol.iterator in targets) {
+    const rule = "expected a duration for each queue: { mail: '1m' }."
+    throw new InvalidOptionError('targets', targets, rule)
+  }
+  return Object.fromEntries(
+    Object.entries(targets).map(([queue, ms]) => [queue, checkDuration(`targets.${queue}`, ms)]),
+  )
+}
+
+export function createScrape(mill: Mill, options: MetricsOptions): () => Promise<string> {
   const { clock } = contextOf(mill, 'metrics(await open(database))')
   let last: Promise<string> | undefined
   let readAt = 0

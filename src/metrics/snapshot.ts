@@ -1,5 +1,6 @@
 import { defineStream, typed } from '../index.ts'
 import type {
+  Duration,
   Finding,
   HaltedKey,
   JobTotals,
@@ -17,6 +18,8 @@ import type { WorkerCounter } from './worker-counts.ts'
 export interface MetricsOptions {
   /** Whether schedules have a series per name, or per kind, for thousands of them. Default: `'name'`. */
   schedulesBy?: 'name' | 'kind' | undefined
+  /** How long jobs may wait before there is a finding, by queue name or pattern, as in `health.attention`. */
+  targets?: Readonly<Record<string, Duration>> | undefined
 }
 
 /** The data behind the metrics. Each statement is bounded, even with millions of jobs. */
@@ -56,7 +59,7 @@ export async function readSnapshot(mill: Mill, options: MetricsOptions): Promise
   const queues = await mill.queues.list()
   const schedules = await (options.schedulesBy === 'kind' ? readByKind(mill) : readByName(mill))
   const halted = await mill.outboxes.halted()
-  const findings = await mill.health.attention()
+  const findings = await mill.health.attention({ targets: options.targets })
   const consumers: Snapshot['consumers'][number][] = []
   for (const { stream } of await mill.streams.list()) {
     for (const { as, lag } of await mill.streams.consumers(defineStream(stream, ANY))) {

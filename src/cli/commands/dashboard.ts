@@ -8,6 +8,8 @@ import { clientOptions, requireExistingDatabase } from '../input/config.ts'
 import { runCommand } from '../run-command.ts'
 import { portOption, hostOption } from '../input/values.ts'
 import { warnIfIgnored } from '../input/option-warnings.ts'
+import { createTargetOption } from '../input/targets.ts'
+import type { TargetFlags } from '../input/targets.ts'
 
 export function addDashboardCommand(program: Command): void {
   program
@@ -28,6 +30,7 @@ export function addDashboardCommand(program: Command): void {
     .option('--show-output', 'show what jobs emit on their pages')
     .option('--title <text>', 'shown in the header (default: the name of the database)')
     .option('--demo', 'show a simulated shop; no database is needed')
+    .addOption(createTargetOption())
     .action((flags: DashboardFlags, command: Command) =>
       runCommand(
         command,
@@ -74,6 +77,7 @@ async function prepareServer(
   const { serveDashboard, serveSettings } = await import('../dashboard/serve.ts')
   const settings = serveSettings({
     ...flags,
+    targets: flags.target,
     host: hostOption(flags.host),
     port: flags.port === undefined ? undefined : portOption(flags.port),
     password: process.env['MILLRACE_DASHBOARD_PASSWORD'],
@@ -83,7 +87,7 @@ async function prepareServer(
 
 const SHOP = { database: 'demo', schema: undefined, allowDelete: true, showOutput: true } as const
 
-interface DashboardFlags {
+interface DashboardFlags extends TargetFlags {
   readonly port?: string
   readonly host: string
   readonly readOnly?: boolean

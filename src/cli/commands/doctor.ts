@@ -4,6 +4,8 @@ import { requireExistingDatabase } from '../input/config.ts'
 import { EXIT_OK, EXIT_NEGATIVE } from '../exit-code.ts'
 import { diagnosisText, hasErrors } from '../output/findings-text.ts'
 import { runCommand } from '../run-command.ts'
+import { createTargetOption } from '../input/targets.ts'
+import type { TargetFlags } from '../input/targets.ts'
 
 export function addDoctorCommand(program: Command): void {
   program
@@ -11,7 +13,8 @@ export function addDoctorCommand(program: Command): void {
     .description(
       'diagnose problems with the server and the jobs; exits with 1 if there is an error',
     )
-    .action((_options: object, command: Command) =>
+    .addOption(createTargetOption())
+    .action(({ target: targets }: TargetFlags, command: Command) =>
       runCommand(
         command,
         async ({ config, output }) => {
@@ -20,11 +23,12 @@ export function addDoctorCommand(program: Command): void {
             schema,
             prefix,
             listenUrl,
+            targets,
           })
           output.document(found, () => diagnosisText(found))
           return hasErrors(found) ? EXIT_NEGATIVE : EXIT_OK
         },
-        ({ diagnoseFleet }, invocation) => diagnoseFleet(invocation),
+        ({ diagnoseFleet }, invocation) => diagnoseFleet(invocation, targets),
       ),
     )
 }

@@ -10,6 +10,8 @@ import { runReadOnly } from '../run-command.ts'
 import { portOption, hostOption } from '../input/values.ts'
 import { warnIfIgnored } from '../input/option-warnings.ts'
 import { printable } from '../output/output.ts'
+import { createTargetOption } from '../input/targets.ts'
+import type { TargetFlags } from '../input/targets.ts'
 
 export function addMetricsCommand(program: Command): void {
   program
@@ -23,13 +25,14 @@ export function addMetricsCommand(program: Command): void {
         'kind',
       ]),
     )
+    .addOption(createTargetOption())
     .action((flags: MetricsFlags, command: Command) => {
       if (flags.port === undefined) warnIfIgnored(command, 'host', 'without --port')
       const host = flags.port === undefined ? flags.host : hostOption(flags.host)
       const port = flags.port === undefined ? undefined : portOption(flags.port)
       const run = async (source: Mill | Fleet, { output }: { output: Output }): Promise<void> => {
         const { metrics } = await import('../../metrics/index.ts')
-        const exporter = metrics(source, { schedulesBy: flags.schedulesBy })
+        const exporter = metrics(source, { schedulesBy: flags.schedulesBy, targets: flags.target })
         await (port === undefined
           ? print(exporter, output)
           : serve(exporter, { host, port }, output))
@@ -41,7 +44,7 @@ export function addMetricsCommand(program: Command): void {
     })
 }
 
-interface MetricsFlags extends MetricsOptions {
+interface MetricsFlags extends Pick<MetricsOptions, 'schedulesBy'>, TargetFlags {
   readonly port?: string
   readonly host: string
 }

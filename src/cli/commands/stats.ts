@@ -9,6 +9,8 @@ import { statsText } from '../output/stats-text.ts'
 import { watch } from '../output/watch.ts'
 import { warnIfIgnored } from '../input/option-warnings.ts'
 import { durationOption, collectValues } from '../input/values.ts'
+import { createTargetOption } from '../input/targets.ts'
+import type { TargetFlags } from '../input/targets.ts'
 
 export function addStatsCommand(program: Command): void {
   program
@@ -18,15 +20,17 @@ export function addStatsCommand(program: Command): void {
     .option('-w, --watch', 'refresh until you stop it')
     .option('--every <duration>', 'the refresh interval of --watch', '2s')
     .option('--attention', 'list only what needs attention; exits with 1 if there is anything')
+    .addOption(createTargetOption())
     .action((flags: StatsFlags, command: Command) => {
       const everyMs = durationOption('--every', flags.every)
       if (flags.attention === true) warnIfIgnored(command, 'watch', 'with --attention')
       if (flags.attention === true) warnIfIgnored(command, 'queue', 'with --attention')
+      if (flags.attention !== true) warnIfIgnored(command, 'target', 'without --attention')
       if (flags.watch !== true) warnIfIgnored(command, 'every', 'without --watch')
       return runReadOnly(
         command,
         async (mill, { output }) => {
-          if (flags.attention === true) return showAttention(mill, output)
+          if (flags.attention === true) return showAttention(mill, output, flags)
           async function read(): Promise<{ json: Stats; text: string }> {
             const json = await mill.jobs.stats({ queue: flags.queue })
             return { json, text: output.isJson ? '' : statsText(json) }
@@ -40,15 +44,19 @@ export function addStatsCommand(program: Command): void {
     })
 }
 
-interface StatsFlags {
+interface StatsFlags extends TargetFlags {
   readonly queue?: readonly string[]
   readonly watch?: boolean
   readonly every: string
   readonly attention?: boolean
 }
 
-async function showAttention(mill: Mill, output: Output): Promise<ExitCode> {
-  const findings = await mill.health.attention()
+async function showAttention(
+  mill: Mill,
+  output: Output,
+  { target }: TargetFlags,
+): Promise<ExitCode> {
+  const findings = await mill.health.attention({ targets: target })
   output.document(findings, () =>
     findings.length === 0 ? 'nothing needs attention' : findingsText(findings),
   )

@@ -11,6 +11,7 @@ import type { Output } from '../output/output.ts'
 import { listen, closeOnAbort } from './listen.ts'
 import { createPasswordCheck } from './password-check.ts'
 import { systemUser } from '../input/decision-options.ts'
+import type { Targets } from '../input/targets.ts'
 
 export interface ServeSettings {
   /** Undefined: 4311, or the next free one. */
@@ -20,6 +21,7 @@ export interface ServeSettings {
   readonly allowDelete: boolean
   readonly showOutput: boolean | undefined
   readonly title: string | undefined
+  readonly targets: Targets | undefined
   readonly password: string | undefined
 }
 
@@ -32,7 +34,8 @@ export function serveSettings(options: {
   if (password === undefined && !isLoopback(host)) {
     throw new InvalidOptionError('--host', host, NO_PASSWORD)
   }
-  return { port, host, readOnly, allowDelete, title, password, showOutput: options.showOutput }
+  const { showOutput, targets } = options
+  return { port, host, readOnly, allowDelete, title, password, showOutput, targets }
 }
 
 const NO_PASSWORD = `without a password anyone on the network could change jobs. Do one of these:
@@ -72,6 +75,7 @@ export async function serveDashboard(
     payloads: 'view',
     allowDelete,
     showOutput: options.showOutput,
+    targets: options.targets,
   })
   const server = createServer((request, response) => {
     // A page of another site can make its own host name resolve to this machine (DNS rebinding). It

@@ -14,6 +14,7 @@ import { oneLine } from '../output/output.ts'
 import { memberStatsText } from '../output/stats-text.ts'
 import { watch } from '../output/watch.ts'
 import type { FleetInvocation } from '../input/config.ts'
+import type { TargetFlags, Targets } from '../input/targets.ts'
 import { repeatedLimits } from './repeated-limits.ts'
 import type { MemberLimit } from './repeated-limits.ts'
 import { createReport, printReport, sections } from './report.ts'
@@ -110,14 +111,18 @@ export async function verifyFleet({ fleet, output }: FleetInvocation): Promise<E
   )
 }
 
-export async function diagnoseFleet({ fleet, output }: FleetInvocation): Promise<ExitCode> {
+export async function diagnoseFleet(
+  { fleet, output }: FleetInvocation,
+  targets: Targets | undefined,
+): Promise<ExitCode> {
   const limited: MemberLimit[] = []
   const checked = new Set<string>()
   const databases: (Diagnosis & { readonly database: string })[] = []
   const outcomes = await visitMembers(fleet, (member) => {
     const location = locate(member)
     existingDatabase(member)
-    return diagnoseMember(member, {
+    const withTargets = { ...member, targets }
+    return diagnoseMember(withTargets, {
       claim(scope, node = '') {
         // Another login has its own settings and limits.
         const key = `${scope} ${node} ${scope === 'server' ? location.server : member.databaseKey}`
@@ -154,7 +159,7 @@ function problemsText(diagnosis: Diagnosis): string {
   return diagnosisText({ ...diagnosis, passed: [] })
 }
 
-interface StatsOptions {
+interface StatsOptions extends TargetFlags {
   readonly queue?: readonly string[]
   readonly attention?: boolean
   readonly watch?: boolean
@@ -188,7 +193,7 @@ export async function fleetStats(
   }
 
   if (flags.attention === true) {
-    const outcomes = await read((mill) => mill.health.attention())
+    const outcomes = await read((mill) => mill.health.attention({ targets: flags.target }))
     return printReport(
       createReport(outcomes, { isOk: (findings) => findings.length === 0, text: findingsText }),
       output,
