@@ -61,7 +61,7 @@ curl -s http://127.0.0.1:4311/api/jobs/retry -H 'content-type: application/json'
   page can be empty and still have \`next\`.
 - **Responses with \`refresh\`** are cached for each access level. Poll again after that many milliseconds. If you send
   \`If-None-Match\` and nothing has changed, the status is 304, and the headers \`millrace-at\` and \`millrace-refresh\` have the new
-  time and interval.
+  time and interval. A response may include statistics that were cached earlier: \`millrace-read-at\` says when the oldest were read.
 
 \`npm run reference\` generates this page from the source.
 

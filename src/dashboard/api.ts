@@ -2,6 +2,7 @@ import type { Viewer } from './access.ts'
 import { readBody } from './body.ts'
 import { checkSameSite } from './cross-site.ts'
 import type { CachedResponse } from './response-cache.ts'
+import { trackReadTimes } from './stats-cache.ts'
 import { bodyParameters, queryParameters } from './parameters.ts'
 import { HttpError } from './http-error.ts'
 import { jsonResponse } from './responses.ts'
@@ -37,7 +38,7 @@ export async function handleApiRequest(
   const seesPayloads = maySeePayloads(viewer, shared.settings)
   const cache = shared.cache.forRights({ level: viewer.level, seesPayloads, hidesServer })
   const redaction = createRedaction(shared.settings.redact, seesPayloads)
-  const context = { ...shared, cache, redaction }
+  const context = { ...shared, ...trackReadTimes(cache, shared.statsCache), redaction }
   const call: Call = { viewer, seesPayloads, hidesServer, parameters, id: target.id }
   if (route.type === 'cached')
     return cachedResponse(await route.handle(call, context), request.headers)
@@ -54,11 +55,16 @@ function expireCaches({ cache, statsCache }: RouteContext): void {
 
 /** An unchanged response has no body. Its headers carry the new timestamp. */
 function cachedResponse(
-  { text, tag, at, refresh }: CachedResponse,
+  { text, tag, at, readAt, refresh }: CachedResponse,
   requestHeaders: Headers,
 ): Response {
   const etag = `"${tag}"`
-  const headers = { etag, 'millrace-at': at, 'millrace-refresh': String(refresh) }
+  const headers = {
+    etag,
+    'millrace-at': at,
+    'millrace-read-at': readAt,
+    'millrace-refresh': String(refresh),
+  }
   const isUnchanged = requestHeaders.get('if-none-match')?.includes(etag) === true
   return isUnchanged
     ? new Response(null, { status: 304, headers })

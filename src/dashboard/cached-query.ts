@@ -5,6 +5,8 @@ import { HttpError, toHttpError } from './http-error.ts'
 export interface CachedQuery<T> {
   /** Returns the latest result. Rejects if the last read failed, or if it takes longer than 5 s. */
   get(): Promise<T>
+  /** When the read of the latest result started, in epoch milliseconds. */
+  readonly readAt: number
   /** Marks the result as stale after a manual change, unless the query is expensive. */
   expire(): void
   /** Whether the result is so old that it is unlikely to be requested again. */
@@ -38,13 +40,16 @@ export function createCachedQuery<Raw, T>(options: CachedQueryOptions<Raw, T>): 
   const { clock, minTtlMs, read, finish } = options
   let ttlMs = 0
   let expiresAt = 0
+  let readAt = 0
   let isReading = false
   let last: Promise<T> | undefined
 
   async function reload(): Promise<T> {
     const startedAt = clock.elapsed()
+    const now = clock.now()
     try {
       const raw = await read()
+      readAt = now
       // One read may be slow while the next is not: the first one loads the tables, and one during an
       // outage waits for the connection. So the TTL grows gradually.
       const queryMs = clock.elapsed() - startedAt
@@ -73,6 +78,9 @@ export function createCachedQuery<Raw, T>(options: CachedQueryOptions<Raw, T>): 
     },
     expire() {
       if (ttlMs <= CHEAP_QUERY_TTL_MS) expiresAt = 0
+    },
+    get readAt() {
+      return readAt
     },
     get isEvictable() {
       return !isReading && clock.elapsed() > expiresAt + MAX_TTL_MS

@@ -70,12 +70,13 @@ export function createFleetResponder<Context>(
     if (request.method !== 'GET' && request.method !== 'HEAD') return staticResponse(incoming)
     if (target.name === 'session')
       return jsonResponse(JSON.stringify(await sessionResponse(viewer, settings)))
-    const members = await listMembers(await findVisible())
+    const { members, cachedAt } = await listMembers(await findVisible())
     const refresh = members.some(({ status }) => status === 'pending')
       ? PENDING_REFRESH_MS
       : REFRESH_MS
     const body: MembersResponse = { at: new Date(clock.now()).toISOString(), refresh, members }
-    return jsonResponse(JSON.stringify(body))
+    const readAt = new Date(Math.min(cachedAt, clock.now())).toISOString()
+    return jsonResponse(JSON.stringify(body), { headers: { 'millrace-read-at': readAt } })
   }
 
   async function visibleMembers(request: Request, context: Context): Promise<VisibleMembers> {

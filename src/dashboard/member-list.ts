@@ -12,6 +12,12 @@ import { toFindingResponses } from './routes/finding-response.ts'
 /** The members that a request may see, each with its access. */
 export type VisibleMembers = ReadonlyMap<string, Viewer>
 
+interface MemberList {
+  readonly members: readonly MemberResponse[]
+  /** When the oldest of their figures was read, in epoch milliseconds. Infinite if there are none. */
+  readonly cachedAt: number
+}
+
 const MAX_WAIT_MS = 1_000
 const LOCK_NOT_AVAILABLE = '55P03'
 const WORST_FIRST = ['down', 'error', 'warning', 'pending', 'ok']
@@ -20,15 +26,23 @@ const WORST_FIRST = ['down', 'error', 'warning', 'pending', 'ok']
 export function createMemberList(
   fleet: Fleet,
   settings: RouteContext['settings'],
-): (visible: VisibleMembers) => Promise<readonly MemberResponse[]> {
+): (visible: VisibleMembers) => Promise<MemberList> {
   const readMembers = createMemberReader(fleet, async (mill): Promise<Summary> => {
-    const { total, workers } = await mill.jobs.stats()
-    return { total, workers, findings: await mill.health.attention({ targets: settings.targets }) }
+    const { at, total, workers } = await mill.jobs.stats()
+    return {
+      at,
+      total,
+      workers,
+      findings: await mill.health.attention({ targets: settings.targets }),
+    }
   })
   const compareNames = new Intl.Collator('en', { numeric: true }).compare
   return async (visible) => {
     const results = await readMembers([...visible.keys()], MAX_WAIT_MS)
-    return [...visible]
+    const times = [...results.values()].map((each) =>
+      each.status === 'read' ? each.value.at.getTime() : Infinity,
+    )
+    const members = [...visible]
       .map(([name, viewer]) => ({
         name,
         ...describe(results.get(name), maySeePayloads(viewer, settings)),
@@ -39,10 +53,11 @@ export function createMemberList(
           other.findings - one.findings ||
           compareNames(one.name, other.name),
       )
+    return { members, cachedAt: Math.min(...times) }
   }
 }
 
-interface Summary extends Pick<Stats, 'total' | 'workers'> {
+interface Summary extends Pick<Stats, 'at' | 'total' | 'workers'> {
   readonly findings: readonly Finding[]
 }
 

@@ -10,6 +10,8 @@ export interface CachedResponse {
   /** A hash of the content, without the timestamp. */
   readonly tag: string
   readonly at: Time
+  /** When its oldest part was read. */
+  readonly readAt: Time
   readonly refresh: number | null
 }
 
@@ -18,6 +20,8 @@ export interface ResponseData {
   readonly [name: string]: unknown
   /** When the data was read. Defaults to now. */
   readonly at?: Date
+  /** When the oldest part that came from another cache was read, in epoch milliseconds. */
+  readonly cachedAt?: number
   /** Whether only a manual action can change it. If so, `refresh` is null. */
   readonly isFinal?: boolean
 }
@@ -45,13 +49,14 @@ export function createResponseCache(clock: Clock): ResponseCache {
   const entries = new Map<string, CachedQuery<CachedResponse>>()
 
   function serialize(
-    { at, isFinal = false, ...fields }: ResponseData,
+    { at, cachedAt = Infinity, isFinal = false, ...fields }: ResponseData,
     ttlMs: number,
   ): CachedResponse {
     const refresh = isFinal ? null : Math.round(ttlMs)
     const head: PolledResponse = { at: (at ?? new Date(clock.now())).toISOString(), refresh }
     const tag = createHash('sha256').update(JSON.stringify(fields)).digest('base64url')
-    return { text: JSON.stringify({ ...head, ...fields }), tag, ...head }
+    const readAt = new Date(Math.min(cachedAt, Date.parse(head.at))).toISOString()
+    return { text: JSON.stringify({ ...head, ...fields }), tag, readAt, ...head }
   }
 
   function evict(): void {

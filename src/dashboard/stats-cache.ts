@@ -3,6 +3,7 @@ import type { Failures, Finding, Mill, Rates, Stats, WorkerRecord } from '../ind
 import type { DashboardSettings } from './options.ts'
 import { createCachedQuery, DEFAULT_MIN_TTL_MS } from './cached-query.ts'
 import type { CachedQuery } from './cached-query.ts'
+import type { ResponseCache } from './response-cache.ts'
 
 /** Statistics that several pages show. Each has its own TTL, so a slow query does not make the others stale. */
 export interface StatsCache {
@@ -32,5 +33,42 @@ export function createStatsCache(
     failures: cached(SLOW_QUERY_TTL_MS, () => mill.jobs.failures()),
     failuresByCause: cached(SLOW_QUERY_TTL_MS, () => mill.jobs.failures({ byCause: true })),
     attention: cached(SLOW_QUERY_TTL_MS, () => mill.health.attention({ targets })),
+  }
+}
+
+/**
+ * Returns the caches for one request. Its response records the oldest statistics that it was built from, so that
+ * no route can present them as new.
+ */
+export function trackReadTimes(
+  cache: ResponseCache,
+  shared: StatsCache,
+): { readonly cache: ResponseCache; readonly statsCache: StatsCache } {
+  let cachedAt = Infinity
+  const track = <T>(query: CachedQuery<T>): CachedQuery<T> => ({
+    ...query,
+    async get() {
+      const value = await query.get()
+      cachedAt = Math.min(cachedAt, query.readAt)
+      return value
+    },
+  })
+  const get: ResponseCache['get'] = (options, read) =>
+    cache.get(options, async () => {
+      // The cache keeps this function, and calls it for each later read.
+      cachedAt = Infinity
+      const data = await read()
+      return { ...data, cachedAt }
+    })
+  return {
+    cache: { ...cache, get },
+    statsCache: {
+      stats: track(shared.stats),
+      workers: track(shared.workers),
+      rates: track(shared.rates),
+      failures: track(shared.failures),
+      failuresByCause: track(shared.failuresByCause),
+      attention: track(shared.attention),
+    },
   }
 }

@@ -73,16 +73,16 @@ test('after a failure the data is kept, and the retry delay doubles up to a minu
   expect(queryCache.state('workers')).toMatchObject({ error: null, retryAt: null })
 })
 
-test('with 304 the timestamp of the data advances', async () => {
+test('with 304 the timestamp is the one of the server, which may have cached the data', async () => {
   let count = 0
   const { queryCache, advance } = setUp(() => {
     count += 1
-    return count === 1 ? result(2_000) : { data: null, etag: 'a', at: 0 }
+    return count === 1 ? result(2_000) : { data: null, etag: 'a', at: 500, readAt: 100 }
   })
   queryCache.watch('workers', () => undefined)
   await advance(0)
   await advance(2_000)
-  expect(queryCache.state('workers').at).toBe(Date.parse(AT) + 2_000)
+  expect(queryCache.state('workers')).toMatchObject({ at: 500, readAt: 100 })
 })
 
 function result(refresh: number | null): ApiResult<PolledResponse> {

@@ -31,7 +31,7 @@ export function ErrorBanner({ query }: { query: Query<unknown> }): VNode | null 
           </>
         ) : (
           <>
-            Not updated since <Moment at={query.at} />: {error.message}.
+            Not updated since <Moment at={query.readAt ?? query.at} />: {error.message}.
           </>
         )}{' '}
         {retryAt === null ? null : <Countdown key={retryAt} until={retryAt} />}

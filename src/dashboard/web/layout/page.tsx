@@ -54,7 +54,11 @@ export function Page({ title, query, parent, ...props }: PageLayoutProps): VNode
       <div class="title">
         <h1>{props.heading ?? title}</h1>
         {props.beside}
-        <LiveStatus hasData={query.data !== null} isFailed={query.error !== null} at={query.at} />
+        <LiveStatus
+          hasData={query.data !== null}
+          isFailed={query.error !== null}
+          at={query.readAt ?? query.at}
+        />
       </div>
       {description === null ? null : <p class="lead description">{description}</p>}
       <ErrorBanner query={query} />

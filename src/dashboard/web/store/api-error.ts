@@ -17,6 +17,8 @@ export interface ApiResult<T> {
   /** Null if the caller's cached data is still current (304). */
   readonly data: T | null
   readonly etag: string | null
-  /** The server's time. */
+  /** The server's timestamp of the data. */
   readonly at: number
+  /** When the oldest part of the data was read, if the server has cached it. */
+  readonly readAt?: number | undefined
 }

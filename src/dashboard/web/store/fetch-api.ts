@@ -16,13 +16,16 @@ const API = new URL(/* @vite-ignore */ '../api/', import.meta.url)
 /** Calls the API, with POST if there is a body. Rejects with an `ApiError`. */
 export async function fetchApi<T>(path: string, options: FetchOptions = {}): Promise<ApiResult<T>> {
   const response = await send(path, options)
-  const at = Date.parse(response.headers.get('date') ?? '') || clock.now()
-  if (response.status === 304) return { data: null, etag: options.etag ?? null, at }
+  const timeOf = (header: string): number | undefined =>
+    Date.parse(response.headers.get(header) ?? '') || undefined
+  const at = timeOf('millrace-at') ?? timeOf('date') ?? clock.now()
+  const readAt = timeOf('millrace-read-at')
+  if (response.status === 304) return { data: null, etag: options.etag ?? null, at, readAt }
   const json = await readJson(response)
   if (!response.ok) throw toApiError(response.status, json)
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- server and page are built together
   const data = json as T
-  return { data, etag: response.headers.get('etag'), at }
+  return { data, etag: response.headers.get('etag'), at, readAt }
 }
 
 async function send(path: string, { etag, body, signal }: FetchOptions): Promise<Response> {

@@ -8,6 +8,8 @@ export interface QueryState<T> {
   readonly data: T | null
   /** The server's timestamp of `data`. All relative times on the page are computed from it. */
   readonly at: number
+  /** When the oldest part of the data was read, if the server has cached it. */
+  readonly readAt?: number | undefined
   readonly error: ApiError | null
   /**
    * When the query is retried after an error, by the browser's clock; null if it is not retried
@@ -35,7 +37,6 @@ interface Entry {
   /** Infinite for a response that only a manual action can change. */
   refresh: number
   requestedAt: number
-  receivedAt: number
   isFetching: boolean
   failures: number
   cancel: () => void
@@ -72,7 +73,6 @@ export function createQueryCache({ fetchApi, clock }: Dependencies): QueryCache 
       etag: null,
       refresh: 0,
       requestedAt: Number.NEGATIVE_INFINITY,
-      receivedAt: 0,
       isFetching: false,
       failures: 0,
       cancel: () => undefined,
@@ -98,18 +98,16 @@ export function createQueryCache({ fetchApi, clock }: Dependencies): QueryCache 
     entry.isFetching = true
     entry.requestedAt = clock.now()
     try {
-      const { data, etag } = await fetchApi(path, { etag: entry.etag })
+      const { data, etag, at: unchangedAt, readAt } = await fetchApi(path, { etag: entry.etag })
       const known = data ?? entry.state.data
       if (known === null) throw new ApiError('failed', 'NO_ANSWER', 'the response was empty')
-      const at =
-        data === null ? entry.state.at + clock.now() - entry.receivedAt : Date.parse(data.at)
+      const at = data === null ? unchangedAt : Date.parse(data.at)
       Object.assign(entry, {
         etag,
         refresh: known.refresh ?? Number.POSITIVE_INFINITY,
-        receivedAt: clock.now(),
         failures: 0,
       })
-      entry.state = { data: known, at, error: null, retryAt: null }
+      entry.state = { data: known, at, readAt, error: null, retryAt: null }
     } catch (error) {
       entry.state = toErrorState(entry, error)
     }
