@@ -236,7 +236,13 @@ const TEXTS: ReadonlyMap<string, Text> = new Map<string, Text>([
   ],
   ['GET locks', ['`LocksResponse`', 'Up to 1 000 locks. Parameter: `after` (a name)']],
   ['POST locks/release', ['', 'Body: `NameRequest`. The holder may still be running']],
-  ['GET outboxes', ['`OutboxesResponse`', 'The keys that a dead message has halted']],
+  [
+    'GET outboxes',
+    [
+      '`OutboxesResponse`',
+      'The keys that are halted or furthest behind. `outbox` selects one outbox',
+    ],
+  ],
   ['POST outboxes/skip', ['', 'Body: `SkipRequest`']],
   ['GET members', ['`MembersResponse`', 'Only for a fleet: its members, worst first']],
   ['GET health', ['', '200 if the database responds within a second, otherwise 503. No body']],

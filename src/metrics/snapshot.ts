@@ -1,3 +1,5 @@
+import { contextOf } from '../core/contracts/client-context.ts'
+import type { OutboxLag } from '../core/contracts/client-context.ts'
 import { defineStream, typed } from '../index.ts'
 import type {
   Duration,
@@ -31,6 +33,7 @@ export interface Snapshot {
   readonly schedules: readonly { labels: Labels; nextFireAt: Date | null }[]
   readonly consumers: readonly { stream: string; consumer: string; lag: number }[]
   readonly halted: readonly HaltedKey[]
+  readonly outboxes: OutboxLag['outboxes']
   readonly findings: readonly Finding[]
 }
 
@@ -59,6 +62,7 @@ export async function readSnapshot(mill: Mill, options: MetricsOptions): Promise
   const queues = await mill.queues.list()
   const schedules = await (options.schedulesBy === 'kind' ? readByKind(mill) : readByName(mill))
   const halted = await mill.outboxes.halted()
+  const lag = await contextOf(mill, 'metrics(mill)').readOutboxLag?.(0)
   const findings = await mill.health.attention({ targets: options.targets })
   const consumers: Snapshot['consumers'][number][] = []
   for (const { stream } of await mill.streams.list()) {
@@ -74,6 +78,7 @@ export async function readSnapshot(mill: Mill, options: MetricsOptions): Promise
     schedules,
     consumers,
     halted,
+    outboxes: lag?.outboxes ?? [],
     findings,
   }
 }

@@ -156,3 +156,12 @@ test('a viewer without access gets 403 or the login response, and health needs n
     expect([(await refused(route)).status, (await signedOut(route)).status]).toEqual([403, 401])
   expect(await refused('api/health')).toMatchObject({ status: 200 })
 })
+
+test('the list of members says when its cached figures were read', async () => {
+  const { clock, fleet } = await setupIncident()
+  const call = boardOf(fleet, () => 'view')
+  const readAt = new Date(clock.now()).toISOString()
+  await call('api/members')
+  clock.advance(5_000)
+  expect((await call('api/members')).headers).toContainEqual(['millrace-read-at', readAt])
+})

@@ -68,6 +68,7 @@ test('the text has the jobs, runs, workers, queues, schedules and consumers', as
       'millrace_schedule_overdue_seconds{schedule="late"} 30',
       'millrace_consumer_lag{stream="orders",consumer="totals"} 1',
       '# TYPE millrace_halted_keys gauge',
+      '# TYPE millrace_outbox_oldest_message_seconds gauge',
     ]),
   )
 })

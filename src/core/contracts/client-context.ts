@@ -17,6 +17,7 @@ export interface ClientContext {
   readonly readPreviews?: ReadPreviews
   readonly readLatestOutput?: ReadLatestOutput
   readonly readMessageOrder?: ReadMessageOrder
+  readonly readOutboxLag?: ReadOutboxLag
   /** What a `millrace` command needs at its end to reach this installation: ` --schema shop`. */
   readonly commandFlags?: string
 }
@@ -41,6 +42,27 @@ export type ReadMessageOrder = (ids: readonly string[]) => Promise<{
   /** For each message: whether it halts its key if it is dead. False once it was skipped. */
   readonly halts: ReadonlyMap<string, boolean>
 }>
+
+/** Reads how far one outbox or all are behind, and lists up to `maxListed` keys. */
+export type ReadOutboxLag = (maxListed: number, outbox?: string) => Promise<OutboxLag>
+
+export interface OutboxLag {
+  /** `since` is when the oldest undelivered message became due. Null if none is due. */
+  readonly outboxes: readonly { readonly outbox: string; readonly since: Date | null }[]
+  /** The keys that are furthest behind, oldest first, without halted ones. */
+  readonly keys: readonly LaggingKey[]
+  /** Whether a key that was not read could be further behind. */
+  readonly isPartial: boolean
+}
+
+export interface LaggingKey {
+  readonly outbox: string
+  readonly key: string
+  /** The first message. */
+  readonly id: string
+  readonly since: Date
+  readonly waiting: { readonly value: number; readonly exact: boolean }
+}
 
 /** Throws `InvalidOptionError` if `mill` is not a client. The error shows `usage`, an example of the call. */
 export function contextOf(mill: unknown, usage: string): ClientContext {

@@ -198,6 +198,10 @@ export interface LockResponse {
 /** `GET api/outboxes` */
 export interface OutboxesResponse extends PolledResponse {
   readonly halted: readonly HaltedKeyResponse[]
+  /** The 20 keys that are furthest behind, oldest first, without halted ones. */
+  readonly lagging?: readonly LaggingKeyResponse[]
+  /** Whether a key that was not read could be further behind. */
+  readonly isPartial?: boolean
   /** Outboxes with messages that have a key and are not delivered yet. */
   readonly outboxes: readonly OutboxResponse[]
   /** Statistics of their jobs. Each message is a job. */
@@ -211,6 +215,20 @@ export interface OutboxResponse {
   readonly keys: CountResponse
   /** Keys that a dead message halts. */
   readonly halted: CountResponse
+}
+
+export interface LaggingKeyResponse {
+  readonly outbox: string
+  /** Null for a viewer who may not see payloads. */
+  readonly key: string | null
+  /** The first message. */
+  readonly id: string
+  /** When the oldest message became due. */
+  readonly since: Time
+  /** Undelivered messages, including the first. */
+  readonly waiting: CountResponse
+  /** The last error of the first message. */
+  readonly error: JobErrorResponse | null
 }
 
 export interface HaltedKeyResponse {

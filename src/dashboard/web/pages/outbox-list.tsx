@@ -2,6 +2,7 @@ import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import type {
   HaltedKeyResponse,
+  LaggingKeyResponse,
   OutboxResponse,
   OutboxesResponse,
 } from '../../api-types/operations.ts'
@@ -18,21 +19,20 @@ import { useQuery } from '../store/use-query.ts'
 import { useMayOperate } from '../store/session.ts'
 import { retry, skipMessage } from './job/job-actions.ts'
 
-/** The outboxes, with their halted keys and undelivered messages. */
+/** The outboxes, with their halted and lagging keys and undelivered messages. */
 export function OutboxesPage({ route }: PageProps): VNode {
-  const query = useQuery<OutboxesResponse>('outboxes')
+  const filter = route.of === null ? '' : `?${new URLSearchParams({ outbox: route.of })}`
+  const query = useQuery<OutboxesResponse>(`outboxes${filter}`)
   const { data } = query
-  const isSelected = (name: string): boolean => route.of === null || route.of === name
-  const halted = (data?.halted ?? []).filter(({ outbox }) => isSelected(outbox))
-  const outboxes = (data?.outboxes ?? []).filter(({ outbox }) => isSelected(outbox))
-  const kinds = (data?.kinds ?? []).filter(({ kind }) => isSelected(kind))
+  const { halted = [], lagging = [], outboxes = [], kinds = [], isPartial = false } = data ?? {}
+  const isEmpty = outboxes.length + halted.length + lagging.length === 0 && !isPartial
   return (
     <Page
       title={route.of === null ? 'Outboxes' : `Outbox ${route.of}`}
       query={query}
       parent="Outboxes"
     >
-      {data !== null && outboxes.length === 0 && halted.length === 0 ? (
+      {data !== null && isEmpty ? (
         <EmptyPage title="No messages are waiting">
           All messages with a key are delivered. Messages without a key are plain jobs:{' '}
           <Link page="queues">Queues</Link> shows their statistics.
@@ -42,9 +42,23 @@ export function OutboxesPage({ route }: PageProps): VNode {
           <section>
             <h2>Halted keys</h2>
             {data !== null && halted.length === 0 ? (
-              <Empty>No key is halted: every message can be delivered.</Empty>
+              <Empty>No key is halted by a dead message.</Empty>
             ) : (
               <Halted of={halted} isLoading={data === null} />
+            )}
+          </section>
+          <section>
+            <h2>Keys furthest behind</h2>
+            {isPartial ? (
+              <p class="lead">
+                This list is partial: not all messages were read, so other keys may be further
+                behind.
+              </p>
+            ) : null}
+            {data === null || lagging.length > 0 ? (
+              <Lagging of={lagging} isLoading={data === null} />
+            ) : isPartial ? null : (
+              <Empty>No {halted.length > 0 ? 'other key' : 'key'} has a message that is due.</Empty>
             )}
           </section>
           <section>
@@ -90,6 +104,59 @@ function Messages({ of, isLoading }: { of: readonly OutboxResponse[]; isLoading:
   )
 }
 
+function Lagging({
+  of,
+  isLoading,
+}: {
+  of: readonly LaggingKeyResponse[]
+  isLoading: boolean
+}): VNode {
+  return (
+    <Table
+      label="Keys furthest behind"
+      class="lagging"
+      isLoading={isLoading}
+      columns={[
+        { label: 'Outbox', className: 'k' },
+        { label: 'Key', className: 'key' },
+        { label: 'Age', className: 'n', title: 'Time since the oldest message became due' },
+        { label: 'Waiting', className: 'n', title: 'Undelivered messages, including the first' },
+        { label: 'Error of the first message', className: 'err' },
+      ]}
+    >
+      {of.map((each) => (
+        <tr key={each.id}>
+          <KeyCells of={each} />
+        </tr>
+      ))}
+    </Table>
+  )
+}
+
+function KeyCells({ of }: { of: LaggingKeyResponse }): VNode {
+  return (
+    <>
+      <td class="k">
+        <NameLink page="jobs" of={of.id} isRow name={of.outbox} />
+      </td>
+      <td class="key">
+        {of.key === null ? <span class="faint">not shown</span> : <Name>{of.key}</Name>}
+      </td>
+      <td class="n">
+        <Since at={of.since} />
+      </td>
+      <CountCell class="n waits" of={of.waiting} />
+      <td class="err">
+        {of.error === null ? null : (
+          <span class="line-of-error">
+            {of.error.name}: {messageLine(of.error.message)}
+          </span>
+        )}
+      </td>
+    </>
+  )
+}
+
 function Halted({
   of,
   isLoading,
@@ -108,7 +175,7 @@ function Halted({
         columns={[
           { label: 'Outbox', className: 'k' },
           { label: 'Key', className: 'key' },
-          { label: 'Halted for', className: 'n w' },
+          { label: 'Halted for', className: 'n' },
           { label: 'Waiting', className: 'n' },
           { label: 'Error', className: 'err' },
           mayOperate ? { label: 'Action', className: 'act' } : null,
@@ -116,23 +183,7 @@ function Halted({
       >
         {of.map((halt) => (
           <tr key={halt.id}>
-            <td class="k">
-              <NameLink page="jobs" of={halt.id} isRow name={halt.outbox} />
-            </td>
-            <td class="key">
-              {halt.key === null ? <span class="faint">not shown</span> : <Name>{halt.key}</Name>}
-            </td>
-            <td class="n w">
-              <Since at={halt.deadSince} />
-            </td>
-            <CountCell class="n waits" of={halt.waiting} />
-            <td class="err">
-              {halt.error === null ? null : (
-                <span class="line-of-error">
-                  {halt.error.name}: {messageLine(halt.error.message)}
-                </span>
-              )}
-            </td>
+            <KeyCells of={{ ...halt, since: halt.deadSince }} />
             {mayOperate ? (
               <td class="act">
                 <button
