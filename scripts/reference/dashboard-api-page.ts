@@ -61,7 +61,7 @@ curl -s http://127.0.0.1:4311/api/jobs/retry -H 'content-type: application/json'
   page can be empty and still have \`next\`.
 - **Responses with \`refresh\`** are cached for each access level. Poll again after that many milliseconds. If you send
   \`If-None-Match\` and nothing has changed, the status is 304, and the headers \`millrace-at\` and \`millrace-refresh\` have the new
-  time and interval.
+  time and interval. A response may include statistics that were cached earlier: \`millrace-read-at\` says when the oldest were read.
 
 \`npm run reference\` generates this page from the source.
 
@@ -236,7 +236,13 @@ const TEXTS: ReadonlyMap<string, Text> = new Map<string, Text>([
   ],
   ['GET locks', ['`LocksResponse`', 'Up to 1 000 locks. Parameter: `after` (a name)']],
   ['POST locks/release', ['', 'Body: `NameRequest`. The holder may still be running']],
-  ['GET outboxes', ['`OutboxesResponse`', 'The keys that a dead message has halted']],
+  [
+    'GET outboxes',
+    [
+      '`OutboxesResponse`',
+      'The keys that are halted or furthest behind. `outbox` selects one outbox',
+    ],
+  ],
   ['POST outboxes/skip', ['', 'Body: `SkipRequest`']],
   ['GET members', ['`MembersResponse`', 'Only for a fleet: its members, worst first']],
   ['GET health', ['', '200 if the database responds within a second, otherwise 503. No body']],

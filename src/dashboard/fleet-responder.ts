@@ -33,7 +33,7 @@ export function createFleetResponder<Context>(
 ): Responder<Context> {
   const { clock, origin } = fleetContextOf(fleet)
   const listMembers = createMemberList(fleet, settings)
-  const scrape = createFleetScrape(fleet)
+  const scrape = createFleetScrape(fleet, { targets: settings.targets })
   // A member that is removed or reopened loses its caches with its client.
   const routeContexts = new WeakMap<Mill, RouteContext>()
 
@@ -70,12 +70,13 @@ export function createFleetResponder<Context>(
     if (request.method !== 'GET' && request.method !== 'HEAD') return staticResponse(incoming)
     if (target.name === 'session')
       return jsonResponse(JSON.stringify(await sessionResponse(viewer, settings)))
-    const members = await listMembers(await findVisible())
+    const { members, cachedAt } = await listMembers(await findVisible())
     const refresh = members.some(({ status }) => status === 'pending')
       ? PENDING_REFRESH_MS
       : REFRESH_MS
     const body: MembersResponse = { at: new Date(clock.now()).toISOString(), refresh, members }
-    return jsonResponse(JSON.stringify(body))
+    const readAt = new Date(Math.min(cachedAt, clock.now())).toISOString()
+    return jsonResponse(JSON.stringify(body), { headers: { 'millrace-read-at': readAt } })
   }
 
   async function visibleMembers(request: Request, context: Context): Promise<VisibleMembers> {

@@ -1,5 +1,8 @@
+import { contextOf } from '../core/contracts/client-context.ts'
+import type { OutboxLag } from '../core/contracts/client-context.ts'
 import { defineStream, typed } from '../index.ts'
 import type {
+  Duration,
   Finding,
   HaltedKey,
   JobTotals,
@@ -17,6 +20,8 @@ import type { WorkerCounter } from './worker-counts.ts'
 export interface MetricsOptions {
   /** Whether schedules have a series per name, or per kind, for thousands of them. Default: `'name'`. */
   schedulesBy?: 'name' | 'kind' | undefined
+  /** How long jobs may wait before there is a finding, by queue name or pattern, as in `health.attention`. */
+  targets?: Readonly<Record<string, Duration>> | undefined
 }
 
 /** The data behind the metrics. Each statement is bounded, even with millions of jobs. */
@@ -28,6 +33,7 @@ export interface Snapshot {
   readonly schedules: readonly { labels: Labels; nextFireAt: Date | null }[]
   readonly consumers: readonly { stream: string; consumer: string; lag: number }[]
   readonly halted: readonly HaltedKey[]
+  readonly outboxes: OutboxLag['outboxes']
   readonly findings: readonly Finding[]
 }
 
@@ -56,7 +62,8 @@ export async function readSnapshot(mill: Mill, options: MetricsOptions): Promise
   const queues = await mill.queues.list()
   const schedules = await (options.schedulesBy === 'kind' ? readByKind(mill) : readByName(mill))
   const halted = await mill.outboxes.halted()
-  const findings = await mill.health.attention()
+  const lag = await contextOf(mill, 'metrics(mill)').readOutboxLag?.(0)
+  const findings = await mill.health.attention({ targets: options.targets })
   const consumers: Snapshot['consumers'][number][] = []
   for (const { stream } of await mill.streams.list()) {
     for (const { as, lag } of await mill.streams.consumers(defineStream(stream, ANY))) {
@@ -71,6 +78,7 @@ export async function readSnapshot(mill: Mill, options: MetricsOptions): Promise
     schedules,
     consumers,
     halted,
+    outboxes: lag?.outboxes ?? [],
     findings,
   }
 }
