@@ -10,7 +10,10 @@ const { url, schema } = JSON.parse(process.argv[2])
 const send = (what, facts = {}) => process.send?.({ what, ...facts })
 
 subscribe('tracing:millrace:statement:start', ({ statement }) => send('statement', { statement }))
-subscribe('millrace:notice', ({ message }) => send('notice', { message }))
+subscribe(
+  'millrace:notice',
+  ({ level, message }) => level === 'info' || send('notice', { message }),
+)
 // Exits with its parent.
 process.on('disconnect', () => process.exit())
 
