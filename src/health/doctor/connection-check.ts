@@ -9,11 +9,11 @@ import type { CheckResult, CheckContext } from './check.ts'
 import { connectionCounts } from './server-statements.ts'
 
 // As in docs/guide/production.md.
-const CONNECTIONS_PER_WORKER = 8
+const CONNECTIONS_PER_CLIENT = 8
 const ONE_WORKER = {
   workers: 1,
-  needed: CONNECTIONS_PER_WORKER,
-  with_transactions: CONNECTIONS_PER_WORKER,
+  needed: CONNECTIONS_PER_CLIENT,
+  with_transactions: CONNECTIONS_PER_CLIENT,
 }
 const MAX_USED_SHARE = 0.9
 
@@ -57,7 +57,7 @@ export async function checkConnections(
   const [live] = areTablesReadable
     ? await context.runner.run(workerConnections, {
         alive_after: aliveAfter,
-        usual: CONNECTIONS_PER_WORKER,
+        usual: CONNECTIONS_PER_CLIENT,
       })
     : []
   const {

@@ -10,6 +10,7 @@ export type HeartbeatParams = {
   /** JSON objects of caps by name; null: none. */
   readonly queues: string
   readonly kinds: string
+  readonly client: string
   readonly connections: number | null
   readonly schema_version: number
   /** JSON of a `StoredStall`. */
@@ -32,10 +33,10 @@ removed as (
   delete from millrace.workers
   where ctid = any (array(select tid from stale))
 )
-insert into millrace.workers as w (worker, started_at, seen_at, concurrency, busy, queues, kinds, schema_version, stall, connections)
+insert into millrace.workers as w (worker, started_at, seen_at, concurrency, busy, queues, kinds, schema_version, stall, connections, client)
 values (
   $worker::text, $started_at::text::timestamptz, $now::text::timestamptz, $concurrency::int, $busy::int,
-  $queues::text::json, $kinds::text::json, $schema_version::int, $stall::text::json, $connections::int
+  $queues::text::json, $kinds::text::json, $schema_version::int, $stall::text::json, $connections::int, $client::text
 )
 on conflict (worker) do update
 set seen_at = excluded.seen_at, concurrency = excluded.concurrency, busy = excluded.busy, queues = excluded.queues, stall = excluded.stall
@@ -116,8 +117,8 @@ where coalesce(schema_version, 0) < $schema_version::int
 order by worker`,
 )
 
-// How many connections the live workers may open. One without a budget counts as `$usual`, and as that plus one
-// for each slot if all its handlers use run.transaction.
+// How many connections the clients of the live workers may open. One without a budget counts as `$usual`, and as that plus one
+// for each slot if all its handlers use run.transaction. Workers up to 0.5.0 report no client, so each counts as one.
 export const workerConnections: Statement<
   { alive_after: string; usual: number },
   { workers: number; needed: number; with_transactions: number }
@@ -125,8 +126,12 @@ export const workerConnections: Statement<
   'worker_connections',
   `
 select
-  count(*)::int4 as workers,
+  coalesce(sum(workers), 0)::int4 as workers,
   coalesce(sum(coalesce(connections, $usual::int)), 0)::float8 as needed,
-  coalesce(sum(coalesce(connections, $usual::int + concurrency::int8)), 0)::float8 as with_transactions
-from ${LIVE_WORKERS} w`,
+  coalesce(sum(coalesce(connections, $usual::int + slots)), 0)::float8 as with_transactions
+from (
+  select count(*) as workers, max(connections) as connections, sum(concurrency) as slots
+  from ${LIVE_WORKERS} w
+  group by coalesce(client, worker)
+) clients`,
 )
