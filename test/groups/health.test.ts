@@ -129,7 +129,7 @@ describe('attention', () => {
     expect(await findingsAfter(t, 10)).toEqual([])
     expect(await t.mill.queues.list()).toMatchObject([{ limits: { isWaiting: true, running: 1 } }])
     expect(await t.mill.health.attention({ targets: { sync: '1m' } })).toMatchObject([
-      { code: 'waits-too-long', level: 'warning', cure: expect.stringContaining('queues limit') },
+      { code: 'waits-too-long', level: 'warning', cure: expect.stringContaining('jobs explain') },
     ])
   })
 

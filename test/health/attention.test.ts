@@ -331,7 +331,7 @@ test('a finding says in numbers what is wrong, and names the command that helps'
     },
     expect.objectContaining({
       message: '2,704 runs failed in the last hour, 8 % of all 33,800, the last 2 min ago.',
-      cure: expect.stringContaining('millrace jobs retry --state dead --kind charge-card'),
+      cure: expect.stringContaining('millrace jobs failures --kind charge-card'),
     }),
   ])
 })
@@ -389,6 +389,7 @@ test('only a large backlog of the kind that holds the slots may be a mistake', (
       '4,000 jobs are due (letter), the oldest for 1 min 12 s. All 10 slots of its 1 worker are busy with letter.',
     cure: expect.stringContaining('jobs cancel --waiting due --queue mail --kind letter'),
   })
+  expect(backlog(4_000)?.cure).toContain('cancel them (4,000 jobs are due')
   expect(backlog(40)?.cure).not.toContain('cancel')
 })
 

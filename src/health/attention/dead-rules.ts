@@ -7,7 +7,11 @@ import type { Facts } from './facts.ts'
 import { timeFlag } from '../command.ts'
 import { MAX_NAMED_JOBS } from './dead-statements.ts'
 import type { DeadJobsRow } from './dead-statements.ts'
-import type { LostOption } from './failure-rules.ts'
+
+export interface LostOption {
+  /** False if lost runs have a finding of their own. */
+  readonly countsLost: boolean
+}
 
 /** Jobs that died within a day and are still dead. It reads the jobs themselves: a killed worker loses its counts. */
 export function deadJobs(facts: Facts, { countsLost }: LostOption): readonly Finding[] {
@@ -32,8 +36,6 @@ export function deadJobs(facts: Facts, { countsLost }: LostOption): readonly Fin
     const jobs = sum(own.map((each) => each.jobs))
     const since = Math.min(...own.map((each) => each.first_at))
     const ofKind = flag('--kind', kind)
-    // Before the command, because the command line prints the text after it with the next one.
-    const hookNote = newest.has_hook ? ' (this skips workflows whose hook has run)' : ''
     return {
       ...ofRule('jobs-died'),
       level: 'warning',
@@ -43,7 +45,7 @@ export function deadJobs(facts: Facts, { countsLost }: LostOption): readonly Fin
         jobs === 1 && !hasMore
           ? `1 job died ${formatAge(now - last)} ago.`
           : `${hasMore ? 'at least ' : ''}${formatCount(jobs, 'job')} died within a day, the last ${formatAge(now - last)} ago.`,
-      cure: `To see the errors: ${command(`jobs failures ${ofKind} --last 1d`)}. Once the cause is fixed${hookNote}: ${command(`jobs retry ${retryFilter(kind, own, facts.dead)}`)}. If they need no retry: ${command(`jobs acknowledge ${filterOf(kind, own, [])}`)}`,
+      cure: `To see the errors: ${command(`jobs failures ${ofKind} --last 1d`)}. ${retryCure(facts, kind, own)}. If they need no retry: ${command(`jobs acknowledge ${select(kind, own, []).filter}`)}`,
       since: new Date(since),
     } as const
   })
@@ -51,15 +53,31 @@ export function deadJobs(facts: Facts, { countsLost }: LostOption): readonly Fin
 
 type Rows = readonly DeadJobsRow[]
 
-function retryFilter(kind: string, reported: Rows, all: Rows): string {
+/** Replaces a retry by filter, which could repeat a payment. */
+export function atMostOnceCure({ command }: Facts, filter: string): string {
+  return `At-most-once jobs are among the dead jobs or their children, and a retry could repeat their effect. Check for each whether its work was done: ${command(`jobs list ${filter}`)}. Only if it was not: ${command('jobs retry', [], '<id>')}`
+}
+
+/** Precedes a retry by id, which also repeats at-most-once steps and children. */
+export const AT_MOST_ONCE_CAUTION =
+  'If any of its work must happen at most once, first check whether that was done.'
+
+function retryCure(facts: Facts, kind: string, reported: Rows): string {
+  if (reported.some((each) => each.has_at_most_once))
+    return atMostOnceCure(facts, `${select(kind, reported, []).filter} --unacknowledged`)
   // Jobs that gave up have another cause than those that failed beside them.
   const failed = reported.filter(({ cause }) => cause !== 'gave-up')
-  const open = all.filter((each) => !each.is_acknowledged)
-  return `${filterOf(kind, failed.length === 0 ? reported : failed, open)} --unacknowledged`
+  const open = facts.dead.filter((each) => !each.is_acknowledged)
+  const { filter, jobs } = select(kind, failed.length === 0 ? reported : failed, open)
+  const count = `${reported[0]?.has_more === true ? 'at least ' : ''}${formatCount(jobs, 'job')}`
+  // Before the command, because the command line prints the text after it with the next one.
+  const hookNote =
+    reported[0]?.has_hook === true ? ' (this skips workflows whose hook has run)' : ''
+  return `Once the cause is fixed, retry ${count}${hookNote}: ${facts.command(`jobs retry ${filter} --unacknowledged`)}`
 }
 
 /** Selects these dead jobs of a kind, and none of its others. If no filter can do that, it names the newest. */
-function filterOf(kind: string, chosen: Rows, all: Rows): string {
+function select(kind: string, chosen: Rows, all: Rows): { filter: string; jobs: number } {
   const first = Math.min(...chosen.map((each) => each.first_at))
   const last = Math.max(...chosen.map((each) => each.last_at))
   const others = all.filter(
@@ -70,7 +88,8 @@ function filterOf(kind: string, chosen: Rows, all: Rows): string {
       each.first_at <= last,
   )
   const causes = new Set(others.length === 0 ? [] : chosen.map(({ cause }) => cause))
-  const options = others.some(({ cause }) => causes.has(cause))
+  const needsIds = others.some(({ cause }) => causes.has(cause))
+  const options = needsIds
     ? chosen
         .flatMap(({ ids }) => ids.split(','))
         .slice(0, MAX_NAMED_JOBS)
@@ -80,5 +99,8 @@ function filterOf(kind: string, chosen: Rows, all: Rows): string {
         timeFlag('--finished-before', last + 1),
         ...[...causes].map((cause) => `--cause ${cause}`),
       ]
-  return ['--state dead', flag('--kind', kind), ...options].join(' ')
+  return {
+    filter: ['--state dead', flag('--kind', kind), ...options].join(' '),
+    jobs: needsIds ? options.length : sum(chosen.map((each) => each.jobs)),
+  }
 }

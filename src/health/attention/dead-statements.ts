@@ -1,3 +1,4 @@
+import { sqlInteger } from '../../core/job-options.ts'
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import {
@@ -76,6 +77,8 @@ export interface DeadJobsRow {
   /** They gave up and a hook cleans up, while most jobs of the kind complete. */
   readonly is_expected: boolean
   readonly is_acknowledged: boolean
+  /** One of them has `crashes: 1`, or has such a dead descendant, which its retry would run too. */
+  readonly has_at_most_once: boolean
   readonly jobs: number
   /** The newest of them, separated by commas. */
   readonly ids: string
@@ -97,7 +100,7 @@ export const MAX_NAMED_JOBS = 10
 export const deadKinds: Statement<{ since: string; max_rows: number }, DeadJobsRow> = statement(
   'dead_kinds',
   `
-with deaths as materialized (
+with recursive deaths as materialized (
   select f.job_id, f.kind, f.finished_at, ${CAUSE} as cause, ${IS_COMPENSATED} as is_compensated, ${IS_ACKNOWLEDGED} as is_acknowledged
   from millrace.finished f
   where f.state = 'dead' and f.finished_at > $since::text::timestamptz
@@ -113,6 +116,11 @@ open as materialized (
 dead as materialized (
   select * from deaths limit (select max(ordinal) from open having count(*) = $max_rows::int)
 ),
+at_most_once as (
+  select d.job_id from dead d where (select ${sqlInteger('crashes')} = 1 from millrace.jobs j where j.id = d.job_id)
+  union
+  select ${PARENT} from at_most_once f where f.job_id is not null
+),
 grouped as materialized (
   select
     d.kind,
@@ -120,6 +128,7 @@ grouped as materialized (
       select s.schedule from millrace.schedules s where s.schedule = (select j.schedule from millrace.jobs j where j.id = d.job_id)
     ) end as schedule,
     d.cause, d.is_compensated, d.is_acknowledged,
+    bool_or((select jsonb_object_agg(job_id, true) from at_most_once where job_id is not null) -> d.job_id is not null) as has_at_most_once,
     count(*) as jobs, min(d.finished_at) as first_at, max(d.finished_at) as last_at,
     (array_agg(d.job_id order by d.finished_at desc, d.job_id desc))[1] as job_id,
     (array_agg(d.job_id order by d.finished_at desc, d.job_id desc))[:${MAX_NAMED_JOBS}] as ids
@@ -134,7 +143,7 @@ select
     select coalesce(sum(r.completed), 0)
     from (select at, kind, completed from millrace.rollups union all select at, kind, completed from millrace.rollup_hours) r
     where r.at >= date_trunc('hour', $since::text::timestamptz, 'UTC') and r.kind = g.kind
-  ) as is_expected, g.is_acknowledged,
+  ) as is_expected, g.is_acknowledged, g.has_at_most_once,
   g.jobs::int4 as jobs, (select count(*) from open) = $max_rows::int as has_more,
   (extract(epoch from g.first_at) * 1000)::float8 as first_at, (extract(epoch from g.last_at) * 1000)::float8 as last_at, g.job_id,
   (select f.recovered_by is not null from millrace.finished f where f.job_id = g.job_id) as is_lost,

@@ -61,7 +61,7 @@ function hungRun(
     job,
     worker,
     message: sentences.join(' '),
-    cure: `To see the job: ${command('jobs show', [job])}. If it hangs, give the kind a timeout, and end this run: ${command('jobs cancel --force', [job])}`,
+    cure: `To see the job: ${command('jobs show', [job])}. If it hangs, give the kind a timeout. To cancel this job and its children, without a retry, although its handler may keep running: ${command('jobs cancel --force', [job])}`,
     since: new Date(since),
   }
 }
@@ -81,7 +81,7 @@ export function stuckWorkflows({ now, command, stuckWaits }: Facts): readonly Fi
       subject: kind,
       job,
       message: `${who} waited for a signal for ${jobs === 1 ? age : `up to ${age}`}. This wait usually ends within ${formatAge(Math.max(usualMs, 1_000))}.${oldest.has_timeout ? ' No later workflow has received it.' : ''}`,
-      cure: `Check the sender of the signal. To see the wait: ${command('jobs steps', [job])}. To list all that wait: ${command(`jobs list --oldest --waiting suspended ${flag('--kind', kind)}`)}. To send it by hand: ${signalCommand(command, oldest)}`,
+      cure: `Check the sender of the signal. To see the wait: ${command('jobs steps', [job])}. To see whether it has unread signals with another name: ${command('jobs show', [job])}. To list all that wait: ${command(`jobs list --oldest --waiting suspended ${flag('--kind', kind)}`)}. Only if the event has happened, signal this workflow by hand: ${signalCommand(command, oldest)}`,
       since: new Date(since),
     } as const
   })

@@ -1,8 +1,10 @@
-import { formatNumber } from '../../core/numbers.ts'
+import { formatNumber, sum } from '../../core/numbers.ts'
 import { flag } from '../../database/migrate/migration-command.ts'
 import type { Finding } from '../finding.ts'
 import { formatAge, formatCount } from '../../core/format/quantities.ts'
 import { timeFlag } from '../command.ts'
+import { atMostOnceCure } from './dead-rules.ts'
+import type { LostOption } from './dead-rules.ts'
 import type { FailingKind } from './failing-kinds.ts'
 import { ofRule } from '../rules.ts'
 import type { Facts } from './facts.ts'
@@ -10,11 +12,6 @@ import { failsOften, isQuietAfterFailures, MIN_FAILURE_RATE } from './failure-ra
 
 const MIN_RETRYING_JOBS = 10
 const MAX_TOLERATED_LOST_RUNS = 5
-
-export interface LostOption {
-  /** False if lost runs have a finding of their own. */
-  readonly countsLost: boolean
-}
 
 /** Kinds that have a high failure rate and still fail, the most failures first. */
 export function failingRuns(facts: Facts, { countsLost }: LostOption): readonly Finding[] {
@@ -34,25 +31,31 @@ export function failingRuns(facts: Facts, { countsLost }: LostOption): readonly 
     const ofKind = flag('--kind', kind)
     const cure =
       waiting > 0
-        ? `jobs reschedule --waiting retrying ${ofKind} ${timeFlag('--failed-after', row.startedAt)} --delay 0s`
-        : retryCommand(facts, row)
+        ? `Once the cause is fixed, start all waiting retries at once (${formatNumber(waiting)} among the latest failures; --dry-run counts all): ${command(`jobs reschedule --waiting retrying ${ofKind} ${timeFlag('--failed-after', row.startedAt)} --delay 0s`)}`
+        : retryCure(facts, row)
     return {
       ...ofRule('runs-fail'),
       level: 'error',
       subject: kind,
       message: `${text}, the last ${minutesText(now - row.last_failed_at)} ago.${sinceText(waiting, row.has_recovered)}`,
-      cure: `To see the errors: ${command(`jobs failures ${ofKind}`)}. Once the cause is fixed: ${command(cure)}`,
+      cure: `To see the errors: ${command(`jobs failures ${ofKind}`)}. ${cure}`,
       since: null,
     } as const
   })
 }
 
-function retryCommand({ dead }: Facts, { kind, startedAt, givesUp }: FailingKind): string {
+function retryCure(facts: Facts, { kind, startedAt, givesUp }: FailingKind): string {
+  const dead = facts.dead.filter((each) => each.last_at > startedAt && !each.is_acknowledged)
   // The retry of a child alone does not resume its workflow, which may have compensated for the failure.
-  const parent = dead.find(
-    (each) => each.kind === kind && each.last_at > startedAt,
-  )?.dead_parent_kind
-  return `jobs retry --state dead ${flag('--kind', parent ?? kind)} ${timeFlag('--finished-after', startedAt)}${givesUp ? '' : ' --cause failed'} --unacknowledged`
+  const retried = dead.find((each) => each.kind === kind)?.dead_parent_kind ?? kind
+  const rows = dead.filter((each) => each.kind === retried && (givesUp || each.cause === 'failed'))
+  if (rows.length === 0) return 'Fix the cause. Pending jobs are retried automatically.'
+  const filter = `--state dead ${flag('--kind', retried)} ${timeFlag('--finished-after', startedAt)}${givesUp ? '' : ' --cause failed'} --unacknowledged`
+  if (rows.some((each) => each.has_at_most_once)) return atMostOnceCure(facts, filter)
+  // A row may include deaths from before the incident.
+  const bound = rows.some((each) => each.first_at <= startedAt) ? 'up to' : 'at least'
+  const count = formatNumber(sum(rows.map((each) => each.jobs)))
+  return `Once the cause is fixed, retry all jobs that have died since it began (${bound} ${count} so far; --dry-run counts them): ${facts.command(`jobs retry ${filter}`)}`
 }
 
 function sinceText(waiting: number, hasRecovered: boolean): string {

@@ -1,6 +1,7 @@
 import type { Finding } from '../finding.ts'
 import { formatAge, formatCount } from '../../core/format/quantities.ts'
 import { ofRule } from '../rules.ts'
+import { AT_MOST_ONCE_CAUTION } from './dead-rules.ts'
 import type { Facts } from './facts.ts'
 
 /** One finding for each outbox. The keys may contain personal data, so they are left out. */
@@ -17,7 +18,7 @@ export function haltedOutboxes({ now, command, haltedKeys }: Facts): readonly Fi
       subject: outbox,
       job,
       message: `${formatCount(halted.length, 'key')} ${halted.length === 1 ? 'is' : 'are'} halted by a dead message, the first for ${formatAge(now - since)}. ${formatCount(waiting, 'message')} ${waiting === 1 ? 'waits' : 'wait'} behind.`,
-      cure: `To list them: ${command('outboxes halted', [outbox])}. Send the dead message again: ${command('jobs retry', [job])}. Or correct it: ${command('jobs copy', [job], '<input> --position original')}. Or continue without it: ${command('outboxes skip', [outbox], '<key>')}`,
+      cure: `To list them: ${command('outboxes halted', [outbox])}. The oldest dead message is ${job}. ${AT_MOST_ONCE_CAUTION} To send it again: ${command('jobs retry', [job])}. Or correct it: ${command('jobs copy', [job], '<input> --position original')}. Or continue without it: ${command('outboxes skip', [outbox], '<key>')}`,
       since: new Date(since),
     }
   })
@@ -36,7 +37,7 @@ export function laggingConsumers(facts: Facts): readonly Finding[] {
         message: hasReader ? `${behind}.` : `${behind}, and no process is running it.`,
         cure: hasReader
           ? `Look for errors in the log of its process, or read larger batches. ${offset}`
-          : `Start the program that calls mill.subscribe or mill.consume with as: ${JSON.stringify(consumer)}. ${offset}. If it is retired: ${command('streams remove-consumer', [stream, consumer])}`,
+          : `Start the program that calls mill.subscribe or mill.consume with as: ${JSON.stringify(consumer)}. ${offset}. If it is retired and will never need its unread events, delete its offset: ${command('streams remove-consumer', [stream, consumer])}`,
         since: since === null ? null : new Date(since),
       }
       if (isStuck !== true) return finding

@@ -57,7 +57,7 @@ export function withoutWorker(facts: Facts, all: readonly DueJobs[]): readonly F
 export function moveCure(facts: Facts, jobs: readonly Pick<DueRow, 'queue' | 'kind'>[]): string {
   const moved = jobs.find(({ kind }) => facts.claimers.handlesKind(kind))
   if (moved === undefined) return ''
-  return `. If the kind has moved to another queue, move its jobs instead: ${facts.command('jobs apply-options', [moved.kind], flag('--queue', moved.queue))}`
+  return `. If the kind has moved to another queue, give all its pending jobs here its current queue and options instead (--dry-run counts them): ${facts.command('jobs apply-options', [moved.kind], flag('--queue', moved.queue))}`
 }
 
 export function lastWorkerText({ now }: Facts, due: readonly DueJobs[]): string {
@@ -167,7 +167,7 @@ function withStall({ command }: Facts, finding: Finding, stall: Stall | null): F
     job: run.job_id,
     worker: run.worker,
     message: `${finding.message} No run has ended there for ${formatAge(ms)}, although runs of ${formatNames(kinds)} usually end within ${formatAge(Math.max(usualMs, 1_000))}.`,
-    cure: `The running jobs probably hang, for example in a call that gets no response. To list them: ${command('jobs list --oldest --state running')}. To see one: ${command('jobs show', [run.job_id])}. Give their kinds a timeout, and restart the workers.`,
+    cure: `The running jobs probably hang, for example in a call that gets no response, or behind a database lock, whose session doctor names. To list them: ${command('jobs list --oldest --state running')}. To see one: ${command('jobs show', [run.job_id])}. Give their kinds a timeout, and restart the workers, which interrupts all their runs.`,
   }
 }
 
@@ -181,12 +181,19 @@ export function waitsForSlot({ now, waitingForLimits }: Facts, due: DueJobs): bo
 
 function backlogCure(facts: Facts, queue: string, due: readonly DueJobs[]): string {
   const { command, waitingForLimits } = facts
-  if (waitingForLimits.has(queue))
-    return `To see the limits: ${command('queues list')}. To raise one: ${command('queues limit', [queue], '<limit>')}`
   const filter = filterOf(queue, due)
-  const cure = `Start more workers, or raise their concurrency option. To list the waiting jobs: ${command(`jobs list --oldest ${filter}`)}`
+  const list = `To list the waiting jobs: ${command(`jobs list --oldest ${filter}`)}`
+  // Only the application knows what a limit protects, so no command changes one.
+  if (waitingForLimits.has(queue))
+    return `A limit may keep work serial or protect a service, so find the cause before you change one. To see the limits: ${command('queues list')}. ${list}. To see what the oldest waits for: ${command('jobs explain', [], '<id>')}`
+  const serial = due.some(({ claims }) => claims.slots === 1)
+    ? ', and these jobs may run in parallel'
+    : ''
+  const cure = `If doctor names no session that blocks the runs${serial}, start more workers or raise their concurrency option. ${list}`
+  const kind = mainKindOf(due)
+  const count = jobsText(due.filter(({ jobs }) => jobs.kind === kind))
   return isFlood(due)
-    ? `${cure}. If they were enqueued by mistake: ${command(`jobs cancel ${filter} ${floodFilter(facts, due)}`)}`
+    ? `${cure}. If they were enqueued by mistake, cancel them (${count} due; --dry-run counts those that match): ${command(`jobs cancel ${filter} ${floodFilter(facts, due)}`)}`
     : `${cure}. To list the running jobs: ${command('jobs list --oldest --state running')}`
 }
 
@@ -254,7 +261,7 @@ export function stoppedTooLong(facts: Facts): readonly Finding[] {
       ...(group !== undefined && { group }),
       message:
         since === null
-          ? `${what} is on hold for another ${formatAge((until ?? now) - now)}, because a run threw RateLimited.`
+          ? `${what} is on hold for another ${formatAge((until ?? now) - now)}, because a run threw RateLimited. End the hold only if the service accepts calls again.`
           : `${what} has been paused for ${formatAge(now - since)}, and it has due jobs.`,
       cure: command('queues resume', [queue], since === null ? ofGroup : `${ofGroup} --keep-hold`),
       since: since === null ? null : new Date(since),

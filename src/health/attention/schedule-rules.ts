@@ -2,6 +2,7 @@ import { flag } from '../../database/migrate/migration-command.ts'
 import type { Finding } from '../finding.ts'
 import { formatAge, formatCount } from '../../core/format/quantities.ts'
 import { ofRule } from '../rules.ts'
+import { AT_MOST_ONCE_CAUTION } from './dead-rules.ts'
 import type { Facts } from './facts.ts'
 import { hasNoWorker, jobsText, lastWorkerText } from './queue-rules.ts'
 import type { DueJobs } from './queue-rules.ts'
@@ -32,10 +33,10 @@ export function lateSchedules({
       kind,
       message: `the schedule should have fired ${formatAge(now - next)} ago, and ${workers} alive.${more}`,
       cure: needsKind
-        ? `Start a worker that has a handler for ${kind}; only such a worker can fire it: ${command('work <module>')}. If the kind no longer exists: ${command('schedules remove', [schedule])}`
+        ? `Start a worker that has a handler for ${kind}; only such a worker can fire it: ${command('work <module>')}. If the kind no longer exists, delete this schedule: ${command('schedules remove', [schedule])}`
         : alive === 0
           ? `Start a worker for any kind: ${command('work <module>')}. To list the schedules: ${command('schedules list')}`
-          : `Look for errors in the logs of the workers. To run it now: ${command('schedules run', [schedule])}`,
+          : `Look for errors in the logs of the workers. To enqueue one job now, in addition to the late one: ${command('schedules run', [schedule])}`,
       since: new Date(next),
     }),
   )
@@ -67,7 +68,7 @@ export function unservedSchedules(facts: Facts, all: readonly DueJobs[]): readon
       subject: schedule,
       kind,
       message: `the schedule enqueues ${kind}, and no live worker has a handler for it; ${lastWorkerText(facts, due)}. ${jobsText(due).replace(/^[a-z]/, (first) => first.toUpperCase())} due, the oldest for ${formatAge(now - since)}.${more}`,
-      cure: `Start a worker that has a handler for ${kind}. To list its jobs: ${command(`jobs list --waiting due ${flag('--kind', kind)}`)}. If the kind no longer exists: ${command('schedules remove', [schedule])}. Then cancel its jobs: ${command(`jobs cancel --state pending ${flag('--schedule', schedule)} ${flag('--kind', kind)}`)}`,
+      cure: `Start a worker that has a handler for ${kind}. To list its jobs: ${command(`jobs list --waiting due ${flag('--kind', kind)}`)}. If the kind no longer exists, delete this schedule: ${command('schedules remove', [schedule])}. Then cancel all its pending jobs (of this kind, ${jobsText(due)} due; --dry-run counts those of the schedule): ${command(`jobs cancel --state pending ${flag('--schedule', schedule)} ${flag('--kind', kind)}`)}`,
       since: new Date(since),
     } as const
   })
@@ -77,7 +78,7 @@ export function failedSchedules({ now, command, failedSchedules: all }: Facts): 
   const active = all.filter(({ is_paused: isPaused }) => !isPaused)
   return failuresByKind(active, ({ kind, job_id: job, dead_at: since }, others) => ({
     message: `the last ${kind} job of this schedule died ${formatAge(now - since)} ago.${others && ` So did that of ${others}.`}`,
-    cure: `To see the error: ${command('jobs show', [job])}. Once the cause is fixed: ${command('jobs retry', [job])}`,
+    cure: `To see the error: ${command('jobs show', [job])}. ${AT_MOST_ONCE_CAUTION} Once the cause is fixed, retry this job: ${command('jobs retry', [job])}`,
     since: new Date(since),
   }))
 }

@@ -32,7 +32,7 @@ export async function checkClockJumps({
   if (ahead < limits.clockMs) return { passed: ["the server's clock was not set back"] }
   const finding = createFinding('error', 'clock-jumped', {
     message: `the tables have times that are ${formatAge(ahead)} ahead of the server's clock: it was set back, or was wrong before. What was written with these times waits until then.`,
-    cure: `Correct the server's clock: timedatectl set-ntp true. Once it is correct, make the waiting jobs due: ${millraceCommand(executor.namespace, 'jobs reschedule --state pending --kind <kind> --delay 0s')}`,
+    cure: `Correct the server's clock: timedatectl set-ntp true. Once it is correct, list the jobs that wait: ${millraceCommand(executor.namespace, 'jobs list --waiting scheduled --waiting retrying')}. Start only those whose delay is not intended: ${millraceCommand(executor.namespace, 'jobs reschedule <ids> --delay 0s')}`,
   })
   return { findings: [finding] }
 }

@@ -77,7 +77,7 @@ export async function checkFutureJobs(
     .map(([queue, jobs]) =>
       createFinding('warning', 'queue-unserved', {
         subject: queue,
-        message: `a job in this queue ${nextOf(jobs)}, and no live worker serves the queue.`,
+        message: `the next job in this queue ${nextOf(jobs)}, and no live worker serves the queue.`,
         cure: `Start a worker for it: ${command(`work <module> ${flag('--queue', queue)}`)}${moveCure(facts, jobs)}`,
       }),
     )
@@ -86,11 +86,11 @@ export async function checkFutureJobs(
     .map(([kind, jobs]) =>
       createFinding('warning', 'kind-unknown', {
         subject: kind,
-        message: `a job of this kind ${nextOf(jobs)}, and no live worker has a handler for it.`,
+        message: `the next job of this kind ${nextOf(jobs)}, and no live worker has a handler for it.`,
         cure:
           claimers.alive === 0
             ? `No worker is alive. Start one that has a handler for it: ${command('work <module>')}`
-            : `Deploy a worker with a handler for it: mill.worker().handle(…). If the kind no longer exists: ${command(`jobs cancel --state pending ${flag('--kind', kind)}`)}`,
+            : `Deploy a worker with a handler for it: mill.worker().handle(…). If the kind no longer exists, this counts all its pending jobs, and without --dry-run cancels them: ${command(`jobs cancel --state pending ${flag('--kind', kind)} --dry-run`)}`,
       }),
     )
   const findings = [...unserved, ...unknown]
