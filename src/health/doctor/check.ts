@@ -11,6 +11,8 @@ export interface CheckResult {
   readonly suggestions?: readonly Suggestion[]
   readonly passed?: readonly string[]
   readonly skipped?: readonly string[]
+  /** The subjects of the findings about sessions that block Millrace. */
+  readonly blockers?: readonly string[]
 }
 
 /** What the checks work with. */
@@ -36,6 +38,8 @@ export interface Limits {
   readonly preparedMs: number
   /** How long a move to another node may wait for its lock, in milliseconds. */
   readonly moveMs: number
+  /** How old a transaction that blocks Millrace may be, in milliseconds. */
+  readonly blockerMs: number
   readonly slotBytes: number
   readonly deadRows: number
   readonly earlyCheckpoints: number
@@ -53,6 +57,7 @@ export const LIMITS: Limits = {
   snapshotTransactions: 1_000_000,
   preparedMs: 120_000,
   moveMs: 5_000,
+  blockerMs: 5_000,
   slotBytes: 4 * 1_024 ** 3,
   deadRows: 100_000,
   earlyCheckpoints: 20,

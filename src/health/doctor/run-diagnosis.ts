@@ -6,6 +6,7 @@ import { readFacts } from '../attention/facts.ts'
 import type { Facts } from '../attention/facts.ts'
 import type { Diagnosis, Finding } from '../finding.ts'
 import { checkOwners, checkViews } from './access-check.ts'
+import { checkBlockers, withBlockerCure } from './blocker-check.ts'
 import { clusterResult, DOCTOR_SESSION, createFinding } from './check.ts'
 import type { Limits, CheckResult, CheckContext, CheckTarget } from './check.ts'
 import { checkClockJumps, checkClockOffset } from './clock-check.ts'
@@ -17,6 +18,7 @@ import { locateHolder } from './holder-check.ts'
 import type { HolderTarget } from './holder-check.ts'
 import { checkListIndexes } from './index-check.ts'
 import { checkPooler } from './pooler-check.ts'
+import { checkSchedules } from './schedule-check.ts'
 import {
   checkCheckpoints,
   checkNotificationQueue,
@@ -36,6 +38,7 @@ import {
 } from './work-check.ts'
 import type { TargetOf } from '../targets.ts'
 import { connectionProblemOf } from '../../database/drivers/errors/connection-error.ts'
+import { DISK_FULL } from '../../database/drivers/errors/sqlstates.ts'
 
 export interface RunDiagnosisOptions {
   readonly targetOf: TargetOf
@@ -182,7 +185,8 @@ async function runChecks(
     // A distributed namespace cannot defer notifications, which is what this check suggests.
     if (onRows === check) await on('waiting commits', checkWaitingCommits, 'database')
     await on('connections', (context) => checkConnections(context, areReadable), 'database')
-    await on('old snapshots', checkSnapshots, 'database')
+    const locks = await on('blocking sessions', checkBlockers, 'database')
+    await on('old snapshots', (context) => checkSnapshots(context, locks?.blockers), 'database')
     await on('replication slots', checkSlots, 'server')
     await on('checkpoints', checkCheckpoints, 'server')
   }
@@ -195,8 +199,13 @@ async function checkRows(check: Checker, { targetOf, shared }: RunDiagnosisOptio
   const jobs = await check('the jobs', (context) => checkAttention(context, targetOf))
   await check('expired leases', checkLeases)
   await check('the releases of workers', checkReleases)
-  if (jobs !== undefined)
-    await check('jobs that are due later', (context) => checkFutureJobs(context, jobs.facts))
+  if (jobs !== undefined) {
+    const later = await check('jobs that are due later', (context) =>
+      checkFutureJobs(context, jobs.facts),
+    )
+    const reported = [jobs, later].flatMap((result) => result?.findings ?? [])
+    await check('schedules', (context) => checkSchedules(context, jobs.facts, reported))
+  }
   await check('groups', checkGroups)
   await check('the times in the tables', checkClockJumps)
   await check('dead rows', checkDeadRows)
@@ -218,6 +227,7 @@ function withNode(result: Result, node: string | undefined): Result {
   if (node === undefined) return result
   const { findings = [], passed = [], skipped = [] } = result
   return {
+    blockers: (result.blockers ?? []).map((subject) => `${subject} on ${node}`),
     findings: findings.map((each) => ({
       ...each,
       subject: each.subject === null ? node : `${each.subject} on ${node}`,
@@ -241,7 +251,10 @@ async function checkAttention(
 }
 
 function diagnosisOf(executor: Executor, results: readonly Result[]): Diagnosis {
-  const all = results.flatMap((result) => result.findings ?? [])
+  const [blocker] = results.flatMap((result) => result.blockers ?? [])
+  const all = results
+    .flatMap((result) => result.findings ?? [])
+    .map((each) => withBlockerCure(each, blocker))
   const facts = results.find((result) => result.facts !== undefined)?.facts
   const findings = facts === undefined ? all : markEffects(facts, all)
   const ofLevel = (level: Finding['level']): readonly Finding[] =>
@@ -264,14 +277,22 @@ function unreachable(error: DatabaseError): Finding {
     cure:
       problem?.fix ??
       CURES.find(([state]) => error.sqlstate?.startsWith(state) === true)?.[1] ??
-      NO_RESPONSE,
+      (error.sqlstate === null ? NO_RESPONSE : REFUSED),
   })
 }
 
 const NO_RESPONSE =
-  'Check that the server is running, that host and port are correct, and that no firewall blocks this machine: pg_isready --host <host> --port <port>'
+  'Check that the server is running (a full disk can stop it), that host and port are correct, and that no firewall blocks this machine: pg_isready --host <host> --port <port>'
+
+const REFUSED =
+  'The server or its pooler responds, but with an error. Check its log, and the free space on its disks.'
 
 const CURES: readonly (readonly [sqlstate: string, cure: string])[] = [
+  ['08', NO_RESPONSE],
+  [
+    DISK_FULL,
+    'The disk of the database is full. Enlarge it, or delete files that do not belong to PostgreSQL. Never delete files in pg_wal.',
+  ],
   ['28P01', 'Check the user and password in the URL: psql "$DATABASE_URL"'],
   [
     '28',
@@ -282,5 +303,8 @@ const CURES: readonly (readonly [sqlstate: string, cure: string])[] = [
     '53300',
     'All connections are in use. To see who holds them: select application_name, usename, count(*) from pg_stat_activity group by 1, 2 order by 3 desc',
   ],
-  ['57P03', 'The server is starting or stopping. Try again in a moment: pg_isready --host <host>'],
+  [
+    '57P03',
+    'The server is starting or stopping. If that persists, check its log and its free disk space. Try again in a moment: pg_isready --host <host>',
+  ],
 ]

@@ -83,6 +83,10 @@ const CHECKPOINTS = {
   new: 'select num_timed::float8 as timed, num_requested::float8 as early from pg_catalog.pg_stat_checkpointer',
 }
 
+export function largerWalSize(currentMb: number): string {
+  return `${Math.max(4, Math.ceil((2 * currentMb) / 1_024))}GB`
+}
+
 /** An early checkpoint was forced by the size of the WAL. After each, writes take longer. */
 export async function checkCheckpoints(context: CheckContext): Promise<CheckResult> {
   const { session, server, limits } = context
@@ -95,8 +99,8 @@ export async function checkCheckpoints(context: CheckContext): Promise<CheckResu
   }
   const finding = createFinding('warning', 'early-checkpoints', {
     subject: 'max_wal_size',
-    message: `${formatNumber(early)} of ${formatNumber(early + timed)} checkpoints came early, mostly because the WAL had reached ${server.max_wal_size}. After each one, the first change of a page writes the whole page.`,
-    cure: "alter system set max_wal_size = '4GB'; alter system set checkpoint_timeout = '15min'; select pg_reload_conf()",
+    message: `${formatNumber(early)} of ${formatNumber(early + timed)} checkpoints came early, mostly because the WAL had reached ${server.max_wal_size}. After each one, the first change of a page writes the whole page. A larger WAL needs that much disk space.`,
+    cure: `alter system set max_wal_size = '${largerWalSize(server.max_wal_mb)}'; alter system set checkpoint_timeout = '15min'; select pg_reload_conf()`,
   })
   return { findings: [finding] }
 }
@@ -109,7 +113,7 @@ export function checkNotificationQueue({ server, limits }: CheckContext): CheckR
   }
   const finding = createFinding('warning', 'notifications-pile-up', {
     message: `the server's notification queue is ${share} % full, because a listening session has been in a transaction for a long time. Workers poll meanwhile; when it is full, mill.notify fails.`,
-    cure: "End that session. It is probably the first row of: select pid, application_name, xact_start from pg_stat_activity where state like 'idle in transaction%' order by xact_start; then: select pg_terminate_backend(<pid>)",
+    cure: "End that session, if its transaction may be rolled back. It is probably the first row of: select pid, application_name, xact_start from pg_stat_activity where state like 'idle in transaction%' order by xact_start; then: select pg_terminate_backend(<pid>)",
   })
   return { findings: [finding] }
 }

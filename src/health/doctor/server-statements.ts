@@ -15,6 +15,7 @@ export interface ServerRow {
   readonly autovacuum: string
   readonly track_counts: string
   readonly max_wal_size: string
+  readonly max_wal_mb: number
   readonly shared_buffers: string
   /** Null before PostgreSQL 17. */
   readonly huge_pages: string | null
@@ -40,6 +41,7 @@ select
   current_setting('autovacuum') as autovacuum,
   current_setting('track_counts') as track_counts,
   current_setting('max_wal_size') as max_wal_size,
+  (pg_size_bytes(current_setting('max_wal_size')) / 1048576)::int4 as max_wal_mb,
   current_setting('shared_buffers') as shared_buffers,
   current_setting('huge_pages_status', true) as huge_pages,
   current_user::text as role,
@@ -154,4 +156,49 @@ select (
     and a.datname = current_database()
 ) as waiting
 from pg_sleep(0.01)`,
+)
+
+export interface BlockingSessionRow {
+  /** 0 for a prepared transaction. */
+  readonly pid: number
+  readonly application: string | null
+  readonly role: string | null
+  readonly state: string | null
+  /** The age of its transaction in milliseconds. If the role may not see that, the longest wait for it. */
+  readonly age: number
+  readonly waiting: number
+}
+
+// `waits` has the sessions that wait for a lock. Unlike wait events, every role can read them in pg_locks. The limit is
+// there because each call of pg_blocking_pids briefly stops the lock manager.
+// `chains` follows each connection of Millrace to a session that does not wait itself: a migration often waits for a reader.
+export const blockingSessions: Statement<Record<string, never>, BlockingSessionRow> = statement(
+  'blocking_sessions',
+  `
+with recursive waits as materialized (
+  select w.*, pg_blocking_pids(w.pid) as blockers
+  from (
+    select l.pid, l.waitstart, a.application_name ~ '^millrace (?!doctor|migrate)' as is_own
+    from pg_locks l
+    join pg_stat_activity a on a.pid = l.pid
+    where not l.granted and a.datname = current_database()
+    order by l.waitstart
+    limit 200
+  ) w
+),
+chains as (
+  select w.pid as waiter, w.waitstart, w.pid from waits w where w.is_own
+  union
+  select c.waiter, c.waitstart, unnest(w.blockers) from chains c join waits w on w.pid = c.pid
+)
+select
+  c.pid, nullif(a.application_name, '') as application, a.usename::text as role, a.state,
+  coalesce(extract(epoch from clock_timestamp() - least(a.xact_start, min(c.waitstart))) * 1000, 0)::float8 as age,
+  count(*)::int4 as waiting
+from chains c
+left join pg_stat_activity a on a.pid = c.pid
+where c.pid not in (select pid from waits)
+group by c.pid, a.application_name, a.usename, a.state, a.xact_start
+order by waiting desc, age desc
+limit 20`,
 )

@@ -8,7 +8,10 @@ import { idleSlots, oldSnapshots } from './server-statements.ts'
 import type { SnapshotRow } from './server-statements.ts'
 
 /** Who keeps the server from removing dead rows: sessions, replication slots, prepared transactions. */
-export async function checkSnapshots(context: CheckContext): Promise<CheckResult> {
+export async function checkSnapshots(
+  context: CheckContext,
+  reported: readonly string[] = [],
+): Promise<CheckResult> {
   const { runner, server, limits, executor } = context
   const now = executor.clock.now()
   const rows = await runner.run(oldSnapshots, {})
@@ -27,17 +30,19 @@ export async function checkSnapshots(context: CheckContext): Promise<CheckResult
     skipped: hidden,
     passed:
       old.length === 0 ? ['no session, slot or prepared transaction holds an old snapshot'] : [],
-    findings: old.map((row): Finding => {
-      const { what, name } = row
-      return {
-        code: 'old-snapshot',
-        level: 'warning',
-        subject: `${HOLDER_LABELS[what]} ${name}`,
-        message: `${holderText(row)} holds a snapshot${forText(row.age)}. ${formatNumber(row.transactions)} transactions have started since, and the server cannot remove the rows that they deleted.`,
-        cure: CURES[what](name),
-        ...sinceAge(now, row.age),
-      }
-    }),
+    findings: old
+      .filter((row) => !reported.includes(subjectOf(row)))
+      .map((row): Finding => {
+        const { what, name } = row
+        return {
+          code: 'old-snapshot',
+          level: 'warning',
+          subject: subjectOf(row),
+          message: `${holderText(row)} holds a snapshot${forText(row.age)}. ${formatNumber(row.transactions)} transactions have started since, and the server cannot remove the rows that they deleted.${what === 'session' ? ' Ending the session rolls back its transaction, or aborts its backup.' : ''}`,
+          cure: CURES[what](name),
+          ...sinceAge(now, row.age),
+        }
+      }),
   }
 }
 
@@ -47,12 +52,14 @@ const HOLDER_LABELS = {
   prepared: 'prepared transaction',
 }
 
+const subjectOf = ({ what, name }: SnapshotRow): string => `${HOLDER_LABELS[what]} ${name}`
+
 const sqlLiteral = (text: string): string => `'${text.replaceAll("'", "''")}'`
 
 const CURES: Readonly<Record<SnapshotRow['what'], (name: string) => string>> = {
   session: (name) => `select pg_terminate_backend(${name})`,
   slot: (name) =>
-    `If its standby is permanently gone: select pg_drop_replication_slot(${sqlLiteral(name)})`,
+    `If its standby or subscriber is permanently gone: select pg_drop_replication_slot(${sqlLiteral(name)})`,
   prepared: (name) => `If its coordinator has forgotten it: rollback prepared ${sqlLiteral(name)}`,
 }
 

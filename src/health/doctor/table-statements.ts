@@ -1,3 +1,4 @@
+import { sqlQueueOf } from '../../core/stored-queue.ts'
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { FINISHED_OID, LIST_INDEX_OF } from '../../jobs/inspect/list/index-statements.ts'
@@ -115,4 +116,31 @@ join pg_class c on c.oid = i.indexrelid
 join pg_class f on f.oid = i.indrelid
 where i.indrelid = ${FINISHED_OID}
 order by 1`,
+)
+
+export interface ScheduledKindRow {
+  readonly queue: string
+  readonly kind: string
+  readonly schedules: number
+  /** One of them. */
+  readonly schedule: string
+  readonly has_more: boolean
+}
+
+/** The queues and kinds of the active schedules that fire next. */
+export const scheduledKinds: Statement<{ max_rows: number }, ScheduledKindRow> = statement(
+  'scheduled_kinds',
+  `
+select
+  ${sqlQueueOf('s.queue')} as queue, s.kind, count(*)::int4 as schedules, min(s.schedule) as schedule,
+  sum(count(*)) over () = $max_rows::int as has_more
+from (
+  select s.schedule, s.queue, s.kind
+  from millrace.schedules s
+  where s.paused_at is null and s.next_fire_at is not null
+  order by s.next_fire_at
+  limit $max_rows::int
+) s
+group by 1, 2
+order by 2, 1`,
 )

@@ -108,6 +108,7 @@ describe("the database's clock", () => {
       'check_defaults_access',
       'sample_clock',
       'old_snapshots',
+      'blocking_sessions',
       'written_times',
       'bound_transaction',
       'bound_and_lock',
