@@ -52,7 +52,9 @@ test.for(['runs-fail', 'schedule-failed', 'keys-halted'] as const)(
     await untilRules(scene, rule)
     const before = await mill.health.attention()
     expect((await mill.jobs.acknowledge({ state: 'dead' })).applied).toBeGreaterThan(0)
-    expect(await mill.health.attention()).toEqual(before)
+    expect(await mill.health.attention()).toEqual(
+      before.map((each) => ({ ...each, cure: expect.not.stringContaining('jobs retry --state') })),
+    )
   },
 )
 
