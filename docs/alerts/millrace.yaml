@@ -11,11 +11,15 @@ groups:
             # An autoscaler may stop all workers while holds and paused groups let no job start.
             unless ignoring (kind, state) millrace_wanted_slots == 0
             unless ignoring (queue, state, rule, schedule) millrace_findings{rule="schedule-unserved"}
+          # Some jobs are not due until a worker makes them due, such as outbox messages with a key.
+          or ignoring (kind, state, rule) (
+            millrace_findings{rule="no-worker"} unless ignoring (rule) millrace_wanted_slots == 0
+          )
         for: 3m
         labels: { severity: page }
         annotations:
-          summary: '{{ with $labels.member }}{{ . }}: {{ end }}No worker claims {{ $labels.kind }} from {{ $labels.queue }}'
-          description: '{{ $value }} jobs are due.'
+          summary: '{{ with $labels.member }}{{ . }}: {{ end }}No worker claims {{ or $labels.kind "jobs" }} from {{ $labels.queue }}'
+          description: '{{ if $labels.kind }}{{ $value }} jobs are due.{{ else }}Jobs wait for a worker to make them due.{{ end }}'
       - alert: MillraceWaitsTooLong
         expr: |
           millrace_oldest_due_seconds > 300

@@ -26,6 +26,7 @@ function facts(
     now: NOW,
     command: createCommand({ schema: 'millrace', prefix: '' }),
     due: [],
+    latent: [],
     pausedSince: new Map(),
     waitingForLimits: new Set(),
     stopped: [],

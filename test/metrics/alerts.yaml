@@ -22,6 +22,28 @@ tests:
             exp_annotations:
               { summary: 'No worker claims a from mail', description: '5 jobs are due.' }
       - { alertname: MillraceNotScraped, eval_time: 10m, exp_alerts: [] }
+  - name: jobs that a worker must first make due raise the alert, and due jobs raise it only once
+    interval: 1m
+    input_series:
+      - { series: 'millrace_jobs{queue="keyed",kind="a",state="due"}', values: '0x20' }
+      - { series: 'millrace_findings{rule="no-worker",queue="keyed"}', values: '1x20' }
+      - { series: 'millrace_wanted_slots{queue="keyed"}', values: '3x20' }
+      - { series: 'millrace_jobs{queue="mail",kind="a",state="due"}', values: '5x20' }
+      - { series: 'millrace_findings{rule="no-worker",queue="mail"}', values: '1x20' }
+      - { series: 'millrace_findings{rule="no-worker",queue="full"}', values: '1x20' }
+      - { series: 'millrace_wanted_slots{queue="full"}', values: '0x20' }
+    alert_rule_test:
+      - { alertname: MillraceNoWorker, eval_time: 2m, exp_alerts: [] }
+      - alertname: MillraceNoWorker
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: { severity: page, queue: keyed, rule: no-worker }
+            exp_annotations:
+              summary: No worker claims jobs from keyed
+              description: Jobs wait for a worker to make them due.
+          - exp_labels: { severity: page, queue: mail, kind: a, state: due }
+            exp_annotations:
+              { summary: 'No worker claims a from mail', description: '5 jobs are due.' }
   - name: a job waits too long, unless the queue is paused
     interval: 1m
     input_series:

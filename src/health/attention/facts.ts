@@ -34,6 +34,8 @@ import type { RunFacts } from './hung-runs.ts'
 import { stalledMsOf } from './slots.ts'
 import { createCommand } from '../command.ts'
 import type { Command } from '../command.ts'
+import type { LatentRow } from '../latent-statements.ts'
+import { readLatentJobs } from '../latent-work.ts'
 import { LIMITS } from '../doctor/check.ts'
 import { expiredLeases } from '../doctor/table-statements.ts'
 import { sum } from '../../core/numbers.ts'
@@ -48,6 +50,8 @@ export interface Facts extends RunFacts {
   readonly now: number
   readonly command: Command
   readonly due: readonly DueRow[]
+  /** Jobs that a worker must first make due, while no live one does. */
+  readonly latent: readonly LatentRow[]
   /** When each paused queue was paused. */
   readonly pausedSince: ReadonlyMap<string, number>
   /** The queues whose due jobs wait because of limits or holds. */
@@ -209,6 +213,7 @@ async function readQueueFacts(runner: Runner, now: number) {
     .flatMap(({ holders }) => holders.map(({ kind }) => kind))
   return {
     due,
+    latent: await readLatentJobs(runner, ago(WORKER_ALIVE_TTL_MS)),
     claimers,
     ...(await readRunFacts(runner, now, stalledKinds)),
     pausedSince: new Map(
