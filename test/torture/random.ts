@@ -26,3 +26,11 @@ export function pick<T>(random: Random, weighted: readonly (readonly [T, number]
   }
   throw new RangeError('pick() got nothing to pick from: expected at least one weight above 0')
 }
+
+/** A random item. All are equally likely. */
+export function oneOf<const T>(random: Random, items: readonly T[]): T {
+  return pick(
+    random,
+    items.map((item) => [item, 1]),
+  )
+}

@@ -1,0 +1,9 @@
+import type { Mill } from 'millrace'
+import { metrics } from 'millrace/metrics'
+
+/** `millrace_wanted_slots` by queue, without the queues that want none. */
+export async function wantedSlots(mill: Mill): Promise<Record<string, number>> {
+  const text = await metrics(mill).text()
+  const samples = [...text.matchAll(/^millrace_wanted_slots\{queue="(.*)"\} (?!0$)(.*)$/gm)]
+  return Object.fromEntries(samples.map(([, queue = '', value]) => [queue, Number(value)]))
+}
