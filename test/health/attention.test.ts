@@ -47,6 +47,8 @@ function facts(
     unhandledSchedules: [],
     laggingConsumers: [],
     missingPatches: [],
+    failingJobs: [],
+    blocked: [],
     outlivedLocks: [],
     commitDelays: [],
     isCoordinatorDown: false,
