@@ -26,7 +26,7 @@ async function noWorker(mill: TestMill) {
   return (await mill.health.attention()).filter(({ rule }) => rule === 'no-worker')
 }
 
-async function expectLatent(mill: TestMill, slots: Record<string, number>): Promise<void> {
+async function assertLatent(mill: TestMill, slots: Record<string, number>): Promise<void> {
   expect(await wantedSlots(mill)).toEqual(slots)
   expect(await noWorker(mill)).toMatchObject(
     Object.keys(slots).map((subject) => ({ subject, level: 'warning' })),
@@ -41,7 +41,7 @@ test('each free outbox key wants a slot, also while a worker for other kinds run
     .start()
   await until(async () => (await mill.workers.list()).length)
   for (const key of ['secret', 'secret', 'b']) await mill.send(keyed, task('complete', key))
-  await expectLatent(mill, { keyed: 2 })
+  await assertLatent(mill, { keyed: 2 })
   expect(JSON.stringify(await noWorker(mill))).not.toContain('secret')
   expect((await mill.jobs.stats()).total.due.value).toBe(0)
 })
@@ -49,7 +49,7 @@ test('each free outbox key wants a slot, also while a worker for other kinds run
 test('a free key wants a slot on the embedded database', slow, async () => {
   await using mill = await testMill()
   await mill.send(keyed, task())
-  await expectLatent(mill, { keyed: 1 })
+  await assertLatent(mill, { keyed: 1 })
 })
 
 test('keys that are halted, retrying, delayed or paused want none', async () => {
@@ -61,11 +61,11 @@ test('keys that are halted, retrying, delayed or paused want none', async () => 
   await mill.queues.pause('keyed', { group: 'paused' })
   for (const key of ['halted', 'retrying', 'delayed', 'paused'])
     await mill.send(keyed, task('complete', key))
-  await expectLatent(mill, {})
+  await assertLatent(mill, {})
   mill.advance('1m')
-  await expectLatent(mill, { keyed: 1 })
+  await assertLatent(mill, { keyed: 1 })
   await mill.queues.pause('keyed')
-  await expectLatent(mill, {})
+  await assertLatent(mill, {})
 })
 
 test('a key wants a slot after its first messages were cancelled', async () => {
@@ -74,7 +74,7 @@ test('a key wants a slot after its first messages were cancelled', async () => {
   while (ids.length < 13) ids.push((await mill.send(keyed, task('fail'))).id)
   await mill.drain(handlers)
   await inTransaction(mill, (tx) => tx.jobs.cancel(ids.slice(0, -1)))
-  await expectLatent(mill, { keyed: 1 })
+  await assertLatent(mill, { keyed: 1 })
 })
 
 test.each<readonly [QueueLimits, number]>([
@@ -98,17 +98,17 @@ test('signals from a transaction want one slot, and only if they wake the workfl
   await mill.drain(handlers)
   await signal()
   await signal()
-  await expectLatent(mill, { order: 1 })
+  await assertLatent(mill, { order: 1 })
   await mill.drain(handlers)
   await signal()
-  await expectLatent(mill, {})
+  await assertLatent(mill, {})
 })
 
 test('an expired job wants a slot only for its hook', async () => {
   await using mill = await newMill()
   for (const kind of [plain, hooked]) await mill.enqueue(kind, task(), { expires: '1m' })
   mill.advance('1m')
-  await expectLatent(mill, { hook: 1 })
+  await assertLatent(mill, { hook: 1 })
 })
 
 test('the parent of an expired child wants a slot', async () => {
@@ -116,9 +116,9 @@ test('the parent of an expired child wants a slot', async () => {
   await mill.enqueue(parent, task('pause'))
   await mill.drain(handlers)
   await mill.queues.pause('hook')
-  await expectLatent(mill, {})
+  await assertLatent(mill, {})
   mill.advance('1h')
-  await expectLatent(mill, { parent: 1 })
+  await assertLatent(mill, { parent: 1 })
 })
 
 test('a group wants a slot when the job that holds it has expired', async () => {
@@ -136,9 +136,9 @@ test('a rerun wants a slot once its predecessor is cancelled', async () => {
   const { id } = await mill.enqueue(rerun, task('sleep'))
   await mill.drain(handlers)
   await mill.enqueue(rerun, task())
-  await expectLatent(mill, {})
+  await assertLatent(mill, {})
   await inTransaction(mill, (tx) => tx.jobs.cancel(id))
-  await expectLatent(mill, { rerun: 1 })
+  await assertLatent(mill, { rerun: 1 })
 })
 
 test('an unconfirmed suspension wants a slot without a finding, and not forever', async () => {

@@ -32,7 +32,6 @@ export async function checkAutoscaling(mill: TestMill, seed: number): Promise<vo
   // With few features, actions often meet the same key. Consecutive seeds cover all.
   const features = [FEATURES[seed % FEATURES.length] ?? keyed, oneOf(random, FEATURES)]
   const history = [`seed ${seed}`]
-  const failure = (property: string): string => `${property}: ${history.join('; ')}`
 
   for (let round = 0; round < ROUNDS; round += 1) {
     for (let left = between(random, 1, 3); left > 0; left -= 1) {
@@ -46,11 +45,13 @@ export async function checkAutoscaling(mill: TestMill, seed: number): Promise<vo
     history.push(`ran [${runs.map(({ kind }) => kind).join()}]`)
     // Later runs may be consequences of the first.
     if (runs[0] !== undefined)
-      expect(before, failure('runnable work wants a slot')).toContain(runs[0].kind)
+      expect(before, `runnable work wants a slot: ${history.join('; ')}`).toContain(runs[0].kind)
 
     const { rated: behindRate = 0, ...others } = await wantedSlots(mill)
-    expect(others, failure('drained queues want no slot')).toEqual({})
-    expect(behindRate, failure('a rate keeps one slot at most')).toBeLessThanOrEqual(1)
+    expect(others, `drained queues want no slot: ${history.join('; ')}`).toEqual({})
+    expect(behindRate, `a rate keeps one slot at most: ${history.join('; ')}`).toBeLessThanOrEqual(
+      1,
+    )
   }
 }
 

@@ -25,24 +25,24 @@ const CHECKS = [
 
 for (const { title, check, seeds } of DURATION_MS > 0 ? [] : CHECKS) {
   for (let seed = FIRST_SEED; seed < FIRST_SEED + seeds; seed += 1)
-    test(`${title} (seed ${seed})`, slowUnless(seed === FIRST_SEED), () => runTrial(check, seed))
+    test(`${title} (seed ${seed})`, slowUnless(seed === FIRST_SEED), () => assertTrial(check, seed))
 }
 
-if (DURATION_MS > 0) {
+for (const durationMs of DURATION_MS > 0 ? [DURATION_MS] : []) {
   test(
     'the properties hold for one seed after another',
-    { timeout: DURATION_MS + 120_000 },
+    { timeout: durationMs + 120_000 },
     async () => {
-      const end = performance.now() + DURATION_MS
+      const end = performance.now() + durationMs
       let seed = FIRST_SEED
       for (; performance.now() < end; seed += 1)
-        for (const { check } of CHECKS) await runTrial(check, seed)
+        for (const { check } of CHECKS) await assertTrial(check, seed)
       process.stdout.write(`Seeds ${FIRST_SEED} to ${seed - 1} passed.\n`)
     },
   )
 }
 
-async function runTrial(check: typeof checkAutoscaling, seed: number): Promise<void> {
+async function assertTrial(check: typeof checkAutoscaling, seed: number): Promise<void> {
   await using mill = await testMill({
     database: await poolOfFile(),
     now: new Date(NOON),

@@ -14,13 +14,12 @@ type Block = (typeof BLOCKS)[number]
 export async function checkFailingBlocker(mill: TestMill, seed: number): Promise<void> {
   const block = await stall(mill, seed, 'fail')
   await withFindings(mill, async (findings) => {
-    const failure = `a failing blocker has a finding: seed ${seed}, ${block}`
-    expect(await unexplainedJobs(mill, findings), failure).toEqual([])
+    expect(await unexplainedJobs(mill, findings), `seed ${seed}, ${block}`).toEqual([])
     // The times that a schedule skips have no job to start from.
     const kind = block === 'schedule' ? plain.name : block
     expect(
       findings.map((each) => each.kind ?? each.subject),
-      failure,
+      `seed ${seed}, ${block}`,
     ).toEqual([kind])
   })
 }
@@ -29,9 +28,8 @@ export async function checkFailingBlocker(mill: TestMill, seed: number): Promise
 export async function checkSleepingBlocker(mill: TestMill, seed: number): Promise<void> {
   const block = await stall(mill, seed, 'sleep')
   await withFindings(mill, async (findings) => {
-    const failure = `an intended wait has no finding: seed ${seed}, ${block}`
-    expect(findings, failure).toEqual([])
-    expect(await unexplainedJobs(mill, findings), failure).toEqual([])
+    expect(findings, `seed ${seed}, ${block}`).toEqual([])
+    expect(await unexplainedJobs(mill, findings), `seed ${seed}, ${block}`).toEqual([])
   })
 }
 
