@@ -30,6 +30,7 @@ export interface Snapshot {
   readonly kinds: readonly KindSnapshot[]
   readonly rates: Rates
   readonly queues: readonly QueueRecord[]
+  readonly latentSlots: ReadonlyMap<string, number>
   readonly schedules: readonly { labels: Labels; nextFireAt: Date | null }[]
   readonly consumers: readonly { stream: string; consumer: string; lag: number }[]
   readonly halted: readonly HaltedKey[]
@@ -60,6 +61,7 @@ export async function readSnapshot(mill: Mill, options: MetricsOptions): Promise
   const rates = await mill.jobs.rates({ last: '5m' })
   const workers = createWorkerCounter(await mill.workers.list(), stats)
   const queues = await mill.queues.list()
+  const latentSlots = await contextOf(mill, 'metrics(mill)').readLatentSlots?.(queues)
   const schedules = await (options.schedulesBy === 'kind' ? readByKind(mill) : readByName(mill))
   const halted = await mill.outboxes.halted()
   const lag = await contextOf(mill, 'metrics(mill)').readOutboxLag?.(0)
@@ -75,6 +77,7 @@ export async function readSnapshot(mill: Mill, options: MetricsOptions): Promise
     rates,
     kinds: kindsOf(stats, totals, workers),
     queues,
+    latentSlots: latentSlots ?? new Map(),
     schedules,
     consumers,
     halted,

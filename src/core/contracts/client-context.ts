@@ -15,12 +15,18 @@ export interface ClientContext {
   readonly origin: Origin
   /** Absent in older copies of the package. */
   readonly readPreviews?: ReadPreviews
+  readonly readLatentSlots?: ReadLatentSlots
   readonly readLatestOutput?: ReadLatestOutput
   readonly readMessageOrder?: ReadMessageOrder
   readonly readOutboxLag?: ReadOutboxLag
   /** What a `millrace` command needs at its end to reach this installation: ` --schema shop`. */
   readonly commandFlags?: string
 }
+
+/** Reads how many slots each queue wants for jobs that a worker must first make due. */
+type ReadLatentSlots = (
+  queues: readonly { readonly queue: string; readonly startable?: number }[],
+) => Promise<ReadonlyMap<string, number>>
 
 export interface OutputChunk {
   readonly data: unknown
