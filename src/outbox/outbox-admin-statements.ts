@@ -16,9 +16,15 @@ export interface HaltedRow {
 const HALTED = `
     f.state = 'dead' and l.halts and not l.is_over`
 
+const MAX_DEAD_JOBS = 10_000
+
+// Dead jobs are usually few. Then one list of them saves a lookup for each key.
 export const haltedKeys: Statement<{ outbox: string | null; most: number }, HaltedRow> = statement(
   'halted_keys',
   `
+with dead as materialized (
+  select job_id from millrace.finished where state = 'dead' order by finished_at limit ${MAX_DEAD_JOBS}
+)
 select
   h.kind as outbox, h.key, h.job_id as id,
   (extract(epoch from f.finished_at) * 1000)::float8 as dead_since,
@@ -35,6 +41,7 @@ from millrace.outbox_heads h
 cross join lateral (select state, finished_at from millrace.finished f where f.job_id = h.job_id limit 1) f
 cross join lateral (select halts, is_over from millrace.outbox_line l where l.job_id = h.job_id limit 1) l
 where ($outbox::text is null or h.kind = $outbox::text)
+  and ((select count(*) from dead) = ${MAX_DEAD_JOBS} or h.job_id in (select job_id from dead))
   and ${HALTED}
 order by h.kind, h.key
 limit $most::int`,
