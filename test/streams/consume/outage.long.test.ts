@@ -44,7 +44,7 @@ test.each<[string, Reading]>([
     await until(async () => (await other.sql.query(sessions)).rows.length === 2)
     proxy.stopAccepting()
     proxy.reset()
-    await until(() => logged.messages.some((message) => message.startsWith('events could not')))
+    await until(() => logged.facts.some(({ cause }) => cause === 'connection'))
     stop.abort()
     await expect(ended).resolves.not.toThrow()
   },
@@ -67,7 +67,9 @@ test.each<[string, Reading]>([
       proxy.stopAccepting()
       proxy.reset()
       bench.clock.advance(60_000)
-      void until(() => logged.messages.length > 3).then(() => stop.abort())
+      void until(() =>
+        logged.facts.some(({ error }) => String(error).includes('ECONNREFUSED')),
+      ).then(() => stop.abort())
     })
     ended.catch(() => undefined)
     await until(() => {
