@@ -94,7 +94,7 @@ async function startedJob({ sql }: OpenScene): Promise<string> {
   return (await sql.query('select job_id from ready order by run desc limit 1')).rows[0].job_id
 }
 
-async function expectReported(t: OpenScene, text: string): Promise<void> {
+async function assertReported(t: OpenScene, text: string): Promise<void> {
   const findings = await t.mill.health.attention()
   expect(findings).toMatchObject([
     {
@@ -116,7 +116,7 @@ describe.each(Object.entries(BLOCKERS))('%s', (name, { start, text }: Blocker) =
     await t.mill.drain(handlers, { for: '50m' })
     expect(await t.mill.health.attention()).toEqual([])
     await t.mill.drain(handlers, { for: '1h' })
-    await expectReported(t, text)
+    await assertReported(t, text)
     expect(await t.mill.health.attention({ targets: { default: '6h' } })).toEqual([])
 
     await t.mill.queues.pause('default')
@@ -147,7 +147,7 @@ test('RetryIn counts as failing, and the finding clears when the job succeeds', 
     if (isDown) throw new RetryIn('40m')
   })
   await t.mill.drain(handlers, { for: '110m' })
-  await expectReported(t, 'has failed 3 times')
+  await assertReported(t, 'has failed 3 times')
   isDown = false
   await t.mill.drain(handlers, { for: '1h' })
   expect(await t.mill.health.attention()).toEqual([])
@@ -161,7 +161,7 @@ test('a failing child is reported if its workflow blocks a schedule', SLOW, asyn
     .handle(plain, fail)
     .handle(parent, (_, run) => run.call(plain, undefined))
   await t.mill.drain(handlers, { for: '110m' })
-  await expectReported(t, 'Its workflow')
+  await assertReported(t, 'Its workflow')
 })
 
 test('lone retries, and a workflow that advances between its failures, are silent', async () => {
@@ -204,7 +204,7 @@ describe('a job that blocks nothing is reported if', () => {
       defineHandlers().handle(stricter, () => {}),
       { for: '3h' },
     )
-    await expectReported(t, 'No worker can read')
+    await assertReported(t, 'No worker can read')
   })
 
   test('enqueues keep resetting its failures', async () => {
@@ -218,7 +218,7 @@ describe('a job that blocks nothing is reported if', () => {
       await t.mill.enqueue(kind)
       await t.mill.drain(defineHandlers().handle(kind, fail), { for: '30m' })
     }
-    await expectReported(t, 'never dies')
+    await assertReported(t, 'never dies')
   })
 
   test('it keeps crashing', async () => {
@@ -231,6 +231,6 @@ describe('a job that blocks nothing is reported if', () => {
       t.mill.advance('5m')
       await t.mill.drain(others)
     }
-    await expectReported(t, 'lost again and again')
+    await assertReported(t, 'lost again and again')
   })
 })
