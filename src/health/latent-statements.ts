@@ -29,6 +29,13 @@ export interface LatentRow {
 
 const MAX_SCANNED_PER_KEY = 10
 const MAX_COUNTED_DUE = 100
+const MAX_SCANNED_ARRIVALS = 100_000
+
+// To pass a delayed message needs no lookup, so many of them hide no due one.
+const DUE_ARRIVALS = `
+    select kind, key
+    from (select kind, key, due_at from millrace.outbox_inbox order by arrival desc limit (select ${MAX_SCANNED_ARRIVALS})) i
+    where due_at <= ${NOW}`
 
 /** An expired job counts as ended, because the next worker ends it. */
 const hasEnded = (id: string): string => `coalesce(
@@ -74,7 +81,7 @@ free_keys as materialized (
   select kind, key
   from (
     select distinct kind, key
-    from (${firstRows('select kind, key from millrace.outbox_inbox order by arrival desc', '$max_rows')}) i
+    from (${firstRows(DUE_ARRIVALS, '$max_rows')}) i
     where kind not in (select kind from handled)
     offset 0
   ) i

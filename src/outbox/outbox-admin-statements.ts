@@ -37,11 +37,12 @@ select
       limit 1000
     ) w
   )::int4 as waiting
-from millrace.outbox_heads h
+from (
+  select * from millrace.outbox_heads where $outbox::text is null or kind = $outbox::text order by kind, key offset 0
+) h
 cross join lateral (select state, finished_at from millrace.finished f where f.job_id = h.job_id limit 1) f
 cross join lateral (select halts, is_over from millrace.outbox_line l where l.job_id = h.job_id limit 1) l
-where ($outbox::text is null or h.kind = $outbox::text)
-  and ((select count(*) from dead) = ${MAX_DEAD_JOBS} or h.job_id in (select job_id from dead))
+where ((select count(*) from dead) = ${MAX_DEAD_JOBS} or h.job_id in (select job_id from dead))
   and ${HALTED}
 order by h.kind, h.key
 limit $most::int`,

@@ -46,6 +46,17 @@ test('each free outbox key wants a slot, also while a worker for other kinds run
   expect((await mill.jobs.stats()).total.due.value).toBe(0)
 })
 
+test('newer delayed messages do not hide a due one', slow, async () => {
+  await using mill = await newMill()
+  await mill.send(keyed, task())
+  await Promise.all(
+    Array.from({ length: 200 }, (_, n) =>
+      mill.send(keyed, task('complete', `key ${n}`), { delay: '1d' }),
+    ),
+  )
+  await assertLatent(mill, { keyed: 1 })
+})
+
 test('a free key wants a slot on the embedded database', slow, async () => {
   await using mill = await testMill()
   await mill.send(keyed, task())

@@ -195,6 +195,20 @@ test('one failing job among the holders of many slots is silent', SLOW, async ()
   expect(await t.mill.health.attention()).toEqual([])
 })
 
+test('among many failing messages, runs-fail names the one that blocks others', SLOW, async () => {
+  await using t = await openWithWorker()
+  const outbox = defineOutbox('sync', { message: typed<number>(), key: String, retry })
+  await Promise.all(Array.from({ length: 100 }, (_, n) => t.mill.send(outbox, n)))
+  const { id } = await t.mill.send(outbox, 100)
+  await t.mill.send(outbox, 100)
+  await t.mill.drain(defineHandlers().deliver(outbox, fail), { for: '90m' })
+  await expect
+    .poll(() => t.mill.health.attention())
+    .toMatchObject([
+      { rule: 'runs-fail', message: expect.stringContaining(`Job ${id} has failed`) },
+    ])
+})
+
 describe('a job that blocks nothing is reported if', () => {
   test('no worker can read it', async () => {
     await using t = await openWithWorker()

@@ -33,6 +33,13 @@ const activeJob = (id: string): string => `(
     limit 1
   )`
 
+/** A cheap test for the active job `a` with the body `j`. Later messages and reruns are pending jobs with its key. */
+const MAY_BLOCK = `coalesce(
+      a.slot, j.schedule,
+      (select w.job_id from millrace.ready w where w.kind = a.kind and w.dedup_key = a.dedup_key and w.job_id <> a.job_id order by w.sibling limit 1),
+      (select c.parent_id from millrace.children c where c.child_id = a.job_id limit 1)
+    ) is not null`
+
 export interface FailingJobRow {
   readonly job_id: string
   readonly kind: string
@@ -74,7 +81,7 @@ chosen as materialized (
   where j.created_at < $before::text::timestamptz and (a.started_at < $before::text::timestamptz) is not true
   order by row_number() over (
     partition by a.kind
-    order by f.is_unusual or num_nonnulls(a.slot, a.dedup_key, j.schedule) > 0 desc, f.run desc, a.job_id
+    order by ${MAY_BLOCK} desc, f.is_unusual desc, f.run desc, a.job_id
   )
   limit ${MAX_FAILING_JOBS}
 )
