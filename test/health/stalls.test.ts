@@ -209,6 +209,21 @@ test('among many failing messages, runs-fail names the one that blocks others', 
     ])
 })
 
+test('with a target, an older delayed message does not hide a failing one', SLOW, async () => {
+  await using t = await openWithWorker()
+  const outbox = defineOutbox('sync', { message: typed<string>(), key: String, retry })
+  await t.mill.send(outbox, 'delayed', { delay: '1d' })
+  await t.mill.send(outbox, 'delayed')
+  t.mill.advance('1m')
+  const { id } = await t.mill.send(outbox, 'failing')
+  await t.mill.send(outbox, 'failing')
+  await t.mill.drain(defineHandlers().deliver(outbox, fail), { for: '10m' })
+  expect(await t.mill.health.attention({ targets: { '*': '5m' } })).toMatchObject([
+    { rule: 'blocked-too-long', job: id, message: expect.stringContaining('1 more job blocks') },
+  ])
+  expectAlerts([await metrics(t.mill, { targets: { '*': '5m' } }).text()], ['BlockedTooLong'], '.*')
+})
+
 describe('a job that blocks nothing is reported if', () => {
   test('no worker can read it', async () => {
     await using t = await openWithWorker()

@@ -53,9 +53,11 @@ export function withStalls(
       !named.has(job_id) &&
       !(is_due && lateQueues.has(queueOf(queue))),
   )
-  for (const [queue, [first]] of groupBy(late, (each) => queueOf(each.queue))) {
+  for (const [queue, all] of groupBy(late, (each) => queueOf(each.queue))) {
+    // A delay or a sleep must not hide a failure.
+    const first = all.find(({ failures }) => failures > 0) ?? all[0]
     if (first === undefined) continue
-    const finding = blockedTooLong(facts, first)
+    const finding = blockedTooLong(facts, first, new Set(all.map(({ job_id }) => job_id)).size - 1)
     if (
       first.type === 'slot' &&
       extend(findings, { rule: 'waits-too-long', subject: queue }, finding)
@@ -121,7 +123,11 @@ function keepsFailing({ now, command }: Facts, { job, blocked }: Stall, others: 
   }
 }
 
-function blockedTooLong({ now, command }: Facts, blocked: Blocked): Finding {
+function blockedTooLong({ now, command }: Facts, blocked: Blocked, others: number): Finding {
+  const more =
+    others === 0
+      ? ''
+      : ` At least ${formatCount(others, 'more job blocks', 'more jobs block')} other work.`
   const { job_id: job, kind, queue, since } = blocked
   return {
     ...ofRule('blocked-too-long'),
@@ -129,7 +135,7 @@ function blockedTooLong({ now, command }: Facts, blocked: Blocked): Finding {
     subject: queueOf(queue),
     kind,
     job,
-    message: `job ${job} ${blockedText(blocked, now)}.`,
+    message: `job ${job} ${blockedText(blocked, now)}.${more}`,
     cure: `To see why that job has not ended: ${command('jobs show', [job])}`,
     since: new Date(since),
   }

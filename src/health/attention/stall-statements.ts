@@ -23,9 +23,9 @@ const MAX_KEYS = 100_000
 const activeJob = (id: string): string => `(
     select a.*
     from (
-      (select r.job_id, r.kind, r.queue, r.slot, r.dedup_key, r.due_at, null::timestamptz as started_at from ${readyRow(id)})
+      (select r.job_id, r.kind, r.queue, r.slot, r.dedup_key, r.failures, r.due_at, null::timestamptz as started_at from ${readyRow(id)})
       union all
-      (select l.job_id, l.kind, l.queue, l.slot, l.dedup_key, null, l.started_at from millrace.leases l where l.job_id = ${id} limit 1)
+      (select l.job_id, l.kind, l.queue, l.slot, l.dedup_key, l.failures, null, l.started_at from millrace.leases l where l.job_id = ${id} limit 1)
     ) a
     where (
       select true from millrace.queues q where q.queue in (a.queue, ${sqlQueueOf('a.queue')}) and q.paused_at is not null limit 1
@@ -177,6 +177,7 @@ export interface BlockedRow {
   readonly queue: StoredQueue
   /** The job itself only waits for a worker. */
   readonly is_due: boolean
+  readonly failures: number
   readonly type: 'key' | 'rerun' | 'slot' | 'schedule'
   readonly waiting: number
   readonly has_more: boolean
@@ -208,7 +209,8 @@ skipping as materialized (
   where s.skips_overlap and s.paused_at is null and s.next_fire_at is not null and (e.id in (select id from ids)) is true
 )
 select
-  b.job_id, b.kind, w.queue, (b.due_at <= $now::text::timestamptz) is true as is_due, w.type, w.waiting::int4 as waiting, w.has_more,
+  b.job_id, b.kind, w.queue, (b.due_at <= $now::text::timestamptz) is true as is_due, b.failures,
+  w.type, w.waiting::int4 as waiting, w.has_more,
   (extract(epoch from w.since) * 1000)::float8 as since, w.slots::int4 as slots, w.schedule
 from ids
 cross join lateral ${activeJob('ids.id')} b
