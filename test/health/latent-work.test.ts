@@ -1,4 +1,5 @@
 import type { QueueLimits } from 'millrace'
+import { metrics } from 'millrace/metrics'
 import { testMill } from 'millrace/testing'
 import type { TestMill } from 'millrace/testing'
 import { expect, test } from 'vitest'
@@ -17,6 +18,7 @@ import {
   serial,
 } from '../torture/monitoring/application.ts'
 import type { Task } from '../torture/monitoring/application.ts'
+import { expectAlerts } from './alerts.ts'
 
 const newMill = async () => testMill({ database: await poolOfFile(), logger: false })
 const task = (does: Task['does'] = 'complete', key = 'a'): Task => ({ key, does })
@@ -31,6 +33,7 @@ async function assertLatent(mill: TestMill, slots: Record<string, number>): Prom
   expect(await noWorker(mill)).toMatchObject(
     Object.keys(slots).map((subject) => ({ subject, level: 'warning' })),
   )
+  if (Object.keys(slots).length > 0) expectAlerts([await metrics(mill).text()], ['NoWorker'])
 }
 
 test('each free outbox key wants a slot, also while a worker for other kinds runs', async () => {

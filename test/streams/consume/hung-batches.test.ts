@@ -7,6 +7,8 @@ import { startPglite } from '../../support/pglite.ts'
 import { numbered, orders } from '../../support/streams.ts'
 import { until } from '../../support/until.ts'
 import { createPool } from './pool.ts'
+import { metrics } from '../../../src/metrics/index.ts'
+import { expectAlerts } from '../../health/alerts.ts'
 
 const SLOW = { tags: ['slow'] }
 const ship = defineJob('ship')
@@ -84,6 +86,7 @@ test('a running consumer with old events is reported only while its offset does 
   mill.advance('1m')
   const stuck = { rule: 'consumer-stuck', level: 'warning', subject: 'orders' }
   expect(await mill.health.attention()).toMatchObject([stuck])
+  expectAlerts([await metrics(mill).text()], ['ConsumerStuck'], '.*')
   await mill.streams.save(orders, 'a', 2)
   mill.advance('1m')
   expect(await mill.health.attention()).toEqual([])
