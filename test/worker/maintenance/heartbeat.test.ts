@@ -24,6 +24,7 @@ test('a worker sends a heartbeat at its start and every minute, and none after i
   expect(await readWorkers()).toEqual([
     {
       worker: worker.id,
+      client: worker.id,
       schema_version: expect.any(Number),
       stall: null,
       connections: null,
