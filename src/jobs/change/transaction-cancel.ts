@@ -1,21 +1,27 @@
+import { toArrayLiteral } from '../../core/array-literal.ts'
 import { checkOptions } from '../../core/options.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { decisionParams } from '../../journal/decisions.ts'
 import type { DecisionOptions } from '../../journal/decisions.ts'
-import { checkId, filterParams } from '../inspect/list/filter.ts'
+import { lockKeyForCancel } from '../dedup/key-locks.ts'
+import { checkId, filterParams, kindOption } from '../inspect/list/filter.ts'
 import type { JobFilter } from '../inspect/list/list-options.ts'
 import { idsText } from './bulk-chunks.ts'
 import { isIds } from './bulk.ts'
 import type { Changed, Ids } from './bulk.ts'
 import { cancelInTransaction, cancelJobs, jobsOfKey } from './cancel-statements.ts'
-import type { KeyParams } from './cancel-statements.ts'
 
 /** Selects the pending and running jobs that have a dedup key. */
 export interface KeyFilter {
   kind: NonNullable<JobFilter['kind']>
   dedupKey: string
+}
+
+interface KeyTarget {
+  readonly kinds: readonly string[]
+  readonly key: string
 }
 
 export function createTransactionCancel(
@@ -26,8 +32,7 @@ export function createTransactionCancel(
     const decision = decisionParams('cancel() in a transaction', rest)
     const target = readTarget(which)
     return inside(async (runner) => {
-      const found =
-        'ids' in target ? target.ids : (await runner.run(jobsOfKey, target)).map(({ id }) => id)
+      const found = 'ids' in target ? target.ids : await lockAndFind(runner, target)
       if (found.length === 0) return { matched: 0, applied: 0 }
       const params = { ids: idsText(new Set(found)), ...decision }
       // `cancel_job` uses the server's time, so in a test its hooks would not be due. A drain handles the relatives.
@@ -41,7 +46,14 @@ export function createTransactionCancel(
   }
 }
 
-function readTarget(which: Ids | KeyFilter): { readonly ids: readonly string[] } | KeyParams {
+/** Two statements, so that the second sees what the previous holder of the lock has committed. */
+async function lockAndFind(runner: Runner, { kinds, key }: KeyTarget): Promise<readonly string[]> {
+  await lockKeyForCancel(runner, kinds, key)
+  const rows = await runner.run(jobsOfKey, { kinds: toArrayLiteral(kinds), dedup_key: key })
+  return rows.map(({ id }) => id)
+}
+
+function readTarget(which: Ids | KeyFilter): { readonly ids: readonly string[] } | KeyTarget {
   if (isIds(which)) {
     const ids = [which].flat()
     for (const id of ids) checkId(id)
@@ -50,7 +62,8 @@ function readTarget(which: Ids | KeyFilter): { readonly ids: readonly string[] }
   if (which?.kind !== undefined) {
     checkOptions('the filter of cancel() in a transaction', which, ['kind', 'dedupKey'])
     const { kinds, dedup_key } = filterParams(which)
-    if (kinds !== null && dedup_key !== null) return { kinds, dedup_key }
+    if (kinds !== null && dedup_key !== null)
+      return { kinds: [which.kind].flat().map(kindOption), key: dedup_key }
   }
   throw new InvalidOptionError(
     'which',

@@ -20,6 +20,22 @@ export async function lockDedupKeys(runner: Runner, jobs: readonly KeyedJob[]): 
   await runner.run(lockKeys, { locks: JSON.stringify(locks) })
 }
 
+/**
+ * Makes other transactions that cancel this key wait, so that they find the jobs that this one enqueues. It is not the
+ * lock of an enqueue: with that, `cancel_job` would lock a running job's lease at once, and deadlock with its transaction.
+ */
+export async function lockKeyForCancel(
+  runner: Runner,
+  kinds: readonly string[],
+  key: string,
+): Promise<void> {
+  const locks = kinds
+    .toSorted()
+    .flatMap((kind) => locksOf(kind, new Set([key])))
+    .map((lock) => ({ ...lock, name: `cancel ${lock.name}` }))
+  await runner.run(lockKeys, { locks: JSON.stringify(locks) })
+}
+
 /** Callers sort their jobs by key, so all calls lock in the same order and cannot deadlock. */
 function locksOf(kind: string, keys: ReadonlySet<string>): readonly LockRow[] {
   // A large call of release 0.2.0 locks the whole kind instead of its keys.

@@ -12,7 +12,8 @@ export interface TransactionProducer extends Producer, ScheduleProducer {
   readonly jobs: {
     /**
      * Cancels jobs by id, or by kind and dedup key, if you commit. A running job is aborted only at
-     * the commit, so it may complete first. Throws `InvalidOptionError` for any other filter.
+     * the commit, so it may complete first. Transactions that cancel the same key wait for each other.
+     * Throws `InvalidOptionError` for any other filter.
      *
      * @example
      * ```ts
