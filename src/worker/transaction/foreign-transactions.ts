@@ -11,7 +11,7 @@ import { settleInTransaction } from './settle-in-transaction.ts'
 import type { RunTransaction, TransactionServices } from './settle-in-transaction.ts'
 import { openOn } from './transaction-source.ts'
 import { checkAndLock } from './transaction-statements.ts'
-import type { LeaseParams, LockRow } from './transaction-statements.ts'
+import type { LeaseParams, LeaseState, LockRow } from './transaction-statements.ts'
 
 /**
  * `run.transaction(db, fn)`: the application's library opens the transaction, and only `fn` can end it.
@@ -57,18 +57,18 @@ export function createForeignTransactions(services: TransactionServices): Foreig
     const attempt = { hasOtherLevel: false }
     let role: string | undefined
 
-    async function lock(runner: Runner, lease: LeaseParams): Promise<boolean> {
+    async function lock(runner: Runner, lease: LeaseParams): Promise<LeaseState> {
       if (setsLevel) await isolation.enforce(runner)
       const row = await tryLock(runner, lease)
       role = row?.role
-      if (row === undefined || row.outcome === 'missing') return false
-      if (row.outcome !== 'locked') {
+      if (row === undefined || row.outcome === 'missing') return 'missing'
+      if (row.outcome !== 'locked' && row.outcome !== 'cancelled') {
         isolation.report(row.outcome)
         attempt.hasOtherLevel = true
         throw new Error('run.transaction() needs the isolation level READ COMMITTED')
       }
       if (isKnown) verified.add(Object(db))
-      return true
+      return row.outcome
     }
 
     try {

@@ -13,7 +13,7 @@ import {
   defaultPlans,
   lockLease,
 } from './transaction-statements.ts'
-import type { LeaseParams } from './transaction-statements.ts'
+import type { LeaseParams, LeaseState } from './transaction-statements.ts'
 
 // `run.transaction`: the handler's own writes and the completion of the job commit together, or
 // neither does. The lease is locked first, so no other worker can take the job meanwhile. Renewals
@@ -51,19 +51,19 @@ export function ownTransaction<T>(
         query: (query) => transaction.query({ ...query, isPinned: true, isLast: true }),
       })
 
-      async function lock(lease: LeaseParams): Promise<boolean> {
+      async function lock(lease: LeaseParams): Promise<LeaseState> {
         const bound = { idle_ms: String(Math.ceil(run.leaseMs)) }
         if (executor.engine.isSingleConnection) onSession((await runner.run(defaultPlans, {}))[0])
         else if (executor.distribution === undefined) {
           const [row] = await firstRunner.run(boundAndLock, { ...lease, ...bound })
           onSession(row)
-          return row?.is_locked === true
+          return row?.state ?? 'missing'
         } else {
           // The session and the lease are on different servers.
           const [session] = await runner.run(boundTransaction, bound)
           onSession(session)
         }
-        return (await runner.run(lockLease, lease)).length > 0
+        return (await runner.run(lockLease, lease))[0]?.state ?? 'missing'
       }
 
       return settle({ runner, lastRunner, lock }, () =>

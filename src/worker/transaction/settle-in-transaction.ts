@@ -15,14 +15,14 @@ import { classifyDenial } from './role-denials.ts'
 import type { TransactionPool } from './transaction-pool.ts'
 import type { TransactionProducer } from './transaction-producer.ts'
 import { completeRun, lockLease, NO_LEASE } from './transaction-statements.ts'
-import type { LeaseParams } from './transaction-statements.ts'
+import type { LeaseParams, LeaseState } from './transaction-statements.ts'
 
 /** What is committed together with the handler's writes: the end of the job, or of a step. */
 export type RunTransaction = SelfSettling | StepTransaction
 
 export interface StepTransaction extends Pick<
   SelfSettling,
-  'id' | 'run' | 'leaseMs' | 'rollbackSignal' | 'timeouts' | 'runStop'
+  'id' | 'run' | 'leaseMs' | 'rollbackSignal' | 'timeouts' | 'runStop' | 'onCancelled'
 > {
   /** Records the step, with the value that `fn` returned. */
   readonly record: (runner: Runner, value: unknown) => Promise<void>
@@ -42,6 +42,8 @@ export interface SelfSettling {
   readonly timeouts: readonly (Timeout | undefined)[]
   /** Tells whether the run was asked to stop, without reading its signal. */
   readonly runStop: { readonly reason: Error | undefined }
+  /** Called before `fn` if the job has a cancel request. It may throw to roll back. */
+  readonly onCancelled: (by: string | null) => void
   /** Called before the settlement is written. */
   readonly onSettling: () => void
   /**
@@ -70,8 +72,7 @@ export interface OpenTransaction {
   readonly runner: Runner
   /** For the last statement, which may be sent together with the commit. Not in the application's transaction. */
   readonly lastRunner?: Runner
-  /** False: the lease is gone. */
-  readonly lock: (lease: LeaseParams) => Promise<boolean>
+  readonly lock: (lease: LeaseParams) => Promise<LeaseState>
   /** The role that took the lock. Default: that of the worker. */
   readonly role?: () => string | undefined
 }
@@ -135,9 +136,16 @@ async function lockAndSettle<T>(
 ): Promise<T> {
   const { runner } = transaction
   const { worker } = services
-  if (!(await transaction.lock({ id: run.id, run: run.run, worker }))) {
+  const lease = { id: run.id, run: run.run, worker }
+  const state = await transaction.lock(lease)
+  if (state === 'missing') {
     attempt.isMissing = true
     throw new LeaseLostError(run.id, run.run)
+  }
+  if (state === 'cancelled') {
+    // A second statement, because this is rare, and the first may be planned for each call.
+    const [request] = await runner.run(lockLease, lease)
+    run.onCancelled(request?.cancel_by ?? null)
   }
   await services.executor.synchronizeClock(runner)
   run.rollbackSignal.throwIfAborted()

@@ -5,20 +5,27 @@ import { COMPLETE_RUNS } from '../settle/complete-statements.ts'
 import type { CompleteParams } from '../settle/complete-statements.ts'
 
 export type LeaseParams = { readonly id: string; readonly run: number; readonly worker: string }
+export type LeaseState = 'locked' | 'cancelled' | 'missing'
 export type LockRow = { readonly outcome: string; readonly role: string }
 
 // Locks the lease until the transaction ends. Renewals and cancels can still update it. A statement that
 // would delete it, to give the job to another worker, waits or skips it.
-const LOCK_LEASE = `
-select 1 as locked
+const LOCKED_LEASE = `
 from millrace.leases
 where job_id = $id::text and run = $run::int and worker = $worker::text
 for key share`
 
-export const lockLease: Statement<LeaseParams, { locked: number }> = statement(
-  'lock_lease',
-  LOCK_LEASE,
-)
+const STATE = `case when cancel_requested_at is null then 'locked' else 'cancelled' end`
+
+/** Locks the lease, and returns its `LeaseState`. */
+const LOCK_LEASE = `coalesce((select ${STATE}${LOCKED_LEASE}), 'missing')`
+
+export const lockLease: Statement<LeaseParams, { state: LeaseState; cancel_by: string | null }> =
+  statement(
+    'lock_lease',
+    `
+select ${STATE} as state, cancel_by${LOCKED_LEASE}`,
+  )
 
 // Checks the isolation level in the same round trip. At another level it does not try the lock, which could fail there,
 // and the outcome is that level.
@@ -28,9 +35,7 @@ export const checkAndLock: Statement<LeaseParams, LockRow> = statement(
 select case
   when pg_catalog.current_setting('transaction_isolation') <> 'read committed'
     then pg_catalog.current_setting('transaction_isolation')
-  when (${LOCK_LEASE}
-  ) is not null then 'locked'
-  else 'missing'
+  else ${LOCK_LEASE}
 end as outcome, current_user::text as role`,
 )
 
@@ -58,12 +63,11 @@ export const boundTransaction: Statement<{ idle_ms: string }, BoundRow> = statem
 // Both in one round trip.
 export const boundAndLock: Statement<
   LeaseParams & { idle_ms: string },
-  BoundRow & { is_locked: boolean; restored: string }
+  BoundRow & { state: LeaseState; restored: string }
 > = statement(
   'bound_and_lock',
   `${BOUND},
-  (${LOCK_LEASE}
-  ) is not null as is_locked,
+  ${LOCK_LEASE} as state,
   ${RESTORE_PLANS} as restored`,
 )
 

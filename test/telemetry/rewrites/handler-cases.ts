@@ -1,4 +1,4 @@
-import { defineHandlers, defineJob, typed } from '../../../src/index.ts'
+import { defineHandlers, defineJob, RetryIn, typed } from '../../../src/index.ts'
 import type { Run } from '../../../src/index.ts'
 import { failIf, onTestMill } from './case.ts'
 import type { Case, Program } from './case.ts'
@@ -27,7 +27,46 @@ function mailsOf(handler: Handler): Program {
 
 const nameIf = (isNamed: boolean, to: number) => (isNamed ? { name: `to ${to}` } : {})
 
+/** Returns the versions that a receiver applies, when its first response is lost. */
+function syncedVersions(isEdited: boolean): Program {
+  const save = defineJob('save')
+  const sync = defineJob('sync', { dedup: { key: 'a', scope: 'live', rerun: true }, merge: 'keep' })
+  return onTestMill(async (mill, isRewritten) => {
+    const applied = new Map<string, number>()
+    let version = 1
+    const handlers = defineHandlers()
+      .handle(sync, (_, run) => {
+        const key = isRewritten ? `a/${version}` : run.inputId
+        if (!applied.has(key)) applied.set(key, version)
+        if (run.number === 1) throw new RetryIn('1m')
+      })
+      .handle(save, async () => {
+        if (isEdited) version = 2
+        await mill.enqueue(sync)
+      })
+    await mill.enqueue(sync)
+    await mill.enqueue(save, undefined, { delay: '30s' })
+    await mill.drain(handlers, { for: '1h' })
+    return [...applied.values()]
+  })
+}
+
 export const HANDLER_CASES: readonly Case[] = [
+  {
+    code: 'input-id-with-keep',
+    title: 'a row that changes during the backoff',
+    advice: "the row's id and version",
+    program: syncedVersions(true),
+    wrong: [1],
+    right: [1, 2],
+  },
+  {
+    code: 'input-id-with-keep',
+    title: 'a row that stays unchanged',
+    advice: "the row's id and version",
+    program: syncedVersions(false),
+    right: [1],
+  },
   {
     code: 'ambiguous-follow-up',
     title: 'a loop with a carry and varying inputs',

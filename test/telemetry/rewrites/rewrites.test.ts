@@ -30,6 +30,7 @@ const TESTED_IN: Readonly<Record<string, readonly MistakeCode[]>> = {
   'test/testing/crash/relay.test.ts': ['connection-without-points', 'fake-without-points'],
   'test/worker/outdated/unserved-jobs.test.ts': ['unserved-queue'],
   'test/worker/transaction/isolation.test.ts': ['isolation-lowered'],
+  'test/worker/transaction/after-cancel.test.ts': ['transaction-after-cancel'],
   'test/workflows/patch-deploys.test.ts': ['ambiguous-patch'],
 }
 
