@@ -45,6 +45,16 @@ export interface ConsumeOptions extends SubscribeOptions {
   limit?: number | undefined
 }
 
+/** The third argument of the function that `mill.consume` calls. Do not give its parameter a default value. */
+export interface ConsumeContext {
+  /**
+   * Aborts when the batch is abandoned: it can no longer commit, and newer batches may run beside
+   * this function. Pass it to requests, and call `signal.throwIfAborted()` before each effect outside
+   * the database. A consumer that stops finishes its batch, so that does not abort it.
+   */
+  readonly signal: AbortSignal
+}
+
 /** The validated options. */
 export interface ReaderSetup {
   readonly stream: StreamDefinition

@@ -7,13 +7,15 @@ import { pauseBriefly, rejectClosed, throwClosed } from '../core/async/closed.ts
 import { notice } from '../core/contracts/telemetry.ts'
 import { isFunction } from '../core/objects.ts'
 import { throttleNotices } from '../core/failure-notices.ts'
+import { createWarn } from '../core/warn.ts'
 import { isOutage } from '../database/connections/with-retries.ts'
 import { property } from '../database/drivers/property.ts'
 import type { Notifier } from '../database/notifier/notifier.ts'
 import { InvalidOptionError } from '../errors.ts'
 import { createStreamWakeups } from './consume/stream-wakeups.ts'
 import { consumeEvents } from './consume/consume.ts'
-import type { Consume, ConsumeTransactions } from './consume/consume.ts'
+import type { Consume } from './consume/batch-call.ts'
+import type { ConsumeTransactions } from './consume/consume.ts'
 import type { ConsumerReaderParts } from './consume/consumer-reader.ts'
 import { consumeSetup, subscribeSetup } from './options.ts'
 import type { ConsumeOptions, SubscribeOptions } from './options.ts'
@@ -74,15 +76,20 @@ export interface StreamServiceOptions extends PublisherOptions {
 export function createStreamService(options: StreamServiceOptions): StreamService {
   const { executor, isAnnounced, newHolder, maxPayload } = options
   const closed = createSharedController()
+  const warn = createWarn(executor)
   const open = new Set<{ close(): Promise<void> }>()
   const consuming = new Set<Promise<void>>()
   const streamWakeups = createStreamWakeups(executor.clock, options.notifier)
-  const sequencing = createSequencers({
+  const sequencerOptions = {
     clock: executor.clock,
     lane: () => executor.lane('sequence'),
     scanLane: () => executor.lane('maintenance'),
-    isAnnounced,
-  })
+  }
+  const sequencing = createSequencers({ ...sequencerOptions, isAnnounced })
+  // Maintenance numbers the events of other clients too, whose readers may rely on notifications.
+  const maintenance = isAnnounced
+    ? sequencing
+    : createSequencers({ ...sequencerOptions, isAnnounced: true })
   const publishing = createPublisher({ executor, maxPayload, isAnnounced })
   const shared = { executor, sequencers: sequencing, streamWakeups }
   const readerParts: ConsumerReaderParts = { ...shared, isAnnounced, newHolder, onFailure }
@@ -118,7 +125,7 @@ export function createStreamService(options: StreamServiceOptions): StreamServic
     const transactions = options.transactions.of(readerOptions.transaction, setup.stream.name)
     const { cutOff } = executor.closing
     const work = consumeEvents(
-      { ...setup, signal: combinedSignal, cutOff, transactions },
+      { ...setup, signal: combinedSignal, cutOff, transactions, warn },
       fn,
       readerParts,
     )
@@ -143,7 +150,7 @@ export function createStreamService(options: StreamServiceOptions): StreamServic
       return subscription
     },
     consume,
-    sequenceAll: sequencing.all,
+    sequenceAll: maintenance.all,
     async close() {
       closed.abort()
       await Promise.all([...open].map((subscription) => subscription.close()))

@@ -1,6 +1,7 @@
 import { anySignal } from '../../core/async/signals.ts'
 import { noticeErrorAfterCommit } from '../../core/failure-notices.ts'
 import { inTransaction } from '../../core/run-scope.ts'
+import type { Warn } from '../../core/warn.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import {
   forever,
@@ -10,6 +11,8 @@ import {
 } from '../../database/connections/with-retries.ts'
 import { DatabaseError, InvalidOptionError, LeaseLostError } from '../../errors.ts'
 import type { ReaderSetup } from '../options.ts'
+import { createBatchCall } from './batch-call.ts'
+import type { Consume } from './batch-call.ts'
 import { moveConsumer } from './consumer-statements.ts'
 import type { ConsumerKey, MoveParams } from './consumer-statements.ts'
 import type { StreamEvent } from '../event.ts'
@@ -38,6 +41,7 @@ export interface ConsumeSetup extends ReaderSetup {
    */
   readonly cutOff: AbortSignal
   readonly transactions: ConsumeTransactions
+  readonly warn: Warn
 }
 
 /** Opens the transaction of a batch. `work` gets the transaction for `fn`, and a runner on it. */
@@ -54,8 +58,6 @@ export interface ConsumeTransactions {
   /** The transaction is opened by the caller's library, so errors come in that library's form. */
   readonly isForeign: boolean
 }
-
-export type Consume = (events: readonly StreamEvent[], tx: unknown) => Promise<void>
 
 /** Runs until the signal aborts, and resolves when the current batch has ended. */
 export async function consumeEvents(
@@ -176,6 +178,12 @@ async function tryBatch(batch: Batch, work: BatchWork): Promise<number> {
   const { reader, setup, fn, rollbackSignal } = work
   const { lease } = reader
   const consumerKey = { stream: setup.stream.name, consumer: setup.as }
+  const call = createBatchCall(fn, lease.lost, () =>
+    setup.warn(continuedMessage(consumerKey), {
+      code: 'abandoned-batch-continued',
+      ...consumerKey,
+    }),
+  )
   let hasStarted = false
   let isMoved = false
   let isMissed = false
@@ -183,7 +191,7 @@ async function tryBatch(batch: Batch, work: BatchWork): Promise<number> {
     const bounds = { leaseMs: setup.leaseMs, rollbackSignal, stop: setup.signal }
     await setup.transactions.run(bounds, async (tx, runner) => {
       hasStarted = true
-      if (batch.events.length > 0) await inTransaction(runner, () => fn(batch.events, tx))
+      if (batch.events.length > 0) await inTransaction(runner, () => call.run(batch.events, tx))
       lease.lost.throwIfAborted()
       const move = {
         ...consumerKey,
@@ -197,6 +205,7 @@ async function tryBatch(batch: Batch, work: BatchWork): Promise<number> {
         throw new LeaseLostError(setup.as, lease.token, { text: offsetMovedMessage(consumerKey) })
     })
   } catch (error) {
+    call.abandon(error)
     // The consumer was stopped while it waited for a connection.
     if (!hasStarted && setup.signal.aborted && error === setup.signal.reason)
       return batch.startOffset
@@ -292,6 +301,13 @@ async function offsetAfterMiss(batch: Batch, work: BatchWork, cause: unknown): P
       'a function that opens transactions on the database of this client.',
     cause,
   })
+}
+
+function continuedMessage({ stream, consumer }: ConsumerKey): string {
+  return (
+    `the function of consumer ${JSON.stringify(consumer)} of stream ${JSON.stringify(stream)} continued after its batch was abandoned. ` +
+    'Its effects outside the database may have overwritten those of newer events.'
+  )
 }
 
 function offsetMovedMessage({ stream, consumer }: ConsumerKey): string {

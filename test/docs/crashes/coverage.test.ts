@@ -18,6 +18,7 @@ const NOT_A_JOB = 'crashTest disturbs jobs, not the consumers of streams.'
 const EXEMPTIONS: readonly (readonly [Location, reason: string])[] = [
   [['docs/guide/streams-and-projections.md', 'insert into totals'], NOT_A_JOB],
   [['docs/guide/streams-and-projections.md', 'update documents'], NOT_A_JOB],
+  [['docs/guide/streams-and-projections.md', 'search.example.com'], NOT_A_JOB],
   [['docs/guide/workflows.md', '// crash.mts'], 'It kills its own process.'],
   [['examples/ai-report/README.md', 'run.patched('], 'It is an edit of report.ts for a deploy.'],
   [['src/mill.ts', "'totals', transaction"], NOT_A_JOB],

@@ -22,6 +22,9 @@ const EXEMPTIONS: Readonly<Record<string, readonly Location[]>> = {
     ['docs/guide/workflow-recipes.md', '.handle(book'],
     ['docs/guide/workflows.md', '// crash.mts'],
   ],
+  'A consumer has no attempts to use up: its events stay until a batch commits.': [
+    ['docs/guide/streams-and-projections.md', 'search.example.com'],
+  ],
   'It uses only the database.': [
     ['docs/guide/nestjs.md', 'run.transaction(this.txHost'],
     ['docs/guide/pause-and-carry.md', '.handle(notifyAll'],

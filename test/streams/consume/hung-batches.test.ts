@@ -19,10 +19,14 @@ async function hangOnce(mill: Mill): Promise<number> {
   await mill.publish(orders, { n: 1 })
   const stop = new AbortController()
   let abandoned: Transaction | undefined
-  await mill.consume(orders, { as: 'a', lease: '2s', signal: stop.signal }, async (_, tx) => {
+  const signals: AbortSignal[] = []
+  const options = { as: 'a', lease: '2s', signal: stop.signal } as const
+  await mill.consume(orders, options, async (_, tx, { signal }) => {
+    signals.push(signal)
     await tx.enqueue(ship)
     abandoned ??= tx
     if (abandoned === tx) await hang()
+    expect([signals[0]?.aborted, signal.aborted]).toEqual([true, false])
     await expect(abandoned.query('select 1')).rejects.toThrow('was rolled back')
     await expect(abandoned.enqueue(ship)).rejects.toThrow('was rolled back')
     stop.abort()

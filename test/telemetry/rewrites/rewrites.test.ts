@@ -27,6 +27,7 @@ const TESTED_IN: Readonly<Record<string, readonly MistakeCode[]>> = {
   'test/jobs/enqueue/cursor-source.test.ts': ['cursor-blocks-write'],
   'test/output/step-emit.test.ts': ['emit-in-wrong-context'],
   'test/schedules/time/cron-days.test.ts': ['ambiguous-cron'],
+  'test/streams/consume/abandoned-batches.test.ts': ['abandoned-batch-continued'],
   'test/testing/crash/relay.test.ts': ['connection-without-points', 'fake-without-points'],
   'test/worker/outdated/unserved-jobs.test.ts': ['unserved-queue'],
   'test/worker/transaction/isolation.test.ts': ['isolation-lowered'],
