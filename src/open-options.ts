@@ -37,9 +37,10 @@ export interface OpenOptions {
    */
   environment?: string | undefined
   /**
-   * How workers learn of new jobs. `'listen'` uses `LISTEN` and `NOTIFY`. `'poll'` uses neither,
-   * and is meant for workers behind a pooler in transaction mode; workers of other clients then
-   * find this client's jobs at their next `poll`. Default: `'listen'`.
+   * How workers learn of new jobs. `'listen'` uses `LISTEN` and `NOTIFY`. With `'poll'`, this
+   * client neither listens nor announces the jobs that it enqueues, so workers that listen find them
+   * up to 30 seconds late. Its maintenance still notifies. A pooler does not require `'poll'`.
+   * Default: `'listen'`.
    */
   wake?: 'listen' | 'poll' | undefined
   /**

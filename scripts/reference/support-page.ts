@@ -95,10 +95,12 @@ Behind a pooler in **transaction mode**, such as PgBouncer with \`pool_mode = tr
 
 - Notifications arrive only through [\`listenUrl\`](client-options.md#a-second-url-for-notifications).
   Without it, workers warn once and fall back to polling, so a job starts within a second.
-  \`mill.listen\` fails with an error that explains why. To poll from the start, use \`open(url, { wake: 'poll' })\`.
+  \`mill.listen\` fails with an error that explains why.
+- Notifications that a client sends do pass the pooler. \`wake: 'poll'\` removes the warning, but also stops announcing the
+  client's jobs, which [delays workers that listen](workers.md#polling).
 - If the pooler does not support prepared statements, each connection stops using them after one error. To avoid those errors, set
   \`prepare: false\`. PgBouncer 1.21 and later supports prepared statements, with \`max_prepared_statements\`.
-- Clients that only enqueue need neither of these options.
+- Clients that only enqueue need none of these options.
 - Poolers drop or reject connection settings (\`ignore_startup_parameters\`), so Millrace applies them in each transaction. If
   the role has unusual defaults, such as a different isolation level or \`DateStyle\`, or a short \`statement_timeout\`, every
   statement is wrapped in a transaction and takes three round trips. An enqueue with a dedup key always is.

@@ -36,6 +36,8 @@ export interface WorkerContext {
   /** Inserts jobs in a transaction. */
   readonly writeJobs: (runner: Runner, jobs: readonly NewJob[]) => Promise<readonly EnqueueResult[]>
   readonly writeJob: (runner: Runner, job: NewJob) => Promise<EnqueueResult>
+  /** Replaces these members in work that the worker does for all clients. They notify even with `wake: 'poll'`. */
+  readonly forMaintenance: Pick<WorkerContext, 'hintUntil' | 'writeJob' | 'writeJobs'>
   /** Assigns offsets to events in streams that have no reader. */
   readonly sequenceStreams: (isStopped: () => boolean) => Promise<void>
   /** A producer that writes in a transaction. */

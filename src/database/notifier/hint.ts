@@ -206,6 +206,11 @@ export function hintUntil(wake: 'listen' | 'poll', now: number): string {
   return wake === 'poll' ? '-infinity' : instantText(now + HINT_HORIZON_MS)
 }
 
+/** Maintenance notifies even with `wake: 'poll'`: it makes the jobs of other clients due, whose workers may poll seldom. */
+export function createMaintenanceHintUntil(clock: { now(): number }): () => string {
+  return () => hintUntil('listen', clock.now())
+}
+
 // Jobs that are due later are found by polling in time.
 const HINT_HORIZON_MS = 30_000
 

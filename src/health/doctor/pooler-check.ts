@@ -9,6 +9,7 @@ import type {
 } from '../../database/database.ts'
 import { directoryLockOf } from '../../database/drivers/pglite/pglite.ts'
 import { quoted } from '../../database/namespace.ts'
+import { POLL_TRADE_OFF } from '../../database/notifier/notifier.ts'
 import { DatabaseError } from '../../errors.ts'
 import type { Finding } from '../finding.ts'
 import { createFinding } from './check.ts'
@@ -96,7 +97,7 @@ async function checkNotifications(context: CheckContext): Promise<CheckResult> {
   }
   return noNotifications(
     `a notification that one connection sent did not reach another one within ${NOTIFICATION_TIMEOUT_MS / 1_000} s.`,
-    `${USE_LISTEN_URL} Or accept it: open(url, { wake: 'poll' })`,
+    `${USE_LISTEN_URL} Or accept it: workers poll automatically. ${POLL_TRADE_OFF}`,
   )
 }
 
@@ -174,10 +175,10 @@ function poolerFinding(keepsSettings: boolean, keepsStatements: boolean): Findin
     ...(keepsSettings ? [] : ['settings are dropped']),
     ...(keepsStatements ? [] : ['prepared statements are lost']),
   ]
-  const options = keepsStatements ? "{ wake: 'poll' }" : "{ wake: 'poll', prepare: false }"
+  const prepare = keepsStatements ? '' : ' Behind this pooler, pass prepare: false.'
   return createFinding('warning', 'transaction-pooler', {
     message: `the connection goes through a pooler in transaction mode: ${lost.join('; ')}.`,
-    cure: `${USE_LISTEN_URL} For clients that only enqueue, or to accept it: open(url, ${options})`,
+    cure: `${USE_LISTEN_URL} Clients that only enqueue need neither.${prepare} ${POLL_TRADE_OFF}`,
   })
 }
 

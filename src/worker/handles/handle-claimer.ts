@@ -34,6 +34,7 @@ export interface HandleClaimer {
 }
 
 export interface HandleClaimerOptions extends Omit<HandleMaintenanceOptions, 'lostClaims'> {
+  readonly hintUntil: () => string
   readonly queueSettings: QueueSettings
   /** Aborts when the client is closed. */
   readonly signal: AbortSignal

@@ -1,3 +1,4 @@
+import { createMaintenanceHintUntil } from '../../database/notifier/hint.ts'
 import { formerWorkersOf } from '../../database/takeover.ts'
 import { RELEASE_BATCH_SIZE, releaseReruns } from '../../jobs/dedup/rerun-statements.ts'
 import { createCleaner } from '../maintenance/cleaner.ts'
@@ -16,7 +17,7 @@ export interface HandleMaintenance {
   catchUp(): Promise<void>
 }
 
-export interface HandleMaintenanceOptions extends Shared<'worker' | 'executor' | 'hintUntil'> {
+export interface HandleMaintenanceOptions extends Shared<'worker' | 'executor'> {
   readonly lostClaims: LostClaims
   readonly clockJumps: () => number
   /** Whether a handle is writing the outcome of this job. */
@@ -28,8 +29,9 @@ const SHORT_INTERVAL_MS = 1_000
 const LONG_INTERVAL_MS = 10_000
 
 export function createHandleMaintenance(options: HandleMaintenanceOptions): HandleMaintenance {
-  const { executor, hintUntil, clockJumps } = options
+  const { executor, clockJumps } = options
   const { clock, events, aheadMs } = executor
+  const hintUntil = createMaintenanceHintUntil(clock)
   // The maintenance lane would need another connection, and a worker's cleanup may occupy it for long.
   const lane = executor.lane('claim')
   const onFailure = options.warn('maintenance failed')
@@ -51,6 +53,7 @@ export function createHandleMaintenance(options: HandleMaintenanceOptions): Hand
     recovery ??= createRecovery({
       ...options,
       ...shared,
+      hintUntil,
       // A handle of this client whose lease has expired counts as a crash, like any other.
       tracked: { has: options.isSettling, wasLeft: () => true },
       formerWorkers: formerWorkersOf(executor),

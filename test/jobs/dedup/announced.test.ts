@@ -3,27 +3,12 @@ import { typed } from '../../../src/core/schema.ts'
 import { parseHint } from '../../../src/database/notifier/hint.ts'
 import { createNamespace } from '../../../src/database/namespace.ts'
 import { defineJob } from '../../../src/jobs/define/kind.ts'
+import { listen } from '../../support/hints.ts'
 import { setup } from '../../support/mill.ts'
-import type { Setup } from '../../support/mill.ts'
 import { claimWithSql } from '../../support/transitions.ts'
-import { until } from '../../support/until.ts'
 import { storedText } from '../../../src/core/stored-queue.ts'
 
 const greet = defineJob('greet', { input: typed<{ n: number }>() })
-
-/** Listens on the channel; the function it returns resolves to the notifications received so far. */
-async function listen(t: Setup): Promise<() => Promise<readonly string[]>> {
-  const { channel } = createNamespace(t.schema)
-  const listener = await t.session()
-  const received: string[] = []
-  listener.on('notification', ({ payload = '' }) => received.push(payload))
-  await listener.query(`listen ${channel}`)
-  return async () => {
-    await t.sql.query(`select pg_notify($1, 'the end')`, [channel])
-    await until(() => received.at(-1) === 'the end')
-    return received.splice(0).slice(0, -1)
-  }
-}
 
 test('the notification of a job that is due now has its queue and its due time', async () => {
   await using t = await setup()
