@@ -35,7 +35,7 @@ import type { JobTexts } from './inspect/records.ts'
 import type { EndWatcherOptions, WaitOptions } from './inspect/wait/wait.ts'
 import { createWaitForStep } from './inspect/wait/wait-for-step.ts'
 import type { StepErrorFactory } from './inspect/wait/wait-for-step.ts'
-import { warnAboutFilter } from './inspect/list/filter.ts'
+import { warnAboutFilter, warnAboutUndefinedGroup } from './inspect/list/filter.ts'
 import type { Jobs } from './jobs.ts'
 import { remove } from './change/remove.ts'
 import type { RemoveContext } from './change/remove.ts'
@@ -110,6 +110,7 @@ export function createJobs(options: JobsOptions): JobsParts {
         ? searcher.summaries(filter, settings)
         : searcher.list(filter, settings)
     warnAboutFilter(filter, options.warn)
+    warnAboutUndefinedGroup('jobs.list()', filter, options.warn)
     return listing
   }
 
@@ -150,6 +151,7 @@ export function createJobs(options: JobsOptions): JobsParts {
     dead(filter = {}, settings = {}) {
       const listing = listDeadJobs(filter, settings, { clock, runner: longRunner })
       warnAboutFilter(filter, options.warn)
+      warnAboutUndefinedGroup('jobs.dead()', filter, options.warn)
       return listing
     },
     failures: async (settings = {}) => readFailures(settings, longRunner(), clock),

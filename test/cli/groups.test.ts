@@ -36,6 +36,12 @@ test('enqueue and schedules set take a group and a cost', async () => {
   ).toEqual([{ cost: '7' }, { cost: '8' }])
 })
 
+test('a read without --group causes no warning', async () => {
+  const { run } = await setup(['acme'])
+  for (const line of ['jobs list', 'jobs count', 'jobs dead', 'queues next sync'])
+    expect((await run(line)).err).not.toContain('all groups')
+})
+
 test('--group selects the jobs that are listed and changed', async () => {
   const { mill, run, records } = await setup(['acme', 'bolt', 'core'])
   expect((await run('jobs list --group acme')).out).toMatch(

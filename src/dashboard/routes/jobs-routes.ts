@@ -63,7 +63,8 @@ function readPage(
 ): Promise<SearchPage<JobSummary>> {
   if (order !== 'oldest' && from === undefined && selectsOnlyDead(filter)) {
     const { kind, queue, group, error } = filter
-    return mill.jobs.dead({ kind, queue, group, error }, paging).page()
+    const deadFilter = { kind, queue, error, ...(group !== undefined && { group }) }
+    return mill.jobs.dead(deadFilter, paging).page()
   }
   const options = { ...paging, order, from, bodies: false, trustIds: true } as const
   return mill.jobs.list({ ...(needsScan(filter) && SCAN), ...filter }, options).page()

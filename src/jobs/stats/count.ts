@@ -1,7 +1,12 @@
 import { checkInteger, checkOptions } from '../../core/options.ts'
 import { parseBulkCursor, searchChunks } from '../change/bulk-chunks.ts'
 import type { BulkContext } from '../change/bulk.ts'
-import { filterParams, statesOf, warnAboutFilter } from '../inspect/list/filter.ts'
+import {
+  filterParams,
+  statesOf,
+  warnAboutFilter,
+  warnAboutUndefinedGroup,
+} from '../inspect/list/filter.ts'
 import type { JobFilter } from '../inspect/list/list-options.ts'
 import { countDeaths, countQueueJobs } from './count-statements.ts'
 import { COUNT_LIMIT } from './stats-statements.ts'
@@ -40,6 +45,7 @@ export async function countJobs(
     checkInteger('upTo', upTo, { min: 1, advice: 'pass a positive integer, or Infinity.' })
   const params = filterParams(filter)
   warnAboutFilter(filter, warn)
+  warnAboutUndefinedGroup('jobs.count()', filter, warn)
   signal?.throwIfAborted()
   let found = 0
   const indexed = indexedCount(filter)

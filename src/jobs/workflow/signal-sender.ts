@@ -52,7 +52,7 @@ export interface SignalSender<Which = Ids> {
    * `run.waitFor` returns the first signal with a name. `run.receive` returns every one, so pass an
    * `id` if you may repeat the call. `matched` counts the jobs of this kind that were found,
    * `applied` those that have not ended. A dead job keeps the signal for its retry, and counts in
-   * `stored`.
+   * `stored`. A job of another kind gets no signal, and the client logs a warning.
    *
    * Throws `InvalidOptionError`, `InvalidInputError` or `PayloadTooLargeError` before anything is
    * written.

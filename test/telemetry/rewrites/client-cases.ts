@@ -38,6 +38,44 @@ function storedInputs(
 
 export const CLIENT_CASES: readonly Case[] = [
   {
+    code: 'signal-to-other-kind',
+    title: 'a workflow of the former kind',
+    advice: "Pass the job's own kind",
+    program: onTestMill(async (mill, isRewritten) => {
+      const signals = { decided: typed<boolean>() }
+      const former = defineJob('review', { signals })
+      const current = defineJob('review-v2', { signals })
+      const { id } = await mill.enqueue(former)
+      const isFormer = isRewritten && (await mill.jobs.get(id))?.kind === former.name
+      return (await mill.signal(isFormer ? former : current, id, 'decided', true)).applied
+    }),
+    wrong: 0,
+    right: 1,
+  },
+  {
+    code: 'undefined-group',
+    title: 'a request without a tenant',
+    advice: 'Check that the tenant is known',
+    program: onTestMill(async (mill, isRewritten) => {
+      await mill.enqueue(mail, 1, { group: 'acme' })
+      const countOf = async (group?: string) =>
+        isRewritten && group === undefined ? 0 : (await mill.jobs.count({ group })).value
+      return [await countOf('acme'), await countOf()]
+    }),
+    wrong: [1, 1],
+    right: [1, 0],
+  },
+  {
+    code: 'undefined-group',
+    title: 'an overview of all tenants',
+    advice: 'leave the field out',
+    program: onTestMill(async (mill, isRewritten) => {
+      await mill.enqueue(mail, 1, { group: 'acme' })
+      return (await mill.jobs.count(isRewritten ? {} : { group: undefined })).value
+    }),
+    right: 1,
+  },
+  {
     code: 'duplicate-workflow',
     title: 'revisions of a document',
     advice: "scope: 'live' and rerun: true",

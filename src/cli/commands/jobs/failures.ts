@@ -35,7 +35,7 @@ export function addFailureCommands(group: Command): void {
       const filter = {
         kind: flags.kind,
         queue: flags.queue,
-        group: flags.group,
+        ...(flags.group !== undefined && { group: flags.group }),
         error: parseErrorKey(flags),
       }
       const options = {

@@ -41,7 +41,10 @@ export function addQueuesCommands(program: Command): void {
     .action((queue: string, flags: NextFlags, command: Command) => {
       const limit = countOption('--limit', flags.limit, 1)
       return runReadOnly(command, async (mill, { output }) => {
-        const jobs = await mill.queues.next(queue, { limit, group: flags.group })
+        const jobs = await mill.queues.next(queue, {
+          limit,
+          ...(flags.group !== undefined && { group: flags.group }),
+        })
         output.list(jobs, 'no job is due', jobTable)
       })
     })
