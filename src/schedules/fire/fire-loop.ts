@@ -8,6 +8,7 @@ import { certainNow, dueFire, firePlain } from './fire.ts'
 import type { BatchFireContext } from './fire.ts'
 import type { FireRow } from './fire-statements.ts'
 import { createKeyedFires } from './keyed-fires.ts'
+import { createSkippedTimes } from './skipped-times.ts'
 import { createReadSoonest } from '../locked-schedules.ts'
 import type { ScheduleRow } from '../statements.ts'
 
@@ -56,14 +57,18 @@ const LOCKED_RETRY_DELAY_MS = 50
 export function createFireLoop(options: FireLoopOptions): FireLoop {
   const { executor, lane, notifier, kinds, onFailure } = options
   const { clock } = executor
-  const loop = createBackgroundLoop(
-    clock,
-    async () => untilPolledFire() || fireDue().catch(pauseAfterFailure),
-  )
+  const skipped = createSkippedTimes(clock, options.warnOnce)
+  const context = { ...options, onSkipped: skipped.add }
+  const loop = createBackgroundLoop(clock, async () => {
+    const idleMs = untilPolledFire()
+    if (idleMs === 0) return fireDue().catch(pauseAfterFailure)
+    skipped.report(keyed.isRunning() ? 'busy' : 'idle')
+    return idleMs
+  })
   const names = toArrayLiteral([...kinds.keys()])
   const readSoonest = createReadSoonest(lane, () => certainNow(executor))
   const keyedOptions = {
-    ...options,
+    ...context,
     onDone: loop.wake,
     onFailure: reportFailure,
     pauseMs: { held: LOCKED_RETRY_DELAY_MS, failed: POLL_INTERVAL_MS },
@@ -79,9 +84,11 @@ export function createFireLoop(options: FireLoopOptions): FireLoop {
       polled = undefined
       loop.wake()
     })
+    skipped.start()
     await loop.run()
     unsubscribe()
     await keyed.idle()
+    skipped.report('ended')
   }
 
   /** Repeats as long as that changes which schedules are due. */
@@ -117,6 +124,7 @@ export function createFireLoop(options: FireLoopOptions): FireLoop {
     const now = certainNow(executor)
     const due = rows.filter((row) => isDue(row, now))
     const later = rows.filter((row) => !isDue(row, now))
+    skipped.report(due.length > 0 || keyed.isRunning() ? 'busy' : 'idle')
     if (rows.length === 0) return maxSleepMs(IDLE_POLL_INTERVAL_MS)
     const untilKeyed = keyed.start(due.filter(hasKey), now)
     const plain = due.filter((row) => !hasKey(row))
@@ -165,7 +173,7 @@ export function createFireLoop(options: FireLoopOptions): FireLoop {
     await bisectBatch(
       fires,
       async (batch) => {
-        for (const { schedule } of await firePlain(batch, lane, options)) moved.add(schedule)
+        for (const { schedule } of await firePlain(batch, lane, context)) moved.add(schedule)
       },
       ({ schedule }, error) => onFailed(schedule, error),
     )
@@ -190,7 +198,7 @@ export function createFireLoop(options: FireLoopOptions): FireLoop {
     fireRemaining() {
       loop.stop()
       const cutoff = certainNow(executor)
-      return () => fireDueBy(cutoff)
+      return () => fireDueBy(cutoff).finally(() => skipped.report('ended'))
     },
     onPolled(fire) {
       polled = fire

@@ -36,6 +36,15 @@ export interface FireContext {
    * callback, the caller gets the error.
    */
   readonly onMergeError?: ((error: unknown) => void) | undefined
+  /** Called after the commit, so only one worker reports each time. */
+  readonly onSkipped?: (time: SkippedTime) => void
+}
+
+/** A time that `catchUp: 'skip'` has dropped. */
+export interface SkippedTime {
+  readonly schedule: string
+  readonly kind: string
+  readonly at: number
 }
 
 /** The current time, minus the possible error of the clock, so that nothing fires early. */
@@ -47,7 +56,7 @@ export function certainNow({ clock, aheadMs }: Pick<Executor, 'clock' | 'aheadMs
 export function dueFire(row: ScheduleRow, now: number): FireRow {
   const nextFireAt = row.next_fire_at ?? now
   const { catch_up: catchUp, skips_overlap: skipsOverlap } = row
-  const { boundaries, next } = planFire(
+  const { boundaries, next, skipped } = planFire(
     { timing: timingOf(row), nextFireAt, catchUp, skipsOverlap },
     now,
   )
@@ -57,6 +66,7 @@ export function dueFire(row: ScheduleRow, now: number): FireRow {
     expected: instantText(nextFireAt),
     next: next === null ? null : instantText(next),
     is_manual: false,
+    skipped,
     asks: boundaries.map((at) => ({ id: createId(now), boundary: instantText(at) })),
   }
 }
@@ -65,7 +75,7 @@ export function dueFire(row: ScheduleRow, now: number): FireRow {
 export async function firePlain(
   fires: readonly FireRow[],
   lane: Lane,
-  { executor, hintUntil }: FireContext,
+  { executor, hintUntil, onSkipped }: FireContext,
 ): Promise<readonly FiredRow[]> {
   const rows = await lane.run(fireSchedules, {
     fires: JSON.stringify(fires),
@@ -74,7 +84,34 @@ export async function firePlain(
   for (const { id, kind, queue } of rows) {
     if (id !== null) executor.events.emit('created', { id, kind, queue })
   }
+  reportSkipped(fires, rows, onSkipped)
   return rows
+}
+
+function reportSkipped(
+  fires: readonly FireRow[],
+  moved: readonly Pick<FiredRow, 'schedule' | 'kind'>[],
+  onSkipped: FireContext['onSkipped'],
+): void {
+  for (const { schedule, skipped } of fires) {
+    if (skipped === undefined) continue
+    const row = moved.find((each) => each.schedule === schedule)
+    if (row !== undefined) onSkipped?.({ schedule, kind: row.kind, at: skipped })
+  }
+}
+
+/** Moves schedules with dedup keys to their next times, and calls `enqueue` in the same transaction. */
+async function withKeyedFires<T>(
+  fires: readonly FireRow[],
+  { executor, onSkipped }: FireContext,
+  enqueue: (rows: readonly BeginFireRow[], runner: Runner) => Promise<T>,
+): Promise<T> {
+  const { rows, result } = await withLockTimeout(executor.lane('fire keyed'), async (runner) => {
+    const rows = await runner.run(beginFire, { fires: JSON.stringify(fires) })
+    return { rows, result: await enqueue(rows, runner) }
+  })
+  reportSkipped(fires, rows, onSkipped)
+  return result
 }
 
 /**
@@ -85,8 +122,7 @@ export function fireKeyed(
   fire: FireRow,
   context: FireContext,
 ): Promise<readonly EnqueueResult[] | undefined> {
-  return withLockTimeout(context.executor.lane('fire keyed'), async (runner) => {
-    const rows = await runner.run(beginFire, { fires: JSON.stringify([fire]) })
+  return withKeyedFires([fire], context, async (rows, runner) => {
     if (rows.length === 0) return undefined
     const jobs = jobsOf(rows)
     const results: EnqueueResult[] = []
@@ -111,8 +147,7 @@ export function fireKeyedBatch(
   fires: readonly FireRow[],
   context: BatchFireContext,
 ): Promise<number> {
-  return withLockTimeout(context.executor.lane('fire keyed'), async (runner) => {
-    const rows = await runner.run(beginFire, { fires: JSON.stringify(fires) })
+  return withKeyedFires(fires, context, async (rows, runner) => {
     const jobs = jobsOf(rows)
     if (jobs.length > 0) {
       const results = await context.writeMany(

@@ -18,6 +18,7 @@ export interface KeyedFires {
    * pausing. Returns after how many milliseconds to call it again.
    */
   start(due: readonly ScheduleRow[], now: number): number
+  isRunning(): boolean
   /** Resolves when no fire is running. */
   idle(): Promise<void>
   stop(): void
@@ -113,6 +114,7 @@ export function createKeyedFires(options: KeyedFiresOptions): KeyedFires {
       running = run(due, now)
       return Number.POSITIVE_INFINITY
     },
+    isRunning: () => running !== undefined,
     async idle() {
       await running
     },

@@ -7,6 +7,8 @@ export interface FirePlan {
   readonly boundaries: readonly number[]
   /** Null: it never fires again. */
   readonly next: number | null
+  /** The latest time, if it gets no job because it is late. */
+  readonly skipped?: number
 }
 
 export interface DueSchedule {
@@ -33,12 +35,13 @@ export function planFire(due: DueSchedule, now: number): FirePlan {
   const next = boundaryAfter(timing, now, nextFireAt)
   const limit = skipsOverlap ? Math.min(1, catchUp) : catchUp
   const latest = latestBoundaries(due, now, Math.max(1, limit))
-  const isLate = now - (latest.at(-1) ?? now) > MAX_LATENESS_MS
-  return { boundaries: catchUp === 0 && isLate ? [] : latest, next }
+  const last = latest.at(-1) ?? now
+  if (catchUp === 0 && now - last > MAX_LATENESS_MS) return { boundaries: [], next, skipped: last }
+  return { boundaries: latest, next }
 }
 
 // Without notifications a schedule fires up to a second late, and later on a busy machine.
-const MAX_LATENESS_MS = 10_000
+export const MAX_LATENESS_MS = 10_000
 
 function latestBoundaries(
   { timing, nextFireAt }: DueSchedule,
