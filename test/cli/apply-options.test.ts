@@ -74,3 +74,28 @@ test.for(['', '() =>'])('--module accepts the module of a worker: %s handlers', 
   expect(await run('order')).toMatchObject({ code: 0, out: 'updated 1 of 1 (group: 1)\n' })
   expect((await run('other')).err).toContain('one of: order')
 })
+
+test('--schedules updates schedules, and the command warns without it', async () => {
+  const { url, schema, args } = await freshNamespace()
+  await using mill = await open(url, { schema, logger: false })
+  const command = ['jobs', 'apply-options', 'order', ...args]
+  await mill.schedule('a', { every: '24h', kind: once, input: 'acme' })
+  await mill
+    .worker()
+    .handle(defineJob('order', { input, queue: 'shop' }), () => {})
+    .run({ until: 'idle' })
+
+  expect(await millraceProcess(command)).toMatchObject({
+    code: 0,
+    err: expect.stringContaining('--schedules'),
+  })
+  await mill.queues.pause('default')
+  expect(await millrace([...command, '--schedules'])).toMatchObject({ code: 1 })
+  await mill.queues.resume('default')
+  expect(await millrace([...command, '--schedules', '--by', 'ada'])).toEqual({
+    code: 0,
+    out: 'updated 0 of 0\nschedules: updated 1 of 1 (queue: 1)\n',
+    err: 'schedules: 1 kept at most once. To allow retries, add --force.\n',
+  })
+  expect((await millrace(['decisions', '--jobs', ...args])).out).toContain('ada')
+})

@@ -58,7 +58,7 @@ function textOf(reason: ExplainReason, redact: RedactText): string {
       const cure =
         reason.declaredQueue === undefined
           ? ''
-          : ` To move the job to the queue ${reason.declaredQueue} of its kind, run millrace jobs apply-options.`
+          : ` To move the job to the queue ${reason.declaredQueue} of its kind, run millrace jobs apply-options, with --schedules if the kind has schedules.`
       return `No live worker claims ${reason.kind} from the queue ${reason.queue}.${last}${cure}`
     }
     case 'kind-at-cap':

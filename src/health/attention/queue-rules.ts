@@ -57,7 +57,7 @@ export function withoutWorker(facts: Facts, all: readonly DueJobs[]): readonly F
 export function moveCure(facts: Facts, jobs: readonly Pick<DueRow, 'queue' | 'kind'>[]): string {
   const moved = jobs.find(({ kind }) => facts.claimers.handlesKind(kind))
   if (moved === undefined) return ''
-  return `. If the kind has moved to another queue, give all its pending jobs here its current queue and options instead (--dry-run counts them): ${facts.command('jobs apply-options', [moved.kind], flag('--queue', moved.queue))}`
+  return `. If the kind has moved to another queue, give all its pending jobs here its current queue and options instead (--dry-run counts them, and --schedules updates its schedules too): ${facts.command('jobs apply-options', [moved.kind], flag('--queue', moved.queue))}`
 }
 
 export function lastWorkerText({ now }: Facts, due: readonly DueJobs[]): string {

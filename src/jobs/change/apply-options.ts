@@ -2,7 +2,6 @@ import { APPLIED_NOTE } from '../../core/contracts/stored-markers.ts'
 import type { OutboxDefinition } from '../../core/contracts/message-producer.ts'
 import { checkName } from '../../core/names.ts'
 import { checkBoolean, checkOptions } from '../../core/options.ts'
-import { recordError } from '../../core/recorded-error.ts'
 import { describeQueue, queueOf } from '../../core/stored-queue.ts'
 import type { StoredQueue } from '../../core/stored-queue.ts'
 import type { Runner } from '../../database/connections/executor.ts'
@@ -10,27 +9,37 @@ import { InvalidOptionError, UnknownKindError } from '../../errors.ts'
 import { readDecision } from '../../journal/decisions.ts'
 import { definitionOf } from '../define/definition.ts'
 import type { Definition } from '../define/definition.ts'
-import { readInput } from '../define/input.ts'
 import type { JobKind } from '../define/kind.ts'
-import { derivedFrom } from '../define/options.ts'
 import { decodePolicy } from '../define/policy.ts'
 import type { KnownDefaults } from '../define/queue-defaults.ts'
-import type { Settings } from '../define/stamped-options.ts'
 import { filterParams } from '../inspect/list/filter.ts'
 import type { JobFilter } from '../inspect/list/list-options.ts'
 import { constantDefinition, readDeclaration } from '../kinds/declared-kind.ts'
+import { addToReport, createReviewer, emptyReport, MAX_ERRORS } from './apply-options-review.ts'
+import type { Review, Reviewer } from './apply-options-review.ts'
+import {
+  applyToSchedules,
+  checkScheduleCall,
+  warnAboutSchedules,
+} from './apply-options-schedules.ts'
+import type { AppliedSchedules } from './apply-options-schedules.ts'
 import { readJobOptions, writeJobOptions } from './apply-options-statements.ts'
 import type { JobOptionsRow, OptionsUpdate } from './apply-options-statements.ts'
-import { CHUNK_SIZE, idsOf, idsText } from './bulk-chunks.ts'
+import { idsOf, idsText } from './bulk-chunks.ts'
 import { changeJobs, STEP_OPTIONS } from './bulk.ts'
 import type { BulkContext, Change, ChangedStep, StepOptions } from './bulk.ts'
-import { APPLIED_OPTIONS, planOptions } from './options-plan.ts'
+import { isApplied } from './options-plan.ts'
 import type { OptionsPlan } from './options-plan.ts'
 
 /** Options for `mill.jobs.applyOptions`. */
 export interface ApplyOptions extends StepOptions {
   /** Also replaces the limits of at-most-once jobs, and moves `attempted` ones. Both can then run twice. Default: `false`. */
   force?: boolean | undefined
+  /**
+   * Also updates the kind's schedules, so that their future jobs get the options. The filter may then have only `queue`,
+   * `group` and `schedule`, and `limit`, `within` and `cursor` are rejected. Default: `false`.
+   */
+  schedules?: boolean | undefined
 }
 
 /** The result of `mill.jobs.applyOptions`. A dry run returns the same counts, except for `applied`. */
@@ -58,6 +67,8 @@ export interface ApplyResult extends ChangedStep {
   readonly keptAtMostOnce: number
   /** Jobs that still differ from the kind in an option that their call passed. */
   readonly keptChosen: number
+  /** Only with `schedules: true`. The other fields count only jobs. */
+  readonly schedules?: AppliedSchedules
 }
 
 export interface ApplyContext extends BulkContext {
@@ -69,24 +80,34 @@ export interface ApplyContext extends BulkContext {
   readonly unwrapOutbox: (kind: JobKind | OutboxDefinition) => object
 }
 
+const OPTIONS = [...STEP_OPTIONS, 'force', 'schedules']
+
 /** Gives existing jobs the queue, group, cost, retry policy, timeout and hooks that their kind declares. */
 export async function applyOptions(
   kind: JobKind | OutboxDefinition | string,
   filter: JobFilter,
   { options, context }: { readonly options: ApplyOptions; readonly context: ApplyContext },
 ): Promise<ApplyResult> {
-  checkOptions('applyOptions()', options, [...STEP_OPTIONS, 'force'])
+  checkOptions('applyOptions()', options, OPTIONS)
   checkFilter(filter)
   const isForced = checkBoolean('force', options.force)
+  const hasSchedules = checkBoolean('schedules', options.schedules)
+  if (hasSchedules) checkScheduleCall(filter, options)
   const decision = readDecision(options)
   const definition = await resolveKind(kind, context)
   await context.queueSettings.readChange(context.runner())
-  const review = createReviewer(definition, isForced, context)
-  const report = emptyReport()
+  const reviewer = createReviewer(definition, isForced, context.queueSettings)
+  const call = { kind: definition.name, filter, options, reviewer, context }
+  // Schedules come first, so that a job that one of them creates meanwhile is updated too.
+  const schedules = hasSchedules ? await applyToSchedules(call) : undefined
+  const review = createJobReviewer(reviewer, isForced, context)
+  const report = { ...emptyReport<{ id: string }>(), atFailureLimit: 0, attempted: 0, running: 0 }
   const repeats = new Set<string>()
 
   function add(job: ReviewedJob): void {
-    addToReport(report, job)
+    addToReport(report, job, { id: job.id })
+    if (job.status === 'running' || job.status === 'attempted') report[job.status] += 1
+    if (job.status === 'outdated' && isAtFailureLimit(job, job.plan)) report.atFailureLimit += 1
     if ('plan' in job && runsTwice(job, job.plan)) repeats.add(job.id)
   }
 
@@ -117,7 +138,14 @@ export async function applyOptions(
       { code: 'options-not-applied', kind: definition.name },
     )
   }
+  if (schedules !== undefined) return { ...step, ...report, schedules }
+  if (typeof options.cursor !== 'string') await warnAboutSchedules(call)
   return { ...step, ...report }
+}
+
+function isAtFailureLimit(job: ReviewedJob, plan: OptionsPlan): boolean {
+  const { failures } = decodePolicy(plan.options)
+  return (job.state === 'pending' && job.failures >= failures) || runsTwice(job, plan)
 }
 
 function runsTwice(job: Pick<JobOptionsRow, 'is_repeat'>, plan: OptionsPlan): boolean {
@@ -125,9 +153,7 @@ function runsTwice(job: Pick<JobOptionsRow, 'is_repeat'>, plan: OptionsPlan): bo
 }
 
 function checkFilter(filter: JobFilter): void {
-  const misplaced = Object.keys(filter ?? {}).find(
-    (name) => name === 'force' || STEP_OPTIONS.includes(name),
-  )
+  const misplaced = Object.keys(filter ?? {}).find((name) => OPTIONS.includes(name))
   if (misplaced !== undefined) {
     const rule = `${misplaced} belongs in the third argument: applyOptions(kind, {}, { ${misplaced} }).`
     throw new InvalidOptionError('filter', filter, rule)
@@ -139,10 +165,6 @@ function checkFilter(filter: JobFilter): void {
       filter.kind,
       'the first argument selects the kind. Remove it from the filter.',
     )
-}
-
-function isApplied(option: string): boolean {
-  return APPLIED_OPTIONS.some((each) => each === option)
 }
 
 async function resolveKind(
@@ -173,53 +195,26 @@ async function readPublished(kind: string, runner: Runner): Promise<Definition> 
 const PASS_DEFINITION =
   'pass what defineJob() or defineOutbox() returned (on the command line: --module <file>).'
 
-type ReviewedJob = Omit<JobOptionsRow, 'payload'> &
-  (
-    | {
-        readonly status: 'current' | 'outdated' | 'running' | 'paused' | 'attempted'
-        readonly plan: OptionsPlan
-      }
-    | { readonly status: 'unreadable'; readonly message: string }
-  )
+type ReviewedJob = Omit<JobOptionsRow, 'payload'> & Review
 
-// Inputs can be large, so fewer are in memory at a time.
-const INPUT_PAGE_SIZE = 100
-
-function createReviewer(
-  definition: Definition,
+function createJobReviewer(
+  { review, refresh, needsInput, pageSize }: Reviewer,
   isForced: boolean,
-  { runner, queueSettings: queues }: ApplyContext,
+  { runner }: ApplyContext,
 ): (ids: string, states: string) => Promise<readonly ReviewedJob[]> {
-  const derived = definition.derived.filter(({ option }) => isApplied(option))
-  const needsInput = derived.length > 0
-  const pageSize = needsInput ? INPUT_PAGE_SIZE : CHUNK_SIZE
-
-  async function compute(payload: string): Promise<Settings> {
-    return derivedFrom({ ...definition, derived }, await readInput(definition, payload))
-  }
-
-  async function reviewJob({ payload, ...job }: JobOptionsRow): Promise<ReviewedJob> {
-    let plan: OptionsPlan
-    try {
-      plan = planOptions(job, payload === null ? {} : await compute(payload), {
-        definition,
-        queues,
-        isForced,
-      })
-    } catch (error) {
-      return { ...job, status: 'unreadable', message: recordError(error).message }
-    }
-    if (plan.changes.length === 0) return { ...job, plan, status: 'current' }
-    if (job.state === 'running') return { ...job, plan, status: 'running' }
+  async function reviewJob({ payload, ...row }: JobOptionsRow): Promise<ReviewedJob> {
+    const job = { ...row, ...(await review({ ...row, payload })) }
+    if (job.status === 'unreadable' || job.status === 'current') return job
+    const { plan } = job
+    if (job.state === 'running') return { ...job, status: 'running' }
     // A move would cause the second run. In the same queue that run comes anyway, and the new limit prevents a third.
     if (!isForced && runsTwice(job, plan) && queueOf(plan.queue) !== queueOf(job.queue))
-      return { ...job, plan, status: 'attempted' }
-    const leavesPause = queues.isPaused(job.queue) && !queues.isPaused(plan.queue)
-    return { ...job, plan, status: leavesPause ? 'paused' : 'outdated' }
+      return { ...job, status: 'attempted' }
+    return job
   }
 
   return async (chunk, states) => {
-    await queues.fresh()
+    await refresh()
     const all = idsOf(chunk)
     const jobs: ReviewedJob[] = []
     for (let start = 0; start < all.length; start += pageSize) {
@@ -255,43 +250,4 @@ async function write(
     hint_until: hintUntil(),
   })
   return new Set(rows.map(({ job_id }) => job_id))
-}
-
-type Count = Exclude<keyof ApplyResult, keyof ChangedStep | 'changes' | 'errors'>
-
-interface Report extends Record<Count, number> {
-  readonly changes: Record<string, number>
-  readonly errors: ApplyResult['errors'][number][]
-}
-
-const MAX_ERRORS = 10
-
-function emptyReport(): Report {
-  return {
-    outdated: 0,
-    changes: {},
-    atFailureLimit: 0,
-    attempted: 0,
-    running: 0,
-    paused: 0,
-    unreadable: 0,
-    errors: [],
-    keptAtMostOnce: 0,
-    keptChosen: 0,
-  }
-}
-
-function addToReport(report: Report, job: ReviewedJob): void {
-  if (job.status !== 'current') report[job.status] += 1
-  if (job.status === 'unreadable') {
-    if (report.errors.length < MAX_ERRORS) report.errors.push({ id: job.id, message: job.message })
-    return
-  }
-  const { changes, options, keepsAtMostOnce, keepsChosen } = job.plan
-  if (keepsAtMostOnce) report.keptAtMostOnce += 1
-  if (keepsChosen) report.keptChosen += 1
-  if (job.status !== 'outdated') return
-  for (const option of changes) report.changes[option] = (report.changes[option] ?? 0) + 1
-  const isAtLimit = job.state === 'pending' && job.failures >= decodePolicy(options).failures
-  if (isAtLimit || runsTwice(job, job.plan)) report.atFailureLimit += 1
 }

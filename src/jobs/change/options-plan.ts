@@ -12,9 +12,9 @@ import { decodePolicy, runsAtMostOnce } from '../define/policy.ts'
 import type { KnownDefaults } from '../define/queue-defaults.ts'
 import type { Settings } from '../define/stamped-options.ts'
 
-// Decides what `jobs.applyOptions` stores for one job.
+// Decides what `jobs.applyOptions` stores for one job or schedule.
 
-export const APPLIED_OPTIONS = [
+const APPLIED_OPTIONS = [
   'queue',
   'group',
   'cost',
@@ -25,6 +25,10 @@ export const APPLIED_OPTIONS = [
 ] as const
 
 export type AppliedOption = (typeof APPLIED_OPTIONS)[number]
+
+export function isApplied(option: string): boolean {
+  return APPLIED_OPTIONS.some((each) => each === option)
+}
 
 /** Their fields in the stored options. All other fields are kept, including those of later releases. */
 const APPLIED_FIELDS = new Set([

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import type { ApplyResult, JobKind, Mill } from '../../../index.ts'
+import type { AppliedSchedules, ApplyResult, JobKind, Mill } from '../../../index.ts'
 import { InvalidOptionError } from '../../../errors.ts'
 import { EXIT_NEGATIVE, EXIT_OK } from '../../exit-code.ts'
 import { decisionFromFlags } from '../../input/decision-options.ts'
@@ -13,18 +13,20 @@ import type { ChangeFlags } from './change-jobs.ts'
 interface ApplyFlags extends ChangeFlags {
   readonly module?: string
   readonly force?: boolean
+  readonly schedules?: boolean
 }
 
 export function addApplyOptionsCommand(group: Command): void {
   addFilterOptionsExceptKind(group.command('apply-options'))
     .description(
-      'give pending jobs the options that their kind declares now; exits with 1 if it skips a job',
+      'give pending jobs the options that their kind declares now; exits with 1 if it skips a job or schedule',
     )
     .argument('<kind>', 'the name of a kind or an outbox')
     .option(
       '--module <file>',
       'a module that exports the kind or its handler; required if it computes options',
     )
+    .option('--schedules', "also update the kind's schedules")
     .option('--force', 'also replace the limits of at-most-once jobs, and move attempted ones')
     .option('--by <name>', 'who makes the change; it is recorded')
     .option('--why <text>', 'the reason; it is recorded')
@@ -36,19 +38,30 @@ export function addApplyOptionsCommand(group: Command): void {
 }
 
 async function applyOptions(name: string, flags: ApplyFlags, command: Command): Promise<void> {
-  const { module, force, dryRun = false } = flags
+  const { module, force, schedules, dryRun = false } = flags
   const filter = filterFromFlags(flags)
   const decision = decisionFromFlags(flags)
   return runWithMill(command, async (mill, { output }) => {
     const kind = module === undefined ? name : await importKind(module, name, mill)
-    const options = { ...decision, force, dryRun, onProgress: createProgressReporter(output) }
-    const apply = (): Promise<ApplyResult> => mill.jobs.applyOptions(kind, filter, options)
-    const result = await (dryRun
+    const options = {
+      ...decision,
+      force,
+      schedules,
+      dryRun,
+      onProgress: createProgressReporter(output),
+    }
+    async function apply(): Promise<{ result: ApplyResult; applied: number }> {
+      const result = await mill.jobs.applyOptions(kind, filter, options)
+      // The audit log drops a change whose count is 0, so schedules count too.
+      return { result, applied: result.applied + (result.schedules?.applied ?? 0) }
+    }
+    const { result } = await (dryRun
       ? apply()
       : mill.decisions.record({ what: 'reschedule-jobs', kind: name, ...decision }, apply))
     printResult(result, dryRun ? 'would update' : 'updated', output)
     const skipped = result.running + result.paused + result.unreadable + result.attempted
-    return dryRun || skipped === 0 ? EXIT_OK : EXIT_NEGATIVE
+    const { paused = 0, unreadable = 0 } = result.schedules ?? {}
+    return dryRun || skipped + paused + unreadable === 0 ? EXIT_OK : EXIT_NEGATIVE
   })
 }
 
@@ -88,11 +101,32 @@ const REMARKS = [
   ],
 ] as const
 
-function printResult(result: ApplyResult, label: string, output: Output): void {
+const SCHEDULE_REMARKS = [
+  ['keptAtMostOnce', 'kept at most once. To allow retries, add --force.'],
+  ['keptChosen', 'kept options that were passed explicitly. To change those, register them again.'],
+  ['paused', 'skipped: in a paused queue or group. Resume it, or pause the new one too.'],
+  [
+    'unreadable',
+    'skipped: the options cannot be computed from the input. Fix the kind, or register them again.',
+  ],
+] as const
+
+function summaryOf(result: ApplyResult | AppliedSchedules, label: string): string {
   const changes = Object.entries(result.changes).map(([option, count]) => `${option}: ${count}`)
   const details = changes.length === 0 ? '' : ` (${changes.join(', ')})`
-  output.document(result, () => `${label} ${result.outdated} of ${result.matched}${details}`)
+  return `${label} ${result.outdated} of ${result.matched}${details}`
+}
+
+function printResult(result: ApplyResult, label: string, output: Output): void {
+  const { schedules } = result
+  const lines = [summaryOf(result, label)]
+  if (schedules !== undefined) lines.push(`schedules: ${summaryOf(schedules, label)}`)
+  output.document(result, () => lines.join('\n'))
   for (const [count, text] of REMARKS)
     if (result[count] > 0) output.info(`${result[count]} ${text}`)
   for (const { id, message } of result.errors) output.info(`  ${id}: ${message}`)
+  if (schedules === undefined) return
+  for (const [count, text] of SCHEDULE_REMARKS)
+    if (schedules[count] > 0) output.info(`schedules: ${schedules[count]} ${text}`)
+  for (const { name, message } of schedules.errors) output.info(`  ${name}: ${message}`)
 }

@@ -318,7 +318,7 @@ function noWorkerText(reason: Extract<ExplainReason, { readonly code: 'no-worker
   const cure =
     reason.declaredQueue === undefined
       ? ''
-      : `; to move the job to queue "${reason.declaredQueue}" of its kind, use jobs.applyOptions() or millrace jobs apply-options`
+      : `; to move the job to queue "${reason.declaredQueue}" of its kind, use jobs.applyOptions() or millrace jobs apply-options, with --schedules if the kind has schedules`
   return `no running worker takes kind "${reason.kind}" from queue "${reason.queue}"${seen}${cure}`
 }
 
