@@ -4,7 +4,12 @@ import { Hono } from 'hono'
 import type { Context } from 'hono'
 import { getCookie, setCookie } from 'hono/cookie'
 import { csrf } from 'hono/csrf'
-import { eventStreamResponse, StepNotReachedError, WaitTimeoutError } from 'millrace'
+import {
+  eventStreamResponse,
+  StepFailedError,
+  StepNotReachedError,
+  WaitTimeoutError,
+} from 'millrace'
 import type { Mill } from 'millrace'
 import { z } from 'zod'
 import { report } from './report.ts'
@@ -48,8 +53,16 @@ export function createApp(mill: Mill, signal: AbortSignal): Hono {
       if (!(error instanceof WaitTimeoutError || error instanceof StepNotReachedError)) throw error
       return c.text('The report is not ready.', 409)
     }
-    const { applied } = await mill.signal(report, id, 'approved', undefined)
-    return applied > 0 ? c.body(null, 204) : c.text('The report has ended.', 409)
+    await mill.signal(report, id, 'approved', undefined)
+    // A signal is stored even if the wait has just timed out, so report what the workflow did.
+    try {
+      await mill.jobs.waitForStep(id, 'publish', { timeout: '5s' })
+      return c.body(null, 204)
+    } catch (error) {
+      if (error instanceof WaitTimeoutError) return c.text('The outcome is not known yet.', 202)
+      if (!(error instanceof StepNotReachedError || error instanceof StepFailedError)) throw error
+      return c.text('The report has ended, and was not published.', 409)
+    }
   })
 
   app.get('/published/:file{\\w+\\.txt}', serveStatic({ root: 'data' }))
