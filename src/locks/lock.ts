@@ -17,7 +17,10 @@ import type { RenewableLock, LockRenewal } from './lock-renewal.ts'
  * @example
  * ```ts
  * await using lock = await mill.tryLock('nightly report', { ttl: '30s' })
- * if (lock !== null) await writeReport({ token: lock.token, signal: lock.signal })
+ * if (lock !== null) {
+ *   const signal = AbortSignal.any([lock.signal, AbortSignal.timeout(60_000)])
+ *   await writeReport({ token: lock.token, signal })
+ * }
  * ```
  */
 export interface Lock extends AsyncDisposable {

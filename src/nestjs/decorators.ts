@@ -81,7 +81,8 @@ export function HandleMany<K extends JobKind>(
  *   @Deliver(webhooks)
  *   async post(message: { orderId: string; status: string }, { id, signal }: Delivery) {
  *     const headers = { 'content-type': 'application/json', 'idempotency-key': id }
- *     const response = await fetch(url, { method: 'POST', headers, body: JSON.stringify(message), signal })
+ *     const body = JSON.stringify(message)
+ *     const response = await fetch(url, { method: 'POST', redirect: 'manual', headers, body, signal })
  *     if (!response.ok) throw new Error(`the receiver responded with ${response.status}`)
  *   }
  * }

@@ -80,6 +80,7 @@ const DERIVABLE_OPTIONS = ['group', 'cost'] as const
  *   message: z.object({ orderId: z.string(), status: z.string() }),
  *   key: ({ orderId }) => orderId,
  *   retry: { failures: 20 },
+ *   timeout: '10s',
  * })
  * ```
  */

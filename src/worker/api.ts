@@ -93,7 +93,7 @@ export interface Worker<Names extends string = never> extends AsyncDisposable {
    * worker.deliver(webhooks, async (message, { id, signal }) => {
    *   const headers = { 'content-type': 'application/json', 'idempotency-key': id }
    *   const body = JSON.stringify(message)
-   *   const response = await fetch(url, { method: 'POST', headers, body, signal })
+   *   const response = await fetch(url, { method: 'POST', redirect: 'manual', headers, body, signal })
    *   if (!response.ok) throw new Error(`the receiver responded with ${response.status}`)
    * })
    * ```

@@ -9,6 +9,9 @@ import { loadCode } from './crashes/load.ts'
 
 const { defineHandlers, defineJob, typed } = millrace
 const CARRY_PAGE = 'docs/guide/pause-and-carry.md'
+const LOCK_RECIPE = ['docs/guide/locks-and-fencing.md', 'function nightlyReport'] as const
+
+type NightlyReport = (day: string, signal: AbortSignal) => Promise<void>
 
 test.each(['fails', 'succeeds'])(
   'the nightly report is written once if the previous run holds the lock and then %s',
@@ -16,7 +19,7 @@ test.each(['fails', 'succeeds'])(
     await using t = await setup()
     using previous = gate()
     const reports: string[] = []
-    const nightlyReport = loadCode(['docs/guide/locks-and-fencing.md', 'function nightlyReport'], {
+    const nightlyReport = loadCode(LOCK_RECIPE, {
       mill: t.mill,
       hasReport: (day: string) => reports.includes(day),
       async writeReport(day: string) {
@@ -24,10 +27,11 @@ test.each(['fails', 'succeeds'])(
         if (end === 'fails' && previous.names.length === 1) throw new Error('503')
         reports.push(day)
       },
-    }).get<(day: string) => Promise<void>>('nightlyReport')
-    const first = nightlyReport('Monday').catch(() => undefined)
+    }).get<NightlyReport>('nightlyReport')
+    const { signal } = new AbortController()
+    const first = nightlyReport('Monday', signal).catch(() => undefined)
     await until(() => previous.now === 1)
-    const second = nightlyReport('Monday')
+    const second = nightlyReport('Monday', signal)
     previous.open()
     await Promise.all([first, second])
     expect(reports).toEqual(['Monday'])
@@ -127,3 +131,62 @@ test.each([
     expect(handler.mock.calls.length > 1).toBe(resumes)
   },
 )
+
+test.each(['hasReport', 'writeReport'])(
+  'the nightly report releases its lock when the run aborts while %s hangs',
+  async (request) => {
+    await using t = await setup()
+    const run = new AbortController()
+    const nightlyReport = loadCode(LOCK_RECIPE, {
+      mill: t.mill,
+      hasReport: () => false,
+      [request](_day: string, { signal }: { signal: AbortSignal }) {
+        run.abort(new Error('timed out'))
+        signal.throwIfAborted()
+      },
+    }).get<NightlyReport>('nightlyReport')
+    await expect(nightlyReport('Monday', run.signal)).rejects.toThrow('timed out')
+    expect(await t.mill.tryLock('nightly report', { ttl: '30s' })).not.toBeNull()
+  },
+)
+
+test('calls during a slow recount start no second run of its shop', async () => {
+  await using t = await setup()
+  const recount = loadCode(['docs/guide/dedup-and-merging.md', 'const recount =']).get('recount')
+  const claimed: number[] = []
+  for (const product of ['a', 'b', 'c']) {
+    await t.mill.enqueue(recount, { shop: 'acme', products: [product] })
+    claimed.push((await t.mill.claim({ kinds: [recount] })).length)
+  }
+  expect(claimed).toEqual([1, 0, 0])
+})
+
+test('an order that is paid while its expiry runs does not expire', async () => {
+  await using t = await setup()
+  await t.sql.query('create table public.orders as select 7 as id, false as paid, false as expired')
+  const code = loadCode(['docs/guide/transactions.md', '.handle(expire'])
+  const pay: millrace.Middleware = async ({ run }, next) => {
+    await t.sql.query('update public.orders set paid = true')
+    await t.mill.jobs.cancel(run.id)
+    return next()
+  }
+  const worker = t.mill.worker({ middleware: [pay] })
+  for (const handlers of code.handlers()) worker.use(handlers)
+  await worker.start()
+  await t.mill.jobs.wait((await t.mill.enqueue(code.get('expire'), { order: 7 })).id)
+  const { rows } = await t.sql.query('select paid, expired from public.orders')
+  expect(rows).toEqual([{ paid: true, expired: false }])
+})
+
+test('after the move to a new kind, signals and cancels reach both kinds, and a schedule follows', async () => {
+  await using mill = await testMill({ database: await databaseOfFile() })
+  const code = loadCode(['docs/guide/changing-workflows.md', 'function markPaid'], { mill })
+  const call = (name: string, value: string) => code.get<(value: string) => unknown>(name)(value)
+  for (const kind of [code.get('orderV1'), code.get('orderV2')]) {
+    const { id } = await mill.enqueue(kind, undefined, { dedup: 'A' })
+    expect(await call('markPaid', id)).toMatchObject({ applied: 1 })
+    await call('cancelOrder', 'A')
+    expect(await mill.jobs.get(id)).toMatchObject({ state: 'cancelled' })
+    expect(await mill.schedule('daily', { every: '1d', kind })).toMatchObject({ kind: kind.name })
+  }
+})

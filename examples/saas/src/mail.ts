@@ -19,7 +19,13 @@ export async function sendMail(userId: string, subject: string, { key, signal }:
     'content-type': 'application/json',
     'idempotency-key': key,
   }
-  const response = await fetch(MAIL_URL, { method: 'POST', headers, body, signal })
+  const response = await fetch(MAIL_URL, {
+    method: 'POST',
+    redirect: 'manual',
+    headers,
+    body,
+    signal,
+  })
   await response.body?.cancel()
   if (!response.ok) throw new Error(`The mail provider responded with ${response.status}`)
 }

@@ -54,6 +54,9 @@ export interface SignalSender<Which = Ids> {
    * `applied` those that have not ended. A dead job keeps the signal for its retry, and counts in
    * `stored`.
    *
+   * `applied` does not mean that the handler reads the signal: another signal or the timeout may
+   * have come first. To decide an approval, update a row conditionally in the signal's transaction.
+   *
    * Throws `InvalidOptionError`, `InvalidInputError` or `PayloadTooLargeError` before anything is
    * written.
    *

@@ -317,7 +317,7 @@ export const JOB_SCENARIOS: readonly Scenario[] = [
   },
   {
     title: 'the account is credited once',
-    at: ['docs/guide/transactions.md', 'run.transaction(async'],
+    at: ['docs/guide/transactions.md', 'balance + $1'],
     async run(mill, load) {
       await mill.query('create table accounts (id int, balance int)')
       await mill.query('insert into accounts values ($1, 1000)', [7])
@@ -326,6 +326,47 @@ export const JOB_SCENARIOS: readonly Scenario[] = [
       await finish(mill, code.handlers())
       const { rows } = await mill.query('select balance from accounts')
       expect(rows).toEqual([{ balance: 1500 }])
+    },
+  },
+  {
+    title: 'an unpaid order expires',
+    at: ['docs/guide/transactions.md', '.handle(expire'],
+    async run(mill, load) {
+      await mill.query('create table orders as select 7 as id, false as paid, false as expired')
+      const code = load()
+      await mill.enqueue(code.get('expire'), { order: 7 })
+      await finish(mill, code.handlers())
+      expect((await mill.query('select expired from orders')).rows).toEqual([{ expired: true }])
+    },
+  },
+  {
+    title: 'a version of a contact is stored once',
+    at: ['docs/guide/dedup-and-merging.md', '.handle(pushContact'],
+    async run(mill, load) {
+      const put = fakeService('put')
+      const code = load({
+        readContact: () => ({ version: 1 }),
+        putContact: (contact: object, { idempotencyKey, signal }: CallOptions) =>
+          abortable(signal, () => put(contact, idempotencyKey)),
+      })
+      await mill.enqueue(code.get('pushContact'), { id: 'ada' })
+      await finish(mill, code.handlers())
+      expect(put.applied).toEqual([{ version: 1 }])
+    },
+  },
+  {
+    title: 'the nightly report is written once',
+    at: ['docs/guide/locks-and-fencing.md', '.handle(report'],
+    async run(mill, load) {
+      const write = fakeService('write')
+      const code = load({
+        mill,
+        hasReport: (day: string) => write.applied.includes(day),
+        writeReport: (day: string, { signal }: CallOptions) => abortable(signal, () => write(day)),
+      })
+      await mill.enqueue(code.get('report'), { day: 'Monday' })
+      await finish(mill, code.handlers())
+      expect(write.applied).toEqual(['Monday'])
     },
   },
   {

@@ -2,6 +2,7 @@ import { defineHandlers, defineJob, GiveUp, typed } from 'millrace'
 import type { Handlers, Run } from 'millrace'
 import { expect } from 'vitest'
 import { fakeService } from '../../support/fake-service.ts'
+import { APPROVE, CREATE_REVIEWS } from '../reviews.ts'
 import type { LoadedCode } from './load.ts'
 import { abortable, assertAtLeastOnce, fakeConsole, finish } from './scenario.ts'
 import type { Scenario, Workflow } from './scenario.ts'
@@ -102,44 +103,79 @@ export const WORKFLOW_SCENARIOS: readonly Scenario[] = [
     },
   },
   {
-    title: 'an approved document is published once',
-    at: ['docs/guide/signals-and-children.md', 'archive(document'],
+    title: 'a collected parcel gets one receipt',
+    at: ['docs/guide/signals-and-children.md', 'alertSupport(parcel'],
     async run(mill, load) {
-      const publish = fakeService('publish')
-      const askReviewer = fakeService('ask')
-      const code = load({ askReviewer, publish })
-      const { id } = await mill.enqueue(code.get('review'), { document: 'a.pdf' })
+      const sendReceipt = fakeService('sendReceipt')
+      const announce = fakeService('announce')
+      const code = load({ announce, sendReceipt })
+      const { id } = await mill.enqueue(code.get('pickup'), { parcel: 'P-7' })
       await mill.drain(code.handlers(), { for: '1d' })
-      expect(askReviewer.applied).toEqual(['a.pdf'])
-      await mill.signal(code.get<Workflow>('review'), id, 'approved', { by: 'ada' })
+      expect(announce.applied).toEqual(['P-7'])
+      await mill.signal(code.get<Workflow>('pickup'), id, 'collected', { by: 'ada' })
       await finish(mill, code.handlers())
-      expect(publish.applied).toEqual([{ document: 'a.pdf', by: 'ada' }])
+      expect(sendReceipt.applied).toEqual([{ parcel: 'P-7', by: 'ada' }])
     },
   },
   {
-    title: 'a document without approval is archived once',
-    at: ['docs/guide/signals-and-children.md', 'archive(document'],
+    title: 'an uncollected parcel causes one alert',
+    at: ['docs/guide/signals-and-children.md', 'alertSupport(parcel'],
     async run(mill, load) {
-      const archive = fakeService('archive')
-      const code = load({ askReviewer: () => undefined, archive })
-      await mill.enqueue(code.get('review'), { document: 'a.pdf' })
+      const alertSupport = fakeService('alertSupport')
+      const code = load({ announce: () => undefined, alertSupport })
+      await mill.enqueue(code.get('pickup'), { parcel: 'P-7' })
       await finish(mill, code.handlers())
-      expect(archive.applied).toEqual(['a.pdf'])
+      expect(alertSupport.applied).toEqual(['P-7'])
     },
   },
   {
-    title: 'a late approval gets one reminder',
-    at: ['docs/guide/signals-and-children.md', 'remind(document'],
+    title: 'a late collection gets one reminder',
+    at: ['docs/guide/signals-and-children.md', 'remind(parcel'],
     async run(mill, load) {
       const remind = fakeService('remind')
-      const publish = fakeService('publish')
-      const code = load({ remind, publish })
-      const { id } = await mill.enqueue(code.get('review'), { document: 'a.pdf' })
+      const sendReceipt = fakeService('sendReceipt')
+      const code = load({ remind, sendReceipt })
+      const { id } = await mill.enqueue(code.get('pickup'), { parcel: 'P-7' })
       await mill.drain(code.handlers(), { for: '4d' })
-      await mill.signal(code.get<Workflow>('review'), id, 'approved', { by: 'ada' })
+      await mill.signal(code.get<Workflow>('pickup'), id, 'collected', { by: 'ada' })
       await finish(mill, code.handlers())
-      expect(remind.applied).toEqual(['a.pdf'])
+      expect(remind.applied).toEqual(['P-7'])
+      expect(sendReceipt.applied).toEqual([{ parcel: 'P-7', by: 'ada' }])
+    },
+  },
+  {
+    title: 'an approved document is published once, and an expired one is archived once',
+    at: ['docs/guide/signals-and-children.md', '.handle(review'],
+    async run(mill, load) {
+      await mill.query(CREATE_REVIEWS)
+      const publish = fakeService('publish')
+      const archive = fakeService('archive')
+      const code = load({ askReviewer: () => undefined, publish, archive })
+      const { id } = await mill.enqueue(code.get('review'), { document: 'a.pdf' })
+      await mill.enqueue(code.get('review'), { document: 'b.pdf' })
+      await mill.drain(code.handlers(), { for: '1d' })
+      await mill.query(APPROVE, [id])
+      await mill.signal(code.get<Workflow>('review'), id, 'decided', undefined)
+      await finish(mill, code.handlers())
       expect(publish.applied).toEqual([{ document: 'a.pdf', by: 'ada' }])
+      expect(archive.applied).toEqual(['b.pdf'])
+    },
+  },
+  {
+    title: 'a loop polls once in each round, until it is cancelled',
+    at: ['docs/guide/signals-and-children.md', '.handle(watchFeed'],
+    async run(mill, load) {
+      const poll = fakeService('poll')
+      const code = load({
+        mill,
+        pollFeed: (feed: string, key: string, signal: AbortSignal) =>
+          abortable(signal, () => poll(feed, key)),
+      })
+      await mill.enqueue(code.get('watchFeed'), { feed: 'a', intervalMs: 86_400_000 })
+      await mill.drain(code.handlers(), { for: '36h' })
+      await code.get<(feed: string) => Promise<unknown>>('unsubscribe')('a')
+      await finish(mill, code.handlers())
+      expect(poll.applied).toEqual(['a', 'a'])
     },
   },
   {

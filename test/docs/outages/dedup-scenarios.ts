@@ -46,7 +46,7 @@ export const DEDUP_SCENARIOS: readonly OutageScenario[] = [
       let revision = 0
       const handlers = defineHandlers().handle(kind, async (_input, run) => {
         if (run.carry.page > 0) return undefined
-        await copy({ account: run.dedupKey, revision })
+        await copy({ account: run.dedupKey, revision }, undefined, run.signal)
         run.carry.page += 1
         return run.pause({ for: '1h' })
       })

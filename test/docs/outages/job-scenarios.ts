@@ -129,6 +129,7 @@ export const JOB_SCENARIOS: readonly OutageScenario[] = [
       await play({
         handlers: code.handlers(),
         start: () => mill.enqueue(code.get('copyRows'), { total: rows.length }),
+        maxRunMs: 3_700_000,
       })
       for (const row of rows)
         expect(copyRow.applied.filter((copy) => copy === row).length).toBeGreaterThanOrEqual(
@@ -177,6 +178,50 @@ export const JOB_SCENARIOS: readonly OutageScenario[] = [
           mill.jobs.cancel((await mill.enqueue(code.get('transcode'), { video })).id),
       })
       assertAtLeastOnceEach(store.applied)
+    },
+  },
+  {
+    title: 'a hung request does not keep the lock from later reports',
+    at: ['docs/guide/locks-and-fencing.md', '.handle(report'],
+    async run({ mill, provider, play }, load) {
+      const write = provider.service()
+      const days = SUBJECTS.slice(0, 3)
+      const code = load({
+        mill,
+        hasReport: (day: string) => write.applied.includes(day),
+        writeReport: withOptions(write),
+      })
+      const enqueue = (day: string) =>
+        mill.enqueue(code.get('report'), { day }, { delay: `${days.indexOf(day)}d` })
+      await play({
+        handlers: code.handlers(),
+        start: async (day) => days.includes(day) && enqueue(day),
+      })
+      expect(write.applied).toHaveLength(days.length)
+      expect(new Set(write.applied)).toEqual(new Set(days))
+    },
+  },
+  {
+    title: 'a contact that changes after a lost response ends with its newest version',
+    at: ['docs/guide/dedup-and-merging.md', '.handle(pushContact'],
+    async run({ mill, provider, play }, load) {
+      const versions = new Map<string, number>()
+      const copies = new Map<string, number>()
+      const put = provider.service(
+        (contact) => void copies.set(Object(contact).id, Object(contact).version),
+      )
+      const code = load({
+        readContact: (id: string) => ({ id, version: versions.get(id) }),
+        putContact: withOptions(put),
+      })
+      async function start(id: string, round = 0) {
+        // An update after the outage would hide that the provider has ignored an earlier one.
+        if (round === LAST_ROUND) return
+        versions.set(id, round)
+        await mill.enqueue(code.get('pushContact'), { id })
+      }
+      await play({ handlers: code.handlers(), start, repeat: start })
+      expect(copies).toEqual(versions)
     },
   },
   syncScenario(429),

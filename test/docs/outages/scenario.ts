@@ -19,6 +19,7 @@ const REPEAT_MINUTES = [1, 20, 45, 70]
 export const LAST_ROUND: number = REPEAT_MINUTES.length
 
 const MAX_WAIT_MS = 10_000
+const MAX_RUN_MS = 360_000
 const MAX_DURATION_MS = 400 * 86_400_000
 // While jobs are running or due, the clock moves in short steps, which grow while nothing starts.
 const BUSY_STEP_MS = { min: 100, max: 5_000 }
@@ -35,11 +36,13 @@ export interface Traffic {
   repeat?(subject: string, round: number): Promise<unknown>
   /** The number of jobs that should end dead. Default: 0. */
   readonly dead?: number
+  /** How long a hung request may hold its job. Default: six minutes. */
+  readonly maxRunMs?: number
 }
 
 export interface Outage extends Pick<Simulation, 'mill' | 'clock' | 'sql' | 'track' | 'settle'> {
   readonly provider: Provider
-  /** Runs a worker until all jobs have ended. Fails on a dead job, a mistake or a delayed unrelated job. */
+  /** Runs a worker until all jobs have ended. Fails on a dead or hung job, a mistake or a delayed unrelated job. */
   play(traffic: Traffic): Promise<void>
 }
 
@@ -91,6 +94,8 @@ async function play(simulation: Simulation, provider: Provider, traffic: Traffic
     const { runningSince, dueAt } = await readBacklog(simulation)
     const isRunning = runningSince !== null
     if (!isRunning && dueAt === null && rounds.length === 0) break
+    if (isRunning && now - runningSince > (traffic.maxRunMs ?? MAX_RUN_MS))
+      throw new Error('no timeout ended a hung request')
     if (elapsed > MAX_DURATION_MS) throw new Error('some jobs never ended')
     const idleStep = Math.min(
       5_000 + 2 * elapsed,

@@ -5,6 +5,7 @@ import { loadCode } from '../crashes/load.ts'
 import type { LoadedCode } from '../crashes/load.ts'
 import { fakeConsole } from '../crashes/scenario.ts'
 import type { Workflow } from '../crashes/scenario.ts'
+import { APPROVE, CREATE_REVIEWS } from '../reviews.ts'
 import { FIRST_WORKFLOW } from './first-workflow.ts'
 import { withOptions } from './provider.ts'
 import { assertAtLeastOnceEach, assertOnceEach, LAST_ROUND, SUBJECTS } from './scenario.ts'
@@ -53,8 +54,49 @@ export const WORKFLOW_SCENARIOS: readonly OutageScenario[] = [
       assertOnceEach(services.refund.applied)
     },
   },
-  reviewScenario('archive(document'),
-  reviewScenario('remind(document'),
+  pickupScenario('alertSupport(parcel'),
+  pickupScenario('remind(parcel'),
+  {
+    title: 'each document is either published or archived, once',
+    at: [SIGNALS, '.handle(review'],
+    async run({ mill, sql, track, provider, play }, load) {
+      await sql.query(CREATE_REVIEWS)
+      const publish = provider.service<{ document: string }>()
+      const archive = provider.service()
+      const code = load({ publish, archive, askReviewer: provider.service() })
+      const review = code.get<Workflow>('review')
+      const ids = new Map<string, string>()
+      await play({
+        handlers: code.handlers(),
+        start: async (document) => ids.set(document, (await mill.enqueue(review, { document })).id),
+        async repeat(document, round) {
+          if (document !== SUBJECTS[round]) return
+          await track(sql.query(APPROVE, [ids.get(document)]))
+          await mill.signal(review, ids.get(document) ?? '', 'decided', undefined)
+        },
+      })
+      expect(publish.applied).toHaveLength(LAST_ROUND)
+      assertOnceEach([...archive.applied, ...publish.applied.map(({ document }) => document)])
+    },
+  },
+  {
+    title: 'each loop outlasts the outage, and polls until it is cancelled',
+    at: [SIGNALS, '.handle(watchFeed'],
+    async run({ mill, provider, play }, load) {
+      const poll = provider.service<string>()
+      const polled = new Set<string>()
+      const code = load({
+        mill,
+        async pollFeed(feed: string, key: string, signal: AbortSignal): Promise<void> {
+          if (polled.has(feed)) return void (await code.get<Traffic['start']>('unsubscribe')(feed))
+          await poll(feed, key, signal)
+          polled.add(feed)
+        },
+      })
+      await play({ handlers: code.handlers(), start: code.get<Traffic['start']>('subscribe') })
+      assertOnceEach(poll.applied)
+    },
+  },
   {
     title: 'a repeated signal is credited once',
     at: [SIGNALS, '.handle(account'],
@@ -198,25 +240,25 @@ export const WORKFLOW_SCENARIOS: readonly OutageScenario[] = [
   },
 ]
 
-function reviewScenario(text: string): OutageScenario {
+function pickupScenario(text: string): OutageScenario {
   return {
-    title: `the review with ${text}) publishes each document once`,
+    title: `the pickup with ${text}) sends each receipt once`,
     at: [SIGNALS, text],
     async run({ mill, provider, play }, load) {
-      const publish = provider.service<{ document: string }>()
-      const code = load({ publish, askReviewer: provider.service() })
-      const reviews = createWorkflows(mill, code.get('review'))
-      const start = (document: string) => reviews.start(document, { document })
+      const sendReceipt = provider.service<{ parcel: string }>()
+      const code = load({ sendReceipt, announce: provider.service() })
+      const pickups = createWorkflows(mill, code.get('pickup'))
+      const start = (parcel: string) => pickups.start(parcel, { parcel })
       await play({
         handlers: code.handlers(),
         start,
-        async repeat(document) {
-          // After a review has ended, its scope allows another.
-          if (provider.isDown) await start(document)
-          await reviews.signal(document, 'approved', { by: 'ada' })
+        async repeat(parcel) {
+          // After a pickup has ended, its scope allows another.
+          if (provider.isDown) await start(parcel)
+          await pickups.signal(parcel, 'collected', { by: 'ada' })
         },
       })
-      assertOnceEach(publish.applied.map(({ document }) => document))
+      assertOnceEach(sendReceipt.applied.map(({ parcel }) => parcel))
     },
   }
 }
