@@ -185,11 +185,15 @@ export const JOB_SCENARIOS: readonly OutageScenario[] = [
     at: ['docs/guide/locks-and-fencing.md', '.handle(report'],
     async run({ mill, provider, play }, load) {
       const write = provider.service()
+      const abortReasons: unknown[] = []
       const days = SUBJECTS.slice(0, 3)
       const code = load({
         mill,
         hasReport: (day: string) => write.applied.includes(day),
-        writeReport: withOptions(write),
+        writeReport: (day: string, { signal }: { signal: AbortSignal }) =>
+          write(day, undefined, signal).finally(
+            () => signal.aborted && abortReasons.push(signal.reason),
+          ),
       })
       const enqueue = (day: string) =>
         mill.enqueue(code.get('report'), { day }, { delay: `${days.indexOf(day)}d` })
@@ -197,6 +201,8 @@ export const JOB_SCENARIOS: readonly OutageScenario[] = [
         handlers: code.handlers(),
         start: async (day) => days.includes(day) && enqueue(day),
       })
+      // A leap of the clock expires a forgotten lock, which a real client would keep renewing.
+      expect(abortReasons).toMatchObject([{ name: 'RunTimeoutError' }, { name: 'RunTimeoutError' }])
       expect(write.applied).toHaveLength(days.length)
       expect(new Set(write.applied)).toEqual(new Set(days))
     },
