@@ -161,6 +161,8 @@ test(
       const dry = await millrace(['migrate', 'grants', '--role', role, '--dry-run'])
 
       expect(done.code).toBe(0)
+      expect(done.err).toBe(`granted privileges to ${role}: these statements have been run\n`)
+      expect(dry.err).toBe('')
       expect(dry.out).toBe(done.out)
       expect(done.out).toContain(`grant usage on schema "millrace" to "${role}";`)
       const granted = `select has_table_privilege('${role}', 'millrace.ready', 'delete') as granted`

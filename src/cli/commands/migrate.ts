@@ -163,4 +163,6 @@ async function grants(
 ): Promise<void> {
   const statements = await tables.grants(role, { dryRun })
   output.document({ statements }, () => statements.map((statement) => `${statement};`).join('\n'))
+  // The SQL alone looks like something that is still to be run.
+  if (dryRun !== true) output.info(`granted privileges to ${role}: these statements have been run`)
 }
