@@ -16,6 +16,7 @@ import { WORKFLOW_SCENARIOS } from './workflow-scenarios.ts'
 const NOT_A_JOB = 'crashTest disturbs jobs, not the consumers of streams.'
 
 const EXEMPTIONS: readonly (readonly [Location, reason: string])[] = [
+  [['docs/guide/enqueueing-jobs.md', '.handle(countWords'], 'It has no effect.'],
   [['docs/guide/streams-and-projections.md', 'insert into totals'], NOT_A_JOB],
   [['docs/guide/streams-and-projections.md', 'update documents'], NOT_A_JOB],
   [['docs/guide/workflows.md', '// crash.mts'], 'It kills its own process.'],
@@ -33,6 +34,9 @@ const EXEMPTIONS: readonly (readonly [Location, reason: string])[] = [
 const SELF_TESTED: readonly Location[] = [
   ['examples/chat/answer.ts'],
   ['examples/saas/src/handlers.ts'],
+  // In test/recipes/prisma.
+  ['docs/guide/multi-tenant-applications.md', '.handle(createInvoice'],
+  ['docs/guide/multi-tenant-applications.md', '.deliver(webhooks'],
 ]
 
 // The blocks of this page are tests themselves.

@@ -105,6 +105,20 @@ export const JOB_SCENARIOS: readonly Scenario[] = [
     },
   },
   {
+    title: 'each guest is invited once',
+    at: ['docs/guide/workers.md', '.handle(invite'],
+    async run(mill, load) {
+      const send = fakeService('send')
+      const code = load({
+        sendMail: (to: string, { signal, idempotencyKey }: CallOptions) =>
+          abortable(signal, () => send(to, idempotencyKey)),
+      })
+      await mill.enqueue(code.get('invite'), { guests: ['ada', 'bob'] })
+      await finish(mill, code.handlers())
+      expect(send.applied).toEqual(['ada', 'bob'])
+    },
+  },
+  {
     title: 'the count of the thread is the result',
     at: ['docs/guide/workers.md', '.handle(primes'],
     async run(mill, load) {

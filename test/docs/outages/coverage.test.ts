@@ -9,6 +9,7 @@ import { WORKFLOW_SCENARIOS } from './workflow-scenarios.ts'
 const EXEMPTIONS: Readonly<Record<string, readonly Location[]>> = {
   'It only prints or computes.': [
     ['README.md', '.handle(welcome'],
+    ['docs/guide/enqueueing-jobs.md', '.handle(countWords'],
     ['docs/guide/getting-started.md', '.handle(greet'],
     ['docs/guide/live-output.md', '.handle(report'],
     ['docs/guide/live-output.md', '.handle(ask'],
@@ -23,6 +24,7 @@ const EXEMPTIONS: Readonly<Record<string, readonly Location[]>> = {
     ['docs/guide/workflows.md', '// crash.mts'],
   ],
   'It uses only the database.': [
+    ['docs/guide/multi-tenant-applications.md', '.handle(createInvoice'],
     ['docs/guide/nestjs.md', 'run.transaction(this.txHost'],
     ['docs/guide/pause-and-carry.md', '.handle(notifyAll'],
     ['docs/guide/streams-and-projections.md', 'insert into totals'],

@@ -42,6 +42,34 @@ export const JOB_SCENARIOS: readonly OutageScenario[] = [
     },
   },
   {
+    title: 'each guest is invited once',
+    at: ['docs/guide/workers.md', '.handle(invite'],
+    async run({ mill, provider, play }, load) {
+      const send = provider.service()
+      const code = load({ sendMail: withOptions(send) })
+      await play({
+        handlers: code.handlers(),
+        start: (guest) => mill.enqueue(code.get('invite'), { guests: [guest] }),
+      })
+      assertOnceEach(send.applied)
+    },
+  },
+  {
+    title: 'each tenant receives its webhook once',
+    at: ['docs/guide/multi-tenant-applications.md', '.deliver(webhooks'],
+    async run({ mill, provider, play }, load) {
+      const { post, fetch } = provider.http()
+      const definitions = loadCode(['docs/guide/multi-tenant-applications.md', '// jobs.ts'])
+      const webhooks = definitions.get<OutboxDefinition>('webhooks')
+      const db = { tenant: { findUniqueOrThrow: () => ({ webhookUrl: '/hook' }) } }
+      await play({
+        handlers: load({ fetch, webhooks, forTenant: () => db }).handlers(),
+        start: (tenant) => mill.send(webhooks, { tenant, invoice: 'a' }),
+      })
+      assertOnceEach(post.applied.map((body) => JSON.parse(body).tenant))
+    },
+  },
+  {
     title: 'each document is indexed, and the batches stay large',
     at: ['docs/guide/batches.md', '.handleMany('],
     async run({ mill, provider, play }, load) {

@@ -1,0 +1,3 @@
+import { crashDatabase } from 'millrace/testing'
+
+process.env.DATABASE_URL = await crashDatabase(process.env.DATABASE_URL)
