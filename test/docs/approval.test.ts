@@ -61,6 +61,7 @@ async function setupReviews({ timeoutMs, beforeClose, beforeEffect }: Timing) {
     decide: loadCode([SIGNALS_PAGE, 'function decide'], { mill: t.mill, sql }).get<Decide>(
       'decide',
     ),
+    withdraw: loadCode([SIGNALS_PAGE, 'function withdraw'], { mill: t.mill, sql }).get<(id: string) => Promise<boolean>>('withdraw'),
     async start(): Promise<string> {
       const { id } = await t.mill.enqueue(code.get('review'), { document: 'a.pdf' })
       await until(() => asked.has(id), { every: 1 })
@@ -110,6 +111,27 @@ test('the workflow follows a reviewer who decides between the timeout and its up
   await until(() => close.now === 1)
   expect(await t.decide(id, 'ada', 'approved')).toBe(true)
   close.open()
+  expect(await t.outcomeOf(id)).toEqual(OUTCOMES.ada)
+})
+
+test('a withdrawal beats a reviewer while the job still runs', slow, async () => {
+  using close = gate()
+  await using t = await setupReviews({ timeoutMs: 0, beforeClose: () => close.enter('') })
+  const id = await t.start()
+  await until(() => close.now === 1)
+  expect(await t.withdraw(id)).toBe(true)
+  expect(await t.decide(id, 'ada', 'approved')).toBe(false)
+  close.open()
+  const { decision, effects } = await t.outcomeOf(id)
+  expect(decision).toBe('withdrawn')
+  expect(effects).not.toContain('published by ada')
+})
+
+test('a late withdrawal does not cancel an approved review', slow, async () => {
+  await using t = await setupReviews({ timeoutMs: NEVER_MS })
+  const id = await t.start()
+  expect(await t.decide(id, 'ada', 'approved')).toBe(true)
+  expect(await t.withdraw(id)).toBe(false)
   expect(await t.outcomeOf(id)).toEqual(OUTCOMES.ada)
 })
 
