@@ -9,6 +9,7 @@ import { WORKFLOW_SCENARIOS } from './workflow-scenarios.ts'
 const EXEMPTIONS: Readonly<Record<string, readonly Location[]>> = {
   'It only prints or computes.': [
     ['README.md', '.handle(welcome'],
+    ['docs/guide/dedup-and-merging.md', '.handle(reindex'],
     ['docs/guide/enqueueing-jobs.md', '.handle(countWords'],
     ['docs/guide/getting-started.md', '.handle(greet'],
     ['docs/guide/live-output.md', '.handle(report'],
