@@ -61,7 +61,9 @@ async function setupReviews({ timeoutMs, beforeClose, beforeEffect }: Timing) {
     decide: loadCode([SIGNALS_PAGE, 'function decide'], { mill: t.mill, sql }).get<Decide>(
       'decide',
     ),
-    withdraw: loadCode([SIGNALS_PAGE, 'function withdraw'], { mill: t.mill, sql }).get<(id: string) => Promise<boolean>>('withdraw'),
+    withdraw: loadCode([SIGNALS_PAGE, 'function withdraw'], { mill: t.mill, sql }).get<
+      (id: string) => Promise<boolean>
+    >('withdraw'),
     async start(): Promise<string> {
       const { id } = await t.mill.enqueue(code.get('review'), { document: 'a.pdf' })
       await until(() => asked.has(id), { every: 1 })

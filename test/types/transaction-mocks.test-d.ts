@@ -52,3 +52,9 @@ test('real transactions cancel and schedule, with checked arguments', () => {
   // @ts-expect-error -- an annotation cannot add members
   void run.transaction(async (tx: Transaction & { other: 1 }) => tx.other)
 })
+
+test('a wrapper of consume need not know the third argument of its function', () => {
+  expectTypeOf((...args: Parameters<Mill['consume']>) => mill.consume(...args)).toExtend<
+    Mill['consume']
+  >()
+})
