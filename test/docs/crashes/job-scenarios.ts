@@ -15,6 +15,7 @@ import {
   providerHandlers,
 } from './scenario.ts'
 import type { Scenario } from './scenario.ts'
+import { TRANSACTION_SCENARIOS } from './transaction-scenarios.ts'
 
 interface CallOptions {
   readonly idempotencyKey?: string
@@ -22,6 +23,7 @@ interface CallOptions {
 }
 
 export const JOB_SCENARIOS: readonly Scenario[] = [
+  ...TRANSACTION_SCENARIOS,
   {
     title: 'the welcome is the result',
     at: ['README.md', '.handle(welcome'],
@@ -330,30 +332,6 @@ export const JOB_SCENARIOS: readonly Scenario[] = [
     },
   },
   {
-    title: 'the account is credited once',
-    at: ['docs/guide/transactions.md', 'balance + $1'],
-    async run(mill, load) {
-      await mill.query('create table accounts (id int, balance int)')
-      await mill.query('insert into accounts values ($1, 1000)', [7])
-      const code = load()
-      await mill.enqueue(code.get('credit'), { account: 7, cents: 500 })
-      await finish(mill, code.handlers())
-      const { rows } = await mill.query('select balance from accounts')
-      expect(rows).toEqual([{ balance: 1500 }])
-    },
-  },
-  {
-    title: 'an unpaid order expires',
-    at: ['docs/guide/transactions.md', '.handle(expire'],
-    async run(mill, load) {
-      await mill.query('create table orders as select 7 as id, false as paid, false as expired')
-      const code = load()
-      await mill.enqueue(code.get('expire'), { order: 7 })
-      await finish(mill, code.handlers())
-      expect((await mill.query('select expired from orders')).rows).toEqual([{ expired: true }])
-    },
-  },
-  {
     title: 'a version of a contact is stored once',
     at: ['docs/guide/dedup-and-merging.md', '.handle(pushContact'],
     async run(mill, load) {
@@ -381,16 +359,6 @@ export const JOB_SCENARIOS: readonly Scenario[] = [
       await mill.enqueue(code.get('report'), { day: 'Monday' })
       await finish(mill, code.handlers())
       expect(write.applied).toEqual(['Monday'])
-    },
-  },
-  {
-    title: 'the follow-up is enqueued once',
-    at: ['docs/guide/transactions.md', 'run.enqueue(sendTracking'],
-    async run(mill, load) {
-      const code = load()
-      await mill.enqueue(code.get('ship'), { order: 7 })
-      await mill.drain(code.handlers())
-      expect(await mill.enqueued(code.get('sendTracking'))).toEqual([{ order: 7 }])
     },
   },
   {
