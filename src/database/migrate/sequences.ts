@@ -11,6 +11,7 @@ import { namespaceText } from './migration-history.ts'
 import type { DatabaseProblem } from './migration-history.ts'
 import { withMigrationLock } from './migration-lock.ts'
 import { laggingSequences } from './repair-statements.ts'
+import { INSUFFICIENT_PRIVILEGE } from '../drivers/errors/sqlstates.ts'
 
 /**
  * A sequence that is behind its table. Logical replication copies rows but not sequences. On such
@@ -20,8 +21,6 @@ interface LaggingSequence {
   readonly name: string
   readonly maxUsed: bigint
 }
-
-const INSUFFICIENT_PRIVILEGE = '42501'
 
 /** Null: the sequences cannot be read, so they were not checked. */
 export async function sequenceProblems(

@@ -59,7 +59,9 @@ export async function redoRuns(
   for (const row of rows) {
     const report = await readReport(lane, row)
     if (report === undefined || !outcomes.includes(report.outcome)) others.push(row)
-    else await lane.run(skipBackoff, { id: row.job_id, run: row.run })
+    // In a race, a job may have run again already.
+    else if (row === rows.findLast(({ job_id }) => job_id === row.job_id))
+      await lane.run(skipBackoff, { id: row.job_id, run: row.run })
   }
   return others
 }

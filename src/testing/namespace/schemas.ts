@@ -3,6 +3,8 @@ import type { Database } from '../../database/connect.ts'
 import type { Session } from '../../database/database.ts'
 import { emptyTables, openSession } from './test-namespace.ts'
 import type { TestNamespace } from './test-namespace.ts'
+import { clientError, DatabaseError } from '../../errors.ts'
+import { INSUFFICIENT_PRIVILEGE } from '../../database/drivers/errors/sqlstates.ts'
 
 // The first key of the advisory locks: "mill" in ASCII. The second is the number of the schema.
 const LOCK_KEY = 0x6d_69_6c_6c
@@ -18,7 +20,7 @@ select case
   else pg_try_advisory_lock(${LOCK_KEY}, $1::int)
 end as is_taken`
 
-const READ_COMMENT = `select obj_description(oid, 'pg_namespace') as comment from pg_namespace where nspname = $1::text`
+const READ_COMMENT = `select obj_description(oid, 'pg_namespace') as comment, has_schema_privilege(oid, 'usage') as is_usable from pg_namespace where nspname = $1::text`
 
 /**
  * Acquires the first schema `millrace_test_<n>` that no test uses, in any process. Schemas stay for
@@ -63,18 +65,29 @@ async function tryAcquire(session: Session, number: number): Promise<boolean> {
 }
 
 /**
- * Creates or empties the schema. False: the application has created one of this name, which stays
- * as it is.
+ * Creates or empties the schema. False: the application or another role has created one of this name,
+ * which stays as it is.
  */
 async function prepare(session: Session, schema: string): Promise<boolean> {
   const [found] = await session.query({ name: 'test_schema', text: READ_COMMENT, values: [schema] })
   if (found === undefined) {
-    await session.execute(`create schema ${schema}; comment on schema ${schema} is '${COMMENT}'`)
+    await session
+      .execute(`create schema ${schema}; comment on schema ${schema} is '${COMMENT}'`)
+      .catch(explainDenial)
     return true
   }
-  if (found['comment'] !== COMMENT) return false
+  if (found['comment'] !== COMMENT || found['is_usable'] !== true) return false
   await emptyTables(session, schema)
   return true
+}
+
+/** The usual advice is to connect as the owner, with whom a test of row-level security would prove nothing. */
+function explainDenial(error: unknown): never {
+  if (!(error instanceof DatabaseError) || error.sqlstate !== INSUFFICIENT_PRIVILEGE) throw error
+  throw clientError(
+    'this role may not create a schema for the jobs of a test. On your test server, run: grant create on database <database> to <role>. Row-level security then still applies to your tables.',
+    { sqlstate: error.sqlstate, cause: error },
+  )
 }
 
 async function unlock(session: Session, number: number): Promise<void> {

@@ -11,6 +11,7 @@ import type { JobKind } from '../../jobs/define/kind.ts'
 import { publishKinds } from '../../jobs/kinds/kind-statements.ts'
 import { outboxRuleOf } from '../../outbox/outbox.ts'
 import type { Shared } from '../worker-context.ts'
+import { INSUFFICIENT_PRIVILEGE } from '../../database/drivers/errors/sqlstates.ts'
 
 /** Stores the declarations of a process, and reports that it still has them (docs/adr/0047). */
 export interface KindPublisher {
@@ -35,7 +36,6 @@ const REPORT_INTERVAL_MS = 30_000
 const CONFLICT_INTERVAL_MS = 5_000
 const RETRY_DELAY_MS = 1_000
 const START_TIMEOUT_MS = 3_000
-const INSUFFICIENT_PRIVILEGE = '42501'
 
 export function createKindPublisher(options: KindPublisherOptions): KindPublisher {
   const { worker, executor, isOneOff } = options

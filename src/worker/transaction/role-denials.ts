@@ -2,8 +2,7 @@ import type { Executor } from '../../database/connections/executor.ts'
 import { expectedGrants } from '../../database/migrate/grants.ts'
 import { countAsFailure, tableErrorOf } from '../settle/table-errors.ts'
 import { missingPrivileges } from './transaction-statements.ts'
-
-const INSUFFICIENT_PRIVILEGE = '42501'
+import { INSUFFICIENT_PRIVILEGE } from '../../database/drivers/errors/sqlstates.ts'
 
 /**
  * A denied statement normally waits for an operator's grant. If the `role` that began the transaction lacks none, the

@@ -30,6 +30,8 @@ const TESTED_IN: Readonly<Record<string, readonly MistakeCode[]>> = {
   'test/schedules/fire/skipped-times.test.ts': ['schedule-time-skipped'],
   'test/schedules/time/cron-days.test.ts': ['ambiguous-cron'],
   'test/streams/consume/abandoned-batches.test.ts': ['abandoned-batch-continued'],
+  'test/testing/crash/races.test.ts': ['race-without-rival'],
+  'test/testing/crash/verdicts.test.ts': ['points-skipped', 'work-after-handler'],
   'test/testing/crash/relay.test.ts': ['connection-without-points', 'fake-without-points'],
   'test/worker/outdated/unserved-jobs.test.ts': ['unserved-queue'],
   'test/worker/transaction/isolation.test.ts': ['isolation-lowered'],

@@ -6,6 +6,7 @@ import { definedStatements } from '../../statement.ts'
  */
 
 export const LOCK_NOT_AVAILABLE = '55P03'
+export const INSUFFICIENT_PRIVILEGE = '42501'
 export const READ_ONLY = '25006'
 export const DISK_FULL = '53100'
 export const TOO_MANY_CONNECTIONS = '53300'

@@ -1,0 +1,87 @@
+import { checkInteger } from '../../core/options.ts'
+import { InvalidOptionError } from '../../errors.ts'
+import type { CrashTestOptions, OptInFault } from './api.ts'
+import {
+  casesOf,
+  DEFAULT_FAULTS,
+  isOptIn,
+  OPT_IN_FAULTS,
+  sampleLoops,
+  sampleSites,
+} from './cases.ts'
+import type { Case, Fault, Point } from './cases.ts'
+
+/** The validated options that decide which cases run. */
+export interface Selection extends Pick<CrashTestOptions, 'only' | 'points'> {
+  readonly faults: readonly Fault[]
+  readonly limit: number
+  readonly hasOptInFault: boolean
+}
+
+interface Selected {
+  readonly cases: readonly Case[]
+  /** The texts of their points. */
+  readonly tried: readonly string[]
+  readonly skippedPoints: number
+  /** Undefined: sampling has left out no case, or the caller has asked for it. */
+  readonly skipNotice: string | undefined
+}
+
+export function readSelection(options: CrashTestOptions<OptInFault>): Selection {
+  const { only, faults = DEFAULT_FAULTS, points, limit = 200, database } = options
+  const known = [...DEFAULT_FAULTS, ...OPT_IN_FAULTS]
+  if (!Array.isArray(faults) || !faults.every((fault) => known.includes(fault)))
+    throw new InvalidOptionError('faults', faults, `pass an array of: ${known.join(', ')}.`)
+  if (points !== undefined && points !== 'all' && points !== 'sampled')
+    throw new InvalidOptionError('points', points, "pass 'all' or 'sampled'.")
+  checkInteger('limit', limit, { min: 1, advice: 'pass an integer of at least 1.' })
+  const hasOptInFault =
+    only === undefined ? faults.some(isOptIn) : isOptIn(String(only).split(':')[0])
+  const selection = { only, faults, points, limit, hasOptInFault }
+  if (!hasOptInFault || database !== undefined) return selection
+  throw selectionError(
+    selection,
+    'the faults race and sql-error need a server. Pass the URL from `await crashDatabase(url)` as the option database.',
+  )
+}
+
+/** Throws `InvalidOptionError` if there is no case, or too many. */
+export function selectCases(all: readonly Point[], selection: Selection): Selected {
+  const { only, faults, points, limit } = selection
+  const casesAt = (some: readonly Point[]): Case[] =>
+    casesOf(some).filter(({ id, fault }) =>
+      only === undefined ? faults.includes(fault) : id === only,
+    )
+
+  function sample(): readonly Point[] {
+    if (only !== undefined || points === 'all') return all
+    const loops = sampleLoops(all)
+    return casesAt(loops).length <= limit ? loops : sampleSites(all)
+  }
+
+  const sampled = new Set(sample())
+  const cases = casesAt([...sampled])
+  if (cases.length === 0)
+    throw selectionError(
+      selection,
+      'the scenario has no such case. Remove the option to run all cases.',
+    )
+  if (cases.length > limit) {
+    const rule = `the scenario has ${cases.length} cases. Split it, or pass a higher limit.`
+    throw new InvalidOptionError('limit', limit, rule)
+  }
+  const ids = new Set(casesAt(all).map(({ pointId }) => pointId))
+  const wanted = all.filter(({ id }) => ids.has(id))
+  const skipped = wanted.filter((point) => !sampled.has(point))
+  const notice = `crashTest skipped ${skipped.length} of ${wanted.length} points, because they look like repetitions. The first is ${skipped[0]?.text}.`
+  return {
+    cases,
+    tried: wanted.filter((point) => sampled.has(point)).map(({ text }) => text),
+    skippedPoints: all.length - sampled.size,
+    skipNotice: skipped.length > 0 && points === undefined ? notice : undefined,
+  }
+}
+
+function selectionError({ only, faults }: Selection, rule: string): InvalidOptionError {
+  return new InvalidOptionError(only === undefined ? 'faults' : 'only', only ?? faults, rule)
+}

@@ -1,0 +1,21 @@
+import { expectTypeOf, test } from 'vitest'
+import { crashTest } from '../../src/testing/index.ts'
+import type { CrashFault, CrashScenario, CrashTestOptions } from '../../src/testing/index.ts'
+
+declare const options: CrashTestOptions
+
+test('only a test that names a new fault sees it in its types', () => {
+  expectTypeOf<CrashFault>().toEqualTypeOf<'crash' | 'deploy' | 'error' | 'clock'>()
+  expectTypeOf<Parameters<typeof crashTest>[0]>().toEqualTypeOf<CrashScenario>()
+  void crashTest(
+    async (_, { fault }) => expectTypeOf(fault).toEqualTypeOf<CrashFault | null>(),
+    options,
+  )
+  void crashTest(async (_, { fault }) => expectTypeOf(fault).toEqualTypeOf<CrashFault | null>(), {
+    faults: ['crash'],
+  })
+  void crashTest(
+    async (_, { fault }) => expectTypeOf(fault).toEqualTypeOf<CrashFault | 'race' | null>(),
+    { faults: ['crash', 'race'] },
+  )
+})
