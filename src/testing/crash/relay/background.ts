@@ -16,11 +16,11 @@ const BACKGROUND_NAMES = [
   // Statistics and hints.
   /^(?:append_rollups|sum_\w+|sample_\w+|notify_events|relay_hints|announce_\w+)$/,
   // Heartbeats.
-  /^(?:renew_\w+|publish_kinds|declare_limits|forget_worker|note_stall|(?:take|keep)_consumer)$/,
+  /^(?:renew_\w+|publish_kinds|declare_limits|(?:tell|forget)_worker|note_stall|(?:take|keep)_consumer)$/,
   // Polling.
-  /^(?:claim_(?!handles)\w+|poll_\w+|offer_slots|move_postponed|sequence_events|fire_schedules)$/,
+  /^(?:claim_(?!handles)\w+|poll_\w+|offer_slots|move_postponed|sequence_events)$/,
   // Maintenance.
-  /^(?:prune_\w+|trim_\w+|clean_up_finished|expire_jobs|recover_runs|take_turns|take_follow_ups)$/,
+  /^(?:prune_(?!schedules)\w+|trim_journal|expire_jobs|recover_runs|take_turns|take_follow_ups)$/,
   /^(?:release_reruns|(?:check|release)_suspensions|notify_parents|wake_jobs|wake_again)$/,
 ]
 const QUOTED_NAME = /(?:U&)?"[^"]*"/g
