@@ -57,7 +57,7 @@ function generateStep(random: Random): Message[] {
   const sql = oneOf(random, STATEMENTS)
   // Without this Sync, timing would decide when the server sends the notifications of the commit.
   if (sql === 'commit') return [parse(sql), BIND, execute(), SYNC]
-  const end = oneOf(random, [[SYNC], [SYNC], [FLUSH], [FLUSH, FLUSH], []])
+  const end = oneOf<Message[]>(random, [[SYNC], [SYNC], [FLUSH], [FLUSH, FLUSH], []])
   const data = [
     createMessage(CLIENT.CopyData, oneOf(random, ['1\n', '2\n', 'bad\n'])),
     oneOf(random, [createMessage(CLIENT.CopyDone, ''), createMessage(CLIENT.CopyFail, 'no\0')]),
