@@ -19,3 +19,14 @@ test('only a test that names a new fault sees it in its types', () => {
     { faults: ['crash', 'race'] },
   )
 })
+
+const withTimeout: typeof crashTest = (scenario, own) =>
+  crashTest(scenario, { timeout: '1m', ...own })
+const forward = (...args: Parameters<typeof crashTest>) => crashTest(...args)
+
+test('wrappers compile, and an unknown fault does not', () => {
+  expectTypeOf(withTimeout(async () => {}, options)).resolves.toExtend<Record<string, unknown>>()
+  void forward(async () => {}, options)
+  // @ts-expect-error -- not a fault
+  void crashTest(async () => {}, { faults: ['races'] })
+})

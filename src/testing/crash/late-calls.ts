@@ -1,14 +1,15 @@
+import { afterRealTime } from '../../core/time/clock.ts'
 import { ClosedError } from '../../errors.ts'
 import type { Mill } from '../../index.ts'
 import { waitRealTime } from '../../worker/real-time.ts'
-import { ignoreRejections, redirectClient, watchTimers } from './application.ts'
+import { ignoreRejections, MAX_TIMER_MS, redirectClient, watchTimers } from './application.ts'
 import { crashScope } from './points.ts'
 import type { Relay } from './relay/connection.ts'
 
 /**
  * Keeps handlers that outlive their case from reaching the application's real queue.
  *
- * It ends with the test, after their timers have fired. A permanent guard would also refuse live calls, because a shared
+ * It ends with the test, after their short timers have fired. A permanent guard would also refuse live calls, because a shared
  * limiter can make those in the async context of a dead handler.
  */
 export interface LateCallGuard {
@@ -17,8 +18,8 @@ export interface LateCallGuard {
   close(): Promise<void>
 }
 
-// Longer timers include the idle timeouts of pools, which every test would wait for.
-const MAX_WAIT_MS = 5_000
+// Ends the wait for a timer that starts itself again.
+const MAX_WAIT_MS = MAX_TIMER_MS + 100
 const POLL_INTERVAL_MS = 5
 const QUIET_POLLS = 4
 
@@ -48,16 +49,18 @@ export function guardLateCalls(client: Mill, relay: Relay | undefined): LateCall
 
   // A listener may read from the database between its timer and its enqueue.
   const isBusy = (): boolean =>
-    timers.hasUnfired(MAX_WAIT_MS) || [...(relay?.connections ?? [])].some((each) => each.isBusy())
+    timers.hasUnfired() || [...(relay?.connections ?? [])].some((each) => each.isBusy())
 
   return {
     onCaseEnd: (each) => void (ended = each),
     async close() {
-      let quiet = 0
-      for (let ms = 0; ms < MAX_WAIT_MS && quiet < QUIET_POLLS; ms += POLL_INTERVAL_MS) {
+      let isOverdue = false
+      const cancelTimer = afterRealTime(MAX_WAIT_MS, () => (isOverdue = true))
+      for (let quiet = 0; quiet < QUIET_POLLS && !isOverdue;) {
         await waitRealTime(POLL_INTERVAL_MS)
         quiet = isBusy() ? 0 : quiet + 1
       }
+      cancelTimer()
       timers.close()
       restoreClient()
       restoreRejections()

@@ -7,6 +7,7 @@ import { LEASE_GRACE_MS } from '../../worker/lease/lease-renewal.ts'
 import type { WorkerContext } from '../../worker/worker-context.ts'
 import { recoverLostJobs } from '../drain/actions.ts'
 import { readReport } from '../drain/run-report.ts'
+import type { RunReport } from '../reports.ts'
 import type { SimulatedProcess } from './process.ts'
 
 // Recovery takes no time on the test's clock, so that `drain({ for })` means the same in every case.
@@ -48,17 +49,17 @@ export async function recoverProcess(
   await recoverLostJobs('recovery', context)
 }
 
-/** Makes the jobs due whose runs have one of these outcomes. Returns the other rows. */
+/** Makes the jobs due whose runs the fault has ended. Returns the other rows. */
 export async function redoRuns(
   { executor }: WorkerContext,
   rows: readonly ClaimedRow[],
-  outcomes: readonly string[],
+  isDisturbed: (report: RunReport) => boolean,
 ): Promise<ClaimedRow[]> {
   const lane = executor.lane('claim')
   const others: ClaimedRow[] = []
   for (const row of rows) {
     const report = await readReport(lane, row)
-    if (report === undefined || !outcomes.includes(report.outcome)) others.push(row)
+    if (report === undefined || !isDisturbed(report)) others.push(row)
     // In a race, a job may have run again already.
     else if (row === rows.findLast(({ job_id }) => job_id === row.job_id))
       await lane.run(skipBackoff, { id: row.job_id, run: row.run })

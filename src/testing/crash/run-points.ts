@@ -18,6 +18,7 @@ export interface RunPoints extends Pick<CrashScope, 'statements'> {
   readonly jobId: string
   readonly onCommit: NonNullable<CaseGate['reach']>
   readonly onFakeWithoutPoints: (name: string) => void
+  hasReturned(): boolean
   callHandler(next: () => Promise<unknown>): Promise<void>
 }
 
@@ -72,8 +73,8 @@ export function createRunPoints(
 
   function onEffect(effect: string): void {
     if (!hasReturned || process.isDead || current !== undefined) return
-    // A shared limiter may make the calls of a later run in the async context of this one.
-    if (hasEnded && running.size > 0 && !running.has(points)) return
+    // It may belong to another run: one of the same batch, or a later one that shares a limiter.
+    if (![...running].every((each) => each.hasReturned())) return
     const text = `After the handler of kind "${run.kind}" had returned, it still caused ${effect}. A real worker may complete the job first, and a crash then loses that work.`
     warn(text, { code: 'work-after-handler' })
   }
@@ -109,6 +110,7 @@ export function createRunPoints(
 
   const points: RunPoints = {
     jobId: run.id,
+    hasReturned: () => hasReturned,
     statements,
     onCommit(side, writes) {
       const commit = `commit of ${[...new Set(writes.map(({ label }) => label))].join(', ')}`

@@ -113,6 +113,22 @@ job 1 'book', run 1, continues:
     expect(await check(locked, { only: 'race:book/write/1' })).toMatchObject({ races: 1 })
   })
 
+  test('a failure that also happens without the race keeps its backoff', SLOW, async () => {
+    async function scenario(mill: CrashMill): Promise<void> {
+      await mill.enqueueMany(book, [undefined, undefined])
+      let calls = 0
+      await mill.drain(
+        defineHandlers().handle(book, () => {
+          calls += 1
+          throw new Error('503')
+        }),
+      )
+      expect(calls).toBe(2)
+    }
+    const options = { database: server.database, timeout: '1m' } as const
+    expect(await crashTest(scenario, { ...options, faults: ['race'] })).toMatchObject({ races: 1 })
+  })
+
   test('a lone job gets no duplicate, and a warning says so', async () => {
     const report = await check(unguarded, { jobs: 1, only: 'race:book/write/1' })
     expect(report.races).toBe(0)
