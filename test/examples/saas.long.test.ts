@@ -65,15 +65,17 @@ test('the lock file names no registry, and accepts any build of Millrace', () =>
 test('each handler passes its crash test, on a database that the tests start and stop', async () => {
   const data = join(project.folder, 'test/data')
   onTestFinished(() => rmSync(realpathSync(data), { recursive: true }))
-  // A busy machine needs a longer timeout. Crashes alone take half the time of all faults.
-  const options = `timeout: '1m', ${isShortRun ? "faults: ['crash']," : ''}`
-  editForTest('test/handlers.test.ts', 'abort:', `${options} abort:`)
+  // A busy machine needs a longer timeout. A short run tries crashes, and the test of races alone.
+  editForTest('test/handlers.test.ts', 'abort:', "timeout: '1m', abort:")
+  if (isShortRun) editForTest('test/handlers.test.ts', '= ALL_FAULTS', "= ['crash']")
   const env = { PGPORT: String(await freePort()), TEST_DATABASE_URL: undefined }
   const { stdout, stderr } = await npmRun(['test'], env)
 
   const source = readFileSync('examples/saas/src/handlers.ts', 'utf8')
-  for (const [, kind] of source.matchAll(/\.handle\((\w+)/g)) expect(stdout).toContain(` ${kind}: `)
-  expect(stdout).toMatch(/ pass 6$/m)
+  for (const [, kind] of source.matchAll(/\.handle\((\w+)/g)) {
+    expect(stdout).toMatch(new RegExp(` ${kind}( and \\w+)?: `))
+  }
+  expect(stdout).toMatch(/ pass 5$/m)
   expect(stderr).not.toContain('code=')
   expect(existsSync(join(data, 'cluster/postmaster.pid'))).toBe(false)
 })
