@@ -61,6 +61,11 @@ export function selectCases(all: readonly Point[], selection: Selection): Select
 
   const sampled = new Set(sample())
   const cases = casesAt([...sampled])
+  if (cases.length === 0 && only === undefined && faults.includes('sql-error'))
+    throw selectionError(
+      selection,
+      'no handler has written to the database. Connect it through crashDatabase(), or add other faults.',
+    )
   if (cases.length === 0)
     throw selectionError(
       selection,
@@ -77,7 +82,8 @@ export function selectCases(all: readonly Point[], selection: Selection): Select
   return {
     cases,
     tried: wanted.filter((point) => sampled.has(point)).map(({ text }) => text),
-    skippedPoints: all.length - sampled.size,
+    // As released, the count also includes points of default faults that were not selected.
+    skippedPoints: selection.hasOptInFault ? skipped.length : all.length - sampled.size,
     skipNotice: skipped.length > 0 && points === undefined ? notice : undefined,
   }
 }

@@ -7,6 +7,7 @@ export interface Write {
 // Quoted names come first, because they may contain the characters that start the others.
 const TOKENS =
   /("[^"]*")|--.*|\/\*[^]*?\*\/|\be'(?:[^'\\]|\\[^]|'')*'|'[^']*'|(\$(?:[a-z_]\w*)?\$)[^]*?\2/gi
+const COMMENT = /^[-/]/
 const NAME = String.raw`(?:"[^"]*"|[\p{L}\w$.])+`
 // A wrong match only adds a point, and a process can die anywhere.
 const WRITE = new RegExp(
@@ -24,10 +25,10 @@ export const BEGIN: RegExp = /^\s*(?:begin|start\s+transaction)\b/i
 export const COMMIT: RegExp = /^(?:commit|end)\b/i
 export const ROLLBACK: RegExp = /^(?:rollback|abort)\b(?!.*\bto\b)/i
 
-/** Splits SQL into statements, without comments and string literals. */
+/** Splits SQL into statements, without comments, and with `?` for each string literal. */
 export function statementsOf(text: string): string[] {
   return text
-    .replaceAll(TOKENS, '$1 ')
+    .replaceAll(TOKENS, (token, name?: string) => `${name ?? (COMMENT.test(token) ? '' : '?')} `)
     .replaceAll('" .', '".')
     .replaceAll(/\bmillrace_test_\d+/g, 'millrace')
     .split(';')
