@@ -51,6 +51,7 @@ test('the tests on the page about testing pass, with the saga of the recipes', (
   const { status, stdout, stderr } = node(join(root, 'node_modules/vitest/vitest.mjs'), 'run')
 
   expect(stdout + stderr).toContain('7 passed (7)')
+  expect(stdout + stderr).not.toContain('points-skipped')
   expect(status).toBe(0)
 })
 

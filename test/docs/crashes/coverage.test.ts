@@ -8,6 +8,7 @@ import { JOB_SCENARIOS } from './job-scenarios.ts'
 import { LIBRARY_SCENARIOS } from './library-scenarios.ts'
 import { MIGRATION_SCENARIOS } from './migration-scenarios.ts'
 import { parseCode } from './parse.ts'
+import { CURE_SCENARIOS, UNGUARDED_BOOKING } from './race-scenarios.ts'
 import { runScenario } from './scenario.ts'
 import { filesIn, findSource, HANDLER_CODE, sourcesIn } from './sources.ts'
 import type { Location, Source } from './sources.ts'
@@ -21,6 +22,7 @@ const EXEMPTIONS: readonly (readonly [Location, reason: string])[] = [
   [['docs/guide/streams-and-projections.md', 'insert into totals'], NOT_A_JOB],
   [['docs/guide/streams-and-projections.md', 'update documents'], NOT_A_JOB],
   [['docs/guide/streams-and-projections.md', 'search.example.com'], NOT_A_JOB],
+  [UNGUARDED_BOOKING, 'It is wrong on purpose, as races.test.ts shows.'],
   [['docs/guide/workflows.md', '// crash.mts'], 'It kills its own process.'],
   [['examples/ai-report/README.md', 'run.patched('], 'It is an edit of report.ts for a deploy.'],
   [['src/mill.ts', "'totals', transaction"], NOT_A_JOB],
@@ -59,6 +61,7 @@ test('each handler of the manual, the examples and the doc comments has a scenar
     EXAMPLE_SCENARIOS,
     EDITOR_SCENARIOS,
     LIBRARY_SCENARIOS,
+    CURE_SCENARIOS,
   ]
   const locations = [...scenarios.flat().map(({ at }) => at), ...SELF_TESTED]
   const tested = new Set(locations.map((at) => handlerOf(findSource(at))))

@@ -46,8 +46,14 @@ export const LIBRARY_SCENARIOS: readonly LibraryScenario[] = [
   },
 ]
 
+interface TransactionHost {
+  readonly tx: Sql | TransactionSql
+  isTransactionActive(): boolean
+  withTransaction(work: () => Promise<unknown>): Promise<unknown>
+}
+
 /** The project does not install nestjs-cls. test/recipes repeats this test with the real one. */
-function fakeTransactionHost(sql: Sql) {
+export function fakeTransactionHost(sql: Sql): TransactionHost {
   const context = new AsyncLocalStorage<TransactionSql>()
   return {
     get tx() {

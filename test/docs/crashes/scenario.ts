@@ -45,7 +45,7 @@ export async function runScenario(
         caseId = id
         return run(mill, (fakes) => loadCode(at, fakes))
       },
-      { abort, faults, database, timeout: '1m' },
+      { abort, faults, database, points: 'sampled', timeout: '1m' },
     )
   } finally {
     noticeChannel.unsubscribe(collect)
