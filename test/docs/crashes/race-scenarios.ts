@@ -60,10 +60,11 @@ export const CURE_SCENARIOS: readonly LibraryScenario[] = [
 
 /** Other files try the default faults on these recipes, without a rival. */
 export const RACE_SCENARIOS: readonly LibraryScenario[] = [
-  creditScenario('tx.query', 'balance + $1'),
-  creditScenario('postgres.js', 'run.transaction(sql'),
-  expiryScenario('expiry'),
-  expiryScenario('payment'),
+  ...variants(
+    creditScenario('tx.query', 'balance + $1'),
+    creditScenario('postgres.js', 'run.transaction(sql'),
+  ),
+  ...variants('payment', 'expiry').map(expiryScenario),
   ...variants('approval', 'withdrawal', 'timeout').map(reviewScenario),
   {
     title: 'two workflows each debit the account, and each enqueue one receipt',
@@ -198,7 +199,7 @@ function reviewScenario(first: 'timeout' | 'approval' | 'withdrawal'): LibrarySc
       const routes = loadCode([SIGNALS_PAGE, 'function withdraw'], { mill, sql })
       const { id } = await mill.enqueue(code.get('review'), { document: 'a.pdf' })
       await mill.drain(code.handlers())
-      await mill.advance('31d')
+      mill.advance('31d')
       const confirmed: string[] = []
       async function approve() {
         if (await routes.get<Route>('decide')(id, 'ada', 'approved')) confirmed.push('approved')
