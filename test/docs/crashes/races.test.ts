@@ -27,11 +27,6 @@ beforeEach(async () => {
   await server.pool.query('drop schema public cascade; create schema public')
 })
 
-/** A recipe that writes only with `tx.query` has no library to connect to the relay. */
-function warnings(): readonly string[] {
-  return server.warnings.filter((text) => !text.startsWith('No handler used the URL'))
-}
-
 async function runWithRival({ at, tables, run }: LibraryScenario, ...otherFaults: CrashFault[]) {
   const { database } = server
   const sql = postgres(database)
@@ -43,7 +38,7 @@ async function runWithRival({ at, tables, run }: LibraryScenario, ...otherFaults
     points: 'all',
     timeout: '1m',
   })
-  return { hadRival: races > 0, warnings: warnings() }
+  return { hadRival: races > 0, warnings: server.warnings }
 }
 
 test.each(RACE_SCENARIOS)('$at.0: $title', async (scenario) => {
@@ -101,5 +96,5 @@ test("the guide's tests pass with a unique constraint", async () => {
   await server.pool.query(`${CREATE_LEDGER}; ${ADD_CONSTRAINT}`)
   for (const title of [RACE_TEST, FAILED_WRITE_TEST])
     await runGuideTest(title, loadCode(UNIQUE_BOOKING).handlers())
-  expect(warnings()).toEqual([])
+  expect(server.warnings).toEqual([])
 })
