@@ -55,6 +55,21 @@ function check(
 
 const unguarded: Handler = (run) => run.transaction(server.pool, (tx) => bookIfDue(tx))
 
+const locked: Handler = (_, mill) =>
+  mill.withLock('payment', { ttl: '30s' }, () => bookIfDue(server.pool))
+
+async function twoFailingJobs(mill: CrashMill): Promise<void> {
+  await mill.enqueueMany(book, [undefined, undefined])
+  let calls = 0
+  await mill.drain(
+    defineHandlers().handle(book, () => {
+      calls += 1
+      throw new Error('503')
+    }),
+  )
+  expect(calls).toBe(2)
+}
+
 describe('race', () => {
   test('a failure shows the statements of both jobs in order, and `only` repeats it', async () => {
     const failure = await check(unguarded).catch((error) => error)
@@ -108,25 +123,14 @@ job 1 'book', run 1, continues:
   })
 
   test('a rival waits for a lock of the held run', SLOW, async () => {
-    const locked: Handler = (_, mill) =>
-      mill.withLock('payment', { ttl: '30s' }, () => bookIfDue(server.pool))
     expect(await check(locked, { only: 'race:book/write/1' })).toMatchObject({ races: 1 })
   })
 
   test('a failure that also happens without the race keeps its backoff', SLOW, async () => {
-    async function scenario(mill: CrashMill): Promise<void> {
-      await mill.enqueueMany(book, [undefined, undefined])
-      let calls = 0
-      await mill.drain(
-        defineHandlers().handle(book, () => {
-          calls += 1
-          throw new Error('503')
-        }),
-      )
-      expect(calls).toBe(2)
-    }
     const options = { database: server.database, timeout: '1m' } as const
-    expect(await crashTest(scenario, { ...options, faults: ['race'] })).toMatchObject({ races: 1 })
+    expect(await crashTest(twoFailingJobs, { ...options, faults: ['race'] })).toMatchObject({
+      races: 1,
+    })
   })
 
   test('a lone job gets no duplicate, and a warning says so', async () => {
