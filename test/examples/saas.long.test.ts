@@ -65,9 +65,14 @@ test('the lock file names no registry, and accepts any build of Millrace', () =>
 test('each handler passes its crash test, on a database that the tests start and stop', async () => {
   const data = join(project.folder, 'test/data')
   onTestFinished(() => rmSync(realpathSync(data), { recursive: true }))
-  // A busy machine needs a longer timeout. A short run tries crashes, and the test of races alone.
+  // A busy machine needs a longer timeout. A short run tries only crashes and races.
   editForTest('test/handlers.test.ts', 'abort:', "timeout: '1m', abort:")
-  if (isShortRun) editForTest('test/handlers.test.ts', '= ALL_FAULTS', "= ['crash']")
+  if (isShortRun)
+    editForTest(
+      'test/handlers.test.ts',
+      "'deploy', 'error', 'clock', 'race', 'sql-error'",
+      "'race'",
+    )
   const env = { PGPORT: String(await freePort()), TEST_DATABASE_URL: undefined }
   const { stdout, stderr } = await npmRun(['test'], env)
 

@@ -7,8 +7,6 @@ import { digest, importCsv, reminders, upgrade, welcome } from '../src/jobs.ts'
 import { workerOptions } from '../src/options.ts'
 import { contacts, payments, uploads, users } from '../src/schema.ts'
 
-// A race needs a rival, so each scenario has two jobs that are due together.
-const ALL_FAULTS = ['crash', 'deploy', 'error', 'clock', 'race', 'sql-error'] as const
 const REMINDER = 'Day 3 of your trial: upgrade to Pro'
 const RECEIPT = 'We received $9.00'
 
@@ -16,6 +14,8 @@ const options = {
   database: { env: 'DATABASE_URL' },
   client,
   abort: workerOptions.abort,
+  // A race needs a rival, so each scenario has two jobs that are due together.
+  faults: ['crash', 'deploy', 'error', 'clock', 'race', 'sql-error'],
   points: 'all',
 } as const
 const userId = crypto.randomUUID()
@@ -41,7 +41,7 @@ testCrashes('upgrade and receipt: a repeated webhook has one effect', async (mil
   assert.deepEqual(mails, [RECEIPT])
 })
 
-testRaces('upgrade and reminders: a payment stops later reminders', async (mill, mails) => {
+testCrashes('upgrade and reminders: a payment stops later reminders', async (mill, mails) => {
   const { id } = await mill.enqueue(reminders, { userId })
   await mill.enqueue(upgrade, payment, { delay: '3d' })
   await mill.drain(handlers, { for: '6d' })
@@ -81,26 +81,17 @@ async function enqueueImport(mill: CrashMill, rows: readonly string[]) {
   return mill.enqueue(importCsv, { uploadId })
 }
 
-type Faults = readonly (typeof ALL_FAULTS)[number][]
 type Scenario = (mill: CrashMill, mails: readonly string[]) => Promise<void>
 
-/** For jobs that get the other faults in another test. */
-function testRaces(title: string, scenario: Scenario) {
-  testCrashes(title, scenario, ['race'])
-}
-
 /** Each case starts with one user, and must leave no job unfinished or dead. */
-function testCrashes(title: string, scenario: Scenario, faults: Faults = ALL_FAULTS) {
+function testCrashes(title: string, scenario: Scenario) {
   void test(title, async (t) => {
-    const report = await crashTest(
-      async (mill) => {
-        for (const table of [contacts, uploads, payments, users]) await db.delete(table)
-        await db.insert(users).values({ id: userId, name: 'Ada', email: 'ada@example.org' })
-        await scenario(mill, fakeMailProvider())
-        await mill.assertNoLeaks()
-      },
-      { ...options, faults },
-    )
+    const report = await crashTest(async (mill) => {
+      for (const table of [contacts, uploads, payments, users]) await db.delete(table)
+      await db.insert(users).values({ id: userId, name: 'Ada', email: 'ada@example.org' })
+      await scenario(mill, fakeMailProvider())
+      await mill.assertNoLeaks()
+    }, options)
     t.diagnostic(`${report.cases} cases, ${report.races ?? 0} races`)
   })
 }

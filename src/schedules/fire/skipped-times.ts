@@ -41,7 +41,7 @@ export function createSkippedTimes(clock: Clock, warnOnce: Warn | undefined): Sk
         warnings += 1
         const times = count === 1 ? '1 time' : `${count} times, starting with one`
         warnOnce?.(
-          `catchUp: 'skip' dropped ${times} of schedule ${JSON.stringify(schedule)}. This worker was running, but more than ${MAX_LATENESS_MS / 1_000} seconds late, for example because of load or an open transaction. Remove catchUp, so that a late time gets its job.`,
+          `catchUp: 'skip' dropped ${times} of schedule ${JSON.stringify(schedule)}. This worker was running, but more than ${MAX_LATENESS_MS / 1_000} seconds late, for example because of load or an open transaction. Remove catchUp, so that a late time gets its job. If a late job does harm, keep the option and allow this warning.`,
           { code: 'schedule-time-skipped', kind, schedule, count },
           String(warnings),
         )

@@ -21,7 +21,7 @@ export function createHistory(current: Case | undefined): History {
   const lines: string[] = []
   const jobs: string[] = []
   let lastRun: Run | undefined
-  let faultAt = 0
+  let faultIndex = 0
 
   function startRun(run: Run): (line: string) => void {
     if (!jobs.includes(run.id)) jobs.push(run.id)
@@ -39,13 +39,13 @@ export function createHistory(current: Case | undefined): History {
 
   function text(): string {
     if (!hasStatements) return lines.join('\n')
-    const start = Math.max(0, faultAt - MAX_LINES)
-    const end = faultAt + MAX_LINES
+    const start = Math.max(0, faultIndex - MAX_LINES)
+    const end = faultIndex + MAX_LINES
     const shown = lines.slice(start, end)
     if (start > 0) shown.unshift(`(${start} earlier lines)`)
     if (end < lines.length) shown.push(`(${lines.length - end} later lines)`)
     return shown.join('\n')
   }
 
-  return { hasStatements, startRun, markFault: () => void (faultAt = lines.length), text }
+  return { hasStatements, startRun, markFault: () => void (faultIndex = lines.length), text }
 }

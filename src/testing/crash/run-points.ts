@@ -55,8 +55,8 @@ export function createRunPoints(
   const record: Reach = (type, text, { event, sql, site = text } = {}) => {
     // Code may outlive its run, as the loser of a race does.
     if (process.isDead || hasEnded) return undefined
-    const place = ` (job '${run.kind}', run ${run.number})`
-    const id = context.addPoint(run.kind, { type, sql, text: text + place, site: site + place })
+    const suffix = ` (job '${run.kind}', run ${run.number})`
+    const id = context.addPoint(run.kind, { type, sql, text: text + suffix, site: site + suffix })
     hasEnded = type === 'end'
     if (event !== undefined) log(event)
     if (id !== current?.pointId) return undefined

@@ -76,12 +76,12 @@ export function selectCases(all: readonly Point[], selection: Selection): Select
     throw new InvalidOptionError('limit', limit, rule)
   }
   const ids = new Set(casesAt(all).map(({ pointId }) => pointId))
-  const wanted = all.filter(({ id }) => ids.has(id))
-  const skipped = wanted.filter((point) => !sampled.has(point))
-  const notice = `crashTest skipped ${skipped.length} of ${wanted.length} points, because they look like repetitions. The first is ${skipped[0]?.text}.`
+  const candidates = all.filter(({ id }) => ids.has(id))
+  const skipped = candidates.filter((point) => !sampled.has(point))
+  const notice = `crashTest skipped ${skipped.length} of ${candidates.length} points, because they look like repetitions. The first is ${skipped[0]?.text}.`
   return {
     cases,
-    tried: wanted.filter((point) => sampled.has(point)).map(({ text }) => text),
+    tried: candidates.filter((point) => sampled.has(point)).map(({ text }) => text),
     // As released, the count also includes points of default faults that were not selected.
     skippedPoints: selection.hasOptInFault ? skipped.length : all.length - sampled.size,
     skipNotice: skipped.length > 0 && points === undefined ? notice : undefined,
