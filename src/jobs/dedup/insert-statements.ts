@@ -25,21 +25,21 @@ export interface InsertedRow {
   readonly id: string
 }
 
-export const KEYED: string = `
+const KEYED = `
 x as materialized (
   select *
-  from json_to_recordset($asks::text::json) as a(dedup_key text, is_rerun boolean, is_live boolean, window_ms float8,${NEW_JOB_COLUMNS}
+  from json_to_recordset($asks::text::json) as a(dedup_key text, is_rerun boolean,${NEW_JOB_COLUMNS}
   )
 )`
 
 const BODY_VALUES = `x.id, x.kind, x.queue, x.payload::json, x.priority, $asked_at::text::timestamptz, x.options::json, x.dedup_key`
 
-export const INSERT_KEYED_BODY: string = `insert into millrace.jobs (${BODY_COLUMNS}, dedup_key)
+const INSERT_KEYED_BODY = `insert into millrace.jobs (${BODY_COLUMNS}, dedup_key)
   select ${BODY_VALUES}
   from x`
 
 /** Inserts the jobs of `x` into `ready`. The caller adds the `from` clause. */
-export const insertKeyedReady = (
+const insertKeyedReady = (
   sibling: "''" | 'x.id',
 ): string => `insert into millrace.ready (${KEYED_READY_COLUMNS})
   select
@@ -60,13 +60,22 @@ export type KeyedInsertParams = {
   readonly hint_until: string
 }
 
+export const TIMING_ARGUMENTS =
+  '$now::text::timestamptz, $asked_at::text::timestamptz, $may_defer::boolean, $hint_until::text::timestamptz'
+
+// Inserts or merges one job. `job_id` is null if it has only locked the key, and the client has to decide.
+export const writeKeyedJob: Statement<
+  Omit<KeyedInsertParams, 'asks'> & { job: string; payload: string; mode: string },
+  { job_id: string | null; is_replaced: boolean }
+> = statement(
+  'write_keyed_job',
+  `select * from millrace.write_keyed_job($job::text::jsonb, $payload::text::json, $mode::text::jsonb, ${TIMING_ARGUMENTS})`,
+)
+
 // Inserts jobs whose keys are free. A job that is not inserted has found another with its key, or its id was enqueued
 // before; `look_at_keys` says which.
 const insertIfKeyFree = (skipsWorkflows: boolean): string => `
-select millrace.insert_keyed_jobs(
-  $asks::text::json, $now::text::timestamptz, $asked_at::text::timestamptz, $may_defer::boolean,
-  $hint_until::text::timestamptz, ${skipsWorkflows}
-) as id`
+select millrace.insert_keyed_jobs($asks::text::json, ${TIMING_ARGUMENTS}, ${skipsWorkflows}) as id`
 
 export const insertKeyedJobs: Statement<KeyedInsertParams, InsertedRow> = statement(
   'place_keyed',

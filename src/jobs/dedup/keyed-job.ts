@@ -47,7 +47,7 @@ export function keyedRows(jobs: readonly KeyedJob[], isBesideRunning = false): s
 }
 
 // Scope `record` writes the same row of `throttles`, which must not throttle the kind for longer than its own window.
-function throttleWindowOf({ keyed }: KeyedJob): Pick<KeyedRow, 'window_ms'> | undefined {
+export function throttleWindowOf({ keyed }: KeyedJob): Pick<KeyedRow, 'window_ms'> | undefined {
   const mode = keyed.mode.type === 'record' ? keyed.definition.dedup?.mode : keyed.mode
   return mode?.type === 'throttle' ? { window_ms: mode.windowMs } : undefined
 }
@@ -71,7 +71,7 @@ export function byKey(a: KeyedJob, b: KeyedJob): number {
   return compareBytes(a.kind, b.kind) || compareBytes(a.keyed.key, b.keyed.key)
 }
 
-function withRules(job: KeyedJob): KeyedJob {
+export function withRules(job: KeyedJob): KeyedJob {
   const policyText = withKeyRules(job.stamp.policyText, job.keyed)
   return { ...job, stamp: { ...job.stamp, policyText } }
 }

@@ -13,12 +13,3 @@ export const hasSteps = (row: string): string =>
 /** Also true if the only attempts failed or were interrupted, unless a manual retry has forgotten them. */
 export const hasAttempts = (id: string): string =>
   `(select true from millrace.steps s where s.job_id = ${id} and s.start_order > 0 limit 1) is true`
-
-/** The id of a pending workflow with the kind and dedup key of this row, or null. */
-export const startedWorkflow = (row: string): string => `(
-      select w.job_id
-      from millrace.ready w
-      where w.kind = ${row}.kind and w.dedup_key = ${row}.dedup_key and w.sibling > '' and ${hasSteps('w')}
-        and (w.expires_at is null or w.expires_at > $now::text::timestamptz)
-      limit 1
-    )`

@@ -21,7 +21,8 @@ import { enqueuedJobs } from './enqueue-statements.ts'
 import { bytesOf, insertFor, resultsOf, transientForKeyed } from './insert.ts'
 import type { EnqueueResult } from '../job.ts'
 import { isKeyed } from '../dedup/keyed-job.ts'
-import { enqueueKeyed, enqueueOneKeyed } from '../dedup/keyed-enqueue.ts'
+import { enqueueKeyed } from '../dedup/keyed-enqueue.ts'
+import { enqueueInTransaction } from '../dedup/in-transaction.ts'
 import type { KeyedContext } from '../dedup/keyed-context.ts'
 import type { KeyedAttempt } from '../dedup/keyed-bulk.ts'
 import { createKeyedBatches } from '../dedup/keyed-batches.ts'
@@ -188,7 +189,7 @@ export function createEnqueuer(options: EnqueuerOptions): Enqueuer {
       const requestedAt = instantText(clock.now())
       if (isKeyed(job)) {
         const context = contextFor({ requestedAt, isUncertain: false })
-        return enqueueOneKeyed(job, runner, context)
+        return enqueueInTransaction(job, runner, context)
       }
       const insert = insertFor([job], false, executor.relay.needsLease())
       const inserted = await insert(runner, { hint_until: hintUntil(), now: requestedAt })

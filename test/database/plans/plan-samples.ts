@@ -30,12 +30,11 @@ import {
   enqueueStartingJobs,
 } from '../../../src/jobs/enqueue/enqueue-statements.ts'
 import { getJob, listAllJobs } from '../../../src/jobs/inspect/inspect-statements.ts'
-import { pruneThrottles, insertThrottled } from '../../../src/jobs/dedup/key-statements.ts'
+import { pruneThrottles, insertThrottled, insertUnlessRecorded } from '../../../src/jobs/dedup/key-statements.ts'
 import {
   insertIndependentJobs,
   insertKeyedJobs,
 } from '../../../src/jobs/dedup/insert-statements.ts'
-import { insertUnlessRecorded } from '../../../src/jobs/dedup/record-statements.ts'
 import { releaseReruns, releaseRerunsOf } from '../../../src/jobs/dedup/rerun-statements.ts'
 import {
   expiredJobs,
