@@ -1,4 +1,3 @@
-// @module-tag slow
 import { readFileSync } from 'node:fs'
 import { defineHandlers, defineJob, typed } from 'millrace'
 import type { Handlers } from 'millrace'
@@ -21,6 +20,7 @@ import {
 } from './race-scenarios.ts'
 
 const TESTING_GUIDE = 'docs/guide/testing.md'
+const SLOW = { tags: ['slow'] }
 const server = useCrashServer()
 
 beforeEach(async () => {
@@ -41,16 +41,16 @@ async function runWithRival({ at, tables, run }: LibraryScenario, ...otherFaults
   return { hadRival: races > 0, warnings: server.warnings }
 }
 
-test.each(RACE_SCENARIOS)('$at.0: $title', async (scenario) => {
+test.each(RACE_SCENARIOS)('$at.0: $title', SLOW, async (scenario) => {
   expect(await runWithRival(scenario)).toEqual({ hadRival: true, warnings: [] })
 })
 
-test.each(CURE_SCENARIOS)('$at.0: $title, also after a crash', async (scenario) => {
+test.each(CURE_SCENARIOS)('$at.0: $title, also after a crash', SLOW, async (scenario) => {
   const faults = variants('deploy', 'error', 'clock', 'crash')
   expect(await runWithRival(scenario, ...faults)).toEqual({ hadRival: true, warnings: [] })
 })
 
-test('a dedup key with the default scope books twice', async () => {
+test('a dedup key with the default scope books twice', SLOW, async () => {
   const bookOnce = defineJob('book-once', { input: typed<object>(), dedup: () => 'payment:7' })
   const result = runWithRival({
     ...DEDUP_SCENARIO,

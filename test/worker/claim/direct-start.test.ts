@@ -8,6 +8,7 @@ import {
   assertEachJobInOneTable,
   assertRunsRecordedOnce,
   countRows,
+  manualSetup,
   setup,
 } from '../../support/mill.ts'
 import type { Setup } from '../../support/mill.ts'
@@ -19,11 +20,10 @@ import { until } from '../../support/until.ts'
 const visit = defineJob('visit', { input: typed<string>(), result: typed<string>() })
 
 test('an idle worker starts a job that its own client enqueues, in the same statement', async () => {
-  await using t = await setup()
+  await using t = await manualSetup()
   const { mill, sql, schema } = t
   await using worker = mill.worker().handle(visit, (name) => name)
-  await worker.start()
-  await untilIdle(t)
+  await startIdle(t, worker)
   using statements = watchStatements(schema)
   const { id, outcome } = await mill.enqueue(visit, 'a')
   expect(outcome).toBe('inserted')
@@ -51,9 +51,8 @@ test(
     await using worker = mill
       .worker({ queues: ['default', 'paused'] })
       .handle(visit, (name) => name)
-    await worker.start()
     await mill.queues.pause('paused')
-    await untilIdle(t)
+    await startIdle(t, worker)
     using statements = watchStatements(schema)
     await mill.enqueue(visit, 'later', { delay: '1m' })
     await mill.enqueue(visit, 'keyed', { dedup: 'k' })
@@ -74,7 +73,7 @@ test(
   'of jobs enqueued together those with the highest priority start directly, as many as fit; the rest wait',
   { tags: ['slow'] },
   async () => {
-    await using t = await setup()
+    await using t = await manualSetup()
     const { mill, sql, schema } = t
     using runs = gate()
     const seen = async (name: string): Promise<string> => {
@@ -82,8 +81,7 @@ test(
       return name
     }
     await using worker = mill.worker({ concurrency: 3 }).handle(visit, seen, { concurrency: 2 })
-    await worker.start()
-    await untilIdle(t)
+    await startIdle(t, worker)
     const levels = ['low', 'normal', 'high', 'normal'] as const
     await Promise.all(
       levels.map((priority, n) => mill.enqueue(visit, `${priority} ${n}`, { priority })),
@@ -111,8 +109,7 @@ test(
       if (name === 'a') await runs.enter(name)
       return name
     })
-    await worker.start()
-    await untilIdle(t, 'poll')
+    await startIdle(t, worker, 'poll')
     await mill.enqueue(visit, 'a')
     await until(() => runs.now === 1)
     await mill.enqueue(visit, 'b')
@@ -132,8 +129,7 @@ test(
     await using t = await setup({ database: proxy.url })
     const { mill, sql, schema } = t
     await using worker = mill.worker({ poll: '1s' }).handle(visit, (name) => name)
-    await worker.start()
-    await untilIdle(t)
+    await startIdle(t, worker)
     const lost = proxy.dropResponse('enqueue_starting_job')
     const enqueued = mill.enqueue(visit, 'a')
     await lost
@@ -154,8 +150,7 @@ test(
     await using t = await setup()
     const { mill, sql, schema } = t
     await using worker = mill.worker({ concurrency: 1 }).handle(visit, (name) => name)
-    await worker.start()
-    await untilIdle(t)
+    await startIdle(t, worker)
     // The trigger rejects only a lease that is as old as its job: that of a direct start, not that of
     // a claim.
     await sql.query(
@@ -186,8 +181,7 @@ test(
     await using worker = t.mill
       .worker()
       .handle(short, (_input, run) => void started.push(run.number))
-    await worker.start()
-    await untilIdle(t)
+    await startIdle(t, worker)
     await sql.query('begin; lock table leases in share mode')
     const enqueued = t.mill.enqueue(short)
     const blocked = `select 1 from pg_stat_activity
@@ -211,15 +205,14 @@ test(
   'a direct start whose response arrives after the stop puts the job back without a run',
   { tags: ['slow'] },
   async () => {
-    await using t = await setup()
+    await using t = await manualSetup()
     const { mill, sql, schema } = t
     const started: string[] = []
     const worker = mill.worker().handle(visit, (name) => {
       started.push(name)
       return name
     })
-    await worker.start()
-    await untilIdle(t)
+    await startIdle(t, worker)
     const holder = await t.session()
     await holder.query('begin; lock table leases in share mode')
     const enqueued = mill.enqueue(visit, 'a')
@@ -241,7 +234,7 @@ test(
   'a run that was started directly sees nothing of the async context of the enqueue',
   { tags: ['slow'] },
   async () => {
-    await using t = await setup()
+    await using t = await manualSetup()
     const { mill } = t
     const context = new AsyncLocalStorage<string>()
     const found: (string | undefined)[] = []
@@ -249,8 +242,7 @@ test(
       found.push(context.getStore())
       return name
     })
-    await worker.start()
-    await untilIdle(t)
+    await startIdle(t, worker)
     using statements = watchStatements(t.schema)
     await context.run('of the caller', () => mill.enqueue(visit, 'a'))
     await until(() => found.length === 1)
@@ -259,9 +251,15 @@ test(
   },
 )
 
-/** The worker has polled for jobs, also after it started listening, found none, and sleeps. */
-async function untilIdle(t: Setup, wake: 'listen' | 'poll' = 'listen'): Promise<void> {
-  if (wake === 'listen') await until(() => isListening(t))
+/** Resolves when the worker has polled for jobs, also after it started listening, found none, and sleeps. */
+async function startIdle(
+  t: Setup,
+  worker: { start(): Promise<unknown> },
+  wake: 'listen' | 'poll' = 'listen',
+): Promise<void> {
+  // From the start, or it would miss a slow claim that is already in flight.
   using statements = watchStatements(t.schema)
+  await worker.start()
+  if (wake === 'listen') await until(() => isListening(t))
   await statements.quiet(300)
 }
