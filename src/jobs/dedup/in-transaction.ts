@@ -6,7 +6,13 @@ import { writeKeyedJob } from './insert-statements.ts'
 import { timingParams } from './keyed-context.ts'
 import type { KeyedContext } from './keyed-context.ts'
 import { enqueueOneKeyed } from './keyed-enqueue.ts'
-import { existingResult, insertedResult, neverMerges, throttleWindowOf, withRules } from './keyed-job.ts'
+import {
+  existingResult,
+  insertedResult,
+  neverMerges,
+  throttleWindowOf,
+  withRules,
+} from './keyed-job.ts'
 import type { KeyedJob } from './keyed-job.ts'
 
 /**

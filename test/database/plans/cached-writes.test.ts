@@ -28,6 +28,23 @@ async function writeAll(mill: Mill, sql: Client, key: string): Promise<void> {
   await mill.in(sql).send(mails, key)
 }
 
+const key = (input: string): string => input
+const KEYED = [
+  { key },
+  { key, scope: 'live', rerun: true } as const,
+  { key, scope: 'record' } as const,
+  { key, throttle: '1h' } as const,
+].map((dedup, n) => defineJob(`keyed-${n}`, { input: typed<string>(), dedup }))
+
+/** A new key and a duplicate for each rule, as a single job and as a list. */
+const KEYED_CALLS = KEYED.flatMap((kind) => {
+  const one = (mill: Mill, sql: Client, key: string) => mill.in(sql).enqueue(kind, key)
+  const many = (mill: Mill, sql: Client, key: string) =>
+    mill.in(sql).enqueueMany(kind, [`${key} in a list`])
+  return [one, one, many, many]
+})
+const CALLS = [writeAll, ...KEYED_CALLS]
+
 /** The pages that the session has read from each table and index, and not yet reported. */
 async function pagesRead(sql: Client, schema: string): Promise<Map<string, number>> {
   const { rows } = await sql.query<{ name: string; pages: number }>(
@@ -44,11 +61,11 @@ test.each(['analyze', 'vacuum analyze'])(
   async (command) => {
     await using t = await setup()
     const sql = await t.session()
-    await sql.query(`${command} jobs, ready, leases, finished, journal, signals`)
+    await sql.query(`${command} jobs, ready, leases, finished, journal, signals, throttles`)
     await sql.query('begin')
     // Keeps autovacuum from discarding the plans.
-    await sql.query('lock jobs, ready, signals in share update exclusive mode')
-    for (let n = 0; n < 8; n += 1) await writeAll(t.mill, sql, `early-${n}`)
+    await sql.query('lock jobs, ready, signals, journal, throttles in share update exclusive mode')
+    for (let n = 0; n < 8; n += 1) for (const call of CALLS) await call(t.mill, sql, `early-${n}`)
     const keys = Array.from({ length: 10_000 }, (_, n) => `backlog-${n}`)
     const jobs = await t.mill.enqueueMany(order, keys)
     await t.mill.signal(
@@ -57,13 +74,17 @@ test.each(['analyze', 'vacuum analyze'])(
       'paid',
       1,
     )
+    const some = keys.slice(0, 2_000)
+    for (const kind of KEYED) await t.mill.enqueueMany(kind, [...some, ...some])
 
-    const before = await pagesRead(sql, t.schema)
-    await writeAll(t.mill, sql, 'late')
-    const after = await pagesRead(sql, t.schema)
+    for (const [index, call] of CALLS.entries()) {
+      const before = await pagesRead(sql, t.schema)
+      await call(t.mill, sql, 'late')
+      const after = await pagesRead(sql, t.schema)
+      const scanned = [...after].filter(([name, pages]) => pages - (before.get(name) ?? 0) > 35)
+      expect(scanned, `call ${index}`).toEqual([])
+    }
     await sql.query('rollback')
-
-    expect([...after].filter(([name, pages]) => pages - (before.get(name) ?? 0) > 35)).toEqual([])
   },
 )
 
@@ -101,7 +122,7 @@ test(
     await sql.connect()
     await using _ = { [Symbol.asyncDispose]: () => sql.end() }
     await sql.query('begin')
-    await writeAll(mill, sql, 'a')
+    for (const call of CALLS) await call(mill, sql, 'a')
     expect(await sql.query('commit')).toMatchObject({ command: 'COMMIT' })
   },
 )

@@ -1,6 +1,7 @@
 import type { Client } from 'pg'
 
-const CALL = /(\S+\."?(?:insert_(?:keyed_jobs|signals|messages|throttled|unless_recorded)|look_up_keys|merge_into_keys)"?)\(([^)]*)\)/
+const CALL =
+  /(\S+\."?(?:insert_(?:keyed_jobs|signals|messages|throttled|unless_recorded)|look_up_keys|merge_into_keys)"?)\(([^)]*)\)/
 const MAIN_STATEMENT = /(?:return query|for inserted in)\s+with ([^]*?)(?:;|\sloop\s)/
 
 /** `explain` does not show the plans inside a function, so this replaces a call with the function's main statement. */

@@ -30,7 +30,11 @@ import {
   enqueueStartingJobs,
 } from '../../../src/jobs/enqueue/enqueue-statements.ts'
 import { getJob, listAllJobs } from '../../../src/jobs/inspect/inspect-statements.ts'
-import { pruneThrottles, insertThrottled, insertUnlessRecorded } from '../../../src/jobs/dedup/key-statements.ts'
+import {
+  pruneThrottles,
+  insertThrottled,
+  insertUnlessRecorded,
+} from '../../../src/jobs/dedup/key-statements.ts'
 import {
   insertIndependentJobs,
   insertKeyedJobs,

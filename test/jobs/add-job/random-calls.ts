@@ -18,7 +18,7 @@ const key = (input: Input): string | undefined => input.key
 
 export interface Rule {
   readonly dedup?: Dedup<Input>
-  readonly merge?: 'keep' | 'independent'
+  readonly merge?: 'keep' | 'independent' | (() => 'replace')
 }
 
 export const RULES: Readonly<Record<string, Rule>> = {
@@ -87,7 +87,7 @@ export interface Subject {
   call(id: string): { input: Input; options: EnqueueOptions; named: Arguments }
 }
 
-export function randomSubject(random: Random, rule: Rule): Subject {
+export function randomSubject(random: Random, rule: Rule, now = Date.now): Subject {
   const hook = (name: string) =>
     defineJob(name, { input: typed<HookInput>(), ...randomOptions(random), expires: undefined })
   const computesGroup = random() < 0.3
@@ -95,7 +95,7 @@ export function randomSubject(random: Random, rule: Rule): Subject {
     input: typed<Input>(),
     carry: 0,
     ...randomOptions(random),
-    ...(random() < 0.2 && { expires: new Date(Date.now() + 1_000 * HOUR_MS) }),
+    ...(random() < 0.2 && { expires: new Date(now() + 1_000 * HOUR_MS) }),
     ...(computesGroup && { group: (input: Input) => input.tenant }),
     signals: sometimes(random, [{ go: typed() }]),
     whenDead: sometimes(random, [hook('dead')]),
@@ -104,7 +104,7 @@ export function randomSubject(random: Random, rule: Rule): Subject {
   })
   const computesKey = 'dedup' in rule && rule.dedup !== 'a'
   const inHours = (hours?: number) =>
-    hours === undefined ? undefined : new Date(Date.now() + hours * HOUR_MS)
+    hours === undefined ? undefined : new Date(now() + hours * HOUR_MS)
   return {
     kind,
     call(id) {

@@ -1,0 +1,129 @@
+import { describe, expect, test } from 'vitest'
+import { defineJob, typed } from 'millrace'
+import { untilBlocked } from '../../support/blocked.ts'
+import { manualSetup } from '../../support/mill.ts'
+import { watchStatements } from '../../support/statements.ts'
+import { slowUnless } from '../../support/tags.ts'
+import { warningsInto } from '../../support/warnings.ts'
+import { seededRandom } from '../../torture/random.ts'
+import { oneOf, randomSubject, RULES } from '../add-job/random-calls.ts'
+import type { Input, Rule } from '../add-job/random-calls.ts'
+import { createChanges } from '../add-job/random-changes.ts'
+
+const SEEDS = Array.from({ length: Number(process.env['ADD_JOB_SEEDS'] ?? 1) }, (_, n) => n)
+const WITH_FUNCTION: Rule = { dedup: 'a', merge: () => 'replace' }
+const CASES = Object.entries({ ...RULES, 'a merge function': WITH_FUNCTION }).map(
+  ([name, rule], index) => ({ name, rule, index }),
+)
+
+const STATE = `
+  select
+    array(select to_jsonb(j) || jsonb_build_object('options', options::text) from jobs j where dedup_key is not null order by id) as jobs,
+    array(select to_jsonb(r) from ready r where dedup_key is not null order by job_id) as ready,
+    array(select to_jsonb(f) - 'hook_id' from finished f order by job_id) as finished,
+    array(select to_jsonb(e) - 'id' from journal e order by id) as journal,
+    array(select to_jsonb(c) from carries c order by job_id) as carries,
+    array(select to_jsonb(s) from steps s order by job_id, name) as steps,
+    array(select to_jsonb(w) from throttles w order by dedup_key) as throttles,
+    array(select job_id from ready where dedup_key is not null and is_own_write(xmin) order by 1) as written,
+    array(select mode || objid from pg_locks where pid = pg_backend_pid() and locktype = 'advisory' order by 1) as locks,
+    nullif(current_setting('millrace_keys.locked', true), '') as locked,
+    nullif(current_setting('test.hints', true), '') as hints`
+
+// A notification cannot be seen before the commit.
+const RECORD_HINTS = `
+  create or replace function send_hint(hint text) returns void language plpgsql as $$
+  begin perform set_config('test.hints', concat(current_setting('test.hints', true), hint), true); end $$`
+
+describe.each(CASES)('$name', ({ name, rule, index }) => {
+  // The client decides about a job with a custom id. Each side has its own client, because a client repeats no warning.
+  test.each(SEEDS)(
+    'the server and the client decide alike: result, rows, locks, notifications and warnings (seed %i)',
+    slowUnless(name === 'rerun' || name === 'pending'),
+    async (seed) => {
+      const warnings: string[] = []
+      const logger = warningsInto(warnings)
+      await using t = await manualSetup({ logger })
+      await using other = await manualSetup({ logger, schema: t.schema })
+      await t.sql.query(RECORD_HINTS)
+      const random = seededRandom(seed * 100 + index)
+      const subject = randomSubject(random, rule, t.clock.now)
+      const change = createChanges(t, subject.kind, random)
+      const jobIds: string[] = []
+      for (let n = 0; n < 60; n += 1) {
+        const { input, options } = subject.call('')
+        const delay =
+          options.at === undefined ? oneOf(random, [undefined, undefined, '5s']) : undefined
+        // An unchanged input has a warning of its own.
+        const repeated = { ...input, n: Math.round(input.n) }
+        const call = async ({ mill }: typeof t, id?: string) => {
+          warnings.length = 0
+          const result = await mill
+            .in(t.sql)
+            .enqueue(subject.kind, repeated, { ...options, delay, id })
+          return { result, state: (await t.sql.query(STATE)).rows, warnings: [...warnings] }
+        }
+        await t.sql.query('begin; lock table ready in exclusive mode; savepoint before')
+        const byServer = await call(t)
+        await t.sql.query('rollback to before')
+        const byClient = await call(other, byServer.result.asked)
+        await t.sql.query('commit')
+        if (input.key !== undefined) expect(byServer, `call ${n}`).toEqual(byClient)
+        jobIds.push(byClient.result.id)
+        while (random() < 0.5) await change(oneOf(random, jobIds.slice(-5)))
+        for (const { clock } of [t, other]) await clock.advance(600_000)
+      }
+    },
+  )
+})
+
+test('a new key and a duplicate take one round trip with every rule', async () => {
+  await using t = await manualSetup()
+  for (const [name, rule] of Object.entries(RULES)) {
+    const kind = defineJob(name, { input: typed<Input>(), ...rule })
+    const enqueue = (key: string) => t.mill.in(t.sql).enqueue(kind, { n: 1 }, { dedup: key })
+    await t.sql.query('begin')
+    // These let the server plan.
+    await enqueue('first')
+    await enqueue('first')
+    using statements = watchStatements(t.schema)
+    await enqueue('a')
+    await enqueue('a')
+    expect(statements.names, name).toHaveLength(2)
+    await t.sql.query('commit')
+  }
+})
+
+test('a debounce in one transaction is due exactly one window after its last call', async () => {
+  await using t = await manualSetup()
+  const save = defineJob('save', { dedup: { key: 'a', debounce: '1m' } })
+  await t.clock.advance(Math.max(0, Date.now() - t.clock.now()) + 60_000)
+  await t.sql.query('begin')
+  await t.mill.in(t.sql).enqueue(save)
+  await t.clock.advance(7)
+  const { id } = await t.mill.in(t.sql).enqueue(save)
+  await t.sql.query('commit')
+  expect(await t.mill.jobs.get(id)).toMatchObject({ dueAt: new Date(t.clock.now() + 60_000) })
+})
+
+test.each([
+  { expiresMs: 100, waitMs: 150 },
+  { expiresMs: 60_000, waitMs: 1_050 },
+])(
+  'a job that expires while a call waits $waitMs ms for its key is not kept',
+  async ({ expiresMs, waitMs }) => {
+    await using t = await manualSetup()
+    const sync = defineJob('sync', { dedup: { key: 'a', scope: 'live' }, merge: 'keep' })
+    const [first, second] = [await t.session(), await t.session()]
+    for (const session of [first, second]) await session.query('begin')
+    await t.mill.in(first).enqueue(sync, undefined, { expires: expiresMs })
+    const waiting = t.mill.in(second).enqueue(sync)
+    await untilBlocked(t.sql)
+    await t.clock.advance(expiresMs)
+    // The server measures the wait with its own clock.
+    await first.query('select pg_sleep($1)', [waitMs / 1_000])
+    await first.query('commit')
+    expect(await waiting).toMatchObject({ outcome: 'inserted' })
+    await second.query('commit')
+  },
+)
