@@ -9,9 +9,22 @@ import { inTransaction } from './in-transaction.mjs'
 export const IDLE_TIMEOUT_MS = 10_000
 const DAY_MS = 86_400_000
 
+const KEY_MODES = {
+  default: `job_key_mode => 'replace'`,
+  keep: `job_key_mode => 'unsafe_dedupe'`,
+  replace: `job_key_mode => 'preserve_run_at'`,
+  debounce: `job_key_mode => 'replace', run_at => now() + interval '1 hour'`,
+  live: `job_key_mode => 'unsafe_dedupe'`,
+}
+
+const jobOptions = (kind, data) => ({
+  queueName: kind.isGrouped ? data.group : undefined,
+  runAt: kind.isDelayed ? new Date(Date.now() + DAY_MS) : undefined,
+})
+
 /** @type {import('../production/session.mjs').Connect} */
-export async function connect(url, { poolSize }) {
-  const shared = { connectionString: url, logger }
+export async function connect(url, { poolSize, openOptions }) {
+  const shared = { connectionString: url, logger, ...openOptions }
   // The pool connects at the first call, so a client that only works has no connections in it.
   const utils = await makeWorkerUtils({
     preset: { worker: { ...shared, maxPoolSize: poolSize ?? 20 } },
@@ -22,20 +35,22 @@ export async function connect(url, { poolSize }) {
     enqueue: (kind, data) =>
       utils.addJob(kind.name, data, {
         jobKey: kind.isKeyed ? data.key : undefined,
-        runAt: kind.isDelayed ? new Date(Date.now() + DAY_MS) : undefined,
+        ...jobOptions(kind, data),
       }),
-    enqueueIn: (tx, kind, data) =>
-      tx.query({
-        name: 'add_job',
-        text: 'select id from graphile_worker.add_job($1, $2::json)',
-        values: [kind.name, JSON.stringify(data)],
-      }),
+    enqueueIn(tx, { name, isKeyed, keyMode = 'default' }, data) {
+      const keyArguments = isKeyed ? `, job_key => $3, ${KEY_MODES[keyMode]}` : ''
+      return tx.query({
+        name: `add_job_${name}`,
+        text: `select id from graphile_worker.add_job($1, $2::json${keyArguments})`,
+        values: [name, JSON.stringify(data), ...(isKeyed ? [data.key] : [])],
+      })
+    },
     enqueueMany: (kind, list) =>
       utils.addJobs(
         list.map((payload) => ({
           identifier: kind.name,
           payload,
-          queueName: kind.isGrouped ? payload.group : undefined,
+          ...jobOptions(kind, payload),
         })),
       ),
     async work({ kinds, concurrency, hasBacklog, localQueueSize }, onJob) {
@@ -67,6 +82,8 @@ export async function connect(url, { poolSize }) {
 }
 
 export const ADD_JOB = 'graphile_worker.add_job(new.kind, to_json(new), job_key => new.key)'
+
+export const PENDING_JOBS = 'select key, payload, run_at from graphile_worker._private_jobs'
 
 export const WAITING_ROWS = {
   'graphile_worker._private_jobs': { key: `'seed-' || i`, run_at: `run_at + i * interval '1 ms'` },

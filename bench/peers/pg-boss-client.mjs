@@ -1,5 +1,5 @@
-// pg-boss as a client of the production cases. Each kind is a queue with its own worker. A keyed kind
-// has the policy `short`, which drops a duplicate instead of replacing the waiting job.
+// pg-boss as a client of the production cases. Each kind is a queue with its own worker. By default,
+// a keyed kind has the policy `short`, which drops a duplicate instead of replacing the waiting job.
 import { Pool } from 'pg'
 import { PgBoss } from 'pg-boss'
 import { inPoolTransaction } from './in-transaction.mjs'
@@ -9,6 +9,24 @@ import { batches } from './pg-boss.mjs'
 export const IDLE_TIMEOUT_MS = 10_000
 const DAY_SECONDS = 86_400
 const BATCH = 20
+
+const KEY_MODES = {
+  default: { policy: 'short' },
+  keep: { policy: 'short' },
+  replace: { policy: 'short', method: 'upsert' },
+  // `sendDebounced` would add a job in the next time slot, and drop later inputs.
+  debounce: { policy: 'short', method: 'upsert', options: { startAfter: 3_600 } },
+  live: { policy: 'exclusive' },
+  throttle: { policy: 'standard', options: { singletonSeconds: 3_600 } },
+}
+
+const modeOf = ({ isKeyed, keyMode = 'default' }) =>
+  isKeyed ? KEY_MODES[keyMode] : { policy: 'standard' }
+
+const jobOptions = (kind, data) => ({
+  ...(kind.isGrouped && { group: { id: data.group } }),
+  ...(kind.isDelayed && { startAfter: DAY_SECONDS }),
+})
 
 /** @type {import('../production/session.mjs').Connect} */
 export async function connect(url, clientOptions) {
@@ -60,24 +78,27 @@ export async function connect(url, clientOptions) {
 
   return {
     async install(kinds) {
-      for (const { name, isKeyed } of kinds) {
-        await boss.createQueue(name, { policy: isKeyed ? 'short' : 'standard', notify: !isPolling })
+      for (const kind of kinds) {
+        await boss.createQueue(kind.name, { policy: modeOf(kind).policy, notify: !isPolling })
       }
     },
     enqueue: (kind, data) =>
       boss.send(kind.name, data, {
         ...(kind.isKeyed ? { singletonKey: data.key } : {}),
-        ...(kind.isDelayed ? { startAfter: DAY_SECONDS } : {}),
+        ...jobOptions(kind, data),
       }),
-    enqueueIn: (tx, kind, data) =>
-      boss.send(kind.name, data, {
+    enqueueIn(tx, kind, data) {
+      const { method = 'send', options } = modeOf(kind)
+      return boss[method](kind.name, data, {
         db: { executeSql: (text, values) => tx.query(text, values) },
         ...(kind.isKeyed ? { singletonKey: data.key } : {}),
-      }),
+        ...options,
+      })
+    },
     enqueueMany: (kind, list) =>
       boss.insert(
         kind.name,
-        list.map((data) => (kind.isGrouped ? { data, group: { id: data.group } } : { data })),
+        list.map((data) => ({ data, ...jobOptions(kind, data) })),
       ),
     async work({ kinds, concurrency, ...options }, onJob) {
       pool = new Pool({ connectionString: url, max: concurrency })
@@ -95,6 +116,8 @@ export async function connect(url, clientOptions) {
     },
   }
 }
+
+export const PENDING_JOBS = `select singleton_key, data, start_after from pgboss.job where state = 'created'`
 
 export const WAITING_ROWS = {
   'pgboss.job': {

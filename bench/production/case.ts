@@ -82,8 +82,11 @@ export interface Variant {
   /** Its name in tasks/index.mjs. */
   readonly task: string
   readonly options: Readonly<Record<string, unknown>>
-  /** A round trip in milliseconds, or PgBouncer in transaction mode. By default the connection is direct. */
-  readonly route?: number | 'pgbouncer'
+  /**
+   * A round trip in milliseconds, or PgBouncer in transaction mode, without or with prepared statements.
+   * By default the connection is direct.
+   */
+  readonly route?: number | 'pgbouncer' | 'pgbouncer-prepared'
   /** Added to each WAL flush, unless `--flush-delay` gives another value. */
   readonly flushDelayMs?: number
   /** Neither the peers nor the builds of `--before` run it. */

@@ -11,7 +11,10 @@ const OTHER_WRITES = {
   'outbox message': 'message',
 }
 // Without notifications, which is its default, pg-boss commits fastest.
-const COMMIT_PEERS = { [GRAPHILE]: {}, 'pg-boss': { isPolling: true } }
+export const COMMIT_PEERS: Readonly<Record<typeof GRAPHILE | 'pg-boss', Variant['options']>> = {
+  [GRAPHILE]: {},
+  'pg-boss': { isPolling: true },
+}
 const SERIAL = { limits: { perGroup: { concurrency: 1 } } }
 const KEYS = 1_000
 const SHORT_JOBS = { jobs: 8_000, concurrency: 10, jobMs: 5, durationMs: 1_500 }
@@ -29,7 +32,11 @@ const RECORDS = { '125 000 jobs': 125_000, '500 000 jobs': 500_000 }
 const STARTS = { count: 20 }
 const VERSION_CHECK = `startCheck: 'version'`
 
-function commits(name: string, options: Variant['options'], peers?: Variant['peers']): Variant {
+export function commits(
+  name: string,
+  options: Variant['options'],
+  peers?: Variant['peers'],
+): Variant {
   return {
     name,
     task: 'commits',

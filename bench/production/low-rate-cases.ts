@@ -11,7 +11,7 @@ const SHARED = {
 } as const
 
 /** pg-boss with its default background work, and without notifications. */
-function pgBoss(pollingIntervalSeconds: number): Variant['options'] {
+export function pgBoss(pollingIntervalSeconds: number): Variant['options'] {
   return {
     isPolling: true,
     openOptions: { schedule: true },

@@ -4,21 +4,41 @@ import { inPoolTransaction } from '../peers/in-transaction.mjs'
 
 export const IDLE_TIMEOUT_MS = 20_000
 
+const key = (data) => data.key
+const KEY_MODES = {
+  default: { dedup: key },
+  keep: { dedup: key, merge: 'keep' },
+  replace: { dedup: key },
+  debounce: { dedup: { key, debounce: '1h' } },
+  live: { dedup: { key, scope: 'live' } },
+  record: { dedup: { key, scope: 'record' } },
+  throttle: { dedup: { key, throttle: '1h' } },
+}
+
 /** @type {import('./session.mjs').Connect} */
-export async function connect(url, { build, connections, isInstalled = false, openOptions }) {
+export async function connect(url, clientOptions) {
+  const { build, connections, isInstalled = false, listenUrl, openOptions } = clientOptions
   const library = await import(build)
   const { defineJob, open, typed } = library
   const mill = await open(url, {
     migrate: isInstalled ? 'check' : 'auto',
     logger: false,
     ...(connections === undefined ? {} : { connections }),
+    ...(listenUrl === undefined ? {} : { listenUrl }),
     ...openOptions,
   })
   let pool
   const definitions = new Map()
-  function define({ name, queue = 'default', isKeyed = false, isGrouped = false, limits }) {
+  function define({
+    name,
+    queue = 'default',
+    isKeyed = false,
+    keyMode,
+    isGrouped = false,
+    limits,
+  }) {
     if (!definitions.has(name)) {
-      const dedup = isKeyed ? { dedup: ({ key }) => key } : {}
+      const dedup = isKeyed ? KEY_MODES[keyMode ?? 'default'] : {}
       const group = isGrouped ? { group: (data) => data.group } : {}
       const options = { queue, ...dedup, ...group, ...(limits !== undefined && { limits }) }
       definitions.set(name, defineJob(name, { input: typed(), ...options }))
@@ -40,7 +60,8 @@ export async function connect(url, { build, connections, isInstalled = false, op
       return mill.enqueue(define(kind), data, delay === undefined ? undefined : { delay })
     },
     enqueueIn: (tx, kind, data) => mill.in(tx).enqueue(define(kind), data),
-    enqueueMany: (kind, list) => mill.enqueueMany(define(kind), list),
+    enqueueMany: (kind, list) =>
+      mill.enqueueMany(define(kind), list, kind.isDelayed ? { delay: '1d' } : undefined),
     schedule: (kind, data) =>
       mill.schedule(data.key, { every: '1d', kind: define(kind), input: data }),
     async work({ kinds, concurrency, hasPool = false, isTransactional = true }, onJob) {
@@ -69,6 +90,10 @@ export async function connect(url, { build, connections, isInstalled = false, op
 }
 
 export const ADD_JOB = 'millrace.add_job(new.kind, to_json(new), dedup_key => new.key)'
+
+export const PENDING_JOBS = `
+  select jobs.dedup_key, jobs.payload, ready.due_at
+  from millrace.jobs join millrace.ready on ready.job_id = jobs.id`
 
 const ID = `'00' || lpad(i::text, 24, '0')`
 

@@ -8,7 +8,9 @@ import type { Case, System } from './case.ts'
 import { CASES } from './cases.ts'
 import { parseFlushDelay } from './flush-delay.ts'
 import { HOSTED_CASES, HOT_PATHS_CASE } from './hosted-cases.ts'
+import { KEYED_COMMITS_CASE } from './key-cases.ts'
 import { lowRateCases } from './low-rate-cases.ts'
+import { poolerCases } from './pooler-cases.ts'
 import { createSoakCase } from './soak.ts'
 
 export interface ProductionOptions {
@@ -42,17 +44,19 @@ const NAMES = DEFAULT_CASES.map(({ name }) => name)
 const GROUPS: Readonly<Record<string, readonly Case[]>> = {
   hosted: HOSTED_CASES,
   'low-rates': lowRateCases(1),
+  pooler: poolerCases(1),
 }
 
 export const PRODUCTION_USAGE: string = `usage: npm run bench -- production [options]    keys, caps, transactions, many workers and round trips
 
-  --only <name,name>      of the cases below (those up to cold-start); hosted selects commits to cold-start, low-rates quiet and steady
+  --only <name,name>      of the cases below (those up to cold-start); hosted selects commits to cold-start, low-rates quiet and steady, pooler pooler-*
+  --variant <text>        only the variants whose name contains it; repeat it for more (all)
   --peers <name,name>     of ${SYSTEMS.join(', ')} (all)
   --before <path>         a built checkout, which runs as "${BEFORE}"; repeat it for more builds
-  --flush-delay <ms>      added to each WAL flush in all cases (2 in commits, otherwise 0)
+  --flush-delay <ms>      added to each WAL flush in all cases (2 in commits, 5 in keyed-commits, otherwise 0)
   --rounds <n>            medians are shown (3)
   --backlog <n>           waiting jobs in keyed-backlog and delayed (1000000)
-  --minutes <n>           how long soak lasts (20), and each window of the low rates (1)
+  --minutes <n>           how long soak lasts (20), and each window of the low rates, pooler-groups and pooler-cost (1)
   --json                  every sample and goal as one JSON document
 
 ${createCases()
@@ -65,6 +69,7 @@ export function productionOptions(args: readonly string[]): ProductionOptions {
     args: [...args],
     options: {
       only: { type: 'string', default: NAMES.join(',') },
+      variant: { type: 'string', multiple: true },
       peers: { type: 'string', default: SYSTEMS.join(',') },
       before: { type: 'string', multiple: true },
       'flush-delay': { type: 'string' },
@@ -85,7 +90,8 @@ export function productionOptions(args: readonly string[]): ProductionOptions {
   )
   const systems = parseChoices('--peers', values.peers, SYSTEMS)
   const backlog = parseCount('--backlog', values.backlog)
-  const cases = all.filter(({ name }) => only.has(name))
+  const selected = all.filter(({ name }) => only.has(name))
+  const cases = values.variant === undefined ? selected : withVariants(selected, values.variant)
   const delay = values['flush-delay']
   return {
     cases: delay === undefined ? cases : withFlushDelay(cases, parseFlushDelay(delay)),
@@ -103,9 +109,25 @@ function createCases(minutes?: number): readonly Case[] {
   return [
     ...DEFAULT_CASES,
     HOT_PATHS_CASE,
+    KEYED_COMMITS_CASE,
     ...lowRateCases(minutes ?? 1),
+    ...poolerCases(minutes ?? 1),
     createSoakCase(minutes ?? 20),
   ]
+}
+
+function withVariants(cases: readonly Case[], texts: readonly string[]): Case[] {
+  const names = cases.flatMap(({ variants }) => variants.map(({ name }) => name))
+  const unknown = texts.find((text) => !names.some((name) => name.includes(text)))
+  if (unknown !== undefined) {
+    throw new RangeError(`--variant got "${unknown}": expected a part of "${names.join('", "')}"`)
+  }
+  return cases
+    .map((each) => ({
+      ...each,
+      variants: each.variants.filter(({ name }) => texts.some((text) => name.includes(text))),
+    }))
+    .filter(({ variants }) => variants.length > 0)
 }
 
 function withFlushDelay(cases: readonly Case[], flushDelayMs: number): Case[] {
@@ -155,5 +177,5 @@ const NOTES = `### How it was measured
 - Variants that mostly wait run once: user-sql, connections, frozen workers, the idle worker, idle-groups without groups, and soak. So does migrate, which is a count. The peers and earlier builds also run these once: the baselines no job, no groups, no line and 4 workers, and the variants of commits that no peer has. In connections the costs include the idle time.
 - graphile-worker has no caps per kind. In front of a backlog it has a local queue of 500 jobs and batches completions; pg-boss fetches 20 jobs for each slot. Their transactions there do not include the completion of the job, except for pg-boss in run-transaction.
 - The flush delay is commit_delay with commit_siblings = 0. In commits, a job is one transaction. Round trips are counted at the sockets, TCP handshake and login included; pipelined statements count once.
-- In quiet and steady, all measurements of a round run at once. Each has its own server, with 128 MB of shared buffers and no huge pages. The costs of the idle worker are per minute. Server memory is that of the clients' backends at the end, without shared buffers.
-- A duplicate key replaces the waiting job in Millrace and graphile-worker; pg-boss drops the call.`
+- In quiet, steady, pooler-groups and pooler-cost, all measurements of a round run at once. Each has its own server, with 128 MB of shared buffers and no huge pages. The costs of the idle worker are per minute. Server memory is that of the clients' backends at the end, without shared buffers.
+- A duplicate key replaces the waiting job in Millrace and graphile-worker; pg-boss drops the call. In keyed-commits, a duplicate has the same effect in all systems, which is checked.`

@@ -2,7 +2,7 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { Socket } from 'node:net'
 import { Client } from 'pg'
 import { median } from '../median.ts'
-import { startPgBouncer } from '../../test/support/pgbouncer.ts'
+import { pgBouncerVersion, startPgBouncer } from '../../test/support/pgbouncer.ts'
 import { proxyTo } from '../../test/support/proxy.ts'
 import type { Variant } from './case.ts'
 
@@ -17,8 +17,9 @@ const SOCKET_CHANNELS = ['net.client.socket', 'net.server.socket']
 
 export async function openRoute(url: string, route: Variant['route']): Promise<Route> {
   if (route === undefined) return { url, roundTripMs: null, [Symbol.asyncDispose]: async () => {} }
-  if (route === 'pgbouncer') {
-    const pooler = await startPgBouncer(url, { mode: 'transaction' })
+  if (typeof route === 'string') {
+    const settings = poolerSettings(route === 'pgbouncer-prepared', pgBouncerVersion())
+    const pooler = await startPgBouncer(url, { mode: 'transaction', settings })
     return {
       url: pooler.url,
       roundTripMs: null,
@@ -36,6 +37,19 @@ export async function openRoute(url: string, route: Variant['route']): Promise<R
       await proxy.close()
     },
   }
+}
+
+/** The default of `max_prepared_statements` depends on the version, and old versions reject the setting. */
+export function poolerSettings(
+  isPrepared: boolean,
+  version: ReturnType<typeof pgBouncerVersion>,
+): Record<string, string> {
+  const [major, minor] = version ?? [0, 0]
+  if (major > 1 || minor >= 21) return { max_prepared_statements: isPrepared ? '200' : '0' }
+  if (!isPrepared) return {}
+  throw new Error(
+    `prepared statements need PgBouncer 1.21 or later, found ${version?.join('.') ?? 'none'}: put such a version first in PATH`,
+  )
 }
 
 // Otherwise the proxy holds a second small write until the first is acknowledged, for up to 40 ms.

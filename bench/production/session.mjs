@@ -5,9 +5,11 @@ import { createObserver } from './observer.mjs'
 import { resetPeak, socketUsage, watchSockets } from './sockets.mjs'
 
 /**
- * @typedef {{ name: string, queue?: string, cap?: number, isKeyed?: boolean, isDelayed?: boolean, isGrouped?: boolean, limits?: object, batchSize?: number }} Kind
+ * @typedef {{ name: string, queue?: string, cap?: number, isKeyed?: boolean, keyMode?: KeyMode, isDelayed?: boolean, isGrouped?: boolean, limits?: object, batchSize?: number }} Kind
  *   A keyed kind takes its key from `data.key`. The jobs of a delayed kind are due in a day. A grouped
  *   kind takes its group from `data.group`. `limits` has Millrace's form. With `batchSize`, `onJob` gets an array.
+ * @typedef {'default' | 'keep' | 'replace' | 'debounce' | 'live' | 'record' | 'throttle'} KeyMode
+ *   What a key does in `enqueueIn`. bench/README.md has each system's equivalent.
  * @typedef {(data: object, transaction: (work: (tx: { query: Function }) => Promise<unknown>) => Promise<unknown>, run?: object) => unknown} OnJob
  *
  * @typedef {object} Client
@@ -19,7 +21,7 @@ import { resetPeak, socketUsage, watchSockets } from './sockets.mjs'
  * @property {(options: { kinds: Kind[], concurrency: number, hasBacklog?: boolean, isTransactional?: boolean, hasPool?: boolean }, onJob: OnJob) => Promise<void>} work
  * @property {() => Promise<unknown>} close Also stops the worker.
  *
- * @typedef {(url: string, options: { build: string, connections?: number, poolSize?: number, isPolling?: boolean, isProducer?: boolean, isInstalled?: boolean, openOptions?: object }) => Promise<Client>} Connect
+ * @typedef {(url: string, options: { build: string, connections?: number, poolSize?: number, isPolling?: boolean, isProducer?: boolean, isInstalled?: boolean, listenUrl?: string, openOptions?: object }) => Promise<Client>} Connect
  */
 
 const REMOTE = new URL('remote-process.mjs', import.meta.url)
@@ -75,7 +77,8 @@ export async function open({ url, options }) {
       resetPeak()
     },
     async connect(more) {
-      const client = await system.connect(url, { ...clientOptions, ...more })
+      const listenUrl = options.hasListenUrl ? directUrl : undefined
+      const client = await system.connect(url, { ...clientOptions, listenUrl, ...more })
       clients.push(client)
       return client
     },

@@ -4,6 +4,7 @@ import { runTogether } from '../../bench/production/barrier.ts'
 import type { Sample } from '../../bench/production/case.ts'
 import { productionOptions } from '../../bench/production/options.ts'
 import { caseText, judgeGoals, summaryText } from '../../bench/production/report.ts'
+import { poolerSettings } from '../../bench/production/route.ts'
 import { canRun } from '../../bench/production/run.ts'
 import { splitSlices } from '../../bench/production/soak.ts'
 
@@ -109,6 +110,58 @@ test('only graphile-worker runs the tuned variant', () => {
     .flatMap(({ variants }) => variants)
     .map((variant) => contenders.filter((each) => canRun(each, variant)).map(({ name }) => name))
   expect(names).toEqual([['millrace', 'graphile-worker', 'pg-boss'], ['graphile-worker']])
+})
+
+test('a peer skips the forms of keys for which it has no equivalent', () => {
+  const { cases, contenders } = productionOptions(['--only=keyed-commits'])
+  const skipped = cases
+    .flatMap(({ variants }) => variants)
+    .flatMap((variant) =>
+      contenders
+        .filter((each) => !canRun(each, variant))
+        .map(({ name }) => `${variant.name}: ${name}`),
+    )
+  expect(skipped).toEqual([
+    'new record key: graphile-worker',
+    'new record key: pg-boss',
+    'new throttle key: graphile-worker',
+  ])
+})
+
+test('the goals for keys and poolers use only figures that their case measures', () => {
+  const { cases, contenders } = productionOptions(['--only=keyed-commits,pooler'])
+  const samples = cases.flatMap(({ name, variants, figures }) =>
+    variants.flatMap((variant) =>
+      contenders
+        .filter((each) => canRun(each, variant))
+        .map((each) => ({
+          case: name,
+          variant: variant.name,
+          contender: each.name,
+          figures: Object.fromEntries(figures.map((figure) => [figure, 1])),
+        })),
+    ),
+  )
+  expect(new Set(judgeGoals(cases, samples).map(({ verdict }) => verdict))).toEqual(
+    new Set(['met']),
+  )
+})
+
+test('--variant selects by a part of the name, and rejects a text that matches none', () => {
+  const { cases } = productionOptions(['--only=hot-paths,steady', '--variant=drain'])
+  expect(cases.map(({ variants }) => variants.map(({ name }) => name))).toEqual([
+    ['drain', 'drain behind PgBouncer'],
+  ])
+  expect(() => productionOptions(['--only=steady', '--variant=drain'])).toThrow(
+    '--variant got "drain": expected a part of "20/s", "20/s, tuned"',
+  )
+})
+
+test("the variant decides on prepared statements, not PgBouncer's version", () => {
+  expect(poolerSettings(true, [1, 21])).toEqual({ max_prepared_statements: '200' })
+  expect(poolerSettings(false, [1, 25])).toEqual({ max_prepared_statements: '0' })
+  expect(poolerSettings(false, [1, 18])).toEqual({})
+  expect(() => poolerSettings(true, [1, 18])).toThrow('1.21 or later, found 1.18')
 })
 
 test('parallel measurements start when all are prepared or have failed', async () => {

@@ -21,7 +21,9 @@ export async function drain(session, options, measured) {
   )
   const meter = createPeakMeter()
   const gate = createGate()
-  const clients = await Promise.all(range(workers, () => session.connect()))
+  const clients = await Promise.all(
+    range(workers, () => session.connect({ openOptions: options.openOptions })),
+  )
   if (blocked !== undefined) {
     await fillGroup(session, kind, { meter, gate })
     await enqueueJobs(session, clients[0], options)
