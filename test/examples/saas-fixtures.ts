@@ -56,7 +56,11 @@ export async function startMailProvider(): Promise<MailProvider> {
   }
 }
 
-export function post(url: string, body: string, headers: object = {}): Promise<Response> {
+export function post(
+  url: string,
+  body: string | Uint8Array<ArrayBuffer>,
+  headers: object = {},
+): Promise<Response> {
   const defaults = { 'content-type': 'application/json', connection: 'close' }
   return fetch(url, { method: 'POST', body, headers: { ...defaults, ...headers } })
 }
@@ -87,7 +91,11 @@ export async function pay(site: string, { id }: User, secret: string = SECRET): 
 }
 
 /** Returns the status of the response. */
-export async function upload(site: string, { cookie }: User, csv: string): Promise<number> {
+export async function upload(
+  site: string,
+  { cookie }: User,
+  csv: string | Uint8Array<ArrayBuffer>,
+): Promise<number> {
   return (await post(`${site}/imports`, csv, { cookie, 'content-type': 'text/csv' })).status
 }
 

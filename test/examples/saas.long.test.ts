@@ -195,7 +195,7 @@ test.skipIf(pgBouncerVersion() === undefined)(
     await schedules.release()
 
     // Reminders that already sleep keep their deadline, so only the last user gets any.
-    editForTest('src/handlers.ts', "'3d'", "'10ms'")
+    editForTest('dist/handlers.js', "'3d'", "'10ms'")
     release = await deploy()
     const late = await createUser(release.site, 'late')
     await untilAccount(release.site, killed.user, { ...IMPORTED, plan: 'pro' })
@@ -244,7 +244,11 @@ async function assertGuards(site: string, user: User): Promise<void> {
   expect(await upload(site, { ...user, cookie: `user=${user.id}` }, 'name,email')).toBe(401)
   expect(await upload(site, user, 'n\0a\0')).toBe(400)
   expect(await upload(site, user, 'name,email\n"unclosed')).toBe(202)
-  await untilAccount(site, user, { plan: 'trial', lastImport: { state: 'dead' } })
+  const error = expect.stringMatching(/Quote Not Closed.* line 2/)
+  await untilAccount(site, user, { plan: 'trial', lastImport: { state: 'dead', error } })
+  const utf16 = Buffer.from('\uFEFFContacts\r\nName\tEmail\r\nZoë\tzoe@example.org', 'utf16le')
+  expect(await upload(site, user, utf16)).toBe(202)
+  await untilAccount(site, user, { lastImport: { result: { added: 1, skipped: 0 } } })
 
   const headers = { authorization: `Basic ${btoa('admin:development-only')}` }
   for (const path of ['/admin/jobs', '/admin/jobs/api/jobs']) {
@@ -267,6 +271,7 @@ async function createProduction() {
   const mail = await startMailProvider()
   vi.stubEnv('APP_ENV', 'production').stubEnv('DIRECT_URL', url).stubEnv('MAIL_URL', mail.url)
   for (const name of ['COOKIE_SECRET', 'WEBHOOK_SECRET', 'ADMIN_PASSWORD']) vi.stubEnv(name, SECRET)
+  await project.run('build')
   await project.run('migrate')
   const mill = await open(url)
   onTestFinished(() => mill.close())

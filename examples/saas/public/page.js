@@ -29,7 +29,7 @@ async function refresh() {
   element('signup').hidden = response.status !== 401
   if (!response.ok) return
   const { id, name, plan, lastImport } = await response.json()
-  const { state, progress, result } = lastImport ?? {}
+  const { state, progress, result, error } = lastImport ?? {}
   element('account').hidden = false
   showText('greeting', `Hello, ${name}. You are on the ${plan} plan.`)
   element('upgrade').hidden = plan === 'pro'
@@ -39,7 +39,7 @@ async function refresh() {
     pending: 'Waiting…',
     running: 'Importing…',
     completed: `Added ${result?.added} contacts. Skipped ${result?.skipped} invalid or known rows.`,
-    dead: 'The import failed. Check that the file is valid CSV.',
+    dead: `The import failed. ${error ?? 'Try again.'}`,
     cancelled: 'The import was cancelled.',
   }
   showText('status', messages[state])

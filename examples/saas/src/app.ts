@@ -8,6 +8,7 @@ import { csrf } from 'hono/csrf'
 import { HTTPException } from 'hono/http-exception'
 import { dashboard } from 'millrace/dashboard'
 import { z } from 'zod'
+import { decode } from './csv.ts'
 import { db, mill } from './db.ts'
 import { digest, importCsv, Payment, Person, reminders, upgrade, welcome } from './jobs.ts'
 import { uploads, users } from './schema.ts'
@@ -50,14 +51,17 @@ app.get('/account', async (c) => {
     state: job.state,
     progress: job.state === 'running' ? job.progress : null,
     result: job.state === 'completed' ? job.result : null,
+    // Only the message of a GiveUp is written for users.
+    error: job.state === 'dead' && job.reason === 'gave-up' ? job.error?.message : null,
   }
   return c.json({ id, name, plan, lastImport })
 })
 
 app.post('/imports', async (c) => {
   const user = await currentUser(c)
-  const upload = { id: crypto.randomUUID(), userId: user.id, csv: await c.req.text() }
-  if (upload.csv.includes('\0')) return c.text('Save the file as CSV in UTF-8', 400)
+  const csv = decode(Buffer.from(await c.req.arrayBuffer()))
+  if (csv.includes('\0')) return c.text('The file is not plain text. Save it as CSV in UTF-8.', 400)
+  const upload = { id: crypto.randomUUID(), userId: user.id, csv }
   await db.transaction(async (tx) => {
     await tx.insert(uploads).values(upload) // too large for a job's input
     const job = await mill.in(tx).enqueue(importCsv, { uploadId: upload.id })

@@ -1,6 +1,6 @@
-import { parse } from 'csv-parse/sync'
 import { eq } from 'drizzle-orm'
 import { defineHandlers, GiveUp } from 'millrace'
+import { parseCsv } from './csv.ts'
 import { db, mill } from './db.ts'
 import { digest, importCsv, Person, receipt, reminders, upgrade, welcome } from './jobs.ts'
 import { sendMail } from './mail.ts'
@@ -56,11 +56,3 @@ export const handlers = defineHandlers()
     }
     return { added, skipped: rows.length - added }
   })
-
-function parseCsv(csv: string): unknown[] {
-  try {
-    return parse(csv, { columns: true, trim: true, skipEmptyLines: true })
-  } catch (cause) {
-    throw new GiveUp('The file is not valid CSV', { cause }) // a retry cannot help
-  }
-}

@@ -2,26 +2,35 @@ import { defineJob } from 'millrace/define'
 import { z } from 'zod'
 import { jobOptions, workflowOptions } from './options.ts'
 
-const ForUser = z.object({ userId: z.uuid() })
+// PostgreSQL ignores the case of a UUID, but a deduplication key is compared as text.
+const ForUser = z.object({ userId: z.uuid().toLowerCase() })
 export const Payment = ForUser.extend({ id: z.string().min(1), cents: z.int32().positive() })
 export const Person = z.object({
   email: z.email().max(254).toLowerCase(),
   name: z.string().regex(/^\P{Cc}{1,100}$/u, 'Enter a name of at most 100 characters'),
 })
 
-export const welcome = defineJob('welcome', { ...jobOptions, input: ForUser })
+export const welcome = defineJob('welcome', { ...jobOptions, queue: 'mail', input: ForUser })
 export const upgrade = defineJob('upgrade', { ...jobOptions, input: Payment })
-export const receipt = defineJob('receipt', { ...jobOptions, input: Payment })
-export const digest = defineJob('digest', { ...workflowOptions, input: ForUser, priority: 'low' })
+export const receipt = defineJob('receipt', { ...jobOptions, queue: 'mail', input: Payment })
+
+export const digest = defineJob('digest', {
+  ...workflowOptions,
+  queue: 'mail',
+  input: ForUser,
+  priority: 'low',
+})
 
 export const reminders = defineJob('reminders', {
   ...workflowOptions,
+  queue: 'mail',
   input: ForUser,
   dedup: { key: ({ userId }) => userId, scope: 'record' }, // an upgrade cancels by this key
 })
 
 export const importCsv = defineJob('import-csv', {
   ...workflowOptions,
+  queue: 'imports',
   input: z.object({ uploadId: z.uuid() }),
   result: z.object({ added: z.int(), skipped: z.int() }),
 })

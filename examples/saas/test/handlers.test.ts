@@ -43,7 +43,7 @@ testCrashes('upgrade and receipt: a repeated webhook has one effect', async (mil
 
 testCrashes('upgrade and reminders: a payment stops later reminders', async (mill, mails) => {
   const { id } = await mill.enqueue(reminders, { userId })
-  await mill.enqueue(upgrade, payment, { delay: '3d' })
+  await mill.enqueue(upgrade, { ...payment, userId: userId.toUpperCase() }, { delay: '3d' })
   await mill.drain(handlers, { for: '6d' })
   assert.equal((await mill.jobs.get(id))?.state, 'cancelled')
   // The first reminder is due with the payment, so it may still be sent.

@@ -1,0 +1,31 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { decode, parseCsv } from '../src/csv.ts'
+import { Person } from '../src/jobs.ts'
+
+const CSV = 'Name,Email\nZoë O’Neil,zoe@example.org\n'
+
+const readable = {
+  'UTF-8': CSV,
+  'a byte order mark': `\uFEFF${CSV}`,
+  'UTF-16LE': Buffer.from(`\uFEFF${CSV}`, 'utf16le'),
+  'UTF-16BE': Buffer.from(`\uFEFF${CSV}`, 'utf16le').swap16(),
+  'Windows-1252': Buffer.from(CSV.replace('’', '\x92'), 'latin1'),
+  'mixed line endings': CSV.replace('\n', '\r\n'),
+  semicolons: CSV.replaceAll(',', ';'),
+  'tabs and other columns': 'Phone\t"E-Mail"\tCity\tNAME\n\tzoe@example.org\t\tZoë O’Neil',
+  'a title and empty rows': `"My" contacts; May\n\n${CSV},\n`,
+}
+for (const [title, file] of Object.entries(readable)) {
+  void test(`a file with ${title} is read`, () => {
+    const people = Person.array().parse(parseCsv(decode(Buffer.from(file))))
+    assert.deepEqual(people, [{ name: 'Zoë O’Neil', email: 'zoe@example.org' }])
+  })
+}
+
+void test('the error for an unreadable file names the cause', () => {
+  assert.throws(() => parseCsv('Ada,ada@example.org'), /need a header/)
+  assert.throws(() => parseCsv('Name,Email,Email'), /one Email column/)
+  assert.throws(() => parseCsv('Name,Email\nada@example.org,Ada'), /valid email address/)
+  assert.throws(() => parseCsv('Title\nEmail,Name\njo@example.org,Doe, Jo'), /got 3 on line 3/)
+})

@@ -1,0 +1,57 @@
+import { readFileSync } from 'node:fs'
+import type { WorkerOptions } from 'millrace'
+import { expect, test } from 'vitest'
+import { loadCode } from '../docs/crashes/load.ts'
+import { setup } from '../support/mill.ts'
+
+const options = loadCode(['examples/saas/src/options.ts'])
+const jobs = loadCode(['examples/saas/src/jobs.ts'], options.get('{ jobOptions, workflowOptions }'))
+const userId = 'abcdef00-0000-4000-8000-000000000000'
+const payment = { id: 'payment-1', userId, cents: 900 }
+
+test('an upgrade runs while all mails and imports hang', async () => {
+  const { mill } = await setup()
+  const worker = mill.worker(options.get<WorkerOptions>('workerOptions'))
+  let endOutage: (() => void) | undefined
+  const outage = new Promise<void>((resolve) => (endOutage = resolve))
+  let hung = 0
+  for (const name of ['welcome', 'receipt', 'digest', 'reminders', 'importCsv']) {
+    worker.handle(jobs.get(name), async () => {
+      hung += 1
+      await outage
+      return { added: 0, skipped: 0 }
+    })
+    await mill.enqueue(jobs.get(name), { ...payment, uploadId: userId })
+  }
+  await mill.enqueue(jobs.get('importCsv'), { uploadId: userId })
+  worker.handle(jobs.get('upgrade'), () => {})
+  const running = worker.run({ until: 'idle' })
+  try {
+    await expect.poll(() => hung).toBe(3)
+    const { id } = await mill.enqueue(jobs.get('upgrade'), payment)
+    await expect.poll(() => mill.jobs.get(id)).toMatchObject({ state: 'completed' })
+    expect(hung).toBe(3)
+  } finally {
+    endOutage?.()
+    await running
+  }
+  expect(hung).toBe(6)
+})
+
+test('a payment with an uppercase UUID has the key of the reminders', async () => {
+  const { mill } = await setup()
+  const kind = jobs.get('reminders')
+  const { id } = await mill.enqueue(kind, { userId })
+  const schema = jobs.get<{ parse(body: object): typeof payment }>('Payment')
+  const dedupKey = schema.parse({ ...payment, userId: userId.toUpperCase() }).userId
+  await mill.jobs.cancel({ kind, dedupKey })
+  expect(await mill.jobs.get(id)).toMatchObject({ state: 'cancelled' })
+})
+
+test('production runs compiled code, with the commands of the README', () => {
+  const { scripts } = JSON.parse(readFileSync('examples/saas/package.json', 'utf8'))
+  for (const name of ['web', 'worker']) {
+    expect(scripts[name]).toBe(`node dist/${name}.js`)
+    expect(readFileSync('examples/saas/README.md', 'utf8')).toContain(scripts[name])
+  }
+})
