@@ -115,7 +115,7 @@ test('an enqueue that is repeated after its job ended creates no other job', asy
 
 test.each<readonly [what: string, text: string, outcome: string]>([
   ['placed', 'insert_keyed_jobs', 'inserted'],
-  ['merged', "'merged', c.run", 'replaced'],
+  ['merged', 'merge_into_keys', 'replaced'],
 ])('an enqueue whose response was lost after it was %s takes effect once', async (...row) => {
   const [what, text, outcome] = row
   await using t = await setup()
