@@ -3,6 +3,7 @@ import { isReadyRowOf, statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { hintsOf } from '../enqueue/enqueue-statements.ts'
 import { sqlQueueOf, sqlWithQueue } from '../../core/stored-queue.ts'
+import { OPAQUE_IDS } from './cancel-statements.ts'
 import type { ChangeParams } from './cancel-statements.ts'
 
 export type RescheduleParams = ChangeParams & {
@@ -35,7 +36,7 @@ export const rescheduleJobs: Statement<RescheduleParams, RescheduledRow> = state
 with waiting as materialized (
   select ctid as tid, job_id, ${sqlQueueOf('queue')} as queue
   from millrace.ready
-  where ${isReadyRowOf('$ids::text::text[]')}
+  where ${isReadyRowOf(OPAQUE_IDS)}
     and 'pending' = any ($states::text::text[])
   for update skip locked
 ),
@@ -78,7 +79,9 @@ logged as (
   insert into millrace.journal (job_id, at, outcome, run, failures, due_at, decided_by, why, note)
   select
     job_id, $now::text::timestamptz, 'rescheduled', run, failures, due_at, $by::text, $why::text,
-    (select 'moved from queue ' || w.queue || ' to ' || $queue::text from waiting w where w.queue <> $queue::text and w.job_id = changed.job_id)
+    case when $queue::text is not null then (
+      select 'moved from queue ' || w.queue || ' to ' || $queue::text from waiting w where w.queue <> $queue::text and w.job_id = changed.job_id
+    ) end
   from changed
 ),
 ${hintsOf('changed')}

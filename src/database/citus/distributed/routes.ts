@@ -29,6 +29,7 @@ const ADDRESSES_JOBS: Readonly<Record<string, 'read' | 'change' | 'filter'>> = {
   jobs_of_key: 'filter',
   matching_jobs: 'filter',
   matching_keyed: 'filter',
+  matching_key_only: 'filter',
   matching_receivers: 'filter',
 }
 

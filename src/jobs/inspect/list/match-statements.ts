@@ -92,9 +92,9 @@ const SOURCES = {
 
 // There are few jobs of a key that have not ended, and each table has an index for them. `offset 0` keeps conditions on
 // the id out, which would offer the planner another index.
-const ofKey = (table: string): string => `(
+const ofKey = (table: string, kinds = '$kinds::text::text[]'): string => `(
         select r.*
-        from (select distinct unnest($kinds::text::text[]) as kind) k
+        from (select distinct unnest(${kinds}) as kind) k
         cross join lateral (
           select * from millrace.${table} r where r.kind = k.kind and r.dedup_key = $dedup_key::text offset 0
         ) r
@@ -108,9 +108,9 @@ export const KEYED_SOURCES: JobSources = {
 }
 
 // Ended jobs have their key only in `jobs`. The range leaves `jobs_key` as the only index with this order.
-const NEWEST_OF_KEY = `(
+const newestOfKey = (kinds = '$kinds::text::text[]'): string => `(
         select f.*
-        from (select distinct unnest($kinds::text::text[]) as kind) k
+        from (select distinct unnest(${kinds}) as kind) k
         cross join lateral (
           select id from millrace.jobs j
           where j.kind = k.kind and j.dedup_key between $dedup_key::text and $dedup_key::text
@@ -123,8 +123,22 @@ const NEWEST_OF_KEY = `(
 /** The same for a signal, which a dead job gets only if it is the newest of its key. */
 export const SIGNAL_RECEIVER_SOURCES: JobSources = {
   ...KEYED_SOURCES,
-  rare: { ...SOURCES.rare, rows: NEWEST_OF_KEY },
+  rare: { ...SOURCES.rare, rows: newestOfKey() },
 }
+
+// A custom plan that knew the number of kinds would look cheaper than the generic one.
+const OPAQUE_KINDS = '(select $kinds::text::text[])'
+
+/** The rows of `SIGNAL_RECEIVER_SOURCES` that have one of the `$states`. */
+export const RECEIVERS_OF_KEY: string = `select job_id, finished_at
+  from (
+    select job_id, 'pending' as state, null::timestamptz as finished_at from ${ofKey('ready', OPAQUE_KINDS)}
+    union all
+    select job_id, 'running', null from ${ofKey('leases', OPAQUE_KINDS)}
+    union all
+    select job_id, state, finished_at from ${newestOfKey(OPAQUE_KINDS)}
+  ) receivers
+  where state = any ((select $states::text::text[])::text[])`
 
 /** The same with an optional index. The statement must begin with `indexedNames`. */
 export function indexedSources(index: ListIndex): JobSources {

@@ -48,6 +48,13 @@ export const WORKFLOW_SCENARIOS: Scenarios = {
     await worker.stop()
   },
 
+  async 'changes by key'({ mill }) {
+    await mill.enqueue(loop, 1)
+    await mill.signal(loop, { dedupKey: 'loop', queue: 'default' }, 'next', 2)
+    await mill.jobs.reschedule({ kind: loop, dedupKey: 'loop' }, { delay: '1h', priority: 1 })
+    await mill.jobs.cancel({ kind: loop, dedupKey: 'loop' })
+  },
+
   async 'a slow step'({ mill, until, drained }) {
     const { id } = await mill.enqueue(flow, 1)
     const end = gate()
