@@ -15,11 +15,11 @@ export interface Statements extends Disposable {
   stalled(ms?: number): Promise<void>
 }
 
-export function watchStatements(schema: string): Statements {
+export function watchStatements(schema: string, lane?: string): Statements {
   const names: string[] = []
   const inFlight = new Set<unknown>()
   const onStart: ChannelListener = (context) => {
-    if (!isStatementOf(context, schema)) return
+    if (!isStatementOf(context, schema) || (lane !== undefined && context.lane !== lane)) return
     names.push(context.statement)
     inFlight.add(context)
   }
@@ -55,6 +55,7 @@ export function watchStatements(schema: string): Statements {
 interface StatementOf {
   readonly origin: { readonly schema: string }
   readonly statement: string
+  readonly lane: string
 }
 
 function isStatementOf(context: unknown, schema: string): context is StatementOf {
