@@ -94,7 +94,8 @@ Connect workers directly to the server if you can. They need few connections, an
 Behind a pooler in **transaction mode**, such as PgBouncer with \`pool_mode = transaction\`:
 
 - Notifications arrive only through [\`listenUrl\`](client-options.md#a-second-url-for-notifications).
-  Without it, workers warn once and fall back to polling, so a job starts within a second.
+  Without it, workers warn once and fall back to polling, so a job starts within about a second. Beside a very large
+  backlog in groups, [some jobs take longer](workers.md#polling), and the worker warns.
   \`mill.listen\` fails with an error that explains why.
 - Notifications that a client sends do pass the pooler. \`wake: 'poll'\` removes the warning, but also stops announcing the
   client's jobs, which [delays workers that listen](workers.md#polling).

@@ -98,6 +98,7 @@ export function createJobSources(env: WorkerEnv, options: JobSourcesOptions): Jo
       ratio: setup.ratio,
       queues: { isPaused, ready: queueSettings.ready },
       nextDueReader,
+      warnOnce: env.warnOnce,
       ...lanes,
     })
     const member = { claimer: kindClaimer, slots: kindSlots }

@@ -9,6 +9,7 @@ import { gate } from '../support/gate.ts'
 import { startServer } from '../support/postgres-server.ts'
 import { runSql } from '../support/sql.ts'
 import { signalAll, startStandby } from '../support/standby.ts'
+import { watchStatements } from '../support/statements.ts'
 import { SETTINGS, startCluster } from './cluster.ts'
 import type { CitusServer, Cluster } from './cluster.ts'
 import { connectTo, distributedNamespace, holderOf, move } from './distributed.ts'
@@ -109,6 +110,23 @@ async function untilMoveLock(server: CitusServer, state: 'granted' | 'not grante
   const sql = `select from pg_locks where locktype = 'advisory' and objsubid = 8 and mode = 'ExclusiveLock' and ${state}`
   await eventually(async () => expect(await server.sql(sql)).not.toEqual([]))
 }
+
+test('a polling worker finds a new group among many with delayed jobs', async () => {
+  await openClients()
+  using sent = watchStatements('two')
+  await using mill = await open(url, { ...options, schema: 'two', wake: 'poll' })
+  const reminder = defineJob('reminder', { input: typed<number>(), queue: 'reminders' })
+  const users = Array.from({ length: 2_100 }, (_, user) => user)
+  await mill.enqueueMany(reminder, users, (user) => ({ group: `${user}`, delay: '7d' }))
+  const ran: number[] = []
+  await mill
+    .worker({ queues: ['reminders'] })
+    .handle(reminder, (user) => void ran.push(user))
+    .start()
+  await expect.poll(() => sent.count('sweep_queues'), { timeout: 30_000 }).toBeGreaterThan(1)
+  await mill.enqueue(reminder, 7, { group: '7' })
+  await expect.poll(() => ran, { timeout: 15_000 }).toEqual([7])
+})
 
 test('jobs are enqueued, claimed and settled without the coordinator, and close() leaves no connection', async () => {
   const { coordinator, nodes } = cluster

@@ -3,12 +3,13 @@ import { beforeAll, expect, test } from 'vitest'
 import { PLAN_SETTINGS } from '../../../src/database/database.ts'
 import { settingsSql } from '../../../src/database/drivers/session-settings.ts'
 import { createNamespace } from '../../../src/database/namespace.ts'
-import { render } from '../../../src/database/statement.ts'
+import { bind, render } from '../../../src/database/statement.ts'
 import { matchingJobs } from '../../../src/jobs/change/bulk-statements.ts'
+import { newestQueues, sweepQueues } from '../../../src/worker/claim/discovery/peek-statements.ts'
 import { allStatements } from '../../support/all-statements.ts'
 import { freshDatabase } from '../../support/database.ts'
 import { DEFAULT_TEMPLATE } from '../../support/migrated-template.ts'
-import { planOf } from '../../support/plan.ts'
+import { analyzedPlanOf, nodesOf, planOf } from '../../support/plan.ts'
 import { slowUnless } from '../../support/tags.ts'
 import { backlogSql, NO_ROWS_SQL, PARENT, TRANSIENT_TABLES } from './growth/backlog.ts'
 import { firstColumns, wholeIndexScans } from './growth/index-searches.ts'
@@ -106,6 +107,40 @@ test.each(Object.entries({ ...STATES, 'with current statistics': 'analyze ready'
     expect((await searchesOf('jobs_pkey')) - before).toBe(range.most)
   },
 )
+
+test.each(Object.entries(STATES))(
+  'a poll of the newest jobs stops at its limit, %s',
+  async (_name, state) => {
+    await sql.query(`rollback to filled; ${state}`)
+    const params = { after: '', before: '~', kinds: '{none}', most: 10, now: 'epoch' }
+    const plan = await analyzedPlanOf(
+      sql,
+      'force_generic_plan',
+      bind(newestQueues, params, createNamespace()),
+    )
+    const scans = [...nodesOf(plan)].filter((node) => node['Relation Name'] === 'ready')
+    expect(scans).toMatchObject([{ 'Index Name': 'ready_pkey', 'Actual Rows': 10 }])
+  },
+)
+
+test('a sweep passes delayed jobs within the index, without reading their rows', async () => {
+  await sql.query('rollback to filled')
+  const starts = JSON.stringify([{ beginning: '', queue: '', level: -1 }])
+  const params = { starts, lanes: '[]', most: 10, until: 'epoch', now: 'epoch' }
+  const plan = await analyzedPlanOf(
+    sql,
+    'force_generic_plan',
+    bind(sweepQueues, params, createNamespace()),
+  )
+  const rows = [...nodesOf(plan)]
+    .filter((node) => node['Relation Name'] === 'ready')
+    .map(
+      (node) =>
+        (node['Actual Loops'] ?? 0) *
+        ((node['Actual Rows'] ?? 0) + (node['Rows Removed by Filter'] ?? 0)),
+    )
+  expect(Math.max(...rows)).toBe(1)
+})
 
 async function searchesOf(index: string): Promise<number> {
   const { rows } = await sql.query<{ searches: string }>(

@@ -1,6 +1,11 @@
 import { createScanPositions } from '../../../src/worker/claim/plan/scan-positions.ts'
 import { kindSetsOf, planClaim } from '../../../src/worker/claim/plan/probes.ts'
-import { nextDueByQueue, seekQueues } from '../../../src/worker/claim/discovery/peek-statements.ts'
+import {
+  newestQueues,
+  nextDueByQueue,
+  seekQueues,
+  sweepQueues,
+} from '../../../src/worker/claim/discovery/peek-statements.ts'
 import { SEEDED_AT } from '../../support/seed.ts'
 import { hot } from './plan-sample.ts'
 import type { PlanSample } from './plan-sample.ts'
@@ -27,5 +32,9 @@ const seek = {
 
 export const SEEK_SAMPLES: readonly PlanSample[] = [
   hot(nextDueByQueue, { ...probeParams(rows), now }, ['ready_claim']),
+  hot(newestQueues, { after: '0', before: '8', kinds: '{greet}', most: 5_000, now }, [
+    'ready_pkey',
+  ]),
   hot(seekQueues, seek, ['ready_claim']),
+  hot(sweepQueues, seek, ['ready_claim']),
 ]

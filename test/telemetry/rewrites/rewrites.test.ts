@@ -33,6 +33,7 @@ const TESTED_IN: Readonly<Record<string, readonly MistakeCode[]>> = {
   'test/testing/crash/races.test.ts': ['race-without-rival'],
   'test/testing/crash/verdicts.test.ts': ['points-skipped', 'work-after-handler'],
   'test/testing/crash/relay.test.ts': ['connection-without-points', 'fake-without-points'],
+  'test/worker/claim/polled-groups.test.ts': ['slow-polling'],
   'test/worker/outdated/unserved-jobs.test.ts': ['unserved-queue'],
   'test/worker/transaction/isolation.test.ts': ['isolation-lowered'],
   'test/worker/transaction/after-cancel.test.ts': ['transaction-after-cancel'],

@@ -1,4 +1,5 @@
 import type { Clock } from '../../../core/time/clock.ts'
+import type { Warn } from '../../../core/warn.ts'
 import type { ScanResult } from './queue-finder.ts'
 
 /** Paces the scans for jobs that no notification has announced, so that they use a small share of the server's time. */
@@ -30,19 +31,35 @@ const MAX_DURATIONS = 3
 const FAST_MS = 10
 const SLOW_MS = 1_000
 const SKIP = { maxDurationMs: 3, forMs: 10_000 }
+// A busy machine or a short loss of notifications is no reason to warn, so several searches in a row must be slow.
+const WARNING = { minDelayMs: 2_000, searches: 3 }
 
-export function createRescans(clock: Clock, isListening: () => boolean): Rescans {
+export function createRescans(clock: Clock, isListening: () => boolean, warnOnce?: Warn): Rescans {
   let nextAt = Number.NEGATIVE_INFINITY
   /** How long the server worked on the last rescans, in milliseconds. */
   let durations: readonly number[] = []
   let isRequested = false
   let maySkipUntil = Number.NEGATIVE_INFINITY
+  let slowSearches = 0
 
-  function delayAfter(isSearch: boolean): number {
+  function warnIfSlow(delayMs: number, found: boolean): void {
+    slowSearches = delayMs >= WARNING.minDelayMs && !isListening() ? slowSearches + 1 : 0
+    if (!found || slowSearches < WARNING.searches) return
+    warnOnce?.(
+      `this worker gets no notifications, and its search through the queues and groups is so slow that it polls them only every ${Math.round(delayMs / 1_000)} seconds. Retries, resumed workflows and some new jobs can start that late.`,
+      { code: 'slow-polling' },
+      'search',
+    )
+  }
+
+  function delayAfter(isSearch: boolean, expectedMs = Number.POSITIVE_INFINITY): number {
     // A search through all queues is slow, so its first duration counts already.
     if (durations.length < MAX_DURATIONS && !isSearch) return INTERVAL_MS
     const factor = isListening() ? DELAY_FACTOR.listening : DELAY_FACTOR.polling
-    return Math.max(INTERVAL_MS, Math.min(factor * Math.min(...durations), MAX_DELAY_MS))
+    return Math.max(
+      INTERVAL_MS,
+      Math.min(factor * Math.min(expectedMs, ...durations), MAX_DELAY_MS),
+    )
   }
 
   return {
@@ -53,11 +70,12 @@ export function createRescans(clock: Clock, isListening: () => boolean): Rescans
       isRequested = false
       let delayMs = INTERVAL_MS
       try {
-        const { found, serverMs } = await scan()
+        const { found, serverMs, expectedMs } = await scan()
         // The server's measurement is wrong if its clock was set meanwhile.
         const durationMs = Math.min(clock.elapsed() - startedAt, serverMs)
         durations = [durationMs, ...durations].slice(0, MAX_DURATIONS)
-        delayMs = delayAfter(isSearch)
+        delayMs = delayAfter(isSearch, expectedMs)
+        if (isSearch) warnIfSlow(delayMs, found)
         maySkipUntil = startedAt + (durationMs <= SKIP.maxDurationMs ? SKIP.forMs : 0)
         return found
       } finally {
