@@ -22,7 +22,7 @@ const keepsPrepared = version !== undefined && (version[0] > 1 || version[1] >= 
 
 const WITH_PREPARED_STATEMENTS: PgBouncerOptions = {
   mode: 'transaction',
-  settings: { max_prepared_statements: '100' },
+  settings: { max_prepared_statements: '200' },
 }
 
 type Pooler = readonly [what: string, options: PgBouncerOptions]
@@ -55,6 +55,37 @@ test.skipIf(version === undefined).each(POOLERS)(
     } as const
     await checkAllFeatures(serverEnvironment(environment))
     expect((await verify(pooler.url)).disagreements).toEqual([])
+  },
+)
+
+test.skipIf(!keepsPrepared)(
+  'in the set-up of the guide, workers listen and prepare their claims',
+  async () => {
+    await using database = await freshDatabase()
+    const settings = { ...WITH_PREPARED_STATEMENTS.settings, default_pool_size: '1' }
+    await (await open(database.url, { migrate: 'auto', logger: false })).close()
+    await using pooler = await startPgBouncer(database.url, { mode: 'transaction', settings })
+    const warnings: string[] = []
+    await using web = await open(pooler.url, { logger: warningsInto(warnings) })
+    await using mill = await open(pooler.url, {
+      listenUrl: database.url,
+      logger: warningsInto(warnings),
+    })
+    await using listener = mill.listen('news')
+    await listener.ready()
+    const mail = defineJob('mail')
+    let runs = 0
+    await mill
+      .worker()
+      .handle(mail, () => void (runs += 1))
+      .start()
+    for (let count = 1; count <= 10; count += 1) {
+      await web.enqueue(mail, undefined, { group: `user-${count}` })
+      await until(() => runs === count)
+    }
+    const claims = `select from pg_prepared_statements where statement ~ 'insert into \\S+leases' and generic_plans > 0`
+    expect(await runSql(pooler.url, claims)).not.toHaveLength(0)
+    expect(warnings).toEqual([])
   },
 )
 
