@@ -48,14 +48,6 @@ const REASONS: Record<Place, Readonly<Record<string, string>>> = {
   },
 }
 
-// Temporary: these statements are about to become functions.
-const AWAITING_FUNCTIONS = new Set([
-  'look_at_keys',
-  'merge_into_keys',
-  'place_unless_recorded',
-  'throttle_ask',
-])
-
 // The server plans the first five calls on each connection, and a statement may use two connections.
 const MAX_CALLS = 12
 
@@ -133,7 +125,6 @@ for (const place of ['inside', 'outside'] as const) {
         const planned = await find(t, (form) => form.isBasic || !isBasic)
         const unexplained = [...planned]
           .filter(([name]) => !(name in REASONS[place]))
-          .filter(([name]) => !AWAITING_FUNCTIONS.has(name))
           .map(([name, title]) => `${name}: ${title}`)
         expect(planned.size).toBeGreaterThan(0)
         expect(

@@ -165,7 +165,7 @@ test('an enqueue whose response was lost starts one window', async () => {
   await using t = await setup()
   await using proxy = await proxyTo(t.url)
   await using other = await setup({ schema: t.schema, database: proxy.url, wake: 'poll' })
-  const lost = proxy.dropResponse('set until = excluded.until')
+  const lost = proxy.dropResponse('insert_throttled')
   const result = await other.mill.enqueue(digest, { to: 'ada', n: 1 })
   await lost
   expect(result).toEqual({ id: result.asked, outcome: 'inserted', asked: result.asked })
