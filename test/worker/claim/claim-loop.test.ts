@@ -5,6 +5,7 @@ import { createClaimLoop } from '../../../src/worker/claim/loop/claim-loop.ts'
 import type { ClaimLoopOptions } from '../../../src/worker/claim/loop/claim-loop.ts'
 import { createSlots } from '../../../src/worker/claim/capacity/slots.ts'
 import type { Slots } from '../../../src/worker/claim/capacity/slots.ts'
+import { createRescans } from '../../../src/worker/claim/discovery/rescans.ts'
 import { createWakeup } from '../../../src/worker/claim/loop/wakeup.ts'
 import { CLAIMED } from '../../support/claimed-row.ts'
 import { NOON } from '../../support/mill.ts'
@@ -93,6 +94,57 @@ test('a worker that wakes only to start a rescan does not read the next due time
   loop.stop()
   await running
 })
+
+test.each(['finds nothing', 'finds a job', 'fails'])(
+  'a worker does not poll while its rescan waits, and rescans for a later claim if that one %s',
+  async (outcome) => {
+    const clock = createManualClock(NOON)
+    const log: string[] = []
+    const claim = () => Promise.resolve(NOTHING).finally(() => log.push('claim'))
+    const options = createOptions(claim, createSlots(ONE_SLOT), clock)
+    const rescans = createRescans(clock, () => true)
+    const waiting: (() => void)[] = []
+    async function scan() {
+      await new Promise<void>((resolve) => void waiting.push(resolve))
+      if (outcome === 'fails') throw new Error('connection lost')
+      return { found: outcome === 'finds a job', serverMs: 1 }
+    }
+    const claimer: Claimer = {
+      ...options.claimer,
+      nextDue: () => Promise.resolve(null).finally(() => log.push('poll')),
+      rescan: () => rescans.run(scan, false),
+      untilRescan: () => rescans.untilNext,
+    }
+    async function logAfter(seconds: number): Promise<string[]> {
+      await new Promise(setImmediate)
+      for (let second = 0; second < seconds; second += 1) {
+        clock.advance(1_000)
+        await new Promise(setImmediate)
+      }
+      return log.splice(0)
+    }
+    const loop = createClaimLoop({
+      ...options,
+      claimer,
+      pollMs: () => 30_000,
+      onFailure: () => undefined,
+    })
+    const running = loop.run()
+    await logAfter(0)
+    loop.onHint({ type: 'due', queue: 'default', dueAt: NOON })
+    expect(await logAfter(0)).toEqual(['claim', 'poll'])
+    expect(await logAfter(29)).toEqual([])
+    expect(await logAfter(1)).toEqual(['poll'])
+
+    waiting.pop()?.()
+    expect(await logAfter(0)).toEqual(outcome === 'finds nothing' ? [] : ['claim', 'poll'])
+    await logAfter(1)
+    expect(waiting).toHaveLength(1)
+    loop.stop()
+    waiting.pop()?.()
+    await running
+  },
+)
 
 const ONE_SLOT = { concurrency: 1, kinds: new Map(), queueCaps: new Map() }
 const NOTHING: Claim = { jobs: [], hasMore: false }

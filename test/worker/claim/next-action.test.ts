@@ -74,6 +74,7 @@ test.each<[string, Change, Action]>([
   ['sleeps until the next job is due', DRAINED, sleep(5_000)],
   ['rescans after a claim', { ...DRAINED, isRescanned: false }, sleep(5_000, true)],
   ['rescans at each poll', { ...DRAINED, wokenBy: 'poll' }, sleep(5_000, true)],
+  ['does not poll while a rescan runs', { ...OWES_RESCAN, untilRescan: Infinity }, sleep(5_000)],
   ['wakes when it may rescan', { ...OWES_RESCAN, untilRescan: 30 }, sleep(30)],
   [
     'sleeps at most a second without a rescan',

@@ -28,6 +28,7 @@ export interface Facts {
   readonly elapsed: number
   readonly pollMs: number
   readonly isSearching: boolean
+  /** Infinite while a rescan runs, or waits for its connection. */
   readonly untilRescan: number
 }
 
@@ -40,8 +41,8 @@ export type Action =
   | { readonly type: 'repeat' | 'back-off'; readonly rescan: boolean }
   | { readonly type: 'sleep'; readonly rescan: boolean; readonly ms: number }
 
-// The loop sleeps longer than this only if a rescan started after the last claim.
-const MAX_SLEEP_WITHOUT_RESCAN_MS = 1_000
+// The loop sleeps longer than this only if a rescan started after the last claim, or one is still running.
+export const MAX_SLEEP_WITHOUT_RESCAN_MS = 1_000
 // How long the next due time stays cached, if claims take the announced jobs meanwhile.
 const NEXT_DUE_TTL_MS = 1_000
 // Only a claim moves the scan positions of a queue past the jobs that other workers have taken.
@@ -98,7 +99,9 @@ function waitFor(untilDue: number, state: Readonly<LoopState>, facts: Facts): Ac
   const needsRescan = !state.isRescanned || state.wokenBy === 'poll'
   const rescan = needsRescan && facts.untilRescan === 0
   if (untilDue <= 0) return { type: 'back-off', rescan }
-  if (rescan || !needsRescan) return { type: 'sleep', rescan, ms: untilDue }
+  // The end of a running rescan shortens the sleep, if another one has to follow.
+  if (rescan || !needsRescan || !Number.isFinite(facts.untilRescan))
+    return { type: 'sleep', rescan, ms: untilDue }
   const ms = Math.min(untilDue, facts.untilRescan, MAX_SLEEP_WITHOUT_RESCAN_MS)
   return { type: 'sleep', rescan, ms }
 }
