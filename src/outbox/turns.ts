@@ -1,4 +1,5 @@
 import { createBackgroundLoop } from '../core/async/background-loop.ts'
+import { createPhaseShift } from '../core/time/timer-phase.ts'
 import type { Clock } from '../core/time/clock.ts'
 import type { Lane, Runner } from '../database/connections/executor.ts'
 import type { WakeHint } from '../database/notifier/hint.ts'
@@ -59,6 +60,8 @@ const SCAN_BATCH_SIZE = 5_000
 export function createOutboxTurns(options: TurnsOptions): OutboxTurns {
   const { clock, lane, outboxes, hintUntil } = options
   const loop = createBackgroundLoop(clock, runOnce)
+  // In a fleet, the deadlines must have the same phase as the loop, or it would wake twice for each.
+  const shift = createPhaseShift(clock)
   const freeKeys = new Map<string, Key>()
   const scanEndedHeads = createEndedHeadScan(lane)
   const cleanLine = createLineCleaner(lane)
@@ -98,9 +101,9 @@ export function createOutboxTurns(options: TurnsOptions): OutboxTurns {
     markFree(documentOf<readonly Key[]>(scan?.keys ?? '[]'))
     if (clock.elapsed() >= nextCleanAt) {
       await cleanLine()
-      nextCleanAt = clock.elapsed() + CLEANUP_INTERVAL_MS
+      nextCleanAt = clock.elapsed() + shift(CLEANUP_INTERVAL_MS)
     }
-    nextScanAt = clock.elapsed() + scanInterval()
+    nextScanAt = clock.elapsed() + shift(scanInterval())
     return scan
   }
 

@@ -1,5 +1,6 @@
 import type { Clock } from '../core/time/clock.ts'
 import { createSleeper, wait } from '../core/async/wait.ts'
+import { createPhaseShift } from '../core/time/timer-phase.ts'
 import type { Runner } from '../database/connections/executor.ts'
 import { withRetries } from '../database/connections/with-retries.ts'
 import type { Notifier } from '../database/notifier/notifier.ts'
@@ -178,8 +179,10 @@ export function createQueueSettings(options: QueueSettingsOptions): QueueSetting
       reload(runner).catch((error: unknown) => {
         // Read again in a second, and not only after the usual interval.
         readAt = NEVER
+        sleeper.wake()
         onFailure(error)
       })
+      sleeper.wake()
     })
     // The settings may have changed before this client subscribed.
     readAt = NEVER
@@ -193,19 +196,27 @@ export function createQueueSettings(options: QueueSettingsOptions): QueueSetting
     }
   }
 
-  // Checks each second whether it is time to read, because the listening connection may be lost at
-  // any time.
+  // The loss of the listening connection ends the pause, with a `resync` hint.
   async function keepFresh(
     watcher: Watcher,
-    pause: (ms: number) => Promise<unknown>,
+    pause: (ms: number) => Promise<boolean>,
   ): Promise<void> {
     const { runner, notifier, onFailure } = watcher
+    const shift = createPhaseShift(clock)
+    let isWoken = false
+    let dueAt = Number.POSITIVE_INFINITY
     while (watchers.has(watcher)) {
       const intervalMs = notifier.isListening ? LISTENING_POLL_INTERVAL_MS : POLL_INTERVAL_MS
       const validFor = readAt === NEVER ? 0 : noPollUntil - clock.elapsed()
-      if (validFor <= 0 && clock.elapsed() - readAt >= intervalMs)
-        await reload(runner).catch(onFailure)
-      await pause(validFor > 0 ? validFor : POLL_INTERVAL_MS)
+      const isDue = clock.elapsed() >= Math.min(dueAt, readAt + intervalMs)
+      // A hint starts its own read.
+      if (!isWoken && validFor <= 0 && isDue) await reload(runner).catch(onFailure)
+      const untilStale = shift(readAt + intervalMs - clock.elapsed())
+      dueAt =
+        notifier.isListening && untilStale > 0
+          ? clock.elapsed() + untilStale
+          : Number.POSITIVE_INFINITY
+      isWoken = await pause(validFor > 0 ? validFor : Math.max(POLL_INTERVAL_MS, untilStale))
     }
   }
 

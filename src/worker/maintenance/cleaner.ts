@@ -1,6 +1,7 @@
 import { createBackgroundLoop } from '../../core/async/background-loop.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import { instantText } from '../../core/time/instant-text.ts'
+import { memberNumberOf } from '../../core/time/timer-phase.ts'
 import type { JobEvents } from '../../core/contracts/job-events.ts'
 import type { Lane, Runner } from '../../database/connections/executor.ts'
 import { bisectBatch } from '../../database/connections/bisect-batch.ts'
@@ -19,6 +20,8 @@ import {
 } from '../../jobs/stats/time-series-statements.ts'
 import { pruneLimits } from '../../queues/limit-statements.ts'
 import type { CommitBarrier } from '../../database/citus/barrier.ts'
+import { pollCleanup } from './precheck-statements.ts'
+import type { CleanupRow } from './precheck-statements.ts'
 
 /**
  * Expires jobs whose start deadline has passed, and deletes records, throttle windows, locks and
@@ -46,6 +49,9 @@ export interface CleanerOptions {
   readonly events?: JobEvents | undefined
   readonly barrier?: CommitBarrier
   readonly intervalMs: number
+  /** In a fleet, each pass first polls for its work, for the reason given in `prechecks.ts`. */
+  readonly isMember?: boolean
+  readonly onPolled?: (hasPendingJobs: boolean) => void
   /** Whether any queue is limited. */
   readonly hasLimits?: () => boolean
   /** Assigns offsets to events in streams without a reader. */
@@ -65,6 +71,14 @@ type CleanupTask = (size: number) => Promise<number>
 // worker sends few statements. Throttle windows and locks are few: every tenth pass.
 const RECORDS_PASS_INTERVAL = 5
 const WINDOWS_PASS_INTERVAL = 10
+
+const ALL_WORK: CleanupRow = {
+  has_pending: true,
+  may_have_due: true,
+  has_expired: true,
+  has_rollups: true,
+  has_events: true,
+}
 
 export function createCleaner(options: CleanerOptions): Cleaner {
   const { clock, intervalMs } = options
@@ -105,10 +119,12 @@ export function createCleaner(options: CleanerOptions): Cleaner {
 
   async function pass(): Promise<void> {
     const number = passes
-    passes += 1
-    await runInBatches(expire)
-    await runInBatches(sumRollups)
-    await runInBatches(sample)
+    // The members of a fleet skip ahead, so that their longer passes fall into different minutes.
+    passes += number === 0 ? 1 + (memberNumberOf(clock) % WINDOWS_PASS_INTERVAL) : 1
+    const work = options.isMember === true ? await poll() : ALL_WORK
+    if (work.has_expired) await runInBatches(expire)
+    if (work.has_rollups) await runInBatches(sumRollups)
+    if (work.may_have_due) await runInBatches(sample)
     await runInBatches(pruneCommits)
     if (number % WINDOWS_PASS_INTERVAL === 0) {
       await runInBatches(pruneWindows)
@@ -120,8 +136,17 @@ export function createCleaner(options: CleanerOptions): Cleaner {
       await runInBatches(pruneSteps)
     }
     if (hadRecords || number % RECORDS_PASS_INTERVAL === 0) hadRecords = await removeRecords()
-    if (!loop.isStopped)
+    // Pruning may have taken long, so that the poll is out of date.
+    if ((work.has_events || hadRecords) && !loop.isStopped)
       await options.sequenceStreams?.(() => loop.isStopped).catch(options.onFailure)
+  }
+
+  /** The poll uses several tables. If one of them fails, the tasks of the others must still run. */
+  async function poll(): Promise<CleanupRow> {
+    const rows = await lane.run(pollCleanup, {}).catch(options.onFailure)
+    const work = rows?.[0] ?? ALL_WORK
+    options.onPolled?.(work.has_pending)
+    return work
   }
 
   async function removeRecords(): Promise<boolean> {

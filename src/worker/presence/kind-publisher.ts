@@ -1,4 +1,5 @@
 import { createBackgroundLoop } from '../../core/async/background-loop.ts'
+import { createPhaseShift } from '../../core/time/timer-phase.ts'
 import { afterRealTime } from '../../core/time/clock.ts'
 import { currentRole } from '../../database/environment/environment-statements.ts'
 import { isRowSecurityError } from '../../database/drivers/errors/translate-error.ts'
@@ -42,6 +43,7 @@ export function createKindPublisher(options: KindPublisherOptions): KindPublishe
   const { clock } = executor
   const onFailure = options.warn('the kinds could not be published')
   const declarations = new Map<string, Declaration>()
+  const shift = createPhaseShift(clock)
   let isStored = false
   let isReachable = false
   let dueAt = Number.NEGATIVE_INFINITY
@@ -74,13 +76,14 @@ export function createKindPublisher(options: KindPublisherOptions): KindPublishe
 
   async function reportNow(): Promise<void> {
     const startedAt = clock.elapsed()
+    const intervalMs = shift(REPORT_INTERVAL_MS)
     try {
       let status = isStored ? await send(null) : 'unknown'
       if (status === 'unknown')
         status = await send(JSON.stringify(Object.fromEntries(declarations)))
       isStored = true
       isReachable = true
-      dueAt = startedAt + (status === 'conflict' ? CONFLICT_INTERVAL_MS : REPORT_INTERVAL_MS)
+      dueAt = startedAt + (status === 'conflict' ? CONFLICT_INTERVAL_MS : intervalMs)
     } catch (cause) {
       const error = await withGrantCommand(cause)
       isReachable = false

@@ -235,6 +235,14 @@ export const WORKER_SCENARIOS: Scenarios = {
   },
 }
 
+/** Their clients are members of a fleet. */
+export const MEMBER_SCENARIOS: Scenarios = {
+  async 'an idle member'({ mill, advance }) {
+    await mill.worker().handle(plain, noop).start()
+    await advance(1_000)
+  },
+}
+
 /** Their clients get no notifications. */
 export const POLLING_SCENARIOS: Scenarios = {
   async 'an idle worker that polls'({ mill, advance }) {

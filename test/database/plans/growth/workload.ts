@@ -2,7 +2,7 @@ import { Client } from 'pg'
 import { createManualClock } from '../../../../src/core/time/manual-clock.ts'
 import { createEngine } from '../../../../src/database/connect.ts'
 import { openSettings } from '../../../../src/open-options.ts'
-import { connect } from '../../../../src/client.ts'
+import { connect, createSharedDatabase } from '../../../../src/client.ts'
 import { freshDatabase } from '../../../support/database.ts'
 import { DEFAULT_TEMPLATE } from '../../../support/migrated-template.ts'
 import { NOON } from '../../../support/mill.ts'
@@ -10,7 +10,7 @@ import { ENQUEUE_SCENARIOS } from './enqueue-scenarios.ts'
 import { createRecorder } from './recorder.ts'
 import type { Sample } from './recorder.ts'
 import type { ScenarioContext } from './scenario.ts'
-import { POLLING_SCENARIOS, WORKER_SCENARIOS } from './worker-scenarios.ts'
+import { MEMBER_SCENARIOS, POLLING_SCENARIOS, WORKER_SCENARIOS } from './worker-scenarios.ts'
 import { WORKFLOW_SCENARIOS } from './workflow-scenarios.ts'
 import { LIMIT_SCENARIOS } from './limit-scenarios.ts'
 
@@ -20,6 +20,7 @@ const SCENARIOS = {
   ...POLLING_SCENARIOS,
   ...WORKFLOW_SCENARIOS,
   ...LIMIT_SCENARIOS,
+  ...MEMBER_SCENARIOS,
 }
 
 const TICK_MS = 1_000
@@ -39,7 +40,10 @@ export async function recordWorkload(): Promise<readonly Sample[]> {
     const clock = createManualClock(NOON)
     const engine = recorder.wrap(await createEngine(database.url))
     const wake = name in POLLING_SCENARIOS ? 'poll' : 'listen'
-    const mill = await connect(engine, openSettings({ logger: false, wake }, false), clock)
+    const settings = openSettings({ logger: false, wake }, false)
+    const shared =
+      name in MEMBER_SCENARIOS ? createSharedDatabase(engine, settings, clock) : undefined
+    const mill = await (shared?.connect(settings, 'acme') ?? connect(engine, settings, clock))
     recorder.scenario = name
 
     const advance: ScenarioContext['advance'] = async (ms) => {
@@ -68,6 +72,7 @@ export async function recordWorkload(): Promise<readonly Sample[]> {
 
     await scenario({ mill, clock, recorder, application, advance, until, settled, drained })
     await settled(mill.close())
+    await shared?.close()
     const used = Object.keys(recorder.samples[0]?.tables ?? {})
     await sql.query(used.map((table) => `delete from millrace.${table}`).join('; '))
   }
