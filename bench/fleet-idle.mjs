@@ -1,69 +1,61 @@
-// The cost of 200 idle members with a running worker: npm run build && node bench/fleet-idle.mjs URL
-// URL names a scratch database on this Linux machine. The first run creates the schemas.
+// The worker process of `npm run bench -- fleet`. It waits for its parent at both ends of the window.
 import { tracingChannel } from 'node:diagnostics_channel'
-import { readFileSync } from 'node:fs'
+import { once } from 'node:events'
 import { setTimeout as pause } from 'node:timers/promises'
-import { defineJob, migrations, openFleet } from 'millrace'
-import { Client } from 'pg'
 
-const MEMBERS = 200
-// Members shift their timers during the first minute.
-const WARM_UP_MS = 62_000
-const SECONDS = 60
+// Idle connections close, and the first polls after the start pass.
+const WARM_UP_MS = 35_000
+const START_TIMEOUT_MS = 600_000
+const JOBS = 20
 
-const database = process.argv[2]
-if (database === undefined) throw new Error('usage: node bench/fleet-idle.mjs URL')
-const schemas = Array.from({ length: MEMBERS }, (_, index) => `tenant_${index}`)
-const sql = new Client(database)
-await sql.connect()
+const { entry, database, schemas, seconds } = JSON.parse(process.argv[2])
+const { defineJob, openFleet, typed } = await import(entry)
 
-const print = (figures) => process.stdout.write(`${JSON.stringify(figures)}\n`)
-
-async function readPids() {
-  const { rows } = await sql.query(`select pid from pg_stat_activity
-    where datname = current_database() and application_name like 'millrace %'`)
-  return rows.map(({ pid }) => pid)
-}
-
-function privateKb(pid) {
-  return Number(/Pss_Anon:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/smaps_rollup`, 'utf8'))[1])
-}
-
-const missing = await sql.query(
-  'select schema from unnest($1::text[]) schema where to_regnamespace(schema) is null',
-  [schemas],
-)
-async function migrate() {
-  while (missing.rows.length > 0) {
-    const tables = migrations(database, missing.rows.pop())
-    await tables.up()
-    await tables.close()
+async function until(what, isDone) {
+  const deadline = performance.now() + START_TIMEOUT_MS
+  while (!isDone()) {
+    if (performance.now() > deadline) throw new Error(`timed out waiting for ${what}`)
+    await pause(100)
   }
 }
-await Promise.all(Array.from({ length: 4 }, migrate))
+
+async function report(figures) {
+  process.send(figures)
+  await once(process, 'message')
+}
+
+let statements = 0
+const cleaned = new Set()
+tracingChannel('millrace:statement').start.subscribe(({ statement, origin }) => {
+  statements += 1
+  if (statement === 'trim_journal') cleaned.add(origin.member)
+})
+process.on('disconnect', () => process.exit())
 
 const members = Object.fromEntries(schemas.map((schema) => [schema, { database, schema }]))
-const fleet = await openFleet({ members })
-const ping = defineJob('ping')
-const served = new Set()
+const fleet = await openFleet({ members, startCheck: 'version' })
+const ping = defineJob('ping', { input: typed() })
+const waits = []
 await fleet
   .worker()
-  .handle(ping, (_, run) => void served.add(run.member))
+  .handle(ping, (sentAt) => void waits.push(performance.now() - sentAt))
   .start()
-for (const schema of schemas) await (await fleet.get(schema)).enqueue(ping)
-while (served.size < MEMBERS) await pause(100)
-print({ busyConnections: (await readPids()).length })
-
+await until('the first cleanup of each member', () => cleaned.size === schemas.length)
 await pause(WARM_UP_MS)
-let statements = 0
-tracingChannel('millrace:statement').start.subscribe(() => void (statements += 1))
-await pause(SECONDS * 1_000)
-const pids = await readPids()
-print({
-  connections: pids.length,
-  serverMb: Math.round(pids.reduce((total, pid) => total + privateKb(pid), 0) / 1_000),
-  statementsPerSecond: Number((statements / SECONDS).toFixed(1)),
-  rssMb: Math.round(process.memoryUsage().rss / 1e6),
-  heapMb: Math.round(process.memoryUsage().heapUsed / 1e6),
-})
-await Promise.all([fleet.close(), sql.end()])
+
+await report({})
+statements = 0
+const before = process.cpuUsage()
+await pause(seconds * 1_000)
+const { user, system } = process.cpuUsage(before)
+globalThis.gc()
+await report({ statements, cpuMs: (user + system) / 1_000, ...process.memoryUsage() })
+
+for (let job = 0; job < JOBS; job += 1) {
+  const mill = await fleet.get(schemas[Math.floor((job * schemas.length) / JOBS)])
+  await mill.enqueue(ping, performance.now())
+  await pause(250)
+}
+await until('the jobs', () => waits.length >= JOBS)
+await fleet.close()
+await report({ waits })
