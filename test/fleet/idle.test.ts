@@ -72,9 +72,12 @@ test('an idle member finds unannounced work at the usual intervals', async () =>
   const { id } = await mill.enqueue(other)
   await passMinutes(0.5)
   expect(await rows('select from leases')).toEqual([])
+  await until(async () => (await rows('select from rollups')).length > 0)
   await passMinutes(0.5)
   expect(await rows('select reason from finished')).toEqual([{ reason: 'expired' }])
-  expect(await rows('select from events')).toHaveLength(1)
+  // `quiet` does not see a lane that is still connecting.
+  await until(async () => (await rows('select from events')).length === 1)
+  await statements.quiet(20)
   expect(await rows('select from time_series where due > 0')).not.toEqual([])
   expect(statements.count('queues_and_workers')).toBe(2)
 

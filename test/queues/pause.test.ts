@@ -136,6 +136,32 @@ test('if reading a pause fails after its notification, the client reads it again
   await stopped
 })
 
+test('a client reads the settings each minute, and each second as soon as it stops listening', async () => {
+  const clock = createManualClock(0)
+  const reads: number[] = []
+  const runner: Runner = {
+    run: () => Promise.resolve([]).finally(() => reads.push(clock.now() / 1_000)),
+  }
+  let emitHint: ((hint: WakeHint) => void) | undefined
+  const notifier = {
+    isListening: true,
+    subscribe(listener: (hint: WakeHint) => void) {
+      emitHint = listener
+      return () => undefined
+    },
+  }
+  const queueSettings = createQueueSettings({ clock, enqueueLane: () => runner, isAlone: false })
+  const unwatch = queueSettings.watch({ runner, notifier, onChange() {}, onFailure() {} })
+  for (let second = 0; second <= 72; second += 1) {
+    notifier.isListening = second < 70
+    if (second === 70) emitHint?.({ type: 'resync' })
+    await new Promise(setImmediate)
+    clock.advance(1_000)
+  }
+  await unwatch()
+  expect(reads).toEqual([0, 60, 70, 71, 72])
+})
+
 test('a change by this client is known at once, also while another read waits for a lock, whose old response changes nothing', async () => {
   let respond: ((rows: readonly never[]) => void) | undefined
   const blocked = { run: () => new Promise<readonly never[]>((resolve) => (respond = resolve)) }
