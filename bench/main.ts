@@ -1,5 +1,6 @@
 import { benchCompare } from './compare/compare.ts'
 import { COMPARE_USAGE, parseCompareOptions } from './compare/options.ts'
+import { benchFleet, FLEET_USAGE } from './fleet.ts'
 import { LIMITS_USAGE, limitsOptions } from './limits/options.ts'
 import { PRODUCTION_USAGE, productionOptions } from './production/options.ts'
 import { benchProduction } from './production/production.ts'
@@ -15,16 +16,17 @@ const usages =
     ? [PRODUCTION_USAGE]
     : command === 'limits'
       ? [LIMITS_USAGE]
-      : [COMPARE_USAGE, WORKFLOWS_USAGE, STREAMS_USAGE, PRODUCTION_USAGE, LIMITS_USAGE]
+      : [COMPARE_USAGE, WORKFLOWS_USAGE, STREAMS_USAGE, PRODUCTION_USAGE, LIMITS_USAGE, FLEET_USAGE]
 
 if (args.includes('--help')) process.stdout.write(usages.join('\n'))
 else if (command === 'production') await benchProduction(productionOptions(args))
 else if (command === 'limits') await benchProduction(limitsOptions(args))
 else if (command === 'workflows') await benchWorkflows(workflowOptions(args))
+else if (command === 'fleet') await benchFleet(args)
 else if (command === 'streams') await benchStreams(args)
 else if (command === 'peers' || command === 'limit')
   await benchCompare(parseCompareOptions(command, args))
 else
   throw new RangeError(
-    `unknown benchmark "${command}": expected limit, limits, peers, production, workflows or streams`,
+    `unknown benchmark "${command}": expected fleet, limit, limits, peers, production, workflows or streams`,
   )

@@ -127,3 +127,30 @@ test.each([
     await second.query('commit')
   },
 )
+
+test('after a wait for a new key, the merge has its own statement_timeout', async () => {
+  await using t = await manualSetup()
+  const sync = defineJob('sync', { dedup: 'a' })
+  const [first, second] = [await t.session(), await t.session()]
+  for (const session of [first, second]) await session.query('begin')
+  await t.mill.in(first).enqueue(sync)
+  using statements = watchStatements(t.schema)
+  const waiting = t.mill.in(second).enqueue(sync)
+  await untilBlocked(t.sql)
+  await first.query('select pg_sleep(0.06); commit')
+  expect(await waiting).toMatchObject({ outcome: 'replaced' })
+  expect(statements.count('merge_into_keys')).toBe(1)
+  await second.query('commit')
+})
+
+test('a key that never becomes free fails the call, but not the transaction', async () => {
+  await using t = await manualSetup()
+  await t.sql.query(`
+    begin;
+    create function skip_row() returns trigger language plpgsql as 'begin return null; end';
+    create trigger skip_row before insert on ready for each row execute function skip_row()`)
+  const sync = defineJob('sync', { dedup: { key: 'a', scope: 'record' } })
+  await expect(t.mill.in(t.sql).enqueue(sync)).rejects.toThrow('changed 100 times')
+  expect((await t.sql.query('select from jobs')).rows).toEqual([])
+  await t.sql.query('rollback')
+})
