@@ -38,6 +38,25 @@ export function hideQueryValues(message: string): string {
   return result + message.slice(copied)
 }
 
+// A shorter value may appear in a message by chance.
+const MIN_VALUE_LENGTH = 8
+
+/** Whether `hideQueryValues` misses a parameter of this error of Drizzle. Prisma's errors have no values to compare. */
+export function leaksQueryValues(error: unknown): boolean {
+  try {
+    if (Object(error).constructor.name !== 'DrizzleQueryError') return false
+    const { message, query, params } = Object(error)
+    const visible = hideQueryValues(message).replace(query, '')
+    return params.some(
+      (value: unknown) =>
+        typeof value === 'string' && value.length >= MIN_VALUE_LENGTH && visible.includes(value),
+    )
+  } catch {
+    // A handler can throw anything, and Drizzle 1 may leave `params` out.
+    return false
+  }
+}
+
 type Message = Pick<Error, 'name' | 'message'>
 
 const FRAME = /^ {4}at [^,]*[/\\][^,/\\]*:\d+:\d+\)?$/

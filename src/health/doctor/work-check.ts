@@ -1,5 +1,6 @@
 import { instantText } from '../../core/time/instant-text.ts'
 import { formatNumber } from '../../core/numbers.ts'
+import { lacksMaintenance } from '../../database/drivers/pglite/pglite.ts'
 import { flag, millraceCommand } from '../../database/migrate/migration-command.ts'
 import { formatAge, formatCount } from '../../core/format/quantities.ts'
 import { moveCure } from '../attention/queue-rules.ts'
@@ -120,6 +121,12 @@ export async function checkGroups({ runner, executor }: CheckContext): Promise<C
 /** The tables whose rows change all the time. */
 const BUSY_TABLES = ['ready', 'leases', 'jobs', 'finished', 'journal', 'outbox_line', 'event_inbox']
 
+const NOT_MAINTAINED = createFinding('warning', 'autovacuum-off', {
+  subject: 'PGlite',
+  message: 'Millrace cannot vacuum this instance. Dead rows stay in the tables.',
+  cure: 'Run vacuum regularly yourself, or use a tested version of PGlite without PGliteWorker.',
+})
+
 /** Dead rows that autovacuum should have removed. */
 export async function checkDeadRows({
   runner,
@@ -134,7 +141,7 @@ export async function checkDeadRows({
   )
   const rows = withoutShard({ layout }, await runner.run(deadRows, { schema, tables }))
   const isOff = server.autovacuum === 'off' || server.track_counts === 'off'
-  const off: readonly Finding[] = isOff
+  const off: Finding[] = isOff
     ? [
         createFinding('error', 'autovacuum-off', {
           subject: 'the server',
@@ -151,6 +158,7 @@ export async function checkDeadRows({
             cure: `alter table ${name} reset (autovacuum_enabled)`,
           }),
         )
+  if (lacksMaintenance(executor.engine)) off.push(NOT_MAINTAINED)
   const bloated = rows.filter(({ dead, live }) => dead >= limits.deadRows && dead > live)
   const upkeep = executor.engine.isSingleConnection
     ? 'PGlite has no autovacuum: clients that write vacuum the job tables'

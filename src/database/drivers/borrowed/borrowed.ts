@@ -46,7 +46,7 @@ export function createBorrowedTransaction(
     isOpen = false,
     distribution,
   }: { readonly isOpen?: boolean; readonly distribution?: object | undefined } = {},
-): Queryable & { readonly holder: object } {
+): Queryable & { readonly holder: object; readonly warning: string | undefined } {
   if (isTransactionHost(tx)) {
     if (tx.isTransactionActive())
       return createBorrowedTransaction(tx.tx, namespace, { distribution })
@@ -79,6 +79,7 @@ export function createBorrowedTransaction(
 
   return {
     holder,
+    warning: sender.warning,
     pin(work, isDelayed) {
       const hasWaited = isDelayed || pending.calls.size > 0
       const ownId = state() === undefined ? readId() : undefined

@@ -38,3 +38,12 @@ export function isRollingBack(client: unknown): boolean {
     .flatMap((name) => property(client, name))
     .some((query) => ROLLBACK.test(textProperty(query, 'text') ?? ''))
 }
+
+/** Whether this is pg's own client, without the fields that `isRollingBack` reads. Wrappers need not have them. */
+export function lacksQueryFields(client: unknown): boolean {
+  const isOwn = (name: string): boolean => Object.hasOwn(Object(client), name)
+  if (!isOwn('connectionParameters') || !isOwn('connection')) return false
+  const queue = property(client, '_queryQueue')
+  if (queue === undefined) return !Array.isArray(property(client, 'queryQueue'))
+  return !Array.isArray(queue) || !isOwn('_activeQuery')
+}

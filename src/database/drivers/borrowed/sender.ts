@@ -3,7 +3,7 @@ import type { Query } from '../../database.ts'
 import { isBunSql, isOnPostgres, queryBunSql } from './bun-sql.ts'
 import { type PostgresJsQueryable, queryPostgresJs } from '../postgres-js/postgres-js.ts'
 import { callMethod, hasMethod } from '../property.ts'
-import { stateOf, typeOrmRunnerOf } from './transaction-state.ts'
+import { stateOf, stateWarningOf, typeOrmRunnerOf } from './transaction-state.ts'
 import type { TransactionState } from './transaction-state.ts'
 
 /** How statements get into a transaction of the caller. */
@@ -11,6 +11,8 @@ export interface Sender {
   /** Returns `{ rows }` or an array of rows, or a promise of either. */
   readonly send: (query: Query) => unknown
   readonly state: TransactionState
+  /** Why `state` is unreliable with the installed version of the library. */
+  readonly warning?: string | undefined
   /** The library takes several microtasks to send a rollback, and `state` shows it only then. */
   readonly isStateDelayed?: boolean
   /** The library's own transaction, if it still sends statements during a rollback that `state` does not show yet. */
@@ -30,6 +32,7 @@ export function driverSenderOf(tx: unknown, hasEnded?: () => boolean): Sender | 
     send: isVersion3 ? (query) => whileOpen(send(query), state) : send,
     hidesRollbackOf: isVersion3 ? tx : undefined,
     state: hasEnded === undefined ? state : () => !hasEnded() && state(),
+    warning: stateWarningOf(tx),
     isStateDelayed: typeOrmRunnerOf(tx) !== undefined,
   }
 }

@@ -1,5 +1,6 @@
-import { callMethod, hasMethod, property } from '../property.ts'
-import { historyOf, isRollingBack } from './pg-client-state.ts'
+import { describeMissingInternal } from '../../../core/missing-internal.ts'
+import { callMethod, has, hasMethod, property } from '../property.ts'
+import { historyOf, isRollingBack, lacksQueryFields } from './pg-client-state.ts'
 
 /**
  * Returns whether a transaction is open, as far as its library knows it without a round trip.
@@ -21,6 +22,20 @@ export function stateOf(tx: unknown): TransactionState {
   // A transaction of PGlite.
   const isClosed = property(tx, 'closed')
   return typeof isClosed === 'boolean' ? () => property(tx, 'closed') !== true : () => undefined
+}
+
+const UNSEEN_ROLLBACK = 'a job that is enqueued during a rollback can be committed'
+const NO_QUERY_QUEUE = describeMissingInternal('pg', 'the query queue', UNSEEN_ROLLBACK)
+const NO_CONNECTION = describeMissingInternal('TypeORM', 'databaseConnection', UNSEEN_ROLLBACK)
+
+/** A warning if the library has changed so that `stateOf` cannot see a queued rollback. */
+export function stateWarningOf(tx: unknown): string | undefined {
+  const runner = typeOrmRunnerOf(tx)
+  if (lacksQueryFields(property(runner, 'databaseConnection') ?? tx)) return NO_QUERY_QUEUE
+  // A runner connects lazily, but it has done so once the server has started its transaction.
+  const hasStarted = Number(property(runner, 'transactionDepth')) > 0
+  const isConnected = hasStarted && property(runner, 'isReleased') === false
+  return isConnected && !has(runner, 'databaseConnection') ? NO_CONNECTION : undefined
 }
 
 // I: no transaction. T: inside one. E: inside a failed one, which may still go back to a savepoint.
@@ -52,17 +67,21 @@ function postgresJsState(tx: unknown): TransactionState {
   if (known !== undefined) return known
   let connection: unknown
   let reservation: unknown
+  let hasResponse = false
   const onexecute = (executing: unknown): boolean => {
     connection = executing
     reservation = property(executing, 'reserved')
     return true
   }
-  const state: TransactionState = () =>
-    connection === undefined ||
-    (isReservation(reservation) && property(connection, 'reserved') === reservation)
+  const state: TransactionState = () => {
+    // postgres.js skips `onexecute` if its pipeline is full. Then only the server knows the state.
+    if (connection === undefined) return hasResponse ? undefined : true
+    return isReservation(reservation) && property(connection, 'reserved') === reservation
+  }
   states.set(Object(tx), state)
   const shown = callMethod(callMethod(tx, 'unsafe', '', [], { onexecute }), 'execute')
-  callMethod(shown, 'catch', () => undefined)
+  const onResponse = (): void => void (hasResponse = true)
+  callMethod(shown, 'then', onResponse, onResponse)
   return state
 }
 

@@ -1,4 +1,9 @@
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
 import { shareWithAllCopies } from '../../../core/copies.ts'
+import { describeMissingInternal } from '../../../core/missing-internal.ts'
+import type { Warn } from '../../../core/warn.ts'
+import { textProperty } from '../property.ts'
 import { lockDirectory, type DirectoryLock } from './directory-lock.ts'
 
 /** The file system of a PGlite. Only that of a directory has `rootDir`, an absolute path. */
@@ -28,6 +33,14 @@ export async function lockInstance(files?: PgliteFiles): Promise<DirectoryLock |
     throw error
   })
   return { ...lock, release: () => (--shared.clients === 0 ? lock.release() : undefined) }
+}
+
+/** For an instance that got no lock. Its `dataDir` may also name a storage that needs none, such as `memory://`. */
+export function warnOfUnlockedDirectory(database: object, warn: Warn): void {
+  const directory = textProperty(database, 'dataDir')?.replace(/^file:\/\//, '')
+  if (directory === undefined || !existsSync(join(directory, 'PG_VERSION'))) return
+  const loss = 'the directory is not locked, and a second process can damage it'
+  warn(describeMissingInternal('PGlite', 'fs.rootDir', loss), { directory })
 }
 
 // PGlite has no event for closing, and the caller may reopen the directory as soon as `close()` resolves.

@@ -8,7 +8,8 @@ import {
   type PgliteConnection,
   type PgliteTarget,
 } from './pglite-connection.ts'
-import { createMaintenance, type Maintenance } from './maintenance.ts'
+import { warnOfUnlockedDirectory } from './instance-lock.ts'
+import { createMaintenance, findMissingMember, type Maintenance } from './maintenance.ts'
 import { listenOnPglite } from './pglite-listening.ts'
 import { createSession } from '../session.ts'
 
@@ -39,6 +40,11 @@ export function directoryLockOf(engine: Engine): PgliteConnection['lock'] {
   return engine instanceof PgliteEngine ? engine.lock : undefined
 }
 
+/** Whether a connected engine is on a PGlite that Millrace cannot vacuum. */
+export function lacksMaintenance(engine: Engine): boolean {
+  return engine instanceof PgliteEngine && !engine.canMaintain
+}
+
 /** One of these aborts when a connected embedded database can never be used again. None for a server. */
 export function failureSignalsOf(engine: Engine): readonly AbortSignal[] {
   if (!(engine instanceof PgliteEngine)) return []
@@ -51,6 +57,7 @@ export class PgliteEngine implements Engine {
   readonly directory: string | undefined
   lock: PgliteConnection['lock']
   aborted: AbortSignal | undefined
+  canMaintain = true
   readonly #target: PgliteTarget
   #connection: Promise<PgliteConnection> | undefined
   readonly #namespaces = new Map<string, Namespace>()
@@ -79,8 +86,9 @@ export class PgliteEngine implements Engine {
     this.#maintenance ??= await createMaintenance(connection, this.#namespaces, warn)
   }
 
-  #reportFaults({ unsyncedReason, aborted }: PgliteConnection, warn: Warn): void {
+  #reportFaults({ database, lock, unsyncedReason, aborted }: PgliteConnection, warn: Warn): void {
     const { directory } = this
+    if (lock === undefined && !database.closed) warnOfUnlockedDirectory(database, warn)
     if (unsyncedReason !== undefined) warn(NOT_SYNCED, { directory, reason: unsyncedReason })
     const report = (): void => warn(ABORTED, { directory, error: aborted.reason })
     aborted.addEventListener('abort', report)
@@ -88,7 +96,9 @@ export class PgliteEngine implements Engine {
   }
 
   async connect(_options: SessionOptions): Promise<Session> {
-    const { database, wire, runExclusive, lock, aborted } = await this.#connected()
+    const connection = await this.#connected()
+    const { database, wire, runExclusive, lock, aborted } = connection
+    this.canMaintain = findMissingMember(connection) === undefined
     this.lock = lock
     this.aborted = aborted
     const turn: typeof runExclusive = (work) => {
