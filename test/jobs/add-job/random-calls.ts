@@ -87,7 +87,7 @@ export interface Subject {
   call(id: string): { input: Input; options: EnqueueOptions; named: Arguments }
 }
 
-export function randomSubject(random: Random, rule: Rule, now = Date.now): Subject {
+export function randomSubject(random: Random, rule: Rule, now: () => number = Date.now): Subject {
   const hook = (name: string) =>
     defineJob(name, { input: typed<HookInput>(), ...randomOptions(random), expires: undefined })
   const computesGroup = random() < 0.3

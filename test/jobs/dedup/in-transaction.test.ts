@@ -52,15 +52,13 @@ describe.each(CASES)('$name', ({ name, rule, index }) => {
       const jobIds: string[] = []
       for (let n = 0; n < 60; n += 1) {
         const { input, options } = subject.call('')
-        const delay =
-          options.at === undefined ? oneOf(random, [undefined, undefined, '5s']) : undefined
+        const isDelayed = options.at === undefined && oneOf(random, [false, false, true])
+        const timed = isDelayed ? { ...options, at: undefined, delay: 5_000 } : options
         // An unchanged input has a warning of its own.
         const repeated = { ...input, n: Math.round(input.n) }
         const call = async ({ mill }: typeof t, id?: string) => {
           warnings.length = 0
-          const result = await mill
-            .in(t.sql)
-            .enqueue(subject.kind, repeated, { ...options, delay, id })
+          const result = await mill.in(t.sql).enqueue(subject.kind, repeated, { ...timed, id })
           return { result, state: (await t.sql.query(STATE)).rows, warnings: [...warnings] }
         }
         await t.sql.query('begin; lock table ready in exclusive mode; savepoint before')
