@@ -1,5 +1,5 @@
 // Runs the last release's tests of the public API against the current build, and lists the differences:
-// `npm run test:release -- [--release <commit>] [part of a test file's path]...`
+// `npm run test:release -- [--all] [--list] [--release <commit>] [part of a test file's path]...`
 import { mkdtempSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
@@ -21,7 +21,11 @@ try {
 
 async function main(): Promise<number> {
   const { values, positionals: filters } = parseArgs({
-    options: { release: { type: 'string', default: LAST_RELEASE } },
+    options: {
+      release: { type: 'string', default: LAST_RELEASE },
+      all: { type: 'boolean' },
+      list: { type: 'boolean' },
+    },
     allowPositionals: true,
   })
   const release = versionAt(values.release)
@@ -36,7 +40,22 @@ async function main(): Promise<number> {
   const control = join(folder, 'control')
 
   const selection = writeCurrentProject(current, release, filters)
-  const comparison = await compare(selection.files, {
+  const { files: selected, ignored } = values.all
+    ? { files: selection.files, ignored: [] }
+    : selection.changes
+  const unchanged = selection.files.length - selected.length
+  if (unchanged > 0) {
+    print(
+      `Skipping ${unchanged} of ${selection.files.length} files, which are unchanged with their fixtures.`,
+    )
+    print('npm test and npm run test:slow run them. Pass --all to compare them too.')
+    if (ignored.length > 0)
+      print(`Ignoring edits of files that only provide databases: ${ignored.join(' ')}`)
+  }
+  if (values.list) for (const file of selected) print(file)
+  if (values.list || selected.length === 0) return 0
+
+  const comparison = await compare(selected, {
     current(files) {
       print(`Running ${files.length} files of ${release.commit.slice(0, 8)} on the current build`)
       return runTests(current, files)

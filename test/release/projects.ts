@@ -1,29 +1,54 @@
 import { createHash } from 'node:crypto'
-import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  cpSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
 import { dirname, join } from 'node:path'
 import { builtVersion, checkOut, thisVersion } from '../torture/migrations/earlier-version.ts'
 import type { EarlierVersion } from '../torture/migrations/earlier-version.ts'
 import type { Sources } from './build-exports.ts'
 import { selectTests } from './selection.ts'
 import type { Selection } from './selection.ts'
+import { CONFIG, withoutUnchanged } from './unchanged.ts'
+import type { Changes } from './unchanged.ts'
 
-const PATHS = ['src', 'test', 'package.json', 'tsconfig.json', 'vitest.config.ts']
+const PATHS = ['src', 'test', 'package.json', 'tsconfig.json', CONFIG]
 
 /** Writes the release's tests and the current build. The release's code is deleted, so no test can run it. */
 export function writeCurrentProject(
   folder: string,
   release: EarlierVersion,
   filters: readonly string[],
-): Selection {
+): Selection & { readonly changes: Changes } {
   checkOut(release.commit, PATHS, folder)
   const sources = new Map([...readFiles(folder, 'src', '.ts'), ...readFiles(folder, 'test', '.ts')])
   const selection = selectTests(sources, entryPointsOf(folder), filters)
+  const changes = changesSince(folder, selection.files)
   rmSync(join(folder, 'src'), { recursive: true })
   writeFiles(folder, selection.shims)
   writeFiles(folder, selection.pruned)
   copyPackage(thisVersion().folder, folder)
   stampTemplate(folder)
-  return selection
+  return { ...selection, changes }
+}
+
+/** Compares a checkout of the release with the working tree, committed or not. */
+function changesSince(release: string, files: readonly string[]): Changes {
+  const names = readdirSync(join(release, 'test'), { recursive: true, encoding: 'utf8' })
+  const paths = [CONFIG, ...names.map((name) => join('test', name))]
+  const readFrom = (folder: string): Sources =>
+    new Map(
+      paths
+        .filter((path) => statSync(join(folder, path), { throwIfNoEntry: false })?.isFile())
+        // Unlike UTF-8, Latin-1 keeps every byte of a binary fixture.
+        .map((path) => [path, readFileSync(join(folder, path), 'latin1')]),
+    )
+  return withoutUnchanged(files, readFrom(release), readFrom(thisVersion().folder))
 }
 
 /** Writes the same tests with the release's own source and build. */
