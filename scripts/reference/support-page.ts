@@ -55,7 +55,7 @@ interface Manifest {
 
 const HEAD = `# Supported versions
 
-Millrace requires Node 20.19 or later or [another supported runtime](#platforms), and either PostgreSQL 15 or later or the embedded database.
+Millrace requires Node 20.19 or later or [another runtime](#platforms), and either PostgreSQL 15 or later or the embedded database.
 `
 
 const NOTES = `The full test suite runs on PostgreSQL 18 and on Node 20, and most of it also on Node 24. On the other versions, a smaller suite exercises each
@@ -79,13 +79,13 @@ With \`node --enable-source-maps\`, stack traces name the files and lines of the
 | macOS, Linux on Arm | Nothing |
 
 \`npm run matrix -- --platforms\` repeats the checks of Bun, Deno, Windows and Workers. It needs Linux on x64, Wine and micromamba.
-The GitHub workflow has jobs for the demo on macOS, Windows and Alpine, but they have not run yet.
+The GitHub workflows have never run, including their jobs for the demo on macOS, Windows and Alpine.
 
 - **Deno** needs \`--allow-env --allow-net\`. An embedded directory also needs \`--allow-read --allow-write --allow-sys=hostname\`,
   and has no kernel lock there.
 - **Bun** cannot use the embedded database after \`bun build --compile\`.
 - **On Windows**, printed commands use double quotes. Adapt a value that contains \`"\`, \`$\`, \`%\` or a backtick to your shell.
-  The test suite needs WSL.
+  The test suite needs a POSIX system. It has not run in WSL.
 
 ## Poolers
 
@@ -113,7 +113,7 @@ In **session mode** everything works, and each client connection occupies a serv
 total for all processes.
 
 Hosted poolers (Supavisor, Neon, PgCat) reject connections in different ways when they are full. Millrace retries, and no run
-fails because of it. [RDS Proxy](client-options.md#rds-proxy) is untested, and may pin sessions.
+fails because of it. The tests use only PgBouncer, and none of these services. [RDS Proxy](client-options.md#rds-proxy) is untested, and may pin sessions.
 
 ## Connections
 
