@@ -1,17 +1,22 @@
 // Runs the tests that depend on a version: on the other PostgreSQL servers, on newer Node releases, and with the
-// oldest dependencies. The servers have their own package and lock file, so that `npm ci` stays small. Their folder
+// oldest and newest dependencies. The servers have their own package and lock file, so that `npm ci` stays small. Their folder
 // reaches the tests as MILLRACE_TEST_NATIVE. CI installs them itself, and passes `--short`.
-// Then it runs test/platforms on other runtimes and on Windows. `--platforms` runs only that part.
+// Then it runs test/platforms on other runtimes and on Windows. `--platforms` runs only that part,
+// and `--newest` only the newest libraries.
 import { spawnSync } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { dirname, join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { lowestFolder } from './lowest.mjs'
+import { lowestFolder, newestFolder } from './other-dependencies.mjs'
 import { packageFolder, run, tryRun } from './tools.mjs'
 
 const { values: flags } = parseArgs({
-  options: { short: { type: 'boolean' }, platforms: { type: 'boolean' } },
+  options: {
+    short: { type: 'boolean' },
+    platforms: { type: 'boolean' },
+    newest: { type: 'boolean' },
+  },
 })
 const isShort = flags.short === true
 const PLATFORMS = ['bun', ...(isShort ? [] : ['deno', 'workerd', 'windows'])]
@@ -49,21 +54,39 @@ const LONG = '--config=vitest.long.config.ts'
 const SERVER_ENVIRONMENTS = readdirSync(join(packageFolder, 'test', 'environments'))
   .filter((name) => !name.startsWith('embedded'))
   .map((name) => `test/environments/${name}`)
+const OF_DEPENDENCIES = [
+  'test/database/drivers',
+  'test/core',
+  'test/schedules',
+  'test/cli',
+  'test/environments/embedded.test.ts',
+]
+const OF_LIBRARIES = [
+  'test/database/drivers/libraries.long.test.ts',
+  'test/database/drivers/postgres-js-4.long.test.ts',
+]
 const matrixFolder = join(packageFolder, 'test', 'matrix')
 
-if (!isShort || !existsSync(join(matrixFolder, 'node_modules')))
-  run('npm', ['ci', '--no-audit', '--no-fund'], { cwd: matrixFolder })
-if (!isShort)
-  run('npm', ['ci', '--no-audit', '--no-fund'], {
-    cwd: join(packageFolder, 'test', 'platforms', 'runtimes'),
-  })
 /** @type {{ place: string, passed: number, skipped: number, failed: number, seconds: number }[]} */
 const rows = []
 /** @type {string[]} */
 const notRun = []
-if (!flags.platforms) testVersions()
-for (const name of PLATFORMS) testPlatform(name)
+if (flags.newest) testOnNewest()
+else {
+  installPrograms()
+  if (!flags.platforms) testVersions()
+  for (const name of PLATFORMS) testPlatform(name)
+}
 report()
+
+function installPrograms() {
+  if (!isShort || !existsSync(join(matrixFolder, 'node_modules')))
+    run('npm', ['ci', '--no-audit', '--no-fund'], { cwd: matrixFolder })
+  if (!isShort)
+    run('npm', ['ci', '--no-audit', '--no-fund'], {
+      cwd: join(packageFolder, 'test', 'platforms', 'runtimes'),
+    })
+}
 
 function testVersions() {
   for (const name of SERVERS) {
@@ -89,7 +112,9 @@ function testVersions() {
     testOn('postgres-18-long', undefined, [LONG, 'test/environments'])
   }
   for (const { name, binary } of nodes()) liveOn(name, binary)
-  if (!isShort) testOnLowest()
+  if (isShort) return
+  testInCopy('lowest dependencies', lowestFolder, [OF_DEPENDENCIES])
+  testOnNewest()
 }
 
 /** @param {string} place */
@@ -142,21 +167,32 @@ function testOn(name, native, suites) {
   rows.push({ place: name, passed, skipped, failed, seconds: secondsSince(begun) })
 }
 
-/** With the oldest releases of what we depend on. */
-function testOnLowest() {
-  const place = 'lowest dependencies'
+function testOnNewest() {
+  testInCopy('newest libraries', newestFolder, [
+    [...OF_DEPENDENCIES, 'test/nestjs'],
+    [LONG, ...OF_LIBRARIES],
+  ])
+}
+
+/**
+ * @param {string} place
+ * @param {() => string | undefined} createCopy
+ * @param {readonly (readonly string[])[]} runs The arguments of each run of Vitest.
+ */
+function testInCopy(place, createCopy, runs) {
   process.stdout.write(`\n${place}\n`)
   const begun = process.uptime()
-  const suites = [
-    'test/database/drivers',
-    'test/core',
-    'test/schedules',
-    'test/cli',
-    'test/environments/embedded.test.ts',
-  ]
-  const isPassed = tryRun('npx', ['vitest', 'run', ...suites], { cwd: lowestFolder() }) === 0
-  const [passed, failed] = isPassed ? [1, 0] : [0, 1]
-  rows.push({ place, passed, failed, skipped: 0, seconds: secondsSince(begun) })
+  const cwd = createCopy()
+  const passed = runs.filter(
+    (args) => cwd !== undefined && tryRun('npx', ['vitest', 'run', ...args], { cwd }) === 0,
+  ).length
+  rows.push({
+    place,
+    passed,
+    failed: runs.length - passed,
+    skipped: 0,
+    seconds: secondsSince(begun),
+  })
 }
 
 /**
