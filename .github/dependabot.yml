@@ -6,6 +6,7 @@ updates:
       - /
       - /site
       - /test/libraries
+      - /test/database/drivers/internals
     schedule:
       interval: weekly
     # A raised range would drop support for the releases in test/lowest.

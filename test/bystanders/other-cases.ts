@@ -125,7 +125,11 @@ async function publishKinds(mill: Mill): Promise<void> {
 
 async function inTransaction({ sql }: Setup, change: () => Promise<unknown>): Promise<void> {
   await sql.query('begin')
-  await change().finally(() => sql.query('commit'))
+  try {
+ await change()
+ } finally {
+ await sql.query('commit')
+ }
 }
 
 function cleanup(finishedBefore: Date | typeof AGE, flags: string): Case {

@@ -52,6 +52,7 @@ describe.each(CASES)('$name', ({ name, rule, index }) => {
       const jobIds: string[] = []
       for (let n = 0; n < 60; n += 1) {
         const { input, options } = subject.call('')
+        if (input.key === undefined) continue
         const isDelayed = options.at === undefined && oneOf(random, [false, false, true])
         const timed = isDelayed ? { ...options, at: undefined, delay: 5_000 } : options
         // An unchanged input has a warning of its own.
@@ -66,10 +67,10 @@ describe.each(CASES)('$name', ({ name, rule, index }) => {
         await t.sql.query('rollback to before')
         const byClient = await call(other, byServer.result.asked)
         await t.sql.query('commit')
-        if (input.key !== undefined) expect(byServer, `call ${n}`).toEqual(byClient)
+        expect(byServer, `call ${n}`).toEqual(byClient)
         jobIds.push(byClient.result.id)
         while (random() < 0.5) await change(oneOf(random, jobIds.slice(-5)))
-        for (const { clock } of [t, other]) await clock.advance(600_000)
+        for (const { clock } of [t, other]) clock.advance(600_000)
       }
     },
   )
@@ -95,10 +96,10 @@ test('a new key and a duplicate take one round trip with every rule', async () =
 test('a debounce in one transaction is due exactly one window after its last call', async () => {
   await using t = await manualSetup()
   const save = defineJob('save', { dedup: { key: 'a', debounce: '1m' } })
-  await t.clock.advance(Math.max(0, Date.now() - t.clock.now()) + 60_000)
+  t.clock.advance(Math.max(0, Date.now() - t.clock.now()) + 60_000)
   await t.sql.query('begin')
   await t.mill.in(t.sql).enqueue(save)
-  await t.clock.advance(7)
+  t.clock.advance(7)
   const { id } = await t.mill.in(t.sql).enqueue(save)
   await t.sql.query('commit')
   expect(await t.mill.jobs.get(id)).toMatchObject({ dueAt: new Date(t.clock.now() + 60_000) })
@@ -117,7 +118,7 @@ test.each([
     await t.mill.in(first).enqueue(sync, undefined, { expires: expiresMs })
     const waiting = t.mill.in(second).enqueue(sync)
     await untilBlocked(t.sql)
-    await t.clock.advance(expiresMs)
+    t.clock.advance(expiresMs)
     // The server measures the wait with its own clock.
     await first.query('select pg_sleep($1)', [waitMs / 1_000])
     await first.query('commit')
