@@ -1,4 +1,3 @@
-// @module-tag slow
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -36,7 +35,7 @@ test.each<readonly [string, string | Buffer]>([
   ['a line without a value', `DEBUG\n${LINE}`],
   ['a multiline value', `${LINE}\nKEY="a\nDATABASE_URL=other\nb"\n`],
   ['two definitions', `DATABASE_URL=other\n${LINE}`],
-])('a file with %s is read', (_what, content) => {
+])('a file with %s is read', { tags: ['slow'] }, (_what, content) => {
   writeFileSync('.env', content)
   expect(readEnvFile().get('DATABASE_URL')?.trim()).toBe(VALUE)
 })
@@ -54,14 +53,18 @@ test.each<readonly [string, string | Buffer]>([
   ['use single quotes', 'DATABASE_URL=".\\new"'],
   ['not valid UTF-8', Buffer.from('DATABASE_URL=./secreté', 'latin1')],
   ['NUL bytes', Buffer.from('DATABASE_URL=./secret', 'utf16le')],
-])('"%s" stops only commands that need the database, and shows no value', async (text, content) => {
-  writeFileSync('.env', content)
-  const { code, err } = await run('stats')
-  expect(err).toContain(text)
-  expect(err).not.toContain('secret')
-  expect(code).toBe(2)
-  expect(await run('statements')).toMatchObject({ code: 0, err: '' })
-})
+])(
+  '"%s" stops only commands that need the database, and shows no value',
+  { tags: ['slow'] },
+  async (text, content) => {
+    writeFileSync('.env', content)
+    const { code, err } = await run('stats')
+    expect(err).toContain(text)
+    expect(err).not.toContain('secret')
+    expect(code).toBe(2)
+    expect(await run('statements')).toMatchObject({ code: 0, err: '' })
+  },
+)
 
 test('database, schema and prefix come from the file, and are named without the password', async () => {
   await using database = await freshDatabase()
@@ -86,27 +89,31 @@ test('database, schema and prefix come from the file, and are named without the 
   })
 })
 
-test('an empty flag or variable does not fall back to the file', async () => {
+test('an empty flag or variable does not fall back to the file', { tags: ['slow'] }, async () => {
   writeFileSync('.env', 'DATABASE_URL=./data')
   const rejected = { code: 2, err: expect.stringContaining('no database is specified') }
   expect(await run('stats --database=')).toMatchObject(rejected)
   expect(await run('stats', { DATABASE_URL: '' })).toMatchObject(rejected)
 })
 
-test('a directory named .env is ignored', async () => {
+test('a directory named .env is ignored', { tags: ['slow'] }, async () => {
   mkdirSync('.env')
   expect((await run('stats')).err).toContain('no database is specified')
 })
 
-test('commands that write SQL take only the namespace, and the demo takes nothing', async () => {
-  writeFileSync('.env', 'DATABASE_URL=unusable\nMILLRACE_SCHEMA=app')
-  for (const line of ['migrate export --to sql', 'migrate grants --role web --dry-run']) {
-    expect(await run(line)).toMatchObject({ code: 0, err: 'Using schema app from .env\n' })
-  }
-  expect((await run('demo --remove')).err).toMatch(/^INVALID_OPTION.*specify the server/)
-})
+test(
+  'commands that write SQL take only the namespace, and the demo takes nothing',
+  { tags: ['slow'] },
+  async () => {
+    writeFileSync('.env', 'DATABASE_URL=unusable\nMILLRACE_SCHEMA=app')
+    for (const line of ['migrate export --to sql', 'migrate grants --role web --dry-run']) {
+      expect(await run(line)).toMatchObject({ code: 0, err: 'Using schema app from .env\n' })
+    }
+    expect((await run('demo --remove')).err).toMatch(/^INVALID_OPTION.*specify the server/)
+  },
+)
 
-test('a worker checks the environment that the file names', async () => {
+test('a worker checks the environment that the file names', { tags: ['slow'] }, async () => {
   await using database = await freshDatabase()
   writeFileSync('.env', `DATABASE_URL=${database.url}\nMILLRACE_ENVIRONMENT=staging`)
   await run('migrate up')
@@ -114,25 +121,35 @@ test('a worker checks the environment that the file names', async () => {
   expect((await run('work worker.js')).err).toContain('WRONG_ENVIRONMENT')
 })
 
-test('.\\data is the directory ./data, which only a command that writes creates', async () => {
-  writeFileSync('.env', 'DATABASE_URL=.\\data')
-  expect((await run('stats')).err).toContain('there is no embedded database')
-  expect((await run('migrate up')).code).toBe(0)
-  expect(existsSync('data/PG_VERSION')).toBe(true)
-  expect((await run('stats')).code).toBe(0)
-})
+test(
+  '.\\data is the directory ./data, which only a command that writes creates',
+  { tags: ['slow'] },
+  async () => {
+    writeFileSync('.env', 'DATABASE_URL=.\\data')
+    expect((await run('stats')).err).toContain('there is no embedded database')
+    expect((await run('migrate up')).code).toBe(0)
+    expect(existsSync('data/PG_VERSION')).toBe(true)
+    expect((await run('stats')).code).toBe(0)
+  },
+)
 
 test.each([
   'postgres://app:se@c/ret@a,b/shop',
   'postgres://db:5432/shop?password=sec@ret',
   'postgres://db/shop?sslpassword=sec ret&x=1',
-])('no part of the password in %s is shown', (url) => {
+])('no part of the password in %s is shown', { tags: ['slow'] }, (url) => {
   expect(withoutPassword(url)).not.toMatch(/se|ret/)
 })
 
-test('the file may have a URL for notifications, which is named without its password', async () => {
-  const url = 'postgres://app:secret@127.0.0.1:1/shop'
-  writeFileSync('.env', `DATABASE_URL=${url}\nMILLRACE_LISTEN_URL=${url}`)
-  expect((await run('doctor')).err).toContain('listenUrl postgres://app:***@127.0.0.1:1/shop from')
-  expect((await run('statements')).err).toBe('')
-})
+test(
+  'the file may have a URL for notifications, which is named without its password',
+  { tags: ['slow'] },
+  async () => {
+    const url = 'postgres://app:secret@127.0.0.1:1/shop'
+    writeFileSync('.env', `DATABASE_URL=${url}\nMILLRACE_LISTEN_URL=${url}`)
+    expect((await run('doctor')).err).toContain(
+      'listenUrl postgres://app:***@127.0.0.1:1/shop from',
+    )
+    expect((await run('statements')).err).toBe('')
+  },
+)

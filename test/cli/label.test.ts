@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, test } from 'vitest'
 import { defineJob, open, typed } from '../../src/index.ts'
 import type { HookInput } from '../../src/index.ts'
@@ -51,29 +50,33 @@ test('a staging worker rejects a copy of production until the copy is relabelled
   expect(await copy.schedules.list()).toMatchObject([{ name: 'nightly', paused: true }])
 })
 
-test("relabelling cancels the jobs of an unlabelled copy on request, but never if the environment's name is invalid", async () => {
-  await using database = await freshDatabase(TEMPLATE)
-  await using copy = await open(database.url, { schema, logger: false })
-  const { id } = await copy.enqueue(mail)
-  const env = { DATABASE_URL: database.url, MILLRACE_SCHEMA: schema }
+test(
+  "relabelling cancels the jobs of an unlabelled copy on request, but never if the environment's name is invalid",
+  { tags: ['slow'] },
+  async () => {
+    await using database = await freshDatabase(TEMPLATE)
+    await using copy = await open(database.url, { schema, logger: false })
+    const { id } = await copy.enqueue(mail)
+    const env = { DATABASE_URL: database.url, MILLRACE_SCHEMA: schema }
 
-  const blank = await millrace(['migrate', 'label', '', '--cancel-work'], { env })
-  expect(blank).toMatchObject({ code: 2, err: expect.stringMatching(/^INVALID_NAME: /) })
-  const both = ['migrate', 'label', 'staging', '--cancel-work', '--keep-work']
-  expect(await millrace(both, { env })).toMatchObject({ code: 2 })
-  expect(await copy.jobs.get(id)).toMatchObject({ state: 'pending' })
+    const blank = await millrace(['migrate', 'label', '', '--cancel-work'], { env })
+    expect(blank).toMatchObject({ code: 2, err: expect.stringMatching(/^INVALID_NAME: /) })
+    const both = ['migrate', 'label', 'staging', '--cancel-work', '--keep-work']
+    expect(await millrace(both, { env })).toMatchObject({ code: 2 })
+    expect(await copy.jobs.get(id)).toMatchObject({ state: 'pending' })
 
-  const label = ['migrate', 'label', 'staging', '--cancel-work', '--json']
-  expect(JSON.parse((await millrace(label, { env })).out)).toMatchObject({ jobs: 1 })
-  expect(await copy.jobs.get(id)).toMatchObject({ state: 'cancelled' })
+    const label = ['migrate', 'label', 'staging', '--cancel-work', '--json']
+    expect(JSON.parse((await millrace(label, { env })).out)).toMatchObject({ jobs: 1 })
+    expect(await copy.jobs.get(id)).toMatchObject({ state: 'cancelled' })
 
-  // Again: what is there now is staging's own.
-  const own = await copy.enqueue(mail)
-  expect(JSON.parse((await millrace(label, { env })).out)).toMatchObject({ jobs: 0 })
-  expect(await copy.jobs.get(own.id)).toMatchObject({ state: 'pending' })
-})
+    // Again: what is there now is staging's own.
+    const own = await copy.enqueue(mail)
+    expect(JSON.parse((await millrace(label, { env })).out)).toMatchObject({ jobs: 0 })
+    expect(await copy.jobs.get(own.id)).toMatchObject({ state: 'pending' })
+  },
+)
 
-test('--cancel-work fires no hook, not even that of a child', async () => {
+test('--cancel-work fires no hook, not even that of a child', { tags: ['slow'] }, async () => {
   await using database = await freshDatabase(TEMPLATE)
   await using copy = await open(database.url, { schema, logger: false })
   const refund = defineJob('refund', { input: typed<HookInput>() })

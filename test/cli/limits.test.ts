@@ -1,4 +1,3 @@
-// @module-tag slow
 import { defineHandlers, defineJob, open, RateLimited, typed } from 'millrace'
 import { expect, onTestFinished, test } from 'vitest'
 import { millrace } from '../support/command-line.ts'
@@ -52,7 +51,7 @@ group rate         5/1s burst 2  -                5/1s burst 2
   expect((await json('queues limit sync --reset')).override).toEqual({})
 })
 
-test('queues limit without a limit changes nothing', async () => {
+test('queues limit without a limit changes nothing', { tags: ['slow'] }, async () => {
   const { mill, json } = await setup()
   await mill.queues.limit('sync', { concurrency: 5 }, { by: 'ada' })
   expect((await json('queues limit sync')).override).toEqual({ concurrency: 5 })
@@ -61,59 +60,71 @@ test('queues limit without a limit changes nothing', async () => {
   expect((await mill.decisions.list().page()).items).toHaveLength(2)
 })
 
-test('queues limit --group changes the override of that group only', async () => {
-  const { mill, run, json } = await setup()
-  await run('queues limit sync --group acme --rate 30/10s --burst 3')
-  expect(await run('queues limit sync --group acme --concurrency 10 --by ada')).toEqual({
-    code: 0,
-    err: 'The limits of the whole queue apply too: concurrency 50, rate 600/1m burst 10.\n',
-    out: `limit        effective       per group  override
+test(
+  'queues limit --group changes the override of that group only',
+  { tags: ['slow'] },
+  async () => {
+    const { mill, run, json } = await setup()
+    await run('queues limit sync --group acme --rate 30/10s --burst 3')
+    expect(await run('queues limit sync --group acme --concurrency 10 --by ada')).toEqual({
+      code: 0,
+      err: 'The limits of the whole queue apply too: concurrency 50, rate 600/1m burst 10.\n',
+      out: `limit        effective       per group  override
 concurrency  10              2          10
 rate         30/10s burst 3  -          30/10s burst 3
 `,
-  })
-  expect((await run('queues groups sync')).out).toMatch(
-    /\nacme +open +1 of 10 +1 .* 30\/10s burst 3 +concurrency 10, rate 30\/10s burst 3\n/,
-  )
-  expect((await run('decisions sync')).out).toMatch(/set-queue +sync +acme +ada/)
-  expect(await json('queues limit sync --group acme --concurrency none --rate default')).toEqual({
-    queue: 'sync',
-    group: 'acme',
-    effective: {},
-    perGroup: { concurrency: 2 },
-    override: { concurrency: null },
-  })
-  await run('queues limit sync --group acme --reset')
-  expect((await mill.queues.groups('sync').page()).items).toMatchObject([{ override: null }])
-  expect((await mill.queues.list())[0]?.limits?.override).toEqual({})
-})
+    })
+    expect((await run('queues groups sync')).out).toMatch(
+      /\nacme +open +1 of 10 +1 .* 30\/10s burst 3 +concurrency 10, rate 30\/10s burst 3\n/,
+    )
+    expect((await run('decisions sync')).out).toMatch(/set-queue +sync +acme +ada/)
+    expect(await json('queues limit sync --group acme --concurrency none --rate default')).toEqual({
+      queue: 'sync',
+      group: 'acme',
+      effective: {},
+      perGroup: { concurrency: 2 },
+      override: { concurrency: null },
+    })
+    await run('queues limit sync --group acme --reset')
+    expect((await mill.queues.groups('sync').page()).items).toMatchObject([{ override: null }])
+    expect((await mill.queues.list())[0]?.limits?.override).toEqual({})
+  },
+)
 
-test('an override for an unknown queue or group is stored, with a warning', async () => {
-  const { mill, run } = await setup()
-  expect(await run('queues limit snyc --concurrency 5')).toMatchObject({
-    code: 0,
-    err: expect.stringContaining('no waiting job or worker has the queue "snyc"'),
-  })
-  expect((await run('queues limit sync --group acne --concurrency 5')).err).toContain(
-    'has the group "acne"',
-  )
-  expect((await mill.queues.list())[0]?.limits?.effective).toEqual({ concurrency: 5 })
-  expect((await mill.queues.groups('sync').page()).items).toHaveLength(2)
-})
+test(
+  'an override for an unknown queue or group is stored, with a warning',
+  { tags: ['slow'] },
+  async () => {
+    const { mill, run } = await setup()
+    expect(await run('queues limit snyc --concurrency 5')).toMatchObject({
+      code: 0,
+      err: expect.stringContaining('no waiting job or worker has the queue "snyc"'),
+    })
+    expect((await run('queues limit sync --group acne --concurrency 5')).err).toContain(
+      'has the group "acne"',
+    )
+    expect((await mill.queues.list())[0]?.limits?.effective).toEqual({ concurrency: 5 })
+    expect((await mill.queues.groups('sync').page()).items).toHaveLength(2)
+  },
+)
 
-test('queues list shows limits and a hold, and queues resume ends the hold', async () => {
-  const { handle, run } = await setup()
-  await run('queues limit sync --concurrency 12 --by ada --why slow')
-  expect((await run('queues list')).out).toMatch(
-    /defaults +running +rate +per group +override\nsync .* 1 of 12 +600\/1m burst 10 +concurrency 2 +concurrency 12 \(ada: slow\)\n/,
-  )
-  await handle?.retry({ error: new RateLimited('1h', { scope: 'queue' }) })
-  expect((await run('queues list')).out).toMatch(/held until.*\nsync .* 0 of 12 .*\d{4}-.*Z\n/)
-  await run('queues resume sync')
-  expect((await run('queues list')).out).not.toContain('held until')
-})
+test(
+  'queues list shows limits and a hold, and queues resume ends the hold',
+  { tags: ['slow'] },
+  async () => {
+    const { handle, run } = await setup()
+    await run('queues limit sync --concurrency 12 --by ada --why slow')
+    expect((await run('queues list')).out).toMatch(
+      /defaults +running +rate +per group +override\nsync .* 1 of 12 +600\/1m burst 10 +concurrency 2 +concurrency 12 \(ada: slow\)\n/,
+    )
+    await handle?.retry({ error: new RateLimited('1h', { scope: 'queue' }) })
+    expect((await run('queues list')).out).toMatch(/held until.*\nsync .* 0 of 12 .*\d{4}-.*Z\n/)
+    await run('queues resume sync')
+    expect((await run('queues list')).out).not.toContain('held until')
+  },
+)
 
-test('a worker uses a limit that the command raises', async () => {
+test('a worker uses a limit that the command raises', { tags: ['slow'] }, async () => {
   const { mill, run } = await setup()
   await run('queues limit sync --concurrency 1')
   const started: string[] = []
@@ -145,14 +156,18 @@ test.each<readonly [args: string, error: string]>([
   ['--rate 4/s --burst 5', 'from 1 to 4'],
   ['--group a --group-concurrency 1', "cannot be used with option '--group"],
   ['--group --reset', 'its value is missing'],
-])('queues limit %s is rejected before it needs a database', async (args, error) => {
-  expect(await millrace(['queues', 'limit', 'sync', ...args.split(' ')])).toMatchObject({
-    code: 2,
-    err: expect.stringContaining(error),
-  })
-})
+])(
+  'queues limit %s is rejected before it needs a database',
+  { tags: ['slow'] },
+  async (args, error) => {
+    expect(await millrace(['queues', 'limit', 'sync', ...args.split(' ')])).toMatchObject({
+      code: 2,
+      err: expect.stringContaining(error),
+    })
+  },
+)
 
-test('queues limit sets several rates, and what the limits count', async () => {
+test('queues limit sets several rates, and what the limits count', { tags: ['slow'] }, async () => {
   const { run } = await setup()
   const { out } = await run('queues limit sync --rates 500runs/1m,9000cost/1d --group-counts jobs')
   expect(out).toMatch(/^rates +500 runs\/1m, 9000 cost\/1d +- +500 runs/m)
@@ -161,7 +176,7 @@ test('queues limit sets several rates, and what the limits count', async () => {
   expect((await run('queues limit sync --rates 90000/1m')).err).toContain('runs or cost')
 })
 
-test('queues limit changes each option of turns separately', async () => {
+test('queues limit changes each option of turns separately', { tags: ['slow'] }, async () => {
   const { run } = await setup()
   const turnsAfter = async (flags: string): Promise<unknown> =>
     JSON.parse((await run(`queues limit sync --json ${flags}`)).out).override.turns

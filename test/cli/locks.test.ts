@@ -1,4 +1,3 @@
-// @module-tag slow
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { migrations, open } from 'millrace'
 import type { Mill } from 'millrace'
@@ -42,7 +41,7 @@ test('locks list shows the holder of each lock, and release takes the lock away'
   expect(await lock?.renew()).toBe(false)
 })
 
-test('listen prints what notify sends, as text and as JSON', async () => {
+test('listen prints what notify sends, as text and as JSON', { tags: ['slow'] }, async () => {
   const namespaceArgs = ['-d', database.url, '-s', schema]
   const child = startMillrace(['listen', 'prices', '--json', '--count', '3', ...namespaceArgs])
   const plain = startMillrace(['listen', 'prices', ...namespaceArgs])
@@ -86,7 +85,7 @@ test.each<readonly [what: string, args: readonly string[], text: string]>([
   ['no messages at all', ['listen', 'prices', '--count', '0'], '--count'],
   ['an empty name', ['locks', 'release', ''], 'INVALID_NAME'],
   ['too many locks', ['locks', 'list', '--limit', '2000'], 'up to 1000'],
-])('%s is rejected with exit code 2', async (_what, args, text) => {
+])('%s is rejected with exit code 2', { tags: ['slow'] }, async (_what, args, text) => {
   const result = await run(args)
   expect(result.code).toBe(2)
   expect(result.err).toContain(text)

@@ -1,4 +1,3 @@
-// @module-tag slow
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { defineOutbox, GiveUp, migrations, open, typed } from 'millrace'
 import type { Mill } from 'millrace'
@@ -58,7 +57,7 @@ test('outboxes halted lists the keys halted by a dead message, and skip resumes 
   expect((await run('jobs', 'list', '--kind', 'hooks', '--state', 'dead')).out).toContain(id)
 })
 
-test('jobs copy --position original corrects a halting message', async () => {
+test('jobs copy --position original corrects a halting message', { tags: ['slow'] }, async () => {
   const orders = defineOutbox('orders', { message: typed<string>(), onDead: 'halt' })
   const { id } = await mill.send(orders, 'typo', { key: 'a' })
   const next = await mill.send(orders, 'paid', { key: 'a' })

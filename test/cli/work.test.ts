@@ -1,4 +1,3 @@
-// @module-tag slow
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { migrations } from 'millrace'
 import { millrace, millraceProcess, moduleFolder, startMillrace } from '../support/command-line.ts'
@@ -18,9 +17,12 @@ afterAll(() => database.drop())
 
 const run = (args: readonly string[]) => millrace([...args, '-d', database.url])
 
-test('work runs the handlers of a module until SIGTERM, then drains and exits 0', async () => {
-  await using folder = await moduleFolder({
-    'handlers.mjs': `
+test(
+  'work runs the handlers of a module until SIGTERM, then drains and exits 0',
+  { tags: ['slow'] },
+  async () => {
+    await using folder = await moduleFolder({
+      'handlers.mjs': `
       import { defineHandlers, defineJob, typed } from 'millrace'
       const flaky = defineJob('flaky', { input: typed(), result: typed(), retry: { failures: 3, backoff: { type: 'fixed', base: '10ms' } } })
       export const handlers = defineHandlers().handle(flaky, (input, run) => {
@@ -30,44 +32,45 @@ test('work runs the handlers of a module until SIGTERM, then drains and exits 0'
       })
       export const options = { concurrency: 2 }
     `,
-  })
-  const { out } = await run(['enqueue', 'flaky', '{"n":21}'])
-  const [id = ''] = out.split(' ')
+    })
+    const { out } = await run(['enqueue', 'flaky', '{"n":21}'])
+    const [id = ''] = out.split(' ')
 
-  const worker = startMillrace([
-    'work',
-    '--queue',
-    'mail=5',
-    '--queue',
-    'default',
-    folder.path('handlers.mjs'),
-    '-d',
-    database.url,
-  ])
-  const ended = new Promise((resolve) => worker.on('close', resolve))
-  const job = await until(async () => {
-    const shown = await run(['jobs', 'show', id, '--json'])
-    const found = JSON.parse(shown.out)
-    return found.state === 'completed' ? found : undefined
-  })
-  worker.kill('SIGTERM')
+    const worker = startMillrace([
+      'work',
+      '--queue',
+      'mail=5',
+      '--queue',
+      'default',
+      folder.path('handlers.mjs'),
+      '-d',
+      database.url,
+    ])
+    const ended = new Promise((resolve) => worker.on('close', resolve))
+    const job = await until(async () => {
+      const shown = await run(['jobs', 'show', id, '--json'])
+      const found = JSON.parse(shown.out)
+      return found.state === 'completed' ? found : undefined
+    })
+    worker.kill('SIGTERM')
 
-  expect(await ended).toBe(0)
-  expect(job).toMatchObject({ run: 2, failures: 1, result: { twice: 42 } })
-  const journal = await run(['jobs', 'journal', id])
-  expect(journal.out).toMatch(/1 +retried .*the first run fails/)
-  expect(journal.out).toMatch(/2 +completed .*the second does not/)
-  const entries = await run(['jobs', 'journal', id, '--json'])
-  expect(
-    entries.out
-      .trimEnd()
-      .split('\n')
-      .map((line) => JSON.parse(line).outcome),
-  ).toEqual(['retried', 'completed'])
-  const shown = await run(['jobs', 'show', id])
-  expect(shown.out).toMatch(/^state +completed$/m)
-  expect(shown.out).toMatch(/^result +\{"twice":42\}$/m)
-})
+    expect(await ended).toBe(0)
+    expect(job).toMatchObject({ run: 2, failures: 1, result: { twice: 42 } })
+    const journal = await run(['jobs', 'journal', id])
+    expect(journal.out).toMatch(/1 +retried .*the first run fails/)
+    expect(journal.out).toMatch(/2 +completed .*the second does not/)
+    const entries = await run(['jobs', 'journal', id, '--json'])
+    expect(
+      entries.out
+        .trimEnd()
+        .split('\n')
+        .map((line) => JSON.parse(line).outcome),
+    ).toEqual(['retried', 'completed'])
+    const shown = await run(['jobs', 'show', id])
+    expect(shown.out).toMatch(/^state +completed$/m)
+    expect(shown.out).toMatch(/^result +\{"twice":42\}$/m)
+  },
+)
 
 test('work --once runs the due jobs and exits 0, although the module has a timer', async () => {
   await using folder = await moduleFolder({
@@ -83,7 +86,7 @@ test('work --once runs the due jobs and exits 0, although the module has a timer
   expect((await run(['jobs', 'show', id])).out).toMatch(/^state +completed$/m)
 })
 
-test('a module may export a function that receives the client', async () => {
+test('a module may export a function that receives the client', { tags: ['slow'] }, async () => {
   await using folder = await moduleFolder({
     'handlers.mjs': `
       import { defineHandlers, defineJob, typed } from 'millrace'
@@ -116,6 +119,7 @@ test.each([
   ],
 ])(
   'a module without handlers is rejected, and the error shows the lines to write: %s',
+  { tags: ['slow'] },
   async (source, why) => {
     await using folder = await moduleFolder({ 'handlers.mjs': source })
 
@@ -129,7 +133,7 @@ test.each([
   },
 )
 
-test('a missing module and a module that throws are reported', async () => {
+test('a missing module and a module that throws are reported', { tags: ['slow'] }, async () => {
   await using folder = await moduleFolder({
     'throws.mjs': "throw new Error('no mail server')",
     'lacks.mjs': "import './not-here.mjs'",
@@ -149,6 +153,7 @@ const runsTypescript = 'typescript' in process.features && process.features.type
 
 test.skipIf(runsTypescript)(
   'on a Node version that cannot run TypeScript the error says what to do',
+  { tags: ['slow'] },
   async () => {
     await using folder = await moduleFolder({ 'handlers.ts': 'export const a: number = 1' })
 
@@ -159,9 +164,12 @@ test.skipIf(runsTypescript)(
   },
 )
 
-test('an unhandled rejection ends the command with its error, and its running jobs are named and released', async () => {
-  await using folder = await moduleFolder({
-    'handlers.mjs': `
+test(
+  'an unhandled rejection ends the command with its error, and its running jobs are named and released',
+  { tags: ['slow'] },
+  async () => {
+    await using folder = await moduleFolder({
+      'handlers.mjs': `
       import { defineHandlers, defineJob, typed } from 'millrace'
       const forgetful = defineJob('forgetful', { input: typed() })
       export const handlers = defineHandlers().handle(forgetful, () => {
@@ -169,22 +177,23 @@ test('an unhandled rejection ends the command with its error, and its running jo
         return new Promise(() => undefined)
       })
     `,
-  })
-  const [id = ''] = (await run(['enqueue', 'forgetful', '1'])).out.split(' ')
-  const { code, err } = await millraceProcess([
-    'work',
-    folder.path('handlers.mjs'),
-    '-d',
-    database.url,
-  ])
-  expect(code).toBe(1)
-  expect(err).toContain(`forgetful ${id} (run 1)`)
-  expect(err).toMatch(/Error: nobody waits for this\n +at .*handlers\.mjs/)
-  const shown = JSON.parse((await run(['jobs', 'show', id, '--json'])).out)
-  expect(shown).toMatchObject({ state: 'pending', run: 1, failures: 0 })
-})
+    })
+    const [id = ''] = (await run(['enqueue', 'forgetful', '1'])).out.split(' ')
+    const { code, err } = await millraceProcess([
+      'work',
+      folder.path('handlers.mjs'),
+      '-d',
+      database.url,
+    ])
+    expect(code).toBe(1)
+    expect(err).toContain(`forgetful ${id} (run 1)`)
+    expect(err).toMatch(/Error: nobody waits for this\n +at .*handlers\.mjs/)
+    const shown = JSON.parse((await run(['jobs', 'show', id, '--json'])).out)
+    expect(shown).toMatchObject({ state: 'pending', run: 1, failures: 0 })
+  },
+)
 
-test('work runs a handler of batches', async () => {
+test('work runs a handler of batches', { tags: ['slow'] }, async () => {
   await using folder = await moduleFolder({
     'batches.mjs': `
       import { defineHandlers, defineJob, typed } from 'millrace'

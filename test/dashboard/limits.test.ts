@@ -1,4 +1,3 @@
-// @module-tag slow
 import { once } from 'node:events'
 import { defineJob, RateLimited, typed } from 'millrace'
 import type { Mill } from 'millrace'
@@ -28,34 +27,38 @@ function groupsIn({ text }: TestResponse): readonly string[] {
   return groups.map(({ group }) => group)
 }
 
-test('a queue has its declared limits beside the override, with author and reason', async () => {
-  await using t = await manualSetup()
-  const board = boardOf(t.mill, ADA)
-  await t.mill.enqueueMany(sync, ['acme', 'acme'])
-  await t.mill.claim({ kinds: [sync], limit: 2 })
-  const limits = { concurrency: null, rate: { limit: 100, per: '1m', burst: 5 } }
-  await board.post('api/queues/limit', { queue: 'sync', limits, why: 'slow partner' })
-  const rate = { limit: 100, per: 60_000, burst: 5 }
-  const status = {
-    declared: { concurrency: 50, perGroup: { concurrency: 1 } },
-    override: { concurrency: null, rate },
-    overrideBy: 'ada',
-    overrideWhy: 'slow partner',
-    effective: { rate, perGroup: { concurrency: 1 } },
-    heldUntil: null,
-    running: 1,
-    isWaiting: true,
-    uncountedWorkers: [],
-  }
-  const queues = [{ queue: 'sync', limits: status }]
-  expect((await board.get('api/queues')).json).toMatchObject({ queues })
-  expect((await board.get('api/overview')).json).toMatchObject({ limitedQueues: queues })
+test(
+  'a queue has its declared limits beside the override, with author and reason',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const board = boardOf(t.mill, ADA)
+    await t.mill.enqueueMany(sync, ['acme', 'acme'])
+    await t.mill.claim({ kinds: [sync], limit: 2 })
+    const limits = { concurrency: null, rate: { limit: 100, per: '1m', burst: 5 } }
+    await board.post('api/queues/limit', { queue: 'sync', limits, why: 'slow partner' })
+    const rate = { limit: 100, per: 60_000, burst: 5 }
+    const status = {
+      declared: { concurrency: 50, perGroup: { concurrency: 1 } },
+      override: { concurrency: null, rate },
+      overrideBy: 'ada',
+      overrideWhy: 'slow partner',
+      effective: { rate, perGroup: { concurrency: 1 } },
+      heldUntil: null,
+      running: 1,
+      isWaiting: true,
+      uncountedWorkers: [],
+    }
+    const queues = [{ queue: 'sync', limits: status }]
+    expect((await board.get('api/queues')).json).toMatchObject({ queues })
+    expect((await board.get('api/overview')).json).toMatchObject({ limitedQueues: queues })
 
-  await board.post('api/queues/limit', { queue: 'sync', limits: {} })
-  expect((await board.get('api/queues')).json).toMatchObject({
-    queues: [{ limits: { effective: status.declared, overrideBy: null } }],
-  })
-})
+    await board.post('api/queues/limit', { queue: 'sync', limits: {} })
+    expect((await board.get('api/queues')).json).toMatchObject({
+      queues: [{ limits: { effective: status.declared, overrideBy: null } }],
+    })
+  },
+)
 
 test('a group is paused, limited and resumed alone, and each change is recorded', async () => {
   await using t = await manualSetup()
@@ -86,7 +89,7 @@ test('a group is paused, limited and resumed alone, and each change is recorded'
   })
 })
 
-test('groups are listed a page at a time, from any name on', async () => {
+test('groups are listed a page at a time, from any name on', { tags: ['slow'] }, async () => {
   await using t = await manualSetup()
   const board = boardOf(t.mill)
   const names = ['\u0001', 'a', 'a\u0001', 'a b', 'ab', 'aü', 'b', '\uD7FF', '\uE000', '😀']
@@ -100,7 +103,7 @@ test('groups are listed a page at a time, from any name on', async () => {
   expect(groupsIn(await list({ from: 'aa', limit: 1 }))).toEqual(['ab'])
 })
 
-test('bad input gets the value and the fix, and changes nothing', async () => {
+test('bad input gets the value and the fix, and changes nothing', { tags: ['slow'] }, async () => {
   await using t = await manualSetup()
   const board = boardOf(t.mill)
   const { id } = await t.mill.enqueue(sync, 'acme')
@@ -134,26 +137,30 @@ test('bad input gets the value and the fix, and changes nothing', async () => {
   expect(await collect(t.mill.decisions.list())).toEqual([])
 })
 
-test('a read-only viewer and a page of another site change no limit and no group', async () => {
-  await using t = await manualSetup()
-  const viewer = boardOf(t.mill, { access: () => 'view', payloads: 'view' })
-  const operator = boardOf(t.mill)
-  const crossSite = { 'sec-fetch-site': 'cross-site' }
-  const acme = { queue: 'sync', group: 'acme' }
-  for (const [route, body] of [
-    ['api/queues/limit', { queue: 'sync', limits: { concurrency: 1 } }],
-    ['api/queues/pause', acme],
-    ['api/queues/resume', acme],
-  ] as const) {
-    expect((await viewer.post(route, body)).text).toContain('READ_ONLY')
-    expect((await operator.post(route, body, crossSite)).text).toContain('CROSS_SITE')
-  }
-  expect(await collect(t.mill.decisions.list())).toEqual([])
-  expect((await viewer.post('api/queues/groups', { queue: 'sync' })).status).toBe(200)
-  expect((await viewer.post('api/queues/groups', { queue: 'sync' }, crossSite)).status).toBe(403)
-})
+test(
+  'a read-only viewer and a page of another site change no limit and no group',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const viewer = boardOf(t.mill, { access: () => 'view', payloads: 'view' })
+    const operator = boardOf(t.mill)
+    const crossSite = { 'sec-fetch-site': 'cross-site' }
+    const acme = { queue: 'sync', group: 'acme' }
+    for (const [route, body] of [
+      ['api/queues/limit', { queue: 'sync', limits: { concurrency: 1 } }],
+      ['api/queues/pause', acme],
+      ['api/queues/resume', acme],
+    ] as const) {
+      expect((await viewer.post(route, body)).text).toContain('READ_ONLY')
+      expect((await operator.post(route, body, crossSite)).text).toContain('CROSS_SITE')
+    }
+    expect(await collect(t.mill.decisions.list())).toEqual([])
+    expect((await viewer.post('api/queues/groups', { queue: 'sync' })).status).toBe(200)
+    expect((await viewer.post('api/queues/groups', { queue: 'sync' }, crossSite)).status).toBe(403)
+  },
+)
 
-test('lists and bulk changes with a group touch only that group', async () => {
+test('lists and bulk changes with a group touch only that group', { tags: ['slow'] }, async () => {
   await using t = await manualSetup()
   const board = boardOf(t.mill)
   await t.mill.enqueueMany(sync, ['acme', 'acme2', 'bolt'])
@@ -211,7 +218,7 @@ test.each<readonly [cause: string, prepare: (mill: Mill) => Promise<unknown>, re
     (mill) => mill.queues.pause('sync', { group: 'acme' }),
     { code: 'queue-paused', ofGroup: true, text: `Its group has been paused since ${iso(0)}.` },
   ],
-])('the page of a job names %s', async (_cause, prepare, reason) => {
+])('the page of a job names %s', { tags: ['slow'] }, async (_cause, prepare, reason) => {
   await using t = await manualSetup()
   await t.mill.enqueue(sync, 'acme')
   const { id } = await t.mill.enqueue(sync, 'acme')
@@ -222,92 +229,104 @@ test.each<readonly [cause: string, prepare: (mill: Mill) => Promise<unknown>, re
   })
 })
 
-test('only a viewer who may see payloads sees the name of a group', async () => {
-  await using t = await manualSetup()
-  const { mill, clock } = t
-  const group = '-"grace" $& \n@example.org'
-  const flow = defineJob('flow', { queue: 'flows' })
-  await mill.enqueue(sync, group)
-  await hold(mill, 'group')
-  const { id } = await mill.enqueue(sync, group)
-  await mill.schedule('nightly', { every: '1d', kind: sync, input: group })
-  await mill.schedules.runNow('nightly')
-  await mill.queues.pause('sync', { group })
-  await mill.enqueue(defineJob('plain', { queue: 'plain' }), undefined, { group })
-  const parent = await mill.enqueue(flow, undefined, { group })
-  clock.advance(3_601_000)
-  let isRunning = false
-  const child = defineJob('child', { queue: 'flows', group })
-  const worker = mill
-    .worker({ queues: ['flows'] })
-    .handle(flow, (_input, run) => run.call(child, undefined))
-    .handle(child, async (_input, { signal }) => {
-      isRunning = true
-      await once(signal, 'abort')
+test(
+  'only a viewer who may see payloads sees the name of a group',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const { mill, clock } = t
+    const group = '-"grace" $& \n@example.org'
+    const flow = defineJob('flow', { queue: 'flows' })
+    await mill.enqueue(sync, group)
+    await hold(mill, 'group')
+    const { id } = await mill.enqueue(sync, group)
+    await mill.schedule('nightly', { every: '1d', kind: sync, input: group })
+    await mill.schedules.runNow('nightly')
+    await mill.queues.pause('sync', { group })
+    await mill.enqueue(defineJob('plain', { queue: 'plain' }), undefined, { group })
+    const parent = await mill.enqueue(flow, undefined, { group })
+    clock.advance(3_601_000)
+    let isRunning = false
+    const child = defineJob('child', { queue: 'flows', group })
+    const worker = mill
+      .worker({ queues: ['flows'] })
+      .handle(flow, (_input, run) => run.call(child, undefined))
+      .handle(child, async (_input, { signal }) => {
+        isRunning = true
+        await once(signal, 'abort')
+      })
+    await worker.start()
+    await until(() => isRunning)
+
+    // One dashboard for both viewers, since they share its cache.
+    const board = boardOf(mill, {
+      access: ({ headers }) => (headers.has('x-admin') ? 'operate' : 'view'),
     })
-  await worker.start()
-  await until(() => isRunning)
+    const routes = [
+      'overview',
+      'doctor',
+      'jobs',
+      `jobs/${id}`,
+      `jobs/${parent.id}/children`,
+      'workers',
+      'schedules',
+      'queues/next?queue=plain',
+      'queues/decisions?queue=sync',
+    ]
+    for (const route of routes) {
+      const shown = await board.get(`api/${route}`, { 'x-admin': '1' })
+      const hidden = await board.get(`api/${route}`)
+      expect([route, shown.text]).toEqual([route, expect.stringContaining('grace')])
+      expect([route, hidden.status, hidden.text]).toEqual([
+        route,
+        200,
+        expect.not.stringContaining('grace'),
+      ])
+      expect(shown.text).not.toContain('\\u001f')
+    }
+    expect((await board.get(`api/jobs/${id}`)).json).toMatchObject({ job: { group: null } })
+    expect((await board.post('api/queues/groups', { queue: 'sync' })).text).toContain('NO_PAYLOADS')
+    expect((await board.post('api/jobs/query', { group })).text).toContain('NO_PAYLOADS')
+    await worker.stop({ grace: 0 })
+  },
+)
 
-  // One dashboard for both viewers, since they share its cache.
-  const board = boardOf(mill, {
-    access: ({ headers }) => (headers.has('x-admin') ? 'operate' : 'view'),
-  })
-  const routes = [
-    'overview',
-    'doctor',
-    'jobs',
-    `jobs/${id}`,
-    `jobs/${parent.id}/children`,
-    'workers',
-    'schedules',
-    'queues/next?queue=plain',
-    'queues/decisions?queue=sync',
-  ]
-  for (const route of routes) {
-    const shown = await board.get(`api/${route}`, { 'x-admin': '1' })
-    const hidden = await board.get(`api/${route}`)
-    expect([route, shown.text]).toEqual([route, expect.stringContaining('grace')])
-    expect([route, hidden.status, hidden.text]).toEqual([
-      route,
-      200,
-      expect.not.stringContaining('grace'),
-    ])
-    expect(shown.text).not.toContain('\\u001f')
-  }
-  expect((await board.get(`api/jobs/${id}`)).json).toMatchObject({ job: { group: null } })
-  expect((await board.post('api/queues/groups', { queue: 'sync' })).text).toContain('NO_PAYLOADS')
-  expect((await board.post('api/jobs/query', { group })).text).toContain('NO_PAYLOADS')
-  await worker.stop({ grace: 0 })
-})
+test(
+  'an operator who may not see a group resumes it by one of its jobs',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const { id } = await t.mill.enqueue(sync, 'acme')
+    await t.mill.queues.pause('sync', { group: 'acme' })
+    await t.mill.queues.pause('sync')
+    await boardOf(t.mill, { payloads: 'never' }).post('api/queues/resume', {
+      queue: 'sync',
+      groupOf: id,
+    })
+    expect(await collect(t.mill.queues.groups('sync'))).toMatchObject([{ paused: false }])
+    expect(await t.mill.queues.list()).toMatchObject([{ paused: true }])
+  },
+)
 
-test('an operator who may not see a group resumes it by one of its jobs', async () => {
-  await using t = await manualSetup()
-  const { id } = await t.mill.enqueue(sync, 'acme')
-  await t.mill.queues.pause('sync', { group: 'acme' })
-  await t.mill.queues.pause('sync')
-  await boardOf(t.mill, { payloads: 'never' }).post('api/queues/resume', {
-    queue: 'sync',
-    groupOf: id,
-  })
-  expect(await collect(t.mill.queues.groups('sync'))).toMatchObject([{ paused: false }])
-  expect(await t.mill.queues.list()).toMatchObject([{ paused: true }])
-})
+test(
+  'the binding limit names its group only to a viewer who may see payloads',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    await t.mill.enqueueMany(sync, ['bolt', 'bolt', 'bolt'])
+    await hold(t.mill, 'group')
+    await t.mill.enqueue(sync, 'acme')
+    const [board, viewer] = [boardOf(t.mill), boardOf(t.mill, { access: () => 'view' })]
+    const path = 'api/queues/backlog?queue=sync'
+    const backlog = { due: 3, limit: 'hold', group: 'bolt', drainsAt: iso(7_200_000) }
+    expect((await board.get(path)).json).toMatchObject({ backlog })
+    expect((await viewer.get(path)).json).toMatchObject({ backlog: { ...backlog, group: null } })
+    const groups = await board.post('api/queues/groups', { queue: 'sync', order: 'backlog' })
+    expect(groupsIn(groups)).toEqual(['bolt', 'acme'])
+  },
+)
 
-test('the binding limit names its group only to a viewer who may see payloads', async () => {
-  await using t = await manualSetup()
-  await t.mill.enqueueMany(sync, ['bolt', 'bolt', 'bolt'])
-  await hold(t.mill, 'group')
-  await t.mill.enqueue(sync, 'acme')
-  const [board, viewer] = [boardOf(t.mill), boardOf(t.mill, { access: () => 'view' })]
-  const path = 'api/queues/backlog?queue=sync'
-  const backlog = { due: 3, limit: 'hold', group: 'bolt', drainsAt: iso(7_200_000) }
-  expect((await board.get(path)).json).toMatchObject({ backlog })
-  expect((await viewer.get(path)).json).toMatchObject({ backlog: { ...backlog, group: null } })
-  const groups = await board.post('api/queues/groups', { queue: 'sync', order: 'backlog' })
-  expect(groupsIn(groups)).toEqual(['bolt', 'acme'])
-})
-
-test('the row of a retrying job has its error, without secrets', async () => {
+test('the row of a retrying job has its error, without secrets', { tags: ['slow'] }, async () => {
   await using t = await manualSetup()
   await t.mill.enqueue(sync, 'acme')
   const [job] = await t.mill.claim({ kinds: [sync] })

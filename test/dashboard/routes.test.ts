@@ -1,4 +1,3 @@
-// @module-tag slow
 import { defineHandlers, defineJob, defineOutbox, defineStream, typed } from 'millrace'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { boardOf, openBoard } from './board.ts'
@@ -69,7 +68,7 @@ test('jobs are listed by any name, without payloads', async () => {
   expect(text).toContain('postgres://ada:hidden@host/db')
 })
 
-test('a list continues from its cursor', async () => {
+test('a list continues from its cursor', { tags: ['slow'] }, async () => {
   const first = await board.get('api/jobs?limit=1')
   expect(first.json).toMatchObject({ items: [{ id: done }], next: expect.any(String) })
   const { next } = Object(first.json)
@@ -78,7 +77,7 @@ test('a list continues from its cursor', async () => {
   })
 })
 
-test('key and text searches are accepted only in a body', async () => {
+test('key and text searches are accepted only in a body', { tags: ['slow'] }, async () => {
   const found = await board.post('api/jobs/query', { dedupKey: '4111', kind: ['__proto__'] })
   expect(found.json).toMatchObject({ items: [{ id: dead }] })
   const rejected = await board.get('api/jobs?dedupKey=4111')
@@ -86,17 +85,21 @@ test('key and text searches are accepted only in a body', async () => {
   expect(rejected.text).toContain('POST api/jobs/query')
 })
 
-test('a job has its input without secrets, its explanation and its history', async () => {
-  const { json } = await board.get(`api/jobs/${dead}`)
-  expect(json).toMatchObject({
-    refresh: null,
-    job: { id: dead, input: { text: '{"card":"hidden","cents":5}' }, dedupKey: '4111' },
-    explain: { summary: expect.stringContaining('dead') },
-    journal: {
-      items: [{ outcome: 'dead', error: { message: expect.stringContaining('hidden') } }],
-    },
-  })
-})
+test(
+  'a job has its input without secrets, its explanation and its history',
+  { tags: ['slow'] },
+  async () => {
+    const { json } = await board.get(`api/jobs/${dead}`)
+    expect(json).toMatchObject({
+      refresh: null,
+      job: { id: dead, input: { text: '{"card":"hidden","cents":5}' }, dedupKey: '4111' },
+      explain: { summary: expect.stringContaining('dead') },
+      journal: {
+        items: [{ outcome: 'dead', error: { message: expect.stringContaining('hidden') } }],
+      },
+    })
+  },
+)
 
 test.each<readonly [route: string, field: string]>([
   ['api/doctor', 'findings'],
@@ -109,20 +112,20 @@ test.each<readonly [route: string, field: string]>([
   ['api/streams/events?stream=orders', 'events'],
   ['api/locks', 'locks'],
   ['api/outboxes', 'halted'],
-])('%s returns a cached response', async (route, field) => {
+])('%s returns a cached response', { tags: ['slow'] }, async (route, field) => {
   const { status, json } = await board.get(route)
   expect(status).toBe(200)
   expect(json).toMatchObject({ at: expect.any(String), refresh: expect.any(Number) })
   expect(Object(json)[field]).toBeInstanceOf(Array)
 })
 
-test('metrics are served in the Prometheus format', async () => {
+test('metrics are served in the Prometheus format', { tags: ['slow'] }, async () => {
   const { status, text } = await board.get('metrics')
   expect(status).toBe(200)
   expect(text).toContain('# TYPE millrace_jobs gauge')
 })
 
-test('an unchanged response is 304', async () => {
+test('an unchanged response is 304', { tags: ['slow'] }, async () => {
   const { headers } = await board.get('api/streams')
   const again = await board.get('api/streams', { 'if-none-match': headers.get('etag') ?? '' })
   expect(again.status).toBe(304)
@@ -152,7 +155,7 @@ test.each<readonly [route: string, body: unknown, status: number, text: string]>
   ['api/overview', {}, 404, 'Send GET'],
   ['api/nothing', {}, 404, 'UNKNOWN_ROUTE'],
   ['api/jobs/retry', { ids: ['x'.repeat(1_000_001)] }, 413, 'PAYLOAD_TOO_LARGE'],
-])('POST %s rejects body %#', async (route, body, status, text) => {
+])('POST %s rejects body %#', { tags: ['slow'] }, async (route, body, status, text) => {
   const response = await board.post(route, body)
   expect(response.status).toBe(status)
   expect(response.text).toContain(text)
@@ -168,13 +171,13 @@ test.each<readonly [route: string, status: number, text: string]>([
   ['api/jobs/1', 404, 'UNKNOWN_ROUTE'],
   ['api/jobs/retry', 404, 'Send POST'],
   ['assets/app.js', 404, ''],
-])('GET %s is rejected', async (route, status, text) => {
+])('GET %s is rejected', { tags: ['slow'] }, async (route, status, text) => {
   const response = await board.get(route)
   expect(response.status).toBe(status)
   expect(response.text).toContain(text)
 })
 
-test('a job is retried and cancelled by the viewer', async () => {
+test('a job is retried and cancelled by the viewer', { tags: ['slow'] }, async () => {
   const { mill } = board
   const retried = await board.post('api/jobs/retry', { ids: [dead] })
   expect(retried.json).toEqual({ matched: 1, applied: 1, next: null })
@@ -185,19 +188,23 @@ test('a job is retried and cancelled by the viewer', async () => {
   expect(await mill.jobs.get(dead)).toMatchObject({ state: 'cancelled', why: 'a test' })
 })
 
-test('a copy has the exact input that was written, and no hidden one', async () => {
-  const { mill } = board
-  const copied = await board.post('api/jobs/copy', { id: done })
-  expect(await mill.jobs.get(Object(copied.json).id)).toMatchObject({ input: { token: 't' } })
-  const input = '{"token":"u","n":12345678901234567890}'
-  const { id } = Object((await board.post('api/jobs/copy', { id: done, input })).json)
-  expect((await mill.jobs.get(id, { text: true }))?.input.text).toBe(input)
-  const hidden = await board.post('api/jobs/copy', { id: done, input: '{"token":"hidden"}' })
-  expect(hidden).toMatchObject({ status: 400, text: expect.stringContaining('hides a secret') })
-  expect((await board.post('api/jobs/copy', { id: done, input: '{' })).status).toBe(400)
-})
+test(
+  'a copy has the exact input that was written, and no hidden one',
+  { tags: ['slow'] },
+  async () => {
+    const { mill } = board
+    const copied = await board.post('api/jobs/copy', { id: done })
+    expect(await mill.jobs.get(Object(copied.json).id)).toMatchObject({ input: { token: 't' } })
+    const input = '{"token":"u","n":12345678901234567890}'
+    const { id } = Object((await board.post('api/jobs/copy', { id: done, input })).json)
+    expect((await mill.jobs.get(id, { text: true }))?.input.text).toBe(input)
+    const hidden = await board.post('api/jobs/copy', { id: done, input: '{"token":"hidden"}' })
+    expect(hidden).toMatchObject({ status: 400, text: expect.stringContaining('hides a secret') })
+    expect((await board.post('api/jobs/copy', { id: done, input: '{' })).status).toBe(400)
+  },
+)
 
-test('a pause is visible immediately', async () => {
+test('a pause is visible immediately', { tags: ['slow'] }, async () => {
   // A change does not expire a response that has been slow repeatedly.
   const fresh = boardOf(board.mill)
   await fresh.get('api/queues')
@@ -210,68 +217,76 @@ test('a pause is visible immediately', async () => {
   await board.post('api/queues/resume', { queue: QUEUE })
 })
 
-test('failures are grouped, and a group is retried by the error that the viewer sees', async () => {
-  const { mill } = board
-  const failing = defineHandlers().handle(charge, () => {
-    throw new Error('declined 17 times by postgres://ada:pw@host/db')
-  })
-  const { id } = await mill.enqueue(charge, { card: '5222', cents: 5 })
-  const worker = mill.worker({ queues: [QUEUE] }).use(failing)
-  await worker.start()
-  await mill.jobs.wait(id)
-  await worker.stop()
-  const { json } = await boardOf(mill).get('api/failures?last=1h&kind=__proto__')
-  const shown = { name: 'Error', message: 'declined # times by postgres://host/<path>' }
-  expect(json).toMatchObject({
-    groups: expect.arrayContaining([
-      expect.objectContaining({ error: { ...shown, exact: true, group: expect.any(String) } }),
-    ]),
-  })
-  // As an earlier release showed it.
-  const error = { name: 'Error', message: 'declined # times by postgres://ada:hidden@host/db' }
-  const filter = { state: ['dead'], kind: ['__proto__'], error }
-  expect((await board.post('api/jobs/query', filter)).json).toMatchObject({ items: [{ id }] })
-  const counted = await board.post('api/jobs/retry', { filter, dryRun: true })
-  expect(counted.json).toMatchObject({ matched: 1 })
-})
+test(
+  'failures are grouped, and a group is retried by the error that the viewer sees',
+  { tags: ['slow'] },
+  async () => {
+    const { mill } = board
+    const failing = defineHandlers().handle(charge, () => {
+      throw new Error('declined 17 times by postgres://ada:pw@host/db')
+    })
+    const { id } = await mill.enqueue(charge, { card: '5222', cents: 5 })
+    const worker = mill.worker({ queues: [QUEUE] }).use(failing)
+    await worker.start()
+    await mill.jobs.wait(id)
+    await worker.stop()
+    const { json } = await boardOf(mill).get('api/failures?last=1h&kind=__proto__')
+    const shown = { name: 'Error', message: 'declined # times by postgres://host/<path>' }
+    expect(json).toMatchObject({
+      groups: expect.arrayContaining([
+        expect.objectContaining({ error: { ...shown, exact: true, group: expect.any(String) } }),
+      ]),
+    })
+    // As an earlier release showed it.
+    const error = { name: 'Error', message: 'declined # times by postgres://ada:hidden@host/db' }
+    const filter = { state: ['dead'], kind: ['__proto__'], error }
+    expect((await board.post('api/jobs/query', filter)).json).toMatchObject({ items: [{ id }] })
+    const counted = await board.post('api/jobs/retry', { filter, dryRun: true })
+    expect(counted.json).toMatchObject({ matched: 1 })
+  },
+)
 
-test('of groups that look the same after redaction, the one that was chosen is retried', async () => {
-  const { mill } = board
-  const send = defineJob('send', { input: typed<string>(), retry: { failures: 1 } })
-  const failing = defineHandlers().handle(send, (password) => {
-    throw new Error(`refused password=${password}`)
-  })
-  const ids = await Promise.all(['one', 'one', 'two'].map((each) => mill.enqueue(send, each)))
-  const worker = mill.worker().use(failing)
-  await worker.start()
-  await Promise.all(ids.map(({ id }) => mill.jobs.wait(id)))
-  await worker.stop()
-  const { json } = await boardOf(mill).get('api/failures?kind=send')
-  const shown = { name: 'Error', message: 'refused password=hidden' }
-  expect(json).toMatchObject({
-    groups: [
-      { dead: 2, error: shown },
-      { dead: 1, error: shown },
-    ],
-  })
-  const retry = (error: unknown) =>
-    board.post('api/jobs/retry', { filter: { state: ['dead'], kind: ['send'], error } })
-  const [first, second] = Object(json).groups
-  expect((await retry(shown)).json).toMatchObject({ error: { code: 'INVALID_OPTION' } })
-  expect((await retry(second.error)).json).toMatchObject({ applied: 1 })
-  expect(await mill.jobs.get(ids[2]?.id ?? '')).toMatchObject({ state: 'pending' })
-  // Its example is pending by now, and the group still has its name.
-  expect((await retry(second.error)).json).toMatchObject({ applied: 0 })
-  expect((await retry(first.error)).json).toMatchObject({ applied: 2 })
-})
+test(
+  'of groups that look the same after redaction, the one that was chosen is retried',
+  { tags: ['slow'] },
+  async () => {
+    const { mill } = board
+    const send = defineJob('send', { input: typed<string>(), retry: { failures: 1 } })
+    const failing = defineHandlers().handle(send, (password) => {
+      throw new Error(`refused password=${password}`)
+    })
+    const ids = await Promise.all(['one', 'one', 'two'].map((each) => mill.enqueue(send, each)))
+    const worker = mill.worker().use(failing)
+    await worker.start()
+    await Promise.all(ids.map(({ id }) => mill.jobs.wait(id)))
+    await worker.stop()
+    const { json } = await boardOf(mill).get('api/failures?kind=send')
+    const shown = { name: 'Error', message: 'refused password=hidden' }
+    expect(json).toMatchObject({
+      groups: [
+        { dead: 2, error: shown },
+        { dead: 1, error: shown },
+      ],
+    })
+    const retry = (error: unknown) =>
+      board.post('api/jobs/retry', { filter: { state: ['dead'], kind: ['send'], error } })
+    const [first, second] = Object(json).groups
+    expect((await retry(shown)).json).toMatchObject({ error: { code: 'INVALID_OPTION' } })
+    expect((await retry(second.error)).json).toMatchObject({ applied: 1 })
+    expect(await mill.jobs.get(ids[2]?.id ?? '')).toMatchObject({ state: 'pending' })
+    // Its example is pending by now, and the group still has its name.
+    expect((await retry(second.error)).json).toMatchObject({ applied: 0 })
+    expect((await retry(first.error)).json).toMatchObject({ applied: 2 })
+  },
+)
 
-test('a schedule runs now', async () => {
+test('a schedule runs now', { tags: ['slow'] }, async () => {
   const { json } = await board.post('api/schedules/run', { name: 'nightly "1"' })
   const { id } = Object(json)
   expect(await board.mill.jobs.get(id)).toMatchObject({ kind: 'report' })
 })
 
-test('a halted key is skipped by the id of its message', async () => {
+test('a halted key is skipped by the id of its message', { tags: ['slow'] }, async () => {
   const { mill } = board
   const handlers = defineHandlers().deliver(hooks, () => {
     throw new Error('410')

@@ -1,4 +1,3 @@
-// @module-tag slow
 import { randomBytes } from 'node:crypto'
 import { defineJob, JsonText, typed } from 'millrace'
 import { afterAll, beforeAll, expect, test } from 'vitest'
@@ -97,6 +96,7 @@ test.each([
   [`text: ${ULID.toLowerCase()}`, 'text', 'ids'],
 ])(
   'the search %j is read as %s, and a bulk action selects what it shows',
+  { tags: ['slow'] },
   async (search, type, keys) => {
     const page = await query({ search })
     expect([page.search?.type, keysOf(page)]).toEqual([type, keys])
@@ -105,36 +105,44 @@ test.each([
   },
 )
 
-test('ids are found however they were pasted, also by a viewer who may not see payloads', async () => {
-  const [one = '', other = ''] = ids.values()
-  const viewer = boardOf(board.mill, { access: () => 'view' })
-  for (const search of [` ${one.toLowerCase()}\r\n`, `"${one}",`, `\`${one}\``]) {
-    expect((await query({ search }, viewer)).items).toMatchObject([
-      { id: one, dedupKey: null, preview: null },
-    ])
-  }
-  expect(keysOf(await query({ search: `${one}\r\n${other}` }))).toBe('seven seventy')
-  expect((await viewer.post('api/jobs/query', { search: 'seven' })).status).toBe(403)
-})
+test(
+  'ids are found however they were pasted, also by a viewer who may not see payloads',
+  { tags: ['slow'] },
+  async () => {
+    const [one = '', other = ''] = ids.values()
+    const viewer = boardOf(board.mill, { access: () => 'view' })
+    for (const search of [` ${one.toLowerCase()}\r\n`, `"${one}",`, `\`${one}\``]) {
+      expect((await query({ search }, viewer)).items).toMatchObject([
+        { id: one, dedupKey: null, preview: null },
+      ])
+    }
+    expect(keysOf(await query({ search: `${one}\r\n${other}` }))).toBe('seven seventy')
+    expect((await viewer.post('api/jobs/query', { search: 'seven' })).status).toBe(403)
+  },
+)
 
 test('the filter text is a substring, unless it is JSON as the page prints it', async () => {
   expect(keysOf(await query({ text: '"customerId":7' }))).toBe('seven seventy long nested')
   expect(keysOf(await query({ text: '"customerId": 7' }))).toBe('seven nested spaced')
 })
 
-test('a search combines with the other filters, and has pages in both orders', async () => {
-  const search = 'customerId=7'
-  expect(keysOf(await query({ search, state: ['dead'] }))).toBe('')
-  expect(keysOf(await query({ search, state: ['due'], text: 'Ada' }))).toBe('seven')
-  expect(keysOf(await query({ search, kind: ['sync'], dedupKey: 'nested' }))).toBe('nested')
-  expect(keysOf(await query({ search, schedule: 'nightly' }))).toBe('')
-  expect(keysOf(await query({ search, parent: ULID }))).toBe('')
-  const first = await query({ search, limit: 2 })
-  expect([keysOf(first), first.looked?.count]).toEqual(['seven string', 4])
-  const second = await query({ search, limit: 2, cursor: first.next })
-  expect([keysOf(second), second.next, second.looked?.count]).toEqual(['nested spaced', null, 12])
-  expect(keysOf(await query({ search, limit: 3, order: 'newest' }))).toBe('spaced nested string')
-})
+test(
+  'a search combines with the other filters, and has pages in both orders',
+  { tags: ['slow'] },
+  async () => {
+    const search = 'customerId=7'
+    expect(keysOf(await query({ search, state: ['dead'] }))).toBe('')
+    expect(keysOf(await query({ search, state: ['due'], text: 'Ada' }))).toBe('seven')
+    expect(keysOf(await query({ search, kind: ['sync'], dedupKey: 'nested' }))).toBe('nested')
+    expect(keysOf(await query({ search, schedule: 'nightly' }))).toBe('')
+    expect(keysOf(await query({ search, parent: ULID }))).toBe('')
+    const first = await query({ search, limit: 2 })
+    expect([keysOf(first), first.looked?.count]).toEqual(['seven string', 4])
+    const second = await query({ search, limit: 2, cursor: first.next })
+    expect([keysOf(second), second.next, second.looked?.count]).toEqual(['nested spaced', null, 12])
+    expect(keysOf(await query({ search, limit: 3, order: 'newest' }))).toBe('spaced nested string')
+  },
+)
 
 test.each([
   [{ search: ' \r\n' }, 'it is blank'],
@@ -144,45 +152,57 @@ test.each([
   [{ search: '['.repeat(200) + ']'.repeat(200) }, 'levels deep'],
   [{ search: 7 }, 'a single string'],
   [{ limit: 0 }, 'an integer from 1 to 200'],
-])('an invalid query is rejected: %#', async (body, message) => {
+])('an invalid query is rejected: %#', { tags: ['slow'] }, async (body, message) => {
   const { status, text } = await board.post('api/jobs/query', body)
   expect([status, text]).toEqual([400, expect.stringContaining(message)])
 })
 
-test('a search is not accepted in a URL, and neither is a limit of 0', async () => {
-  expect((await board.get('api/jobs?search=ada')).text).toContain('URLs end up in logs')
-  expect((await board.get('api/jobs?limit=0')).text).toContain('an integer from 1 to 200')
-})
+test(
+  'a search is not accepted in a URL, and neither is a limit of 0',
+  { tags: ['slow'] },
+  async () => {
+    expect((await board.get('api/jobs?search=ada')).text).toContain('URLs end up in logs')
+    expect((await board.get('api/jobs?limit=0')).text).toContain('an integer from 1 to 200')
+  },
+)
 
-test('a row has one line of its input, and only the start of a large one', async () => {
-  const previewOf = async (dedupKey: string, from = boardOf(board.mill)) =>
-    (await query({ dedupKey }, from)).items[0]?.preview
-  expect(await previewOf('spaced')).toBe('{"customerId":7}')
-  expect(await previewOf('large')).toBe('{"text":…')
-  expect(await previewOf('large', boardOf(board.mill, { redact: (value) => value }))).toBe('…')
-  expect((await board.get('api/queues/next?queue=default')).text).toContain('Lovelace')
-})
+test(
+  'a row has one line of its input, and only the start of a large one',
+  { tags: ['slow'] },
+  async () => {
+    const previewOf = async (dedupKey: string, from = boardOf(board.mill)) =>
+      (await query({ dedupKey }, from)).items[0]?.preview
+    expect(await previewOf('spaced')).toBe('{"customerId":7}')
+    expect(await previewOf('large')).toBe('{"text":…')
+    expect(await previewOf('large', boardOf(board.mill, { redact: (value) => value }))).toBe('…')
+    expect((await board.get('api/queues/next?queue=default')).text).toContain('Lovelace')
+  },
+)
 
-test('a search goes on over many windows and large inputs, and misses no job', async () => {
-  await using other = await manualSetup()
-  const large = randomBytes(150_000).toString('base64')
-  const inputs = Array.from({ length: 2_500 }, (_each, at) => ({
-    customerId: at % 100,
-    ...(at % 150 === 7 && { large }),
-  }))
-  await other.mill.enqueueMany(sync, inputs)
-  const from = boardOf(other.mill)
-  const search = 'customerId=7'
-  for (const filter of [{ search }, { search, state: ['pending'], order: 'newest' }]) {
-    const first = await query({ ...filter, limit: 22 }, from)
-    const rest = await query({ ...filter, cursor: first.next }, from)
-    expect([first.items.length, rest.items.length, rest.next]).toEqual([22, 3, null])
-    expect((first.looked?.count ?? 0) + (rest.looked?.count ?? 0)).toBe(2_500)
-  }
-  expect((await from.post('api/jobs/cancel', { filter: { search } })).json).toMatchObject({
-    applied: 25,
-  })
-  expect(
-    (await query({ state: ['completed', 'cancelled'], kind: ['sync'] }, from)).items,
-  ).toHaveLength(25)
-})
+test(
+  'a search goes on over many windows and large inputs, and misses no job',
+  { tags: ['slow'] },
+  async () => {
+    await using other = await manualSetup()
+    const large = randomBytes(150_000).toString('base64')
+    const inputs = Array.from({ length: 2_500 }, (_each, at) => ({
+      customerId: at % 100,
+      ...(at % 150 === 7 && { large }),
+    }))
+    await other.mill.enqueueMany(sync, inputs)
+    const from = boardOf(other.mill)
+    const search = 'customerId=7'
+    for (const filter of [{ search }, { search, state: ['pending'], order: 'newest' }]) {
+      const first = await query({ ...filter, limit: 22 }, from)
+      const rest = await query({ ...filter, cursor: first.next }, from)
+      expect([first.items.length, rest.items.length, rest.next]).toEqual([22, 3, null])
+      expect((first.looked?.count ?? 0) + (rest.looked?.count ?? 0)).toBe(2_500)
+    }
+    expect((await from.post('api/jobs/cancel', { filter: { search } })).json).toMatchObject({
+      applied: 25,
+    })
+    expect(
+      (await query({ state: ['completed', 'cancelled'], kind: ['sync'] }, from)).items,
+    ).toHaveLength(25)
+  },
+)

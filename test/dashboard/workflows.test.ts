@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, test } from 'vitest'
 import { GiveUp } from 'millrace'
 import { setup } from '../support/mill.ts'
@@ -14,7 +13,7 @@ import {
 } from '../workflows/flows.ts'
 import { boardOf } from './board.ts'
 
-test('values, errors and names of steps obey payloads and redact', async () => {
+test('values, errors and names of steps obey payloads and redact', { tags: ['slow'] }, async () => {
   await using at = await setup()
   const { mill } = at
   await workOnChildren(mill, () => 'diagnosis')
@@ -63,27 +62,35 @@ test('an operator sends a signal; a viewer, bad data and an unknown job are reje
   expect((await send({})).json).toMatchObject({ matched: 1, applied: 0 })
 })
 
-test('a signal that is sent again with its signalId is stored once', async () => {
-  await using at = await setup()
-  const id = await startFlow(at.mill, (run) => run.sleep('a day', '1d'))
-  const board = boardOf(at.mill, { access: () => 'operate' })
-  const send = (signalId: string) => board.post('api/jobs/signal', { id, name: 'go', signalId })
+test(
+  'a signal that is sent again with its signalId is stored once',
+  { tags: ['slow'] },
+  async () => {
+    await using at = await setup()
+    const id = await startFlow(at.mill, (run) => run.sleep('a day', '1d'))
+    const board = boardOf(at.mill, { access: () => 'operate' })
+    const send = (signalId: string) => board.post('api/jobs/signal', { id, name: 'go', signalId })
 
-  for (const signalId of ['a', 'a', 'b']) expect((await send(signalId)).status).toBe(200)
-  expect((await send('a\0')).status).toBe(400)
-  expect((await at.mill.jobs.signals(id).page()).items).toHaveLength(2)
-})
+    for (const signalId of ['a', 'a', 'b']) expect((await send(signalId)).status).toBe(200)
+    expect((await send('a\0')).status).toBe(400)
+    expect((await at.mill.jobs.signals(id).page()).items).toHaveLength(2)
+  },
+)
 
-test('a retry reports a workflow whose hook has run, and takes force and from together', async () => {
-  await using at = await setup()
-  const id = await hookedWorkflow(at.mill)
-  const board = boardOf(at.mill, { access: () => 'operate' })
-  const retry = (more: object) => board.post('api/jobs/retry', { ids: [id], ...more })
+test(
+  'a retry reports a workflow whose hook has run, and takes force and from together',
+  { tags: ['slow'] },
+  async () => {
+    await using at = await setup()
+    const id = await hookedWorkflow(at.mill)
+    const board = boardOf(at.mill, { access: () => 'operate' })
+    const retry = (more: object) => board.post('api/jobs/retry', { ids: [id], ...more })
 
-  expect((await retry({ from: 1 })).json).toMatchObject({
-    applied: 0,
-    blocked: [{ id, reason: 'hook-has-run' }],
-  })
-  expect((await retry({ from: 99, force: true })).status).toBe(400)
-  expect((await retry({ from: 1, force: true })).json).toMatchObject({ applied: 1 })
-})
+    expect((await retry({ from: 1 })).json).toMatchObject({
+      applied: 0,
+      blocked: [{ id, reason: 'hook-has-run' }],
+    })
+    expect((await retry({ from: 99, force: true })).status).toBe(400)
+    expect((await retry({ from: 1, force: true })).json).toMatchObject({ applied: 1 })
+  },
+)

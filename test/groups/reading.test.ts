@@ -1,4 +1,3 @@
-// @module-tag slow
 import { describe, expect, test } from 'vitest'
 import { defineJob, defineOutbox, typed } from '../../src/index.ts'
 import type { JobFilter, Mill } from '../../src/index.ts'
@@ -91,7 +90,7 @@ describe('queues', () => {
     expect((await t.mill.jobs.rates()).kinds.map(({ queue }) => queue).toSorted()).toEqual(queues)
   })
 
-  test('the oldest due job is not one of a paused group', async () => {
+  test('the oldest due job is not one of a paused group', { tags: ['slow'] }, async () => {
     await using t = await manualSetup()
     await t.mill.enqueue(sync, 'old', { group: 'acme' })
     await t.mill.queues.pause('sync', { group: 'acme' })
@@ -103,81 +102,97 @@ describe('queues', () => {
     expect(await t.mill.queues.list()).toMatchObject([{ paused: false, startable: 1 }])
   })
 
-  test('next lists the first job of each group before the second ones', async () => {
-    await using t = await manualSetup()
-    for (const input of ['a1', 'a2', 'a3', 'b1', 'b2', 'c1'])
-      await t.mill.enqueue(sync, input, { group: input.slice(0, 1) })
-    await t.mill.enqueue(sync, 'none')
-    await t.mill.queues.pause('sync', { group: 'c' })
-    const groups = async (options = {}): Promise<unknown> =>
-      (await t.mill.queues.next('sync', options)).map(({ group }) => group ?? '-').join('')
-    expect(await groups()).toBe('ab-aba')
-    expect(await groups({ limit: 2 })).toBe('ab')
-    expect(await groups({ group: 'b' })).toBe('bb')
-    expect(await groups({ group: 'c' })).toBe('c')
-  })
+  test(
+    'next lists the first job of each group before the second ones',
+    { tags: ['slow'] },
+    async () => {
+      await using t = await manualSetup()
+      for (const input of ['a1', 'a2', 'a3', 'b1', 'b2', 'c1'])
+        await t.mill.enqueue(sync, input, { group: input.slice(0, 1) })
+      await t.mill.enqueue(sync, 'none')
+      await t.mill.queues.pause('sync', { group: 'c' })
+      const groups = async (options = {}): Promise<unknown> =>
+        (await t.mill.queues.next('sync', options)).map(({ group }) => group ?? '-').join('')
+      expect(await groups()).toBe('ab-aba')
+      expect(await groups({ limit: 2 })).toBe('ab')
+      expect(await groups({ group: 'b' })).toBe('bb')
+      expect(await groups({ group: 'c' })).toBe('c')
+    },
+  )
 
-  test('groups lists those with jobs or settings by name, page by page', async () => {
-    await using t = await manualSetup()
-    const { queues } = t.mill
-    await t.mill.enqueue(sync, '', { group: 'runs' })
-    await claimAll(t.mill)
-    await fill(t.mill)
-    await t.mill.enqueue(sync, '', { group: 'later', delay: '1h' })
-    await queues.pause('sync', { group: 'paused' })
-    await queues.limit('sync', { rate: { limit: 5, per: '1s' } }, { group: 'bolt' })
-    await queues.limit('sync', { concurrency: 1 }, { group: 'reset' })
-    await queues.limit('sync', {}, { group: 'reset' })
-    const all = await collect(queues.groups('sync'))
-    expect(all).toMatchObject([
-      { group: 'acme', due: { value: 1, exact: true }, oldestDueAt: new Date(NOON), running: 0 },
-      { group: 'bolt', override: { rate: { limit: 5, per: 1_000 } } },
-      { group: 'later', due: { value: 0 }, oldestDueAt: null, override: null },
-      { group: 'paused', paused: true },
-      { group: 'runs', running: 1 },
-    ])
-    const first = await queues.groups('sync', { limit: 3 }).page()
-    const second = await queues.groups('sync', { cursor: first.next ?? undefined }).page()
-    expect([...first.items, ...second.items]).toEqual(all)
-    expect(second.next).toBeNull()
-  })
+  test(
+    'groups lists those with jobs or settings by name, page by page',
+    { tags: ['slow'] },
+    async () => {
+      await using t = await manualSetup()
+      const { queues } = t.mill
+      await t.mill.enqueue(sync, '', { group: 'runs' })
+      await claimAll(t.mill)
+      await fill(t.mill)
+      await t.mill.enqueue(sync, '', { group: 'later', delay: '1h' })
+      await queues.pause('sync', { group: 'paused' })
+      await queues.limit('sync', { rate: { limit: 5, per: '1s' } }, { group: 'bolt' })
+      await queues.limit('sync', { concurrency: 1 }, { group: 'reset' })
+      await queues.limit('sync', {}, { group: 'reset' })
+      const all = await collect(queues.groups('sync'))
+      expect(all).toMatchObject([
+        { group: 'acme', due: { value: 1, exact: true }, oldestDueAt: new Date(NOON), running: 0 },
+        { group: 'bolt', override: { rate: { limit: 5, per: 1_000 } } },
+        { group: 'later', due: { value: 0 }, oldestDueAt: null, override: null },
+        { group: 'paused', paused: true },
+        { group: 'runs', running: 1 },
+      ])
+      const first = await queues.groups('sync', { limit: 3 }).page()
+      const second = await queues.groups('sync', { cursor: first.next ?? undefined }).page()
+      expect([...first.items, ...second.items]).toEqual(all)
+      expect(second.next).toBeNull()
+    },
+  )
 
-  test('decisions show the group, and are found by the name of its queue', async () => {
-    await using t = await manualSetup()
-    const options = { group: 'acme', by: 'ada' }
-    await t.mill.queues.pause('sync', options)
-    await t.mill.queues.resume('sync', options)
-    await t.mill.queues.limit('sync', { concurrency: 2 }, options)
-    expect(await collect(t.mill.decisions.list({ name: 'sync' }))).toMatchObject(
-      ['set-queue', 'resume-queue', 'pause-queue'].map((what) => ({
-        what,
-        name: 'sync',
-        ...options,
-      })),
-    )
-  })
+  test(
+    'decisions show the group, and are found by the name of its queue',
+    { tags: ['slow'] },
+    async () => {
+      await using t = await manualSetup()
+      const options = { group: 'acme', by: 'ada' }
+      await t.mill.queues.pause('sync', options)
+      await t.mill.queues.resume('sync', options)
+      await t.mill.queues.limit('sync', { concurrency: 2 }, options)
+      expect(await collect(t.mill.decisions.list({ name: 'sync' }))).toMatchObject(
+        ['set-queue', 'resume-queue', 'pause-queue'].map((what) => ({
+          what,
+          name: 'sync',
+          ...options,
+        })),
+      )
+    },
+  )
 
-  test('the view all_jobs has the queue and the group in two columns', async () => {
-    await using t = await setup()
-    for (const group of ['a', 'b', 'c'])
-      await t.sql.query(`select enqueue_in_group($1, 'sync', '"x"', 'sync')`, [group])
-    await t.sql.query(`update ready set due_at = due_at - interval '1 minute'`)
-    const [first] = await t.mill.claim({ kinds: [sync], queues: ['sync'], limit: 2 })
-    await first?.complete()
-    await t.mill.enqueue(sync, '')
-    const { rows } = await t.sql.query(
-      'select queue, state, group_name is null as none from all_jobs order by 2, 3',
-    )
-    expect(rows).toEqual([
-      { queue: 'sync', state: 'completed', none: false },
-      { queue: 'sync', state: 'pending', none: false },
-      { queue: 'sync', state: 'pending', none: true },
-      { queue: 'sync', state: 'running', none: false },
-    ])
-  })
+  test(
+    'the view all_jobs has the queue and the group in two columns',
+    { tags: ['slow'] },
+    async () => {
+      await using t = await setup()
+      for (const group of ['a', 'b', 'c'])
+        await t.sql.query(`select enqueue_in_group($1, 'sync', '"x"', 'sync')`, [group])
+      await t.sql.query(`update ready set due_at = due_at - interval '1 minute'`)
+      const [first] = await t.mill.claim({ kinds: [sync], queues: ['sync'], limit: 2 })
+      await first?.complete()
+      await t.mill.enqueue(sync, '')
+      const { rows } = await t.sql.query(
+        'select queue, state, group_name is null as none from all_jobs order by 2, 3',
+      )
+      expect(rows).toEqual([
+        { queue: 'sync', state: 'completed', none: false },
+        { queue: 'sync', state: 'pending', none: false },
+        { queue: 'sync', state: 'pending', none: true },
+        { queue: 'sync', state: 'running', none: false },
+      ])
+    },
+  )
 })
 
-describe('the group of a new job', () => {
+describe('the group of a new job', { tags: ['slow'] }, () => {
   test('a copy keeps the group and the cost', async () => {
     await using t = await manualSetup()
     const { id } = await t.mill.enqueue(sync, '', { group: 'acme', cost: 7 })

@@ -1,4 +1,3 @@
-// @module-tag slow
 import { writeFile } from 'node:fs/promises'
 import { defineJob, defineOutbox, typed } from 'millrace'
 import { Client } from 'pg'
@@ -35,14 +34,17 @@ const warnings = async (): Promise<string> => (await run(module, '--dry-run')).w
 const payloads = async (): Promise<unknown[]> =>
   (await sql('select payload::text from millrace.jobs order by id')).map((row) => row['payload'])
 
-test('a dry run prints what would move and why the rest stays, and changes nothing', async () => {
-  await add(
-    `(task_id, priority, run_at) values (1, 50, '2100-01-01'), (1, 0, '-infinity'), (1, 0, 'infinity'), (5, 0, now())`,
-  )
-  expect(await millrace([...fixture.args, module, '--dry-run'])).toEqual({
-    code: 1,
-    err: '',
-    out: `graphile-worker, schema graphile_worker. Dry run: nothing was changed.
+test(
+  'a dry run prints what would move and why the rest stays, and changes nothing',
+  { tags: ['slow'] },
+  async () => {
+    await add(
+      `(task_id, priority, run_at) values (1, 50, '2100-01-01'), (1, 0, '-infinity'), (1, 0, 'infinity'), (5, 0, now())`,
+    )
+    expect(await millrace([...fixture.args, module, '--dry-run'])).toEqual({
+      code: 1,
+      err: '',
+      out: `graphile-worker, schema graphile_worker. Dry run: nothing was changed.
 
 mail: 2 would move to kind mail, queue post
       1  due later
@@ -55,10 +57,11 @@ other: 1 left
 Jobs: 2 would move, 2 left. Schedules: 0 would move, 0 left.
 No live Millrace worker claims mail from queue post.
 `,
-  })
-  expect(await payloads()).toEqual([])
-  expect(await sql('select from graphile_worker.jobs')).toHaveLength(4)
-})
+    })
+    expect(await payloads()).toEqual([])
+    expect(await sql('select from graphile_worker.jobs')).toHaveLength(4)
+  },
+)
 
 test('inputs keep their text, and one that is rejected holds back no other', async () => {
   const text = String.raw`{ "n":1.0, "n":9007199254740993, "s":"\u0000é" }`
@@ -69,7 +72,7 @@ test('inputs keep their text, and one that is rejected holds back no other', asy
   expect(await payloads()).toEqual([text, 'null'])
 })
 
-test('options choose the jobs, their kind and their priority', async () => {
+test('options choose the jobs, their kind and their priority', { tags: ['slow'] }, async () => {
   await add('(task_id, priority) values (1, 0), (5, -100)')
   await run(module, '--only', 'other', '--kind', 'other=mail', '--priority', '-100=high')
   expect(await sql('select kind, queue, priority from millrace.ready')).toEqual([
@@ -77,7 +80,7 @@ test('options choose the jobs, their kind and their priority', async () => {
   ])
 })
 
-test('a job that an old worker is just taking stays', async () => {
+test('a job that an old worker is just taking stays', { tags: ['slow'] }, async () => {
   await add('(id) values (1), (2)')
   const worker = new Client(fixture.url)
   await worker.connect()
@@ -89,16 +92,20 @@ test('a job that an old worker is just taking stays', async () => {
   expect(await payloads()).toHaveLength(1)
 })
 
-test('if the old job cannot be deleted, the new one is not written', async () => {
-  await add('(id) values (1)')
-  await sql(
-    'create table graphile_worker.own (id bigint references graphile_worker.jobs); insert into graphile_worker.own values (1)',
-  )
-  await expect(run()).rejects.toThrow('foreign key')
-  expect(await payloads()).toEqual([])
-})
+test(
+  'if the old job cannot be deleted, the new one is not written',
+  { tags: ['slow'] },
+  async () => {
+    await add('(id) values (1)')
+    await sql(
+      'create table graphile_worker.own (id bigint references graphile_worker.jobs); insert into graphile_worker.own values (1)',
+    )
+    await expect(run()).rejects.toThrow('foreign key')
+    expect(await payloads()).toEqual([])
+  },
+)
 
-test('jobs that a backup brings back are not enqueued again', async () => {
+test('jobs that a backup brings back are not enqueued again', { tags: ['slow'] }, async () => {
   const backup = `(id, key, created_at) values (1, null, '2020-01-01'), (2, 'k', '2020-01-01')`
   await add(backup)
   await run()
@@ -109,33 +116,43 @@ test('jobs that a backup brings back are not enqueued again', async () => {
   expect(await payloads()).toHaveLength(2)
 })
 
-test('an old job does not replace a newer one with its key, and is not debounced', async () => {
-  await add(
-    `(task_id, key, payload, created_at) values (4, 'old key', '{"of":"a","v":1}', '2020-01-01')`,
-  )
-  await mill.enqueue(defineJob('draft', { input: typed<object>() }), { v: 2 }, { dedup: 'a' })
-  expect((await run(module)).jobs[0]?.notes.at(-1)?.text).toContain('both run')
-  expect(await payloads()).toEqual(['{"of":"a","v":1}', '{"v":2}'])
-  expect(
-    await sql(`select from millrace.ready where dedup_key = 'a' and due_at < now() + '1 minute'`),
-  ).toHaveLength(2)
-})
+test(
+  'an old job does not replace a newer one with its key, and is not debounced',
+  { tags: ['slow'] },
+  async () => {
+    await add(
+      `(task_id, key, payload, created_at) values (4, 'old key', '{"of":"a","v":1}', '2020-01-01')`,
+    )
+    await mill.enqueue(defineJob('draft', { input: typed<object>() }), { v: 2 }, { dedup: 'a' })
+    expect((await run(module)).jobs[0]?.notes.at(-1)?.text).toContain('both run')
+    expect(await payloads()).toEqual(['{"of":"a","v":1}', '{"v":2}'])
+    expect(
+      await sql(`select from millrace.ready where dedup_key = 'a' and due_at < now() + '1 minute'`),
+    ).toHaveLength(2)
+  },
+)
 
-test('a schedule that already exists is unchanged, and one of another kind is not replaced', async () => {
-  await sql(`insert into graphile_worker.known_crontabs values ('a'), ('b'), ('c'), ('forgotten')`)
-  const file = `${module}.crontab`
-  await writeFile(file, ['a', 'b', 'c', 'd'].map((id) => `0 6 1 1 * sweep ?id=${id}\n`).join(''))
-  await mill.schedule('a', { every: '1h', kind: defineJob('sweep') })
-  await mill.schedule('b', { every: '1h', kind: defineJob('other') })
-  expect((await run('--crontab', file, '--no-schedules')).schedules).toEqual([])
-  await run('--crontab', file, '--dry-run')
-  const { schedules, warnings } = await run('--crontab', file)
-  expect(schedules.map(({ outcome }) => outcome)).toEqual(['moves', 'stays', 'moves', 'stays'])
-  expect(warnings[0]).toContain('forgotten')
-  expect((await mill.schedules.list()).map(({ cron }) => cron)).toEqual([null, null, '0 6 1 1 *'])
-})
+test(
+  'a schedule that already exists is unchanged, and one of another kind is not replaced',
+  { tags: ['slow'] },
+  async () => {
+    await sql(
+      `insert into graphile_worker.known_crontabs values ('a'), ('b'), ('c'), ('forgotten')`,
+    )
+    const file = `${module}.crontab`
+    await writeFile(file, ['a', 'b', 'c', 'd'].map((id) => `0 6 1 1 * sweep ?id=${id}\n`).join(''))
+    await mill.schedule('a', { every: '1h', kind: defineJob('sweep') })
+    await mill.schedule('b', { every: '1h', kind: defineJob('other') })
+    expect((await run('--crontab', file, '--no-schedules')).schedules).toEqual([])
+    await run('--crontab', file, '--dry-run')
+    const { schedules, warnings } = await run('--crontab', file)
+    expect(schedules.map(({ outcome }) => outcome)).toEqual(['moves', 'stays', 'moves', 'stays'])
+    expect(warnings[0]).toContain('forgotten')
+    expect((await mill.schedules.list()).map(({ cron }) => cron)).toEqual([null, null, '0 6 1 1 *'])
+  },
+)
 
-test('the name of the old schema may be any string', async () => {
+test('the name of the old schema may be any string', { tags: ['slow'] }, async () => {
   await add('(id) values (1)')
   await sql('alter schema graphile_worker rename to "a""; $1 $& _private_"')
   expect(await run('--from-schema', 'a"; $1 $& _private_')).toMatchObject({ moved: 1 })
@@ -143,6 +160,7 @@ test('the name of the old schema may be any string', async () => {
 
 test.each(['pg-boss', 'graphile-worker', 'bullmq'])(
   'a schema without tables of %s is rejected',
+  { tags: ['slow'] },
   async (source) => {
     const { code, err } = await millrace([
       'import',
@@ -156,7 +174,7 @@ test.each(['pg-boss', 'graphile-worker', 'bullmq'])(
   },
 )
 
-test('a role from which row security hides the jobs is rejected', async () => {
+test('a role from which row security hides the jobs is rejected', { tags: ['slow'] }, async () => {
   const url = new URL(fixture.url)
   url.username = url.pathname.slice(1)
   await sql(
@@ -165,110 +183,150 @@ test('a role from which row security hides the jobs is rejected', async () => {
   await expect(run('-d', url.href, '--dry-run')).rejects.toThrow('Connect as its owner')
 })
 
-test('a named queue moves completely or not at all, and keeps its order', async () => {
-  await add(
-    '(task_id, job_queue_id, payload, priority) select 3, 1, to_json(n), -n from generate_series(1, 20) n',
-  )
-  await add('(id, task_id, job_queue_id) values (99, 5, 1)')
-  expect(await run(module)).toMatchObject({ moved: 0, left: 21 })
-  await sql('delete from graphile_worker.jobs where id = 99')
-  const report = await run(module)
-  expect(report.jobs[0]?.notes.at(-1)).toMatchObject({ text: 'priority … (others)', count: 8 })
-  const seen: number[] = []
-  await using worker = mill
-    .worker()
-    .deliver(defineOutbox('ledger', { message: typed<number>() }), (n) => seen.push(n))
-  await worker.start()
-  await until(() => seen.length === 20)
-  expect(seen).toEqual(Array.from({ length: 20 }, (_, index) => 20 - index))
-})
+test(
+  'a named queue moves completely or not at all, and keeps its order',
+  { tags: ['slow'] },
+  async () => {
+    await add(
+      '(task_id, job_queue_id, payload, priority) select 3, 1, to_json(n), -n from generate_series(1, 20) n',
+    )
+    await add('(id, task_id, job_queue_id) values (99, 5, 1)')
+    expect(await run(module)).toMatchObject({ moved: 0, left: 21 })
+    await sql('delete from graphile_worker.jobs where id = 99')
+    const report = await run(module)
+    expect(report.jobs[0]?.notes.at(-1)).toMatchObject({ text: 'priority … (others)', count: 8 })
+    const seen: number[] = []
+    await using worker = mill
+      .worker()
+      .deliver(defineOutbox('ledger', { message: typed<number>() }), (n) => seen.push(n))
+    await worker.start()
+    await until(() => seen.length === 20)
+    expect(seen).toEqual(Array.from({ length: 20 }, (_, index) => 20 - index))
+  },
+)
 
-test('a job of the crontab loses _cron only if its kind rejects that', async () => {
-  const cron = '"_cron":{"ts":"2030-01-01T00:00:00.000Z","backfilled":false}'
-  await add(
-    `(task_id, payload) values (1, '{"n":1,${cron}}'), (2, '{${cron}}'), (5, '{"n":2,${cron}}'), (5, '{"n":3,"_cron":1}')`,
-  )
-  const report = await run(module, '--kind', 'other=strict')
-  expect(report).toMatchObject({ moved: 3, left: 1 })
-  expect(report.jobs.at(-1)?.notes).toMatchObject([{ text: 'the input has no _cron' }])
-  expect(await payloads()).toEqual([`{"n":1,${cron}}`, 'null', '{"n":2}'])
-})
+test(
+  'a job of the crontab loses _cron only if its kind rejects that',
+  { tags: ['slow'] },
+  async () => {
+    const cron = '"_cron":{"ts":"2030-01-01T00:00:00.000Z","backfilled":false}'
+    await add(
+      `(task_id, payload) values (1, '{"n":1,${cron}}'), (2, '{${cron}}'), (5, '{"n":2,${cron}}'), (5, '{"n":3,"_cron":1}')`,
+    )
+    const report = await run(module, '--kind', 'other=strict')
+    expect(report).toMatchObject({ moved: 3, left: 1 })
+    expect(report.jobs.at(-1)?.notes).toMatchObject([{ text: 'the input has no _cron' }])
+    expect(await payloads()).toEqual([`{"n":1,${cron}}`, 'null', '{"n":2}'])
+  },
+)
 
-test('a job that is due later stays if it would hold back its key in an outbox', async () => {
-  await add(`(task_id, job_queue_id, run_at) values (3, 1, '2100-01-01'), (3, null, '2100-01-01')`)
-  const report = await run(module)
-  expect(report).toMatchObject({ moved: 1, left: 1 })
-  expect(reasons(report)).toMatch(/in an outbox they would wait for it.*--ignore order/)
-  expect(await run(module, '--ignore', 'order')).toMatchObject({ moved: 1, left: 0 })
-})
+test(
+  'a job that is due later stays if it would hold back its key in an outbox',
+  { tags: ['slow'] },
+  async () => {
+    await add(
+      `(task_id, job_queue_id, run_at) values (3, 1, '2100-01-01'), (3, null, '2100-01-01')`,
+    )
+    const report = await run(module)
+    expect(report).toMatchObject({ moved: 1, left: 1 })
+    expect(reasons(report)).toMatch(/in an outbox they would wait for it.*--ignore order/)
+    expect(await run(module, '--ignore', 'order')).toMatchObject({ moved: 1, left: 0 })
+  },
+)
 
-test('a named queue stays unless its groups run one at a time, or the user ignores that', async () => {
-  await add('(task_id, job_queue_id) values (9, 1)')
-  expect(reasons(await run(module))).toBe(
-    'sync 1 a named queue runs one at a time. In the module, give its kind a queue and limits: { perGroup: { concurrency: 1 } }, or make it an outbox for a strict order. To move it as it is: --ignore order',
-  )
-  expect((await run(module, '--ignore', 'order')).jobs[0]?.notes).toMatchObject([
-    { text: 'ignored: a named queue runs one at a time' },
-  ])
-  expect(await groups()).toEqual([null])
-})
+test(
+  'a named queue stays unless its groups run one at a time, or the user ignores that',
+  { tags: ['slow'] },
+  async () => {
+    await add('(task_id, job_queue_id) values (9, 1)')
+    expect(reasons(await run(module))).toBe(
+      'sync 1 a named queue runs one at a time. In the module, give its kind a queue and limits: { perGroup: { concurrency: 1 } }, or make it an outbox for a strict order. To move it as it is: --ignore order',
+    )
+    expect((await run(module, '--ignore', 'order')).jobs[0]?.notes).toMatchObject([
+      { text: 'ignored: a named queue runs one at a time' },
+    ])
+    expect(await groups()).toEqual([null])
+  },
+)
 
-test('the jobs of a named queue move only if all get the same group', async () => {
-  await add(
-    `(id, task_id, job_queue_id, payload) values (1, 8, 1, '{"of":"a"}'), (2, 8, 1, '{"of":"a"}')`,
-  )
-  for (const other of [`8, 1, '{"of":"b"}'`, `6, 1, '{}'`, `3, 1, '{}'`]) {
-    await add(`(id, task_id, job_queue_id, payload) values (3, ${other})`)
-    expect(reasons(await run(module))).toContain('would get another queue, group or outbox')
-    await sql('delete from graphile_worker.jobs where id = 3')
-  }
-  expect((await run(module)).jobs[0]?.notes[0]?.text).toContain('the group of its kind')
-  expect(await groups()).toEqual(['a', 'a'])
-})
+test(
+  'the jobs of a named queue move only if all get the same group',
+  { tags: ['slow'] },
+  async () => {
+    await add(
+      `(id, task_id, job_queue_id, payload) values (1, 8, 1, '{"of":"a"}'), (2, 8, 1, '{"of":"a"}')`,
+    )
+    for (const other of [`8, 1, '{"of":"b"}'`, `6, 1, '{}'`, `3, 1, '{}'`]) {
+      await add(`(id, task_id, job_queue_id, payload) values (3, ${other})`)
+      expect(reasons(await run(module))).toContain('would get another queue, group or outbox')
+      await sql('delete from graphile_worker.jobs where id = 3')
+    }
+    expect((await run(module)).jobs[0]?.notes[0]?.text).toContain('the group of its kind')
+    expect(await groups()).toEqual(['a', 'a'])
+  },
+)
 
-test('a key that is too long for a group needs a kind that computes its group', async () => {
-  await add(`(task_id, job_queue_id, payload) values (6, 2, '{"of":"a"}')`)
-  expect(reasons(await run(module))).toMatch(/1 to 200 bytes.*a function as group.*--ignore order/)
-  expect(await run(module, '--kind', 'debit=audit')).toMatchObject({ code: 0, moved: 1 })
-  expect(await groups()).toEqual(['a'])
-})
+test(
+  'a key that is too long for a group needs a kind that computes its group',
+  { tags: ['slow'] },
+  async () => {
+    await add(`(task_id, job_queue_id, payload) values (6, 2, '{"of":"a"}')`)
+    expect(reasons(await run(module))).toMatch(
+      /1 to 200 bytes.*a function as group.*--ignore order/,
+    )
+    expect(await run(module, '--kind', 'debit=audit')).toMatchObject({ code: 0, moved: 1 })
+    expect(await groups()).toEqual(['a'])
+  },
+)
 
-test('a line of the crontab with a named queue becomes a schedule with that group', async () => {
-  await sql(`insert into graphile_worker.known_crontabs values ('credit'), ('sweep')`)
-  const file = `${module}.crontab`
-  await writeFile(file, '0 6 1 1 * credit ?queue=bank\n0 6 1 1 * sweep ?queue=bank')
-  expect((await run(module, '--crontab', file)).schedules).toMatchObject([
-    { outcome: 'moves', queue: 'accounts' },
-    { outcome: 'stays', notes: [expect.stringContaining('concurrency: 1 } }. To move it')] },
-  ])
-  expect(await mill.schedules.list()).toMatchObject([{ queue: 'accounts', group: 'bank' }])
-})
+test(
+  'a line of the crontab with a named queue becomes a schedule with that group',
+  { tags: ['slow'] },
+  async () => {
+    await sql(`insert into graphile_worker.known_crontabs values ('credit'), ('sweep')`)
+    const file = `${module}.crontab`
+    await writeFile(file, '0 6 1 1 * credit ?queue=bank\n0 6 1 1 * sweep ?queue=bank')
+    expect((await run(module, '--crontab', file)).schedules).toMatchObject([
+      { outcome: 'moves', queue: 'accounts' },
+      { outcome: 'stays', notes: [expect.stringContaining('concurrency: 1 } }. To move it')] },
+    ])
+    expect(await mill.schedules.list()).toMatchObject([{ queue: 'accounts', group: 'bank' }])
+  },
+)
 
-test('the report warns if live workers would run the jobs without the limits', async () => {
-  await add('(task_id, job_queue_id) values (6, 1)')
-  const options = { input: typed<unknown>(), queue: 'accounts' }
-  const limits = { perGroup: { concurrency: 1 } }
-  await using earlier = mill.worker().handle(defineJob('debit', options), () => undefined)
-  await earlier.start()
-  await until(async () => (await warnings()).includes('have not declared the limits'))
-  await using later = mill
-    .worker()
-    .handle(defineJob('debit', { ...options, limits }), () => undefined)
-  await later.start()
-  await until(async () => (await warnings()) === '')
-})
+test(
+  'the report warns if live workers would run the jobs without the limits',
+  { tags: ['slow'] },
+  async () => {
+    await add('(task_id, job_queue_id) values (6, 1)')
+    const options = { input: typed<unknown>(), queue: 'accounts' }
+    const limits = { perGroup: { concurrency: 1 } }
+    await using earlier = mill.worker().handle(defineJob('debit', options), () => undefined)
+    await earlier.start()
+    await until(async () => (await warnings()).includes('have not declared the limits'))
+    await using later = mill
+      .worker()
+      .handle(defineJob('debit', { ...options, limits }), () => undefined)
+    await later.start()
+    await until(async () => (await warnings()) === '')
+  },
+)
 
-test('the report says whether the attempts of the old queue or of the kind apply', async () => {
-  await add('(task_id, attempts) values (10, 0), (11, 0)')
-  const { jobs } = await run(module)
-  const notes = jobs.map(({ from, notes }) => [from, notes.map(({ text }) => text).toSorted()])
-  expect(Object.fromEntries(notes)).toEqual({
-    once: ['runs at most once in Millrace, as its kind declares'],
-    alone: ["keeps its old retry instead of its kind's"],
-  })
-})
+test(
+  'the report says whether the attempts of the old queue or of the kind apply',
+  { tags: ['slow'] },
+  async () => {
+    await add('(task_id, attempts) values (10, 0), (11, 0)')
+    const { jobs } = await run(module)
+    const notes = jobs.map(({ from, notes }) => [from, notes.map(({ text }) => text).toSorted()])
+    expect(Object.fromEntries(notes)).toEqual({
+      once: ['runs at most once in Millrace, as its kind declares'],
+      alone: ["keeps its old retry instead of its kind's"],
+    })
+  },
+)
 
-test('imported jobs of a key with scope live run one at a time', async () => {
+test('imported jobs of a key with scope live run one at a time', { tags: ['slow'] }, async () => {
   await add('(task_id) values (11), (11)')
   await run(module)
   const kinds = [defineJob('alone', { input: typed<unknown>() })]
@@ -277,15 +335,19 @@ test('imported jobs of a key with scope live run one at a time', async () => {
   expect(handles).toHaveLength(1)
 })
 
-test('an attempted job of an at-most-once kind moves only with --ignore attempts', async () => {
-  await add('(task_id, attempts) values (10, 1)')
-  expect(await millrace([...fixture.args, module])).toMatchObject({
-    code: 1,
-    out: expect.stringContaining('--ignore attempts'),
-  })
-  expect(await payloads()).toEqual([])
-  const { out } = await millrace([...fixture.args, module, '--ignore', 'attempts'])
-  expect(out).toContain('ignored: has already been attempted')
-  expect(out).not.toContain('keeps the attempts')
-  expect(await payloads()).toHaveLength(1)
-})
+test(
+  'an attempted job of an at-most-once kind moves only with --ignore attempts',
+  { tags: ['slow'] },
+  async () => {
+    await add('(task_id, attempts) values (10, 1)')
+    expect(await millrace([...fixture.args, module])).toMatchObject({
+      code: 1,
+      out: expect.stringContaining('--ignore attempts'),
+    })
+    expect(await payloads()).toEqual([])
+    const { out } = await millrace([...fixture.args, module, '--ignore', 'attempts'])
+    expect(out).toContain('ignored: has already been attempted')
+    expect(out).not.toContain('keeps the attempts')
+    expect(await payloads()).toHaveLength(1)
+  },
+)

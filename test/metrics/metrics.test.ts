@@ -1,4 +1,3 @@
-// @module-tag slow
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { expect, test } from 'vitest'
@@ -73,52 +72,66 @@ test('the text has the jobs, runs, workers, queues, schedules and consumers', as
   )
 })
 
-test.skipIf(!hasPromtool)('promtool has no complaint about the text', async () => {
-  await using t = await manualSetup()
-  await fill(t)
-  expect(promtool(['check', 'metrics'], await metrics(t.mill).text())).toBe('')
-})
+test.skipIf(!hasPromtool)(
+  'promtool has no complaint about the text',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    await fill(t)
+    expect(promtool(['check', 'metrics'], await metrics(t.mill).text())).toBe('')
+  },
+)
 
-test('the database is read once in ten seconds, however many scrapers there are', async () => {
-  await using t = await manualSetup()
-  const { fetch, text } = metrics(t.mill)
-  using watched = watchStatements(t.schema)
-  const reads = () => watched.count('job_stats')
-  const scrape = () => fetch(new Request('http://localhost/metrics'))
-  await Promise.all([scrape(), scrape(), text()])
-  t.clock.advance(9_999)
-  await scrape()
-  expect(reads()).toBe(1)
-  t.clock.advance(1)
-  await scrape()
-  expect(reads()).toBe(2)
-})
+test(
+  'the database is read once in ten seconds, however many scrapers there are',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const { fetch, text } = metrics(t.mill)
+    using watched = watchStatements(t.schema)
+    const reads = () => watched.count('job_stats')
+    const scrape = () => fetch(new Request('http://localhost/metrics'))
+    await Promise.all([scrape(), scrape(), text()])
+    t.clock.advance(9_999)
+    await scrape()
+    expect(reads()).toBe(1)
+    t.clock.advance(1)
+    await scrape()
+    expect(reads()).toBe(2)
+  },
+)
 
-test('it serves Fetch API and node:http requests, and only GET and HEAD', async () => {
-  await using t = await manualSetup()
-  const { fetch: handle, node } = metrics(t.mill)
-  const server = createServer((request, response) => void node(request, response))
-  server.listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  const address = server.address()
-  const port = typeof address === 'object' ? address?.port : undefined
-  const url = `http://127.0.0.1:${port}/metrics`
-  try {
-    for (const send of [(request: Request) => fetch(request), handle]) {
-      const response = await send(new Request(url))
-      expect(response.status).toBe(200)
-      expect(response.headers.get('content-type')).toBe('text/plain; version=0.0.4; charset=utf-8')
-      expect(await response.text()).toContain('millrace_workers 0\n')
-      expect(await (await send(new Request(url, { method: 'HEAD' }))).text()).toBe('')
-      expect((await send(new Request(url, { method: 'POST' }))).status).toBe(405)
+test(
+  'it serves Fetch API and node:http requests, and only GET and HEAD',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const { fetch: handle, node } = metrics(t.mill)
+    const server = createServer((request, response) => void node(request, response))
+    server.listen(0, '127.0.0.1')
+    await once(server, 'listening')
+    const address = server.address()
+    const port = typeof address === 'object' ? address?.port : undefined
+    const url = `http://127.0.0.1:${port}/metrics`
+    try {
+      for (const send of [(request: Request) => fetch(request), handle]) {
+        const response = await send(new Request(url))
+        expect(response.status).toBe(200)
+        expect(response.headers.get('content-type')).toBe(
+          'text/plain; version=0.0.4; charset=utf-8',
+        )
+        expect(await response.text()).toContain('millrace_workers 0\n')
+        expect(await (await send(new Request(url, { method: 'HEAD' }))).text()).toBe('')
+        expect((await send(new Request(url, { method: 'POST' }))).status).toBe(405)
+      }
+    } finally {
+      server.closeAllConnections()
+      server.close()
     }
-  } finally {
-    server.closeAllConnections()
-    server.close()
-  }
-})
+  },
+)
 
-test('if the database cannot be read the status is 503', async () => {
+test('if the database cannot be read the status is 503', { tags: ['slow'] }, async () => {
   await using t = await manualSetup()
   const { fetch } = metrics(t.mill)
   await t.mill.close()
@@ -126,7 +139,7 @@ test('if the database cannot be read the status is 503', async () => {
   expect(status).toBe(503)
 })
 
-test('metrics takes a client', () => {
+test('metrics takes a client', { tags: ['slow'] }, () => {
   // @ts-expect-error -- a URL is not a client
   expect(() => metrics('postgres://localhost/app')).toThrow(InvalidOptionError)
 })

@@ -1,4 +1,3 @@
-// @module-tag slow
 import { Inject } from '@nestjs/common'
 import { ClosedError, defineJob, open, typed } from 'millrace'
 import type { Middleware, Mill, Run } from 'millrace'
@@ -38,52 +37,64 @@ test('forRootAsync takes its options from a provider, and any module injects the
   expect(await mill.jobs.wait(id)).toMatchObject({ state: 'completed', result: 'pong' })
 })
 
-test('an application without handlers starts, with options from a class, and closes its client', async () => {
-  class Config {
-    createMillraceOptions = freshOptions
-  }
-  const { app, mill } = await start({
-    imports: [MillraceModule.forRootAsync({ useClass: Config })],
-  })
-  await mill.enqueue(ping)
-  await app.close()
-  await expect(mill.enqueue(ping)).rejects.toThrow(ClosedError)
-})
-
-test('with worker: false jobs wait, and findHandlers passes the methods to another worker', async () => {
-  const imports = [MillraceModule.forRoot({ ...(await freshOptions()), worker: false })]
-  const { app, mill } = await start({ imports, providers: [Pings] })
-  const { id } = await mill.enqueue(ping)
-  expect(await mill.jobs.get(id)).toMatchObject({ state: 'pending' })
-  const worker = mill.worker().use(findHandlers(app))
-  await worker.start()
-  expect(await mill.jobs.wait(id)).toMatchObject({ result: 'pong', worker: worker.id })
-})
-
-test('middleware of the worker runs around that of the method, and Nest logs the failure', async () => {
-  const calls: string[] = []
-  const named =
-    (name: string): Middleware =>
-    (_, next) => {
-      calls.push(name)
-      return next()
+test(
+  'an application without handlers starts, with options from a class, and closes its client',
+  { tags: ['slow'] },
+  async () => {
+    class Config {
+      createMillraceOptions = freshOptions
     }
-  class Failing {
-    @Handle(ping, { middleware: [named('method')] })
-    handle(): never {
-      throw new Error('no answer')
+    const { app, mill } = await start({
+      imports: [MillraceModule.forRootAsync({ useClass: Config })],
+    })
+    await mill.enqueue(ping)
+    await app.close()
+    await expect(mill.enqueue(ping)).rejects.toThrow(ClosedError)
+  },
+)
+
+test(
+  'with worker: false jobs wait, and findHandlers passes the methods to another worker',
+  { tags: ['slow'] },
+  async () => {
+    const imports = [MillraceModule.forRoot({ ...(await freshOptions()), worker: false })]
+    const { app, mill } = await start({ imports, providers: [Pings] })
+    const { id } = await mill.enqueue(ping)
+    expect(await mill.jobs.get(id)).toMatchObject({ state: 'pending' })
+    const worker = mill.worker().use(findHandlers(app))
+    await worker.start()
+    expect(await mill.jobs.wait(id)).toMatchObject({ result: 'pong', worker: worker.id })
+  },
+)
+
+test(
+  'middleware of the worker runs around that of the method, and Nest logs the failure',
+  { tags: ['slow'] },
+  async () => {
+    const calls: string[] = []
+    const named =
+      (name: string): Middleware =>
+      (_, next) => {
+        calls.push(name)
+        return next()
+      }
+    class Failing {
+      @Handle(ping, { middleware: [named('method')] })
+      handle(): never {
+        throw new Error('no answer')
+      }
     }
-  }
-  const log = vi.fn<(message: string) => void>()
-  const options = { ...(await freshOptions()), worker: { middleware: [named('worker')] } }
-  const { mill } = await start(
-    { imports: [MillraceModule.forRoot(options)], providers: [Failing] },
-    { log, warn: log, error: log },
-  )
-  await mill.enqueue(ping)
-  await expect.poll(() => log.mock.calls.join('\n')).toMatch(/no answer.*Millrace/)
-  expect(calls).toEqual(['worker', 'method'])
-})
+    const log = vi.fn<(message: string) => void>()
+    const options = { ...(await freshOptions()), worker: { middleware: [named('worker')] } }
+    const { mill } = await start(
+      { imports: [MillraceModule.forRoot(options)], providers: [Failing] },
+      { log, warn: log, error: log },
+    )
+    await mill.enqueue(ping)
+    await expect.poll(() => log.mock.calls.join('\n')).toMatch(/no answer.*Millrace/)
+    expect(calls).toEqual(['worker', 'method'])
+  },
+)
 
 test('the worker starts after all providers and stops before them, and the client closes last', async () => {
   const events: string[] = []
@@ -111,6 +122,8 @@ test('the worker starts after all providers and stops before them, and the clien
     async handle(_input: unknown, run: Run<typeof ping>): Promise<string> {
       run.signal.addEventListener('abort', held.open)
       await held.enter('run')
+      // Without I/O, the handler would end first even if Nest did not wait for it.
+      await this.pool.mill.jobs.stats()
       events.push('handled')
       return 'pong'
     }
@@ -147,12 +160,12 @@ test.each<readonly [options: object, message: RegExp]>([
   [{ worker: 'false' }, /"worker".*true, false/],
   [{ worker: { concurrency: 0 } }, /"concurrency"/],
   [{ shema: 'jobs' }, /shema/],
-])('the application does not start with %o', async (options, message) => {
+])('the application does not start with %o', { tags: ['slow'] }, async (options, message) => {
   const imports = [MillraceModule.forRoot({ ...(await freshOptions()), ...options })]
   await expect(start({ imports })).rejects.toThrow(message)
 })
 
-test('a second forRoot is rejected', async () => {
+test('a second forRoot is rejected', { tags: ['slow'] }, async () => {
   const imports = [
     MillraceModule.forRoot(await freshOptions()),
     MillraceModule.forRoot(await freshOptions()),

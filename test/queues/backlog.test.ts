@@ -1,4 +1,3 @@
-// @module-tag slow
 import { defineJob, RateLimited, typed } from 'millrace'
 import type { GroupListOptions } from 'millrace'
 import { expect, test } from 'vitest'
@@ -42,7 +41,7 @@ test('the order by backlog has the same groups as that by name, the most due job
   expect(() => groups({ order: 'backlog', from: 'a' })).toThrow('the order by name')
 })
 
-test('the slowest limit binds, and paused jobs do not count', async () => {
+test('the slowest limit binds, and paused jobs do not count', { tags: ['slow'] }, async () => {
   await using t = await manualSetup()
   const { queues } = t.mill
   await enqueue(t, 'aabbbb')
@@ -70,36 +69,44 @@ test('the slowest limit binds, and paused jobs do not count', async () => {
   expect(await queues.backlog('sync')).toBeNull()
 })
 
-test('under a rate with costs, the last job starts at the estimated time', async () => {
-  await using t = await manualSetup()
-  await t.mill.queues.limit('sync', { rate: every(1) })
-  await t.mill.enqueueMany(plain, [1, 2, 3, 4])
-  const backlog = await t.mill.queues.backlog('sync')
-  let started = (await t.mill.claim({ kinds: [plain] })).length
-  while (started < 4) {
-    t.clock.advance(1_000)
-    started += (await t.mill.claim({ kinds: [plain] })).length
-  }
-  expect(backlog?.drainsAt).toEqual(new Date(t.clock.now()))
-})
+test(
+  'under a rate with costs, the last job starts at the estimated time',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    await t.mill.queues.limit('sync', { rate: every(1) })
+    await t.mill.enqueueMany(plain, [1, 2, 3, 4])
+    const backlog = await t.mill.queues.backlog('sync')
+    let started = (await t.mill.claim({ kinds: [plain] })).length
+    while (started < 4) {
+      t.clock.advance(1_000)
+      started += (await t.mill.claim({ kinds: [plain] })).length
+    }
+    expect(backlog?.drainsAt).toEqual(new Date(t.clock.now()))
+  },
+)
 
-test('a concurrency limit has an estimate once a run has ended, and a longer hold binds instead', async () => {
-  await using t = await manualSetup()
-  const backlog = () => t.mill.queues.backlog('sync')
-  await t.mill.queues.limit('sync', { concurrency: 1 })
-  await enqueue(t, 'aaaa')
-  const [first] = await t.mill.claim({ kinds: [sync] })
-  expect(await backlog()).toEqual({ due: 3, limit: { type: 'concurrency' }, drainsAt: null })
-  t.clock.advance(5_000)
-  await first?.complete()
-  t.clock.advance(15_000)
-  await until(async () => (await backlog()) !== null)
-  expect(await backlog()).toMatchObject({ limit: { type: 'concurrency' }, drainsAt: after(30) })
-  const [second] = await t.mill.claim({ kinds: [sync] })
-  await second?.retry({ error: new RateLimited('100s', { scope: 'group' }) })
-  expect(await backlog()).toEqual({
-    due: 2,
-    limit: { type: 'hold', group: 'a' },
-    drainsAt: after(120),
-  })
-})
+test(
+  'a concurrency limit has an estimate once a run has ended, and a longer hold binds instead',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const backlog = () => t.mill.queues.backlog('sync')
+    await t.mill.queues.limit('sync', { concurrency: 1 })
+    await enqueue(t, 'aaaa')
+    const [first] = await t.mill.claim({ kinds: [sync] })
+    expect(await backlog()).toEqual({ due: 3, limit: { type: 'concurrency' }, drainsAt: null })
+    t.clock.advance(5_000)
+    await first?.complete()
+    t.clock.advance(15_000)
+    await until(async () => (await backlog()) !== null)
+    expect(await backlog()).toMatchObject({ limit: { type: 'concurrency' }, drainsAt: after(30) })
+    const [second] = await t.mill.claim({ kinds: [sync] })
+    await second?.retry({ error: new RateLimited('100s', { scope: 'group' }) })
+    expect(await backlog()).toEqual({
+      due: 2,
+      limit: { type: 'hold', group: 'a' },
+      drainsAt: after(120),
+    })
+  },
+)

@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, test } from 'vitest'
 import { createNamespace } from '../../src/database/namespace.ts'
 import { bind } from '../../src/database/statement.ts'
@@ -35,7 +34,7 @@ test('lists due jobs in the order in which a worker then runs them', async () =>
   expect(await mill.queues.next('default')).toEqual([])
 })
 
-test('leaves out expired jobs, and lists those of a paused queue', async () => {
+test('leaves out expired jobs, and lists those of a paused queue', { tags: ['slow'] }, async () => {
   await using t = await setup()
   const { mill } = t
   await mill.queues.pause('default')
@@ -47,13 +46,13 @@ test('leaves out expired jobs, and lists those of a paused queue', async () => {
   expect((await mill.queues.next('default')).map(({ id }) => id)).toEqual([kept.id])
 })
 
-test.each([0, 1.5, 1_001, '5'])('rejects the limit %s', async (limit) => {
+test.each([0, 1.5, 1_001, '5'])('rejects the limit %s', { tags: ['slow'] }, async (limit) => {
   await using t = await setup()
   // @ts-expect-error -- JavaScript callers may pass any value
   await expect(t.mill.queues.next('default', { limit })).rejects.toThrow(InvalidOptionError)
 })
 
-test('reads only as many due jobs as it returns', async () => {
+test('reads only as many due jobs as it returns', { tags: ['slow'] }, async () => {
   await using t = await setup()
   await t.sql.query(`
     insert into ready (job_id, queue, kind, due_at, lease_ms, run, failures, priority)

@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, test } from 'vitest'
 import { createJobEvents } from '../../src/core/contracts/job-events.ts'
 import { defineJob, typed } from '../../src/index.ts'
@@ -63,92 +62,108 @@ test('a worker publishes an event for every outcome of a run', async () => {
   expect(others).toMatchObject([{ event: 'created', queue: 'elsewhere' }])
 })
 
-test('a stopping worker publishes its releases, and another one the jobs that it recovers', async () => {
-  await using t = await manualSetup()
-  const { mill, clock } = t
-  using watched = watchJobEvents(t.schema)
-  using runs = gate()
-  const first = mill.worker().handle(visit, (_, run) => runs.enter(run.id))
-  await first.start()
-  const { id } = await mill.enqueue(visit, 'a', { lease: '10s' })
-  await until(() => runs.now === 1)
-  await first.stop({ grace: 0 })
-  expect(watched.of(id)).toEqual(['created', 'started', 'released'])
+test(
+  'a stopping worker publishes its releases, and another one the jobs that it recovers',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const { mill, clock } = t
+    using watched = watchJobEvents(t.schema)
+    using runs = gate()
+    const first = mill.worker().handle(visit, (_, run) => runs.enter(run.id))
+    await first.start()
+    const { id } = await mill.enqueue(visit, 'a', { lease: '10s' })
+    await until(() => runs.now === 1)
+    await first.stop({ grace: 0 })
+    expect(watched.of(id)).toEqual(['created', 'started', 'released'])
 
-  const [lost] = await mill.claim({ kinds: [visit] })
-  expect(lost?.id).toBe(id)
-  clock.advance(12_000)
-  const second = mill.worker().handle(visit, () => undefined)
-  await second.start()
-  const recovered = await until(() => watched.all.find(({ event }) => event === 'recovered'))
-  expect(recovered).toMatchObject({ id, run: 2 })
-  expect(recovered.worker).not.toBe(second.id)
-  await second.stop()
-})
+    const [lost] = await mill.claim({ kinds: [visit] })
+    expect(lost?.id).toBe(id)
+    clock.advance(12_000)
+    const second = mill.worker().handle(visit, () => undefined)
+    await second.start()
+    const recovered = await until(() => watched.all.find(({ event }) => event === 'recovered'))
+    expect(recovered).toMatchObject({ id, run: 2 })
+    expect(recovered.worker).not.toBe(second.id)
+    await second.stop()
+  },
+)
 
-test('the event of a cancelled or expired job comes when the job ends, not when cancelling is requested', async () => {
-  await using t = await manualSetup()
-  const { mill, clock } = t
-  using watched = watchJobEvents(t.schema)
-  const pending = await mill.enqueue(visit, 'pending')
-  await mill.jobs.cancel(pending.id)
-  expect(watched.of(pending.id)).toEqual(['created', 'cancelled'])
+test(
+  'the event of a cancelled or expired job comes when the job ends, not when cancelling is requested',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const { mill, clock } = t
+    using watched = watchJobEvents(t.schema)
+    const pending = await mill.enqueue(visit, 'pending')
+    await mill.jobs.cancel(pending.id)
+    expect(watched.of(pending.id)).toEqual(['created', 'cancelled'])
 
-  const running = await mill.enqueue(visit, 'running')
-  const [handle] = await mill.claim({ kinds: [visit] })
-  await mill.jobs.cancel(running.id)
-  expect(watched.of(running.id)).toEqual(['created', 'started'])
-  await handle?.retry()
-  expect(watched.of(running.id)).toEqual(['created', 'started', 'cancelled'])
+    const running = await mill.enqueue(visit, 'running')
+    const [handle] = await mill.claim({ kinds: [visit] })
+    await mill.jobs.cancel(running.id)
+    expect(watched.of(running.id)).toEqual(['created', 'started'])
+    await handle?.retry()
+    expect(watched.of(running.id)).toEqual(['created', 'started', 'cancelled'])
 
-  const forced = await mill.enqueue(visit, 'forced')
-  await mill.claim({ kinds: [visit] })
-  await mill.jobs.cancel(forced.id, { force: true })
-  expect(watched.of(forced.id)).toEqual(['created', 'started', 'cancelled'])
+    const forced = await mill.enqueue(visit, 'forced')
+    await mill.claim({ kinds: [visit] })
+    await mill.jobs.cancel(forced.id, { force: true })
+    expect(watched.of(forced.id)).toEqual(['created', 'started', 'cancelled'])
 
-  const late = await mill.enqueue(visit, 'late', { expires: '1s' })
-  clock.advance(1_000)
-  const worker = mill.worker({ queues: ['elsewhere'] }).handle(visit, () => undefined)
-  await worker.start()
-  await until(() => watched.of(late.id).includes('dead'))
-  expect(watched.all.at(-1)).toMatchObject({ event: 'dead', id: late.id, run: 0, worker: null })
-})
+    const late = await mill.enqueue(visit, 'late', { expires: '1s' })
+    clock.advance(1_000)
+    const worker = mill.worker({ queues: ['elsewhere'] }).handle(visit, () => undefined)
+    await worker.start()
+    await until(() => watched.of(late.id).includes('dead'))
+    expect(watched.all.at(-1)).toMatchObject({ event: 'dead', id: late.id, run: 0, worker: null })
+  },
+)
 
-test('a job merged into another one has a merged event with its id, and a repeated call has none', async () => {
-  await using t = await setup()
-  const { mill } = t
-  const sync = defineJob('sync', { input: typed<number>(), dedup: 'all' })
-  using watched = watchJobEvents(t.schema)
-  const first = await mill.enqueue(sync, 1)
-  const second = await mill.enqueue(sync, 2)
-  await mill.enqueue(sync, 3, { id: second.asked })
-  await mill.enqueueMany(visit, ['a', 'b'])
-  expect(watched.all.map(({ event, id, asked }) => [event, id, asked]).slice(0, 2)).toEqual([
-    ['created', first.id, null],
-    ['merged', first.id, second.asked],
-  ])
-  expect(watched.all.slice(2).map(({ event, kind }) => [event, kind])).toEqual([
-    ['merged', 'sync'],
-    ['created', 'visit'],
-    ['created', 'visit'],
-  ])
-})
+test(
+  'a job merged into another one has a merged event with its id, and a repeated call has none',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const { mill } = t
+    const sync = defineJob('sync', { input: typed<number>(), dedup: 'all' })
+    using watched = watchJobEvents(t.schema)
+    const first = await mill.enqueue(sync, 1)
+    const second = await mill.enqueue(sync, 2)
+    await mill.enqueue(sync, 3, { id: second.asked })
+    await mill.enqueueMany(visit, ['a', 'b'])
+    expect(watched.all.map(({ event, id, asked }) => [event, id, asked]).slice(0, 2)).toEqual([
+      ['created', first.id, null],
+      ['merged', first.id, second.asked],
+    ])
+    expect(watched.all.slice(2).map(({ event, kind }) => [event, kind])).toEqual([
+      ['merged', 'sync'],
+      ['created', 'visit'],
+      ['created', 'visit'],
+    ])
+  },
+)
 
-test("events of writes in the caller's transaction say that they may be rolled back", async () => {
-  await using t = await setup()
-  using watched = watchJobEvents(t.schema)
-  const sql = await t.session()
-  await sql.query('begin')
-  await t.mill.in(sql).enqueue(visit, 'a')
-  await t.mill.in(sql).enqueueMany(visit, ['b'])
-  await sql.query('rollback')
-  expect(watched.all.map(({ event, inTransaction }) => [event, inTransaction])).toEqual([
-    ['created', true],
-    ['created', true],
-  ])
-})
+test(
+  "events of writes in the caller's transaction say that they may be rolled back",
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    using watched = watchJobEvents(t.schema)
+    const sql = await t.session()
+    await sql.query('begin')
+    await t.mill.in(sql).enqueue(visit, 'a')
+    await t.mill.in(sql).enqueueMany(visit, ['b'])
+    await sql.query('rollback')
+    expect(watched.all.map(({ event, inTransaction }) => [event, inTransaction])).toEqual([
+      ['created', true],
+      ['created', true],
+    ])
+  },
+)
 
-test('events are built only for clients with a subscriber', async () => {
+test('events are built only for clients with a subscriber', { tags: ['slow'] }, async () => {
   await using t = await setup()
   await using other = await setup()
   using watched = watchJobEvents(other.schema)

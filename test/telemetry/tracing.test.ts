@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, test } from 'vitest'
 import { runChannel, statementChannel } from '../../src/core/contracts/telemetry.ts'
 import { defineJob } from '../../src/index.ts'

@@ -1,4 +1,3 @@
-// @module-tag slow
 import { Pool } from 'pg'
 import postgres from 'postgres'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
@@ -12,7 +11,7 @@ import { afterMinutes, handlers, now, ENVIRONMENTS, remind, welcome } from './sh
 
 const orders = defineStream('orders', { data: typed<number>() })
 
-describe.each(ENVIRONMENTS)('%s', (_environment, open) => {
+describe.each(ENVIRONMENTS)('%s', { tags: ['slow'] }, (_environment, open) => {
   test.each(['reset', 'close'] as const)('nothing of a test is left after %s', async (end) => {
     await using first = await open()
     await first.enqueue(remind, 'old')
@@ -90,60 +89,76 @@ test('assertions match a part of the input, see only pending jobs, and say what 
   await expect(mill.assertEnqueued(ship)).rejects.toThrow('none of this kind')
 })
 
-test('enqueued returns more than a page, in order, and a spy sees the call', async () => {
-  await using mill = await testMill()
-  const spy = vi.spyOn(mill, 'enqueueMany')
-  const names = Array.from({ length: 1_100 }, (_, index) => String(index))
-  await mill.enqueueMany(remind, names)
-  expect(await mill.enqueued(remind)).toEqual(names)
-  expect(spy).toHaveBeenCalledOnce()
-})
+test(
+  'enqueued returns more than a page, in order, and a spy sees the call',
+  { tags: ['slow'] },
+  async () => {
+    await using mill = await testMill()
+    const spy = vi.spyOn(mill, 'enqueueMany')
+    const names = Array.from({ length: 1_100 }, (_, index) => String(index))
+    await mill.enqueueMany(remind, names)
+    expect(await mill.enqueued(remind)).toEqual(names)
+    expect(spy).toHaveBeenCalledOnce()
+  },
+)
 
-test.each([1, 2])('a table that a handler created is gone for the next test: %i', async () => {
-  await using mill = await testMill()
-  await mill.enqueue(remind, 'ada')
-  const creating = defineHandlers().handle(remind, (_name, run) =>
-    run.transaction((tx) => tx.query('create table mine ()')),
-  )
-  expect(await mill.drain(creating)).toMatchObject([{ outcome: 'completed' }])
-})
+test.each([1, 2])(
+  'a table that a handler created is gone for the next test: %i',
+  { tags: ['slow'] },
+  async () => {
+    await using mill = await testMill()
+    await mill.enqueue(remind, 'ada')
+    const creating = defineHandlers().handle(remind, (_name, run) =>
+      run.transaction((tx) => tx.query('create table mine ()')),
+    )
+    expect(await mill.drain(creating)).toMatchObject([{ outcome: 'completed' }])
+  },
+)
 
-test("tests share the application's PGlite, its transactions and its tables", async () => {
-  await using database = await startPglite()
-  await using mill = await testMill({ database })
-  await using other = await testMill({ database })
-  await database.transaction(async (tx) => {
-    await tx.exec('create table users as select 1 as id')
-    await mill.in(tx).enqueue(remind, 'ada')
-  })
-  expect(await other.drain(handlers)).toEqual([])
-  expect(await mill.drain(handlers)).toHaveLength(1)
-  await mill.close()
-  await using next = await testMill({ database })
-  expect(next.schema).toBe(mill.schema)
-  expect((await database.query('table users')).rows).toEqual([{ id: 1 }])
-})
+test(
+  "tests share the application's PGlite, its transactions and its tables",
+  { tags: ['slow'] },
+  async () => {
+    await using database = await startPglite()
+    await using mill = await testMill({ database })
+    await using other = await testMill({ database })
+    await database.transaction(async (tx) => {
+      await tx.exec('create table users as select 1 as id')
+      await mill.in(tx).enqueue(remind, 'ada')
+    })
+    expect(await other.drain(handlers)).toEqual([])
+    expect(await mill.drain(handlers)).toHaveLength(1)
+    await mill.close()
+    await using next = await testMill({ database })
+    expect(next.schema).toBe(mill.schema)
+    expect((await database.query('table users')).rows).toEqual([{ id: 1 }])
+  },
+)
 
-test('any table of a test schema is emptied, but none in a schema that only has such a name', async () => {
-  const database = new Pool({ connectionString: await databaseOfFile() })
-  onTestFinished(() => database.end())
-  await using mill = await testMill({ database })
-  const [parents, offspring] = [`${mill.schema}.parents`, `${mill.schema}.offspring`]
-  await database.query(
-    `create table ${parents} (id int primary key); create table ${offspring} (id int references ${parents})`,
-  )
-  const fill = `insert into ${parents} values (1); insert into ${offspring} values (1)`
-  await database.query(fill)
-  await mill.reset()
-  expect((await database.query(`table ${parents}`)).rows).toEqual([])
-  await mill.close()
-  await database.query(`${fill}; comment on schema ${mill.schema} is null`)
-  await using next = await testMill({ database })
-  expect(next.schema).not.toBe(mill.schema)
-  expect((await database.query(`table ${parents}`)).rows).toEqual([{ id: 1 }])
-})
+test(
+  'any table of a test schema is emptied, but none in a schema that only has such a name',
+  { tags: ['slow'] },
+  async () => {
+    const database = new Pool({ connectionString: await databaseOfFile() })
+    onTestFinished(() => database.end())
+    await using mill = await testMill({ database })
+    const [parents, offspring] = [`${mill.schema}.parents`, `${mill.schema}.offspring`]
+    await database.query(
+      `create table ${parents} (id int primary key); create table ${offspring} (id int references ${parents})`,
+    )
+    const fill = `insert into ${parents} values (1); insert into ${offspring} values (1)`
+    await database.query(fill)
+    await mill.reset()
+    expect((await database.query(`table ${parents}`)).rows).toEqual([])
+    await mill.close()
+    await database.query(`${fill}; comment on schema ${mill.schema} is null`)
+    await using next = await testMill({ database })
+    expect(next.schema).not.toBe(mill.schema)
+    expect((await database.query(`table ${parents}`)).rows).toEqual([{ id: 1 }])
+  },
+)
 
-test('it works with postgres.js, and with jobs that SQL enqueued', async () => {
+test('it works with postgres.js, and with jobs that SQL enqueued', { tags: ['slow'] }, async () => {
   const database = postgres(await databaseOfFile())
   onTestFinished(() => database.end())
   await using mill = await testMill({ database })
@@ -152,26 +167,34 @@ test('it works with postgres.js, and with jobs that SQL enqueued', async () => {
   expect(await mill.drain(handlers, { for: '2d' })).toHaveLength(4)
 })
 
-test('ids have the time of the test, and none of its future stays behind', async () => {
-  createId(Date.now())
-  await using mill = await testMill({ now })
-  expect(timeOfId((await mill.enqueue(remind, 'ada')).id)).toBe(now.getTime())
-  mill.advance('5000w')
-  await mill.enqueue(remind, 'ada')
-  await mill.close()
-  expect(timeOfId(createId(Date.now()))).toBeLessThanOrEqual(Date.now())
-})
+test(
+  'ids have the time of the test, and none of its future stays behind',
+  { tags: ['slow'] },
+  async () => {
+    createId(Date.now())
+    await using mill = await testMill({ now })
+    expect(timeOfId((await mill.enqueue(remind, 'ada')).id)).toBe(now.getTime())
+    mill.advance('5000w')
+    await mill.enqueue(remind, 'ada')
+    await mill.close()
+    expect(timeOfId(createId(Date.now()))).toBeLessThanOrEqual(Date.now())
+  },
+)
 
-test('invalid arguments are rejected, and the error says how to fix them', async () => {
-  // @ts-expect-error -- each test gets a schema
-  await expect(testMill({ schema: 'millrace' })).rejects.toThrow('no such option')
-  await expect(testMill({ now: new Date('never') })).rejects.toThrow('the Date is invalid')
-  await using mill = await testMill({ now })
-  expect(() => mill.advance(afterMinutes(-1))).toThrow('cannot go back')
-  await expect(mill.drain([])).rejects.toThrow('defineHandlers()')
-  await expect(mill.drain(handlers, { limit: 0 })).rejects.toThrow('at least 1')
-  // @ts-expect-error -- a name is not a kind
-  await expect(mill.assertNotEnqueued('welcom')).rejects.toThrow('defineJob()')
-  // @ts-expect-error -- no such type
-  await expect(mill.leaks({ ignore: ['jobs'] })).rejects.toThrow('pending, running')
-})
+test(
+  'invalid arguments are rejected, and the error says how to fix them',
+  { tags: ['slow'] },
+  async () => {
+    // @ts-expect-error -- each test gets a schema
+    await expect(testMill({ schema: 'millrace' })).rejects.toThrow('no such option')
+    await expect(testMill({ now: new Date('never') })).rejects.toThrow('the Date is invalid')
+    await using mill = await testMill({ now })
+    expect(() => mill.advance(afterMinutes(-1))).toThrow('cannot go back')
+    await expect(mill.drain([])).rejects.toThrow('defineHandlers()')
+    await expect(mill.drain(handlers, { limit: 0 })).rejects.toThrow('at least 1')
+    // @ts-expect-error -- a name is not a kind
+    await expect(mill.assertNotEnqueued('welcom')).rejects.toThrow('defineJob()')
+    // @ts-expect-error -- no such type
+    await expect(mill.leaks({ ignore: ['jobs'] })).rejects.toThrow('pending, running')
+  },
+)

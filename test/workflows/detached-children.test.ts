@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, test } from 'vitest'
 import { defineHandlers, defineJob, GiveUp, typed } from 'millrace'
 import type { HookInput } from 'millrace'
@@ -69,35 +68,46 @@ test.each([
   expect(t.refunds).toEqual(refunds)
 })
 
-test('a filter retries the dead hook of a detached child, but not the child', async () => {
-  await using t = await afterDetach({ isHookBroken: true })
-  expect(await t.mill.jobs.retry({ state: 'dead' })).toMatchObject({
-    applied: 1,
-    blocked: [{ id: t.old }],
-  })
-  await t.drain()
-  expect(t.refunds).toEqual(['old gave-up'])
-})
+test(
+  'a filter retries the dead hook of a detached child, but not the child',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await afterDetach({ isHookBroken: true })
+    expect(await t.mill.jobs.retry({ state: 'dead' })).toMatchObject({
+      applied: 1,
+      blocked: [{ id: t.old }],
+    })
+    await t.drain()
+    expect(t.refunds).toEqual(['old gave-up'])
+  },
+)
 
-test('the children of a detached child are cancelled before its replacement starts', async () => {
-  await using t = await setup()
-  let input = 1
-  const id = await startFlow(t.mill, (run) => run.call(child, input))
-  await untilSuspended(t.sql, id)
-  const [old = ''] = await childrenOf(t.sql, id)
-  await t.mill.jobs.cancel(id)
-  await t.mill.jobs.retry(old)
-  await workOnChildren(t.mill, async (n, run) =>
-    n === 1 ? run.call(ship, 'old') : (await collect(t.mill.jobs.list({ kind: 'ship' })))[0]?.state,
-  )
-  await untilSuspended(t.sql, old)
-  input = 2
-  await t.mill.jobs.retry(id, { from: 'child' })
-  expect(await endOf(t, id)).toBe('cancelled')
-})
+test(
+  'the children of a detached child are cancelled before its replacement starts',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    let input = 1
+    const id = await startFlow(t.mill, (run) => run.call(child, input))
+    await untilSuspended(t.sql, id)
+    const [old = ''] = await childrenOf(t.sql, id)
+    await t.mill.jobs.cancel(id)
+    await t.mill.jobs.retry(old)
+    await workOnChildren(t.mill, async (n, run) =>
+      n === 1
+        ? run.call(ship, 'old')
+        : (await collect(t.mill.jobs.list({ kind: 'ship' })))[0]?.state,
+    )
+    await untilSuspended(t.sql, old)
+    input = 2
+    await t.mill.jobs.retry(id, { from: 'child' })
+    expect(await endOf(t, id)).toBe('cancelled')
+  },
+)
 
 test.each([false, true])(
   'removing descendants erases a detached child with its hooks and children (live: %s)',
+  { tags: ['slow'] },
   async (isLive) => {
     await using t = await afterDetach({ isLive })
     expect(await t.mill.jobs.remove(t.id, { descendants: true })).not.toHaveProperty('left')
@@ -105,7 +115,7 @@ test.each([false, true])(
   },
 )
 
-test('removing only the parent reports a detached child as left', async () => {
+test('removing only the parent reports a detached child as left', { tags: ['slow'] }, async () => {
   await using t = await afterDetach()
   expect(await t.mill.jobs.remove(t.id)).toMatchObject({
     left: 3,
@@ -113,19 +123,27 @@ test('removing only the parent reports a detached child as left', async () => {
   })
 })
 
-test('removing a detached child erases its hooks, and the parent still leads to its children', async () => {
-  await using t = await afterDetach({ isLive: true })
-  expect(await t.mill.jobs.remove(t.old)).toMatchObject({ applied: 1, left: 1 })
-  expect(await t.kinds()).toEqual(['flow', 'order', 'ship'])
-  await t.mill.jobs.remove(t.id, { descendants: true })
-  expect(await t.kinds()).toEqual([])
-})
+test(
+  'removing a detached child erases its hooks, and the parent still leads to its children',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await afterDetach({ isLive: true })
+    expect(await t.mill.jobs.remove(t.old)).toMatchObject({ applied: 1, left: 1 })
+    expect(await t.kinds()).toEqual(['flow', 'order', 'ship'])
+    await t.mill.jobs.remove(t.id, { descendants: true })
+    expect(await t.kinds()).toEqual([])
+  },
+)
 
-test('a pending hook of a detached child delays the erasure of the parent', async () => {
-  await using t = await afterDetach({ isHookBroken: true })
-  await t.mill.jobs.retry({ kind: 'refund' })
-  expect(await t.mill.jobs.remove(t.id, { descendants: true })).toMatchObject({ applied: 0 })
-  await t.drain()
-  await t.mill.jobs.remove(t.id, { descendants: true })
-  expect([t.refunds, await t.kinds()]).toEqual([['old gave-up'], []])
-})
+test(
+  'a pending hook of a detached child delays the erasure of the parent',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await afterDetach({ isHookBroken: true })
+    await t.mill.jobs.retry({ kind: 'refund' })
+    expect(await t.mill.jobs.remove(t.id, { descendants: true })).toMatchObject({ applied: 0 })
+    await t.drain()
+    await t.mill.jobs.remove(t.id, { descendants: true })
+    expect([t.refunds, await t.kinds()]).toEqual([['old gave-up'], []])
+  },
+)

@@ -29,7 +29,6 @@ const collect: FlowHandler = async (run) => {
 
 test.each(['before the first run', 'while it is suspended', 'while it runs'])(
   'equal signals are each received once, in the order of sending: %s',
-  { tags: ['slow'] },
   async (when) => {
     await using t = await setup()
     const { id } = await t.mill.enqueue(flow)

@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, test } from 'vitest'
 import { z } from 'zod'
 import { defineHandlers, defineJob, typed } from 'millrace'
@@ -43,84 +42,100 @@ test('a restart has the new input, new keys and the initial carry, and keeps id 
   expect((await mill.jobs.signals(id).page()).items).toEqual([])
 })
 
-test('a signal that waitFor has read is gone after a restart, and the next one counts', async () => {
-  await using mill = await testMill({ database: await poolOfFile() })
-  const { id } = await mill.enqueue(loop, [])
-  for (const item of ['a', 'a', 'b']) await mill.signal(loop, id, 'item', item)
-  await mill.drain(
-    defineHandlers().handle(loop, async (items, run) =>
-      items.length === 3 ? items : run.restart([...items, await run.waitFor('item')]),
-    ),
-  )
-  expect(await mill.jobs.get(id)).toMatchObject({ result: ['a', 'a', 'b'] })
-})
+test(
+  'a signal that waitFor has read is gone after a restart, and the next one counts',
+  { tags: ['slow'] },
+  async () => {
+    await using mill = await testMill({ database: await poolOfFile() })
+    const { id } = await mill.enqueue(loop, [])
+    for (const item of ['a', 'a', 'b']) await mill.signal(loop, id, 'item', item)
+    await mill.drain(
+      defineHandlers().handle(loop, async (items, run) =>
+        items.length === 3 ? items : run.restart([...items, await run.waitFor('item')]),
+      ),
+    )
+    expect(await mill.jobs.get(id)).toMatchObject({ result: ['a', 'a', 'b'] })
+  },
+)
 
-test('the id of a read signal counts for seven days after a restart, and then takes no space', async () => {
-  await using t = await manualSetup()
-  const received: unknown[] = []
-  const id = await startFlow(t.mill, async (run) => {
-    const { data } = await run.receive('next', ['go'])
-    await run.step('note', () => void received.push(data))
-    return run.restart()
-  })
-  async function send(data: string, signalId: string, count: number) {
-    await t.mill.signal(flow, id, 'go', data, { id: signalId })
-    await until(async () => {
-      t.clock.advance(50)
-      return received.length === count && (await stepsOf(t.sql, id)).join() === 'next waiting'
+test(
+  'the id of a read signal counts for seven days after a restart, and then takes no space',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const received: unknown[] = []
+    const id = await startFlow(t.mill, async (run) => {
+      const { data } = await run.receive('next', ['go'])
+      await run.step('note', () => void received.push(data))
+      return run.restart()
     })
-  }
-  await send('first', 'a', 1)
-  t.clock.advance(6 * 86_400_000)
-  await send('again', 'a', 1)
-  await send('second', 'b', 2)
-  t.clock.advance(2 * 86_400_000)
-  await send('third', 'c', 3)
+    async function send(data: string, signalId: string, count: number) {
+      await t.mill.signal(flow, id, 'go', data, { id: signalId })
+      await until(async () => {
+        t.clock.advance(50)
+        return received.length === count && (await stepsOf(t.sql, id)).join() === 'next waiting'
+      })
+    }
+    await send('first', 'a', 1)
+    t.clock.advance(6 * 86_400_000)
+    await send('again', 'a', 1)
+    await send('second', 'b', 2)
+    t.clock.advance(2 * 86_400_000)
+    await send('third', 'c', 3)
 
-  expect(received).toEqual(['first', 'second', 'third'])
-  const { rows } = await t.sql.query(
-    'select key, value from signals where not is_of_child order by key',
-  )
-  expect(rows).toEqual([
-    { key: 'id:2:go:b', value: null },
-    { key: 'id:2:go:c', value: null },
-  ])
-})
+    expect(received).toEqual(['first', 'second', 'third'])
+    const { rows } = await t.sql.query(
+      'select key, value from signals where not is_of_child order by key',
+    )
+    expect(rows).toEqual([
+      { key: 'id:2:go:b', value: null },
+      { key: 'id:2:go:c', value: null },
+    ])
+  },
+)
 
-test('a job that has restarted takes no merges, which would bring back its old keys', async () => {
-  await using t = await setup()
-  const worker = t.mill.worker().handle(loop, async (_items, run) => {
-    await t.mill.queues.pause('default')
-    return run.restart(['second'])
-  })
-  await worker.start()
-  const { id } = await t.mill.enqueue(loop, ['first'])
-  await until(async () => (await t.mill.jobs.get(loop, id))?.input[0] === 'second')
+test(
+  'a job that has restarted takes no merges, which would bring back its old keys',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const worker = t.mill.worker().handle(loop, async (_items, run) => {
+      await t.mill.queues.pause('default')
+      return run.restart(['second'])
+    })
+    await worker.start()
+    const { id } = await t.mill.enqueue(loop, ['first'])
+    await until(async () => (await t.mill.jobs.get(loop, id))?.input[0] === 'second')
 
-  expect((await t.mill.enqueue(loop, ['third'])).id).not.toBe(id)
-})
+    expect((await t.mill.enqueue(loop, ['third'])).id).not.toBe(id)
+  },
+)
 
-test('a restart cancels open children, and the same call starts a new one', async () => {
-  await using t = await setup()
-  const id = await startFlow(t.mill, async (run) => {
-    await Promise.race([run.call(child, 1), run.receive('next', ['go'])])
-    return run.restart()
-  })
-  const [first = ''] = await childrenOf(t.sql, id)
-  await untilSuspended(t.sql, id)
-  // While the child is locked it cannot be cancelled, and the restart must wait.
-  await t.sql.query('begin')
-  await t.sql.query('select from ready where job_id = $1 for update', [first])
-  await t.mill.signal(flow, id, 'go')
-  await until(async () => (await stepsOf(t.sql, id)).includes('next completed'))
-  await t.sql.query('commit')
-  await untilSuspended(t.sql, id, 3)
+test(
+  'a restart cancels open children, and the same call starts a new one',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const id = await startFlow(t.mill, async (run) => {
+      await Promise.race([run.call(child, 1), run.receive('next', ['go'])])
+      return run.restart()
+    })
+    const [first = ''] = await childrenOf(t.sql, id)
+    await untilSuspended(t.sql, id)
+    // While the child is locked it cannot be cancelled, and the restart must wait.
+    await t.sql.query('begin')
+    await t.sql.query('select from ready where job_id = $1 for update', [first])
+    await t.mill.signal(flow, id, 'go')
+    await until(async () => (await stepsOf(t.sql, id)).includes('next completed'))
+    await t.sql.query('commit')
+    await untilSuspended(t.sql, id, 3)
 
-  expect(await t.mill.jobs.get(first)).toMatchObject({ why: 'its parent has restarted' })
-  expect(await childrenOf(t.sql, id)).not.toContain(first)
-})
+    expect(await t.mill.jobs.get(first)).toMatchObject({ why: 'its parent has restarted' })
+    expect(await childrenOf(t.sql, id)).not.toContain(first)
+  },
+)
 
-test('a job that is cancelled during its last run keeps its log', async () => {
+test('a job that is cancelled during its last run keeps its log', { tags: ['slow'] }, async () => {
   await using t = await setup()
   const id = await startFlow(t.mill, async (run) => {
     await run.step('charge', () => 1)
@@ -138,15 +153,19 @@ const restartWith = (input: string[]) =>
     [],
   )
 
-test('runHandler reports a restart, and an invalid input makes the job dead', async () => {
-  expect(await restartWith(['a'])).toMatchObject({ outcome: 'paused', restart: { input: ['a'] } })
-  expect(await restartWith(JSON.parse('[7]'))).toMatchObject({
-    outcome: 'dead',
-    error: { name: 'InvalidInputError' },
-  })
-})
+test(
+  'runHandler reports a restart, and an invalid input makes the job dead',
+  { tags: ['slow'] },
+  async () => {
+    expect(await restartWith(['a'])).toMatchObject({ outcome: 'paused', restart: { input: ['a'] } })
+    expect(await restartWith(JSON.parse('[7]'))).toMatchObject({
+      outcome: 'dead',
+      error: { name: 'InvalidInputError' },
+    })
+  },
+)
 
-test('a restart resets the count of crashes', async () => {
+test('a restart resets the count of crashes', { tags: ['slow'] }, async () => {
   await using mill = await testMill({ database: await poolOfFile() })
   const handlers = defineHandlers().handle(loop, (items, run) =>
     items.length === 0 ? run.restart(['second']) : run.pause({ for: '1h' }),
@@ -166,6 +185,7 @@ test.each([
   ['deletes', true, null],
 ])(
   'a restart %s the signal of a waitFor that has lost a race, if awaited later: %s',
+  { tags: ['slow'] },
   async (_what, isAwaited, expected) => {
     await using t = await manualSetup()
     let hasRestarted = false

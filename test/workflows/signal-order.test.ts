@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, test } from 'vitest'
 import { manualSetup } from '../support/mill.ts'
 import { endOf, flow, workOn } from './flows.ts'

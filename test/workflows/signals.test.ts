@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, test } from 'vitest'
 import { z } from 'zod'
 import { defineJob, InvalidInputError, WaitTimeoutError } from 'millrace'
@@ -38,6 +37,7 @@ test('a run gets a signal while one of its steps is running', async () => {
 
 test.each(['listen', 'poll'] as const)(
   'a signal commits after the run has last checked and before it is suspended (%s)',
+  { tags: ['slow'] },
   async (wake) => {
     await using t = await manualSetup({ wake })
     const holder = await t.session()
@@ -86,29 +86,33 @@ test('a signal in a transaction: open for a minute, rolled back, committed, comm
   expect(await t.mill.jobs.get(id)).toMatchObject({ result: 'good', run: 2 })
 })
 
-test('signal and timeout in the same instant: one is recorded, and counts in every later run', async () => {
-  await using t = await manualSetup()
-  const seen = new Map<string, Set<unknown>>()
-  await workOn(t.mill, async (run) => {
-    const got = await run.waitFor('go', { timeout: '10s' }).catch(() => 'timed out')
-    seen.set(run.id, new Set([...(seen.get(run.id) ?? []), got]))
-    await run.waitFor('other')
-    return got
-  })
-  const ids = (
-    await t.mill.enqueueMany(
-      flow,
-      Array.from({ length: 20 }, () => undefined),
-    )
-  ).map(({ id }) => id)
-  for (const id of ids) await untilSuspended(t.sql, id)
-  t.clock.advance(10_000)
-  for (const id of ids) await t.mill.signal(flow, id, 'go', 'sent')
-  await until(() => (t.clock.advance(10), seen.size === ids.length))
-  for (const id of ids) await untilSuspended(t.sql, id, 2)
-  await t.mill.signal(flow, ids, 'other')
-  for (const id of ids) expect(new Set([await endOf(t, id)])).toEqual(seen.get(id))
-})
+test(
+  'signal and timeout in the same instant: one is recorded, and counts in every later run',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const seen = new Map<string, Set<unknown>>()
+    await workOn(t.mill, async (run) => {
+      const got = await run.waitFor('go', { timeout: '10s' }).catch(() => 'timed out')
+      seen.set(run.id, new Set([...(seen.get(run.id) ?? []), got]))
+      await run.waitFor('other')
+      return got
+    })
+    const ids = (
+      await t.mill.enqueueMany(
+        flow,
+        Array.from({ length: 20 }, () => undefined),
+      )
+    ).map(({ id }) => id)
+    for (const id of ids) await untilSuspended(t.sql, id)
+    t.clock.advance(10_000)
+    for (const id of ids) await t.mill.signal(flow, id, 'go', 'sent')
+    await until(() => (t.clock.advance(10), seen.size === ids.length))
+    for (const id of ids) await untilSuspended(t.sql, id, 2)
+    await t.mill.signal(flow, ids, 'other')
+    for (const id of ids) expect(new Set([await endOf(t, id)])).toEqual(seen.get(id))
+  },
+)
 
 test('a wait stays timed out when the signal arrives later', async () => {
   await using t = await setup()
@@ -124,43 +128,51 @@ test('a wait stays timed out when the signal arrives later', async () => {
   expect(await endOf(t, id)).toContain('the signal "go" did not arrive within 1 ms')
 })
 
-test('two signals of one name at once: every run gets the same one', async () => {
-  await using t = await setup()
-  const seen = new Set<unknown>()
-  const id = await startFlow(t.mill, async (run) => {
-    seen.add(await run.waitFor('go'))
-    await run.waitFor('other')
-  })
-  // It has the lower id, and is committed last.
-  const slow = await t.session()
-  await slow.query('begin')
-  await t.mill.in(slow).signal(flow, id, 'go', 'slow')
-  await t.mill.signal(flow, id, 'go', 'quick')
-  await until(() => seen.size)
-  await untilSuspended(t.sql, id)
-  await slow.query('commit')
-  await t.mill.signal(flow, id, 'other')
-  await endOf(t, id)
-  expect([...seen]).toEqual(['quick'])
-})
+test(
+  'two signals of one name at once: every run gets the same one',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const seen = new Set<unknown>()
+    const id = await startFlow(t.mill, async (run) => {
+      seen.add(await run.waitFor('go'))
+      await run.waitFor('other')
+    })
+    // It has the lower id, and is committed last.
+    const slow = await t.session()
+    await slow.query('begin')
+    await t.mill.in(slow).signal(flow, id, 'go', 'slow')
+    await t.mill.signal(flow, id, 'go', 'quick')
+    await until(() => seen.size)
+    await untilSuspended(t.sql, id)
+    await slow.query('commit')
+    await t.mill.signal(flow, id, 'other')
+    await endOf(t, id)
+    expect([...seen]).toEqual(['quick'])
+  },
+)
 
-test('of a signal and a sleep that are both over in the next run, the first winner wins again', async () => {
-  await using t = await manualSetup()
-  const winners: unknown[] = []
-  const id = await startFlow(t.mill, async (run) => {
-    const signal = run.waitFor('go')
-    winners.push(await Promise.race([signal, run.sleep('a while', '1h').then(() => 'sleep')]))
-    await signal
-    return winners.length === 3 || fail()
-  })
-  await untilSuspended(t.sql, id)
-  t.clock.leap(HOUR)
-  await until(() => (t.clock.advance(50), winners.length))
-  await untilSuspended(t.sql, id, 2)
-  await t.mill.signal(flow, id, 'go', 'signal')
-  await endOf(t, id)
-  expect(winners).toEqual(['sleep', 'sleep', 'sleep'])
-})
+test(
+  'of a signal and a sleep that are both over in the next run, the first winner wins again',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const winners: unknown[] = []
+    const id = await startFlow(t.mill, async (run) => {
+      const signal = run.waitFor('go')
+      winners.push(await Promise.race([signal, run.sleep('a while', '1h').then(() => 'sleep')]))
+      await signal
+      return winners.length === 3 || fail()
+    })
+    await untilSuspended(t.sql, id)
+    t.clock.leap(HOUR)
+    await until(() => (t.clock.advance(50), winners.length))
+    await untilSuspended(t.sql, id, 2)
+    await t.mill.signal(flow, id, 'go', 'signal')
+    await endOf(t, id)
+    expect(winners).toEqual(['sleep', 'sleep', 'sleep'])
+  },
+)
 
 const fourWaits: FlowHandler = async (run) => {
   const order: unknown[] = []
@@ -174,19 +186,23 @@ const fourWaits: FlowHandler = async (run) => {
   return order
 }
 
-test('all workers are down for a day over sleeps, timeouts and signals', async () => {
-  await using t = await manualSetup()
-  const worker = await workOn(t.mill, fourWaits)
-  const { id } = await t.mill.enqueue(flow)
-  await untilSuspended(t.sql, id)
-  await worker.stop()
-  t.clock.leap(24 * HOUR)
-  await t.mill.signal(flow, id, 'go', 'sent late')
-  await workOn(t.mill, fourWaits)
-  expect(await endOf(t, id)).toEqual(['sent late', 'short', 'timed out', 'long'])
-})
+test(
+  'all workers are down for a day over sleeps, timeouts and signals',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const worker = await workOn(t.mill, fourWaits)
+    const { id } = await t.mill.enqueue(flow)
+    await untilSuspended(t.sql, id)
+    await worker.stop()
+    t.clock.leap(24 * HOUR)
+    await t.mill.signal(flow, id, 'go', 'sent late')
+    await workOn(t.mill, fourWaits)
+    expect(await endOf(t, id)).toEqual(['sent late', 'short', 'timed out', 'long'])
+  },
+)
 
-test('signals of running jobs do not hide the others', async () => {
+test('signals of running jobs do not hide the others', { tags: ['slow'] }, async () => {
   await using t = await manualSetup()
   const busy = await t.mill.enqueueMany(
     flow,
@@ -234,26 +250,30 @@ test('signal counts the jobs that it found and those that have not ended', async
   expect((await t.sql.query('select from signals')).rowCount).toBe(1)
 })
 
-test("data that the sender's schema rejects is not written; if only the handler's does, the run fails until a later signal corrects it", async () => {
-  await using t = await setup()
-  const strict = defineJob('flow', {
-    result: z.number(),
-    signals: { go: z.string().min(1).transform(Number) },
-  })
-  await t.mill
-    .worker()
-    .handle(strict, (_input, run) => run.waitFor('go').catch(() => -1))
-    .start()
-  const { id } = await t.mill.enqueue(flow)
-  await expect(t.mill.signal(strict, id, 'go', '')).rejects.toThrow(InvalidInputError)
+test(
+  "data that the sender's schema rejects is not written; if only the handler's does, the run fails until a later signal corrects it",
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const strict = defineJob('flow', {
+      result: z.number(),
+      signals: { go: z.string().min(1).transform(Number) },
+    })
+    await t.mill
+      .worker()
+      .handle(strict, (_input, run) => run.waitFor('go').catch(() => -1))
+      .start()
+    const { id } = await t.mill.enqueue(flow)
+    await expect(t.mill.signal(strict, id, 'go', '')).rejects.toThrow(InvalidInputError)
 
-  await t.mill.signal(flow, id, 'go', { of: 'another release' })
-  expect(await endOf(t, id)).toContain(
-    'dead: InvalidInputError: invalid input for "flow, signal go"',
-  )
-  await t.mill.queues.pause('default')
-  await t.mill.jobs.retry(id)
-  await t.mill.signal(strict, id, 'go', '7')
-  await t.mill.queues.resume('default')
-  expect(await endOf(t, id)).toBe(7)
-})
+    await t.mill.signal(flow, id, 'go', { of: 'another release' })
+    expect(await endOf(t, id)).toContain(
+      'dead: InvalidInputError: invalid input for "flow, signal go"',
+    )
+    await t.mill.queues.pause('default')
+    await t.mill.jobs.retry(id)
+    await t.mill.signal(strict, id, 'go', '7')
+    await t.mill.queues.resume('default')
+    expect(await endOf(t, id)).toBe(7)
+  },
+)

@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, test } from 'vitest'
 import { checkDatabase } from '../../../src/database/verify/check.ts'
 import { grantRole, grantStatements } from '../../../src/database/migrate/grants.ts'
@@ -44,7 +43,7 @@ test('a role that owns nothing can work after its grants, and cannot alter a tab
   }
 })
 
-test('a missing role is an error that says how to create it', async () => {
+test('a missing role is an error that says how to create it', { tags: ['slow'] }, async () => {
   await using database = await freshDatabase()
   await using owner = await sessionOn(database.url)
   await migrateUp(owner, createNamespace())

@@ -1,4 +1,3 @@
-// @module-tag slow
 import { createHash } from 'node:crypto'
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -27,6 +26,7 @@ test.each([
   [`it's "$body$"`, '{{schema}}\\'],
 ])(
   'after another tool ran the exported files the check finds no problem: %j %j',
+  { tags: ['slow'] },
   async (schema, prefix) => {
     await using database = await freshDatabase()
     await using directory = await temporaryDirectory()
@@ -48,19 +48,23 @@ test.each([
   },
 )
 
-test('an exported file runs for a role that may not create schemas, if the schema exists', async () => {
-  await using database = await freshDatabase()
-  await using directory = await temporaryDirectory()
-  const role = `tool_${database.name}`
-  await runSql(database.url, `create role ${role}; create schema millrace authorization ${role}`)
-  const [path = ''] = await exportMigrations(directory.path, createNamespace())
-  try {
-    await runSql(database.url, `set role ${role};\n${await readFile(path, 'utf8')}`)
-    expect(await runSql(database.url, 'select id from millrace.migrations')).toEqual([{ id: 1 }])
-  } finally {
-    await runSql(database.url, `drop owned by ${role} cascade; drop role ${role}`)
-  }
-})
+test(
+  'an exported file runs for a role that may not create schemas, if the schema exists',
+  { tags: ['slow'] },
+  async () => {
+    await using database = await freshDatabase()
+    await using directory = await temporaryDirectory()
+    const role = `tool_${database.name}`
+    await runSql(database.url, `create role ${role}; create schema millrace authorization ${role}`)
+    const [path = ''] = await exportMigrations(directory.path, createNamespace())
+    try {
+      await runSql(database.url, `set role ${role};\n${await readFile(path, 'utf8')}`)
+      expect(await runSql(database.url, 'select id from millrace.migrations')).toEqual([{ id: 1 }])
+    } finally {
+      await runSql(database.url, `drop owned by ${role} cascade; drop role ${role}`)
+    }
+  },
+)
 
 test('the same release exports the same text again, and keeps existing files', async () => {
   await using directory = await temporaryDirectory()
@@ -84,6 +88,7 @@ test.each([
   { release: '0.2.0', count: 45, digest: 'f30029331e8e0bc0' },
 ])(
   'the files of release $release are kept, since their tool may have their checksums',
+  { tags: ['slow'] },
   async ({ release, count, digest }) => {
     await using directory = await temporaryDirectory()
     const namespace = createNamespace()
@@ -119,67 +124,75 @@ test.each([
 )
 
 // If this fails after a release, `exportMigrations` must accept that release's text too.
-test('the text of exported files does not change', async () => {
+test('the text of exported files does not change', { tags: ['slow'] }, async () => {
   await using directory = await temporaryDirectory()
   const paths = await exportMigrations(directory.path, createNamespace())
 
   expect(digestOf(await readAll(paths.slice(0, 45)))).toMatchInlineSnapshot(`"88f2be54b2e3fa32"`)
 })
 
-test('after the statements that a file lists, it builds no index on an existing table', async () => {
-  await using database = await freshDatabase()
-  await using directory = await temporaryDirectory()
-  await using session = await sessionOn(database.url)
-  const indexes = () =>
-    session.query({
-      name: 'indexes',
-      values: [],
-      text: "select tablename, indexname from pg_indexes where schemaname = 'millrace'",
-    })
+test(
+  'after the statements that a file lists, it builds no index on an existing table',
+  { tags: ['slow'] },
+  async () => {
+    await using database = await freshDatabase()
+    await using directory = await temporaryDirectory()
+    await using session = await sessionOn(database.url)
+    const indexes = () =>
+      session.query({
+        name: 'indexes',
+        values: [],
+        text: "select tablename, indexname from pg_indexes where schemaname = 'millrace'",
+      })
 
-  for (const text of await readAll(await exportMigrations(directory.path, createNamespace()))) {
-    expect(text).toContain('one transaction per file')
-    for (const [, sql = ''] of text.matchAll(/^-- {3}((?:begin|create) ?.*;)$/gm))
-      await session.execute(sql)
-    const existing = new Set((await indexes()).flatMap((row) => Object.values(row)))
-    await session.execute(text)
-    const built = (await indexes()).filter(
-      ({ tablename, indexname }) => existing.has(tablename) && !existing.has(indexname),
-    )
-    expect(built).toEqual([])
-  }
+    for (const text of await readAll(await exportMigrations(directory.path, createNamespace()))) {
+      expect(text).toContain('one transaction per file')
+      for (const [, sql = ''] of text.matchAll(/^-- {3}((?:begin|create) ?.*;)$/gm))
+        await session.execute(sql)
+      const existing = new Set((await indexes()).flatMap((row) => Object.values(row)))
+      await session.execute(text)
+      const built = (await indexes()).filter(
+        ({ tablename, indexname }) => existing.has(tablename) && !existing.has(indexname),
+      )
+      expect(built).toEqual([])
+    }
 
-  expect(await checkDatabase(session, createNamespace())).toEqual([])
-})
+    expect(await checkDatabase(session, createNamespace())).toEqual([])
+  },
+)
 
-test('behind a report, a file lets writers pass and retries, unless it shares its transaction', async () => {
-  await using database = await freshDatabase()
-  await using directory = await temporaryDirectory()
-  await using tool = await sessionOn(database.url)
-  await using report = await sessionOn(database.url)
-  const namespace = createNamespace("it's $locks$", '%\\')
-  const texts = await readAll(await exportMigrations(directory.path, namespace))
-  const [previous = '', altersLeases = ''] = texts.slice(20)
-  await tool.execute(texts.slice(0, 20).join(''))
-  await report.execute(namespace.apply('begin; select from millrace.leases'))
+test(
+  'behind a report, a file lets writers pass and retries, unless it shares its transaction',
+  { tags: ['slow'] },
+  async () => {
+    await using database = await freshDatabase()
+    await using directory = await temporaryDirectory()
+    await using tool = await sessionOn(database.url)
+    await using report = await sessionOn(database.url)
+    const namespace = createNamespace("it's $locks$", '%\\')
+    const texts = await readAll(await exportMigrations(directory.path, namespace))
+    const [previous = '', altersLeases = ''] = texts.slice(20)
+    await tool.execute(texts.slice(0, 20).join(''))
+    await report.execute(namespace.apply('begin; select from millrace.leases'))
 
-  await expect(tool.execute(previous + altersLeases)).rejects.toThrow('one transaction per file')
+    await expect(tool.execute(previous + altersLeases)).rejects.toThrow('one transaction per file')
 
-  await tool.execute(previous)
-  await tool.execute("begin; set local lock_timeout = '1h'")
-  const running = tool.execute(altersLeases)
-  const sleeping =
-    "select from pg_stat_activity where datname = current_database() and wait_event = 'PgSleep'"
-  await until(async () => (await runSql(database.url, sleeping)).length > 0)
-  await runSql(database.url, namespace.apply('update millrace.leases set run = run'))
-  await report.execute('commit')
-  await running
-  expect(await tool.query({ name: 'show', text: 'show lock_timeout', values: [] })).toEqual([
-    { lock_timeout: '1h' },
-  ])
-})
+    await tool.execute(previous)
+    await tool.execute("begin; set local lock_timeout = '1h'")
+    const running = tool.execute(altersLeases)
+    const sleeping =
+      "select from pg_stat_activity where datname = current_database() and wait_event = 'PgSleep'"
+    await until(async () => (await runSql(database.url, sleeping)).length > 0)
+    await runSql(database.url, namespace.apply('update millrace.leases set run = run'))
+    await report.execute('commit')
+    await running
+    expect(await tool.query({ name: 'show', text: 'show lock_timeout', values: [] })).toEqual([
+      { lock_timeout: '1h' },
+    ])
+  },
+)
 
-test('a different file with the same name is not overwritten', async () => {
+test('a different file with the same name is not overwritten', { tags: ['slow'] }, async () => {
   await using directory = await temporaryDirectory()
   const path = join(directory.path, '0001-jobs.sql')
   await writeFile(path, 'mine')
@@ -195,18 +208,22 @@ test.each<readonly [string, (text: string) => string]>([
   ['CRLF', (text) => text.replaceAll('\n', '\r\n')],
   ['a BOM', (text) => `\uFEFF${text}`],
   ['no final newline', (text) => text.trimEnd()],
-])('an exported file that now has %s is accepted and not rewritten', async (_what, change) => {
-  await using directory = await temporaryDirectory()
-  const [path = ''] = await exportMigrations(directory.path, createNamespace())
-  const changed = change(await readFile(path, 'utf8'))
-  await writeFile(path, changed)
+])(
+  'an exported file that now has %s is accepted and not rewritten',
+  { tags: ['slow'] },
+  async (_what, change) => {
+    await using directory = await temporaryDirectory()
+    const [path = ''] = await exportMigrations(directory.path, createNamespace())
+    const changed = change(await readFile(path, 'utf8'))
+    await writeFile(path, changed)
 
-  await exportMigrations(directory.path, createNamespace())
+    await exportMigrations(directory.path, createNamespace())
 
-  expect(await readFile(path, 'utf8')).toBe(changed)
-})
+    expect(await readFile(path, 'utf8')).toBe(changed)
+  },
+)
 
-test('exported files that ran with CRLF pass the check', async () => {
+test('exported files that ran with CRLF pass the check', { tags: ['slow'] }, async () => {
   await using database = await freshDatabase()
   await using directory = await temporaryDirectory()
   await using session = await sessionOn(database.url)

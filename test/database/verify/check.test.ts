@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, test } from 'vitest'
 import { checkDatabase, inspectDatabase } from '../../../src/database/verify/check.ts'
 import { migrateUp } from '../../../src/database/migrate/migrate.ts'
@@ -53,22 +52,26 @@ test('in an empty database everything is missing, and the check creates nothing'
   ).toEqual([])
 })
 
-test("in a schema without Millrace's tables they are missing, and the command names the namespace", async () => {
-  await using database = await freshDatabase()
-  await using session = await sessionOn(database.url)
-  await runSql(database.url, `create schema "my app"`)
+test(
+  "in a schema without Millrace's tables they are missing, and the command names the namespace",
+  { tags: ['slow'] },
+  async () => {
+    await using database = await freshDatabase()
+    await using session = await sessionOn(database.url)
+    await runSql(database.url, `create schema "my app"`)
 
-  expect(await checkDatabase(session, createNamespace('my app', "it's_"))).toEqual([
-    expect.objectContaining({
-      what: expect.stringContaining(
-        'schema "my app" with prefix "it\'s_" contains no Millrace tables',
-      ),
-      command: `npx --no-install millrace migrate up --schema 'my app' --prefix 'it'\\''s_'`,
-    }),
-  ])
-})
+    expect(await checkDatabase(session, createNamespace('my app', "it's_"))).toEqual([
+      expect.objectContaining({
+        what: expect.stringContaining(
+          'schema "my app" with prefix "it\'s_" contains no Millrace tables',
+        ),
+        command: `npx --no-install millrace migrate up --schema 'my app' --prefix 'it'\\''s_'`,
+      }),
+    ])
+  },
+)
 
-test('"behind" names the current and the required version', async () => {
+test('"behind" names the current and the required version', { tags: ['slow'] }, async () => {
   await using database = await setup()
   const newest = await newestReleased()
   const migrations = await withLater(laterMigration(newest + 1, ''), laterMigration(newest + 2, ''))
@@ -84,29 +87,33 @@ test('"behind" names the current and the required version', async () => {
   ])
 })
 
-test('a newer database is rejected only if a migration says that this release cannot work with it', async () => {
-  await using database = await setup()
-  const newest = await newestReleased()
-  const compatible = laterMigration(newest + 1, 'drop index millrace.ready_expiry', newest)
-  await migrateUp(database.session, namespace, { migrations: await withLater(compatible) })
-  expect(await database.problems()).toEqual([])
+test(
+  'a newer database is rejected only if a migration says that this release cannot work with it',
+  { tags: ['slow'] },
+  async () => {
+    await using database = await setup()
+    const newest = await newestReleased()
+    const compatible = laterMigration(newest + 1, 'drop index millrace.ready_expiry', newest)
+    await migrateUp(database.session, namespace, { migrations: await withLater(compatible) })
+    expect(await database.problems()).toEqual([])
 
-  const incompatible = laterMigration(newest + 2, 'drop view millrace.errors')
-  await migrateUp(database.session, namespace, {
-    migrations: await withLater(compatible, incompatible),
-  })
-  await database.sql(`update millrace.migrations set release = '9.0.0' where id = ${newest + 2}`)
+    const incompatible = laterMigration(newest + 2, 'drop view millrace.errors')
+    await migrateUp(database.session, namespace, {
+      migrations: await withLater(compatible, incompatible),
+    })
+    await database.sql(`update millrace.migrations set release = '9.0.0' where id = ${newest + 2}`)
 
-  expect(await database.problems()).toEqual([
-    {
-      code: 'ahead',
-      what: expect.stringContaining(`is at version ${newest + 2}, release`),
-      command: 'npm install ./millrace-9.0.0.tgz',
-    },
-  ])
-})
+    expect(await database.problems()).toEqual([
+      {
+        code: 'ahead',
+        what: expect.stringContaining(`is at version ${newest + 2}, release`),
+        command: 'npm install ./millrace-9.0.0.tgz',
+      },
+    ])
+  },
+)
 
-test('an edited migration is named by its file', async () => {
+test('an edited migration is named by its file', { tags: ['slow'] }, async () => {
   await using database = await setup()
   await database.sql("update millrace.migrations set checksum = repeat('0', 64) where id = 1")
 
@@ -119,7 +126,7 @@ test('an edited migration is named by its file', async () => {
   ])
 })
 
-test('an unknown migration and a skipped one are both listed', async () => {
+test('an unknown migration and a skipped one are both listed', { tags: ['slow'] }, async () => {
   await using database = await setup()
   const newest = await newestReleased()
   const known = await withLater(laterMigration(newest + 1, ''), laterMigration(newest + 3, ''))
@@ -166,19 +173,23 @@ test.each([
   ['alter table millrace.leases drop constraint leases_pkey', 'index "leases_pkey"'],
   ['alter table millrace.jobs add column mine int not null', 'column "jobs.mine"'],
   ['create unique index mine on millrace.jobs (kind)', 'index "mine"'],
-])('drift is found, and the suggested command repairs it: %s', async (change, what) => {
-  await using database = await setup()
-  await database.sql(change)
+])(
+  'drift is found, and the suggested command repairs it: %s',
+  { tags: ['slow'] },
+  async (change, what) => {
+    await using database = await setup()
+    await database.sql(change)
 
-  const found = await database.problems()
-  expect(found).toEqual([expect.objectContaining({ code: 'drifted' })])
-  expect(found[0]?.what).toContain(what)
+    const found = await database.problems()
+    expect(found).toEqual([expect.objectContaining({ code: 'drifted' })])
+    expect(found[0]?.what).toContain(what)
 
-  await database.sql(found[0]?.command ?? '')
-  expect(await database.problems()).toEqual([])
-})
+    await database.sql(found[0]?.command ?? '')
+    expect(await database.problems()).toEqual([])
+  },
+)
 
-test('a missing table is one problem', async () => {
+test('a missing table is one problem', { tags: ['slow'] }, async () => {
   await using database = await setup()
   await database.sql('drop table millrace.leases cascade')
 
@@ -198,14 +209,14 @@ test.each([
   'alter index millrace.ready_claim set (fillfactor = 70)',
   'alter table millrace.ready set (autovacuum_vacuum_threshold = 100)',
   'create table millrace.mine (id int not null)',
-])('harmless additions are accepted: %s', async (change) => {
+])('harmless additions are accepted: %s', { tags: ['slow'] }, async (change) => {
   await using database = await setup()
   await database.sql(change)
 
   expect(await database.problems()).toEqual([])
 })
 
-test('every problem is listed at once', async () => {
+test('every problem is listed at once', { tags: ['slow'] }, async () => {
   await using database = await setup()
   await database.sql(`
     update millrace.migrations set checksum = 'x' where id = 1;
@@ -221,36 +232,40 @@ test('every problem is listed at once', async () => {
   ])
 })
 
-test('missing privileges to read are a problem in the list, not an exception', async () => {
-  await using database = await setup()
-  const role = `reader_${database.name}`
-  await database.sql(`create role ${role} login password 'secret'`)
-  const url = new URL(database.url)
-  url.username = role
-  url.password = 'secret'
-  const grants = `npx --no-install millrace migrate grants --role ${role}`
-  try {
-    await using session = await sessionOn(url.href)
-    expect(await checkDatabase(session, namespace)).toEqual([
-      { code: 'unreadable', what: expect.stringContaining('schema "millrace"'), command: grants },
-    ])
+test(
+  'missing privileges to read are a problem in the list, not an exception',
+  { tags: ['slow'] },
+  async () => {
+    await using database = await setup()
+    const role = `reader_${database.name}`
+    await database.sql(`create role ${role} login password 'secret'`)
+    const url = new URL(database.url)
+    url.username = role
+    url.password = 'secret'
+    const grants = `npx --no-install millrace migrate grants --role ${role}`
+    try {
+      await using session = await sessionOn(url.href)
+      expect(await checkDatabase(session, namespace)).toEqual([
+        { code: 'unreadable', what: expect.stringContaining('schema "millrace"'), command: grants },
+      ])
 
-    await database.sql(`grant usage on schema millrace to ${role};
+      await database.sql(`grant usage on schema millrace to ${role};
       grant select on all tables in schema millrace to ${role};
       revoke select on millrace.ready from ${role}`)
-    expect(await checkDatabase(session, namespace)).toEqual([
-      {
-        code: 'unreadable',
-        what: `role "${role}" may not use table "ready". The owner must grant access`,
-        command: grants,
-      },
-    ])
-  } finally {
-    await database.sql(`drop owned by ${role}; drop role ${role}`)
-  }
-})
+      expect(await checkDatabase(session, namespace)).toEqual([
+        {
+          code: 'unreadable',
+          what: `role "${role}" may not use table "ready". The owner must grant access`,
+          command: grants,
+        },
+      ])
+    } finally {
+      await database.sql(`drop owned by ${role}; drop role ${role}`)
+    }
+  },
+)
 
-test('two namespaces are checked separately, even in one schema', async () => {
+test('two namespaces are checked separately, even in one schema', { tags: ['slow'] }, async () => {
   await using database = await setup()
   const others = [
     createNamespace('other'),
@@ -288,7 +303,7 @@ test.each([
   ['a USING b', ' USING '],
   ['MixedCase', 'Upper_'],
   [`${'é'.repeat(31)}x`, `${'ü'.repeat(17)}y`],
-])('unusual names work everywhere: %j %j', async (schema, prefix) => {
+])('unusual names work everywhere: %j %j', { tags: ['slow'] }, async (schema, prefix) => {
   const hostile = createNamespace(schema, prefix)
   await using database = await setup(hostile)
 

@@ -1,4 +1,3 @@
-// @module-tag slow
 import { describe, expect, test } from 'vitest'
 import { defineJob, defineOutbox, typed } from 'millrace'
 import { manualSetup, NOON, setup } from '../../support/mill.ts'

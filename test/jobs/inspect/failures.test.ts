@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, test } from 'vitest'
 import { defineJob, errorKey, GiveUp, InvalidOptionError, typed } from '../../../src/index.ts'
 import type { DeadFilter, DeadListOptions, FailuresOptions } from '../../../src/index.ts'
@@ -62,7 +61,7 @@ async function insertError(t: Setup, id: string, error: object | null): Promise<
   await t.sql.query('update finished set error = $2 where job_id = $1', [id, error])
 }
 
-test('lost runs and jobs that expired have their own error names', async () => {
+test('lost runs and jobs that expired have their own error names', { tags: ['slow'] }, async () => {
   await using t = await manualSetup()
   const created = []
   for (const run of [1, 2, 3]) created.push(await insertFinished(t.sql, { state: 'dead', run }))
@@ -90,76 +89,88 @@ test('lost runs and jobs that expired have their own error names', async () => {
   }
 })
 
-test('failures are found behind any number of pauses, and the newest ones are read', async () => {
-  await using t = await manualSetup()
-  const id = await insertFinished(t.sql, { state: 'dead', run: 2 })
-  const insert = (outcome: string, count: number): Promise<unknown> =>
-    t.sql.query(
-      `insert into journal (job_id, at, run, failures, outcome, worker)
+test(
+  'failures are found behind any number of pauses, and the newest ones are read',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const id = await insertFinished(t.sql, { state: 'dead', run: 2 })
+    const insert = (outcome: string, count: number): Promise<unknown> =>
+      t.sql.query(
+        `insert into journal (job_id, at, run, failures, outcome, worker)
        select $1, to_timestamp($2::float8 / 1000) + i * interval '1 ms', 1, 1, $3, 'w'
        from generate_series(1, $4::int) i`,
-      [id, NOON, outcome, count],
+        [id, NOON, outcome, count],
+      )
+    await insert('paused', 6_000)
+    t.clock.advance(60_000)
+    const all = await t.mill.jobs.failures()
+    expect(all.isComplete).toBe(true)
+    expect(all.groups).toMatchObject([
+      { runs: 1, dead: 1 },
+      { runs: 1, dead: 0 },
+    ])
+
+    await insert('retried', 5_100)
+    const newest = await t.mill.jobs.failures()
+    expect(newest).toMatchObject({ isComplete: false, until: new Date(NOON + 101) })
+    expect(newest.groups).toMatchObject([{ runs: 5_000, dead: 0 }])
+  },
+)
+
+test(
+  'dead jobs are listed by the time of their death, also those of one moment, and by error',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const created: string[] = []
+    for (let n = 0; n < 7; n += 1)
+      created.push(await insertFinished(t.sql, { state: 'dead', run: 1 }))
+    await insertFinished(t.sql, { state: 'cancelled', run: 1 })
+    const [oldest = '', newest = ''] = created
+    await t.sql.query(
+      `update finished set finished_at = finished_at - interval '1 day' where job_id = $1`,
+      [oldest],
     )
-  await insert('paused', 6_000)
-  t.clock.advance(60_000)
-  const all = await t.mill.jobs.failures()
-  expect(all.isComplete).toBe(true)
-  expect(all.groups).toMatchObject([
-    { runs: 1, dead: 1 },
-    { runs: 1, dead: 0 },
-  ])
+    await t.sql.query(
+      `update finished set finished_at = finished_at + interval '1.000001 s' where job_id = $1`,
+      [newest],
+    )
+    const expected = [newest, ...created.slice(2).toReversed(), oldest]
+    expect((await collect(t.mill.jobs.dead())).map(({ id }) => id)).toEqual(expected)
 
-  await insert('retried', 5_100)
-  const newest = await t.mill.jobs.failures()
-  expect(newest).toMatchObject({ isComplete: false, until: new Date(NOON + 101) })
-  expect(newest.groups).toMatchObject([{ runs: 5_000, dead: 0 }])
-})
+    const pages: string[] = []
+    let cursor: string | undefined
+    let looked = 0
+    do {
+      const page = await t.mill.jobs.dead({}, { limit: 2, cursor }).page()
+      pages.push(...page.items.map(({ id }) => id))
+      looked += page.looked.count
+      cursor = page.next ?? undefined
+      expect(page.looked.ended).toBe(page.next === null)
+    } while (cursor !== undefined)
+    expect(pages).toEqual(expected)
+    expect(looked).toBe(7)
 
-test('dead jobs are listed by the time of their death, also those of one moment, and by error', async () => {
-  await using t = await manualSetup()
-  const created: string[] = []
-  for (let n = 0; n < 7; n += 1)
-    created.push(await insertFinished(t.sql, { state: 'dead', run: 1 }))
-  await insertFinished(t.sql, { state: 'cancelled', run: 1 })
-  const [oldest = '', newest = ''] = created
-  await t.sql.query(
-    `update finished set finished_at = finished_at - interval '1 day' where job_id = $1`,
-    [oldest],
-  )
-  await t.sql.query(
-    `update finished set finished_at = finished_at + interval '1.000001 s' where job_id = $1`,
-    [newest],
-  )
-  const expected = [newest, ...created.slice(2).toReversed(), oldest]
-  expect((await collect(t.mill.jobs.dead())).map(({ id }) => id)).toEqual(expected)
-
-  const pages: string[] = []
-  let cursor: string | undefined
-  let looked = 0
-  do {
-    const page = await t.mill.jobs.dead({}, { limit: 2, cursor }).page()
-    pages.push(...page.items.map(({ id }) => id))
-    looked += page.looked.count
-    cursor = page.next ?? undefined
-    expect(page.looked.ended).toBe(page.next === null)
-  } while (cursor !== undefined)
-  expect(pages).toEqual(expected)
-  expect(looked).toBe(7)
-
-  const error = { name: 'HttpError', message: 'status 503', code: '7', stack: 'x' }
-  await insertError(t, oldest, error)
-  const found = await t.mill.jobs.dead({ error }, { limit: 1 }).page()
-  expect(found).toMatchObject({
-    items: [
-      { id: oldest, state: 'dead', error: { name: 'HttpError', message: 'status 503', code: '7' } },
-    ],
-    next: null,
-    looked: { count: 7, until: new Date(NOON - 86_400_000), ended: true },
-  })
-  expect(Object.keys(found.items[0] ?? {})).not.toContain('input')
-  expect(await collect(t.mill.jobs.dead({ error: errorKey(error), kind: 'missing' }))).toEqual([])
-  expect(await collect(t.mill.jobs.dead({}, { limit: 0 }))).toEqual([])
-})
+    const error = { name: 'HttpError', message: 'status 503', code: '7', stack: 'x' }
+    await insertError(t, oldest, error)
+    const found = await t.mill.jobs.dead({ error }, { limit: 1 }).page()
+    expect(found).toMatchObject({
+      items: [
+        {
+          id: oldest,
+          state: 'dead',
+          error: { name: 'HttpError', message: 'status 503', code: '7' },
+        },
+      ],
+      next: null,
+      looked: { count: 7, until: new Date(NOON - 86_400_000), ended: true },
+    })
+    expect(Object.keys(found.items[0] ?? {})).not.toContain('input')
+    expect(await collect(t.mill.jobs.dead({ error: errorKey(error), kind: 'missing' }))).toEqual([])
+    expect(await collect(t.mill.jobs.dead({}, { limit: 0 }))).toEqual([])
+  },
+)
 
 test.each<[filter: object, options: object, failures: object]>([
   [{ state: 'dead' }, { order: 'oldest' }, { since: '1h' }],
@@ -170,12 +181,16 @@ test.each<[filter: object, options: object, failures: object]>([
   ],
   [{ error: { name: 'TypeError' } }, { within: 'soon' }, { kind: 7 }],
   [{ queue: 7 }, { cursor: null }, { kind: 'charge\u0000' }],
-])('invalid arguments are rejected: %j, %j, %j', async (filter, options, failures) => {
-  await using t = await manualSetup()
-  const { jobs } = t.mill
-  expect(() => jobs.dead(filter satisfies DeadFilter)).toThrow(InvalidOptionError)
-  expect(() => jobs.dead({}, options satisfies DeadListOptions)).toThrow(InvalidOptionError)
-  await expect(jobs.failures(failures satisfies FailuresOptions)).rejects.toThrow(
-    InvalidOptionError,
-  )
-})
+])(
+  'invalid arguments are rejected: %j, %j, %j',
+  { tags: ['slow'] },
+  async (filter, options, failures) => {
+    await using t = await manualSetup()
+    const { jobs } = t.mill
+    expect(() => jobs.dead(filter satisfies DeadFilter)).toThrow(InvalidOptionError)
+    expect(() => jobs.dead({}, options satisfies DeadListOptions)).toThrow(InvalidOptionError)
+    await expect(jobs.failures(failures satisfies FailuresOptions)).rejects.toThrow(
+      InvalidOptionError,
+    )
+  },
+)

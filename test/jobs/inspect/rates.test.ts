@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, test } from 'vitest'
 import { defineJob } from '../../../src/index.ts'
 import { manualSetup, NOON } from '../../support/mill.ts'

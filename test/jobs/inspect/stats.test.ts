@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, test } from 'vitest'
 import { defineJob, defineOutbox, GiveUp, typed } from '../../../src/index.ts'
 import type { QueueStats, Stats } from '../../../src/index.ts'
@@ -11,7 +10,7 @@ const guest = defineJob('guest', { queue: 'mail' })
 
 const NONE = { value: 0, exact: true }
 
-test('in an empty database all statistics are zero', async () => {
+test('in an empty database all statistics are zero', { tags: ['slow'] }, async () => {
   await using t = await manualSetup()
   expect(await t.mill.jobs.stats()).toEqual({
     at: new Date(t.clock.now()),
@@ -94,34 +93,38 @@ test('each job counts once, in its state, by queue and kind', async () => {
   expect(total).toMatchObject({ due: { value: 4, exact: true }, running: 1, oldestDueAt: since })
 })
 
-test('the next retry and the next scheduled job are the earliest of all queues', async () => {
-  await using t = await manualSetup()
-  const { mill, clock, sql } = t
-  const start = clock.now()
-  for (const [job, delay, reason] of [
-    [visit, '20s', 'retry'],
-    [visit, '40s', null],
-    [guest, '30s', null],
-    [guest, '50s', 'recover'],
-    [guest, '10s', 'pause'],
-  ] as const) {
-    const { id } = await mill.enqueue(job, undefined, { delay })
-    await sql.query('update ready set reason = $2 where job_id = $1', [id, reason])
-  }
-  // It waits for another message of its key.
-  const webhooks = defineOutbox('webhooks', { message: typed<null>() })
-  await mill.send(webhooks, null, { key: 'k' })
-  const { total, queues } = await mill.jobs.stats()
-  const at = (seconds: number) => new Date(start + seconds * 1_000)
-  expect(total).toMatchObject({ nextRetryAt: at(20), nextScheduledAt: at(30) })
-  expect(queues).toMatchObject([
-    { kind: 'visit', nextRetryAt: at(20), nextScheduledAt: at(40) },
-    { kind: 'webhooks', scheduled: { value: 1 }, nextRetryAt: null, nextScheduledAt: null },
-    { kind: 'guest', nextRetryAt: at(50), nextScheduledAt: at(30) },
-  ])
-})
+test(
+  'the next retry and the next scheduled job are the earliest of all queues',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const { mill, clock, sql } = t
+    const start = clock.now()
+    for (const [job, delay, reason] of [
+      [visit, '20s', 'retry'],
+      [visit, '40s', null],
+      [guest, '30s', null],
+      [guest, '50s', 'recover'],
+      [guest, '10s', 'pause'],
+    ] as const) {
+      const { id } = await mill.enqueue(job, undefined, { delay })
+      await sql.query('update ready set reason = $2 where job_id = $1', [id, reason])
+    }
+    // It waits for another message of its key.
+    const webhooks = defineOutbox('webhooks', { message: typed<null>() })
+    await mill.send(webhooks, null, { key: 'k' })
+    const { total, queues } = await mill.jobs.stats()
+    const at = (seconds: number) => new Date(start + seconds * 1_000)
+    expect(total).toMatchObject({ nextRetryAt: at(20), nextScheduledAt: at(30) })
+    expect(queues).toMatchObject([
+      { kind: 'visit', nextRetryAt: at(20), nextScheduledAt: at(40) },
+      { kind: 'webhooks', scheduled: { value: 1 }, nextRetryAt: null, nextScheduledAt: null },
+      { kind: 'guest', nextRetryAt: at(50), nextScheduledAt: at(30) },
+    ])
+  },
+)
 
-test('a backlog is exact up to 100 000, and a lower bound beyond', async () => {
+test('a backlog is exact up to 100 000, and a lower bound beyond', { tags: ['slow'] }, async () => {
   await using t = await manualSetup()
   const fill = (count: number) =>
     t.sql.query(
@@ -143,87 +146,103 @@ test('a backlog is exact up to 100 000, and a lower bound beyond', async () => {
   })
 })
 
-test('all statistics are of one snapshot: while jobs move none is counted twice or left out', async () => {
-  await using t = await setup()
-  const { mill } = t
-  const seen = new Set<number>()
-  await mill.enqueueMany(
-    visit,
-    Array.from({ length: 50 }, () => undefined),
-  )
-  const moving = repeatUntilStopped(async () => {
-    const claimed = await mill.claim({ kinds: [visit], limit: 20 })
-    await Promise.all(claimed.map((each) => each.release()))
-  })
-  for (let read = 0; read < 100; read += 1) {
-    const { total } = await mill.jobs.stats()
-    seen.add(total.due.value + total.running)
-  }
-  await moving.stop()
-  expect([...seen]).toEqual([50])
-  await assertEachJobInOneTable(t.sql, t.schema)
-})
+test(
+  'all statistics are of one snapshot: while jobs move none is counted twice or left out',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const { mill } = t
+    const seen = new Set<number>()
+    await mill.enqueueMany(
+      visit,
+      Array.from({ length: 50 }, () => undefined),
+    )
+    const moving = repeatUntilStopped(async () => {
+      const claimed = await mill.claim({ kinds: [visit], limit: 20 })
+      await Promise.all(claimed.map((each) => each.release()))
+    })
+    for (let read = 0; read < 100; read += 1) {
+      const { total } = await mill.jobs.stats()
+      seen.add(total.due.value + total.running)
+    }
+    await moving.stop()
+    expect([...seen]).toEqual([50])
+    await assertEachJobInOneTable(t.sql, t.schema)
+  },
+)
 
-test('throughput is what clients counted in the last minute, written every ten seconds', async () => {
-  await using t = await manualSetup()
-  const { mill, clock, sql } = t
-  const flaky = defineJob('flaky', { input: typed<number>() })
-  for (const n of [1, 2, 3]) await mill.enqueue(flaky, n)
-  const handles = await mill.claim({ kinds: [flaky], limit: 3 })
-  const rows = async () => (await sql.query('select * from rollups')).rows
-  await handles[0]?.complete()
-  await handles[1]?.retry({ error: new Error('again') })
-  await handles[2]?.fail(new Error('never'))
-  clock.advance(9_999)
-  expect(await rows()).toEqual([])
-  clock.advance(1)
-  await until(async () => (await rows()).length === 1)
-  const perMinute = { enqueued: 3, completed: 1, failed: 2 }
-  expect(await rows()).toMatchObject([{ queue: 'default', kind: 'flaky', ...perMinute }])
-  expect(await only(mill.jobs.stats())).toMatchObject({ perMinute })
-  clock.advance(60_000)
-  expect((await mill.jobs.stats()).total.perMinute).toEqual({
-    enqueued: 0,
-    completed: 0,
-    failed: 0,
-  })
-})
+test(
+  'throughput is what clients counted in the last minute, written every ten seconds',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const { mill, clock, sql } = t
+    const flaky = defineJob('flaky', { input: typed<number>() })
+    for (const n of [1, 2, 3]) await mill.enqueue(flaky, n)
+    const handles = await mill.claim({ kinds: [flaky], limit: 3 })
+    const rows = async () => (await sql.query('select * from rollups')).rows
+    await handles[0]?.complete()
+    await handles[1]?.retry({ error: new Error('again') })
+    await handles[2]?.fail(new Error('never'))
+    clock.advance(9_999)
+    expect(await rows()).toEqual([])
+    clock.advance(1)
+    await until(async () => (await rows()).length === 1)
+    const perMinute = { enqueued: 3, completed: 1, failed: 2 }
+    expect(await rows()).toMatchObject([{ queue: 'default', kind: 'flaky', ...perMinute }])
+    expect(await only(mill.jobs.stats())).toMatchObject({ perMinute })
+    clock.advance(60_000)
+    expect((await mill.jobs.stats()).total.perMinute).toEqual({
+      enqueued: 0,
+      completed: 0,
+      failed: 0,
+    })
+  },
+)
 
-test('a client writes its counts when it closes, for every way to enqueue and run', async () => {
-  await using t = await setup()
-  const other = await setup({ schema: t.schema })
-  const chain = defineJob('chain', { input: typed<number>() })
-  const worker = other.mill.worker().handle(chain, async (left, run) => {
-    if (left === 0) throw new GiveUp('no more')
-    if (left > 1) await run.enqueue(chain, left - 1)
-    else await run.transaction(async (tx) => tx.enqueue(chain, 0))
-  })
-  await worker.start()
-  await other.mill.enqueueMany(chain, [3])
-  await until(async () => (await t.mill.jobs.stats()).total.dead.value === 1)
-  expect((await t.mill.jobs.stats()).total.perMinute.enqueued).toBe(0)
-  await other.close()
-  expect((await t.mill.jobs.stats()).total.perMinute).toEqual({
-    enqueued: 4,
-    completed: 3,
-    failed: 1,
-  })
-})
+test(
+  'a client writes its counts when it closes, for every way to enqueue and run',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const other = await setup({ schema: t.schema })
+    const chain = defineJob('chain', { input: typed<number>() })
+    const worker = other.mill.worker().handle(chain, async (left, run) => {
+      if (left === 0) throw new GiveUp('no more')
+      if (left > 1) await run.enqueue(chain, left - 1)
+      else await run.transaction(async (tx) => tx.enqueue(chain, 0))
+    })
+    await worker.start()
+    await other.mill.enqueueMany(chain, [3])
+    await until(async () => (await t.mill.jobs.stats()).total.dead.value === 1)
+    expect((await t.mill.jobs.stats()).total.perMinute.enqueued).toBe(0)
+    await other.close()
+    expect((await t.mill.jobs.stats()).total.perMinute).toEqual({
+      enqueued: 4,
+      completed: 3,
+      failed: 1,
+    })
+  },
+)
 
-test('an idle client writes no counts, and a repeated enqueue counts once', async () => {
-  await using t = await setup()
-  const idle = await setup({ schema: t.schema })
-  await idle.mill.jobs.stats()
-  await idle.close()
-  const producer = await setup({ schema: t.schema })
-  const { id } = await producer.mill.enqueue(visit)
-  await producer.mill.enqueue(visit, undefined, { id })
-  await producer.close()
-  const { rows } = await t.sql.query('select enqueued from rollups')
-  expect(rows).toEqual([{ enqueued: 1 }])
-})
+test(
+  'an idle client writes no counts, and a repeated enqueue counts once',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const idle = await setup({ schema: t.schema })
+    await idle.mill.jobs.stats()
+    await idle.close()
+    const producer = await setup({ schema: t.schema })
+    const { id } = await producer.mill.enqueue(visit)
+    await producer.mill.enqueue(visit, undefined, { id })
+    await producer.close()
+    const { rows } = await t.sql.query('select enqueued from rollups')
+    expect(rows).toEqual([{ enqueued: 1 }])
+  },
+)
 
-test('counts that could not be written are written later', async () => {
+test('counts that could not be written are written later', { tags: ['slow'] }, async () => {
   await using t = await manualSetup()
   const { mill, clock, sql } = t
   await mill.enqueue(visit)
@@ -239,29 +258,33 @@ test('counts that could not be written are written later', async () => {
   })
 })
 
-test('workers with a heartbeat in the last two minutes count, with their slots', async () => {
-  await using t = await manualSetup()
-  const row = (worker: string, ago: number) =>
-    t.sql.query(
-      `insert into workers (worker, started_at, seen_at, concurrency, busy, queues, kinds)
+test(
+  'workers with a heartbeat in the last two minutes count, with their slots',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const row = (worker: string, ago: number) =>
+      t.sql.query(
+        `insert into workers (worker, started_at, seen_at, concurrency, busy, queues, kinds)
        values ($1, $2, $2, 5, 2, '{}', '{}')`,
-      [worker, new Date(t.clock.now() - ago)],
-    )
-  await row('lost', 120_000)
-  await row('one', 119_999)
-  await row('two', 0)
-  const { workers } = await t.mill.jobs.stats()
-  expect(workers).toEqual({ alive: 2, slots: 10, busy: 0 })
+        [worker, new Date(t.clock.now() - ago)],
+      )
+    await row('lost', 120_000)
+    await row('one', 119_999)
+    await row('two', 0)
+    const { workers } = await t.mill.jobs.stats()
+    expect(workers).toEqual({ alive: 2, slots: 10, busy: 0 })
 
-  // Busy slots follow the jobs at once, although the reports are older.
-  for (let count = 0; count < 3; count += 1) await t.mill.enqueue(visit)
-  await t.mill.claim({ kinds: [visit], limit: 3 })
-  await t.sql.query(`update leases set worker = 'two'`)
-  expect((await t.mill.jobs.stats()).workers.busy).toBe(3)
+    // Busy slots follow the jobs at once, although the reports are older.
+    for (let count = 0; count < 3; count += 1) await t.mill.enqueue(visit)
+    await t.mill.claim({ kinds: [visit], limit: 3 })
+    await t.sql.query(`update leases set worker = 'two'`)
+    expect((await t.mill.jobs.stats()).workers.busy).toBe(3)
 
-  await t.sql.query(`update workers set concurrency = 1 where worker = 'two'`)
-  expect((await t.mill.jobs.stats()).workers).toEqual({ alive: 2, slots: 6, busy: 1 })
-})
+    await t.sql.query(`update workers set concurrency = 1 where worker = 'two'`)
+    expect((await t.mill.jobs.stats()).workers).toEqual({ alive: 2, slots: 6, busy: 1 })
+  },
+)
 
 /** The statistics of the only queue and kind. */
 async function only(stats: Promise<Stats>): Promise<QueueStats | undefined> {

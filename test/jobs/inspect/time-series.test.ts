@@ -1,4 +1,3 @@
-// @module-tag slow
 import type { Client } from 'pg'
 import { expect, test } from 'vitest'
 import { sum } from '../../../src/core/numbers.ts'
@@ -102,42 +101,51 @@ test('every range has the same counts before and after workers sum them', async 
   })
 })
 
-test('the backlog is the peak of due jobs, 0 if none was due, and unknown while no worker ran', async () => {
-  await using t = await manualSetup()
-  const { mill, clock } = t
-  await maintain(t)
-  clock.advance(MINUTE)
-  await mill.enqueueMany(visit, [undefined, undefined])
-  await mill.enqueue(visit, undefined, { delay: '1h' })
-  await mill.enqueue(visit, undefined, { queue: 'mail', group: 'acme' })
-  await sample(t)
-  clock.advance(2 * MINUTE)
-  await mill.claim({ kinds: [visit], limit: 2, queues: ['default'] })
-  await mill.enqueue(letter)
-  await sample(t)
+test(
+  'the backlog is the peak of due jobs, 0 if none was due, and unknown while no worker ran',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const { mill, clock } = t
+    await maintain(t)
+    clock.advance(MINUTE)
+    await mill.enqueueMany(visit, [undefined, undefined])
+    await mill.enqueue(visit, undefined, { delay: '1h' })
+    await mill.enqueue(visit, undefined, { queue: 'mail', group: 'acme' })
+    await sample(t)
+    clock.advance(2 * MINUTE)
+    await mill.claim({ kinds: [visit], limit: 2, queues: ['default'] })
+    await mill.enqueue(letter)
+    await sample(t)
 
-  expect(await backlogs(t, 5)).toEqual([null, 0, 3, null, 2])
-  expect(await backlogs(t, 5, { queue: 'mail' })).toEqual([null, 0, 1, null, 2])
-  expect(await backlogs(t, 5, { kind: 'visit' })).toEqual([null, 0, 3, null, 1])
-  expect(await backlogs(t, 5, { queue: 'default', kind: 'visit' })).toEqual([null, 0, 2, null, 0])
-  // The peaks of the queues were at different times, so their sum would be too high.
-  for (const last of TIME_RANGES.slice(1)) expect(await backlogs(t, 2, { last })).toEqual([null, 3])
-})
+    expect(await backlogs(t, 5)).toEqual([null, 0, 3, null, 2])
+    expect(await backlogs(t, 5, { queue: 'mail' })).toEqual([null, 0, 1, null, 2])
+    expect(await backlogs(t, 5, { kind: 'visit' })).toEqual([null, 0, 3, null, 1])
+    expect(await backlogs(t, 5, { queue: 'default', kind: 'visit' })).toEqual([null, 0, 2, null, 0])
+    // The peaks of the queues were at different times, so their sum would be too high.
+    for (const last of TIME_RANGES.slice(1))
+      expect(await backlogs(t, 2, { last })).toEqual([null, 3])
+  },
+)
 
-test('one worker samples each minute, and another takes over if it dies', async () => {
-  await using t = await manualSetup()
-  await t.mill.enqueue(visit)
-  const [one, other] = [await t.session(), await t.session()]
-  await one.query('begin')
-  expect(await sample(t, one)).toBeGreaterThan(0)
-  expect(await sample(t, other)).toBe(0)
-  await one.query('rollback')
-  expect(await sample(t, other)).toBeGreaterThan(0)
-  expect(await sample(t, one)).toBe(0)
-  expect(await backlogs(t, 1)).toEqual([1])
-})
+test(
+  'one worker samples each minute, and another takes over if it dies',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    await t.mill.enqueue(visit)
+    const [one, other] = [await t.session(), await t.session()]
+    await one.query('begin')
+    expect(await sample(t, one)).toBeGreaterThan(0)
+    expect(await sample(t, other)).toBe(0)
+    await one.query('rollback')
+    expect(await sample(t, other)).toBeGreaterThan(0)
+    expect(await sample(t, one)).toBe(0)
+    expect(await backlogs(t, 1)).toEqual([1])
+  },
+)
 
-test('of too many backlogs the smallest are unknown, not 0', async () => {
+test('of too many backlogs the smallest are unknown, not 0', { tags: ['slow'] }, async () => {
   await using t = await manualSetup()
   await t.mill.enqueueMany(letter, [undefined, undefined])
   await Promise.all(
@@ -149,26 +157,34 @@ test('of too many backlogs the smallest are unknown, not 0', async () => {
   expect(await backlogs(t, 1, { queue: 'q99' })).toEqual([null])
 })
 
-test('a sample is kept as long as a range shows it, and no longer', async () => {
-  await using t = await manualSetup()
-  const stored = async () =>
-    (await t.sql.query('select every_ms from time_series where at <= $1', [new Date(NOON)])).rows
-  await sample(t)
-  t.clock.advance(89 * DAY)
-  await maintain(t)
-  expect((await backlogs(t, 90, { last: '90d' }))[0]).toBe(0)
-  expect(await stored()).toEqual([{ every_ms: DAY }])
-  t.clock.advance(2 * DAY)
-  await maintain(t)
-  expect(await stored()).toEqual([])
-})
+test(
+  'a sample is kept as long as a range shows it, and no longer',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const stored = async () =>
+      (await t.sql.query('select every_ms from time_series where at <= $1', [new Date(NOON)])).rows
+    await sample(t)
+    t.clock.advance(89 * DAY)
+    await maintain(t)
+    expect((await backlogs(t, 90, { last: '90d' }))[0]).toBe(0)
+    expect(await stored()).toEqual([{ every_ms: DAY }])
+    t.clock.advance(2 * DAY)
+    await maintain(t)
+    expect(await stored()).toEqual([])
+  },
+)
 
-test('an unknown range, an empty name and an unknown option are rejected', async () => {
-  await using t = await manualSetup()
-  const { timeSeries } = t.mill.jobs
-  // @ts-expect-error -- not a range
-  await expect(timeSeries({ last: '2h' })).rejects.toThrow('one of 1h, 6h, 24h, 7d, 30d, 90d')
-  await expect(timeSeries({ queue: '' })).rejects.toThrow('blank')
-  // @ts-expect-error -- an option of `rates`
-  await expect(timeSeries({ every: '1m' })).rejects.toThrow('every')
-})
+test(
+  'an unknown range, an empty name and an unknown option are rejected',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const { timeSeries } = t.mill.jobs
+    // @ts-expect-error -- not a range
+    await expect(timeSeries({ last: '2h' })).rejects.toThrow('one of 1h, 6h, 24h, 7d, 30d, 90d')
+    await expect(timeSeries({ queue: '' })).rejects.toThrow('blank')
+    // @ts-expect-error -- an option of `rates`
+    await expect(timeSeries({ every: '1m' })).rejects.toThrow('every')
+  },
+)

@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, test } from 'vitest'
 import { waiting } from '../../support/blocked.ts'
 import { manualSetup, setup } from '../../support/mill.ts'
@@ -18,7 +17,7 @@ test('offsets continue after all events were trimmed, since the last one stays u
   expect(await mill.streams.trim(orders, { before: 6 })).toEqual({ removed: 0 })
 })
 
-test('a trim removes any number of events, in batches', async () => {
+test('a trim removes any number of events, in batches', { tags: ['slow'] }, async () => {
   await using bench = await setup()
   const { mill } = bench
   await mill.publishMany(orders, numbered(1, 25_000))
@@ -107,24 +106,28 @@ test('an offset can be saved manually, only forwards, also in a transaction', as
   expect(taken.map(({ offset }) => offset)).toEqual(range(8, 10))
 })
 
-test('an application’s open transaction that saved an offset does not stop a subscriber from renewing its lease', async () => {
-  await using bench = await manualSetup()
-  const { mill, sql, clock, session } = bench
-  await mill.publishMany(orders, numbered(1, 10))
-  const events = mill.subscribe(orders, { as: 'a', lease: '3s' })[Symbol.asyncIterator]()
-  await events.next()
-  await sql.query('begin')
-  await mill.in(sql).saveOffset(orders, 'a', 1)
-  const other = await session()
-  await events.next()
-  for (let second = 0; second < 10; second += 1) {
-    clock.advance(1_000)
-    await until(async () => (await waiting(other)) === 0)
-  }
-  await sql.query('commit')
-  await until(async () => {
-    clock.advance(200)
-    return (await mill.streams.consumers(orders))[0]?.holder !== null
-  })
-  expect(await events.next()).toMatchObject({ value: { offset: 3 } })
-})
+test(
+  'an application’s open transaction that saved an offset does not stop a subscriber from renewing its lease',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await manualSetup()
+    const { mill, sql, clock, session } = bench
+    await mill.publishMany(orders, numbered(1, 10))
+    const events = mill.subscribe(orders, { as: 'a', lease: '3s' })[Symbol.asyncIterator]()
+    await events.next()
+    await sql.query('begin')
+    await mill.in(sql).saveOffset(orders, 'a', 1)
+    const other = await session()
+    await events.next()
+    for (let second = 0; second < 10; second += 1) {
+      clock.advance(1_000)
+      await until(async () => (await waiting(other)) === 0)
+    }
+    await sql.query('commit')
+    await until(async () => {
+      clock.advance(200)
+      return (await mill.streams.consumers(orders))[0]?.holder !== null
+    })
+    expect(await events.next()).toMatchObject({ value: { offset: 3 } })
+  },
+)

@@ -1,4 +1,3 @@
-// @module-tag slow
 import { describe, expect, test, vi } from 'vitest'
 import { DatabaseError } from '../../../src/errors.ts'
 import { defineJob } from 'millrace'
@@ -41,31 +40,35 @@ test('lines and the progress message are visible while the job runs', async () =
   expect(progress).toEqual({ done: 1, total: 4, message: 'reading \uFFFD' })
 })
 
-test('the log of all runs is complete when the job has ended, and can be followed by cursor', async () => {
-  await using t = await setup()
-  const id = await start(t.mill, async (run) => {
-    run.defer(() => run.log('deferred'))
-    run.log(`run ${run.number}`)
-    if (run.number === 1) fail()
-  })
-  await t.mill.jobs.wait(id)
+test(
+  'the log of all runs is complete when the job has ended, and can be followed by cursor',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const id = await start(t.mill, async (run) => {
+      run.defer(() => run.log('deferred'))
+      run.log(`run ${run.number}`)
+      if (run.number === 1) fail()
+    })
+    await t.mill.jobs.wait(id)
 
-  const { items } = await t.mill.jobs.log(id).page()
-  expect(items.map(({ run, text }) => `${run}: ${text}`)).toEqual([
-    '1: run 1',
-    '1: deferred',
-    '2: run 2',
-    '2: deferred',
-  ])
-  expect((await t.mill.jobs.log(id, { cursor: items[1]?.cursor }).page()).items).toEqual(
-    items.slice(2),
-  )
-  expect((await t.mill.jobs.log(id, { order: 'newest', limit: 1 }).page()).items).toEqual(
-    items.slice(3),
-  )
-})
+    const { items } = await t.mill.jobs.log(id).page()
+    expect(items.map(({ run, text }) => `${run}: ${text}`)).toEqual([
+      '1: run 1',
+      '1: deferred',
+      '2: run 2',
+      '2: deferred',
+    ])
+    expect((await t.mill.jobs.log(id, { cursor: items[1]?.cursor }).page()).items).toEqual(
+      items.slice(2),
+    )
+    expect((await t.mill.jobs.log(id, { order: 'newest', limit: 1 }).page()).items).toEqual(
+      items.slice(3),
+    )
+  },
+)
 
-test('a job keeps its newest 1 000 lines', async () => {
+test('a job keeps its newest 1 000 lines', { tags: ['slow'] }, async () => {
   await using t = await setup()
   const id = await start(t.mill, (run) => {
     for (let n = 1; n <= (run.number === 1 ? 5_000 : 400); n += 1) run.log(`${run.number}.${n}`)
@@ -76,7 +79,7 @@ test('a job keeps its newest 1 000 lines', async () => {
   expect([texts.length, texts[0], texts.at(-1)]).toEqual([1_000, '1.4401', '2.400'])
 })
 
-test('any value is logged, and none fails the run', async () => {
+test('any value is logged, and none fails the run', { tags: ['slow'] }, async () => {
   await using t = await setup()
   const hostile = {
     [Symbol.for('nodejs.util.inspect.custom')]: () => fail(),
@@ -98,29 +101,33 @@ test('any value is logged, and none fails the run', async () => {
   expect(Buffer.byteLength(long)).toBeLessThanOrEqual(2_048)
 })
 
-test('a run completes although its lines cannot be stored', async () => {
+test('a run completes although its lines cannot be stored', { tags: ['slow'] }, async () => {
   await using t = await setup()
   await t.sql.query('alter table logs add check (false)')
   const id = await start(t.mill, (run) => run.log('lost'))
   expect((await t.mill.jobs.wait(id)).state).toBe('completed')
 })
 
-test('a line after the end of the run is stored, unless the job was deleted', async () => {
-  await using t = await manualSetup()
-  const runs: Run[] = []
-  const worker = t.mill.worker().handle(report, (_input, run) => void runs.push(run))
-  await worker.start()
-  await t.mill.enqueueMany(report, [undefined, undefined])
-  await until(async () => (await t.mill.jobs.count({ state: 'completed' })).value === 2)
-  await t.mill.jobs.remove(runs[0]?.id ?? '')
+test(
+  'a line after the end of the run is stored, unless the job was deleted',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const runs: Run[] = []
+    const worker = t.mill.worker().handle(report, (_input, run) => void runs.push(run))
+    await worker.start()
+    await t.mill.enqueueMany(report, [undefined, undefined])
+    await until(async () => (await t.mill.jobs.count({ state: 'completed' })).value === 2)
+    await t.mill.jobs.remove(runs[0]?.id ?? '')
 
-  for (const run of runs) run.log('late')
-  await worker.stop()
+    for (const run of runs) run.log('late')
+    await worker.stop()
 
-  expect((await t.sql.query('select job_id from logs')).rows).toEqual([{ job_id: runs[1]?.id }])
-})
+    expect((await t.sql.query('select job_id from logs')).rows).toEqual([{ job_id: runs[1]?.id }])
+  },
+)
 
-test('retention deletes the log', async () => {
+test('retention deletes the log', { tags: ['slow'] }, async () => {
   await using t = await setup()
   await t.mill.jobs.wait(await start(t.mill, (run) => run.log('a')))
   await until(async () => (await t.mill.jobs.cleanup({ finishedBefore: 0 })).applied)
@@ -142,7 +149,7 @@ function writerWith(send: () => void = () => {}) {
   return { clock, sent, writer, append, onFailure }
 }
 
-describe('the writer', () => {
+describe('the writer', { tags: ['slow'] }, () => {
   test('sends the first line at once, and later ones together', async () => {
     const { clock, sent, append } = writerWith()
     append(1)
@@ -182,7 +189,7 @@ describe('the writer', () => {
   })
 })
 
-test('progress that is not finite does not fail the run', async () => {
+test('progress that is not finite does not fail the run', { tags: ['slow'] }, async () => {
   await using t = await setup()
   const id = await start(t.mill, (run) => {
     run.progress(Number.NaN, 100)
