@@ -126,10 +126,10 @@ async function publishKinds(mill: Mill): Promise<void> {
 async function inTransaction({ sql }: Setup, change: () => Promise<unknown>): Promise<void> {
   await sql.query('begin')
   try {
- await change()
- } finally {
- await sql.query('commit')
- }
+    await change()
+  } finally {
+    await sql.query('commit')
+  }
 }
 
 function cleanup(finishedBefore: Date | typeof AGE, flags: string): Case {
