@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { wakeAgain, wakeJobs } from '../../src/jobs/workflow/signal-statements.ts'
+import { untilBlocked } from '../support/blocked.ts'
 import { NOON } from '../support/mill.ts'
 import { statementSetup } from '../support/statement-setup.ts'
 import type { StatementSetup } from '../support/statement-setup.ts'
@@ -112,6 +113,31 @@ test('a job that no signal can wake is not locked, so a claim does not skip it',
   await add(t, { reason: 'retry' })
   await t.run(wakeJobs, WAKE)
   expect(await t.rows('select xmax from ready')).toEqual(['0'])
+})
+
+test('a job that stops waiting for signals after the snapshot is not woken', async () => {
+  await using t = await statementSetup()
+  const changes = [
+    { reason: 'pause', steps: [BACKOFF, RECEIVE] },
+    { reason: 'retry', steps: [BACKOFF, 'other signal completed'] },
+    { reason: 'retry', steps: ['started step waiting', RECEIVE] },
+  ]
+  const jobs = []
+  for (const { reason, steps } of changes) jobs.push({ reason, id: await add(t, { steps }) })
+  // The statement reads its cursor first, so it waits there with its snapshot.
+  const text = wakeJobs.text.replace(
+    '$after::text::bigint',
+    `(select $after::text::bigint from set_config('lock_timeout', '0', true) s, pg_advisory_xact_lock(length(s)))`,
+  )
+  const other = await t.session()
+  await other.query('begin; select pg_advisory_xact_lock(1)')
+  const waking = t.run({ ...wakeJobs, text }, WAKE)
+  await untilBlocked(t.sql)
+  for (const { reason, id } of jobs)
+    await other.query('update ready set reason = $2 where job_id = $1', [id, reason])
+  await other.query('commit')
+  await waking
+  for (const { id } of jobs) expect(await stateOf(t, id)).toBe('60s new')
 })
 
 test('a repeated wake-up sends a hint only on request', async () => {

@@ -49,6 +49,7 @@ describe.each(CASES)('$name', ({ name, rule, index }) => {
       const random = seededRandom(seed * 100 + index)
       const subject = randomSubject(random, rule, t.clock.now)
       const change = createChanges(t, subject.kind, random)
+      using statements = watchStatements(t.schema)
       const jobIds: string[] = []
       for (let n = 0; n < 60; n += 1) {
         const { input, options } = subject.call('')
@@ -69,8 +70,14 @@ describe.each(CASES)('$name', ({ name, rule, index }) => {
         await t.sql.query('commit')
         expect(byServer, `call ${n}`).toEqual(byClient)
         jobIds.push(byClient.result.id)
-        while (random() < 0.5) await change(oneOf(random, jobIds.slice(-5)))
+        while (random() < 0.5) {
+          await change(oneOf(random, jobIds.slice(-5)))
+          // A settlement supersedes jobs in the background. A change beside that would pause, on a clock that stands still.
+          await statements.quiet(5)
+        }
+        await statements.quiet(1)
         for (const { clock } of [t, other]) clock.advance(600_000)
+        await statements.quiet(1)
       }
     },
   )

@@ -36,10 +36,25 @@ export const STREAMS_SIGNALS_AND_OUTBOXES: readonly Reason[] = [
   },
   {
     reason:
-      'PostgreSQL does not define the result if one statement writes a row twice. With the current plan, the head is replaced.',
+      'PostgreSQL does not define the result if one statement writes a row twice. With the current plan, the head is replaced, and the signal is deleted.',
     conditions: {
       take_turns: [
         '(select jsonb_object_agg(tid, job_id) from plan where tid is not null) ->> h.ctid::text is null',
+      ],
+      wake_jobs: ['not is_of_child #2'],
+    },
+  },
+  {
+    reason:
+      'A row that has changed since the snapshot has a new ctid, which the update does not see.',
+    conditions: {
+      wake_jobs: [
+        "(r.reason = 'suspend' or r.reason = 'retry' and ( select bool_or(w.type = 'step' and w.until is not null) and bool_or(w.type <> 'step') from millrace.steps w where w.job_id = r.job_id and w.outcome = 'waiting' )) is true",
+        "( select bool_or(w.type = 'step' and w.until is not null) and bool_or(w.type <> 'step') from millrace.steps w where w.job_id = r.job_id and w.outcome = 'waiting' ) #2",
+        'w.until is not null #2',
+        "bool_or(w.type <> 'step') #2",
+        'w.job_id = r.job_id #2',
+        "w.outcome = 'waiting' #2",
       ],
     },
   },
