@@ -2,6 +2,7 @@
 import { toArrayLiteral } from '../../core/array-literal.ts'
 import { wait } from '../../core/async/wait.ts'
 import { coerceBoolean } from '../../core/options.ts'
+import { createTimeBudget } from '../../core/time/time-budget.ts'
 import { LOCK_NOT_AVAILABLE } from '../../database/drivers/errors/sqlstates.ts'
 import { clientError, DatabaseError, InvalidOptionError } from '../../errors.ts'
 import { filterParams, rejectUndefined } from '../inspect/list/filter.ts'
@@ -80,7 +81,7 @@ export async function applyToSchedules(call: ScheduleCall): Promise<AppliedSched
 export async function warnAboutSchedules(call: ScheduleCall): Promise<void> {
   const schedule = await findOutdated(call).catch((error: unknown) => {
     // The jobs have been changed, so the caller must get its result.
-    if (error instanceof DatabaseError) return undefined
+    if (error instanceof DatabaseError || call.options.signal?.aborted === true) return undefined
     throw error
   })
   if (schedule === undefined) return
@@ -91,13 +92,17 @@ export async function warnAboutSchedules(call: ScheduleCall): Promise<void> {
   )
 }
 
+// The search only serves a warning, and a kind may have a schedule for each user.
+const SEARCH_MS = 1_000
+
 async function findOutdated(call: ScheduleCall): Promise<string | undefined> {
   const { within, limit } = call.options
   // A call for a few jobs may be one of many, so it must stay short.
   const isSample = (within ?? limit ?? jobOnlyFilter(call.filter)) !== undefined
+  const time = createTimeBudget(call.context.clock, isSample ? 0 : SEARCH_MS)
   for await (const page of reviewPages(call)) {
     const found = page.find(({ status }) => status === 'outdated' || status === 'paused')
-    if (found !== undefined || isSample) return found?.name
+    if (found !== undefined || time.isOver()) return found?.name
   }
   return undefined
 }

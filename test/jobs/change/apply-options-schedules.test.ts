@@ -73,6 +73,32 @@ test('without the option, a warning names an outdated schedule, and its advice s
   expect(await nextJob(t, 'chosen')).toMatchObject({ queue: 'slow' })
 })
 
+test('the search for that warning is limited, and an abort during it keeps the result', async () => {
+  await using t = await manualSetup()
+  let onRead = () => {}
+  const kind = defineJob('digest', {
+    input: z.string().refine(() => {
+      onRead()
+      return true
+    }),
+    group: (tenant) => tenant,
+  })
+  await Promise.all(
+    Array.from({ length: 101 }, (_, n) => t.mill.schedule(`user/${n}`, { ...daily, kind })),
+  )
+  using statements = watchStatements(t.schema)
+
+  onRead = () => t.clock.advance(10)
+  await t.mill.jobs.applyOptions(kind)
+  expect(statements.count('read_schedule_jobs')).toBe(1)
+
+  const controller = new AbortController()
+  onRead = () => controller.abort()
+  const result = await t.mill.jobs.applyOptions(kind, {}, { signal: controller.signal })
+  expect(result).toMatchObject({ matched: 0 })
+  expect(controller.signal.aborted).toBe(true)
+})
+
 test('a schedule stays in a paused queue, and at most once unless forced', async () => {
   await using t = await manualSetup()
   const apply = async (force: boolean) =>
