@@ -99,8 +99,8 @@ Behind a pooler in **transaction mode**, such as PgBouncer with \`pool_mode = tr
   \`mill.listen\` fails with an error that explains why.
 - Notifications that a client sends do pass the pooler. \`wake: 'poll'\` removes the warning, but also stops announcing the
   client's jobs, which [delays workers that listen](workers.md#polling).
-- If the pooler does not support prepared statements, each connection stops using them after one error. To avoid those errors, set
-  \`prepare: false\`. PgBouncer 1.21 and later supports prepared statements, with \`max_prepared_statements\`.
+- If the pooler does not support prepared statements, each connection stops using them after one error, so the default works.
+  \`prepare: false\` only avoids those errors. PgBouncer 1.21 and later supports prepared statements, with \`max_prepared_statements\`.
 - Clients that only enqueue need none of these options.
 - Poolers drop or reject connection settings (\`ignore_startup_parameters\`), so Millrace applies them in each transaction. If
   the role has unusual defaults, such as a different isolation level or \`DateStyle\`, or a short \`statement_timeout\`, every

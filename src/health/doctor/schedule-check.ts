@@ -38,7 +38,7 @@ export async function checkSchedules(
     return createFinding('warning', 'kind-unknown', {
       subject: kind,
       message: `it has ${formatCount(count, 'active schedule')} (${schedule}${count === 1 ? '' : ', …'}), and no worker that claims it from ${formatNames(own.map(({ queue }) => queue))} was seen within a day.`,
-      cure: `Start such a worker. If the kind has a new name or queue, call mill.schedule again for each schedule. To list them: ${command('schedules list')}. If the kind no longer exists, pause each: ${command('schedules pause', [schedule])}`,
+      cure: `Start such a worker. If the kind has a new queue, call mill.jobs.applyOptions(kind, {}, { schedules: true }). If it has a new name, call mill.schedule again for each schedule. To list them: ${command('schedules list')}. If the kind no longer exists, pause each: ${command('schedules pause', [schedule])}`,
     })
   })
   if (rows[0]?.has_more === true) {
