@@ -41,7 +41,11 @@ export function guardLateCalls(client: Mill, relay: Relay | undefined): LateCall
   const guarded = {}
   for (const key of [client, prototype].flatMap((each) => Object.getOwnPropertyNames(each)))
     if (!(key in guarded))
-      Object.defineProperty(guarded, key, { get: () => memberOf(key), configurable: true })
+      Object.defineProperty(guarded, key, {
+        get: () => memberOf(key),
+        set: (value) => void Reflect.set(original, key, value),
+        configurable: true,
+      })
   const restoreClient = redirectClient(client, guarded)
   const restoreRejections = ignoreRejections(
     (reason) => hasLateCall && reason instanceof ClosedError,

@@ -43,6 +43,15 @@ describe('sampling', () => {
     })
   })
 
+  test('statements that differ only in their literals count as a loop', SLOW, async () => {
+    await server.pool.query('create table notes (text text)')
+    const scenario = scenarioOf(async () => {
+      for (const value of ['1', "'a'", '2', "'b'"])
+        await server.pool.query(`update notes set text=${value} where true`)
+    })
+    expect(await check(scenario)).toMatchObject({ skippedPoints: 2 })
+  })
+
   test('above the limit, steps with the same function count as a loop', SLOW, async () => {
     const scenario = scenarioOf(async (run) => {
       for (const name of ['ada', 'bob', 'cy', 'di', 'ed']) await run.step(name, () => name)
@@ -69,6 +78,7 @@ test.each([false, true])(
           await api('index')
           await server.pool.query('notify changed')
           await mill.enqueue(mail, 'receipt')
+          await mill.notify('changed', 'now')
         })
         if (isAwaited) await listener
       },
@@ -76,7 +86,14 @@ test.each([false, true])(
     )
     await check(scenario, ONE_CASE)
     expect(server.warnings.map((text) => /still caused (.*?)\. A real/.exec(text)?.[1])).toEqual(
-      isAwaited ? [] : ["the effect 'api'", 'the commit of notify changed', 'a mill.enqueue()'],
+      isAwaited
+        ? []
+        : [
+            "the effect 'api'",
+            'the commit of notify changed',
+            'a mill.enqueue()',
+            'a mill.notify()',
+          ],
     )
   },
 )
@@ -90,6 +107,25 @@ test('a nondeterministic test names the first point that differs', async () => {
   await expect(check(scenario)).rejects.toThrow(
     /Point 2 is the first.*\n.*at 'fill the cache'.*\n.*at the end of the run/,
   )
+})
+
+test('an id in the SQL is not taken for that difference', SLOW, async () => {
+  await server.pool.query('create table drafts (id int)')
+  let id = 0
+  const scenario = scenarioOf(async () => {
+    id += 1
+    await server.pool.query(`delete from drafts where id = ${id}`)
+    if (id === 1) await crashPoint('fill the cache')
+  })
+  await expect(check(scenario)).rejects.toThrow(/is the first.*\n.*at 'fill the cache'/)
+})
+
+test("a handler can assign the application's own properties of the client", SLOW, async () => {
+  await using client = Object.assign(await open(server.database, { migrate: 'auto' }), { calls: 0 })
+  const counts: number[] = []
+  const scenario = scenarioOf(async () => void counts.push((client.calls += 1)))
+  await check(scenario, { ...ONE_CASE, client })
+  expect(counts).toContain(1)
 })
 
 test("a crashed handler's late enqueue is refused, but a live call in its context works", async () => {
