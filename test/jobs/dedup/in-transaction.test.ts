@@ -95,7 +95,7 @@ test('a new key and a duplicate take one round trip with every rule', async () =
     using statements = watchStatements(t.schema)
     await enqueue('a')
     await enqueue('a')
-    expect(statements.names, name).toHaveLength(2)
+    expect({ name, statements: statements.names.length }).toEqual({ name, statements: 2 })
     await t.sql.query('commit')
   }
 })
