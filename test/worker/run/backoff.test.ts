@@ -16,13 +16,13 @@ async function delaysOf(
   handler: () => never,
 ): Promise<readonly number[]> {
   const { mill, clock } = bench
-  const worker = mill.worker().handle(kind, handler)
+  const worker = mill.worker({ poll: '5s' }).handle(kind, handler)
   const { id } = await mill.enqueue(kind)
   await worker.start()
   await until(async () => {
     const job = await mill.jobs.get(id)
-    // A little more each time: a worker that checked a moment too early pauses before it checks again.
-    if (job?.state === 'pending') clock.advance(Math.max(10, job.dueAt.getTime() - clock.now()))
+    // A little more each time: a worker that checked a moment too early may sleep for a whole poll interval.
+    if (job?.state === 'pending') clock.advance(Math.max(100, job.dueAt.getTime() - clock.now()))
     return job?.state === 'dead'
   })
   const journal = await collect(mill.jobs.journal(id))
