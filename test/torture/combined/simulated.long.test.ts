@@ -5,8 +5,9 @@ import type { Combination } from './dimensions.ts'
 import { EXPECTED_FAILURES } from './expected-failures.ts'
 import { splitByTime } from './time.ts'
 
-// CI runs this file at the lowest priority. A simulation that hangs reaches its limit of virtual time first.
-const OPTIONS = { timeout: 3_600_000 }
+// CI runs this file at the lowest priority, so it can wait for all other steps.
+// A simulation that hangs reaches its limit of virtual time first.
+const OPTIONS = { timeout: 10_800_000 }
 
 const simulated = (combinations: readonly Combination[]) =>
   combined({
