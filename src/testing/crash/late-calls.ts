@@ -43,7 +43,9 @@ export function guardLateCalls(client: Mill, relay: Relay | undefined): LateCall
     if (!(key in guarded))
       Object.defineProperty(guarded, key, {
         get: () => memberOf(key),
-        set: (value) => void Reflect.set(original, key, value),
+        set(value) {
+          Reflect.set(original, key, value)
+        },
         configurable: true,
       })
   const restoreClient = redirectClient(client, guarded)

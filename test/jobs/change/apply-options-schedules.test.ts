@@ -75,10 +75,10 @@ test('without the option, a warning names an outdated schedule, and its advice s
 
 test('the search for that warning is limited, and an abort during it keeps the result', async () => {
   await using t = await manualSetup()
-  let onRead = () => {}
+  let onRead: (() => void) | undefined
   const kind = defineJob('digest', {
     input: z.string().refine(() => {
-      onRead()
+      onRead?.()
       return true
     }),
     group: (tenant) => tenant,
