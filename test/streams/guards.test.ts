@@ -37,7 +37,10 @@ async function withConsumers(): Promise<StatementSetup> {
 async function withEvents(): Promise<StatementSetup> {
   const t = await statementSetup()
   await t.mill.publishMany(orders, numbered(1, 6))
-  await t.mill.publishMany(refunds, numbered(1, 9))
+  await t.mill.publishMany(
+    refunds,
+    Array.from({ length: 9 }, (_, index) => ({ data: { n: index + 1 } })),
+  )
   await t.mill.streams.read(orders)
   await t.mill.streams.read(refunds)
   return t
