@@ -1,7 +1,7 @@
 import { AsyncResource } from 'node:async_hooks'
 import { setTimeout as delay } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
-import { defineHandlers, open } from '../../../src/index.ts'
+import { defineHandlers, defineStream, open, typed } from '../../../src/index.ts'
 import { crashDatabase, crashPoint, crashTest, fakeEffect } from '../../../src/testing/index.ts'
 import type { CrashMill, CrashScenario, CrashTestOptions } from '../../../src/testing/index.ts'
 import { createRole } from '../../support/roles.ts'
@@ -10,6 +10,7 @@ import { useCrashServer } from './server.ts'
 
 const SLOW = { tags: ['slow'] }
 const server = useCrashServer()
+const changes = defineStream('changes', { data: typed<number>() })
 const ONE_CASE = { only: 'crash:job/start/1' }
 
 function check(scenario: CrashScenario, options: CrashTestOptions = {}) {
@@ -79,6 +80,7 @@ test.each([false, true])(
           await server.pool.query('notify changed')
           await mill.enqueue(mail, 'receipt')
           await mill.notify('changed', 'now')
+          await mill.publishMany(changes, [{ data: 1 }])
         })
         if (isAwaited) await listener
       },
@@ -93,6 +95,7 @@ test.each([false, true])(
             'the commit of notify changed',
             'a mill.enqueue()',
             'a mill.notify()',
+            'a mill.publishMany()',
           ],
     )
   },
