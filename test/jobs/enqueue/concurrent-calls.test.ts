@@ -1,7 +1,8 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { setImmediate } from 'node:timers/promises'
 import type { Client } from 'pg'
-import { expect, test } from 'vitest'
+import postgres from 'postgres'
+import { expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
 import { defineJob, defineOutbox, defineStream, typed } from '../../../src/index.ts'
 import type { Producer } from '../../../src/index.ts'
@@ -88,6 +89,27 @@ test.each(['rollback', 'rollback to part'])(
     expect(await column(t, 'select payload from jobs')).toEqual([9])
   },
 )
+
+test.each<[string, (producer: Producer) => Promise<unknown>]>([
+  ['enqueue', (producer) => producer.enqueue(plain, 1)],
+  ['an enqueue with a key', (producer) => producer.enqueue(plain, 1, { dedup: 'k' })],
+  ['publish', (producer) => producer.publish(defineStream('stream', { data: typed<1>() }), 1)],
+  ['send', (producer) => producer.send(defineOutbox('outbox', { message: typed<1>() }), 1)],
+])('postgres.js 3 rolls back %s that was not awaited before a throw', async (_, call) => {
+  await using t = await manualSetup()
+  const sql = postgres(t.url, { max: 1 })
+  onTestFinished(() => sql.end())
+  await t.mill.enqueue(plain, 9)
+  let settled: Promise<unknown> | undefined
+  const transaction = sql.begin(async (tx) => {
+    settled = Promise.allSettled([call(t.mill.in(tx))])
+    throw new Error('declined')
+  })
+  await expect(transaction).rejects.toThrow('declined')
+  await settled
+  const written = 'select payload from jobs union all select data from event_inbox'
+  expect(await column(t, written)).toEqual([9])
+})
 
 test('a call that outlasts its transaction is not written in the next one of the client', async () => {
   await using t = await setup()
