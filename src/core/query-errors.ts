@@ -46,7 +46,9 @@ export function leaksQueryValues(error: unknown): boolean {
   try {
     if (Object(error).constructor.name !== 'DrizzleQueryError') return false
     const { message, query, params } = Object(error)
-    const visible = hideQueryValues(message).replace(query, '')
+    // The format is known, so any other value was added by the application.
+    if (findQueryValues(message).length > 0) return false
+    const visible = message.replace(query, '')
     return params.some(
       (value: unknown) =>
         typeof value === 'string' && value.length >= MIN_VALUE_LENGTH && visible.includes(value),

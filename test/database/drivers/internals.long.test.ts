@@ -67,6 +67,10 @@ describe.each(['drizzle-orm', 'drizzle-orm-1'])('%s', (name) => {
       return warnings.filter((warning) => warning.includes('version of Drizzle'))
     }
     expect(await fail()).toEqual([])
+    const { message } = error
+    error.message = `order ${SECRET}: ${message}`
+    expect(await fail()).toEqual([])
+    error.message = message
     error.message = error.message.replace('params:', 'values:')
     expect(await fail()).toHaveLength(1)
   })
