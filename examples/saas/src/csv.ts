@@ -1,4 +1,3 @@
-import { isUtf8 } from 'node:buffer'
 import { CsvError, parse } from 'csv-parse/sync'
 import iconv from 'iconv-lite' // Node 20's TextDecoder misreads Windows-1252
 import { GiveUp } from 'millrace'
@@ -6,7 +5,10 @@ import { GiveUp } from 'millrace'
 /** Spreadsheets save UTF-8, UTF-16 with a byte order mark, or the code page of Windows. */
 export function decode(bytes: Buffer) {
   if (['fffe', 'feff'].includes(bytes.toString('hex', 0, 2))) return iconv.decode(bytes, 'utf-16')
-  return iconv.decode(bytes, isUtf8(bytes) ? 'utf-8' : 'windows-1252')
+  // The majority decides, so that one stray byte does not garble every name of a UTF-8 file.
+  const nonAscii = bytes.toString().replaceAll(/\p{ASCII}/gu, '')
+  const valid = nonAscii.replaceAll('\uFFFD', '')
+  return iconv.decode(bytes, 2 * valid.length >= nonAscii.length ? 'utf-8' : 'windows-1252')
 }
 
 /** A retry cannot repair a file, so this gives up, with a message for the user. */
@@ -17,7 +19,7 @@ export function parseCsv(csv: string): unknown[] {
   try {
     const rows = parse<Record<string, string>>(table, {
       delimiter,
-      columns: (header) => header.map(columnName),
+      columns: columnNames,
       trim: true,
       relaxQuotes: true,
       skipEmptyLines: true,
@@ -31,9 +33,10 @@ export function parseCsv(csv: string): unknown[] {
 }
 
 function findHeader(lines: readonly string[]) {
-  for (const [index, line] of lines.slice(0, 20).entries()) {
+  for (let index = 0; index < 20; index += 1) {
+    const text = lines.slice(index, index + 20).join('\n') // a quoted heading can span lines
     for (const delimiter of [',', ';', '\t', '|']) {
-      const columns = line.split(delimiter).map(columnName)
+      const columns = columnNames(firstRow(text, delimiter))
       const hasOne = (name: string) => columns.filter((column) => column === name).length === 1
       if (hasOne('name') && hasOne('email')) return { index, delimiter }
     }
@@ -41,7 +44,18 @@ function findHeader(lines: readonly string[]) {
   throw new GiveUp('The first 20 lines need a header with one Name column and one Email column.')
 }
 
-/** "E-Mail" becomes "email". */
-function columnName(heading: string) {
-  return heading.toLowerCase().replaceAll(/\W/g, '')
+function firstRow(text: string, delimiter: string) {
+  try {
+    return parse(text, { delimiter, to: 1, trim: true, relaxQuotes: true })[0] ?? []
+  } catch {
+    return [] // a title, or another delimiter
+  }
+}
+
+/** "E-Mail" becomes "email", unless another column has exactly that name. */
+function columnNames(header: string[]) {
+  return header.map((heading) => {
+    const name = heading.toLowerCase().replaceAll(/[^\p{L}\p{N}]/gu, '')
+    return header.includes(name) ? heading : name
+  })
 }

@@ -14,6 +14,12 @@ const readable = {
   'mixed line endings': CSV.replace('\n', '\r\n'),
   semicolons: CSV.replaceAll(',', ';'),
   'tabs and other columns': 'Phone\t"E-Mail"\tCity\tNAME\n\tzoe@example.org\t\tZoë O’Neil',
+  'a stray byte': Buffer.concat([
+    Buffer.from(CSV.replace('\n', ',Note\n').trimEnd()),
+    Buffer.from(',Café', 'latin1'),
+  ]),
+  'a wrapped heading': `Name,"Phone\n(or email, fax)",Email\nZoë O’Neil,1,zoe@example.org`,
+  'similar headings': 'name,email,Name,Email?,Рабочий email\nZoë O’Neil,zoe@example.org,a,b,c',
   'a title and empty rows': `"My" contacts; May\n\n${CSV},\n`,
 }
 for (const [title, file] of Object.entries(readable)) {
