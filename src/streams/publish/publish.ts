@@ -6,6 +6,7 @@ import type {
   PublishOptions,
   StreamDefinition,
 } from '../../core/contracts/event-producer.ts'
+import { prepareAtIndex } from '../../core/input-index.ts'
 import { checkName } from '../../core/names.ts'
 import { createPendingWork } from '../../core/async/pending-work.ts'
 import type { PendingWork } from '../../core/async/pending-work.ts'
@@ -177,12 +178,12 @@ export function createPublisher({
       },
       publishMany(stream, events) {
         const source = createBulkSource(events)
-        const chunks = chunksOf(events, source, (event) =>
-          prepare(stream, {
-            ...checkOptions('publishMany()', event, EVENT_OPTIONS),
-            data: event.data,
-          }),
-        )
+        let index = -1
+        const chunks = chunksOf(events, source, (event) => {
+          index += 1
+          const checked = checkOptions('publishMany()', event, EVENT_OPTIONS)
+          return prepareAtIndex(index, () => prepare(stream, { ...checked, data: event.data }))
+        })
         return many(chunks, source)
       },
       async saveOffset(stream, as, offset) {

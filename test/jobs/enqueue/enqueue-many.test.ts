@@ -4,6 +4,7 @@ import { createId } from '../../../src/core/id.ts'
 import { typed } from '../../../src/core/schema.ts'
 import { InvalidInputError } from '../../../src/errors.ts'
 import { defineJob } from '../../../src/jobs/define/kind.ts'
+import { defineStream } from '../../../src/index.ts'
 import { liveHeap } from '../../support/heap.ts'
 import { assertEachJobInOneTable, NOON, countRows, setup } from '../../support/mill.ts'
 import { watchStatements } from '../../support/statements.ts'
@@ -155,6 +156,20 @@ test('an invalid input is rejected with its issues and path, and the job before 
   const enqueued = t.mill.enqueueMany(greet, [{ n: 1 }, { n: 2_000_000 }])
   await expect(enqueued).rejects.toMatchObject({ code: 'INVALID_INPUT', issues: [{ path: ['n'] }] })
   expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 0 })
+})
+
+test.each([
+  ['synchronous', (n: number) => n > 0],
+  ['asynchronous', async (n: number) => n > 0],
+])('the error of a %s schema names the index of the input or event', async (_, isValid) => {
+  await using t = await setup()
+  const schema = z.object({ n: z.number().refine(isValid, 'too small') })
+  const inputs = [{ n: 1 }, { n: 2 }, { n: 0 }, { n: 3 }]
+  const events = inputs.map((data) => ({ data }))
+  const error = { message: expect.stringContaining(': 2.n: too small'), issues: [{ path: ['n'] }] }
+  const [kind, stream] = [defineJob('a', { input: schema }), defineStream('a', { data: schema })]
+  await expect(t.mill.enqueueMany(kind, inputs)).rejects.toMatchObject(error)
+  await expect(t.mill.publishMany(stream, events)).rejects.toMatchObject(error)
 })
 
 async function* brokenOff(): AsyncGenerator<{ n: number }, void> {
