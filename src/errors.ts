@@ -223,7 +223,7 @@ export class UnknownJobError extends MillraceError {
 
   constructor(id: string) {
     super(
-      `there is no job ${describeValue(id)}; it may have been removed by retention (\`keep\`), or belong to another namespace`,
+      `there is no job ${describeValue(id)}; it may be uncommitted, removed by retention (\`keep\`), or of another kind or namespace`,
     )
     this.id = id
   }
