@@ -39,6 +39,9 @@ test('the response has the id of an unfinished job, and later its result or stat
   const other = await mill.enqueue(report)
   await mill.jobs.cancel(other.id)
   expect(await (await respond(other.id)).json()).toEqual({ state: 'cancelled' })
+
+  await mill.jobs.remove(other.id)
+  expect((await respond(other.id)).status).toBe(404)
 })
 
 test('a wait before the commit finds no job', async () => {

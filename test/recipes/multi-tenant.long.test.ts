@@ -10,17 +10,6 @@ import { snippet } from './snippet.ts'
 // The checks are in the folder `prisma`, and import the files that this page shows.
 const PAGE = 'multi-tenant-applications.md'
 
-const SCHEMA = `
-generator client {
-  provider            = "prisma-client"
-  output              = "generated"
-  importFileExtension = "ts"
-}
-datasource db {
-  provider = "postgresql"
-}
-${snippet(PAGE, 'model Tenant')}`
-
 // Prisma Migrate would have to download its native engine.
 const TABLES = `
 create table "Tenant" (id text primary key, "webhookUrl" text not null);
@@ -33,7 +22,7 @@ create table "Invoice" (
 let project: Project
 beforeAll(async () => {
   project = await installProject('prisma')
-  project.write('schema.prisma', SCHEMA)
+  project.write('schema.prisma', snippet(PAGE, 'model Tenant'))
   for (const { code } of sourcesIn(`docs/guide/${PAGE}`)) {
     project.write(code.slice('// '.length, code.indexOf('\n')), code)
   }

@@ -112,17 +112,19 @@ void test('a tenant sees all its jobs, newest first, and no others', async () =>
   const [foreign] = await enqueueOrders('globex', 1)
   const ids = (await enqueueOrders('acme', 60)).map(({ id }) => id)
   const listed: string[] = []
-  let cursor: string | undefined
+  let cursor: string | null = null
   do {
     const { jobs, next } = await listJobs('acme', cursor)
     listed.push(...jobs.map(({ id }) => id))
-    cursor = next ?? undefined
-  } while (cursor !== undefined)
+    cursor = next
+  } while (cursor !== null)
   assert.deepEqual(listed, ids.toReversed())
   assert.deepEqual(await statesOf('ACME'), [])
   assert.deepEqual(await getJob('globex', foreign.id), { id: foreign.id, state: 'pending' })
   assert.equal(await getJob('acme', foreign.id), null)
   assert.equal(await getJob('acme', 'no id'), null)
+  // @ts-expect-error a request without an id
+  assert.equal(await getJob('acme', undefined), null)
   // @ts-expect-error a session without a tenant
   await assert.rejects(listJobs(undefined), /no tenant/)
 })
