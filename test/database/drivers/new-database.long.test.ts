@@ -91,7 +91,8 @@ describe('a new embedded database', () => {
       union all
       select 'system', count(*)::text from pg_proc
       order by 1`
-    const startParams = [...PGlite.defaultStartParams, '-c', 'shared_buffers=16MB']
+    const overrides = ['-c', 'shared_buffers=16MB', '-c', 'log_startup_progress_interval=0']
+    const startParams = [...PGlite.defaultStartParams, ...overrides]
     const own = await PGlite.create({ startParams })
     const { rows } = await own.query(settings)
     await own.close()
