@@ -1,8 +1,7 @@
 import { InvalidInputError } from '../errors.ts'
 
 /** Puts the index of the input in front of the path of each issue. */
-export function atIndex(error: unknown, index: number): unknown {
-  if (!(error instanceof InvalidInputError)) return error
+export function atIndex(error: InvalidInputError, index: number): InvalidInputError {
   const issues = error.issues.map((issue) => ({ ...issue, path: [index, ...issue.path] }))
   return new InvalidInputError(error.kind, issues, { cause: error.cause })
 }
@@ -21,5 +20,5 @@ export function prepareAtIndex<T>(index: number, prepare: () => T | Promise<T>):
 
 function throwAtIndex(error: unknown, index: number): never {
   if (!(error instanceof InvalidInputError)) throw error
-  throw Object.assign(Object(atIndex(error, index)), { issues: error.issues })
+  throw Object.assign(atIndex(error, index), { issues: error.issues })
 }
