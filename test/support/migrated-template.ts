@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { RELEASE } from '../../src/core/packed-release.ts'
 import { migrations } from '../../src/migrations.ts'
 import { acquireSchema } from '../../src/testing/namespace/schemas.ts'
 import { postgresBinaries, publish } from './postgres-binaries.ts'
@@ -83,7 +84,8 @@ function digestOfSources(): string {
     pathOf('./row-rules.ts'),
     pathOf('./migrated-template.ts'),
   ]
-  const hash = createHash('sha256')
+  // The migration history records the release that applied each migration.
+  const hash = createHash('sha256').update(RELEASE)
   for (const file of files) hash.update(readFileSync(file))
   return hash.digest('hex').slice(0, 12)
 }
