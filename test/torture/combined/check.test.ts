@@ -331,6 +331,39 @@ test('an outage explains only the failures of runs that it interrupted', () => {
   expect(refusedAt('effects', 100)).toContain('healthy-runs-succeed')
 })
 
+test('a run that waited for the operator can be interrupted when it proceeds', () => {
+  const waiting = [a.start, a.did({ what: 'ready' })].map((fact) => ({ ...fact, at: -60_000 }))
+  const proceedsAt = (at: number) =>
+    violatedRules({
+      loses: 'everything',
+      facts: [...waiting, { what: 'proceed', at }],
+      jobs: [refused],
+    })
+
+  expect(proceedsAt(50)).not.toContain('healthy-runs-succeed')
+  expect(proceedsAt(-50_000)).toContain('healthy-runs-succeed')
+})
+
+test('a counted child is retried, unless a retry from a step has discarded its call', () => {
+  const rulesOf = (item: number, child: Partial<ObservedJob>) =>
+    violatedRules({
+      features: 'event=retry-from,carry=checkpoint,workflow=counted-children',
+      facts: [
+        a.start,
+        { what: 'retrying', job: 'a' },
+        { ...a.start, run: 2, item },
+        { what: 'children-retried', skipped: 1 },
+      ],
+      jobs: [ended('redriven')],
+      children: [{ state: 'dead', ...child }],
+    })
+  const rule = 'bulk-retry-skips-handled'
+
+  expect(rulesOf(2, ended('dead'))).toContain(rule)
+  expect(rulesOf(3, ended('dead'))).not.toContain(rule)
+  expect(rulesOf(3, ended('redriven'))).toContain(rule)
+})
+
 test('a job must see the rows of the transaction that enqueued it', () => {
   const facts = [...healthy.facts, { what: 'receipt-missing', job: 'a', revision: 1 } as const]
   expect(violatedRules({ ...healthy, facts })).toEqual(['only-if-committed'])

@@ -5,11 +5,14 @@ import { only } from '../log.ts'
 import { CONNECTION_ERROR } from '../outages.ts'
 
 /** Whether something that the run needs was down while it ran. */
-export function wasInterrupted({ outages }: History, run: ObservedRun): boolean {
+export function wasInterrupted({ outages, facts }: History, run: ObservedRun): boolean {
   if (outages === undefined) return false
   const { loses, spans } = outages
   const isExposed = loses === 'everything' || (loses === 'effects' && has(run, 'tx-requested'))
-  return isExposed && overlapsAny(spans, spanOf(run))
+  // After `ready`, a run logs nothing until the operator lets it proceed.
+  const [proceed] = run.last.what === 'ready' ? only(facts, 'proceed') : []
+  const last = proceed !== undefined && proceed.at > run.last.at ? proceed : run.last
+  return isExposed && overlapsAny(spans, spanOf({ ...run, last }))
 }
 
 /** Work that does not need the stopped server loses no lease, gets no error, and does not wait for it. */
