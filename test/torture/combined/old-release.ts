@@ -5,10 +5,12 @@ import {
   computedOptions,
   isUntyped,
   kindOf,
+  LEASE_MS,
   outboxOf,
   queueOf,
   SUBJECT,
 } from './kinds.ts'
+import { now } from './log.ts'
 import type { Operator } from './operator.ts'
 import { register } from './register.ts'
 
@@ -29,8 +31,12 @@ export async function runOldRelease(operator: Operator): Promise<string> {
   if (!runsOnce) await worker.stop()
   const job = await operator.call(SUBJECT)
   if (runsOnce) {
+    // On a slow machine, the lease can expire before the handler starts, which leaves no fact.
+    const lostAt = now() + LEASE_MS * 2
     await operator.until(
-      () => RUN_ENDS.some(log.has) || (log.has('aborted') && operator.hasEnded(job)),
+      () =>
+        RUN_ENDS.some(log.has) ||
+        ((log.has('aborted') || now() > lostAt) && operator.hasEnded(job)),
       20,
     )
     await worker.stop()

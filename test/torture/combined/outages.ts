@@ -34,7 +34,9 @@ export interface Outages extends Calls {
 /** For a server that does not fail. */
 export const DIRECT_CALLS: Calls = { retry: (work) => work(), once: (work) => work() }
 
-export const CONNECTION_ERROR: RegExp = /connection|ECONN|EPIPE|the database system is/i
+/** The last form is how Citus rejects a commit whose node has crashed. */
+export const CONNECTION_ERROR: RegExp =
+  /connection|ECONN|EPIPE|the database system is|on at least one active node/i
 
 // Most prepared transactions end before a crash could hit them.
 const COMMITS = `select from pg_prepared_xacts where prepared < now() - interval '20 ms'

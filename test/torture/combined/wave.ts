@@ -165,8 +165,12 @@ async function prepare(wave: Wave): Promise<readonly PreparedTrial[]> {
     oldJob: operator.trial.change === 'none' ? undefined : runOldRelease(operator),
   }))
   const settled = Promise.allSettled(prepared.flatMap(({ oldJob }) => oldJob ?? []))
-  await Promise.race([settled, pause(STALL_MS, undefined, { ref: false })])
-  return prepared
+  // New workers beside an old release would run its jobs with the old options. So only a stall ends the wait.
+  for (;;) {
+    const { length } = wave.log.all()
+    const results = await Promise.race([settled, pause(STALL_MS, undefined, { ref: false })])
+    if (results !== undefined || wave.log.all().length === length) return prepared
+  }
 }
 
 /** An overloaded worker would hide overlaps, because a job that must wait would start late anyway. */
