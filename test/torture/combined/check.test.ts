@@ -1,93 +1,14 @@
 import { expect, test } from 'vitest'
 import { check, hasHappened, RULES } from './check.ts'
-import { parseCombination } from './combinations.ts'
 import { DIMENSIONS } from './dimensions.ts'
+import { ended, history, runOf, violatedRules } from './example-histories.ts'
+import type { Example } from './example-histories.ts'
 import { expectedFailureOf } from './expected-failures.ts'
-import { historyOf } from './history.ts'
-import type { Entry, History, ObservedJob } from './history.ts'
-import { ITEMS, LEASE_MS } from './kinds.ts'
+import type { Entry, ObservedJob } from './history.ts'
+import { LEASE_MS } from './kinds.ts'
 import type { FactData, RunFact } from './log.ts'
-import type { Member } from './members.ts'
-
-interface Example {
-  /** In an outage of the first 100 ms. */
-  readonly loses?: Member['loses']
-  readonly features?: string
-  readonly facts?: readonly (FactData & { readonly at?: number })[]
-  readonly jobs?: readonly Partial<ObservedJob>[]
-  readonly children?: readonly Partial<ObservedJob>[]
-}
-
-const JOB: ObservedJob = {
-  id: 'a',
-  state: 'completed',
-  parent: null,
-  run: 1,
-  failures: 0,
-  result: 1,
-  successor: undefined,
-  journal: [{ outcome: 'completed', run: 1, at: 0 }],
-  followUps: [],
-  hooks: 0,
-  effects: [],
-}
-
-function history({
-  features = 'event=none',
-  facts = [],
-  jobs = [],
-  children = [],
-  loses,
-}: Example): History {
-  const log = facts.map((fact, position) => ({
-    at: position,
-    position,
-    process: 'worker',
-    trial: 'trial',
-    ...fact,
-  }))
-  return historyOf({
-    trial: { ...parseCombination(features), name: 'trial' },
-    facts: log,
-    outages: loses && { loses, spans: [{ from: 0, to: 100 }], probes: log },
-    jobs: jobs.map((job) => ({ ...JOB, ...job })),
-    children: children.map((job) => ({ ...JOB, id: 'child', parent: 'a', ...job })),
-    errors: [],
-  })
-}
-
-/** Creates the facts of one run. */
-function runOf(job: string, run: number, revision: number) {
-  const did = (fact: RunFact) => ({ job, run, ...fact })
-  const start = {
-    job,
-    run,
-    what: 'started',
-    key: 'subject',
-    revisions: [revision],
-    item: 0,
-  } as const
-  return {
-    did,
-    start,
-    inBatch: { ...start, batch: 'batch' },
-    call: {
-      what: 'enqueued',
-      job,
-      key: 'subject',
-      revision,
-      outcome: 'inserted',
-      since: 0,
-    } as const,
-    work: ITEMS.map((item) => did({ what: 'working', item })),
-    end: did({ what: 'returned' }),
-    exposed: did({ what: 'exposed' }),
-    abort: (error: string) => did({ what: 'aborted', error }),
-  }
-}
 
 const [a, again, b] = [runOf('a', 1, 1), runOf('a', 2, 1), runOf('b', 1, 2)]
-const ended = (outcome: Entry['outcome']) => ({ journal: [{ outcome, run: 1, at: 0 }] })
 const timeout = a.abort('RunTimeoutError')
 const healthy = { facts: [a.call, a.start, ...a.work, a.end], jobs: [{}] }
 const overlap = [a.start, timeout, b.start, a.end]
@@ -234,8 +155,6 @@ const VIOLATIONS: Record<string, Example> = {
   'bounded-repeats': { facts: [{ what: 'unrecorded', jobs: 16, concurrency: 3 }] },
 }
 
-const violatedRules = (example: Example) => check(history(example)).map(({ rule }) => rule)
-
 test('a job that runs once and completes violates no rule', () => {
   expect(violatedRules(healthy)).toEqual([])
 })
@@ -291,77 +210,25 @@ test('a trial that nothing happened to covers no event', () => {
   expect(covered).toEqual(['none'])
 })
 
-const refused = { journal: [{ outcome: 'retried', run: 1, at: 0, error: 'ECONNREFUSED' } as const] }
-const sent = { what: 'probe-sent', job: 'p' } as const
-const probed = { what: 'probe-started', job: 'p', number: 1 } as const
-
-test.each<[string, Example]>([
-  ['a lost lease', { facts: [a.start], jobs: [ended('stale-recovered')] }],
-  ['a failed transaction', { facts: [a.start, a.did({ what: 'tx-requested' })], jobs: [refused] }],
-  ['a failed claim', { facts: [{ what: 'call-failed', call: 'claim', error: 'ECONNREFUSED' }] }],
-  ['a late probe', { facts: [sent, { ...probed, at: 2 * LEASE_MS }] }],
-  ['a repeated probe', { facts: [sent, probed, { ...probed, number: 2 }] }],
-])('%s during an outage needs a stopped server or a slow process', (_, example) => {
-  const rule = 'healthy-runs-succeed'
-  const facts = [{ what: 'lagged', since: 0 } as const, ...(example.facts ?? [])]
-  expect(violatedRules({ ...example, loses: 'nothing' })).toContain(rule)
-  expect(violatedRules({ ...example, loses: 'everything' })).not.toContain(rule)
-  expect(violatedRules({ ...example, loses: 'nothing', facts })).not.toContain(rule)
-})
-
-const rulesOfCancel = (cancel: string, facts: readonly FactData[]) =>
-  violatedRules({ loses: 'nothing', features: `event=cancel,cancel=${cancel}`, facts })
-
-test('a forced cancellation explains only the lease that it took', () => {
-  const rule = 'healthy-runs-succeed'
-  const lost = a.abort('LeaseLostError')
-  const cancelling = { what: 'cancelling', job: 'a' } as const
-  expect(rulesOfCancel('forced', [a.start, cancelling, lost])).not.toContain(rule)
-  expect(rulesOfCancel('forced', [a.start, lost, cancelling])).toContain(rule)
-  expect(rulesOfCancel('forced', [a.start, { ...cancelling, job: 'b' }, lost])).toContain(rule)
-  expect(rulesOfCancel('cooperative', [a.start, cancelling, lost])).toContain(rule)
-})
-
-const refusedAt = (loses: Member['loses'], at: number) =>
-  violatedRules({ loses, facts: [{ ...a.start, at }], jobs: [refused] })
-
-test('an outage explains only the failures of runs that it interrupted', () => {
-  expect(refusedAt('everything', 100)).not.toContain('healthy-runs-succeed')
-  expect(refusedAt('everything', 101)).toContain('healthy-runs-succeed')
-  expect(refusedAt('effects', 100)).toContain('healthy-runs-succeed')
-})
-
-test('a run that waited for the operator can be interrupted when it proceeds', () => {
-  const waiting = [a.start, a.did({ what: 'ready' })].map((fact) => ({ ...fact, at: -60_000 }))
-  const proceedsAt = (at: number) =>
-    violatedRules({
-      loses: 'everything',
-      facts: [...waiting, { what: 'proceed', at }],
-      jobs: [refused],
-    })
-
-  expect(proceedsAt(50)).not.toContain('healthy-runs-succeed')
-  expect(proceedsAt(-50_000)).toContain('healthy-runs-succeed')
-})
+const rulesOfChild = (item: number, child: Partial<ObservedJob>) =>
+  violatedRules({
+    features: 'event=retry-from,carry=checkpoint,workflow=counted-children',
+    facts: [
+      a.start,
+      { what: 'retrying', job: 'a' },
+      { ...a.start, run: 2, item },
+      { what: 'children-retried', skipped: 1 },
+    ],
+    jobs: [ended('redriven')],
+    children: [{ state: 'dead', ...child }],
+  })
 
 test('a counted child is retried, unless a retry from a step has discarded its call', () => {
-  const rulesOf = (item: number, child: Partial<ObservedJob>) =>
-    violatedRules({
-      features: 'event=retry-from,carry=checkpoint,workflow=counted-children',
-      facts: [
-        a.start,
-        { what: 'retrying', job: 'a' },
-        { ...a.start, run: 2, item },
-        { what: 'children-retried', skipped: 1 },
-      ],
-      jobs: [ended('redriven')],
-      children: [{ state: 'dead', ...child }],
-    })
   const rule = 'bulk-retry-skips-handled'
 
-  expect(rulesOf(2, ended('dead'))).toContain(rule)
-  expect(rulesOf(3, ended('dead'))).not.toContain(rule)
-  expect(rulesOf(3, ended('redriven'))).toContain(rule)
+  expect(rulesOfChild(2, ended('dead'))).toContain(rule)
+  expect(rulesOfChild(3, ended('dead'))).not.toContain(rule)
+  expect(rulesOfChild(3, ended('redriven'))).toContain(rule)
 })
 
 test('a job must see the rows of the transaction that enqueued it', () => {

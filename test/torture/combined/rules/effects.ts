@@ -155,9 +155,10 @@ export const EFFECT_RULES: Readonly<Record<string, Rule>> = {
         Number(trial.event === 'retry-from' && repeatsCall(history, parent.id))
       if (trial.workflow === 'counted-children') {
         if (parent.state !== 'completed' || parent.hooks > 0) continue
-        if (skipsDiscarded(history, parent.id, 2)) {
-          if (isRetried) yield `${child.id} was retried, although its parent had discarded its call`
-        } else if (!isRetried) yield `the counted child ${child.id} was not retried`
+        const isDiscarded = skipsDiscarded(history, parent.id, 2)
+        if (isDiscarded && isRetried)
+          yield `${child.id} was retried, although its parent had discarded its call`
+        if (!isDiscarded && !isRetried) yield `the counted child ${child.id} was not retried`
       } else if (hasContinued(runsOf(history, parent.id))) {
         if (isRetried) yield `${child.id} was retried, although its parent had caught its failure`
         else if (retry.skipped === 0) yield `${child.id} was skipped without a report`
