@@ -30,6 +30,7 @@ export const SCHEDULES_AND_RETENTION: readonly Reason[] = [
     conditions: {
       fire_schedules: ['s.schedule = any (array(select schedule from due))'],
       prune_jobs: ['parent_id between (select min_id from ids) and (select max_id from ids)'],
+      write_schedule_jobs: ['s.schedule = any (array(select jsonb_object_keys(updates) from x))'],
     },
   },
   {

@@ -10,7 +10,10 @@ import {
 import { DIMENSIONS } from './dimensions.ts'
 import { shrink } from './shrink.ts'
 
-test('a seed determines valid combinations with every valid pair', { tags: ['slow'] }, () => {
+// Three covering arrays take a minute of CPU time, which is several on a busy machine.
+const CPU_BOUND = { tags: ['slow'], timeout: 600_000 }
+
+test('a seed determines valid combinations with every valid pair', CPU_BOUND, () => {
   const rows = coveringArray(7, 2)
   expect(rows.filter(conflictOf)).toEqual([])
   expect(coveringArray(7, 2)).toEqual(rows)
