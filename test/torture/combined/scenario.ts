@@ -30,6 +30,7 @@ export async function combinedScenario(
   let seed = args.number('seed', Date.now() % 1_000_000)
   const outageSeconds = args.number('outage', undefined)
   let hadAllFaults = time !== 'real'
+  let hadRealTrials = false
   do {
     const combinations = chosen.length > 0 ? chosen : coveringArray(seed, strength)
     print(`torture: combined, seed ${seed}, ${combinations.length} combinations`)
@@ -57,6 +58,13 @@ export async function combinedScenario(
     }
     seed += 1
     if (real.length === 0) continue
+    if (!hadRealTrials && now() >= end) {
+      print(
+        'the time ended before any trial ran on real processes. Raise --minutes, or pass --time',
+      )
+      return false
+    }
+    hadRealTrials = true
     print(`${real.length} in real time`)
     const { failures, missedFaults } = await combined({
       ...options,
