@@ -28,7 +28,7 @@ test.skipIf(hasNoBrowser)(
     await direct.mill.enqueueMany(charge, orders(2))
     database.thaw()
     await page.getByRole('button', { name: 'Try again' }).click()
-    // The dashboard and the page each back off for up to a minute.
-    await expect.poll(() => due.innerText(), { timeout: 180_000 }).toBe('4')
+    // A read may still hang. Then the statistics, the response and the page each back off for up to a minute.
+    await expect.poll(() => due.innerText(), { timeout: 300_000 }).toBe('4')
   },
 )

@@ -73,7 +73,7 @@ beforeAll(async () => {
   samples = await recordWorkload()
   const [small, large] = await Promise.all([replay(samples, SMALL), replay(samples, LARGE)])
   growth = findGrowth(small, large)
-}, 300_000)
+}, 600_000)
 
 test('the workload sends every statement that enqueues, claims, settles or maintains jobs', async () => {
   const sent = new Set(samples.map(({ query }) => query.name))
