@@ -3,8 +3,6 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { defineJob, typed } from '../../src/index.ts'
-import { isWrite } from '../mutations/conditions.ts'
-import { allStatements } from '../support/all-statements.ts'
 import { collect } from '../support/collect.ts'
 import {
   assertEachJobInOneTable,
@@ -23,14 +21,12 @@ const visit = defineJob('visit', {
 })
 
 test('a worker suspended past its leases first checks the clock, aborts its lost runs, and settles nothing twice', async () => {
-  const statements = await allStatements()
-  const writes = new Set(statements.filter(({ text }) => isWrite(text)).map(({ name }) => name))
   await using bench = await setup()
   const { mill, sql, schema } = bench
   await using first = await startWorkerProcess(bench)
   const enqueued = await mill.enqueueMany(visit, [{ untilAborted: true }, { untilAborted: true }])
   await until(() => first.of('started').length === 2)
-  first.signal('SIGSTOP')
+  first.suspend()
   await sql.query(`update jobs set payload = '{}'`)
 
   await using second = await startWorkerProcess(bench)
@@ -41,10 +37,7 @@ test('a worker suspended past its leases first checks the clock, aborts its lost
   first.signal('SIGCONT')
   await until(() => first.of('aborted').length === 2)
   const since = first.messages.slice(before).flatMap(({ statement }) => statement ?? [])
-  // It first sends what it was about to send when it was suspended: queries, at most.
-  const sampled = since.indexOf('sample_clock')
-  expect(since.slice(0, sampled).filter((name) => writes.has(name))).toEqual([])
-  expect(sampled).not.toBe(-1)
+  expect(since[0]).toBe('sample_clock')
   expect(first.of('aborted').map(({ code }) => code)).toEqual(['LEASE_LOST', 'LEASE_LOST'])
   await until(() => first.of('returned').length === 2)
   await until(() => first.of('notice').length >= 2)

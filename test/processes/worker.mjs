@@ -16,6 +16,7 @@ subscribe(
 )
 // Exits with its parent.
 process.on('disconnect', () => process.exit())
+process.on('message', (message) => message === 'suspend' && process.kill(process.pid, 'SIGSTOP'))
 
 const visit = defineJob('visit', { input: typed(), result: typed() })
 const mill = await open(url, { schema, logger: false })

@@ -22,6 +22,11 @@ export interface WorkerProcess extends AsyncDisposable {
   readonly messages: readonly WorkerMessage[]
   of(what: WorkerMessage['what']): readonly WorkerMessage[]
   signal(signal: NodeJS.Signals): void
+  /**
+   * Stops it between two turns of its event loop. A SIGSTOP from outside can arrive after a statement's
+   * check of the clock and before the statement is sent.
+   */
+  suspend(): void
 }
 
 export interface WorkerProcessOptions {
@@ -60,6 +65,7 @@ export async function startWorkerProcess({
     messages,
     of: (what) => messages.filter((each) => each.what === what),
     signal: (signal) => void child.kill(signal),
+    suspend: () => void child.send('suspend'),
     async [Symbol.asyncDispose]() {
       child.kill('SIGCONT')
       child.kill('SIGKILL')
