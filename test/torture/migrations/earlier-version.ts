@@ -45,9 +45,17 @@ const FIRST_RELEASE = '501e3d8d810a0940b5dfae4d7eb4bc41e0b1bdaa'
 const SECOND_RELEASE = '417aaf645091551af3262a5954b182d191c156a6'
 const THIRD_RELEASE = 'd379894157e1d03c21e4b79cf10905f7b6f34dbe'
 const FOURTH_RELEASE = 'd04c360956ce8f833e764b04f9097cc2ef13a8ae'
-/** Release 0.5.0. When you replace it, keep its commit in `RELEASES`. */
-export const LAST_RELEASE = '55db060dd0e3bf80bfb33c19b8d9baa32a5e8562'
-const RELEASES = [FIRST_RELEASE, SECOND_RELEASE, THIRD_RELEASE, FOURTH_RELEASE, LAST_RELEASE]
+const FIFTH_RELEASE = '55db060dd0e3bf80bfb33c19b8d9baa32a5e8562'
+/** Release 0.6.0. When you replace it, keep its commit in `RELEASES`. */
+export const LAST_RELEASE = 'f8812e12405e21198824a0227418d74856d33ed0'
+const RELEASES = [
+  FIRST_RELEASE,
+  SECOND_RELEASE,
+  THIRD_RELEASE,
+  FOURTH_RELEASE,
+  FIFTH_RELEASE,
+  LAST_RELEASE,
+]
 
 /** The releases that the history has, oldest first. */
 export function releases(): readonly EarlierVersion[] {
