@@ -34,7 +34,9 @@ process.exit(counts.survived > 0 ? 1 : 0)
 
 async function testAll(): Promise<void> {
   const files = await Promise.all(filters.map((each) => vitest.globTestSpecifications([each])))
-  const broken = await failureWith(selected, [...new Set(files.flat())])
+  // Filters may overlap, and a file that runs twice has no tests the second time.
+  const unique = new Map(files.flat().map((file) => [file.taskId, file]))
+  const broken = await failureWith(selected, [...unique.values()])
   if (broken !== undefined) throw new Error(`This test fails without a change: ${broken}`)
   if (finished.length === 0) throw new Error(`No quick test matches "${filters.join(' ')}".`)
   const plans = selected.map((statement) => ({ statement, tests: testsThatUsed(statement.name) }))
