@@ -35,8 +35,10 @@ export interface RenewableLock {
   /** When the lock expires, by the database's clock. */
   endsAt: number
   renewAt: number
+  /** The error of its last renewal, if that failed. */
+  renewalError?: unknown
   /** Notifies the holder that the lock is lost. */
-  lose(): void
+  lose(cause?: unknown): void
 }
 
 export interface LockRenewalOptions {
@@ -129,6 +131,7 @@ export function createLockRenewal(options: LockRenewalOptions): LockRenewal {
         loseUnlessFound(missing, await lane().run(heldLocks, { locks: jsonOf(missing) }))
       options.onRenewed()
     } catch (error) {
+      for (const each of due) each.renewalError = error
       options.onFailure(error)
     }
   }
@@ -158,6 +161,7 @@ export function createLockRenewal(options: LockRenewalOptions): LockRenewal {
         // Responses may arrive in another order than the database wrote the renewals.
         each.endsAt = Math.max(each.endsAt, end)
         each.renewAt = each.endsAt - (each.ttlMs * 2) / 3
+        each.renewalError = undefined
       }
     }
     watchNextEnd()
@@ -179,7 +183,7 @@ export function createLockRenewal(options: LockRenewalOptions): LockRenewal {
   }
 
   function lose(lock: RenewableLock): void {
-    if (held.delete(lock)) lock.lose()
+    if (held.delete(lock)) lock.lose(lock.renewalError)
     if (held.size === 0) sleeper.wake()
   }
 

@@ -4,6 +4,7 @@ import type { Lane } from '../../database/connections/executor.ts'
 import { LeaseLostError } from '../../errors.ts'
 import { heldLeases, renewLeases } from './lease-statements.ts'
 import type { HeldRow } from './lease-statements.ts'
+import { expiredLeaseError } from './tracked-runs.ts'
 import type { TrackedRun, TrackedRuns } from './tracked-runs.ts'
 import type { Shared } from '../worker-context.ts'
 
@@ -241,5 +242,7 @@ export function createLeaseRenewal(options: LeaseRenewalOptions): LeaseRenewal {
 function abort(run: TrackedRun): void {
   if (run.isLeaseLost) return
   run.isLeaseLost = true
-  if (!run.isEnded) run.abort(new LeaseLostError(run.id, run.run))
+  if (run.isEnded) return
+  const isGone = run.leaseGoneAt !== undefined
+  run.abort(isGone ? new LeaseLostError(run.id, run.run) : expiredLeaseError(run))
 }

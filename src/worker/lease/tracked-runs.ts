@@ -1,3 +1,5 @@
+import { LeaseLostError } from '../../errors.ts'
+
 /**
  * A run in this worker, from its claim until it is settled. Lease renewal renews the tracked runs,
  * recovery leaves them alone, and shutdown hands them back.
@@ -41,6 +43,19 @@ export interface TrackedRuns {
   readonly shortestLease: number
   /** Called when a lease is shorter than all before it. */
   onShorterLease?: (() => void) | undefined
+}
+
+const expiries = new WeakSet<object>()
+
+/** The reason of an abort at the end of a lease. No other worker may have taken the job, so the run may still record a result. */
+export function expiredLeaseError({ id, run }: Pick<TrackedRun, 'id' | 'run'>): LeaseLostError {
+  const error = new LeaseLostError(id, run)
+  expiries.add(error)
+  return error
+}
+
+export function isLeaseExpiry(reason: Error | undefined): boolean {
+  return reason !== undefined && expiries.has(reason)
 }
 
 // So rarely that a copy costs less than an addition for each run.

@@ -2,7 +2,7 @@ import { DEFAULT_CURVE, retryDelay } from '../../core/backoff.ts'
 import { isCausedByOneRow } from '../../database/connections/bisect-batch.ts'
 import { definedStatements } from '../../database/statement.ts'
 import { DatabaseError } from '../../errors.ts'
-import { controlErrorOf } from './control-errors.ts'
+import { findCause } from './control-errors.ts'
 import { afterRelease, encodedError } from './outcome.ts'
 import type { JobRun } from './outcome.ts'
 import type { JobUpdate } from './settle-statements.ts'
@@ -36,7 +36,6 @@ const RECORDING_STATEMENTS = new Set([
   'keep_follow_ups',
   'mark_follow_ups',
 ])
-const MAX_CAUSES = 10
 const RETRY_CURVE = { ...DEFAULT_CURVE, capMs: 300_000, jitter: 0.2 }
 const handlerErrors = new WeakSet<DatabaseError>()
 
@@ -60,20 +59,13 @@ export function countAsFailure(error: DatabaseError): void {
   handlerErrors.add(error)
 }
 
-export function tableErrorOf(error: unknown, depth = 0): DatabaseError | undefined {
-  try {
-    if (!(error instanceof Error) || depth === MAX_CAUSES) return undefined
-    // GiveUp and RetryIn are decisions of the handler.
-    if (controlErrorOf(error) !== undefined) return undefined
-    if (!(error instanceof DatabaseError)) return tableErrorOf(error.cause, depth + 1)
-    const isMatch = isAmbiguousError(error)
-      ? RECORDING_STATEMENTS.has(error.statement ?? '')
-      : hasSqlstate(error, TABLE_ERRORS) && isOwnStatement(error)
-    return isMatch && !handlerErrors.has(error) ? error : undefined
-  } catch {
-    // A getter or a proxy threw, so it is not an error of Millrace.
-    return undefined
-  }
+export function tableErrorOf(thrown: unknown): DatabaseError | undefined {
+  const error = findCause(thrown, (each) => each instanceof DatabaseError)
+  if (!(error instanceof DatabaseError)) return undefined
+  const isMatch = isAmbiguousError(error)
+    ? RECORDING_STATEMENTS.has(error.statement ?? '')
+    : hasSqlstate(error, TABLE_ERRORS) && isOwnStatement(error)
+  return isMatch && !handlerErrors.has(error) ? error : undefined
 }
 
 /** A table error ended the run. The job runs again later, without a failure. */

@@ -18,6 +18,7 @@ import { isFinal } from '../final-errors.ts'
 import { isInstance } from '../is-instance.ts'
 import { controlErrorOf, GiveUp, RateLimited, retryDelayOf } from '../settle/control-errors.ts'
 import { isShutdown } from '../settle/interruptions.ts'
+import { isExcused } from '../settle/outages.ts'
 import { isTableError } from '../settle/table-errors.ts'
 import { Timeout } from '../timeout.ts'
 import { failedOnce, hasMark, hasOrdinaryAttempt, marked, unmarked } from './at-most-once.ts'
@@ -25,7 +26,6 @@ import type { Backoff } from './backoffs.ts'
 import { withFailedAttempt } from './failed-attempts.ts'
 import type { Step } from './recorder.ts'
 import type { ReadStepRow, StepRow } from './step-statements.ts'
-import type { WorkflowHost } from './workflow-host.ts'
 import type { Workflow } from './workflow.ts'
 
 /** The attempts of one step: how many it gets, and when. */
@@ -196,7 +196,7 @@ async function attempt(attempts: Attempts, previous: StepRow): Promise<void> {
       await recorder.save(isAtMostOnce ? unmarked(row) : { ...row, failures: number - 1 })
     throw error
   }
-  if (endsRun(host, error)) {
+  if (endsRun(attempts, error)) {
     const reason = host.stop.reason ?? (isShutdown(error, host.stop) && host.stop.deferredReason)
     if (reason instanceof CancelledError || reason instanceof ShutdownError)
       await recordInterruption(error)
@@ -307,12 +307,15 @@ function startTimeout({
 }
 
 /** Such an error is not the failure of the step, and uses up no attempt. */
-function endsRun({ stop }: WorkflowHost, error: unknown): boolean {
+function endsRun({ workflow, settings, isTransaction }: Attempts, error: unknown): boolean {
+  const { stop, policy } = workflow.host
   const isStopped =
     (stop.reason ?? stop.deferredReason) instanceof ShutdownError
       ? isShutdown(error, stop)
       : stop.reason !== undefined
-  return isStopped || isInstance(error, LeaseLostError) || isTableError(error)
+  if (isStopped || isInstance(error, LeaseLostError) || isTableError(error)) return true
+  // A step that may fail only once must not start twice, unless it was rolled back.
+  return (isTransaction || settings.failures !== 1) && isExcused(error, policy)
 }
 
 function errorText(error: RecordedError, isInDoubt: boolean): string {

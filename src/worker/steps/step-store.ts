@@ -2,7 +2,6 @@ import { toArrayLiteral } from '../../core/array-literal.ts'
 import { wait } from '../../core/async/wait.ts'
 import { PENDING_COMMIT_DELAY_MS } from '../../database/citus/barrier.ts'
 import { diesIfInterrupted } from '../../jobs/define/policy.ts'
-import type { Policy } from '../../jobs/define/policy.ts'
 import { instantText } from '../../core/time/instant-text.ts'
 import { createBatcher } from '../../database/connections/batcher.ts'
 import type { Runner } from '../../database/connections/executor.ts'
@@ -15,6 +14,8 @@ import { documentOf } from '../../jobs/inspect/records.ts'
 import type { CallIdentity } from '../follow-ups/call-identity.ts'
 import { readWrittenCalls } from '../follow-ups/saved-calls.ts'
 import { createTransientCheck } from '../settle/batch-settler.ts'
+import { giveUpStep } from '../settle/outages.ts'
+import type { RecordingRun } from '../settle/outages.ts'
 import { isTableError } from '../settle/table-errors.ts'
 import { createWarnings } from '../warnings.ts'
 import { markHandled } from './handled-failures.ts'
@@ -78,12 +79,9 @@ export interface StoredLog {
   readonly hasFollowUps?: boolean
 }
 
-export interface StepOwner {
-  readonly id: string
-  readonly run: number
+export interface StepOwner extends RecordingRun {
   /** It advances while the lease is renewed. */
   readonly leaseEndsAt: number
-  readonly policy?: Policy
 }
 
 export interface Child {
@@ -132,7 +130,10 @@ export function createStepStore(options: StepStoreOptions): StepStore {
     return withRetries(
       { clock, until, isTransient: createTransientCheck(), signal, onFailure: reportOutage },
       work,
-    )
+    ).catch((error: unknown) => {
+      for (const { run } of items) giveUpStep(run, error)
+      throw error
+    })
   }
 
   async function read(items: readonly Read[]): Promise<readonly StoredLog[]> {
@@ -189,7 +190,7 @@ export function createStepStore(options: StepStoreOptions): StepStore {
   async function assertVisible(run: StepOwner): Promise<void> {
     while (executor.barrier.isNeeded && (await pendingChecks.add({ run }))) {
       // The replay after a suspension repeats the code outside of steps.
-      if (run.policy === undefined || !diesIfInterrupted(run.policy))
+      if (!diesIfInterrupted(run.policy))
         throw new CommitPendingError('waits until a transaction has committed on all nodes')
       await wait(clock, PENDING_COMMIT_DELAY_MS, signal)
       if (signal.aborted || clock.now() >= run.leaseEndsAt)

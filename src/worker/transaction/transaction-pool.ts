@@ -1,4 +1,4 @@
-import { holdsLock } from '../../core/run-scope.ts'
+import { heldLocks } from '../../core/run-scope.ts'
 import { createPoolHookCheck } from '../../database/drivers/node-postgres/pool-hooks.ts'
 import type { Query, Queryable, Row, Session } from '../../database/database.ts'
 import type { Executor } from '../../database/connections/executor.ts'
@@ -94,7 +94,7 @@ export function createTransactionPool(executor: Executor): TransactionPool {
     { rollbackSignal, leaseMs, stop = rollbackSignal },
     work,
   ) => {
-    const session = await sharedSessions.acquire(stop, holdsLock(), groups())
+    const session = await sharedSessions.acquire(stop, heldLocks().length > 0, groups())
     open.add(session)
     const watch = watchTransaction(
       { leaseMs, rollbackSignal, giveUp: () => session.destroy() },

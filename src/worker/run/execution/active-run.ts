@@ -17,6 +17,7 @@ import type { WaitingRun } from '../dispatch/waiting-runs.ts'
 import type { WorkflowSummary } from '../../steps/workflow-host.ts'
 import type { AbortMode } from '../../handlers.ts'
 import { LeaseLostError } from '../../../errors.ts'
+import { expiredLeaseError } from '../../lease/tracked-runs.ts'
 import { LazyAbortController } from '../../lazy-abort-controller.ts'
 import type { StoredQueue } from '../../../core/stored-queue.ts'
 import type { BatchCall } from '../../batch/batch-call.ts'
@@ -206,7 +207,7 @@ export abstract class RunData implements ActiveRun {
   settlementUndone(): void {
     this.isEnded = false
     // The lease ended while the transaction was open.
-    if (this.isLeaseLost) this.stop.abort(new LeaseLostError(this.id, this.run))
+    if (this.isLeaseLost) this.stop.abort(expiredLeaseError(this))
   }
 
   flushReports(signal: AbortSignal): Promise<unknown> | undefined {
