@@ -2,7 +2,7 @@ import { createSharedController } from '../../../core/async/signals.ts'
 import { shareWithAllCopies } from '../../../core/copies.ts'
 import { clientError } from '../../../errors.ts'
 import { callMethod, hasMethod, property } from '../property.ts'
-import { nodeFsOf } from './disk-sync.ts'
+import { describeFileError, nodeFsOf, translateFileErrors } from './file-errors.ts'
 import { markStopped } from '../errors/stopped-database.ts'
 
 // PostgreSQL aborts if it cannot write or sync its log. PGlite swallows that exception and calls it again
@@ -38,13 +38,15 @@ function installGuard(database: object): AbortSignal {
 
   function abort(cause: unknown): Error {
     const message =
-      `the embedded database has stopped (${String(property(cause, 'message'))}). ` +
+      `the embedded database has stopped (${describeFileError(cause)}). ` +
       'Check the disk and its free space, then close the client and open() a new one.'
     stopTimer(database)
     controller.abort(markStopped(clientError(message, { cause })))
     return markStopped(clientError(message, { cause, outcomeUnknown: true, unsent: false }))
   }
 
+  // The caller's instance has started without this.
+  translateFileErrors(module)
   // The exception of an abort does not say why.
   intercept(nodeFsOf(module), 'convertNodeCode', (proceed, error) => {
     if (property(error, 'code') !== 'ENOENT') fileError = error

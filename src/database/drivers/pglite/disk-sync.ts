@@ -3,6 +3,7 @@ import { open, readFile, realpath, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import type { Extension } from '@electric-sql/pglite'
 import { callMethod, hasMethod, property } from '../property.ts'
+import { createPreRunExtension, describeFileError, nodeFsOf } from './file-errors.ts'
 
 /** Makes a data directory survive a power failure. PGlite itself never syncs a file (docs/adr/0070). */
 export interface DiskSync {
@@ -34,12 +35,13 @@ interface Entry {
 export function createDiskSync(directory: string): DiskSync {
   let isHooked = false
   let refusal: string | undefined
+  let canSyncFolders = true
 
   // Windows cannot sync folders, and does not need to.
   function ignoreUnsupported(error: unknown, isFolder: boolean): void {
-    const code = property(error, 'code')
-    if (typeof code === 'string' && !UNSUPPORTED_CODE.test(code)) throw error
-    if (!isFolder) refusal ??= String(error)
+    if (!isUnsupported(error)) throw error
+    if (isFolder) canSyncFolders = false
+    else refusal ??= String(error)
   }
 
   const syncEntry = ({ path, isFolder }: Omit<Entry, 'stamp'>): Promise<void> =>
@@ -76,9 +78,12 @@ export function createDiskSync(directory: string): DiskSync {
         if (isFolder) syncFolder(String(callMethod(nodeFs, 'realPath', node)))
         else fdatasyncSync(nfd)
       } catch (error) {
+        // Once such syncs have worked, no code means "unsupported": NFS reports an expired login as EACCES.
+        const hasWorked = isFolder ? canSyncFolders : isHooked && refusal === undefined
+        if (hasWorked || !isUnsupported(error)) throw asSyncFailure(error)
         ignoreUnsupported(error, isFolder)
       }
-      isHooked = true
+      isHooked ||= !isFolder
     }
 
     Object.assign(Object(operations), {
@@ -96,12 +101,7 @@ export function createDiskSync(directory: string): DiskSync {
 
   return {
     syncDirectory,
-    extension: {
-      name: 'millrace-sync',
-      setup: async (_database, options) => ({
-        emscriptenOpts: { ...options, preRun: [...(options.preRun ?? []), addFsync] },
-      }),
-    },
+    extension: createPreRunExtension('millrace-sync', addFsync),
     // Every start syncs `pg_control`, so a working hook has been called.
     unsupportedReason: () =>
       isHooked ? refusal : 'the installed version of PGlite does not support it',
@@ -114,10 +114,15 @@ interface Stream {
   readonly node: { readonly name: string; readonly mode: number }
 }
 
-/** The layer of Emscripten that calls `node:fs`. Each instance has its own. */
-export function nodeFsOf(module: unknown): unknown {
-  const registered = property(property(property(module, 'FS'), 'filesystems'), 'NODEFS')
-  return registered ?? property(module, 'NODEFS')
+function isUnsupported(error: unknown): boolean {
+  return UNSUPPORTED_CODE.test(String(property(error, 'code')))
+}
+
+/** PostgreSQL ignores EINVAL and EBADF for a folder. PGlite converts UNKNOWN to EINVAL, and needs a code. */
+function asSyncFailure(error: unknown): unknown {
+  const code = property(error, 'code') ?? 'UNKNOWN'
+  if (code !== 'UNKNOWN' && !isUnsupported(error)) return error
+  return Object.assign(new Error(describeFileError(error), { cause: error }), { code: 'EIO' })
 }
 
 function listEntries(path: string): Entry[] {

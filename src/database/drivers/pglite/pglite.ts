@@ -8,6 +8,7 @@ import {
   type PgliteConnection,
   type PgliteTarget,
 } from './pglite-connection.ts'
+import { describeFileError } from './file-errors.ts'
 import { warnOfUnlockedDirectory } from './instance-lock.ts'
 import { createMaintenance, findMissingMember, type Maintenance } from './maintenance.ts'
 import { listenOnPglite } from './pglite-listening.ts'
@@ -90,7 +91,9 @@ export class PgliteEngine implements Engine {
     const { directory } = this
     if (lock === undefined && !database.closed) warnOfUnlockedDirectory(database, warn)
     if (unsyncedReason !== undefined) warn(NOT_SYNCED, { directory, reason: unsyncedReason })
-    const report = (): void => warn(ABORTED, { directory, error: aborted.reason })
+    // Most loggers write an error as JSON, which omits its message.
+    const report = (): void =>
+      warn(ABORTED, { directory, reason: describeFileError(aborted.reason), error: aborted.reason })
     aborted.addEventListener('abort', report)
     this.#stopReporting = () => aborted.removeEventListener('abort', report)
   }

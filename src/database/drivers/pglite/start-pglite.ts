@@ -13,6 +13,7 @@ import type { PGlite, PGliteOptions } from '@electric-sql/pglite'
 import { clientError } from '../../../errors.ts'
 import { property } from '../property.ts'
 import { createDiskSync, SYNC_PARAMETERS, type DiskSync } from './disk-sync.ts'
+import { createPreRunExtension, describeFileError, translateFileErrors } from './file-errors.ts'
 import { readNewDatabase } from './new-database.ts'
 import type { NewDatabase, NewFile } from './new-database.ts'
 import { importPglite, withMatchingPglite } from './pglite-library.ts'
@@ -64,7 +65,7 @@ export async function startPglite(options: StartOptions = {}): Promise<StartedPg
     return { ...started, unsyncedReason: disk?.unsupportedReason() }
   } catch (cause) {
     if (property(cause, 'syscall') === undefined) throw cause
-    const message = `the embedded database in "${resolve(directory)}" could not be opened (${String(property(cause, 'message'))}). Check the disk, its free space and the permissions.`
+    const message = `the embedded database in "${resolve(directory)}" could not be opened (${describeFileError(cause)}). Check the disk, its free space and the permissions.`
     throw clientError(message, { cause })
   }
 }
@@ -108,7 +109,8 @@ async function createInstance(
   packed?: NewDatabase,
 ): Promise<PGlite> {
   const options: PGliteOptions = { startParams: startParameters(library, { directory, disk }) }
-  if (disk !== undefined) options.extensions = { sync: disk.extension }
+  const fileErrors = createPreRunExtension('millrace-file-errors', translateFileErrors)
+  options.extensions = { fileErrors, ...(disk !== undefined && { sync: disk.extension }) }
   if (directory !== undefined) options.dataDir = directory
   else if (packed !== undefined) options.fs = createMemoryFs(library, packed)
   // A timer keeps the event loop alive while V8 compiles the WebAssembly. Without it Node waits for

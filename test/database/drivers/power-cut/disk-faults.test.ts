@@ -118,6 +118,69 @@ test('a commit that could not be synced has an unknown outcome', SLOW, async () 
   await expect(mill.enqueue(mail)).rejects.toMatchObject({ retryable: false, outcomeUnknown: true })
 })
 
+for (const [call, code, reason, options] of [
+  ['sync', 'EDQUOT', 'EDQUOT', {}],
+  ['sync', 'ESTALE', 'ESTALE', SLOW],
+  ['sync', 'ENAMELESS', 'Unknown system error', SLOW],
+  ['sync', 'UNKNOWN', 'UNKNOWN', SLOW],
+  ['sync', 'EACCES', 'EACCES', SLOW],
+  ['sync', 'EINVAL', 'EINVAL', SLOW],
+  ['write', 'EDQUOT', 'EDQUOT', SLOW],
+  ['write', 'ENAMELESS', 'Unknown system error', SLOW],
+] as const) {
+  test(`${code} in a ${call} is not acknowledged, and the log names it`, options, async () => {
+    await using mill = await open(directory)
+    const stderr = vi.spyOn(process.stderr, 'write').mockReturnValue(true)
+    fail(call, code, isWal)
+    await expect(mill.enqueue(mail)).rejects.toThrow(`${STOPPED} (${reason}`)
+    expect(stderr).toHaveBeenCalledWith(expect.stringContaining(`${STOPPED} (${reason}`))
+  })
+}
+
+test.each([
+  ['EDQUOT', '53100'],
+  ['ESTALE', '58030'],
+])('%s in a write to a table has the SQLSTATE %s', SLOW, async (code, sqlstate) => {
+  const { database } = await startPglite({ directory, durable: false })
+  await database.exec('create table notes (body text)')
+  fail('write', code, (path) => !isWal(path))
+  await expect(database.exec(`insert into notes values ('a')`)).rejects.toMatchObject({
+    code: sqlstate,
+  })
+  onCall = undefined
+  await database.close()
+})
+
+test.each([
+  ['rename', 'ESTALE'],
+  ['sync', 'ESTALE'],
+  ['sync', 'EINVAL'],
+  ['sync', 'UNKNOWN'],
+] as const)(
+  'a statement that replaces a file rejects if its %s fails with %s',
+  SLOW,
+  async (call, code) => {
+    const { database } = await startPglite({ directory })
+    fail(call, code, (path) => call === 'rename' || path === directory)
+    // This renames a new file into place, and then syncs its folder.
+    await expect(database.exec(`alter system set work_mem = '8MB'`)).rejects.toMatchObject({
+      code: '58030',
+    })
+    onCall = undefined
+    await database.close()
+  },
+)
+
+test("an exceeded quota fails a commit on the caller's PGlite", SLOW, async () => {
+  await (await open(directory, { durable: false })).close()
+  const database = await PGlite.create(directory)
+  const mill = await open(database, { logger: false })
+  fail('write', 'EDQUOT', isWal)
+  await expect(mill.enqueue(mail)).rejects.toThrow(`${STOPPED} (EDQUOT`)
+  await mill.close()
+  await database.close()
+})
+
 test("an abort of the caller's PGlite is final too", SLOW, async () => {
   const { database } = await startPglite({ directory, withTables: true, durable: false })
   const mill = await open(database, { logger: false })
@@ -134,6 +197,14 @@ test('a creation that cannot be synced fails, and leaves no database', async () 
   fail('sync', 'EIO')
   await expect(open(directory)).rejects.toThrow('could not be opened (EIO')
   expect(existsSync(join(directory, 'PG_VERSION'))).toBe(false)
+})
+
+test('a start fails if the syncs of PostgreSQL exceed the quota', SLOW, async () => {
+  await (await open(directory)).close()
+  onCall = (call, path) => {
+    if (call === 'write' && path.endsWith('pg_control')) fail('sync', 'EDQUOT')
+  }
+  await expect(open(directory)).rejects.toThrow(/embedded|PGlite/)
 })
 
 test('a file system without syncs causes one warning', async () => {

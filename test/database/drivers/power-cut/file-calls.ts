@@ -1,5 +1,6 @@
 import fs from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
+import { constants } from 'node:os'
 
 export type FileCall = 'write' | 'sync' | 'unlink' | 'rename'
 
@@ -48,6 +49,9 @@ export function interceptFiles(
   }
 }
 
-export function fileError(code: string, syscall: string): Error {
-  return Object.assign(new Error(`${code}: simulated, ${syscall}`), { code, syscall })
+/** Node has no name for EDQUOT and ESTALE, so their code contains only the number. */
+export function fileError(name: string, syscall: string): Error {
+  const errno = -Number(Reflect.get(constants.errno, name) ?? 4_000)
+  const code = /^E(?:DQUOT|STALE|NAMELESS)$/.test(name) ? `Unknown system error ${errno}` : name
+  return Object.assign(new Error(`${code}: simulated, ${syscall}`), { code, errno, syscall })
 }
