@@ -68,6 +68,27 @@ test('a rate wants the starts of the next second, and one slot while a job waits
   expect(await gauges(t.mill)).toEqual({ limited: 0, wanted: 1 })
 })
 
+test.each<QueueLimits>([{ concurrency: 2 }, { rate: { limit: 20, per: '1s' } }])(
+  'with %j a busy queue stays limited between two runs, if its worker could run more',
+  async (limits) => {
+    await using t = await manualSetup()
+    await t.mill.queues.limit('sync', limits)
+    const first = await t.mill.enqueue(sync, 'acme')
+    await t.mill.enqueueMany(sync, ['acme', 'acme', 'acme'], { delay: '1s' })
+    // Claims skip locked jobs, which prolongs the moment in which the limit allows another run.
+    await t.sql.query('begin')
+    await t.sql.query('select from ready where job_id <> $1 for update', [first.id])
+    await t.mill
+      .worker({ concurrency: 20, queues: { sync: 5 } })
+      .handle(sync, () => {})
+      .start()
+    await until(async () => (await t.mill.jobs.get(first.id))?.state === 'completed')
+    t.clock.advance(1_000)
+    expect(await gauges(t.mill)).toMatchObject({ limited: 1 })
+    await t.sql.query('rollback')
+  },
+)
+
 test.each([
   ['queue', { limited: 1, wanted: 0 }],
   ['group', { limited: 0, wanted: 2 }],

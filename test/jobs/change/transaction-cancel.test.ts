@@ -229,3 +229,37 @@ test('a cancel that waits for an update of the pending job cancels its new row',
   await canceller.query('commit')
   expect(await statesOf(t, [job])).toEqual(['cancelled'])
 })
+
+test('replacements of two keys in opposite orders deadlock, and the retry sets both inputs', async () => {
+  await using t = await setup()
+  const review = defineJob('review', {
+    input: typed<{ doc: string; author: string }>(),
+    dedup: { key: ({ doc }) => doc, scope: 'live' },
+    merge: 'keep',
+  })
+  const [ada, bob] = [await t.session(), await t.session()]
+  const cancel = (sql: Setup['sql'], dedupKey: string) =>
+    t.mill.in(sql).jobs.cancel({ kind: review, dedupKey })
+  async function enqueueAndCommit(sql: Setup['sql'], author: string): Promise<void> {
+    for (const doc of ['a', 'b']) await t.mill.in(sql).enqueue(review, { doc, author })
+    await sql.query('commit')
+  }
+  // The server aborts the transaction with the shorter timeout.
+  await ada.query(`begin; set local deadlock_timeout = '1h'`)
+  await bob.query(`begin; set local deadlock_timeout = '10ms'`)
+  await cancel(ada, 'a')
+  await cancel(bob, 'b')
+  const blocked = cancel(ada, 'b')
+  await untilBlocked(t.sql)
+  await expect(cancel(bob, 'a')).rejects.toMatchObject({ sqlstate: '40P01' })
+  await bob.query('rollback')
+  await blocked
+  await enqueueAndCommit(ada, 'ada')
+
+  await bob.query('begin')
+  for (const doc of ['b', 'a']) await cancel(bob, doc)
+  await enqueueAndCommit(bob, 'bob')
+  const inputs: unknown[] = []
+  for await (const { input } of t.mill.jobs.list({ state: 'pending' })) inputs.push(input)
+  expect(inputs).toMatchObject([{ author: 'bob' }, { author: 'bob' }])
+})
