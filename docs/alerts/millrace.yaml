@@ -71,6 +71,12 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: '{{ with $labels.member }}{{ . }}: {{ end }}A handler holds the lock {{ $labels.lock }} although its run has ended'
+      - alert: MillraceLoginRefused
+        expr: millrace_findings{rule="login-refused"}
+        for: 5m
+        labels: { severity: page }
+        annotations:
+          summary: '{{ with $labels.member }}{{ . }}: {{ end }}The database refuses new logins of a worker'
       - alert: MillraceCommitPending
         expr: millrace_findings{rule="commit-pending"}
         for: 2m

@@ -41,6 +41,7 @@ function facts(
     dead: [],
     hungRuns: [],
     usualRunMs: new Map(),
+    refusedWorkers: [],
     stuckWaits: [],
     failedSchedules: [],
     resettingSchedules: [],

@@ -147,7 +147,12 @@ async function workOff({ mill }: Scene): Promise<void> {
 // The other rules are tested with their features.
 type LocalRule = Exclude<
   Rule,
-  'commit-pending' | 'coordinator-down' | 'patch-missing' | 'consumer-stuck' | 'blocked-too-long'
+  | 'commit-pending'
+  | 'coordinator-down'
+  | 'patch-missing'
+  | 'consumer-stuck'
+  | 'blocked-too-long'
+  | 'login-refused'
 >
 /** An incident for each rule. Those that need a cluster are in test/citus. */
 export const INCIDENTS: Readonly<Record<LocalRule, Incident>> = {

@@ -81,6 +81,7 @@ function pagesOf(finding: Finding): readonly [page: LinkResponse, related?: Link
     'consumer-stopped': [page('streams')],
     'consumer-behind': [page('streams')],
     'consumer-stuck': [page('streams')],
+    'login-refused': [worker],
     'leases-expired': [worker],
     'runs-lost': [worker, job],
     'queue-unserved': [page('queues')],

@@ -1,12 +1,15 @@
 import { runDetached } from '../../core/async/run-detached.ts'
 import { notice } from '../../core/contracts/telemetry.ts'
 import type { Origin } from '../../core/contracts/telemetry.ts'
+import { formatNames } from '../../core/format/quantities.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import { DatabaseError } from '../../errors.ts'
 import { DISK_FULL, READ_ONLY, TOO_MANY_CONNECTIONS } from '../drivers/errors/sqlstates.ts'
 import { isLoginRefused, isUnavailable, isWriteRefused } from './with-retries.ts'
 import { textProperty } from '../drivers/property.ts'
 import { hasDatabaseStopped } from '../drivers/errors/stopped-database.ts'
+import { createLoginStatus } from './login-status.ts'
+import type { LoginStatus } from './login-status.ts'
 
 /**
  * Logs the outages of one database: a warning for each cause, rare reminders, and a warning at the end.
@@ -18,6 +21,7 @@ export interface OutageLog {
   /** `operation` is `CONNECT`, or the name of a statement or a transaction. */
   failed(operation: string, error: unknown, origin: Origin): void
   succeeded(operation: string): void
+  readonly logins: Pick<LoginStatus, 'refusedSince' | 'addWorker'>
   close(): void
 }
 
@@ -31,6 +35,10 @@ const CAUSES = {
   'disk-full': 'the disk of the database is full',
 } as const
 
+const LOGIN_ADVICE =
+  'If the credentials have changed, restart this process with the new credentials.'
+const WORKER_LOGIN_ADVICE = `No other worker gets the jobs that wait here for a transaction. ${LOGIN_ADVICE}`
+
 type Cause = keyof typeof CAUSES
 
 interface Problem {
@@ -40,6 +48,8 @@ interface Problem {
   readonly refusals: Set<string | undefined>
   failedAt: number
   warnedAt: number
+  /** The workers that a warning about a refused login has named. */
+  workers: readonly string[]
   /** Set once an operation has worked. Another failure cancels it. */
   ending?: { readonly at: number; readonly cancel: () => void } | undefined
 }
@@ -66,6 +76,7 @@ export function reportOutage(error: unknown): boolean {
 
 export function createOutageLog(clock: Clock, isEmbedded: boolean): OutageLog {
   const problems = new Map<Cause, Problem>()
+  const logins = createLoginStatus(clock)
   let startedAt = 0
   let endedAt = Number.NEGATIVE_INFINITY
   let isRelapse = false
@@ -92,7 +103,13 @@ export function createOutageLog(clock: Clock, isEmbedded: boolean): OutageLog {
       if (problems.has('read-only')) return true
     }
     reporter = origin
-    const facts = { cause, error: error.message }
+    const workers = cause === 'login' ? logins.workers : []
+    const facts = {
+      cause,
+      ...(workers.length > 0 && { worker: formatNames(workers) }),
+      error: error.message,
+    }
+    const advice = adviceFor(cause, workers)
     const refusal = refusalOf(error)
     if (known === undefined) {
       if (problems.size === 0) {
@@ -100,15 +117,29 @@ export function createOutageLog(clock: Clock, isEmbedded: boolean): OutageLog {
         isRelapse = now - endedAt < UNSTABLE_CONFIRM_MS
       }
       const refusals = new Set([undefined, refusal])
-      problems.set(cause, { operations: new Set(), refusals, failedAt: now, warnedAt: now })
+      problems.set(cause, {
+        operations: new Set(),
+        refusals,
+        failedAt: now,
+        warnedAt: now,
+        workers,
+      })
       prolong(operation, error)
-      warn(`${CAUSES[cause]}. Millrace keeps retrying, and logs when it works again.`, facts)
-    } else if (!known.refusals.has(refusal) || now - known.warnedAt >= REMINDER_INTERVAL_MS) {
+      warn(
+        `${CAUSES[cause]}. Millrace keeps retrying, and logs when it works again.${advice && ` ${advice}`}`,
+        facts,
+      )
+    } else if (
+      !known.refusals.has(refusal) ||
+      (known.workers.length === 0 && workers.length > 0) ||
+      now - known.warnedAt >= REMINDER_INTERVAL_MS
+    ) {
       known.refusals.add(refusal)
       known.warnedAt = now
+      known.workers = workers
       const durationMs = Math.round(now - startedAt)
       const message = `the outage continues after ${secondsText(durationMs)}: ${CAUSES[cause]}`
-      warn(message, { ...facts, durationMs })
+      warn(advice === '' ? message : `${message}. ${advice}`, { ...facts, durationMs })
     }
     return true
   }
@@ -136,13 +167,16 @@ export function createOutageLog(clock: Clock, isEmbedded: boolean): OutageLog {
   }
 
   return {
+    logins,
     failed(operation, error, origin) {
       if (!(error instanceof DatabaseError)) return
       if (!(isEmbedded ? isWriteRefused(error) : isUnavailable(error))) return
+      if (error.statement === null) logins.record(causeOf(error) === 'login')
       prolong(operation, error)
       reporters.set(error, () => report(operation, error, origin))
     },
     succeeded(operation) {
+      if (operation === CONNECT) logins.record(false)
       if (problems.size === 0) return
       for (const [cause, problem] of problems) {
         const { operations, ending } = problem
@@ -168,6 +202,11 @@ function causeOf(error: DatabaseError): Cause {
   if (sqlstate === DISK_FULL) return 'disk-full'
   if (sqlstate === TOO_MANY_CONNECTIONS) return 'connection-limit'
   return isLoginRefused(error) ? 'login' : 'connection'
+}
+
+function adviceFor(cause: Cause, workers: readonly string[]): string {
+  if (cause !== 'login') return ''
+  return workers.length === 0 ? LOGIN_ADVICE : WORKER_LOGIN_ADVICE
 }
 
 /** The code of a failed attempt to connect. Undefined for other errors, and for those that every restart causes. */

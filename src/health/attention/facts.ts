@@ -8,6 +8,8 @@ import type { HaltedRow } from '../../outbox/outbox-admin-statements.ts'
 import { readQueues } from '../../queues/statements.ts'
 import { createClaimers } from '../../worker/inspect/claimers.ts'
 import type { Claimers } from '../../worker/inspect/claimers.ts'
+import { refusedWorkers } from '../../worker/presence/heartbeat-statements.ts'
+import type { RefusedWorkerRow } from '../../worker/presence/heartbeat-statements.ts'
 import * as statements from './facts-statements.ts'
 import type {
   DueRow,
@@ -67,6 +69,8 @@ export interface Facts extends RunFacts, StallFacts {
   readonly stopped: readonly StoppedRow[]
   readonly refused: readonly RefusedRow[]
   readonly claimers: Claimers
+  /** Live workers whose logins the database refuses. */
+  readonly refusedWorkers: readonly RefusedWorkerRow[]
   /** The runs of the last hour. */
   readonly runs: readonly FailingKind[]
   /** How many jobs of each kind wait for a retry. Read only if a kind is quiet after failures. */
@@ -162,6 +166,10 @@ export async function readFacts(
     ...ofQueues,
     ...ofFailures,
     ...(await readStalls(runner, now, targetOf)),
+    refusedWorkers: await runner.run(refusedWorkers, {
+      alive_after: ago(WORKER_ALIVE_TTL_MS),
+      max_rows: MAX_WORKERS,
+    }),
     stuckWaits: stuck,
     outlivedLocks: locks,
     commitDelays: await barrier.delays(runner),

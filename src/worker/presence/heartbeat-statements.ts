@@ -1,3 +1,4 @@
+import { LOGIN_REFUSED } from '../../core/contracts/stored-markers.ts'
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { LIVE_WORKERS } from '../../jobs/inspect/known-workers.ts'
@@ -10,6 +11,7 @@ export type HeartbeatParams = {
   /** JSON objects of caps by name; null: none. */
   readonly queues: string
   readonly kinds: string
+  /** Its name, and `LOGIN_REFUSED` with a time if that applies. */
   readonly client: string
   readonly connections: number | null
   readonly schema_version: number
@@ -39,7 +41,8 @@ values (
   $queues::text::json, $kinds::text::json, $schema_version::int, $stall::text::json, $connections::int, $client::text
 )
 on conflict (worker) do update
-set seen_at = excluded.seen_at, concurrency = excluded.concurrency, busy = excluded.busy, queues = excluded.queues, stall = excluded.stall
+set seen_at = excluded.seen_at, concurrency = excluded.concurrency, busy = excluded.busy, queues = excluded.queues, stall = excluded.stall,
+  client = excluded.client
 returning w.worker`,
 )
 
@@ -117,6 +120,30 @@ where coalesce(schema_version, 0) < $schema_version::int
 order by worker`,
 )
 
+export interface RefusedWorkerRow {
+  readonly worker: string
+  readonly since: number
+  /** How many jobs it holds. */
+  readonly jobs: number
+}
+
+// Live workers whose logins are refused: first those that hold jobs, then by the start of the refusals.
+export const refusedWorkers: Statement<
+  { alive_after: string; max_rows: number },
+  RefusedWorkerRow
+> = statement(
+  'refused_workers',
+  `
+select w.worker, split_part(w.client, '${LOGIN_REFUSED}', 2)::float8 as since, coalesce(l.jobs, 0)::int4 as jobs
+from ${LIVE_WORKERS} w
+left join (
+  select worker, count(*) as jobs from millrace.leases where lease_ends_at > $now::text::timestamptz group by worker
+) l on l.worker = w.worker
+where strpos(w.client, '${LOGIN_REFUSED}') > 0
+order by l.jobs is null, since, w.worker
+limit $max_rows::int`,
+)
+
 // How many connections the clients of the live workers may open. One without a budget counts as `$usual`, and as that plus one
 // for each slot if all its handlers use run.transaction. Workers up to 0.5.0 report no client, so each counts as one.
 export const workerConnections: Statement<
@@ -132,6 +159,6 @@ select
 from (
   select count(*) as workers, max(connections) as connections, sum(concurrency) as slots
   from ${LIVE_WORKERS} w
-  group by coalesce(client, worker)
+  group by coalesce(split_part(client, '${LOGIN_REFUSED}', 1), worker)
 ) clients`,
 )

@@ -1,0 +1,56 @@
+import { formatAge, formatCount, formatNames } from '../../core/format/quantities.ts'
+import { sum } from '../../core/numbers.ts'
+import type { Finding } from '../finding.ts'
+import { ofRule } from '../rules.ts'
+import type { Facts } from './facts.ts'
+
+// These name a worker because its runs seem to hang.
+const ABOUT_LONG_RUNS: ReadonlySet<string | undefined> = new Set([
+  'run-too-long',
+  'schedule-blocked',
+  'waits-too-long',
+  'workers-full',
+])
+
+/** One finding for all workers, because a finding is identified by its rule and subject. */
+export function refusedLogins(facts: Facts): readonly Finding[] {
+  const { now, refusedWorkers } = facts
+  const [first] = refusedWorkers
+  if (first === undefined) return []
+  const isOne = refusedWorkers.length === 1
+  const names = formatNames(refusedWorkers.map(({ worker }) => worker))
+  const jobs = sum(refusedWorkers.map((each) => each.jobs))
+  const since = Math.min(...refusedWorkers.map((each) => each.since))
+  const age = formatAge(Math.max(0, now - since))
+  const effect =
+    jobs === 0
+      ? `${isOne ? 'It' : 'They'} can use only the connections that are already open.`
+      : `${isOne ? 'It holds' : 'They hold'} ${formatCount(jobs, 'job')}, and no other worker gets those that wait for a transaction.`
+  return [
+    {
+      ...ofRule('login-refused'),
+      level: jobs === 0 ? 'warning' : 'error',
+      subject: null,
+      worker: first.worker,
+      message: `the database has refused new logins of ${isOne ? 'worker' : 'workers'} ${names} for ${isOne ? age : `up to ${age}`}. ${effect}`,
+      cure: loginCure(facts, isOne ? 'that worker' : 'those workers'),
+      since: new Date(since),
+    },
+  ]
+}
+
+/** Replaces the advice for runs that seem to hang, since a timeout does not end a wait for a login. */
+export function withLoginCure(facts: Facts, finding: Finding): Finding {
+  const { rule, worker, message } = finding
+  const isRefused = facts.refusedWorkers.some((each) => each.worker === worker)
+  if (!isRefused || !ABOUT_LONG_RUNS.has(rule)) return finding
+  return {
+    ...finding,
+    message: `${message} The database refuses new logins of worker ${worker}, so its runs may be waiting for a transaction.`,
+    cure: loginCure(facts, 'that worker'),
+  }
+}
+
+function loginCure({ command }: Facts, who: string): string {
+  return `If the credentials have changed, restart ${who} with the new credentials. Otherwise, fix the error that the worker's log has with cause="login", in the database or its pooler. To list the workers and their jobs: ${command('workers')}`
+}
