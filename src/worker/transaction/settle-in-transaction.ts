@@ -3,10 +3,8 @@ import type { Executor, Runner } from '../../database/connections/executor.ts'
 import { isOutage, withRetries } from '../../database/connections/with-retries.ts'
 import type { Queryable } from '../../database/database.ts'
 import { DatabaseError, InvalidOptionError, LeaseLostError } from '../../errors.ts'
-import type { Policy } from '../../jobs/define/policy.ts'
 import type { NewJob } from '../../jobs/enqueue/new-job.ts'
 import { asFinal } from '../final-errors.ts'
-import { watchLocks } from '../settle/outages.ts'
 import { hasNoData } from '../settle/outcome.ts'
 import { settledRuns } from '../settle/settle-statements.ts'
 import type { JobUpdate } from '../settle/settle-statements.ts'
@@ -24,7 +22,14 @@ export type RunTransaction = SelfSettling | StepTransaction
 
 export interface StepTransaction extends Pick<
   SelfSettling,
-  'id' | 'run' | 'policy' | 'leaseMs' | 'rollbackSignal' | 'timeouts' | 'runStop' | 'onCancelled'
+  | 'id'
+  | 'run'
+  | 'assertLocksHeld'
+  | 'leaseMs'
+  | 'rollbackSignal'
+  | 'timeouts'
+  | 'runStop'
+  | 'onCancelled'
 > {
   /** Records the step, with the value that `fn` returned. */
   readonly record: (runner: Runner, value: unknown) => Promise<void>
@@ -37,7 +42,6 @@ export interface SelfSettling {
   readonly id: string
   readonly run: number
   readonly kind: string
-  readonly policy: Policy
   readonly leaseMs: number
   /** Aborts when the run ends in another way: the transaction is rolled back. */
   readonly rollbackSignal: AbortSignal
@@ -45,6 +49,8 @@ export interface SelfSettling {
   readonly timeouts: readonly (Timeout | undefined)[]
   /** Tells whether the run was asked to stop, without reading its signal. */
   readonly runStop: { readonly reason: Error | undefined }
+  /** Throws if a lock was lost while the transaction waited to begin. */
+  readonly assertLocksHeld: () => void
   /** Called before `fn` if the job has a cancel request. It may throw to roll back. */
   readonly onCancelled: (by: string | null) => void
   /** Called before the settlement is written. */
@@ -86,8 +92,6 @@ type Settle<T> = (transaction: OpenTransaction, fn: () => Promise<T>) => Promise
 interface Attempt<T> {
   settled: { readonly value: T } | undefined
   isMissing: boolean
-  /** Throws if a lock was lost while the transaction waited to begin. */
-  readonly assertLocksHeld: () => void
   /** Set once the lease is locked. Null stands for the worker's role. */
   role?: string | null
 }
@@ -102,8 +106,7 @@ export async function settleInTransaction<T>(
   services: TransactionServices,
   open: (settle: Settle<T>) => Promise<unknown>,
 ): Promise<T> {
-  const assertLocksHeld = watchLocks(run.policy)
-  const attempt: Attempt<T> = { settled: undefined, isMissing: false, assertLocksHeld }
+  const attempt: Attempt<T> = { settled: undefined, isMissing: false }
   const releases: (() => void)[] = []
   try {
     await open(async (transaction, fn) => {
@@ -155,7 +158,7 @@ async function lockAndSettle<T>(
   }
   await services.executor.synchronizeClock(runner)
   run.rollbackSignal.throwIfAborted()
-  attempt.assertLocksHeld()
+  run.assertLocksHeld()
   attempt.role = transaction.role?.() ?? null
   const value = await fn()
   if ('record' in run) {
