@@ -25,7 +25,7 @@ export interface Work {
   readonly signal: AbortSignal
   readonly state: { carry: Carry }
   /** What the handler can see of its job's options. */
-  readonly options: Partial<Pick<Run, 'queue' | 'group' | 'deadline' | 'failureLimit'>>
+  readonly options: Partial<Pick<Run, 'queue' | 'group' | 'deadline' | 'failures' | 'failureLimit'>>
   readonly run?: Run<TrialKind>
   readonly batch?: string
 }

@@ -70,7 +70,8 @@ export const DIMENSIONS = {
   /** How the limit is declared, and what it counts. */
   quota: ['plain', 'rates', 'counts-jobs'],
   turns: ['none', 'priority', 'cost', 'both'],
-  retry: ['failures', 'crashes', 'at-most-once'],
+  /** With `one-failure`, a job survives crashes, but no failure that is counted by mistake. */
+  retry: ['failures', 'crashes', 'one-failure', 'at-most-once'],
   carry: ['none', 'position', 'checkpoint'],
   /** `named-later`: like `per-item`, with names from the second run on. */
   followUps: ['none', 'per-item', 'per-attempt', 'named', 'named-later'],

@@ -8,6 +8,7 @@ const TRIALS = [
   'event=slow,transaction=worker,beside=stream',
   'event=hang,timeout=set,workflow=steps,transaction=worker,beside=schedule',
   'event=slow,workflow=child,output=set,lock=outer,origin=sql',
+  'event=slow,workflow=steps,retry=one-failure',
 ]
 
 test(

@@ -1,7 +1,7 @@
 import { AsyncResource } from 'node:async_hooks'
 import { setTimeout as pause } from 'node:timers/promises'
 import { CallFailedError, StepFailedError } from 'millrace'
-import type { StepContext } from 'millrace'
+import type { Lock, StepContext } from 'millrace'
 import type { Attempt, Query, RunningApplication, Work } from './attempt.ts'
 import { EVENTS } from './events.ts'
 import {
@@ -39,8 +39,8 @@ export async function handle(application: RunningApplication, work: Work): Promi
   // The first call of a patch must come before any read of the carry.
   const patch = requestPatch(application, work)
   emit({ what: 'started', ...input, item: state.carry.item, batch, inputId: work.run?.inputId })
-  const { queue, group, deadline, failureLimit } = work.options
-  emit({ what: 'options', queue, group, failureLimit, hasTimeout: Boolean(deadline) })
+  const { queue, group, deadline, failures, failureLimit } = work.options
+  emit({ what: 'options', queue, group, failures, failureLimit, hasTimeout: Boolean(deadline) })
   const onAbort = (): void => emit({ what: 'aborted', ...describe(signal.reason) })
   if (signal.aborted) onAbort()
   signal.addEventListener('abort', onAbort)
@@ -55,7 +55,7 @@ export async function handle(application: RunningApplication, work: Work): Promi
 }
 
 async function workThroughItems(attempt: Attempt): Promise<Outcome> {
-  const { trial, state, run, emit } = attempt
+  const { trial, state, emit } = attempt
   void checkReceipts(attempt)
   if (hasPatch(trial)) await applyPatch(attempt)
   if (trial.followUps === 'per-attempt') {
@@ -82,12 +82,19 @@ async function workThroughItems(attempt: Attempt): Promise<Outcome> {
     if (item === eventItem(trial)) await doEventItem(attempt, item, isHit)
     else await commitItem(attempt, item, () => doItem(attempt, item, () => pause(5)))
     advance(attempt, item)
-    if (trial.carry === 'checkpoint' && item < LAST_ITEM) {
-      await run?.checkpoint()
-      emit({ what: 'checkpointed', item: item + 1 })
-    }
+    if (trial.carry === 'checkpoint' && item < LAST_ITEM) await checkpoint(attempt, item + 1)
   }
   return 'done'
+}
+
+async function checkpoint({ run, emit }: Attempt, item: number): Promise<void> {
+  try {
+    await run?.checkpoint()
+  } catch (error) {
+    emit({ what: 'rejected', call: 'checkpoint' })
+    throw error
+  }
+  emit({ what: 'checkpointed', item })
 }
 
 function isSubject({ trial, input, log }: Attempt): boolean {
@@ -197,10 +204,13 @@ async function inStep(attempt: Attempt, item: number, fn: () => Promise<void>): 
   attempt.emit({ what: 'step-recorded', item })
 }
 
+const lockSignals = new WeakMap<Attempt, AbortSignal>()
+
 async function inTransaction(attempt: Attempt, item: number, body: Hit): Promise<void> {
   const { trial, run, pool, emit } = attempt
+  const hasLock = (): boolean => lockSignals.get(attempt)?.aborted === false
   async function write(tx: { query: Query }): Promise<number> {
-    emit({ what: 'tx-began' })
+    emit({ what: 'tx-began', hasLock: hasLock() })
     await logErrors(attempt, async () => {
       await tx.query('insert into effects values ($1, $2)', [attempt.id, attempt.number])
       // If a rollback kept this change, the next run would skip the effect.
@@ -210,7 +220,7 @@ async function inTransaction(attempt: Attempt, item: number, body: Hit): Promise
     return attempt.number
   }
   const isOwn = trial.transaction === 'worker'
-  emit({ what: 'tx-requested' })
+  emit({ what: 'tx-requested', hasLock: hasLock() })
   if (trial.workflow === 'none') {
     await (isOwn ? run?.transaction(write) : run?.transaction(pool, write))
   } else {
@@ -220,19 +230,30 @@ async function inTransaction(attempt: Attempt, item: number, body: Hit): Promise
   }
 }
 
-async function withLock({ mill, trial, emit }: Attempt, fn: Hit): Promise<void> {
-  emit({ what: 'locking' })
-  await (
-    await mill
-  ).withLock(trial.name, { ttl: LEASE_MS }, async (lock) => {
+async function withLock(attempt: Attempt, fn: Hit): Promise<void> {
+  const { mill, trial, emit } = attempt
+  let hasThrown = false
+  async function hold(lock: Lock): Promise<void> {
     const token = Number(lock.token)
+    lockSignals.set(attempt, lock.signal)
     emit({ what: 'locked', token })
     try {
       await fn()
+    } catch (error) {
+      hasThrown = true
+      throw error
     } finally {
+      lockSignals.delete(attempt)
       emit({ what: 'unlocking', token })
     }
-  })
+  }
+  emit({ what: 'locking' })
+  try {
+    await (await mill).withLock(trial.name, { ttl: LEASE_MS }, hold)
+  } catch (error) {
+    if (!hasThrown) emit({ what: 'rejected', call: 'withLock' })
+    throw error
+  }
 }
 
 async function waitInWorkflow({ trial, run, input, emit }: Attempt): Promise<void> {

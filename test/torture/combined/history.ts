@@ -51,6 +51,8 @@ export interface Entry {
   readonly run?: number | undefined
   readonly claimedAt?: number | undefined
   readonly error?: string | undefined
+  /** Those of the job after this run, if it runs again. */
+  readonly failures?: number | undefined
 }
 
 /** One call of a handler. It was certainly in progress from `start` to `last`. */
@@ -116,6 +118,7 @@ export function entryOf(entry: JournalEntry): Entry {
     run: 'run' in entry ? entry.run : undefined,
     claimedAt: run?.startedAt.getTime(),
     error: error === null ? undefined : `${error.name}: ${error.message}`,
+    failures: 'failures' in entry ? entry.failures : undefined,
   }
 }
 

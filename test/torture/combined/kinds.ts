@@ -69,6 +69,7 @@ export const INPUT: z.ZodType<Input, Input> = z.object({
 export const RETRIES: Record<Combination['retry'], { failures: number; crashes?: number }> = {
   failures: { failures: 4 },
   crashes: { failures: 4, crashes: 2 },
+  'one-failure': { failures: 1, crashes: 3 },
   'at-most-once': { failures: 1, crashes: 1 },
 }
 
@@ -240,6 +241,12 @@ export function hasPatch(trial: Combination): boolean {
 
 export function hasAtMostOnceStep(trial: Combination): boolean {
   return trial.steps === 'at-most-once' || replacesStep(trial)
+}
+
+/** Whether the job would run again after a crash. */
+export function mayRepeat({ retry }: Combination): boolean {
+  const { failures, crashes = failures } = RETRIES[retry]
+  return crashes > 1
 }
 
 export function isRetriedById({ event }: Combination): boolean {

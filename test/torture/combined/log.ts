@@ -21,6 +21,8 @@ export type RunFact =
       readonly what: 'options'
       readonly queue?: string | undefined
       readonly group?: string | undefined
+      /** Those of its job before this run. */
+      readonly failures?: number | undefined
       readonly failureLimit?: number | undefined
       readonly hasTimeout: boolean
     }
@@ -34,7 +36,11 @@ export type RunFact =
   | { readonly what: 'unpatched' | 'step-failed' | 'restarting' }
   /** The shutdown of its worker began after `since`. */
   | { readonly what: 'stopping'; readonly since: number }
-  | { readonly what: 'tx-requested' | 'tx-began' | 'tx-ending' }
+  /** `hasLock`: the run has taken its lock, and the lock's signal has not aborted. */
+  | { readonly what: 'tx-requested' | 'tx-began'; readonly hasLock?: boolean }
+  | { readonly what: 'tx-ending' }
+  /** The call itself threw, and not the function that it was given. */
+  | { readonly what: 'rejected'; readonly call: 'checkpoint' | 'withLock' }
   /** It is ready for the event, the event can hit it now, and the handler has continued after it. */
   | { readonly what: 'ready' | 'exposed' | 'survived' }
 

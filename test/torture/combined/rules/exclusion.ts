@@ -9,7 +9,14 @@ import {
   previousRun,
 } from '../history.ts'
 import type { History, ObservedRun, Rule } from '../history.ts'
-import { concurrencyOf, GRACE_MS, groupOf, LEASE_MS, RATE_INTERVAL_MS } from '../kinds.ts'
+import {
+  concurrencyOf,
+  GRACE_MS,
+  groupOf,
+  LEASE_MS,
+  mayRepeat,
+  RATE_INTERVAL_MS,
+} from '../kinds.ts'
 import type { Trial } from '../kinds.ts'
 import { only } from '../log.ts'
 
@@ -93,7 +100,14 @@ export const EXCLUSION_RULES: Readonly<Record<string, Rule>> = {
     }
   },
 
-  *'one-lock-holder'({ runs }) {
+  *'one-lock-holder'({ trial, runs }) {
+    // A job that cannot repeat has no other chance to record what it has done.
+    for (const run of mayRepeat(trial) ? runs : []) {
+      const [request] = only(run.facts, 'tx-requested')
+      if (request?.hasLock && only(run.facts, 'tx-began').some(({ hasLock }) => !hasLock)) {
+        yield `${run.name} lost its lock while it waited, and still began its transaction`
+      }
+    }
     const holds = runs
       .flatMap((run) => only(run.facts, 'locked').map((locked) => ({ run, locked })))
       .toSorted((a, b) => a.locked.token - b.locked.token)

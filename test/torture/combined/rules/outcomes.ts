@@ -16,6 +16,7 @@ import { BACKOFF_MS, BATCH_SIZE, GRACE_MS, RETRIES, TIMEOUT_MS, WITHIN_MS } from
 import type { Trial } from '../kinds.ts'
 import { only } from '../log.ts'
 import { isolationViolations, wasInterrupted } from './isolation.ts'
+import { hasDatabaseError, isPutBack, mayFailInOutage } from './outage-failures.ts'
 
 /** Whether jobs run, and how they end. */
 export const OUTCOME_RULES: Readonly<Record<string, Rule>> = {
@@ -108,13 +109,19 @@ export const OUTCOME_RULES: Readonly<Record<string, Rule>> = {
   *'healthy-runs-succeed'(history) {
     yield* isolationViolations(history)
     for (const run of history.runs) {
-      if (!hasFailed(run) || has(run, 'aborted', 'limited')) continue
       if (batchOf(history, run).some((each) => has(each, 'failing', 'giving-up'))) continue
       // The run after a step's last attempt was interrupted receives the failure of that step.
       const previous = previousRun(history, run)
       const wasCut = previous !== undefined && (previous.isLost || has(previous, 'aborted'))
       if (wasCut && run.entry?.error?.startsWith('StepFailedError') && !has(run, 'working'))
         continue
+      // Before the next check, because the lease can expire while the worker waits to record a failure.
+      if (wasInterrupted(history, run) && hasDatabaseError(run)) {
+        if (!isPutBack(run) && !mayFailInOutage(history.trial, run))
+          yield `an outage counted as the failure of ${run.name}: ${run.entry?.error}`
+        continue
+      }
+      if (!hasFailed(run) || has(run, 'aborted', 'limited')) continue
       // Code without a patch leaves the job to code that has it.
       const mayHavePatch = runsOf(history, run.job).some(
         (each) => each.number < run.number && !has(each, 'unpatched'),
@@ -126,10 +133,7 @@ export const OUTCOME_RULES: Readonly<Record<string, Rule>> = {
       )
         continue
       // The server may end a session, and a lock may expire.
-      if (has(run, 'tx-requested', 'locking') || run.wasHit || wasInterrupted(history, run)) {
-        if (/Database|Connection|Lock|connection|timeout|ECONN|EPIPE/.test(run.entry?.error ?? ''))
-          continue
-      }
+      if ((has(run, 'tx-requested', 'locking') || run.wasHit) && hasDatabaseError(run)) continue
       yield `${run.name} failed with ${run.entry?.error}`
     }
   },
