@@ -27,9 +27,3 @@ export const FLEET_WORKER = 'fleet-'
 
 /** Captures the id of the child in the message of a `CallFailedError`. Earlier matches belong to the child's own error. */
 export const FAILED_CHILD_PATTERN = '^.*See job ([0-9A-Z]+)[.] If the handler'
-
-/**
- * Follows the name in `workers.client` while the database refuses that client's logins, and precedes the time of the first
- * refusal in milliseconds. 0.6.0 only groups by this column, whereas it shows every field of the JSON columns.
- */
-export const LOGIN_REFUSED = ' login-refused-since='

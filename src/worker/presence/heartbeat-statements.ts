@@ -1,4 +1,3 @@
-import { LOGIN_REFUSED } from '../../core/contracts/stored-markers.ts'
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { LIVE_WORKERS } from '../../jobs/inspect/known-workers.ts'
@@ -11,8 +10,8 @@ export type HeartbeatParams = {
   /** JSON objects of caps by name; null: none. */
   readonly queues: string
   readonly kinds: string
-  /** Its name, and `LOGIN_REFUSED` with a time if that applies. */
   readonly client: string
+  readonly login_refused_at: string | null
   readonly connections: number | null
   readonly schema_version: number
   /** JSON of a `StoredStall`. */
@@ -35,14 +34,15 @@ removed as (
   delete from millrace.workers
   where ctid = any (array(select tid from stale))
 )
-insert into millrace.workers as w (worker, started_at, seen_at, concurrency, busy, queues, kinds, schema_version, stall, connections, client)
+insert into millrace.workers as w (worker, started_at, seen_at, concurrency, busy, queues, kinds, schema_version, stall, connections, client, login_refused_at)
 values (
   $worker::text, $started_at::text::timestamptz, $now::text::timestamptz, $concurrency::int, $busy::int,
-  $queues::text::json, $kinds::text::json, $schema_version::int, $stall::text::json, $connections::int, $client::text
+  $queues::text::json, $kinds::text::json, $schema_version::int, $stall::text::json, $connections::int, $client::text,
+  $login_refused_at::text::timestamptz
 )
 on conflict (worker) do update
 set seen_at = excluded.seen_at, concurrency = excluded.concurrency, busy = excluded.busy, queues = excluded.queues, stall = excluded.stall,
-  client = excluded.client
+  login_refused_at = excluded.login_refused_at
 returning w.worker`,
 )
 
@@ -134,12 +134,12 @@ export const refusedWorkers: Statement<
 > = statement(
   'refused_workers',
   `
-select w.worker, split_part(w.client, '${LOGIN_REFUSED}', 2)::float8 as since, coalesce(l.jobs, 0)::int4 as jobs
+select w.worker, (extract(epoch from w.login_refused_at) * 1000)::float8 as since, coalesce(l.jobs, 0)::int4 as jobs
 from ${LIVE_WORKERS} w
 left join (
   select worker, count(*) as jobs from millrace.leases where lease_ends_at > $now::text::timestamptz group by worker
 ) l on l.worker = w.worker
-where strpos(w.client, '${LOGIN_REFUSED}') > 0
+where w.login_refused_at is not null
 order by l.jobs is null, since, w.worker
 limit $max_rows::int`,
 )
@@ -159,6 +159,6 @@ select
 from (
   select count(*) as workers, max(connections) as connections, sum(concurrency) as slots
   from ${LIVE_WORKERS} w
-  group by coalesce(split_part(client, '${LOGIN_REFUSED}', 1), worker)
+  group by coalesce(client, worker)
 ) clients`,
 )
