@@ -181,6 +181,22 @@ tests:
           - exp_labels: { severity: page, member: acme, queue: q, kind: a, state: due }
             exp_annotations:
               { summary: 'acme: No worker claims a from q', description: '5 jobs are due.' }
+  - name: the logins of a worker are refused for five minutes, and later work again
+    interval: 1m
+    input_series:
+      - { series: 'millrace_findings{rule="login-refused"}', values: '1x9 stale' }
+      - { series: 'millrace_findings{rule="login-refused",member="acme"}', values: '1x9 stale' }
+      - { series: 'millrace_findings{rule="login-refused",member="brief"}', values: '1x2 stale' }
+    alert_rule_test:
+      - { alertname: MillraceLoginRefused, eval_time: 4m, exp_alerts: [] }
+      - alertname: MillraceLoginRefused
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: { severity: page, rule: login-refused }
+            exp_annotations: { summary: The database refuses new logins of a worker }
+          - exp_labels: { severity: page, rule: login-refused, member: acme }
+            exp_annotations: { summary: 'acme: The database refuses new logins of a worker' }
+      - { alertname: MillraceLoginRefused, eval_time: 11m, exp_alerts: [] }
   - name: a member is down, another is removed, and later the exporter stops
     interval: 1m
     input_series:
