@@ -25,6 +25,7 @@ test('a worker sends a heartbeat at its start and every minute, and none after i
     {
       worker: worker.id,
       client: worker.id,
+      login_refused_at: null,
       schema_version: expect.any(Number),
       stall: null,
       connections: null,
