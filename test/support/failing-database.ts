@@ -31,6 +31,8 @@ export interface FailingDatabase extends Pick<ManualSetup, 'mill' | 'clock'>, As
   repair(): Promise<void>
   /** Moves the clock, and lets the client react to each second. */
   pass(seconds: number): Promise<void>
+  /** Resolves when the client is not connecting either, so that each retry has had its result. */
+  idle(): Promise<void>
 }
 
 let count = 0
@@ -67,7 +69,9 @@ export async function failingDatabase(): Promise<FailingDatabase> {
   const warnings: Record<string, unknown>[] = []
   const warn = (facts: object, message: string): void => void warnings.push({ ...facts, message })
   const logger = { error: warn, warn, info() {}, debug() {} }
-  const client = await manualSetup({ database: url.href, schema, logger })
+  const connecting: Promise<unknown>[] = []
+  const onConnect = (attempt: Promise<unknown>): void => void connecting.push(attempt)
+  const client = await manualSetup({ database: url.href, schema, logger, onConnect })
   const statements = watchStatements(schema)
 
   return {
@@ -102,6 +106,12 @@ export async function failingDatabase(): Promise<FailingDatabase> {
         client.clock.advance(1_000)
         await statements.quiet(20)
       }
+    },
+    async idle() {
+      do {
+        await Promise.allSettled(connecting.splice(0))
+        await statements.quiet(5)
+      } while (connecting.length > 0)
     },
     async [Symbol.asyncDispose]() {
       statements[Symbol.dispose]()

@@ -35,6 +35,8 @@ export interface SetupOptions extends OpenOptions {
   readonly database?: Database | undefined
   /** Replaces the statement timeouts of the client, which run in real time even on a manual clock. */
   readonly timeoutMs?: number | undefined
+  /** Gets each attempt of the client to connect. */
+  readonly onConnect?: ((attempt: Promise<unknown>) => void) | undefined
 }
 
 /** Where a manual clock starts: 2025-06-15T12:00:00Z. */
@@ -61,6 +63,7 @@ async function build(options: SetupOptions, clock: ManualClock | undefined): Pro
     database: target = poolOfKept(url),
     schema = taken?.name ?? '',
     timeoutMs,
+    onConnect,
     ...rest
   } = options
   const settings = { migrate: 'auto', logger: false, ...rest, schema } as const
@@ -69,6 +72,14 @@ async function build(options: SetupOptions, clock: ManualClock | undefined): Pro
   if (timeoutMs !== undefined) {
     const openSession = engine.connect.bind(engine)
     engine.connect = (sessionOptions) => openSession({ ...sessionOptions, timeoutMs })
+  }
+  if (onConnect !== undefined) {
+    const openSession = engine.connect.bind(engine)
+    engine.connect = (sessionOptions) => {
+      const attempt = openSession(sessionOptions)
+      onConnect(attempt)
+      return attempt
+    }
   }
   const mill = await connect(engine, { ...openSettings(settings, false), isChecked }, clock)
   const config: ClientConfig = { connectionString: url }

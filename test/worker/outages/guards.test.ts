@@ -166,7 +166,7 @@ test("a checkpoint's error may be wrapped, but GiveUp and a step with one attemp
   await db.fail('read-only')
   running.open()
   await until(() => db.sent('save_carry') >= 3)
-  await db.pass(14)
+  for (let second = 0; second < 14; second += 1) await db.pass(1).then(db.idle)
   await db.repair()
   await until(async () => {
     await db.pass(1)

@@ -55,6 +55,8 @@ const events = defineStream('events', { data: typed<number>() })
 const BACKOFF = { type: 'fixed', base: '1s' }
 // Until the first renewal, so that the worker has the connections that a running one has.
 const WARM_UP_SECONDS = 6
+// A manual claim recovers every expired lease at once, so the worker gets this long to write its outcomes.
+const KEPT_OUTCOMES_SECONDS = 10
 const MAX_RECOVERY_SECONDS = 180
 
 /** Runs one job for each case, all through the same outage. */
@@ -119,7 +121,8 @@ export async function runTrial(cases: readonly Case[], outage: Outage): Promise<
   async function pass(seconds: number): Promise<void> {
     for (let second = 0; second < seconds; second += 1) {
       admin.clock.advance(1_000)
-      await db.pass(1)
+      db.clock.advance(1_000)
+      await db.idle()
     }
   }
 
@@ -152,6 +155,7 @@ export async function runTrial(cases: readonly Case[], outage: Outage): Promise<
   if (outage.state !== undefined) await db.fail(outage.state)
   begin.open()
   await admin.mill.publish(events, 1)
+  await db.idle()
   await pass(LENGTHS[outage.exceeds])
   const liveAtRepair = await liveIds()
   const warningsAtRepair = [...db.warnings]
@@ -160,7 +164,7 @@ export async function runTrial(cases: readonly Case[], outage: Outage): Promise<
 
   for (let second = 0; second < MAX_RECOVERY_SECONDS; second += 1) {
     await pass(1)
-    await claimManually(admin.mill)
+    if (second >= KEPT_OUTCOMES_SECONDS) await claimManually(db.mill)
     if ((await liveIds()).length === 0 && (await effects('event')) > 0) break
   }
   stop.abort()
