@@ -2,6 +2,7 @@ import type { Clock } from '../core/time/clock.ts'
 import { runDetached } from '../core/async/run-detached.ts'
 import { createSleeper, wait } from '../core/async/wait.ts'
 import type { Lane } from '../database/connections/executor.ts'
+import { DatabaseError } from '../errors.ts'
 import { heldLocks, renewLocks } from './lock-statements.ts'
 import type { HeldLockRow } from './lock-statements.ts'
 
@@ -35,8 +36,6 @@ export interface RenewableLock {
   /** When the lock expires, by the database's clock. */
   endsAt: number
   renewAt: number
-  /** The error of its last renewal, if that failed. */
-  renewalError?: unknown
   /** Notifies the holder that the lock is lost. */
   lose(cause?: unknown): void
 }
@@ -50,6 +49,8 @@ export interface LockRenewalOptions {
    * How often the clock has jumped. After a jump the clock is set before any lock is declared lost.
    */
   readonly clockJumps: () => number
+  /** There a renewal waits for open transactions, so a late one is no outage. */
+  readonly isEmbedded?: boolean
   /** Called after each renewal that succeeded. */
   readonly onRenewed: () => void
   /** Called after each failure. The renewal is tried again. */
@@ -76,6 +77,8 @@ export function createLockRenewal(options: LockRenewalOptions): LockRenewal {
   let cancelTimer: (() => void) | undefined
   let knownJumps = options.clockJumps()
   let mustSetClock = false
+  /** The requests since the last one that succeeded: when the first was sent, and the latest error. */
+  let silence: { readonly since: number; error?: unknown } | undefined
 
   async function run(): Promise<void> {
     while (held.size > 0) {
@@ -87,6 +90,7 @@ export function createLockRenewal(options: LockRenewalOptions): LockRenewal {
       await renewDue()
     }
     running = undefined
+    silence = undefined
   }
 
   /**
@@ -98,7 +102,7 @@ export function createLockRenewal(options: LockRenewalOptions): LockRenewal {
     knownJumps = options.clockJumps()
     if (!mustSetClock) return
     try {
-      await lane().ready()
+      await request(lane().ready())
       mustSetClock = false
       loseEnded()
       for (const each of held) if (each.renews) each.renewAt = clock.now()
@@ -112,7 +116,7 @@ export function createLockRenewal(options: LockRenewalOptions): LockRenewal {
     maybeReleased.clear()
     if (toCheck.length === 0) return
     try {
-      loseUnlessFound(toCheck, await lane().run(heldLocks, { locks: jsonOf(toCheck) }))
+      loseUnlessFound(toCheck, await request(lane().run(heldLocks, { locks: jsonOf(toCheck) })))
     } catch (error) {
       options.onFailure(error)
     }
@@ -126,12 +130,12 @@ export function createLockRenewal(options: LockRenewalOptions): LockRenewal {
     if (due.length === 0) return
     for (const each of due) each.renewAt = now + Math.min(RETRY_DELAY_MS, each.ttlMs / 3)
     try {
-      const missing = applyRenewals(due, await lane().run(renewLocks, { locks: jsonOf(due) }))
+      const rows = await request(lane().run(renewLocks, { locks: jsonOf(due) }))
+      const missing = applyRenewals(due, rows)
       if (missing.length > 0)
         loseUnlessFound(missing, await lane().run(heldLocks, { locks: jsonOf(missing) }))
       options.onRenewed()
     } catch (error) {
-      for (const each of due) each.renewalError = error
       options.onFailure(error)
     }
   }
@@ -145,6 +149,25 @@ export function createLockRenewal(options: LockRenewalOptions): LockRenewal {
       await wait(clock, SKIPPED_PAUSE_MS)
     }
     return held.has(lock)
+  }
+
+  async function request<T>(response: Promise<T>): Promise<T> {
+    const current = (silence ??= { since: clock.now() })
+    try {
+      const result = await response
+      silence = undefined
+      return result
+    } catch (error) {
+      current.error = error
+      throw error
+    }
+  }
+
+  /** The error of the database, if that is why a lock has expired. It is not if this process was blocked. */
+  function causeOfExpiry(lock: RenewableLock): unknown {
+    if (silence === undefined || !lock.renews || options.isEmbedded === true) return undefined
+    const wasBlocked = silence.since >= endOf(lock) || clock.now() - endOf(lock) > MAX_SLEEP_MS
+    return silence.error ?? (wasBlocked ? undefined : noResponseError())
   }
 
   /** Sets the new expiry times. Returns the locks that were not renewed. */
@@ -161,7 +184,6 @@ export function createLockRenewal(options: LockRenewalOptions): LockRenewal {
         // Responses may arrive in another order than the database wrote the renewals.
         each.endsAt = Math.max(each.endsAt, end)
         each.renewAt = each.endsAt - (each.ttlMs * 2) / 3
-        each.renewalError = undefined
       }
     }
     watchNextEnd()
@@ -179,11 +201,11 @@ export function createLockRenewal(options: LockRenewalOptions): LockRenewal {
 
   function loseEnded(): void {
     const now = clock.now()
-    for (const each of held) if (endOf(each) <= now) lose(each)
+    for (const each of held) if (endOf(each) <= now) lose(each, causeOfExpiry(each))
   }
 
-  function lose(lock: RenewableLock): void {
-    if (held.delete(lock)) lock.lose(lock.renewalError)
+  function lose(lock: RenewableLock, cause?: unknown): void {
+    if (held.delete(lock)) lock.lose(cause)
     if (held.size === 0) sleeper.wake()
   }
 
@@ -233,6 +255,16 @@ export function createLockRenewal(options: LockRenewalOptions): LockRenewal {
       await running
     },
   }
+}
+
+function noResponseError(): DatabaseError {
+  return new DatabaseError('the renewal of the lock got no response', {
+    sqlstate: null,
+    statement: renewLocks.name,
+    retryable: true,
+    outcomeUnknown: true,
+    unsent: false,
+  })
 }
 
 function jsonOf(locks: readonly RenewableLock[], ttlMs?: number): string {

@@ -15,8 +15,14 @@ import { isTableError } from './table-errors.ts'
 // - The run is lost if work went unrecorded, as for a step. Recovery then counts it like any other lost run.
 // - Otherwise the job is put back with its carry, as for a checkpoint or a lost lock.
 //
-// There are two exceptions, and both keep a job alive. A job that one crash would end is not put back, and a job that
+// There are two exceptions. A job that must not repeat is not put back, and a job that
 // may have no crash left uses up a failure instead.
+
+export interface RepeatableRun {
+  readonly policy: Policy
+  /** The handler has read `run.isLastAttempt` as true, so it may have undone its work before it threw. */
+  readonly expectsNoRetry?: boolean | undefined
+}
 
 /** A run that records steps. */
 export interface RecordingRun extends Omit<JobRun, 'remarks'> {
@@ -46,19 +52,19 @@ export function giveUpCheckpoint(error: unknown): never {
  * To be called when a run requests a transaction. The returned function throws if one of the run's locks has been lost since.
  * A job that cannot repeat has no other chance to record what it has done, so its transaction always begins.
  */
-export function watchLocks(policy: Policy): () => void {
-  const locks = mayRepeat(policy) ? heldLocks() : []
+export function watchLocks(run: RepeatableRun): () => void {
+  const locks = mayRepeat(run) ? heldLocks() : []
   return () => {
-    const lost = locks.find(({ signal }) => signal.aborted)
+    const lost = locks.find(({ lossSignal }) => lossSignal?.aborted)?.lossSignal
     if (lost === undefined) return
-    excusedErrors.add(lost.signal.reason)
-    throw lost.signal.reason
+    excusedErrors.add(lost.reason)
+    throw lost.reason
   }
 }
 
 /** Whether the job is put back if its handler throws this error, or one that it has caused. */
-export function isExcused(error: unknown, policy: Policy): boolean {
-  return mayRepeat(policy) && findCause(error, isCausedByOutage) !== undefined
+export function isExcused(error: unknown, run: RepeatableRun): boolean {
+  return mayRepeat(run) && findCause(error, isCausedByOutage) !== undefined
 }
 
 /** The job runs again after its backoff, without a failure. */
@@ -78,7 +84,7 @@ function isUnavailableError(error: unknown): error is DatabaseError {
   return error instanceof DatabaseError && isUnavailable(error)
 }
 
-/** Whether the job would run again after its first crash. */
-function mayRepeat({ failures, crashes }: Policy): boolean {
-  return (crashes ?? failures) > 1
+/** A job that would run again after a crash is written to be repeated. */
+function mayRepeat({ policy, expectsNoRetry }: RepeatableRun): boolean {
+  return (policy.crashes ?? policy.failures) > 1 && expectsNoRetry !== true
 }

@@ -308,14 +308,14 @@ function startTimeout({
 
 /** Such an error is not the failure of the step, and uses up no attempt. */
 function endsRun({ workflow, settings, isTransaction }: Attempts, error: unknown): boolean {
-  const { stop, policy } = workflow.host
+  const { stop } = workflow.host
   const isStopped =
     (stop.reason ?? stop.deferredReason) instanceof ShutdownError
       ? isShutdown(error, stop)
       : stop.reason !== undefined
   if (isStopped || isInstance(error, LeaseLostError) || isTableError(error)) return true
   // A step that may fail only once must not start twice, unless it was rolled back.
-  return (isTransaction || settings.failures !== 1) && isExcused(error, policy)
+  return (isTransaction || settings.failures !== 1) && isExcused(error, workflow.host)
 }
 
 function errorText(error: RecordedError, isInDoubt: boolean): string {

@@ -121,22 +121,64 @@ test('a lock that is released while a transaction begins does not stop it', asyn
   expect(await t.mill.jobs.get(id)).toMatchObject({ state: 'completed' })
 })
 
-test('a lock that expires while the database works is a failure', async () => {
+test('a lock that is meant to expire does not stop a transaction', async () => {
   await using t = await manualSetup()
-  const kind = defineJob('slow', { retry })
+  const kind = defineJob('throttled', { retry })
   await t.mill
     .worker()
-    .handle(kind, () =>
-      t.mill.withLock('report', { ttl: '5s', renew: false }, () => t.clock.advance(6_000)),
-    )
+    .handle(kind, async (_, run) => {
+      await t.mill.lock('provider', { ttl: '1s', renew: false })
+      const committed = run.transaction(async () => {})
+      t.clock.advance(2_000)
+      await committed
+    })
     .start()
   const { id } = await t.mill.enqueue(kind)
-  await expect
-    .poll(() => t.mill.jobs.get(id))
-    .toMatchObject({ state: 'dead', error: { name: 'LockLostError' } })
+  await until(async () => (await t.sql.query('select from timeline where run = 1')).rowCount)
+  expect(await t.mill.jobs.get(id)).toMatchObject({ state: 'completed' })
 })
 
-test("a checkpoint's error may be wrapped, but GiveUp and a step with one attempt are final", async () => {
+test('a lock whose renewal gets no response is no failure', async () => {
+  await using db = await failingDatabase()
+  using running = gate()
+  const kind = defineJob('report', { lease: '1h', retry })
+  await db.mill
+    .worker()
+    .handle(kind, () => db.mill.withLock('report', { ttl: '6s' }, () => running.enter('report')))
+    .start()
+  const { id } = await db.mill.enqueue(kind)
+  await until(() => running.now === 1)
+  await db.pass(2).then(db.idle)
+  const renewals = db.sent('renew_locks')
+  db.freeze('millrace renew')
+  db.clock.advance(2_000)
+  await until(() => db.sent('renew_locks') > renewals)
+  db.clock.advance(4_000)
+  running.open()
+  await until(async () => (await db.admin.sql.query('select from timeline where run = 1')).rowCount)
+  expect(await db.admin.mill.jobs.get(id)).toMatchObject({ state: 'pending', failures: 0 })
+  await db.fail('down')
+})
+
+test.each([true, false])(
+  'a lock with renew: %s that expires while the handler blocks is a failure',
+  async (renew) => {
+    await using t = await manualSetup()
+    const kind = defineJob('slow', { retry })
+    await t.mill
+      .worker()
+      .handle(kind, () =>
+        t.mill.withLock('report', { ttl: '5s', renew }, () => t.clock.advance(6_000)),
+      )
+      .start()
+    const { id } = await t.mill.enqueue(kind)
+    await expect
+      .poll(() => t.mill.jobs.get(id))
+      .toMatchObject({ state: 'dead', error: { name: 'LockLostError' } })
+  },
+)
+
+test("a checkpoint's error may be wrapped, but is final after GiveUp, isLastAttempt or a step's only attempt", async () => {
   await using db = await failingDatabase()
   using running = gate()
   const kind = defineJob('export', {
@@ -146,7 +188,7 @@ test("a checkpoint's error may be wrapped, but GiveUp and a step with one attemp
     carry: { page: 0 },
   })
   await db.mill
-    .worker({ concurrency: 3 })
+    .worker({ concurrency: 4 })
     .handle(kind, async (how, run) => {
       async function save() {
         if (run.number > 1) return
@@ -156,16 +198,18 @@ test("a checkpoint's error may be wrapped, but GiveUp and a step with one attemp
       }
       if (how === 'step') return run.step('save', save, { retry: { failures: 1 } })
       return save().catch((cause) => {
+        if (how === 'refunded' && run.isLastAttempt) throw cause
         throw new (how === 'wrapped' ? Error : GiveUp)('the export failed', { cause })
       })
     })
     .start()
   const ids: string[] = []
-  for (const how of ['wrapped', 'given up', 'step']) ids.push((await db.mill.enqueue(kind, how)).id)
-  await until(() => running.now === 3)
+  for (const how of ['wrapped', 'given up', 'step', 'refunded'])
+    ids.push((await db.mill.enqueue(kind, how)).id)
+  await until(() => running.now === 4)
   await db.fail('read-only')
   running.open()
-  await until(() => db.sent('save_carry') >= 3)
+  await until(() => db.sent('save_carry') >= 4)
   for (let second = 0; second < 14; second += 1) await db.pass(1).then(db.idle)
   await db.repair()
   await until(async () => {
@@ -174,6 +218,7 @@ test("a checkpoint's error may be wrapped, but GiveUp and a step with one attemp
   })
   expect(await Promise.all(ids.map((id) => db.admin.mill.jobs.get(id)))).toMatchObject([
     { state: 'completed', failures: 0 },
+    { state: 'dead' },
     { state: 'dead' },
     { state: 'dead' },
   ])
