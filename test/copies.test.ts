@@ -44,6 +44,26 @@ test('kinds, handlers, GiveUp and RetryIn of another copy of the package work', 
   expect(entry.dueAt.getTime() - entry.at.getTime()).toBe(300_000)
 })
 
+test('a circuit breaker of another copy holds the queue, and repeats no at-most-once step', async () => {
+  await using bench = await setup()
+  const { mill } = bench
+  const pay = here.defineJob('pay', { input: here.typed<boolean>(), group: String })
+  const breaker = there.circuitBreaker({ timeout: '1s', threshold: 1, isDown: () => true })
+  const handlers = there.defineHandlers().handle(pay, async (atMostOnce, run) => {
+    await run.step('pay', () => breaker(run, () => Promise.reject(new Error('down'))), {
+      atMostOnce,
+    })
+  })
+  const once = await mill.enqueue(pay, true)
+  const repeatable = await mill.enqueue(pay, false)
+  await mill.worker().use(handlers).start()
+  expect(await mill.jobs.wait(once.id)).toMatchObject({ state: 'dead' })
+  await until(async () => (await collect(mill.jobs.journal(repeatable.id))).length > 0)
+  expect(await collect(mill.jobs.journal(repeatable.id))).toMatchObject([
+    { outcome: 'retried', failures: 0, error: { outageUntil: expect.any(Number) } },
+  ])
+})
+
 test('an outbox defined with another copy delivers its messages with their keys', async () => {
   await using bench = await setup()
   const { mill } = bench

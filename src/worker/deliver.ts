@@ -3,6 +3,7 @@ import type { MessageOf, OutboxDefinition } from '../core/contracts/message-prod
 import { isFunction } from '../core/objects.ts'
 import { InvalidOptionError } from '../errors.ts'
 import type { JobKind } from '../jobs/define/kind.ts'
+import { breakerHostOf, withBreakerHost } from './breaker-host.ts'
 import type { Run } from './run/handler/public-types.ts'
 import { stampedOn } from './run/handler/stamped.ts'
 
@@ -56,7 +57,7 @@ export function deliveryHandler(
 function deliveryOf(run: Run): Delivery {
   const { id, group, member, number, failures, deadline } = run
   const key = stampedKey(stampedOn(run))
-  return {
+  const delivery: Delivery = {
     id,
     key,
     ...(group !== undefined && { group }),
@@ -70,6 +71,7 @@ function deliveryOf(run: Run): Delivery {
     deadline,
     note: (text) => run.note(text),
   }
+  return withBreakerHost(delivery, () => breakerHostOf(run))
 }
 
 function stampedKey(options: string | null): string | null {

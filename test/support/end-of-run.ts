@@ -30,6 +30,7 @@ export function endOfRun(
       worker: 'ada',
       clock,
       services: {
+        client: {},
         hold: async () => undefined,
         async readLargeValues(read) {
           read.payload = 'null'

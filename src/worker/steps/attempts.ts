@@ -175,6 +175,8 @@ async function attempt(attempts: Attempts, previous: StepRow): Promise<void> {
     name,
     attempt: number,
     startedAt,
+    isAtMostOnce,
+    maxFailures: maxFailuresOf(attempts),
     recordInterruption,
     retryAt,
   })

@@ -41,6 +41,8 @@ export type Outcome = Pick<StepRow, 'outcome' | 'value'> &
   Partial<Pick<StepRow, 'signal_id' | 'is_last_attempt'>>
 
 export interface RunningAttempt extends StoredRunningStep {
+  readonly isAtMostOnce: boolean
+  readonly maxFailures: number
   /** Records that the run has ended before the attempt. */
   readonly recordInterruption: (reason: Error) => Promise<void>
   /** When the step continues if this attempt fails now. */
