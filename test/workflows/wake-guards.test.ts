@@ -96,6 +96,30 @@ test('each signal of a batch wakes its job only if that job can use it', async (
   expect(t.hints).toEqual([])
 })
 
+test('a parent waits longer for further children only beyond 1 000 open calls', async () => {
+  await using t = await statementSetup()
+  async function addParent(count: number, position: string, isOfChild = true): Promise<string> {
+    const id = await add(t, { isOfChild, child: 'go completed' })
+    await t.sql.query(`update ready set due_at = due_at + interval '1 day' where job_id = $1`, [id])
+    await t.sql.query(
+      `insert into children (child_id, parent_id, name, position, run)
+       select $1 || n, $1, case when ${position} = 0 then n::text else 'many' end, ${position}, 1
+       from generate_series(1, $2::int) n`,
+      [id, count],
+    )
+    return id
+  }
+  const parents = {
+    '1s deleted': [await addParent(1_000, '0'), await addParent(2_000, 'n')],
+    '20s deleted': [await addParent(1_001, '0')],
+    '100s deleted': [await addParent(6_000, '0')],
+    '0s seen': [await addParent(1_001, '0', false)],
+  }
+  await t.run(wakeJobs, WAKE)
+  for (const [state, ids] of Object.entries(parents))
+    for (const id of ids) expect(await stateOf(t, id)).toBe(state)
+})
+
 test('a batch has only new signals after its cursor, and keeps that of a locked job', async () => {
   await using t = await statementSetup()
   const id = await add(t, { child: 'other completed' })
