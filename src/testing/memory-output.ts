@@ -18,6 +18,7 @@ const NO_HISTORY = {
   paused_runs: null,
   retried_after: null,
   merged_after: null,
+  progress: null,
 }
 
 export function createMemoryOutput(): MemoryOutput {

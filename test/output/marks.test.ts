@@ -12,6 +12,7 @@ function resume(marks: readonly Mark[], { isCommitted }: { isCommitted: boolean 
     steps: null,
     retried_after: null,
     merged_after: null,
+    progress: null,
     marks: JSON.stringify([[1, JSON.stringify(marks)]]),
     paused_runs: isCommitted ? '[1]' : null,
   }

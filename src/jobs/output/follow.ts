@@ -240,7 +240,7 @@ function endOf(position: Position, progress: string | null, page?: OutputPage): 
   }
 }
 
-function decodeProgress(text: string): Progress {
+export function decodeProgress(text: string): Progress {
   const { done, total, message } = documentOf<Progress>(text)
   return { done, total, ...(typeof message === 'string' && { message }) }
 }

@@ -174,3 +174,9 @@ function apply(mark: Mark, segment: StoredSegment, isCommitted: boolean): void {
   else if (mark.type === 'keep') segment.kept = mark.count
   else if (isCommitted) segment.saved = Math.max(segment.saved, mark.count)
 }
+
+/** How many steps of earlier runs have an outcome. */
+export function countOutcomes({ steps }: OutputHistory): number {
+  const rows = documentOf<readonly StoredStep[]>(steps ?? '[]')
+  return rows.filter(([, outcome]) => outcome !== 'waiting').length
+}

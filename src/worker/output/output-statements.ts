@@ -128,7 +128,7 @@ on conflict (job_id, position) do update set content = excluded.content, run = e
 returning job_id`,
   )
 
-/** What a run needs to know about the output that it continues. The strings other than `parent` are JSON arrays. */
+/** What a run needs to know about the output that it continues. The strings other than `parent` and `progress` are JSON arrays. */
 export interface OutputHistory {
   /** Null: the run writes to the output of its own job. */
   readonly parent: string | null
@@ -143,6 +143,8 @@ export interface OutputHistory {
   readonly retried_after: number | null
   /** The run after which a duplicate last changed its input. */
   readonly merged_after: number | null
+  /** JSON: the last progress of the job itself. */
+  readonly progress: string | null
 }
 
 // A first run finds marks only if a deleted child is started again with its id. It then needs all of them.
@@ -194,7 +196,8 @@ select
     from millrace.steps s
     where s.job_id = $id::text and s.name <> ''
   ) as steps,
-  runs.paused_runs, runs.retried_after, runs.merged_after
+  runs.paused_runs, runs.retried_after, runs.merged_after,
+  (select o.content from millrace.outputs o where o.job_id = $id::text and o.position = 0) as progress
 from target t
 cross join runs
 left join lateral (

@@ -7,6 +7,7 @@ import type { Runner } from '../../database/connections/executor.ts'
 import { CancelledError, LeaseLostError, PayloadTooLargeError } from '../../errors.ts'
 import type { Progress } from '../../jobs/job.ts'
 import { MAX_OUTPUT_BYTES } from '../../jobs/output/entries.ts'
+import { decodeProgress } from '../../jobs/output/follow.ts'
 import { asFinal } from '../final-errors.ts'
 import { hash } from '../follow-ups/call-identity.ts'
 import type { JobUpdate } from '../settle/settle-statements.ts'
@@ -15,12 +16,13 @@ import { encodeValue } from '../steps/step-values.ts'
 import type { WorkflowServices } from '../steps/workflow-host.ts'
 import type { Workflow } from '../steps/workflow.ts'
 import { HandlerChunks } from './handler-chunks.ts'
-import { planResume, resetsOfReplaced } from './marks.ts'
+import { countOutcomes, planResume, resetsOfReplaced } from './marks.ts'
 import { OutputBuffer } from './output-buffer.ts'
 import type { Segment } from './output-buffer.ts'
 import type { OutputHistory } from './output-statements.ts'
 import type { OutputStore } from './output-store.ts'
 import { ReplayFilter } from './replay-filter.ts'
+import { ReplayedProgress } from './replayed-progress.ts'
 
 // A run buffers its chunks, and one statement writes the buffers of all runs. All readers of a client also share one
 // statement (`jobs/output/output-poller.ts`).
@@ -31,7 +33,12 @@ export interface RunOutputOptions {
     readonly startedAt: number
     readonly abortReason: Error | undefined
     readonly settlement: { readonly phase: string }
-    readonly services: Pick<WorkflowServices, 'clock' | 'maxPayload' | 'warn'>
+    readonly services: Pick<WorkflowServices, 'clock' | 'maxPayload' | 'warn'> & {
+      readonly progress: (
+        run: { readonly id: string; readonly run: number },
+        progress: Progress,
+      ) => void
+    }
   }
   readonly state: { readonly workflow: Workflow | undefined; carryText(): string | undefined }
   readonly hasInitialCarry: () => boolean
@@ -61,6 +68,7 @@ export class RunOutput {
   readonly #buffer: OutputBuffer
   readonly #chunks: HandlerChunks
   readonly #filter: ReplayFilter | undefined
+  readonly #replayedProgress: ReplayedProgress | undefined
   readonly #hasParent: boolean
   readonly #attempts = new WeakSet<Attempt>()
   /** By the name of the step. */
@@ -80,6 +88,14 @@ export class RunOutput {
     for (const mark of plan?.marks ?? []) this.#buffer.mark(mark)
     if (plan !== undefined && plan.replayed.length > 0)
       this.#filter = new ReplayFilter(plan.replayed)
+    if (history !== undefined && history.progress !== null) {
+      this.#replayedProgress = new ReplayedProgress({
+        stored: decodeProgress(history.progress),
+        outcomes: countOutcomes(history),
+        clock: run.services.clock,
+        send: (progress) => this.#sendProgress(progress),
+      })
+    }
     this.#chunks = new HandlerChunks(this.#buffer, this.#filter, () =>
       this.#warn(
         'replay-emits-other-chunks',
@@ -161,6 +177,13 @@ export class RunOutput {
   }
 
   report(progress: Progress): void {
+    if (this.#replayedProgress === undefined) this.#sendProgress(progress)
+    else this.#replayedProgress.report(progress, this.#callingAttempt() !== undefined)
+  }
+
+  #sendProgress(progress: Progress): void {
+    const { run } = this.#options
+    run.services.progress(run, progress)
     if (this.#phase === 'open') this.#buffer.report(progress)
   }
 
@@ -170,6 +193,8 @@ export class RunOutput {
   }
 
   onOutcome(run: number): void {
+    if (run < this.#options.run.run) this.#replayedProgress?.onRecordedOutcome()
+    else this.#replayedProgress?.end()
     this.#filter?.onOutcome(this.#options.state.workflow?.recorder.log.lastUsed, run)
   }
 
@@ -240,6 +265,7 @@ export class RunOutput {
 
   /** To be called before this transaction completes the job. Throws `LeaseLostError`. */
   async beforeCommit(transaction: Runner): Promise<void> {
+    this.#replayedProgress?.end()
     this.#chunks.appendUndecided()
     this.#assertStored(await this.#options.store.flushIn(transaction, this.#buffer))
   }
@@ -249,6 +275,7 @@ export class RunOutput {
    * must not be written.
    */
   close(update: JobUpdate | undefined, isPause: boolean): Promise<boolean> {
+    this.#replayedProgress?.end()
     if (update !== undefined && isSuspension(update)) this.onStepRequested('')
     this.#chunks.appendUndecided()
     if (update === undefined) this.#buffer.abandon()
