@@ -296,3 +296,7 @@ export function countedRateFrom(rate: StoredRate): CountedRate {
 export function activeLimits(stored: StoredLimits): StoredLimits {
   return Object.fromEntries(Object.entries(stored).filter(([, value]) => value !== null))
 }
+
+export function hasGroupLimits(limits: StoredLimits | undefined): boolean {
+  return (limits?.groupConcurrency ?? limits?.groupRate ?? limits?.groupRates) !== undefined
+}

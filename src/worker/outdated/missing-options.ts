@@ -8,6 +8,7 @@ import type { Setting } from '../../jobs/define/stamped-options.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'
 import type { Definition } from '../../jobs/define/definition.ts'
 import type { JobKind } from '../../jobs/define/kind.ts'
+import { hasGroupLimits } from '../../jobs/define/limits.ts'
 import type { Policy } from '../../jobs/define/policy.ts'
 import { readOption } from '../../jobs/define/stamped-options.ts'
 import type { Settings, StampedOption } from '../../jobs/define/stamped-options.ts'
@@ -53,8 +54,7 @@ const RULES: readonly Rule[] = [
   {
     option: 'group',
     settings: ['group', 'queue'],
-    appliesTo: ({ limits }) =>
-      (limits?.groupConcurrency ?? limits?.groupRate ?? limits?.groupRates) !== undefined,
+    appliesTo: ({ limits }) => hasGroupLimits(limits),
     isDeclared: ({ group }) => group !== undefined,
     isAbsent: ({ row }) => !hasGroup(row.queue),
     text: 'the group for limits.perGroup',

@@ -2,6 +2,7 @@ import { CommitPendingError } from './step-store.ts'
 import { LeaseLostError, describeValue } from '../../errors.ts'
 import type { StoredRunningStep } from '../../jobs/inspect/explain/explain.ts'
 import { HandledFailures } from './handled-failures.ts'
+import { isLimitError } from './limit-errors.ts'
 import type { OutcomePromise } from './outcome-promise.ts'
 import { OutcomeQueue } from './outcome-queue.ts'
 import type { Slot } from './outcome-queue.ts'
@@ -78,6 +79,8 @@ export class Recorder implements WorkflowSummary {
   readonly attempts: Map<string, RunningAttempt> = new Map()
   /** Waits for signals that had lost a race when they ended, and that the handler has not used since. */
   readonly unusedWaits: Set<string> = new Set()
+  /** The first error about a limit that the handler has received. The log has no record of it. */
+  limitError: Error | undefined
   /** The run is decided: nothing more is written. */
   isOver = false
   /** Writes of rows that are in flight. */
@@ -123,8 +126,14 @@ export class Recorder implements WorkflowSummary {
   rejectCall(step: Step, error: unknown): void {
     this.queue.reserve(0)(() => {
       this.log.failed()
+      this.onRejected(error)
       step.reject(error)
     })
+  }
+
+  /** To be called when the handler gets an error that is not recorded. */
+  onRejected(error: unknown): void {
+    if (isLimitError(error)) this.limitError ??= error
   }
 
   /** Resolves when no work is in flight. */

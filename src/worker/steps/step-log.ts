@@ -1,5 +1,6 @@
 import { byteLength } from '../../core/text.ts'
 import { InvalidOptionError, describeValue } from '../../errors.ts'
+import { asLimitError } from './limit-errors.ts'
 import type { LostRun, ReadStepRow, StepRow, StepType } from './step-statements.ts'
 import type { StoredLog } from './step-store.ts'
 
@@ -189,9 +190,9 @@ export class StepLog {
     if (this.#steps >= MAX_STEPS + steps || isTooLarge) {
       const rule = `the job has ${this.#steps} steps with ${this.#bytes} bytes of results, and the limits are ${MAX_STEPS} and ${this.#maxBytes}. ${SPLIT_WORK_ADVICE}`
       if (!isTooLarge || this.#maxBytes === LOG_BYTES.max)
-        throw new InvalidOptionError('name', name, rule)
+        throw asLimitError(new InvalidOptionError('name', name, rule))
       const advice = `the step ${describeValue(name)} cannot start: ${rule} Or raise maxPayload: the results may total ${LOG_BYTES.payloads} times as much.`
-      throw new InvalidOptionError('maxPayload', this.#maxPayload, advice)
+      throw asLimitError(new InvalidOptionError('maxPayload', this.#maxPayload, advice))
     }
     const isCall = type === 'call' || type === 'call-many'
     this.hasChildren ||= isCall

@@ -5,10 +5,11 @@ import type { MistakeCode } from '../../../src/index.ts'
 import { slowUnless } from '../../support/tags.ts'
 import type { Program } from './case.ts'
 import { CLIENT_CASES } from './client-cases.ts'
+import { FAN_OUT_CASES } from './fan-out-cases.ts'
 import { HANDLER_CASES } from './handler-cases.ts'
 import { WORKER_CASES } from './worker-cases.ts'
 
-const CASES = [...HANDLER_CASES, ...CLIENT_CASES, ...WORKER_CASES]
+const CASES = [...HANDLER_CASES, ...CLIENT_CASES, ...WORKER_CASES, ...FAN_OUT_CASES]
 
 /** Other files that run a program with and without the rewrite. */
 const TESTED_IN: Readonly<Record<string, readonly MistakeCode[]>> = {

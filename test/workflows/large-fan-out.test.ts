@@ -1,0 +1,77 @@
+import { expect, test } from 'vitest'
+import { defineHandlers, defineJob } from 'millrace'
+import type { Handlers, JobKind, Run } from 'millrace'
+import { testMill } from 'millrace/testing'
+import { poolOfFile } from '../support/file-database.ts'
+import { setup } from '../support/mill.ts'
+import { child, endOf, flow, startFlow, untilSuspended, workOnChildren } from './flows.ts'
+import type { Flow } from './flows.ts'
+
+const range = (length: number): number[] => Array.from({ length }, (_, index) => index)
+
+async function warningsOf(kind: JobKind, handlers: Handlers): Promise<readonly unknown[]> {
+  const codes: unknown[] = []
+  const warn = ({ code }: { code?: unknown }): void => void (code && codes.push(code))
+  const logger = { warn, error: warn, info() {}, debug() {} }
+  await using mill = await testMill({ database: await poolOfFile(), logger })
+  await mill.enqueue(kind, undefined)
+  await mill.drain(handlers)
+  return codes
+}
+
+test('a workflow with over 1 000 open calls gets a signal and every result', async () => {
+  await using t = await setup()
+  const id = await startFlow(t.mill, async (run) => {
+    const calls = Promise.allSettled(range(1_050).map((n) => run.call(child, n, { name: `${n}` })))
+    await run.waitFor('go')
+    return (await calls).map((call) => call.status === 'fulfilled' && call.value)
+  })
+  await untilSuspended(t.sql, id)
+  expect(JSON.stringify(await t.mill.jobs.explain(id)).length).toBeLessThan(20_000)
+  await t.mill.signal(flow, id, 'go', null)
+  await untilSuspended(t.sql, id, 2)
+  await workOnChildren(t.mill, (n) => n)
+  expect(await endOf(t, id)).toEqual(range(1_050))
+})
+
+const OVER_LIMITS: Record<string, (run: Run<Flow>) => Promise<unknown>> = {
+  steps: (run) => Promise.allSettled(range(10_200).map((n) => run.step(`${n}`, () => n))),
+  async results(run) {
+    for (const n of range(40)) await run.step(`${n}`, () => 'x'.repeat(250_000))
+  },
+  children: (run) => run.callMany(child, range(1_000_001)),
+  depth: (run) => run.call(flow, undefined),
+}
+
+for (const [limit, work] of Object.entries(OVER_LIMITS)) {
+  test(
+    `a handler that swallows the limit of ${limit} gets a warning`,
+    { tags: ['slow'] },
+    async () => {
+      const handlers = defineHandlers().handle(flow, async (_, run) => {
+        await work(run).catch(() => undefined)
+      })
+      expect(await warningsOf(flow, handlers)).toEqual(['limit-error-caught'])
+    },
+  )
+}
+
+const perGroup = { concurrency: 3 }
+const tenant = { queue: 'documents', group: 'acme', limits: { perGroup } }
+const sameQueue = { queue: 'documents' }
+
+test.each([
+  ['has another queue without limits', tenant, {}, []],
+  ['has a parent without a group', { ...sameQueue, limits: { perGroup } }, sameQueue, []],
+  ['has a queue with only a total limit', { ...tenant, limits: perGroup }, sameQueue, []],
+  ['escapes its own limits', tenant, { queue: 'ocr', limits: { perGroup } }, ['missing-group']],
+  ['escapes the limits of a third kind', tenant, { queue: 'third' }, ['missing-group']],
+])('warnings about a child without a group that %s', async (_, ofParent, ofChild, codes) => {
+  const parent = defineJob('parent', ofParent)
+  const page = defineJob('page', ofChild)
+  const handlers = defineHandlers()
+    .handle(parent, async (_input, run) => void (await run.call(page, undefined)))
+    .handle(page, () => undefined)
+    .handle(defineJob('third', { queue: 'third', limits: { perGroup } }), () => undefined)
+  expect(await warningsOf(parent, handlers)).toEqual(codes)
+})
