@@ -117,7 +117,7 @@ export const WORKER_CASES: readonly Case[] = [
   {
     code: 'return-after-abort',
     title: 'a request that finishes',
-    advice: "Set abort: 'after-grace'",
+    advice: "set abort: 'after-grace'",
     program: deploy('finishes', 'after-grace'),
     right: ['whole'],
   },
