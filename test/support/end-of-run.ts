@@ -55,6 +55,7 @@ export function endOfRun(
           latestSignal: none,
           retryChildren: none,
           readChildren: none,
+          readOutcomes: none,
           moveChildren: none,
           detachChildren: none,
         },

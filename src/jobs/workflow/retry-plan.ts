@@ -21,6 +21,8 @@ export interface StepFacts {
   readonly child_hook: HookState
   /** It has `atMostOnce` and has failed. Even a function that throws may have taken effect. */
   readonly is_in_doubt: boolean
+  /** It is a `run.gather` after whose failure the handler has continued. */
+  readonly is_caught_gather?: boolean
   /** Of a `callMany`: the children that did not complete, and have failures or calls of their own. */
   readonly children_to_check: readonly string[] | null
 }
@@ -77,7 +79,9 @@ export function planRetry(workflow: EndedWorkflow, from?: string): RetryPlan | n
   const repeatsCaught = [
     ...failures,
     ...later.filter((step) => step.is_failure && !isWait(step)),
-  ].some((step) => step.type !== 'call-many' && (hasGivenUp || handled.has(step)))
+  ].some((step) =>
+    step.type === 'call-many' ? step.is_caught_gather === true : hasGivenUp || handled.has(step),
+  )
   return {
     repeatsCaught,
     forget: [...failures, ...open, ...later].map(nameOf),

@@ -1,6 +1,11 @@
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 
+export interface DeliveredFailure {
+  readonly name: string
+  readonly isGather: boolean
+}
+
 /**
  * The failures that a handler has received. When it calls another workflow method, they are marked as
  * handled before that method has any effect. A manual retry keeps them, so that the handler takes the
@@ -9,32 +14,33 @@ import type { Statement } from '../../database/statement.ts'
 export class HandledFailures {
   /** Whether the handler has received any failure in this run. */
   hasAny = false
-  readonly #write: (names: readonly string[]) => Promise<void>
-  #unmarked: string[] = []
+  readonly #write: (failures: readonly DeliveredFailure[]) => Promise<void>
+  #unmarked: DeliveredFailure[] = []
   #marking: Promise<void> | undefined
 
-  constructor(write: (names: readonly string[]) => Promise<void>) {
+  constructor(write: (failures: readonly DeliveredFailure[]) => Promise<void>) {
     this.#write = write
   }
 
-  delivered(name: string, isMarked: boolean): void {
+  delivered(failure: DeliveredFailure, isMarked: boolean): void {
     this.hasAny = true
-    if (!isMarked) this.#unmarked.push(name)
+    if (!isMarked) this.#unmarked.push(failure)
   }
 
   /** Marks all that were delivered until now. Undefined: nothing has to be awaited. */
   mark(): Promise<void> | undefined {
     if (this.#unmarked.length === 0) return this.#marking
-    const names = this.#unmarked
+    const failures = this.#unmarked
     this.#unmarked = []
-    this.#marking = (this.#marking ?? Promise.resolve()).then(() => this.#write(names))
+    this.#marking = (this.#marking ?? Promise.resolve()).then(() => this.#write(failures))
     return this.#marking
   }
 }
 
-// It returns no row if the lease is gone.
+// It returns no row if the lease is gone. A call of `run.gather` is also marked like a discarded call (`isDiscarded`).
+// That is the only mark for which a retry by filter in 0.6.0 skips the children of a `call-many` step.
 export const markHandled: Statement<
-  { id: string; run: number; worker: string; names: string },
+  { id: string; run: number; worker: string; names: string; gathers: string },
   { job_id: string }
 > = statement(
   'mark_handled',
@@ -47,7 +53,10 @@ with held as materialized (
 ),
 marked as (
   update millrace.steps
-  set is_handled = true
+  set
+    is_handled = true,
+    is_starting = is_starting or name = any ($gathers::text::text[]),
+    generation = coalesce(generation, case when name = any ($gathers::text::text[]) then 0 end)
   where job_id = (select job_id from held) and name = any ($names::text::text[])
 )
 select job_id from held`,

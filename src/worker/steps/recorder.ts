@@ -25,6 +25,8 @@ export interface StepRequest extends StepRef {
   readonly hasTimeout?: boolean
   /** Whether a result reports a failure. Default: none does. */
   readonly isFailure?: (row: StepRow) => boolean
+  /** Only for `run.gather`: whether the handler gets such a result, or the error from `errorOf`. */
+  readonly gather?: 'settled' | 'throwing'
 }
 
 /** A request whose promise the handler holds. */
@@ -60,8 +62,8 @@ export class Recorder implements WorkflowSummary {
   readonly host: WorkflowHost
   readonly log: StepLog
   readonly queue: OutcomeQueue
-  readonly failures: HandledFailures = new HandledFailures((names) =>
-    this.assertApplied(this.host.services.steps.markHandled(this.host, names)),
+  readonly failures: HandledFailures = new HandledFailures((failures) =>
+    this.assertApplied(this.host.services.steps.markHandled(this.host, failures)),
   )
   hasProgressed = false
   /** The handler has received an outcome of this run, so no earlier run has come this far. */
@@ -220,10 +222,20 @@ export class Recorder implements WorkflowSummary {
       if (row.start_order > (this.latestReceived?.start_order ?? 0)) this.latestReceived = row
     }
     const failed = (): void => {
-      this.failures.delivered(row.name, row.is_handled === true)
+      const failure = { name: row.name, isGather: step.gather !== undefined }
+      this.failures.delivered(failure, row.is_handled === true)
       this.log.failed(row.start_order)
     }
-    if (row.outcome === 'completed') {
+    const rejectWith = (error: Error): void =>
+      slot(() => {
+        failed()
+        received()
+        step.reject(error)
+      })
+    if (step.gather === 'throwing' && step.isFailure?.(row) === true) {
+      // Not marked as recorded: a manual retry must keep this failure once it is handled, even if it is rethrown.
+      rejectWith(step.errorOf(row))
+    } else if (row.outcome === 'completed') {
       const value = await step.resultOf(row)
       slot(() => {
         if (step.isFailure?.(row) === true) failed()
@@ -232,12 +244,7 @@ export class Recorder implements WorkflowSummary {
         step.resolve(value)
       })
     } else {
-      const error = asRecorded(step.errorOf(row), row.start_order)
-      slot(() => {
-        failed()
-        received()
-        step.reject(error)
-      })
+      rejectWith(asRecorded(step.errorOf(row), row.start_order))
     }
   }
 

@@ -18,7 +18,10 @@ import { giveUpStep } from '../settle/outages.ts'
 import type { RecordingRun } from '../settle/outages.ts'
 import { isTableError } from '../settle/table-errors.ts'
 import { createWarnings } from '../warnings.ts'
+import { readChildOutcomes } from './gather-statements.ts'
+import type { ChildOutcomeRow } from './gather-statements.ts'
 import { markHandled } from './handled-failures.ts'
+import type { DeliveredFailure } from './handled-failures.ts'
 import { readChildInputs } from './reopen-statements.ts'
 import type { ChildInputRow, ChildPage } from './reopen-statements.ts'
 import { detachChildren, moveChildren, retryChildren } from './retry-children.ts'
@@ -53,7 +56,7 @@ export interface StepStore {
   /** Throws `CommitPendingError` if a transaction that changed the job has not committed on all nodes. An at-most-once job waits instead. */
   assertVisible(run: StepOwner): Promise<void>
   /** Marks failures that the handler continued past. */
-  markHandled(run: StepOwner, names: readonly string[]): Promise<boolean>
+  markHandled(run: StepOwner, failures: readonly DeliveredFailure[]): Promise<boolean>
   writtenFollowUps(run: StepOwner): Promise<readonly CallIdentity[]>
   /** The last signal of a name. */
   latestSignal(
@@ -63,6 +66,7 @@ export interface StepStore {
   /** Retries the next children of a call. Throws `LeaseLostError`. */
   retryChildren(run: StepOwner, call: RetriedCall): Promise<RetriedChildren>
   readChildren(run: StepOwner, page: ChildPage): Promise<readonly ChildInputRow[]>
+  readOutcomes(run: StepOwner, page: ChildPage): Promise<readonly ChildOutcomeRow[]>
   /** Gives children other positions in their call. Throws `LeaseLostError`. */
   moveChildren(run: StepOwner, moves: readonly ChildMove[]): Promise<void>
   /** Cancels children, and unlinks those that have ended. False: some are still live. Throws `LeaseLostError`. */
@@ -228,8 +232,12 @@ export function createStepStore(options: StepStoreOptions): StepStore {
           name === row.name && end_order === row.end_order && value === row.value,
       )
     },
-    async markHandled(run, names) {
-      const params = { id: run.id, run: run.run, worker, names: toArrayLiteral(names) }
+    async markHandled(run, failures) {
+      const names = toArrayLiteral(failures.map(({ name }) => name))
+      const gathers = toArrayLiteral(
+        failures.filter(({ isGather }) => isGather).map(({ name }) => name),
+      )
+      const params = { id: run.id, run: run.run, worker, names, gathers }
       return (await retryWhileLeased([{ run }], () => lane.run(markHandled, params))).length > 0
     },
     writtenFollowUps: (run) => retryWhileLeased([{ run }], () => readWrittenCalls(lane, run.id)),
@@ -244,6 +252,8 @@ export function createStepStore(options: StepStoreOptions): StepStore {
       retryWhileLeased([{ run }], () => retryChildren(run, call, options)),
     readChildren: (run, page) =>
       retryWhileLeased([{ run }], () => lane.run(readChildInputs, { ...page, id: run.id })),
+    readOutcomes: (run, page) =>
+      retryWhileLeased([{ run }], () => lane.run(readChildOutcomes, { ...page, id: run.id })),
     moveChildren: (run, moves) =>
       retryWhileLeased([{ run }], () => moveChildren(run, moves, options)),
     detachChildren: (run, ids) =>

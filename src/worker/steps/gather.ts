@@ -1,0 +1,83 @@
+import { checkBoolean } from '../../core/options.ts'
+import type { RecordedError } from '../../core/recorded-error.ts'
+import { isInOpenTransaction, sectionOf } from '../../core/run-scope.ts'
+import { InvalidOptionError, describeValue } from '../../errors.ts'
+import type { JobKind } from '../../jobs/define/kind.ts'
+import { documentOf } from '../../jobs/inspect/records.ts'
+import { asFinal } from '../final-errors.ts'
+import { GiveUp } from '../settle/control-errors.ts'
+import { prepareCallMany } from './calls.ts'
+import { stepSection } from './misuse-detector.ts'
+import type { StepRow } from './step-statements.ts'
+import type { CallCounts, ChildOutcome } from './workflow-run.ts'
+import type { StepCall, Workflow } from './workflow.ts'
+
+const PAGE_ROWS = { first: 50, max: 500 }
+
+/** `run.gather(kind, inputs, options)`. It is recorded as a `callMany` (docs/adr/0075). */
+export function prepareGather(
+  workflow: Workflow,
+  kind: JobKind,
+  [inputs, options]: readonly unknown[],
+): StepCall {
+  const call = prepareCallMany(workflow, kind, [inputs, options], 'gather')
+  const hasSettled = typeof options === 'object' && options !== null && 'settled' in options
+  const isSettled = hasSettled && checkBoolean('settled', options.settled)
+  const read = isSettled ? readOutcomes : readResults
+  return {
+    ...call,
+    gather: isSettled ? 'settled' : 'throwing',
+    resultOf: (row) => ({ [Symbol.asyncIterator]: () => read(workflow, row) }),
+    errorOf({ name, value, children }) {
+      const { dead, cancelled } = documentOf<CallCounts>(value)
+      return new GiveUp(
+        `not all ${children} child jobs of ${describeValue(name)} have completed: ${dead} dead, ${cancelled} cancelled.\nIf the handler does not catch this error, a retry of the parent retries those children.`,
+      )
+    },
+  }
+}
+
+async function* readResults(workflow: Workflow, row: StepRow): AsyncGenerator<unknown, void> {
+  for await (const child of readOutcomes(workflow, row)) {
+    if (child.state !== 'completed') throw missingResultError(row, child.index)
+    yield child.result
+  }
+}
+
+async function* readOutcomes(workflow: Workflow, row: StepRow): AsyncGenerator<ChildOutcome, void> {
+  const { host } = workflow
+  assertInStep(workflow, row)
+  let index = 0
+  let max = PAGE_ROWS.first
+  while (index < (row.children ?? 0)) {
+    const page = await host.services.steps.readOutcomes(host, { name: row.name, after: index, max })
+    if (page.length === 0) throw missingResultError(row, index)
+    for (const { child_id: id, position, state, value } of page) {
+      if (position !== index + 1 || (state === 'completed' && value === null))
+        throw missingResultError(row, index)
+      const [copy] = documentOf<readonly [RecordedError?]>(value ?? '[]')
+      yield state === 'completed'
+        ? { index, id, state, result: copy }
+        : { index, id, state, error: copy ?? null }
+      index += 1
+    }
+    // The server reads `max` results even if it returns only a few large ones.
+    max = Math.min(PAGE_ROWS.max, 2 * page.length)
+  }
+}
+
+/** Every replay would repeat a read outside a step. In a transaction, the read could wait for that transaction's connection. */
+function assertInStep({ scope, recorder }: Workflow, { name }: StepRow): void {
+  const section = sectionOf(scope)
+  const isInStep = [...recorder.attempts.keys()].some((step) => stepSection(step) === section)
+  if (isInStep && !isInOpenTransaction()) return
+  const rule =
+    'the results of run.gather() can be read only inside run.step(), and not in a transaction. Move the loop into a step.'
+  throw asFinal(new InvalidOptionError('name', name, rule))
+}
+
+function missingResultError({ name }: StepRow, index: number): GiveUp {
+  return new GiveUp(
+    `the result at index ${index} of ${describeValue(name)} was deleted with its job. It had no copy, because run.callMany() or a process of an earlier release handled that job. To run the children again, retry with { from: ${describeValue(name)} }.`,
+  )
+}

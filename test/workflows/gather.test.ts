@@ -1,0 +1,258 @@
+import { describe, expect, test } from 'vitest'
+import { defineHandlers, defineJob, GiveUp, typed } from 'millrace'
+import type { Run } from 'millrace'
+import { testMill } from 'millrace/testing'
+import { poolOfFile } from '../support/file-database.ts'
+import { fail } from './flows.ts'
+
+const page = defineJob('page', { input: typed<number>(), result: typed<unknown>() })
+const book = defineJob('book', { result: typed<unknown>(), signals: { go: typed<null>() } })
+
+type BookRun = Run<typeof book>
+
+const PAGES = { kind: 'page' } as const
+const NAMED = { name: 'pages' }
+const SETTLED = { name: 'pages', settled: true } as const
+
+async function toArray<T>(items: AsyncIterable<T>): Promise<T[]> {
+  const all: T[] = []
+  for await (const item of items) all.push(item)
+  return all
+}
+
+const join = (run: BookRun, pages: AsyncIterable<unknown>, name = 'join') =>
+  run.step(name, async () => JSON.stringify(await toArray(pages)))
+const gatherAndJoin = async (run: BookRun) => join(run, await run.gather(page, [3, 2, 1], NAMED))
+const refund = (run: BookRun) => run.step('refund', () => 'refunded')
+
+/** Pages in `broken` give up. `calls` lists the inputs of the pages that ran. */
+async function start(
+  parent: (run: BookRun) => unknown,
+  { broken = [], child = (number) => `p${number}` }: Children = {},
+) {
+  const mill = await testMill({ database: await poolOfFile() })
+  const calls: number[] = []
+  const state = { parent, broken }
+  const handlers = defineHandlers()
+    .handle(book, (_input, run) => state.parent(run))
+    .handle(page, (number, run) => {
+      calls.push(number)
+      return state.broken.includes(number) ? fail(new GiveUp('torn')) : child(number, run)
+    })
+  const { id } = await mill.enqueue(book)
+  async function drain(): Promise<unknown> {
+    await mill.drain(handlers, { for: '1m' })
+    const job = await mill.jobs.get(id)
+    if (job?.state === 'dead') return `${job.error?.name}: ${job.error?.message}`
+    return job?.state === 'completed' ? job.result : job?.state
+  }
+  const pageIds = async (filter: { state?: 'dead' } = {}) =>
+    (await toArray(mill.jobs.list({ ...PAGES, ...filter }))).map((job) => job.id)
+  const resume = () => mill.signal(book, id, 'go', null).then(drain)
+  return {
+    mill,
+    id,
+    calls,
+    state,
+    drain,
+    resume,
+    pageIds,
+    [Symbol.asyncDispose]: () => mill.close(),
+  }
+}
+
+interface Children {
+  readonly broken?: readonly number[]
+  readonly child?: (number: number, run: Run<typeof page>) => unknown
+}
+
+/** Reads the results only after the signal. */
+const joinLater = (settled: boolean) => async (run: BookRun) => {
+  const pages = await run.gather(page, [3, 2, 1], { ...NAMED, settled })
+  await run.waitFor('go', { timeout: '1d' })
+  return JSON.parse(await join(run, pages))
+}
+
+describe('results', () => {
+  test('are in the order of the inputs, although the children end in another', async () => {
+    await using t = await start(gatherAndJoin, {
+      child: async (number, run) => run.sleep('work', number * 1_000).then(() => `p${number}`),
+    })
+
+    expect(await t.drain()).toBe('["p3","p2","p1"]')
+  })
+
+  test('keep null and any text, can be read twice, and may be empty', async () => {
+    const values = [null, 'a\u0000\ud800', [], { a: [1] }]
+    const seen: unknown[] = []
+    await using t = await start(
+      async (run) => {
+        const none = await run.gather(page, [], { name: 'none' })
+        const pages = await run.gather(page, values.keys())
+        await run.step('read', async () => {
+          seen.push(await toArray(none), await toArray(pages), await toArray(pages))
+        })
+      },
+      { child: (index) => values[index] },
+    )
+    await t.drain()
+
+    expect(seen).toStrictEqual([[], values, values])
+  })
+
+  test.each(['remove', 'cleanup'])('and errors survive %s of the children', async (method) => {
+    await using t = await start(joinLater(true), { broken: [2] })
+    await t.drain()
+    const [dead] = await t.pageIds({ state: 'dead' })
+    if (method === 'remove') await t.mill.jobs.remove(await t.pageIds())
+    else {
+      for (const state of ['completed', 'dead'] as const)
+        await t.mill.jobs.cleanup({ ...PAGES, state, finishedBefore: '1s' })
+    }
+
+    expect(await t.pageIds()).toEqual([])
+    expect(await t.resume()).toEqual([
+      { index: 0, id: expect.any(String), state: 'completed', result: 'p3' },
+      { index: 1, id: dead, state: 'dead', error: expect.objectContaining({ message: 'torn' }) },
+      { index: 2, id: expect.any(String), state: 'completed', result: 'p1' },
+    ])
+  })
+
+  test.each([false, true])(
+    'include a child that completed late (deleted: %s)',
+    async (isDeleted) => {
+      await using t = await start(joinLater(true), { broken: [2] })
+      await t.drain()
+      t.state.broken = []
+      await t.mill.jobs.retry(await t.pageIds({ state: 'dead' }))
+      await t.drain()
+      if (isDeleted) await t.mill.jobs.remove(await t.pageIds())
+
+      expect(await t.resume()).toMatchObject([{ result: 'p3' }, { result: 'p2' }, { result: 'p1' }])
+    },
+  )
+
+  test.each<[string, (run: BookRun, pages: AsyncIterable<unknown>) => Promise<unknown>]>([
+    ['outside a step', (_run, pages) => toArray(pages)],
+    ['in a transaction', (run, pages) => run.transaction('read', () => toArray(pages))],
+  ])('cannot be read %s', async (_title, read) => {
+    await using t = await start(async (run) => read(run, await run.gather(page, [1], NAMED)))
+
+    expect(await t.drain()).toContain('can be read only inside run.step()')
+  })
+})
+
+describe('a child that did not complete', () => {
+  test('makes the parent give up once all have ended, and a retry repeats only that child', async () => {
+    await using t = await start(gatherAndJoin, {
+      broken: [3],
+      child: (number, run) =>
+        number === 1 ? run.sleep('slow', '90s').then(() => 'p1') : `p${number}`,
+    })
+    expect(await t.drain()).toBe('pending')
+    expect(await t.drain()).toContain(
+      'GiveUp: not all 3 child jobs of "pages" have completed: 1 dead, 0 cancelled.',
+    )
+    t.state.broken = []
+    t.calls.length = 0
+
+    expect(await t.mill.jobs.retry({ kind: 'book' })).toMatchObject({ applied: 1 })
+    expect(await t.drain()).toBe('["p3","p2","p1"]')
+    expect(t.calls).toEqual([3])
+  })
+
+  test('may be retried by a filter and deleted before its dead parent is retried', async () => {
+    await using t = await start(gatherAndJoin, { broken: [2] })
+    await t.drain()
+    t.state.broken = []
+    expect(await t.mill.jobs.retry(PAGES)).toMatchObject({ applied: 1 })
+    await t.drain()
+    await t.mill.jobs.remove(await t.pageIds())
+    t.calls.length = 0
+    await t.mill.jobs.retry(t.id)
+
+    expect(await t.drain()).toBe('["p3","p2","p1"]')
+    expect(t.calls).toEqual([])
+  })
+
+  test.each<[string, (run: BookRun, error: unknown) => unknown]>([
+    ['rethrew', (run, error) => refund(run).then(() => Promise.reject(error))],
+    ['gave up', (run) => refund(run).then(() => fail(new GiveUp('refunded')))],
+    ['completed', refund],
+    ['waits', (run) => refund(run).then(() => run.sleep('idle', '1d'))],
+    ['used no step', () => 'refunded'],
+  ])('is not repeated by a filter if the handler refunded and %s', async (_title, onFailure) => {
+    await using t = await start(
+      (run) => gatherAndJoin(run).catch((error: unknown) => onFailure(run, error)),
+      { broken: [2] },
+    )
+    await t.drain()
+    t.state.broken = []
+    t.calls.length = 0
+
+    expect(await t.mill.jobs.retry(PAGES)).toMatchObject({
+      applied: 0,
+      blocked: [{ workflow: t.id, isCaught: true }],
+    })
+    expect(await t.mill.jobs.retry({ kind: 'book' }, { from: 'pages' })).toMatchObject({
+      applied: 0,
+    })
+    for (const filter of [{ kind: 'book' }, { queue: 'default' }]) {
+      await t.mill.jobs.retry(filter)
+      await t.drain()
+    }
+    expect(t.calls).toEqual([])
+  })
+
+  test('is repeated after a refund by a retry by id from the call', async () => {
+    await using t = await start(
+      (run) => gatherAndJoin(run).catch(() => refund(run).then(() => fail(new GiveUp('refunded')))),
+      { broken: [2] },
+    )
+    await t.drain()
+    t.state.broken = []
+    await t.mill.jobs.retry(t.id, { from: 'pages' })
+
+    expect(await t.drain()).toBe('["p3","p2","p1"]')
+  })
+
+  test('is yielded with `settled` if it was cancelled', async () => {
+    await using t = await start(async (run) => join(run, await run.gather(page, [1], SETTLED)), {
+      child: (_number, run) => run.sleep('slow', '1d'),
+    })
+    await t.drain()
+    const [id = ''] = await t.pageIds()
+    await t.mill.jobs.cancel(id)
+
+    expect(await t.drain()).toBe(
+      JSON.stringify([{ index: 0, id, state: 'cancelled', error: null }]),
+    )
+  })
+})
+
+test.each([
+  [false, ['p3', 'p2', 'p1']],
+  [true, expect.stringContaining('the result at index 0 of "pages" was deleted with its job')],
+])('a deploy changes callMany to gather (children deleted: %s)', async (isDeleted, expected) => {
+  await using t = await start(async (run) => {
+    await run.callMany(page, [3, 2, 1], NAMED)
+    await run.waitFor('go', { timeout: '1d' })
+  })
+  await t.drain()
+  if (isDeleted) await t.mill.jobs.remove(await t.pageIds())
+  t.state.parent = joinLater(false)
+
+  expect(await t.resume()).toEqual(expected)
+  expect(t.calls).toHaveLength(3)
+})
+
+test.each([
+  ['gather', { settled: 'yes' }, 'settled'],
+  ['gather', { setled: true }, 'run.gather()'],
+  ['callMany', { settled: true }, 'run.callMany()'],
+] as const)('%s rejects %j before it starts a child', async (method, options, text) => {
+  await using t = await start((run) => Reflect.apply(run[method], run, [page, [1], options]))
+
+  expect(await t.drain()).toContain(text)
+  expect(await t.pageIds()).toEqual([])
+})
