@@ -6,6 +6,7 @@ import { z } from 'zod'
 import { defineHandlers, defineJob, typed } from '../../src/index.ts'
 import type {
   CallCounts,
+  ChildOutcome,
   HookInput,
   JobStep,
   Listing,
@@ -123,6 +124,30 @@ test('a call takes the input of its kind and returns its result', async () => {
   await run.call(ping, undefined, { delay: '1h', at: new Date(0) })
   // @ts-expect-error -- inputs of another type
   await run.callMany(invoice, [{ ordr: 'a' }])
+})
+
+test('gather yields the results of its kind, or their outcomes', async () => {
+  type Pdf = { pdf: string }
+  expectTypeOf(await run.gather(invoice, orders)).toEqualTypeOf<AsyncIterable<Pdf>>()
+  expectTypeOf(await run.gather(invoice, orders, { name: 'all', settled: false })).toEqualTypeOf<
+    AsyncIterable<Pdf>
+  >()
+  expectTypeOf(await run.gather(invoice, orders, { settled: id === '' })).toEqualTypeOf<
+    AsyncIterable<Pdf | ChildOutcome<Pdf>>
+  >()
+  for await (const child of await run.gather(invoice, orders, { settled: true })) {
+    if (child.state === 'completed') expectTypeOf(child.result).toEqualTypeOf<Pdf>()
+    else expectTypeOf(child.error?.message).toEqualTypeOf<string | undefined>()
+  }
+  // @ts-expect-error -- inputs of another type
+  await run.gather(invoice, [{ ordr: 'a' }])
+  // @ts-expect-error -- only gather has this option
+  await run.callMany(invoice, orders, { settled: true })
+})
+
+test('a mock of callMany returns only counts', () => {
+  const counts = { completed: 1, dead: 0, cancelled: 0 }
+  expectTypeOf(async () => counts).toExtend<Run['callMany']>()
 })
 
 test('the run of a kind with signals is a run', () => {

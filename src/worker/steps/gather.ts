@@ -20,7 +20,7 @@ export function prepareGather(
   kind: JobKind,
   [inputs, options]: readonly unknown[],
 ): StepCall {
-  const call = prepareCallMany(workflow, kind, [inputs, options], 'gather')
+  const call = prepareCallMany(workflow, { method: 'gather', kind }, [inputs, options])
   const hasSettled = typeof options === 'object' && options !== null && 'settled' in options
   const isSettled = hasSettled && checkBoolean('settled', options.settled)
   const read = isSettled ? readOutcomes : readResults
