@@ -129,6 +129,7 @@ export const WORKFLOW_SAMPLES: readonly PlanSample[] = [
   rare(children.notifyParents, shared, [
     ...LIVE,
     'finished_pkey',
+    'jobs_pkey',
     'children_pkey',
     'children_open',
   ]),
