@@ -108,6 +108,12 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: '{{ with $labels.member }}{{ . }}: {{ end }}Workflows of {{ $labels.kind }} wait for code that has their patch'
+      - alert: MillraceProviderDown
+        expr: millrace_findings{rule="provider-down"}
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: '{{ with $labels.member }}{{ . }}: {{ end }}The provider of queue {{ $labels.queue }} is down'
       - alert: MillraceJobsDied
         expr: millrace_findings{rule="jobs-died"}
         labels: { severity: ticket }

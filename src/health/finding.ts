@@ -31,6 +31,8 @@ export interface Finding {
   readonly isEffect?: true
   /** A description of the problem, with figures. It contains no inputs and no dedup keys. */
   readonly message: string
+  /** For `provider-down`: the provider's error, at most 500 characters. Unlike `message`, it may contain any data. */
+  readonly error?: string
   /** The command, call or statement that fixes the problem. */
   readonly cure: string
   /** When the problem started, if that is known. */

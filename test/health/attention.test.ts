@@ -47,6 +47,7 @@ function facts(
     resettingSchedules: [],
     unhandledSchedules: [],
     laggingConsumers: [],
+    outages: [],
     missingPatches: [],
     failingJobs: [],
     blocked: [],

@@ -6,9 +6,10 @@ import { cureParts } from '../../core/format/cure-parts.ts'
 export function findingsText(findings: readonly Finding[]): string {
   return findings
     .filter(({ isEffect }) => !isEffect)
-    .map(({ level, subject, message, cure }) => {
+    .map(({ level, subject, message, error, cure }) => {
+      const last = error === undefined ? '' : ` Last error: ${oneLine(error)}`
       const about = subject === null ? '' : `${bold(oneLine(subject))}: `
-      return `${level} ${about}${oneLine(message)}\n  ${cureText(cure)}`
+      return `${level} ${about}${oneLine(message)}${last}\n  ${cureText(cure)}`
     })
     .join('\n')
 }

@@ -2,14 +2,24 @@ import type { Finding } from '../../index.ts'
 import type { FindingResponse, PageName, LinkResponse } from '../api-types/overview.ts'
 import { timeOrNull } from './job-response.ts'
 import { shellQuote } from '../../core/text.ts'
+import type { Redaction } from '../secrets/redaction.ts'
 
+/** Without `redaction`, the errors of the findings are left out. */
 export function toFindingResponses(
   findings: readonly Finding[],
   seesPayloads: boolean,
+  redaction?: Redaction,
 ): readonly FindingResponse[] {
   return findings
     .filter(({ isEffect }) => !isEffect)
-    .map((each) => toFindingResponse(each, seesPayloads))
+    .map((each) => toFindingResponse(withError(each, redaction), seesPayloads))
+}
+
+function withError(finding: Finding, redaction: Redaction | undefined): Finding {
+  const { message, error, kind = '' } = finding
+  if (error === undefined || redaction === undefined) return finding
+  const shown = redaction.text(error, { kind, part: 'error' })
+  return { ...finding, message: `${message} Last error: ${shown}` }
 }
 
 function toFindingResponse(finding: Finding, seesPayloads: boolean): FindingResponse {
@@ -71,6 +81,7 @@ function pagesOf(finding: Finding): readonly [page: LinkResponse, related?: Link
     'keeps-failing': [job, failures('1d')],
     'blocked-too-long': [job, page('queues')],
     'runs-fail': [failures('1h')],
+    'provider-down': [page('queues'), job],
     'schedule-failed': [page('schedules'), job],
     'jobs-died': [failures('1d'), jobs({ state: 'dead', ended })],
     'schedule-late': [page('schedules')],

@@ -17,10 +17,13 @@ export const overviewRoutes: Routes = {
   }),
   'GET doctor': cachedRoute(
     [],
-    async ({ seesPayloads, hidesServer }, { cache, mill, statsCache, settings: { targets } }) => {
+    async (
+      { seesPayloads, hidesServer },
+      { cache, mill, statsCache, redaction, settings: { targets } },
+    ) => {
       if (hidesServer) {
         return cache.get({ key: 'attention' }, async () => ({
-          findings: toFindingResponses(await statsCache.attention.get(), seesPayloads),
+          findings: toFindingResponses(await statsCache.attention.get(), seesPayloads, redaction),
           passed: [],
           skipped: ['the server: you have no access to its checks'],
         }))
@@ -29,7 +32,7 @@ export const overviewRoutes: Routes = {
         const { findings, ...others } = await mill.health.diagnose({ targets })
         return {
           ...others,
-          findings: toFindingResponses(findings, seesPayloads),
+          findings: toFindingResponses(findings, seesPayloads, redaction),
         }
       })
     },
@@ -55,7 +58,7 @@ async function readOverview(
   ])
   return {
     at: stats.at,
-    attention: toFindingResponses(attention, seesPayloads),
+    attention: toFindingResponses(attention, seesPayloads, redaction),
     total: toStatsResponse(stats.total),
     workers: stats.workers,
     nextRetryAt: timeOrNull(stats.total.nextRetryAt),

@@ -42,6 +42,8 @@ function textOf(reason: ExplainReason, redact: RedactText): string {
   const subject = isGroup ? 'Its group' : 'The queue'
   switch (reason.code) {
     case 'not-due': {
+      if (reason.limit?.isOutage === true)
+        return `${subject} is on hold until ${reason.dueAt.toISOString()}, because the provider is down${reason.error === undefined ? '.' : `: ${redact(reason.error, 'error')}`}`
       if (reason.limit?.type === 'hold')
         return `${subject} is on hold until ${reason.dueAt.toISOString()}, because a run threw RateLimited.`
       if (reason.limit !== undefined)

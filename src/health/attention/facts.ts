@@ -1,6 +1,8 @@
 import { instantText } from '../../core/time/instant-text.ts'
 import type { Executor, Runner } from '../../database/connections/executor.ts'
 import { WORKER_ALIVE_TTL_MS } from '../../jobs/inspect/known-workers.ts'
+import { outagesOfHolds } from '../../jobs/inspect/outage-statements.ts'
+import type { OutageRow } from '../../jobs/inspect/outage-statements.ts'
 import { outlivedLocks } from '../../locks/lock-admin-statements.ts'
 import type { OutlivedLockRow } from '../../locks/lock-admin-statements.ts'
 import { haltedKeys } from '../../outbox/outbox-admin-statements.ts'
@@ -88,6 +90,7 @@ export interface Facts extends RunFacts, StallFacts {
   readonly unhandledSchedules: readonly KindScheduleRow[]
   readonly haltedKeys: readonly HaltedRow[]
   readonly laggingConsumers: readonly LaggingConsumer[]
+  readonly outages: readonly OutageRow[]
   readonly missingPatches: readonly failures.MissingPatchRow[]
   readonly lostRuns: LostRunsRow | null
   readonly expiredLeases: { readonly leases: number; readonly since: number | null }
@@ -111,6 +114,8 @@ const MAX_STEADY_BACKLOG = 1_000
 const RECENT_WINDOW_MS = 4 * MINUTE
 const LOST_RUNS_WINDOW_MS = 10 * MINUTE
 // Twice the longest backoff of a job whose patch is missing.
+// Between two holds, the next requests may take until their timeout. The finding must not clear meanwhile.
+const PROBE_WINDOW_MS = 60_000
 const PATCH_WINDOW_MS = 10 * MINUTE
 const BACKLOG_WINDOW_MS = 15 * MINUTE
 const RECENT_WAITS_MS = 15 * MINUTE
@@ -294,6 +299,7 @@ async function readFailureFacts(runner: Runner, now: number) {
   return {
     runs,
     retrying: new Map(retrying.map(({ kind, jobs }) => [kind, jobs])),
+    outages: await runner.run(outagesOfHolds, { held_after: ago(PROBE_WINDOW_MS) }),
     missingPatches: await runner.run(failures.missingPatches, {
       since: ago(PATCH_WINDOW_MS),
       max_rows: MAX_FAILURES,

@@ -1,3 +1,5 @@
+import { groupBy } from '../../core/maps.ts'
+import { groupOf, queueOf } from '../../core/stored-queue.ts'
 import { formatNumber, sum } from '../../core/numbers.ts'
 import { flag } from '../../database/migrate/migration-command.ts'
 import type { Finding } from '../finding.ts'
@@ -83,6 +85,30 @@ export function missingPatches({ command, missingPatches: rows }: Facts): readon
     cure: `Deploy code that calls run.patched(${JSON.stringify(patch)}). To see one of the jobs: ${command('jobs show', [job])}`,
     since: null,
   }))
+}
+
+/** Queues that are on hold for an outage, entirely or for some of their groups. */
+export function providersDown({ command, outages }: Facts): readonly Finding[] {
+  return [...groupBy(outages, ({ queue }) => queueOf(queue))].flatMap(([queue, holds]) => {
+    // A queue is sorted before its groups.
+    const [first] = holds
+    if (first === undefined) return []
+    const group = groupOf(first.queue)
+    const others = holds.length > 1 ? ` and ${formatCount(holds.length - 1, 'other')}` : ''
+    const what = group === undefined ? 'the queue' : `group ${JSON.stringify(group)}${others}`
+    return {
+      ...ofRule('provider-down'),
+      level: 'warning',
+      subject: queue,
+      ...(group !== undefined && { group }),
+      kind: first.kind,
+      job: first.job_id,
+      message: `the provider is down, so runs have put ${what} on hold.`,
+      error: first.error,
+      cure: `Jobs continue automatically when it is back. If it is up, check which errors the handler treats as an outage: ${command('jobs journal', [first.job_id])}`,
+      since: null,
+    } as const
+  })
 }
 
 export function lostRuns({ command, lostRuns: row }: Facts): readonly Finding[] {

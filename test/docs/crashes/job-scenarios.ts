@@ -285,6 +285,17 @@ export const JOB_SCENARIOS: readonly Scenario[] = [
     },
   },
   {
+    title: 'the label is printed once after an outage',
+    at: ['docs/guide/retries-and-giving-up.md', '.handle(printLabel'],
+    async run(mill, load) {
+      const { post, fetch } = fakePartner(503, 503, 503, 503, 503)
+      const code = load({ fetch })
+      await mill.enqueue(code.get('printLabel'), { parcel: 'A' })
+      await finish(mill, code.handlers())
+      expect(post.applied).toEqual(['A'])
+    },
+  },
+  {
     title: 'the bank charges once',
     at: ['docs/guide/retries-and-giving-up.md', 'bank.charge('],
     async run(mill, load) {

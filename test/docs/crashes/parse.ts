@@ -35,7 +35,8 @@ function parseJavaScript(code: string): ParsedCode {
   )
 
   function declarationsOf(node: ESTree.Node): ParsedCode['declarations'] {
-    if (node.type === 'FunctionDeclaration' && node.id) return [[node.id.name, textOf(node)]]
+    if ((node.type === 'FunctionDeclaration' || node.type === 'ClassDeclaration') && node.id)
+      return [[node.id.name, textOf(node)]]
     if (node.type === 'VariableDeclaration')
       return node.declarations.flatMap(({ id, init }) => (init ? [[textOf(id), textOf(init)]] : []))
     if (node.type !== 'ImportDeclaration') return []

@@ -42,6 +42,19 @@ export const JOB_SCENARIOS: readonly OutageScenario[] = [
     },
   },
   {
+    title: 'each label is printed once, with the default retries',
+    at: [RETRIES, '.handle(printLabel'],
+    async run({ mill, provider, play }, load) {
+      const { post, fetch } = provider.http()
+      const code = load({ fetch })
+      await play({
+        handlers: code.handlers(),
+        start: (parcel) => mill.enqueue(code.get('printLabel'), { parcel }),
+      })
+      assertOnceEach(post.applied)
+    },
+  },
+  {
     title: 'each guest is invited once',
     at: ['docs/guide/workers.md', '.handle(invite'],
     async run({ mill, provider, play }, load) {

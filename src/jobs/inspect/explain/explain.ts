@@ -9,13 +9,15 @@ import type { BlockedMessages } from './blocked-messages.ts'
 import { AHEAD_LIMIT, explainJob } from './explain-statements.ts'
 import type { ExplainRow } from './explain-statements.ts'
 import { WORKER_ALIVE_TTL_MS } from '../known-workers.ts'
+import { outagesOfHolds } from '../outage-statements.ts'
 import type { Count } from '../../stats/stats.ts'
 import type { JobState } from '../../job.ts'
 import { describeQueue, joinQueue, queueFields, queueOf } from '../../../core/stored-queue.ts'
 import type { StoredQueue } from '../../../core/stored-queue.ts'
 import { usedSlotsText } from '../../../core/format/limit-text.ts'
 import { limitReasons, limitSubject, limitWaitText } from './limit-reasons.ts'
-import type { ReachedLimit } from './limit-reasons.ts'
+import type { OutageRow } from '../outage-statements.ts'
+import type { LimitReason, ReachedLimit } from './limit-reasons.ts'
 import { STEP_LABELS } from '../../../core/format/step-labels.ts'
 import { dateOrNull, documentOf } from '../records.ts'
 import type { JobStep } from '../history/steps.ts'
@@ -30,7 +32,10 @@ export type ExplainReason =
       readonly code: 'not-due'
       readonly dueAt: Date
       readonly because: 'scheduled' | 'retrying' | 'paused'
-      /** With `retrying`: the error of its last run, at most 500 characters. */
+      /**
+       * With `retrying`: the error of its last run, at most 500 characters. With `limit.isOutage`: the
+       * provider's error, if a job of the same kind got it.
+       */
       readonly error?: string
       /** With `paused`: what a workflow waits for. */
       readonly suspended?: SuspendedReason
@@ -129,7 +134,8 @@ export async function explain(id: string, runner: Runner, clock: Clock): Promise
   const alive_after = instantText(now - WORKER_ALIVE_TTL_MS)
   const [row] = await runner.run(explainJob, { id, alive_after, now: instantText(now) })
   if (row === undefined) throw new UnknownJobError(id)
-  const reasons = row.state === 'pending' ? reasonsOf(row, now) : []
+  const reasons =
+    row.state === 'pending' ? reasonsOf(row, now, await readOutages(row, runner, now)) : []
   const blocks = row.state === 'dead' ? await readBlockedMessages(id, runner) : undefined
   const summary = summaryOf(row, reasons) + (blocks ? `; ${blockedText(blocks)}` : '')
   const at = dateFrom(now)
@@ -138,6 +144,28 @@ export async function explain(id: string, runner: Runner, clock: Clock): Promise
   const stored = documentOf<readonly StoredRunningStep[]>(row.running_steps)
   const runningSteps = stored.map((step) => ({ ...step, startedAt: dateFrom(step.startedAt) }))
   return { ...report, summary: `${summary}; ${runningText(stored, now)}`, runningSteps }
+}
+
+async function readOutages(
+  row: ExplainRow,
+  runner: Runner,
+  now: number,
+): Promise<readonly OutageRow[]> {
+  const isHeld = limitReasons(row.capacity, now).some(({ limit }) => limit.type === 'hold')
+  return isHeld ? runner.run(outagesOfHolds, { held_after: instantText(now) }) : []
+}
+
+function withOutage(
+  reason: LimitReason,
+  row: ExplainRow,
+  outages: readonly OutageRow[],
+): LimitReason {
+  const held = joinQueue(queueOf(row.queue), reason.limit.group)
+  const outage = outages.find(({ queue }) => queue === held)
+  if (outage === undefined || reason.limit.type !== 'hold') return reason
+  // The dashboard redacts an error by the kind of the job that it shows.
+  const error = outage.kind === row.kind && { error: outage.error }
+  return { ...reason, ...error, limit: { ...reason.limit, isOutage: true } }
 }
 
 export type StoredRunningStep = Omit<RunningStep, 'startedAt'> & { readonly startedAt: number }
@@ -155,23 +183,27 @@ function runningText(steps: readonly StoredRunningStep[], now: number): string {
 const HOLD_TOLERANCE_MS = 1_000
 
 /** In the order in which to solve them: the job itself, its queue, its workers, the jobs before it. */
-export function reasonsOf(row: ExplainRow, now: number): readonly ExplainReason[] {
+export function reasonsOf(
+  row: ExplainRow,
+  now: number,
+  outages: readonly OutageRow[] = [],
+): readonly ExplainReason[] {
   const { expires_at } = row
   const itself =
     expires_at !== null && expires_at <= now
       ? [{ code: 'expired', expiresAt: dateFrom(expires_at) } as const]
       : notDue(row, now)
-  const limits = limitReasons(row.capacity, now)
+  const limits = limitReasons(row.capacity, now).map((each) => withOutage(each, row, outages))
   const [paused, workers] = [pauses(row), workersOf(row)]
   if (itself.length === 0) {
     // Without a worker the limits are not the cause.
     const causes = row.alive === 0 ? [...workers, ...limits] : [...limits, ...workers]
     return [...paused, ...causes, ...behind(limits.length > 0 ? { ...row, free: 0 } : row)]
   }
-  // A job that threw `RateLimited` is paused until the end of its hold.
+  // A job that threw `RateLimited` is paused until the end of its hold. After an outage it is retrying instead.
   const hold = limits.filter(
     (each) =>
-      row.reason === 'pause' &&
+      (row.reason === 'pause' || (row.reason === 'retry' && each.limit.isOutage === true)) &&
       each.code === 'not-due' &&
       each.limit.type === 'hold' &&
       each.dueAt.getTime() + HOLD_TOLERANCE_MS >= (row.due_at ?? 0),
@@ -283,7 +315,7 @@ export function reasonText(reason: ExplainReason): string {
   switch (reason.code) {
     case 'not-due':
       if (reason.suspended !== undefined) return suspendedText(reason.suspended)
-      if (reason.limit !== undefined) return limitWaitText(reason.limit, reason.dueAt)
+      if (reason.limit !== undefined) return limitWaitText(reason.limit, reason.dueAt, reason.error)
       return `it is due at ${reason.dueAt.toISOString()} (${reason.because}${after(reason.error)})`
     case 'queue-paused':
       return `${describeQueue(joinQueue(reason.queue, reason.group))} has been paused since ${reason.since.toISOString()}`

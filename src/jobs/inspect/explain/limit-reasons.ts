@@ -9,6 +9,8 @@ import type { CountedRate, StoredRate } from '../../define/limits.ts'
 export interface ReachedLimit {
   /** The type of limit. `hold` means that a run threw `RateLimited`. */
   readonly type: 'concurrency' | 'rate' | 'hold'
+  /** In `jobs.explain`: the hold was set because a provider is down. */
+  readonly isOutage?: true
   /** The group that the limit applies to. Absent if it applies to the whole queue. */
   readonly group?: string
   /** In `jobs.explain`: the one of `rates` with the longest wait. Its `per` is in milliseconds. */
@@ -73,7 +75,9 @@ export function limitSubject({ group }: ReachedLimit): string {
   return group === undefined ? 'its queue' : `group ${JSON.stringify(group)}`
 }
 
-export function limitWaitText(limit: ReachedLimit, until: Date): string {
+export function limitWaitText(limit: ReachedLimit, until: Date, error?: string): string {
+  if (limit.isOutage === true)
+    return `${limitSubject(limit)} is on hold until ${until.toISOString()}: the provider is down${error === undefined ? '' : ` (${error})`}`
   return limit.type === 'hold'
     ? `${limitSubject(limit)} is on hold until ${until.toISOString()}, after a run threw RateLimited`
     : `${limitSubject(limit)} is at its ${rateLimitText(limit.rate)}: the next job may start at ${until.toISOString()}`
