@@ -1,6 +1,8 @@
+import { setTimeout as pause } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { defineJob, typed } from '../../src/index.ts'
 import type { Handler as JobHandler, Run } from '../../src/index.ts'
+import { WRITE_INTERVAL_MS } from '../../src/worker/output/output-store.ts'
 import { collect } from '../support/collect.ts'
 import { gate } from '../support/gate.ts'
 import { manualSetup, setup } from '../support/mill.ts'
@@ -102,3 +104,31 @@ for (const isReplayed of [true, false]) {
     finish.open()
   })
 }
+
+test('a slow replay does not move the progress back', async () => {
+  await using t = await manualSetup()
+  using loading = gate()
+  const { id } = await t.mill.enqueue(report, 1)
+  await t.mill
+    .worker()
+    .handle(page, () => undefined)
+    .handle(report, async (_, run) => {
+      run.progress(0, 9)
+      if (run.number > 1) await loading.enter('replay')
+      await run.step('load', () => run.progress(3, 9))
+      await run.call(page, undefined)
+    })
+    .start()
+  await until(() => {
+    t.clock.advance(250)
+    return loading.now === 1
+  })
+  t.clock.advance(2_000)
+  await pause(10 * WRITE_INTERVAL_MS)
+  const { rows } = await t.sql.query(
+    'select content from outputs where job_id = $1 and position = 0',
+    [id],
+  )
+  expect(JSON.parse(rows[0].content)).toMatchObject({ done: 3 })
+  loading.open()
+})

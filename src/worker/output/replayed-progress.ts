@@ -15,7 +15,7 @@ const MAX_HOLD_MS = 1_000
 
 /**
  * Keeps a replay from repeating old progress. If a recorded outcome follows a report, an earlier run has passed that
- * point, and the stored progress replaces the report. Values are not compared, so a handler can report a lower one.
+ * point, and the stored progress replaces the report. Any other report is sent, even if it is lower.
  */
 export class ReplayedProgress {
   readonly #options: Options
@@ -37,7 +37,7 @@ export class ReplayedProgress {
     if (isInStep) this.#current = progress
     if (isInStep || this.#remaining === 0) return this.#release()
     this.#hasReport = true
-    this.#cancelHold ??= this.#options.clock.after(MAX_HOLD_MS, () => this.#release())
+    this.#cancelHold ??= this.#options.clock.after(MAX_HOLD_MS, () => this.#onHoldEnd())
   }
 
   onRecordedOutcome(): void {
@@ -53,6 +53,12 @@ export class ReplayedProgress {
   end(): void {
     this.#remaining = 0
     this.#release()
+  }
+
+  /** The replay may only be slow, so a lower value keeps waiting. */
+  #onHoldEnd(): void {
+    this.#cancelHold = undefined
+    if (this.#held !== undefined && this.#held.done >= this.#current.done) this.#release()
   }
 
   #release(): void {
