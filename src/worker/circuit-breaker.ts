@@ -9,10 +9,9 @@ import type { Batch } from './batch/batch-handler.ts'
 import { breakerHostOf } from './breaker-host.ts'
 import type { BreakerHost } from './breaker-host.ts'
 import type { Delivery } from './deliver.ts'
-import { isInstance } from './is-instance.ts'
 import type { Run } from './run/handler/public-types.ts'
 import { isThenable } from './run/handler/values.ts'
-import { checkScope, controlErrorOf, RateLimited } from './settle/control-errors.ts'
+import { checkScope, controlErrorOf, RateLimited, rateLimitOf } from './settle/control-errors.ts'
 import { MAX_HOLD_MS } from './settle/retry-after.ts'
 
 /** Options for `circuitBreaker`. */
@@ -61,9 +60,15 @@ const MAX_COUNTS = 10_000
  *
  * const provider = circuitBreaker({
  *   timeout: '10s',
- *   isDown: (error) => error instanceof Error && error.name === 'TimeoutError',
+ *   isDown: (error) =>
+ *     error instanceof Error &&
+ *     (error.name === 'TimeoutError' || ['fetch failed', 'status 503'].includes(error.message)),
  * })
- * const response = await provider(run, (signal) => fetch(url, { signal }))
+ * const text = await provider(run, async (signal) => {
+ *   const response = await fetch(url, { signal })
+ *   if (!response.ok) throw new Error(`status ${response.status}`)
+ *   return response.text() // here, so that the timeout covers the body
+ * })
  * ```
  */
 export function circuitBreaker(options: CircuitBreakerOptions): CircuitBreaker {
@@ -137,20 +142,29 @@ async function withTimeout<T>(
   request: (signal: AbortSignal) => T | PromiseLike<T>,
 ): Promise<T> {
   const timeout = new AbortController()
-  using signal = anySignal([...host.signals, timeout.signal])
-  signal.throwIfAborted()
-  const pending = Promise.resolve(request(signal))
-  const cancel = host.clock.after(timeoutMs, () => {
-    host.onOverrun(pending)
-    const message = `the request took longer than its timeout of ${timeoutMs} ms`
-    timeout.abort(new DOMException(message, 'TimeoutError'))
-  })
-  return await untilAborted(timeout.signal, pending).finally(cancel)
+  const signal = anySignal([...host.signals, timeout.signal])
+  let result: T | undefined
+  let cancelTimeout: (() => void) | undefined
+  try {
+    signal.throwIfAborted()
+    const pending = Promise.resolve(request(signal))
+    cancelTimeout = host.clock.after(timeoutMs, () => {
+      host.onOverrun(pending)
+      const message = `the request took longer than its timeout of ${timeoutMs} ms`
+      timeout.abort(new DOMException(message, 'TimeoutError'))
+    })
+    result = await untilAborted(timeout.signal, pending)
+    return result
+  } finally {
+    cancelTimeout?.()
+    // The body of a response is still to be read, so an abort of the run must reach it.
+    if (!(result instanceof Response)) signal[Symbol.dispose]()
+  }
 }
 
 function isOutage(thrown: unknown, isDown: Settings['isDown']): boolean {
   // With these, the request has decided what happens to its job.
-  if (controlErrorOf(thrown) !== undefined || isInstance(thrown, RateLimited)) return false
+  if (controlErrorOf(thrown) !== undefined || rateLimitOf(thrown) !== undefined) return false
   const result = isDown(thrown)
   if (!isThenable(result)) return result
   // A promise is truthy, so every error would count.

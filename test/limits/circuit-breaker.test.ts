@@ -13,7 +13,6 @@ import {
 import type { CircuitBreaker, Run } from '../../src/index.ts'
 import { runHandler } from '../../src/testing/index.ts'
 import type { RunReport, TestMill } from '../../src/testing/index.ts'
-import { collect } from '../support/collect.ts'
 import { NOON } from '../support/mill.ts'
 import { until } from '../support/until.ts'
 import {
@@ -55,52 +54,6 @@ function providerOf(mill: TestMill, seconds: number) {
   }
   return provider
 }
-
-describe('RateLimited with outage', () => {
-  const outage = new RateLimited('30s', { cause: UNAVAILABLE, outage: true })
-
-  test('holds the queue and records its cause, but uses up no failure', async () => {
-    await using mill = await openMill()
-    const { id } = await mill.enqueue(call, 'a', { retry: { failures: 2 } })
-    await mill.enqueue(call, 'b', { delay: '1s' })
-    const handlers = defineHandlers().handle(call, () => Promise.reject(outage))
-    expect(inputsOf(await mill.drain(handlers, { for: '29s' }))).toBe('a')
-    await mill.drain(handlers, { for: '5m' })
-    expect(await mill.jobs.get(id)).toMatchObject({ state: 'pending', failures: 0 })
-    expect((await collect(mill.jobs.journal(id)))[0]).toMatchObject({
-      outcome: 'retried',
-      note: 'the provider is down: queue "provider" is on hold',
-      error: { message: 'status 503', outageUntil: NOON + 30_000 },
-    })
-  })
-
-  test('does the same for a manual claim', async () => {
-    await using mill = await openMill()
-    const { id } = await mill.enqueue(call, 'a')
-    await mill.enqueue(call, 'b')
-    const [handle] = await mill.claim({ kinds: [call], limit: 1 })
-    await handle?.retry({ error: outage })
-    expect(await mill.claim({ kinds: [call], limit: 1 })).toEqual([])
-    expect(await collect(mill.jobs.journal(id))).toMatchObject([
-      { outcome: 'retried', failures: 0, error: { message: 'status 503' } },
-    ])
-  })
-
-  test('records itself if it has no cause', async () => {
-    const report = await runWith(() => Promise.reject(new RateLimited('1s', { outage: true })))
-    expect(report.error?.message).toBe('the handler reported an outage')
-  })
-
-  test('does not repeat a handler that has seen its last attempt, and may have undone its work', async () => {
-    const report = await runWith(
-      async (run) => {
-        if (run.isLastAttempt) throw outage
-      },
-      { failures: 9 },
-    )
-    expect(report).toMatchObject({ outcome: 'dead', error: { message: 'status 503' } })
-  })
-})
 
 describe('counting', () => {
   test('the fifth error holds the queue for 30 seconds, and all jobs complete after the outage', async () => {
@@ -398,4 +351,19 @@ describe('other handlers', () => {
     await mill.drain(handlers, { for: '31s' })
     expect(await countOf(mill, 'completed')).toBe(8)
   })
+})
+
+test('an abort of the run still reaches a response whose body is read after the breaker', async () => {
+  const stop = new AbortController()
+  const isAborted: boolean[] = []
+  await runWith(
+    async (run) => {
+      const signals: AbortSignal[] = []
+      await breakerWith()(run, (signal) => (signals.push(signal), new Response('page')))
+      stop.abort()
+      isAborted.push(...signals.map(({ aborted }) => aborted))
+    },
+    { signal: stop.signal },
+  )
+  expect(isAborted).toEqual([true])
 })

@@ -16,7 +16,7 @@ import type { AttemptSettings } from '../../jobs/define/step-options.ts'
 import { documentOf } from '../../jobs/inspect/records.ts'
 import { isFinal } from '../final-errors.ts'
 import { isInstance } from '../is-instance.ts'
-import { controlErrorOf, GiveUp, RateLimited, retryDelayOf } from '../settle/control-errors.ts'
+import { controlErrorOf, GiveUp, rateLimitOf, retryDelayOf } from '../settle/control-errors.ts'
 import { isShutdown } from '../settle/interruptions.ts'
 import { isExcused } from '../settle/outages.ts'
 import { isTableError } from '../settle/table-errors.ts'
@@ -193,7 +193,7 @@ async function attempt(attempts: Attempts, previous: StepRow): Promise<void> {
   if (thrown === undefined || recorder.isOver) return undefined
   const { error } = thrown
   // It uses up no attempt, and the handler must not take it for the failure of the step.
-  if (isInstance(error, RateLimited)) {
+  if (rateLimitOf(error) !== undefined) {
     if (isMarked)
       await recorder.save(isAtMostOnce ? unmarked(row) : { ...row, failures: number - 1 })
     throw error
