@@ -1,9 +1,12 @@
 import { describe, expect, test } from 'vitest'
 import { defineHandlers, defineJob, GiveUp, typed } from 'millrace'
 import type { Run } from 'millrace'
-import { testMill } from 'millrace/testing'
+import { replayJob, runHandler, testMill } from 'millrace/testing'
+import { collect } from '../support/collect.ts'
 import { poolOfFile } from '../support/file-database.ts'
-import { fail } from './flows.ts'
+import { setup } from '../support/mill.ts'
+import { watchStatements } from '../support/statements.ts'
+import { child, endOf, fail, startFlow, workOnChildren } from './flows.ts'
 
 const page = defineJob('page', { input: typed<number>(), result: typed<unknown>() })
 const book = defineJob('book', { result: typed<unknown>(), signals: { go: typed<null>() } })
@@ -14,21 +17,15 @@ const PAGES = { kind: 'page' } as const
 const NAMED = { name: 'pages' }
 const SETTLED = { name: 'pages', settled: true } as const
 
-async function toArray<T>(items: AsyncIterable<T>): Promise<T[]> {
-  const all: T[] = []
-  for await (const item of items) all.push(item)
-  return all
-}
-
 const join = (run: BookRun, pages: AsyncIterable<unknown>, name = 'join') =>
-  run.step(name, async () => JSON.stringify(await toArray(pages)))
+  run.step(name, async () => JSON.stringify(await collect(pages)))
 const gatherAndJoin = async (run: BookRun) => join(run, await run.gather(page, [3, 2, 1], NAMED))
 const refund = (run: BookRun) => run.step('refund', () => 'refunded')
 
 /** Pages in `broken` give up. `calls` lists the inputs of the pages that ran. */
 async function start(
   parent: (run: BookRun) => unknown,
-  { broken = [], child = (number) => `p${number}` }: Children = {},
+  { broken = [], onPage = (number) => `p${number}` }: Children = {},
 ) {
   const mill = await testMill({ database: await poolOfFile() })
   const calls: number[] = []
@@ -37,7 +34,7 @@ async function start(
     .handle(book, (_input, run) => state.parent(run))
     .handle(page, (number, run) => {
       calls.push(number)
-      return state.broken.includes(number) ? fail(new GiveUp('torn')) : child(number, run)
+      return state.broken.includes(number) ? fail(new GiveUp('torn')) : onPage(number, run)
     })
   const { id } = await mill.enqueue(book)
   async function drain(): Promise<unknown> {
@@ -47,7 +44,7 @@ async function start(
     return job?.state === 'completed' ? job.result : job?.state
   }
   const pageIds = async (filter: { state?: 'dead' } = {}) =>
-    (await toArray(mill.jobs.list({ ...PAGES, ...filter }))).map((job) => job.id)
+    (await collect(mill.jobs.list({ ...PAGES, ...filter }))).map((job) => job.id)
   const resume = () => mill.signal(book, id, 'go', null).then(drain)
   return {
     mill,
@@ -63,7 +60,7 @@ async function start(
 
 interface Children {
   readonly broken?: readonly number[]
-  readonly child?: (number: number, run: Run<typeof page>) => unknown
+  readonly onPage?: (number: number, run: Run<typeof page>) => unknown
 }
 
 /** Reads the results only after the signal. */
@@ -76,7 +73,7 @@ const joinLater = (settled: boolean) => async (run: BookRun) => {
 describe('results', () => {
   test('are in the order of the inputs, although the children end in another', async () => {
     await using t = await start(gatherAndJoin, {
-      child: async (number, run) => run.sleep('work', number * 1_000).then(() => `p${number}`),
+      onPage: async (number, run) => run.sleep('work', number * 1_000).then(() => `p${number}`),
     })
 
     expect(await t.drain()).toBe('["p3","p2","p1"]')
@@ -90,14 +87,57 @@ describe('results', () => {
         const none = await run.gather(page, [], { name: 'none' })
         const pages = await run.gather(page, values.keys())
         await run.step('read', async () => {
-          seen.push(await toArray(none), await toArray(pages), await toArray(pages))
+          seen.push(await collect(none), await collect(pages), await collect(pages))
         })
       },
-      { child: (index) => values[index] },
+      { onPage: (index) => values[index] },
     )
     await t.drain()
 
     expect(seen).toStrictEqual([[], values, values])
+  })
+
+  test('are undefined for a kind without a result, also after its jobs are deleted', async () => {
+    const silent = defineJob('silent')
+    const seen: unknown[] = []
+    await using mill = await testMill({ database: await poolOfFile() })
+    const handlers = defineHandlers()
+      .handle(silent, () => 'not stored')
+      .handle(book, async (_input, run) => {
+        const results = await run.gather(silent, [undefined])
+        await run.step('read', async () => {
+          await mill.jobs.remove(
+            (await collect(mill.jobs.list({ parent: run.id }))).map(({ id }) => id),
+          )
+          seen.push(...(await collect(results)))
+        })
+      })
+    await mill.enqueue(book)
+    await mill.drain(handlers)
+
+    expect(seen).toStrictEqual([undefined])
+  })
+
+  test('are read on demand, about 2 MB at a time', async () => {
+    const numbers = Array.from({ length: 25 }, (_none, index) => index)
+    const reads: number[] = []
+    await using t = await setup()
+    using statements = watchStatements(t.schema)
+    await workOnChildren(t.mill, (number) => String(number).padEnd(200_000))
+    const id = await startFlow(t.mill, async (run) => {
+      const texts = await run.gather(child, numbers)
+      return run.step('read', async () => {
+        const seen = []
+        for await (const text of texts) {
+          seen.push(Number(text))
+          reads.push(statements.count('read_child_outcomes'))
+        }
+        return seen
+      })
+    })
+
+    expect(await endOf(t, id)).toEqual(numbers)
+    expect(reads).toEqual(numbers.map((index) => 1 + Math.floor(index / 10)))
   })
 
   test.each(['remove', 'cleanup'])('and errors survive %s of the children', async (method) => {
@@ -133,8 +173,8 @@ describe('results', () => {
   )
 
   test.each<[string, (run: BookRun, pages: AsyncIterable<unknown>) => Promise<unknown>]>([
-    ['outside a step', (_run, pages) => toArray(pages)],
-    ['in a transaction', (run, pages) => run.transaction('read', () => toArray(pages))],
+    ['outside a step', (_run, pages) => collect(pages)],
+    ['in a transaction', (run, pages) => run.transaction('read', () => collect(pages))],
   ])('cannot be read %s', async (_title, read) => {
     await using t = await start(async (run) => read(run, await run.gather(page, [1], NAMED)))
 
@@ -146,7 +186,7 @@ describe('a child that did not complete', () => {
   test('makes the parent give up once all have ended, and a retry repeats only that child', async () => {
     await using t = await start(gatherAndJoin, {
       broken: [3],
-      child: (number, run) =>
+      onPage: (number, run) =>
         number === 1 ? run.sleep('slow', '90s').then(() => 'p1') : `p${number}`,
     })
     expect(await t.drain()).toBe('pending')
@@ -218,7 +258,7 @@ describe('a child that did not complete', () => {
 
   test('is yielded with `settled` if it was cancelled', async () => {
     await using t = await start(async (run) => join(run, await run.gather(page, [1], SETTLED)), {
-      child: (_number, run) => run.sleep('slow', '1d'),
+      onPage: (_number, run) => run.sleep('slow', '1d'),
     })
     await t.drain()
     const [id = ''] = await t.pageIds()
@@ -255,4 +295,29 @@ test.each([
 
   expect(await t.drain()).toContain(text)
   expect(await t.pageIds()).toEqual([])
+})
+
+test('replayJob replays a gather, and reports other inputs', async () => {
+  const release = (inputs: number[]) => async (run: BookRun) => {
+    await join(run, await run.gather(page, inputs, NAMED))
+    await run.waitFor('go', { timeout: '1d' })
+  }
+  await using t = await start(release([1, 2]))
+  await t.drain()
+  const replay = (inputs: number[]) =>
+    replayJob(t.mill, t.id, {
+      handlers: defineHandlers().handle(book, (_input, run) => release(inputs)(run)),
+    })
+
+  expect(await replay([1, 2])).toMatchObject({
+    isCompatible: true,
+    replayed: ['pages', 'join', 'go'],
+  })
+  expect(await replay([2, 1])).toMatchObject({ mismatched: [{ name: 'pages', reason: 'input' }] })
+})
+
+test('runHandler says that gather needs a database', async () => {
+  const handlers = defineHandlers().handle(book, (_input, run) => gatherAndJoin(run))
+
+  await expect(runHandler(handlers, book)).rejects.toThrow('needs a database')
 })

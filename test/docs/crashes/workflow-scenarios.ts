@@ -1,6 +1,7 @@
 import { defineHandlers, defineJob, GiveUp, typed } from 'millrace'
 import type { Handlers, Run } from 'millrace'
 import { expect } from 'vitest'
+import { collect } from '../../support/collect.ts'
 import { fakeService } from '../../support/fake-service.ts'
 import { APPROVE, CREATE_REVIEWS } from '../reviews.ts'
 import type { LoadedCode } from './load.ts'
@@ -344,13 +345,18 @@ export const WORKFLOW_SCENARIOS: readonly Scenario[] = [
     },
   },
   {
-    title: 'the summary counts each child once',
-    at: ['docs/guide/workflow-recipes.md', '.handle(book'],
+    title: 'a scan stores each page once, in order',
+    at: ['docs/guide/workflow-recipes.md', '.handle(scan'],
     async run(mill, load) {
-      const code = load({ mill })
-      const { id } = await mill.enqueue(code.get('book'), ['a b', 'c'])
+      const store = fakeService<string>('upload')
+      const code = load({
+        upload: (path: string, parts: AsyncIterable<string>, signal: AbortSignal) =>
+          abortable(signal, async () => store((await collect(parts)).join(''), path)),
+      })
+      const { id } = await mill.enqueue(code.get('scan'), { tenant: 'acme', file: 'a', pages: 3 })
       await finish(mill, code.handlers())
-      expect(await mill.jobs.get(id)).toMatchObject({ result: 3 })
+      expect(store.applied).toEqual(['a p1. a p2. a p3. '])
+      expect(await mill.jobs.get(id)).toMatchObject({ result: `${id}.txt` })
     },
   },
   {

@@ -21,7 +21,6 @@ const EXEMPTIONS: Readonly<Record<string, readonly Location[]>> = {
     ['docs/guide/pause-and-carry.md', '.handle(importPages'],
     ['docs/guide/web-servers.md', '.handle(welcome'],
     ['docs/guide/workers.md', '.handle(primes'],
-    ['docs/guide/workflow-recipes.md', '.handle(book'],
     ['docs/guide/workflows.md', '// crash.mts'],
   ],
   'A consumer has no attempts to use up: its events stay until a batch commits.': [

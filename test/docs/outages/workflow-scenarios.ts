@@ -1,6 +1,7 @@
 import { defineHandlers, GiveUp } from 'millrace'
 import type { Handlers, Mill } from 'millrace'
 import { expect } from 'vitest'
+import { collect } from '../../support/collect.ts'
 import { loadCode } from '../crashes/load.ts'
 import type { LoadedCode } from '../crashes/load.ts'
 import { fakeConsole } from '../crashes/scenario.ts'
@@ -197,6 +198,27 @@ export const WORKFLOW_SCENARIOS: readonly OutageScenario[] = [
       })
       assertOnceEach(mail.applied)
       expect(output.lines).toEqual(SUBJECTS.map(() => '1 sent; failed: nobody: not an address'))
+    },
+  },
+  {
+    title: 'each scan stores all its pages in order',
+    at: [RECIPES, '.handle(scan'],
+    async run({ mill, provider, play }, load) {
+      const read = provider.service((page: string) => page)
+      const store = provider.service<string>()
+      const code = load({
+        readPage: (file: string, page: number, signal: AbortSignal) =>
+          read(`${file}:${page} `, undefined, signal),
+        upload: async (path: string, parts: AsyncIterable<string>, signal: AbortSignal) =>
+          store((await collect(parts)).join(''), path, signal),
+      })
+      await play({
+        handlers: code.handlers(),
+        start: (file) => mill.enqueue(code.get('scan'), { tenant: file, file, pages: 2 }),
+      })
+      expect(store.applied.toSorted()).toEqual(
+        SUBJECTS.map((file) => `${file}:1 ${file}:2 `).toSorted(),
+      )
     },
   },
   {
