@@ -27,6 +27,7 @@ const EXEMPTIONS: readonly (readonly [Location, reason: string])[] = [
   [['examples/ai-report/README.md', 'run.patched('], 'It is an edit of report.ts for a deploy.'],
   [['src/mill.ts', "'totals', transaction"], NOT_A_JOB],
   [['src/mill.ts', "'totals', signal"], NOT_A_JOB],
+  [['src/worker/steps/workflow-run.ts', 'run.gather('], 'Its step only reads.'],
   [['src/testing/crash/crash-test.ts'], 'It is a crash test.'],
   [
     ['src/worker/run/handler/public-types.ts', 'run.transaction(sql'],
