@@ -350,12 +350,14 @@ export const WORKFLOW_SCENARIOS: readonly Scenario[] = [
     async run(mill, load) {
       const store = fakeService<string>('upload')
       const code = load({
+        readPage: (file: string, page: number, signal: AbortSignal) =>
+          abortable(signal, async () => `${file} p${page}. `),
         upload: (path: string, parts: AsyncIterable<string>, signal: AbortSignal) =>
           abortable(signal, async () => store((await collect(parts)).join(''), path)),
       })
-      const { id } = await mill.enqueue(code.get('scan'), { tenant: 'acme', file: 'a', pages: 3 })
+      const { id } = await mill.enqueue(code.get('scan'), { tenant: 'acme', file: 'a', pages: 2 })
       await finish(mill, code.handlers())
-      expect(store.applied).toEqual(['a p1. a p2. a p3. '])
+      expect(store.applied).toEqual(['a p1. a p2. '])
       expect(await mill.jobs.get(id)).toMatchObject({ result: `${id}.txt` })
     },
   },

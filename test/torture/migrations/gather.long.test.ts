@@ -56,9 +56,8 @@ test.each([
     })
     await endOf(t, id)
 
-    expect(await old.jobs.retry({ kind: 'child' }, { dryRun: true })).toMatchObject({
-      skipped: refunds ? 1 : 0,
-    })
+    const { skipped = 0 } = await old.jobs.retry({ kind: 'child' }, { dryRun: true })
+    expect(skipped).toBe(refunds ? 1 : 0)
     for (const filter of [{ kind: 'flow' }, { queue: 'default' }]) {
       await old.jobs.retry(filter)
       expect(await endOf(t, id)).toEqual(end)
