@@ -297,11 +297,12 @@ test.each([
   expect(await t.pageIds()).toEqual([])
 })
 
+const release = (inputs: number[]) => async (run: BookRun) => {
+  await join(run, await run.gather(page, inputs, NAMED))
+  await run.waitFor('go', { timeout: '1d' })
+}
+
 test('replayJob replays a gather, and reports other inputs', async () => {
-  const release = (inputs: number[]) => async (run: BookRun) => {
-    await join(run, await run.gather(page, inputs, NAMED))
-    await run.waitFor('go', { timeout: '1d' })
-  }
   await using t = await start(release([1, 2]))
   await t.drain()
   const replay = (inputs: number[]) =>

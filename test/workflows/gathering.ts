@@ -4,7 +4,7 @@ import type { Handlers, Mill } from '../../src/index.ts'
 import { collect } from '../support/collect.ts'
 
 const page = defineJob('page', { input: typed<number>(), result: typed<string>() })
-const book = defineJob('book', { result: typed<string[]>() })
+const book = defineJob('book', { result: typed<readonly string[]>() })
 
 /** Page 2 gives up in its first run. */
 export const GATHERING: Handlers<string> = defineHandlers()
