@@ -322,3 +322,32 @@ test('runHandler says that gather needs a database', async () => {
 
   await expect(runHandler(handlers, book)).rejects.toThrow('needs a database')
 })
+
+test("a handler's own GiveUp keeps a retry by filter from repeating the children", async () => {
+  const giveUp = (run: BookRun) => gatherAndJoin(run).catch(() => fail(new GiveUp('refunded')))
+  await using t = await start(giveUp, { broken: [2] })
+  expect(await t.drain()).toBe('GiveUp: refunded')
+  t.state.broken = []
+  await t.mill.jobs.retry({ ...PAGES, state: 'dead' })
+  await t.mill.jobs.retry({ kind: book, state: 'dead' })
+  expect(await t.drain()).toBe('GiveUp: refunded')
+  expect(t.calls.toSorted((a, b) => a - b)).toEqual([1, 2, 3])
+})
+
+test('inputs in another order fail the run, instead of getting the results of others', async () => {
+  await using t = await start(async (run) =>
+    join(run, await run.gather(page, run.number === 1 ? [1, 2] : [2, 1], NAMED)),
+  )
+  expect(await t.drain()).toBe('pending')
+  expect((await toArray(t.mill.jobs.journal(t.id))).at(-1)).toMatchObject({
+    error: { message: expect.stringContaining('another kind or input') },
+  })
+})
+
+test('the iterable is not stored as an empty object', async () => {
+  await using t = await start(async (run) => {
+    const pages = await run.gather(page, [1], NAMED)
+    await run.step('join', (): unknown => pages)
+  })
+  expect(await t.drain()).toContain('only inside run.step()')
+})

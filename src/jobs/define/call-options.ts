@@ -5,7 +5,7 @@ export interface CallCheckOptions {
   /**
    * What happens if a recorded call had another kind or input. `'warn'` logs a warning and returns
    * the recorded result. `'fail'` fails the run, with an error that the handler cannot catch.
-   * `'ignore'` compares nothing. Default: `'warn'`.
+   * `'ignore'` compares nothing. Default: `'warn'`, and `'fail'` for `run.gather`.
    */
   onMismatch?: 'warn' | 'fail' | 'ignore' | undefined
 }

@@ -27,11 +27,17 @@ export function prepareGather(
   return {
     ...call,
     gather: isSettled ? 'settled' : 'throwing',
-    resultOf: (row) => ({ [Symbol.asyncIterator]: () => read(workflow, row) }),
+    resultOf: (row) => ({
+      [Symbol.asyncIterator]: () => read(workflow, row),
+      // Otherwise a handler or step that returns it would store an empty object.
+      toJSON(): never {
+        throw outsideStepError(row)
+      },
+    }),
     errorOf({ name, value, children }) {
       const { dead, cancelled } = documentOf<CallCounts>(value)
       return new GiveUp(
-        `not all ${children} child jobs of ${describeValue(name)} have completed: ${dead} dead, ${cancelled} cancelled.\nIf the handler does not catch this error, a retry of the parent retries those children.`,
+        `not all ${children} child jobs of ${describeValue(name)} have completed: ${dead} dead, ${cancelled} cancelled.\nA retry of the parent retries those children, unless its handler has continued, as in a catch or finally block. Then retry with { from: ${describeValue(name)} }.`,
       )
     },
   }
@@ -67,13 +73,16 @@ async function* readOutcomes(workflow: Workflow, row: StepRow): AsyncGenerator<C
 }
 
 /** Every replay would repeat a read outside a step. In a transaction, the read could wait for that transaction's connection. */
-function assertInStep({ scope, recorder }: Workflow, { name }: StepRow): void {
+function assertInStep({ scope, recorder }: Workflow, row: StepRow): void {
   const section = sectionOf(scope)
   const isInStep = [...recorder.attempts.keys()].some((step) => stepSection(step) === section)
-  if (isInStep && !isInOpenTransaction()) return
+  if (!isInStep || isInOpenTransaction()) throw outsideStepError(row)
+}
+
+function outsideStepError({ name }: StepRow): Error {
   const rule =
     'the results of run.gather() can be read only inside run.step(), and not in a transaction. Move the loop into a step.'
-  throw asFinal(new InvalidOptionError('name', name, rule))
+  return asFinal(new InvalidOptionError('name', name, rule))
 }
 
 function missingResultError({ name }: StepRow, index: number): GiveUp {

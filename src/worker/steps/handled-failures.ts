@@ -1,9 +1,12 @@
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
+import { controlErrorOf, GiveUp } from '../settle/control-errors.ts'
 
 export interface DeliveredFailure {
   readonly name: string
   readonly isGather: boolean
+  /** What the handler got, if the failure was thrown. */
+  readonly error?: Error | undefined
 }
 
 /**
@@ -34,6 +37,17 @@ export class HandledFailures {
     this.#unmarked = []
     this.#marking = (this.#marking ?? Promise.resolve()).then(() => this.#write(failures))
     return this.#marking
+  }
+
+  /**
+   * The handler has thrown this. A `GiveUp` of its own says that it has dealt with its failures. A retry reads that from
+   * the job's error, but cannot tell it from the `GiveUp` of a `run.gather`, so those failures get the mark.
+   */
+  markIfGivenUp(thrown: unknown): Promise<void> | undefined {
+    const gathers = this.#unmarked.filter(({ isGather }) => isGather)
+    const giveUp = controlErrorOf(thrown)
+    const isOwn = giveUp instanceof GiveUp && gathers.every(({ error }) => error !== giveUp)
+    return isOwn && gathers.length > 0 ? this.#write(gathers) : undefined
   }
 }
 

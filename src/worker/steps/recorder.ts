@@ -221,14 +221,14 @@ export class Recorder implements WorkflowSummary {
     const received = (): void => {
       if (row.start_order > (this.latestReceived?.start_order ?? 0)) this.latestReceived = row
     }
-    const failed = (): void => {
-      const failure = { name: row.name, isGather: step.gather !== undefined }
+    const failed = (error?: Error): void => {
+      const failure = { name: row.name, isGather: step.gather !== undefined, error }
       this.failures.delivered(failure, row.is_handled === true)
       this.log.failed(row.start_order)
     }
     const rejectWith = (error: Error): void =>
       slot(() => {
-        failed()
+        failed(error)
         received()
         step.reject(error)
       })
