@@ -1,4 +1,4 @@
-import type { Mill, Run, Worker } from 'millrace'
+import type { Delivery, Mill, Run, Worker } from 'millrace'
 import type { Pool } from 'pg'
 import type { Carry, Input, Trial, TrialKind } from './kinds.ts'
 import type { RunFact, TrialLog } from './log.ts'
@@ -27,6 +27,7 @@ export interface Work {
   /** What the handler can see of its job's options. */
   readonly options: Partial<Pick<Run, 'queue' | 'group' | 'deadline' | 'failures' | 'failureLimit'>>
   readonly run?: Run<TrialKind>
+  readonly delivery?: Delivery
   readonly batch?: string
 }
 

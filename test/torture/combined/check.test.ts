@@ -17,6 +17,27 @@ const noOptions = a.did({ what: 'options', hasTimeout: false })
 const deployed = { what: 'deployed' } as const
 const followUp = { trial: 'trial', job: 'a', revision: 1, label: 'attempt' }
 const invalid = { what: 'enqueued-invalid', job: 'x', key: 'subject', since: 0 } as const
+const down = (run: typeof a, last: string) =>
+  run.did({ what: 'provider-down', item: 0, errors: ['ProviderError', last] })
+const outage = (entry: Partial<Entry>): Example => ({
+  facts: [
+    a.start,
+    a.did({ what: 'options', failures: 0, hasTimeout: false }),
+    down(a, 'RateLimited'),
+  ],
+  jobs: [
+    {
+      journal: [
+        { outcome: 'retried', run: 1, at: 0, failures: 0, error: 'ProviderError: lost', ...entry },
+      ],
+    },
+  ],
+})
+const childEnding = (index: number) => ({ what: 'child-ending', parent: 'a', index }) as const
+const gathered = (...values: readonly string[]): Example => ({
+  features: 'workflow=gathered-children',
+  facts: [a.start, childEnding(1), childEnding(0), a.did({ what: 'gathered', values })],
+})
 
 const VIOLATIONS: Record<string, Example> = {
   'every-job-ends': { jobs: [{ state: 'pending' }] },
@@ -33,6 +54,12 @@ const VIOLATIONS: Record<string, Example> = {
     facts: [a.start, a.did({ what: 'limited', item: 0 })],
     jobs: [ended('retried')],
   },
+  'outage-is-no-failure': outage({ failures: 1 }),
+  'outage-holds': {
+    features: 'event=long-outage',
+    facts: [a.start, down(a, 'RateLimited'), { what: 'event-over' }],
+  },
+  'gather-is-complete': gathered('page 1', 'page 0'),
   'cancel-is-final': { facts: [a.start, a.abort('CancelledError'), again.start] },
   'budget-wait-is-free': {
     features: 'connections=4,transaction=worker',
@@ -161,6 +188,22 @@ test('a job that runs once and completes violates no rule', () => {
 
 test.each(Object.keys(RULES))('the rule %s reports a history that violates it', (rule) => {
   expect(violatedRules(VIOLATIONS[rule] ?? {})).toContain(rule)
+})
+
+test('an outage is recorded with its cause, and repeats no at-most-once request', () => {
+  const rule = 'outage-is-no-failure'
+  const facts = [a.start, down(a, 'ProviderError'), again.start, down(again, 'ProviderError')]
+  expect(violatedRules(outage({}))).not.toContain(rule)
+  expect(violatedRules(outage({ error: 'RateLimited: an outage' }))).toContain(rule)
+  expect(violatedRules({ features: 'retry=one-failure', facts })).toContain(rule)
+})
+
+test('gather yields each result once, and throws only after all children have ended', () => {
+  const rule = 'gather-is-complete'
+  const facts = [a.start, childEnding(1), a.did({ what: 'caught' }), childEnding(0)]
+  expect(violatedRules(gathered('page 0', 'page 1'))).not.toContain(rule)
+  expect(violatedRules(gathered('page 0', 'page 1', 'page 1'))).toContain(rule)
+  expect(violatedRules({ features: 'workflow=caught-children', facts })).toContain(rule)
 })
 
 test('a run may overlap one that lost its lease, or that timed out a lease ago', () => {

@@ -4,10 +4,12 @@ import type { History, Rule } from './history.ts'
 import { DECLARATION_RULES } from './rules/declarations.ts'
 import { EFFECT_RULES } from './rules/effects.ts'
 import { EXCLUSION_RULES } from './rules/exclusion.ts'
+import { GATHER_RULES } from './rules/gather.ts'
 import { INVALID_INPUT_RULES } from './rules/invalid-inputs.ts'
 import { KEY_RULES } from './rules/keys.ts'
 import { LONG_JOB_RULES } from './rules/long-jobs.ts'
 import { OUTCOME_RULES } from './rules/outcomes.ts'
+import { PROVIDER_RULES } from './rules/provider.ts'
 import { SIDE_WORK_RULES } from './rules/side-work.ts'
 
 export interface Violation {
@@ -21,7 +23,9 @@ export interface Violation {
  */
 export const RULES: Readonly<Record<string, Rule>> = {
   ...OUTCOME_RULES,
+  ...PROVIDER_RULES,
   ...EFFECT_RULES,
+  ...GATHER_RULES,
   ...KEY_RULES,
   ...INVALID_INPUT_RULES,
   ...EXCLUSION_RULES,

@@ -12,6 +12,8 @@ export const DIMENSIONS = {
     'long-429',
     'header-429',
     'unreadable-429',
+    'outage',
+    'long-outage',
     'pause',
     'timeout',
     'hang',
@@ -77,7 +79,19 @@ export const DIMENSIONS = {
   followUps: ['none', 'per-item', 'per-attempt', 'named', 'named-later'],
   /** The handler's option `followUps`. */
   followUpRule: ['saved', 'per-run'],
-  workflow: ['none', 'steps', 'sleep', 'child', 'caught-child', 'counted-children', 'signals'],
+  /** The last three use `run.gather`. See `gather.ts`. */
+  workflow: [
+    'none',
+    'steps',
+    'sleep',
+    'child',
+    'caught-child',
+    'counted-children',
+    'signals',
+    'gathered-children',
+    'settled-children',
+    'caught-children',
+  ],
   /**
    * `checked`: a patch, result schemas, and calls that fail on a mismatch. `renamed`: in every second run.
    * In the last two, a patch replaces one at-most-once step with another. The code gets that patch
@@ -180,6 +194,8 @@ export const CONSTRAINTS: readonly (readonly [Values, Values])[] = [
       event: [
         'none',
         '429',
+        'outage',
+        'long-outage',
         'timeout',
         'cancel',
         'deploy',
@@ -189,6 +205,11 @@ export const CONSTRAINTS: readonly (readonly [Values, Values])[] = [
         'disconnect',
       ],
     },
+  ],
+  // A circuit breaker needs a worker. A patch would send the request again, in another step.
+  [
+    { event: ['outage', 'long-outage'] },
+    { ...except('handler', 'claim'), ...except('steps', 'adds-patch', 'lacks-patch') },
   ],
   [{ quota: ['rates'] }, { limit: ['rate', 'cost'] }],
   [{ quota: ['counts-jobs'] }, { limit: ['group-1', 'queue-1', 'queue-2', 'tenant', 'rate'] }],
@@ -220,6 +241,18 @@ export const CONSTRAINTS: readonly (readonly [Values, Values])[] = [
   [
     { event: ['deadlock'] },
     { ...DEFAULTS, event: ['deadlock'], transaction: ['worker'], connections: ['4'] },
+  ],
+  [
+    { event: ['long-outage'] },
+    {
+      ...DEFAULTS,
+      event: ['long-outage'],
+      handler: DIMENSIONS.handler,
+      limit: ['none', 'group', 'group-1'],
+      retry: ['failures', 'at-most-once'],
+      workflow: ['none', 'steps'],
+      steps: ['plain', 'at-most-once'],
+    },
   ],
   [{ listenUrl: ['set'] }, { event: ['none', '429', 'timeout', 'cancel', 'sql-cancel', 'retry'] }],
   [{ limit: ['cost'] }, { event: BASIC_EVENTS }],

@@ -1,5 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import { GiveUp, RateLimited } from 'millrace'
+import { circuitBreaker, GiveUp, RateLimited } from 'millrace'
+import type { Duration } from 'millrace'
 import { collect } from '../../support/collect.ts'
 import type { Attempt, Query } from './attempt.ts'
 import type { Combination } from './dimensions.ts'
@@ -11,6 +12,8 @@ import {
   eventItem,
   firstRepeatedItem,
   LEASE_MS,
+  PROVIDER_ERROR,
+  RETRIES,
   SUBJECT,
 } from './kinds.ts'
 import { now, only } from './log.ts'
@@ -37,6 +40,10 @@ export class PlannedError extends Error {
   override readonly name = 'PlannedError'
 }
 
+class ProviderError extends Error {
+  override readonly name = PROVIDER_ERROR
+}
+
 /** How long a handler continues after its signal has aborted. */
 const CLEANUP_MS = 400
 
@@ -60,9 +67,12 @@ export const EVENTS: Readonly<Record<Combination['event'], TrialEvent>> = {
   error,
   'always-error': { ...error, repeats: true },
   '429': rateLimited(() => new RateLimited(BACKOFF_MS)),
-  'long-429': longHold(() => new RateLimited(30 * 86_400_000)),
-  'header-429': longHold(() => RateLimited.fromHeader('2592000.0')),
-  'unreadable-429': longHold(() => new RateLimited(new Date('soon'))),
+  'long-429': longHold(rateLimited(() => new RateLimited(30 * 86_400_000))),
+  'header-429': longHold(rateLimited(() => RateLimited.fromHeader('2592000.0'))),
+  'unreadable-429': longHold(rateLimited(() => new RateLimited(new Date('soon')))),
+  // It lasts for as many runs as would end the job or its step, if they counted.
+  outage: { ...outage(BACKOFF_MS, RETRIES.failures.failures), repeats: true },
+  'long-outage': longHold(outage('1d', 1)),
   pause: { happened: (run) => has(run, 'pausing') && !run.isLost },
   timeout: {
     async inHandler({ signal }, query) {
@@ -192,19 +202,47 @@ function rateLimited(create: () => RateLimited): TrialEvent {
   }
 }
 
-/** The operator sees that the hold keeps a new job waiting, and ends it. */
-function longHold(create: () => RateLimited): TrialEvent {
+/** Each of that many runs makes two requests, and the second one starts the hold. */
+function outage(hold: Duration, runs: number): TrialEvent {
   return {
-    ...rateLimited(create),
+    async inHandler(attempt) {
+      const caller = attempt.run ?? attempt.delivery
+      if (caller === undefined || only(attempt.log.facts(), 'provider-down').length >= runs) return
+      const provider = circuitBreaker({
+        isDown: (thrown) => thrown instanceof ProviderError,
+        timeout: '1m',
+        threshold: 2,
+        hold,
+      })
+      const request = (): Promise<Error> =>
+        provider(caller, () => Promise.reject(new ProviderError('the response was lost'))).catch(
+          (thrown: Error) => thrown,
+        )
+      const [first, second] = [await request(), await request()]
+      const errors = [first.name, second.name]
+      attempt.emit({ what: 'provider-down', item: positionOf(attempt), errors })
+      throw second
+    },
+    happened: (run) => has(run, 'provider-down') && !run.isLost && !has(run, 'aborted'),
+  }
+}
+
+/** The operator sees that the hold keeps a new job waiting, and ends it. */
+function longHold(event: TrialEvent): TrialEvent {
+  return {
+    ...event,
     happened(run, history) {
       const [resumed] = only(history.facts, 'event-over')
       const ignored = history.runs.some(
         ({ key, start }) => key === 'held' && isBefore(start, resumed),
       )
-      return has(run, 'limited') && has(history, 'held') && !ignored
+      return event.happened(run, history) && has(history, 'held') && !ignored
     },
     async after({ mill, trial, log, call, calls }, job) {
-      const group = (await calls.retry(() => mill.jobs.get(job)))?.group
+      const record = await calls.retry(() => mill.jobs.get(job))
+      // In a batch, a circuit breaker holds the whole queue.
+      const holdsQueue = trial.event === 'long-outage' && trial.handler === 'batch'
+      const group = holdsQueue ? undefined : record?.group
       // Workers learn of a queue's first limit within a second.
       await pause(1_200)
       if (group !== SUBJECT) await call('held')
@@ -219,7 +257,8 @@ function longHold(create: () => RateLimited): TrialEvent {
       if (holders.some((holder) => holder?.heldUntil)) log.emit({ what: 'held' })
       log.emit({ what: 'event-over' })
       await calls.retry(() => mill.queues.resume(trial.name, group === undefined ? {} : { group }))
-      await calls.once(() => mill.jobs.reschedule(job, { delay: 0 }))
+      // At-most-once work has not waited for the hold.
+      if (record?.state !== 'dead') await calls.once(() => mill.jobs.reschedule(job, { delay: 0 }))
     },
   }
 }

@@ -4,11 +4,13 @@ import { CallFailedError, StepFailedError } from 'millrace'
 import type { Lock, StepContext } from 'millrace'
 import type { Attempt, Query, RunningApplication, Work } from './attempt.ts'
 import { EVENTS } from './events.ts'
+import { gatherChildren } from './gather.ts'
 import {
   BACKOFF_MS,
   child,
   eventItem,
   followUp,
+  gathers,
   groupOf,
   hasAtMostOnceStep,
   hasPatch,
@@ -256,7 +258,8 @@ async function withLock(attempt: Attempt, fn: Hit): Promise<void> {
   }
 }
 
-async function waitInWorkflow({ trial, run, input, emit }: Attempt): Promise<void> {
+async function waitInWorkflow(attempt: Attempt): Promise<void> {
+  const { trial, run, input, emit } = attempt
   if (run === undefined || trial.workflow === 'none' || trial.workflow === 'steps') return
   const inputOf = (fails: boolean) => ({ trial: trial.name, fails, emits: trial.output !== 'none' })
   // The children compete for the slot that their parent keeps.
@@ -265,6 +268,7 @@ async function waitInWorkflow({ trial, run, input, emit }: Attempt): Promise<voi
   emit({ what: 'waiting' })
   if (trial.workflow === 'sleep') await run.sleep('sleep', 200)
   else if (trial.workflow === 'signals') await receiveVotes(run)
+  else if (gathers(trial)) await gatherChildren(attempt, options)
   else if (trial.workflow === 'counted-children') {
     await run.callMany(child, [inputOf(true), inputOf(false)], options)
   } else {

@@ -29,6 +29,13 @@ export interface FollowUp {
   readonly at?: number
 }
 
+interface ChildInput {
+  readonly trial: string
+  readonly fails: boolean
+  readonly emits: boolean
+  readonly gathered?: { readonly parent: string; readonly index: number }
+}
+
 export interface Chunk {
   readonly text: string
   readonly revision?: number
@@ -52,6 +59,9 @@ export const SUBJECT = 'subject'
 export const GROUP = 'tenant'
 export const ITEMS: readonly number[] = [0, 1, 2, 3]
 export const LAST_ITEM = 3
+/** The indexes of the children of `run.gather`. */
+export const GATHERED: readonly number[] = [0, 1]
+export const PROVIDER_ERROR = 'ProviderError'
 export const LEASE_MS = 4_000
 export const TIMEOUT_MS = 2_000
 export const GRACE_MS = 1_500
@@ -82,8 +92,9 @@ export const hook: Kind<HookInput> = defineJob('hook', {
   input: typed<HookInput>(),
   lease: LEASE_MS,
 })
-export const child: Kind<{ trial: string; fails: boolean; emits: boolean }> = defineJob('child', {
-  input: typed<{ trial: string; fails: boolean; emits: boolean }>(),
+export const child: Kind<ChildInput> = defineJob('child', {
+  input: typed<ChildInput>(),
+  result: typed<unknown>(),
   output: typed<Chunk>(),
   emitTo: 'parent',
   lease: LEASE_MS,
@@ -229,6 +240,10 @@ export function transactionItem(trial: Combination): number {
 /** The first item that a restart or a retry with `from` repeats. */
 export function firstRepeatedItem(trial: Combination): number {
   return trial.event === 'retry-from' ? Math.min(1, eventItem(trial)) : 0
+}
+
+export function gathers({ workflow }: Combination): boolean {
+  return ['gathered-children', 'settled-children', 'caught-children'].includes(workflow)
 }
 
 export function replacesStep({ steps }: Combination): boolean {

@@ -29,6 +29,9 @@ export type RunFact =
   | { readonly what: 'followed-up'; readonly label: string }
   /** The handler ends its run on purpose, with this position in its carry. */
   | { readonly what: 'failing' | 'giving-up' | 'limited' | 'pausing'; readonly item: number }
+  /** The names of what the circuit breaker threw, for each request. */
+  | { readonly what: 'provider-down'; readonly item: number; readonly errors: readonly string[] }
+  | { readonly what: 'gathered'; readonly values: readonly string[] }
   | { readonly what: 'threw' | 'aborted'; readonly error: string; readonly message?: string }
   | { readonly what: 'locked' | 'unlocking'; readonly token: number }
   | { readonly what: 'locking' | 'waiting' | 'waited' | 'caught' | 'returned' | 'abandoned' }
@@ -70,6 +73,7 @@ export type OperatorFact =
   /** The new release has replaced the old one. */
   | { readonly what: 'deployed' }
   | { readonly what: 'process-hit'; readonly target: string }
+  | { readonly what: 'child-ending'; readonly parent: string; readonly index: number }
   | { readonly what: 'children-retried'; readonly skipped: number }
   | { readonly what: 'fired'; readonly times: readonly number[] }
   | { readonly what: 'consumed'; readonly published: number; readonly events: readonly number[] }

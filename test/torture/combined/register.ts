@@ -59,7 +59,15 @@ export function register(shared: Application, shutdown: AbortSignal): void {
       worker.deliver(outboxOf(trial), (input, delivery) => {
         const { id, number, signal } = delivery
         const state = { carry: { item: 0, attempts: 0 } }
-        return handle(application, { id, number, signal, input, state, options: delivery })
+        return handle(application, {
+          id,
+          number,
+          signal,
+          input,
+          state,
+          delivery,
+          options: delivery,
+        })
       })
       break
     case 'claim':

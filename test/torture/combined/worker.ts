@@ -1,10 +1,10 @@
 import { once } from 'node:events'
 import { setTimeout as pause } from 'node:timers/promises'
-import { GiveUp } from 'millrace'
 import { createAppPool } from '../chaos/app-tables.ts'
 import { retryOnDatabaseError } from '../chaos/retry.ts'
 import { needsWorker } from './events.ts'
-import { child, emptyTransaction, GRACE_MS, hook, LEASE_MS } from './kinds.ts'
+import { handleChildren } from './gather.ts'
+import { emptyTransaction, GRACE_MS, hook, LEASE_MS } from './kinds.ts'
 import type { Trial } from './kinds.ts'
 import { createSharedLog } from './log.ts'
 import { memberAt, openMembers } from './members.ts'
@@ -57,10 +57,7 @@ export async function startWorker(
     const commit = (): Promise<void> => run.transaction(() => Promise.resolve())
     return lock === undefined ? commit() : mill.withLock(lock, { ttl: LEASE_MS }, commit)
   })
-  worker.handle(child, ({ fails, emits }, run) => {
-    if (fails) throw new GiveUp('out of stock')
-    if (emits) run.emit({ text: 'child' })
-  })
+  handleChildren(worker, log)
   for (const member of members) {
     const get = () => clients.get(member)
     // If the server is still down at the shutdown, those that wait end with the process.

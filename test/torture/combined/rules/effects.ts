@@ -46,7 +46,7 @@ export const EFFECT_RULES: Readonly<Record<string, Rule>> = {
       }
     }
     if (!trial.workflow.includes('child')) return
-    const expected = trial.workflow === 'counted-children' ? 2 : 1
+    const expected = trial.workflow.endsWith('children') ? 2 : 1
     for (const { id } of jobs.filter(({ state }) => state === 'completed')) {
       if (skipsDiscarded(history, id, 2)) continue
       const { length } = children.filter(({ parent }) => parent === id)
@@ -68,7 +68,9 @@ export const EFFECT_RULES: Readonly<Record<string, Rule>> = {
       if (first.revision !== second.revision || (isMerged && first.key === 'late')) continue
       const isSaved = ['paused', 'retried'].includes(first.entry?.outcome ?? '')
       const ends =
-        isSaved && !has(first, 'aborted') ? (['failing', 'limited', 'pausing'] as const) : []
+        isSaved && !has(first, 'aborted')
+          ? (['failing', 'limited', 'provider-down', 'pausing'] as const)
+          : []
       for (const { item } of only(first.facts, 'checkpointed', ...ends)) {
         if (second.start.item < item) yield `${second.name} started before the saved item ${item}`
       }
@@ -232,11 +234,11 @@ function repeatsCall(history: History, job: string): boolean {
   return pairsOf(callers).some((pair) => wasDiscarded(history, pair, 2))
 }
 
-/** The parent caught the failure, and recorded a step after it. */
+/** The parent caught or read the failure, and recorded a step after it. */
 function hasContinued(runs: readonly ObservedRun[]): boolean {
   return runs.some(
     (run) =>
-      has(run, 'caught') &&
+      has(run, 'caught', 'gathered') &&
       only(run.facts, 'step-recorded').some(({ item }) => item >= LAST_ITEM - 1),
   )
 }

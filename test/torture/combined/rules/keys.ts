@@ -13,7 +13,7 @@ import {
   runsOf,
 } from '../history.ts'
 import type { History, ObservedJob, Rule } from '../history.ts'
-import { BACKOFF_MS, isRetriedById } from '../kinds.ts'
+import { BACKOFF_MS, isRetriedById, PROVIDER_ERROR } from '../kinds.ts'
 import { only } from '../log.ts'
 
 const REPLACING = new Set(['replace', 'debounce', 'live', 'rerun'])
@@ -106,6 +106,8 @@ export const KEY_RULES: Readonly<Record<string, Rule>> = {
       const entries = journal.filter(({ outcome }) => outcome !== 'merged')
       for (const [index, entry] of entries.entries()) {
         if (entry.outcome !== 'retried' || isRejection(entry)) continue
+        // An outage waits for its hold, which began before this entry.
+        if (entry.error?.startsWith(PROVIDER_ERROR)) continue
         const waitedMs = (entries[index + 1]?.claimedAt ?? Infinity) - entry.at
         if (waitedMs < BACKOFF_MS - 1) yield `${id} ran again after ${waitedMs} ms`
       }

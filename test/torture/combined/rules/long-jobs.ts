@@ -121,7 +121,7 @@ function tookBothSteps(history: History, job: string): boolean {
 
 function expectedOutput(history: History, final: ObservedRun): string {
   const { trial } = history
-  const hasChild = ['child', 'counted-children'].includes(trial.workflow)
+  const hasChild = trial.workflow === 'child' || trial.workflow.endsWith('children')
   const hasFailed = runsOf(history, final.job).some((run) => has(run, 'step-failed'))
   const beforeRestart = followsRestart(history, final) ? ITEMS.slice(0, eventItem(trial)) : []
   const isDiscarded = (item: number): boolean =>

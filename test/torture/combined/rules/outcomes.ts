@@ -121,7 +121,7 @@ export const OUTCOME_RULES: Readonly<Record<string, Rule>> = {
           yield `an outage counted as the failure of ${run.name}: ${run.entry?.error}`
         continue
       }
-      if (!hasFailed(run) || has(run, 'aborted', 'limited')) continue
+      if (!hasFailed(run) || has(run, 'aborted', 'limited', 'provider-down')) continue
       // Code without a patch leaves the job to code that has it.
       const mayHavePatch = runsOf(history, run.job).some(
         (each) => each.number < run.number && !has(each, 'unpatched'),

@@ -1,0 +1,34 @@
+import { has, isBefore, isCrash } from '../history.ts'
+import type { Rule } from '../history.ts'
+import { GATHERED, gathers } from '../kinds.ts'
+import { only } from '../log.ts'
+
+const EXPECTED: Readonly<Record<string, string>> = {
+  'gathered-children': 'page 0, page 1',
+  'settled-children': 'page 0, dead: out of stock',
+  'caught-children': 'an error',
+}
+
+/** What `run.gather` gives its handler, and when. */
+export const GATHER_RULES: Readonly<Record<string, Rule>> = {
+  *'gather-is-complete'({ trial, facts, runs, children }) {
+    if (!gathers(trial)) return
+    for (const run of runs.filter((each) => has(each, 'gathered', 'caught'))) {
+      // A child that died in a crash has an outcome that its handler did not choose.
+      const own = children.filter(({ parent }) => parent === run.job)
+      if (own.some(({ journal }) => journal.some((e) => e.outcome === 'dead' && isCrash(e))))
+        continue
+      const [end] = only(run.facts, 'gathered', 'caught')
+      const actual = only(run.facts, 'gathered')[0]?.values.join(', ') ?? 'an error'
+      const expected = EXPECTED[trial.workflow]
+      if (actual !== expected) yield `${run.name} gathered "${actual}" instead of "${expected}"`
+      const endings = only(facts, 'child-ending').filter(
+        (fact) => fact.parent === run.job && isBefore(fact, end),
+      )
+      for (const index of GATHERED) {
+        if (!endings.some((fact) => fact.index === index))
+          yield `${run.name} continued before child ${index} had ended`
+      }
+    }
+  },
+}
