@@ -186,7 +186,8 @@ export const OUTCOME_RULES: Readonly<Record<string, Rule>> = {
   },
 
   *'batch-isolates'(history) {
-    if (history.trial.retry === 'at-most-once') return
+    // With one attempt, a job never gets a smaller batch.
+    if (['at-most-once', 'one-failure'].includes(history.trial.retry)) return
     for (const job of history.jobs.filter(({ state }) => state === 'dead')) {
       const run = runsOf(history, job.id).find(({ number }) => number === job.run)
       if (run === undefined || has(run, 'exposed')) continue
