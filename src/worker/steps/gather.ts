@@ -37,7 +37,7 @@ export function prepareGather(
     errorOf({ name, value, children }) {
       const { dead, cancelled } = documentOf<CallCounts>(value)
       return new GiveUp(
-        `not all ${children} child jobs of ${describeValue(name)} have completed: ${dead} dead, ${cancelled} cancelled.\nA retry of the parent retries those children, unless its handler has continued, as in a catch or finally block. Then retry with { from: ${describeValue(name)} }.`,
+        `not all ${children} child jobs of ${describeValue(name)} have completed: ${dead} dead, ${cancelled} cancelled.\nTo see them: millrace jobs list --parent ${workflow.host.id} --state dead. A retry of this job repeats only those children. If its handler has gone on, as in a catch or finally block, only a retry with { from: ${describeValue(name)} } repeats any.`,
       )
     },
   }
@@ -82,7 +82,7 @@ function assertInStep({ scope, recorder }: Workflow, row: StepRow): void {
 function outsideStepError({ name }: StepRow): Error {
   const rule =
     'the results of run.gather() can be read only inside run.step(), and not in a transaction. Move the loop into a step.'
-  return asFinal(new InvalidOptionError('name', name, rule))
+  return asFinal(new InvalidOptionError('gather', name, rule))
 }
 
 function missingResultError({ name }: StepRow, index: number): GiveUp {
