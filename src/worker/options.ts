@@ -111,7 +111,7 @@ const DEFAULT_RATIO = 4
 const MAX_RATIO = 1_000
 const QUEUES_CURE =
   "pass 'all', an array such as ['mail', 'tenant-*'], in which * matches any string, or caps such as { mail: 5 }"
-const OPTIONS = [
+export const WORKER_OPTIONS: readonly string[] = [
   'queues',
   'concurrency',
   'fairness',
@@ -124,7 +124,7 @@ const OPTIONS = [
 ]
 
 export function checkWorkerOptions(options: WorkerOptions): CheckedWorkerOptions {
-  checkOptions('worker()', options, OPTIONS)
+  checkOptions('worker()', options, WORKER_OPTIONS)
   const {
     queues,
     concurrency = DEFAULT_CONCURRENCY,

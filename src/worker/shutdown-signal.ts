@@ -6,7 +6,7 @@ import { basename } from 'node:path'
 
 /**
  * Returns an `AbortSignal` that aborts when the process is told to exit. Pass it to `worker.run`
- * for a graceful shutdown.
+ * for a graceful shutdown. `mill.work` does that for you.
  *
  * It reacts to `SIGTERM` and `SIGINT`, to `SIGHUP` when the terminal is closed (except under
  * `nohup`), and to `SIGUSR2` when nodemon restarts the process. A second signal more than a second
@@ -26,7 +26,16 @@ import { basename } from 'node:path'
  * ```
  */
 export function shutdownSignal(): AbortSignal {
+  return listenForShutdown().signal
+}
+
+/**
+ * Disposing removes the listeners. After a signal they remain for the rest of its second, so that a
+ * repetition does not end the process while the application closes its client.
+ */
+export function listenForShutdown(): Disposable & { readonly signal: AbortSignal } {
   const controller = new AbortController()
+  let isDisposed = false
   const ignoresHangup = outlivesTerminal()
 
   function stop(signal: NodeJS.Signals): void {
@@ -45,7 +54,7 @@ export function shutdownSignal(): AbortSignal {
   function stepAside(signal: NodeJS.Signals): void {
     process.off(signal, listener)
     setImmediate(() => {
-      if (!controller.signal.aborted) process.prependListener(signal, listener)
+      if (!controller.signal.aborted && !isDisposed) process.prependListener(signal, listener)
     })
   }
 
@@ -53,9 +62,14 @@ export function shutdownSignal(): AbortSignal {
     for (const each of SIGNALS) if (each !== 'SIGHUP' || !ignoresHangup) process.off(each, listener)
   }
 
+  function dispose(): void {
+    isDisposed = true
+    if (!controller.signal.aborted) for (const each of SIGNALS) process.off(each, listener)
+  }
+
   const listener = Object.assign(stop, { [OURS]: true })
   for (const each of SIGNALS) process.prependListener(each, listener)
-  return controller.signal
+  return { signal: controller.signal, [Symbol.dispose]: dispose }
 }
 
 const SIGNALS: readonly NodeJS.Signals[] = ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGUSR2']

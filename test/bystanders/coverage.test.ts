@@ -22,7 +22,7 @@ const OTHER_METHODS = list(`jobs.get, jobs.list, jobs.dead, jobs.failures, jobs.
   workers.list, decisions.list, decisions.record, schedules.list, schedules.overview, schedules.next,
   schedules.search, schedules.stats, streams.read, streams.offset, streams.consumers, streams.list,
   outboxes.list, outboxes.halted, health.attention, health.diagnose, locks.list, enqueue, enqueueMany,
-  publish, publishMany, send, notify, listen, subscribe, consume, worker, claim, tryLock,
+  publish, publishMany, send, notify, listen, subscribe, consume, worker, work, claim, tryLock,
   lock, withLock, close, constructor`)
 const OTHER_COMMANDS = list(`verify, doctor, statements, enqueue, work, workers, notify, listen,
   decisions, stats, dashboard, metrics, jobs list, jobs count, jobs dead, jobs failures, jobs show,

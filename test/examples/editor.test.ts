@@ -11,7 +11,7 @@ import { EDITOR_SCENARIOS } from './editor-scenarios.ts'
 import { startProcess } from './processes.ts'
 
 const examples = filesIn('src').flatMap(sourcesIn)
-const workers = examples.filter(({ code }) => /^await .*\.run\(/m.test(code))
+const workers = examples.filter(({ code }) => /^await .*\.(run|work)\(/m.test(code))
 const claims = examples.filter(({ code }) => code.includes('mill.claim('))
 const charge = defineJob('charge', { input: typed<{ cents: number }>() })
 
@@ -38,7 +38,7 @@ test.each(workers)('$path: the copied worker exits', async ({ code }) => {
     ${code}`
   const worker = startProcess(`node --input-type=module <<'END'\n${program}\nEND`, database.url)
   await until(() => worker.output().includes('handled'))
-  if (code.includes('shutdownSignal')) void worker.stop()
+  if (/shutdownSignal|mill\.work\(/.test(code)) void worker.stop()
   await expect.poll(worker.output).toBe('handled\nexit 0\n')
 })
 
