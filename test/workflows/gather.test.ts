@@ -339,7 +339,7 @@ test('inputs in another order fail the run, instead of getting the results of ot
     join(run, await run.gather(page, run.number === 1 ? [1, 2] : [2, 1], NAMED)),
   )
   expect(await t.drain()).toBe('pending')
-  expect((await toArray(t.mill.jobs.journal(t.id))).at(-1)).toMatchObject({
+  expect((await collect(t.mill.jobs.journal(t.id))).at(-1)).toMatchObject({
     error: { message: expect.stringContaining('another kind or input') },
   })
 })

@@ -284,7 +284,7 @@ export const jobs: readonly Scenario<BullmqSide>[] = [
       return (await mill.jobs.wait(id)).state
     },
     differs: {
-      stated: '`run.call` throws if the child is dead',
+      stated: 'Both throw if a child is dead',
       peer: 'waiting-children',
       millrace: 'dead',
     },

@@ -211,7 +211,7 @@ export const sending: readonly Scenario<PgBossSide>[] = [
       return logged(1)
     },
     differs: {
-      stated: 'continues even if children are dead',
+      stated: '`run.callMany` continues',
       peer: [],
       millrace: [{ completed: 0, dead: 1, cancelled: 0 }],
     },
