@@ -46,6 +46,8 @@ test.each([1, 6, 12, 70, 110, 2_000])('%i values are hidden, and the reason stay
       expect(text).toContain('query-errors.test.ts')
     }
     expect(visibleText(recordError(new AggregateError([thrown, thrown])))).not.toContain('PRIVATE')
+    const wrapped = new Error('failed', { cause: new AggregateError([thrown, thrown]) })
+    expect(visibleText(recordError(wrapped))).not.toContain('PRIVATE')
   }
 })
 

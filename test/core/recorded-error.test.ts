@@ -120,6 +120,28 @@ test('an AggregateError of 1 000 lists the first five and the count', () => {
   expect(stack).not.toContain('part 5')
 })
 
+test('a failed fetch keeps the first five addresses that it tried', () => {
+  const attempts = Array.from(
+    { length: 8 },
+    (_, index) => new Error(`connect ECONNREFUSED 198.51.100.${index}:80`),
+  )
+  const error = new TypeError('fetch failed', { cause: new AggregateError(attempts) })
+  const { stack } = recordError(new Error('upload failed', { cause: error }))
+  expect(stack).toContain('[1 of 8] Error: connect ECONNREFUSED 198.51.100.0:80')
+  expect(stack).toContain('[5 of 8] Error: connect ECONNREFUSED 198.51.100.4:80')
+  expect(stack).not.toContain('198.51.100.5')
+})
+
+test('the aggregated errors of causes count towards the size limit', () => {
+  const errors = Array.from({ length: 5 }, () => new Error('x'.repeat(10_000)))
+  let error = new Error('first')
+  for (let depth = 0; depth < 6; depth += 1)
+    error = new AggregateError(errors, 'several', { cause: error })
+  const recorded = recordError(error)
+  expect(recorded.truncated).toBe(true)
+  expect(bytesOf(recorded)).toBeLessThanOrEqual(LIMIT)
+})
+
 describe('large errors are truncated', () => {
   test('a stack of 5 MB', () => {
     const error = new Error('big')
