@@ -14,17 +14,21 @@ export function decode(bytes: Buffer) {
 /** A retry cannot repair a file, so this gives up, with a message for the user. */
 export function parseCsv(csv: string): unknown[] {
   const lines = csv.split(/\r\n|\r|\n/)
-  const { index, delimiter } = findHeader(lines)
+  const { index, delimiter, nameColumns, emailColumn } = findHeader(lines)
   const table = lines.fill('', 0, index).join('\n') // drops a title, but keeps the line numbers
   try {
-    const rows = parse<Record<string, string>>(table, {
+    const rows = parse<Partial<Record<string, string>>>(table, {
       delimiter,
       columns: columnNames,
       trim: true,
       relaxQuotes: true,
+      relaxColumnCountLess: true, // some programs omit empty cells at the end of a row
       skipEmptyLines: true,
       skipRecordsWithEmptyValues: true,
-    })
+    }).map((row) => ({
+      name: nameColumns.flatMap((column) => row[column] || []).join(' '),
+      email: row[emailColumn]?.split(' ::: ')[0], // Google puts several addresses in one cell
+    }))
     if (rows.some(({ name, email }) => name && email?.includes('@'))) return rows
   } catch (error) {
     throw error instanceof CsvError ? new GiveUp(`Not valid CSV. ${error.message}`) : error
@@ -37,11 +41,26 @@ function findHeader(lines: readonly string[]) {
     const text = lines.slice(index, index + 20).join('\n') // a quoted heading can span lines
     for (const delimiter of [',', ';', '\t', '|']) {
       const columns = columnNames(firstRow(text, delimiter))
-      const hasOne = (name: string) => columns.filter((column) => column === name).length === 1
-      if (hasOne('name') && hasOne('email')) return { index, delimiter }
+      const found = findColumns(columns)
+      if (found) return { index, delimiter, ...found }
     }
   }
-  throw new GiveUp('The first 20 lines need a header with one Name column and one Email column.')
+  throw new GiveUp(
+    'The first 20 lines need a header with one Name or First Name column, and one Email column.',
+  )
+}
+
+// In order of preference. Mailchimp exports "Email Address", and Google "E-mail 1 - Value".
+const EMAIL_COLUMNS = ['email', 'emailaddress', 'email1value']
+const NAME_COLUMNS = [['name'], ['fullname'], ['firstname', 'middlename', 'lastname']]
+
+function findColumns(columns: readonly string[]) {
+  const count = (name: string) => columns.filter((column) => column === name).length
+  const emailColumn = EMAIL_COLUMNS.find(count)
+  const nameColumns = NAME_COLUMNS.find((names) => names.some(count))
+  if (!emailColumn || !nameColumns) return undefined
+  const isAmbiguous = [emailColumn, ...nameColumns].some((name) => count(name) > 1)
+  return isAmbiguous ? undefined : { nameColumns, emailColumn }
 }
 
 function firstRow(text: string, delimiter: string) {

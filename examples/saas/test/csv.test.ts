@@ -21,6 +21,14 @@ const readable = {
   'a wrapped heading': `Name,"Phone\n(or email, fax)",Email\nZoë O’Neil,1,zoe@example.org`,
   'similar headings': 'name,email,Name,Email?,Рабочий email\nZoë O’Neil,zoe@example.org,a,b,c',
   'a title and empty rows': `"My" contacts; May\n\n${CSV},\n`,
+  "Google's headings":
+    'First Name,Middle Name,Last Name,Phonetic First Name,E-mail 1 - Label,E-mail 1 - Value,E-mail 2 - Value\n' +
+    'Zoë,,O’Neil,Zo-ee,* Work,zoe@example.org ::: z@example.org,home@example.org',
+  "Mailchimp's headings":
+    '"Email Address","First Name","Last Name",Address,OPTIN_TIME\nzoe@example.org,Zoë,O’Neil,,',
+  'a full name beside its parts':
+    'First Name,Email Address,Name,Email\nZoë,old@example.org,Zoë O’Neil,zoe@example.org',
+  'a short row': CSV.replace('Email', 'Email,Phone,City'),
 }
 for (const [title, file] of Object.entries(readable)) {
   void test(`a file with ${title} is read`, () => {
@@ -29,9 +37,16 @@ for (const [title, file] of Object.entries(readable)) {
   })
 }
 
+void test('a row that ends before its address is invalid, and the others are read', () => {
+  const rows = parseCsv('Name,City,Email\nJo,Oslo\nKim,Rome,kim@example.org')
+  const people = rows.map((row) => Person.safeParse(row).data)
+  assert.deepEqual(people, [undefined, { name: 'Kim', email: 'kim@example.org' }])
+})
+
 void test('the error for an unreadable file names the cause', () => {
   assert.throws(() => parseCsv('Ada,ada@example.org'), /need a header/)
   assert.throws(() => parseCsv('Name,Email,Email'), /one Email column/)
+  assert.throws(() => parseCsv('First Name,First Name,Email'), /one Name or First Name column/)
   assert.throws(() => parseCsv('Name,Email\nada@example.org,Ada'), /valid email address/)
   assert.throws(() => parseCsv('Title\nEmail,Name\njo@example.org,Doe, Jo'), /got 3 on line 3/)
 })
