@@ -1,4 +1,4 @@
-import { AsyncResource } from 'node:async_hooks'
+import { ContextResource } from '../../../core/async/context-resource.ts'
 import { runChannel } from '../../../core/contracts/telemetry.ts'
 import type { Origin } from '../../../core/contracts/telemetry.ts'
 import type { JobTracing, ProcessSpan, TracedEnd } from '../../../core/contracts/tracing.ts'
@@ -57,7 +57,7 @@ export function createRunStarter(origin: Origin, tracing: JobTracing | undefined
   return {
     start(run, isObserved) {
       // `AsyncLocalStorage.enterWith` changes the current async resource. So each run gets its own.
-      const resource = new AsyncResource('millrace.run')
+      const resource = new ContextResource('millrace.run')
       if (tracing !== undefined) resource.runInAsyncScope(startTraced, undefined, run, isObserved)
       else if (isObserved) resource.runInAsyncScope(startObserved, undefined, run)
       else resource.runInAsyncScope(run.start, run, run.startedAt)
