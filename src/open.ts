@@ -7,8 +7,15 @@ import type { Database } from './database/connect.ts'
 import { openSettings } from './open-options.ts'
 import type { OpenOptions } from './open-options.ts'
 
+/** The same as `{ env }`. The compiler prints this name if client options are in the first argument of `open`. */
+interface OptionsAreTheSecondArgument {
+  /** The variable that holds the database. Client options are the second argument of `open`. */
+  readonly env: string
+}
+
 /**
- * Connects to a database and returns a client.
+ * Connects to a database and returns a client. Client options are the second argument:
+ * `open({ env: 'DATABASE_URL' }, { schema: 'jobs' })`.
  *
  * Without arguments, it starts an embedded PostgreSQL in memory, whose data is lost when the
  * process exits. For any other database, pass `{ env: 'DATABASE_URL' }`, a URL, a directory for an
@@ -28,7 +35,9 @@ import type { OpenOptions } from './open-options.ts'
  * ```
  */
 export async function open(
-  ...given: readonly [] | readonly [database: Database, options?: OpenOptions]
+  ...given:
+    | readonly []
+    | readonly [database: Database | OptionsAreTheSecondArgument, options?: OpenOptions]
 ): Promise<Mill> {
   const [database, options = {}] = given
   const isOurs = given.length === 0 || typeof database === 'string' || isVariable(database)

@@ -1,3 +1,4 @@
+import { statSync } from 'node:fs'
 import { win32 } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { hasMistypedColon, withoutPassword } from '../core/passwords.ts'
@@ -152,7 +153,12 @@ function engineForString(option: string, text: string, { durable }: EngineOption
     throw new InvalidOptionError(option, withoutPassword(text), rule)
   }
   if (text === 'memory:') return createPgliteEngine({ memory: true })
-  const embedded = (directory: string): Engine => createPgliteEngine({ directory, durable })
+  function embedded(directory: string): Engine {
+    if (!isOrIsUnderFile(directory)) return createPgliteEngine({ directory, durable })
+    const rule =
+      'the path, or a part of it, is a file. Expected a PostgreSQL URL (postgres://…), or a directory for the embedded database, such as ./data. SQLite is not supported.'
+    throw new InvalidOptionError(option, withoutPassword(text), rule)
+  }
   if (text.startsWith('file:')) return embedded(directoryOf(option, text))
   if (/^(?:\.{1,2}\/|\/)/.test(text)) return embedded(text)
   // On every system, because teams share scripts and .env files.
@@ -164,6 +170,15 @@ function engineForString(option: string, text: string, { durable }: EngineOption
     withoutPassword(text),
     `${suggestion}Expected a URL (postgres://…), "memory:", or a directory that starts with ./ ../ / or file:`,
   )
+}
+
+function isOrIsUnderFile(path: string): boolean {
+  try {
+    return !statSync(path).isDirectory()
+  } catch (error) {
+    // A missing directory is created when the engine connects, which also reports any other error.
+    return property(error, 'code') === 'ENOTDIR'
+  }
 }
 
 // Elsewhere `C:\data` is a valid file name, and would become an empty database in the current directory.
