@@ -7,6 +7,11 @@ updates:
       - /site
       - /test/libraries
       - /test/database/drivers/internals
+      - /test/runners
+      - /test/recipes/drizzle-kit
+      - /test/recipes/msw
+      - /test/recipes/nest-12
+      - /test/recipes/sentry
     schedule:
       interval: weekly
     # A raised range would drop support for the releases in test/lowest.
@@ -14,16 +19,19 @@ updates:
     groups:
       compatible:
         update-types: [minor, patch]
-    # The tests need the older major versions of these.
+        # A minor version of PGlite can change the format of its directories (ADR 54).
+        exclude-patterns: ['@electric-sql/pglite']
+    # These keep Prisma 5 and 6 on purpose.
+    exclude-paths: ['**/prisma-5/**', '**/prisma-6/**']
     ignore:
+      # The types are those of the oldest supported Node.
       - dependency-name: '@types/node'
         update-types: ['version-update:semver-major']
-      - dependency-name: postgres
-        update-types: ['version-update:semver-major']
-      - dependency-name: prisma
-        update-types: ['version-update:semver-major']
-      - dependency-name: '@prisma/*'
-        update-types: ['version-update:semver-major']
+      # Ignore only a major version that is tested under another name, so that the next one is proposed.
+      - dependency-name: postgres # postgres-4
+        versions: ['4.x']
+      - dependency-name: prisma # @prisma/orm-postgres
+        versions: ['8.x']
 
   - package-ecosystem: github-actions
     directory: /

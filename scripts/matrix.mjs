@@ -8,7 +8,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { dirname, join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { lowestFolder, newestFolder } from './other-dependencies.mjs'
+import { lowestFolder, newestFolder, untestedMajors } from './other-dependencies.mjs'
 import { packageFolder, run, tryRun } from './tools.mjs'
 
 const { values: flags } = parseArgs({
@@ -172,6 +172,8 @@ function testOnNewest() {
     [...OF_DEPENDENCIES, 'test/nestjs'],
     [LONG, ...OF_LIBRARIES],
   ])
+  for (const release of untestedMajors())
+    rows.push({ place: `${release} has no test`, passed: 0, failed: 1, skipped: 0, seconds: 0 })
 }
 
 /**

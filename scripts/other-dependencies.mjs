@@ -1,4 +1,5 @@
 // Copies of the repository with other releases of its dependencies, for the matrix. Each call recreates its copy.
+import { execFileSync } from 'node:child_process'
 import {
   cpSync,
   mkdirSync,
@@ -27,6 +28,8 @@ const COPIED = [
 ]
 // Tests import both major versions of postgres.js, so the latest must not replace the older one.
 const POSTGRES_JS = { postgres: '3', 'postgres-4': 'npm:postgres@>=4' }
+// These stay on version 7. Later versions are tested through `@prisma/orm-postgres`.
+const PRISMA_7 = new Set(['prisma', '@prisma/client', '@prisma/adapter-pg'])
 
 /**
  * With the oldest releases that package.json allows. test/lowest locks them, so that `npm ci` stays small.
@@ -41,7 +44,7 @@ export function lowestFolder() {
 
 /**
  * With what an application would install today: the newest dependencies that package.json allows, and the latest Nest,
- * postgres.js, ORMs and query builders. Nothing is locked, so no install script runs.
+ * OpenTelemetry, postgres.js, Bun, ORMs and query builders. Nothing is locked, so no install script runs.
  *
  * @returns {string | undefined} The folder of the copy, or undefined if npm failed.
  */
@@ -51,7 +54,7 @@ export function newestFolder() {
   mkdirSync(packages, { recursive: true })
   const { dependencies } = manifestIn(packageFolder)
   const nest = { '@nestjs/common': '*', '@nestjs/core': '*', 'reflect-metadata': '*', rxjs: '*' }
-  const own = { ...dependencies, ...nest, ...POSTGRES_JS }
+  const own = { ...dependencies, ...nest, '@opentelemetry/api': '*', ...POSTGRES_JS }
   if (!install(packages, { dependencies: own }, [])) return undefined
   const folder = copyWith(packages, join(packageFolder, 'build', 'newest'))
 
@@ -59,17 +62,42 @@ export function newestFolder() {
   const libraries = join(folder, 'test', 'libraries')
   const manifest = manifestIn(libraries)
   for (const [name, version] of Object.entries(manifest.dependencies)) {
-    // The packages of nestjs-cls accept only certain major versions of each other.
-    // Each major version of Prisma needs its own schema and setup.
-    if (/nestjs-cls|prisma/.test(name)) manifest.dependencies[name] = `^${version}`
+    if (PRISMA_7.has(name)) manifest.dependencies[name] = `^${version}`
     else if (!version.startsWith('npm:')) manifest.dependencies[name] = `>=${version}`
   }
   Object.assign(manifest.dependencies, POSTGRES_JS)
+  Object.assign(manifest.optionalDependencies ?? {}, { '@oven/bun-linux-x64': '*' })
   rmSync(join(libraries, 'package-lock.json'))
   return install(libraries, manifest, ['--package-lock-only']) ? folder : undefined
 }
 
-/** @typedef {{ dependencies: Record<string, string> }} Manifest */
+/**
+ * The packages whose latest major version no test uses, with that version. An update cannot show these: each major
+ * version has its own tests, and Prisma has also moved its client to another package.
+ *
+ * @returns {readonly string[]}
+ */
+export function untestedMajors() {
+  const libraries = manifestIn(join(packageFolder, 'test', 'libraries')).dependencies
+  const importer = manifestIn(join(packageFolder, 'test/importer/redis/releases')).dependencies
+  const tested = {
+    prisma: [libraries['@prisma/orm-postgres']],
+    bullmq: Object.values(importer).filter((version) => version.startsWith('npm:bullmq@')),
+  }
+  return Object.entries(tested).flatMap(([name, versions]) => {
+    const latest = execFileSync('npm', ['view', name, 'version'], { encoding: 'utf8' }).trim()
+    return versions.some((version) => majorOf(version) >= majorOf(latest))
+      ? []
+      : `${name} ${latest}`
+  })
+}
+
+/** @param {string | undefined} version It may be an alias, such as `npm:bullmq@6.9.0`. */
+function majorOf(version) {
+  return Number.parseInt(version?.split('@').at(-1) ?? '')
+}
+
+/** @typedef {{ dependencies: Record<string, string>, optionalDependencies?: Record<string, string> }} Manifest */
 
 /**
  * Prints the versions that npm chose. Returns false if it failed.
