@@ -27,6 +27,10 @@ export function supportPage(): string {
       versionIn(libraries.dependencies, name),
     ]),
     ['Prisma, with `@prisma/adapter-pg`', prisma.join(', ')],
+    [
+      'Prisma, with `@prisma/orm-postgres`',
+      versionIn(libraries.dependencies, '@prisma/orm-postgres'),
+    ],
     ['PgBouncer', '1.18, as in Debian 12, in transaction and session mode'],
   ]
   const table = rows.map(([name, versions]) => `| ${name} | ${versions} |`).join('\n')

@@ -37,6 +37,7 @@ type OfLibrary =
   | { withoutPlugins: Call; readonly isTransaction: true } // Kysely
   | { getTransactionContext: Call } // MikroORM
   | { $queryRawUnsafe: Call } // Prisma
+  | { readonly raw: { sql: Call }; readonly invalidated: boolean } // Prisma 8
   | { afterCommit: Call; rollback: Call } // Sequelize
   | { maybeOneFirst: Call } // Slonik
 
@@ -56,6 +57,7 @@ type Whole =
   | { createQueryRunner: Call } // the DataSource of TypeORM
   | { getQueryInterface: Call } // Sequelize
   | { $connect: Call } // Prisma
+  | { readonly raw: { sql: Call }; runtime: Call } // Prisma 8
   | { maybeOneFirst: Call; end: Call } // a pool of Slonik
   | { bindKnex: Call } // a model class of Objection
 

@@ -268,5 +268,19 @@ describe('the end of the transaction is noticed', () => {
     const borrowed = borrow({ query: async () => ({ recordset: [] }) })
     const error = await failure(borrowed.query(insert(8)))
     expect(error.message).toContain('neither { rows } nor an array')
+    expect(error.message).toContain('pass one of pg, postgres.js')
+  })
+
+  test('if its query does not take SQL, the error names the supported forms', async () => {
+    const borrowed = borrow({ query: (plan: object) => 'sql' in plan })
+    const error = await failure(borrowed.query(insert(8)))
+    expect(error.message).toMatch(/pass one of pg, .* or \{ query\(text, values\) \}/)
+    expect(error.cause).toBeInstanceOf(TypeError)
+  })
+
+  test.each(['23505', 'ECONNRESET'])('the error %s does not blame the object', async (code) => {
+    const thrown = Object.assign(new Error('it failed'), { code })
+    const error = await failure(borrow({ query: () => Promise.reject(thrown) }).query(insert(8)))
+    expect(error.message).not.toContain('pass one of')
   })
 })

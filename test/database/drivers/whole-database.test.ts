@@ -31,6 +31,11 @@ const libraries: readonly [name: string, whole: object, inside: object][] = [
     shape('query maybeOneFirst transaction connect end'),
     shape('query maybeOneFirst transaction'),
   ],
+  [
+    'Prisma 8',
+    shape('query execute transaction runtime', { raw: shape('sql') }),
+    shape('query execute transaction', { raw: shape('sql'), invalidated: false }),
+  ],
   ['Kysely', shape(kysely, { isTransaction: false }), shape(kysely, { isTransaction: true })],
   [
     'Knex',

@@ -1,5 +1,5 @@
 import { nextTick } from 'node:process'
-import { DatabaseError, InvalidOptionError } from '../../../errors.ts'
+import { clientError, DatabaseError, InvalidOptionError } from '../../../errors.ts'
 import type { Query, Queryable, Row } from '../../database.ts'
 import type { Namespace } from '../../namespace.ts'
 import { bind, statement, unlistedStatement } from '../../statement.ts'
@@ -125,7 +125,10 @@ export function createBorrowedTransaction(
         const hasEnded = translated.sqlstate === NO_TRANSACTION || isTransactionEnded(error)
         if (id !== undefined && (hasEnded || translated.sqlstate === ABORTED))
           for (const call of pending.calls) call.endedIds.add(id)
-        throw hasEnded ? endedError(query.name, error) : translated
+        if (hasEnded) throw endedError(query.name, error)
+        // Only a call shows whether an unknown object's `query` takes SQL.
+        const isUnproven = !isChecked && state() === undefined && libraryOf(tx) === undefined
+        throw isUnproven && translated !== error ? withSupportedForms(translated) : translated
       }
     },
   }
@@ -154,10 +157,22 @@ const NO_OPEN_TRANSACTION =
 const NOT_TRANSACTIONAL =
   'mill.in() wants a transaction; none is open in this context. Call it inside @Transactional() or withTransaction(), or use mill.enqueue().'
 
+const SUPPORTED_FORMS =
+  'pass one of pg, postgres.js, Bun, PGlite, Drizzle, Knex, Kysely, MikroORM, Prisma, Sequelize, Slonik, TypeORM, or { query(text, values) }.'
+
+/** Errors of the server or the network stay unchanged: they show that the statement was understood. */
+function withSupportedForms(error: DatabaseError): DatabaseError {
+  if (error.sqlstate !== null || error.retryable) return error
+  return clientError(
+    `${error.message} If this object's query() does not take SQL and return rows, it is not a supported transaction: ${SUPPORTED_FORMS}`,
+    { statement: error.statement, cause: error.cause },
+  )
+}
+
 function unknownShapeMessage(tx: unknown): string {
   const name = isBunSql(tx) ? 'Bun' : libraryOf(tx)?.name
   return name === undefined
-    ? 'mill.in() does not know this transaction: pass one of pg, postgres.js, Bun, PGlite, Drizzle, Knex, Kysely, MikroORM, Prisma, Sequelize, Slonik, TypeORM, or { query(text, values) }.'
+    ? `mill.in() does not know this transaction: ${SUPPORTED_FORMS}`
     : `mill.in() found no supported PostgreSQL connection in this transaction of ${name}: pass { query(text, values) } that runs the SQL in it.`
 }
 
@@ -208,12 +223,18 @@ function endedError(statement: string, cause?: unknown): DatabaseError {
 const NO_TRANSACTION = '25P01'
 const ABORTED = '25P02'
 
-// The first two codes are those of postgres.js 4, the third is Prisma's. Kysely has only a message.
+const ENDED_CODES = new Set<unknown>([
+  'UNSAFE_TRANSACTION', // postgres.js 4
+  'TRANSACTION_ROLLED_BACK', // postgres.js 4
+  'P2028', // Prisma 5 to 7
+  'RUNTIME.TRANSACTION_CLOSED', // Prisma 8
+  BUN_TRANSACTION_ENDED,
+])
+
+// Kysely has only a message.
 function isTransactionEnded(error: unknown): boolean {
   return (
-    ['UNSAFE_TRANSACTION', 'TRANSACTION_ROLLED_BACK', 'P2028', BUN_TRANSACTION_ENDED].includes(
-      String(property(error, 'code')),
-    ) ||
+    ENDED_CODES.has(property(error, 'code')) ||
     String(property(error, 'message')).includes(OTHER_TRANSACTION) ||
     /^Transaction is already (?:committed|rolled back)/.test(String(property(error, 'message')))
   )

@@ -4,6 +4,7 @@ import { kysely } from './kysely.ts'
 import type { Library } from './library.ts'
 import { mikroOrm } from './mikro-orm.ts'
 import { prisma } from './prisma.ts'
+import { prisma8 } from './prisma-8.ts'
 import { sequelize } from './sequelize.ts'
 import { slonik } from './slonik.ts'
 
@@ -14,6 +15,7 @@ const LIBRARIES: readonly Library[] = [
   mikroOrm,
   objection,
   prisma,
+  prisma8,
   sequelize,
   slonik,
 ]
