@@ -115,6 +115,15 @@ const LATE_FIRE_WINDOW_MS = 60_000
 
 async function writeSchedule(runner: Runner, plan: ScheduleMove, now: number): Promise<void> {
   const { settings: _settings, ...columns } = plan.registration
-  await runner.run(registerSchedule, { ...columns, next_fire_at: instantText(plan.next) })
+  const next = instantText(plan.next)
+  await runner.run(registerSchedule, {
+    ...columns,
+    next_fire_at: next,
+    first_fire_at: next,
+    start_at: null,
+    moved_revision: null,
+    moved_start_at: null,
+    moved_fire_at: null,
+  })
   if (plan.owesJob) await writeJobs(runner, [plan], now)
 }

@@ -1,6 +1,7 @@
 import { checkInteger, checkOptions } from '../core/options.ts'
 import type { RawOptions } from '../core/options.ts'
 import type { Duration } from '../core/time/duration.ts'
+import { checkInstant } from '../core/time/instant.ts'
 import type { OneOf } from '../core/one-of.ts'
 import { InvalidOptionError } from '../errors.ts'
 import type { EnqueueDedup } from '../jobs/define/dedup-options.ts'
@@ -19,8 +20,8 @@ import type { Timing } from './time/timing.ts'
  * - `cron`: 5 fields (minute, hour, day, month, weekday), or 6 with seconds first. Fields accept
  *   lists, ranges, steps, names, `L`, `W` and `#`. Or one of `@hourly`, `@daily`, `@weekly`,
  *   `@monthly`, `@yearly`. `timezone` is an IANA name, by default UTC.
- * - `every`: a duration of at least 100 ms, counted from the registration. `cron: '@every 5m'`
- *   means the same.
+ * - `every`: a duration of at least 100 ms, counted from `startAt` or the registration.
+ *   `cron: '@every 5m'` means the same.
  */
 export type ScheduleOptions<K extends JobKind> = OneOf<
   { cron: string; timezone?: string | undefined } | { every: Duration }
@@ -28,6 +29,13 @@ export type ScheduleOptions<K extends JobKind> = OneOf<
   Omit<StampedOptions, 'expires'> & {
     /** The kind of job to enqueue. */
     kind: K
+    /**
+     * When a new schedule starts. With `every`, it fires at this time, and the interval counts from
+     * it. With `cron`, it fires at the first match at or after it. A past date gives at most one
+     * job. Later registrations can postpone the start until the first job is due, but never move it
+     * earlier. Default: the first regular time after the registration.
+     */
+    startAt?: Date | undefined
     /**
      * How long after the schedule fires a job may stay pending before it is dead. Default: no
      * limit.
@@ -57,6 +65,7 @@ export type ScheduleOptions<K extends JobKind> = OneOf<
 /** The validated options. Those of the job are checked with the job. */
 export interface ScheduleSettings {
   readonly timing: Timing
+  readonly startAt: number | null
   /** Checked later, when the job is prepared. */
   readonly input: unknown
   readonly stamped: EnqueueOptions
@@ -72,6 +81,7 @@ export function readScheduleOptions(options: object): ScheduleSettings {
   const checked = checkOptions('schedule()', options, KNOWN_OPTIONS)
   return {
     timing: readTiming(checked),
+    startAt: readStartAt(checked['startAt']),
     input: checked['input'],
     stamped: stampedIn(checked),
     catchUp: readCatchUp(checked['catchUp']),
@@ -84,6 +94,7 @@ const KNOWN_OPTIONS: readonly string[] = [
   'cron',
   'every',
   'timezone',
+  'startAt',
   'kind',
   'input',
   'catchUp',
@@ -91,6 +102,18 @@ const KNOWN_OPTIONS: readonly string[] = [
   ...JOB_OPTIONS,
 ]
 const MAX_CATCH_UP = 1_000
+const MAX_START_MS = Date.UTC(10_000, 0) - 1
+
+function readStartAt(value: unknown): number | null {
+  if (value === undefined) return null
+  const startAt = checkInstant('startAt', value)
+  if (startAt <= MAX_START_MS) return startAt
+  throw new InvalidOptionError(
+    'startAt',
+    value,
+    'it is after the year 9999. A Date is created from milliseconds.',
+  )
+}
 
 function stampedIn(checked: RawOptions): EnqueueOptions {
   if (checked['expires'] instanceof Date) throw expiresDateError(checked['expires'])

@@ -1,11 +1,10 @@
 import { instantText } from '../core/time/instant-text.ts'
 import { clientError } from '../errors.ts'
 import type { DecisionParams } from '../journal/decisions.ts'
-import { timingOf } from './record.ts'
 import type { RegisterContext } from './register.ts'
+import { resumedFireAt } from './start.ts'
 import { resumeSchedule } from './statements.ts'
 import type { ScheduleRow } from './statements.ts'
-import { boundaryAfter } from './time/timing.ts'
 
 /**
  * Ends a pause. The next time to fire is computed from the row, so if the row changes meanwhile,
@@ -19,8 +18,7 @@ export async function resume(
   for (let tries = 0; tries < MAX_ATTEMPTS; tries += 1) {
     const row = await getRow()
     if (row.paused_at === null) return
-    const now = executor.clock.now()
-    const next = boundaryAfter(timingOf(row), now, row.next_fire_at ?? now)
+    const next = resumedFireAt(row, executor.clock.now())
     const resumed = await runner().run(resumeSchedule, {
       schedule: row.schedule,
       revision: row.revision,

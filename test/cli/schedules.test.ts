@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { defineJob, open } from 'millrace'
 import { millrace } from '../support/command-line.ts'
+import { boardOf } from '../dashboard/board.ts'
 import { freshNamespace } from './namespace.ts'
 
 const visit = defineJob('visit')
@@ -112,3 +113,19 @@ test(
     expect((await run(['pause', ' '])).code).toBe(2)
   },
 )
+
+test('lists, commands and the dashboard show the start as the next time', async () => {
+  const { run, mill } = await setup()
+  await using _mill = mill
+  const startAt = new Date('2100-01-01T08:00Z')
+  await mill.schedule('daily', { every: '1d', startAt, kind: visit })
+  expect(await mill.schedules.list()).toMatchObject([{ nextFireAt: startAt }])
+  expect(await mill.schedules.stats()).toMatchObject([{ nextFireAt: startAt }])
+  expect((await run(['list'])).out).toMatch(/every 1d +2100-01-01/)
+  await mill.schedules.pause('daily')
+  expect((await run(['resume', 'daily'])).out).toBe(
+    `daily fires next at ${startAt.toISOString()}\n`,
+  )
+  const next = [1, 2, 3, 4, 5].map((day) => `2100-01-0${day}T08:00:00.000Z`)
+  expect((await boardOf(mill).get('api/schedules')).json).toMatchObject({ schedules: [{ next }] })
+})

@@ -43,3 +43,28 @@ test('the times that overlap an unfinished copy get no job, not even later', asy
   await copy?.complete()
   expect(await jobsAtNextTime()).toBe(2)
 })
+
+test('a schedule that starts now works until its end date, and is then removed', async () => {
+  await using t = await manualSetup()
+  const { mill, clock } = t
+  const day = 1_440 * MINUTE_MS
+  const startAt = new Date('2029-12-30T00:00Z')
+  const kind = defineJob('remind')
+  const code = loadCode([PAGE, 'function hasEnded'], { mill })
+  const hasEnded = code.get<(id: string) => Promise<boolean>>('hasEnded')
+  clock.leap(startAt.getTime() - clock.now())
+  const ended: boolean[] = []
+  for (let days = 0; days < 3; days += 1) {
+    await mill.schedule('campaign/remind', { every: '1d', startAt, kind })
+    const worker = await startUnrelatedWorker(mill)
+    await until(async () => (await nextOf(mill, 'campaign/remind')) === clock.now() + day)
+    await worker.stop()
+    for (const job of await mill.claim({ kinds: [kind], limit: 10 })) {
+      ended.push(await hasEnded(job.id))
+      await job.complete()
+    }
+    clock.leap(day)
+  }
+  expect(ended).toEqual([false, false, true])
+  expect(await mill.schedules.list()).toEqual([])
+})

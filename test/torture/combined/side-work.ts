@@ -45,12 +45,20 @@ const SIDE_WORK: Record<Combination['beside'], (operator: Operator) => Promise<v
   async schedule({ mill, trial, log, until, calls }) {
     const kind = defineJob('tick', { queue: 'ticks' })
     const read = () => calls.retry(() => collect(mill.jobs.list({ schedule: trial.name })))
-    await calls.retry(() =>
-      mill.schedule(trial.name, { kind, every: '1s', catchUp: { all: 1_000 } }),
-    )
-    await until(async () => log.has('drained') && (await read()).length > 1, 300)
+    const register = (startAt: Date) =>
+      calls.retry(() =>
+        mill.schedule(trial.name, { kind, every: '1s', catchUp: { all: 1_000 }, startAt }),
+      )
+    const startAt = new Date(Date.now() + 1_500)
+    await register(startAt)
+    await until(async () => {
+      // A replica that boots with an earlier start must change nothing.
+      await register(new Date(startAt.getTime() - 60_300))
+      return log.has('drained') && (await read()).length > 1
+    }, 300)
     await calls.retry(() => mill.schedules.pause(trial.name))
-    log.emit({ what: 'fired', times: (await read()).map((job) => Number(job.schedule?.boundary)) })
+    const times = (await read()).map((job) => Number(job.schedule?.boundary))
+    log.emit({ what: 'fired', startAt: startAt.getTime(), times })
   },
 
   async stream({ mill, pool, member, trial, log, until, calls, effectCalls }) {

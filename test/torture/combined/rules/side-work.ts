@@ -13,6 +13,14 @@ export const SIDE_WORK_RULES: Readonly<Record<string, Rule>> = {
     }
   },
 
+  // A slow registration makes the start a past date, so the first job may be for a later time.
+  *'starts-once'({ facts }) {
+    for (const { startAt, times } of only(facts, 'fired')) {
+      const wrong = times.find((time) => time < startAt || (time - startAt) % 1_000 !== 0)
+      if (wrong !== undefined) yield `a schedule that starts at ${startAt} fired at ${wrong}`
+    }
+  },
+
   *'stream-order'({ facts }) {
     for (const { published, events } of only(facts, 'consumed')) {
       if (events.length !== published || events.some((event, index) => event !== index + 1)) {

@@ -1,0 +1,183 @@
+import { expect, test } from 'vitest'
+import { defineJob, InvalidOptionError } from '../../src/index.ts'
+import { untilBlocked } from '../support/blocked.ts'
+import { manualSetup, NOON } from '../support/mill.ts'
+import type { ManualSetup } from '../support/mill.ts'
+import { until } from '../support/until.ts'
+import { boundariesOf, nextOf, startUnrelatedWorker } from './fire/fired.ts'
+
+const HOUR = 3_600_000
+const DAY = 24 * HOUR
+const kind = defineJob('sweep')
+const at = (hours: number): Date => new Date(NOON + hours * HOUR)
+const daily = (hours: number) => ({ kind, every: '1d', startAt: at(hours) }) as const
+
+/** Lets a worker fire what is due, and returns the times of all jobs, in hours after noon. */
+async function fire({ mill, clock }: ManualSetup): Promise<readonly number[]> {
+  await using _worker = await startUnrelatedWorker(mill)
+  await until(async () => ((await nextOf(mill, 's')) ?? Infinity) > clock.now())
+  return (await boundariesOf(mill, 's')).map((time) => (time - NOON) / HOUR)
+}
+
+test('an interval fires first at its start, not earlier, and counts from it', async () => {
+  await using t = await manualSetup()
+  expect(await t.mill.schedule('s', daily(50))).toMatchObject({ nextFireAt: at(50) })
+  expect(await t.mill.schedules.next('s', 2)).toEqual([at(50), at(74)])
+  t.clock.leap(50 * HOUR - 1)
+  expect(await fire(t)).toEqual([])
+  t.clock.leap(1)
+  expect(await fire(t)).toEqual([50])
+  t.clock.leap(DAY)
+  expect(await fire(t)).toEqual([50, 74])
+})
+
+test.each([undefined, 'key'])(
+  'three replicas that start a schedule now at each boot create one job (dedup: %s)',
+  async (dedup) => {
+    await using t = await manualSetup()
+    await using second = await manualSetup({ schema: t.schema })
+    await using third = await manualSetup({ schema: t.schema })
+    async function boot(afterMs: number): Promise<void> {
+      const calls = [t, second, third].map(({ mill, clock }) => {
+        clock.leap(afterMs)
+        return mill.schedule('s', { kind, every: '1d', startAt: new Date(clock.now()), dedup })
+      })
+      await Promise.all(calls)
+    }
+    await boot(0)
+    await boot(HOUR)
+    const [, fired] = await Promise.all([boot(0), fire(t)])
+    expect(fired).toEqual([0])
+    await boot(HOUR)
+    expect(await fire(t)).toEqual([0])
+    expect(await nextOf(t.mill, 's')).toBe(NOON + DAY)
+  },
+)
+
+test('a later registration postpones the start, but never moves it earlier', async () => {
+  await using t = await manualSetup()
+  await t.mill.schedule('s', { kind, every: '1d' })
+  const next = async (hours: number) => (await t.mill.schedule('s', daily(hours))).nextFireAt
+  expect([await next(0), await next(5), await next(50)]).toEqual([at(24), at(24), at(50)])
+  expect([await next(-5), await next(0), await next(49)]).toEqual([at(50), at(50), at(50)])
+  await Promise.all([70, 90, 60, 80].map(next))
+  await t.mill.schedule('s', { kind, every: '1d' })
+  expect(await nextOf(t.mill, 's')).toBe(NOON + 90 * HOUR)
+})
+
+test('an unchanged registration writes nothing', async () => {
+  await using t = await manualSetup()
+  await t.mill.schedule('s', daily(50))
+  await t.mill.schedule('s', daily(50))
+  expect((await t.sql.query('select revision from schedules')).rows).toEqual([{ revision: 1 }])
+})
+
+test('a start is ignored once the first job is due or has been created', async () => {
+  await using t = await manualSetup()
+  await t.mill.schedule('s', daily(0))
+  await t.mill.schedule('s', daily(50))
+  expect(await fire(t)).toEqual([0])
+  expect(await t.mill.schedule('s', daily(50))).toMatchObject({ nextFireAt: at(24) })
+  const changed = await t.mill.schedule('s', { ...daily(50), every: '2h' })
+  expect(changed.nextFireAt).toEqual(at(2))
+})
+
+test('a pause, a resume and a manual run keep the start', async () => {
+  await using t = await manualSetup()
+  const { schedules } = t.mill
+  await t.mill.schedule('s', daily(50))
+  await schedules.runNow('s')
+  await schedules.pause('s')
+  expect(await schedules.next('s', 1)).toEqual([at(50)])
+  await t.mill.schedule('s', daily(60))
+  await schedules.resume('s')
+  expect(await schedules.next('s', 1)).toEqual([at(60)])
+})
+
+test('a start that passes during a pause is not caught up', async () => {
+  await using t = await manualSetup()
+  await t.mill.schedule('s', daily(5))
+  await t.mill.schedules.pause('s')
+  t.clock.leap(6 * HOUR)
+  await t.mill.schedules.resume('s')
+  expect(await t.mill.schedules.next('s', 1)).toEqual([at(29)])
+})
+
+test.each([
+  [{ every: '1d', catchUp: 'last' }, [-4], 20],
+  [{ every: '1d', catchUp: 'skip' }, [], 20],
+  [{ every: '1d', catchUp: { all: 100 } }, [-4], 20],
+  [{ cron: '0 9 * * *', catchUp: { all: 100 } }, [-3], 21],
+  [{ cron: '0 9 16 * *', catchUp: { all: 100 } }, [], 21],
+] as const)('a past start gives at most one job: %j', async (options, jobs, next) => {
+  await using t = await manualSetup()
+  for (let boot = 0; boot < 2; boot += 1) {
+    await t.mill.schedule('s', { ...options, kind, startAt: at(-100) })
+    expect(await fire(t)).toEqual(jobs)
+  }
+  expect(await t.mill.schedules.next('s', 1)).toEqual([at(next)])
+})
+
+test.each([
+  ['2025-10-25T06:00:00.000Z', ['2025-10-25T06:00Z', '2025-10-26T07:00Z']],
+  ['2025-10-25T06:00:00.001Z', ['2025-10-26T07:00Z', '2025-10-27T07:00Z']],
+])('a pattern fires first at its match in its time zone at or after %s', async (start, times) => {
+  await using t = await manualSetup()
+  const timing = { cron: '0 8 * * *', timezone: 'Europe/Berlin' }
+  await t.mill.schedule('s', { ...timing, kind, startAt: new Date(start) })
+  await t.mill.schedules.pause('s')
+  await t.mill.schedules.resume('s')
+  expect(await t.mill.schedules.next('s', 2)).toEqual(times.map((time) => new Date(time)))
+})
+
+test.each([undefined, at(0), at(50)])(
+  'a new timing counts from the stored start (startAt: %s)',
+  async (startAt) => {
+    await using t = await manualSetup()
+    await t.mill.schedule('s', daily(50))
+    const pattern = await t.mill.schedule('s', { kind, cron: '0 15 * * *', startAt })
+    expect(pattern).toMatchObject({ cron: '0 15 * * *', nextFireAt: at(51) })
+    const interval = await t.mill.schedule('s', { kind, every: '1h', startAt })
+    expect(interval).toMatchObject({ everyMs: HOUR, nextFireAt: at(50) })
+  },
+)
+
+test('a new timing after the start keeps a due job, and otherwise adds none', async () => {
+  await using t = await manualSetup()
+  const startAt = at(-5)
+  await t.mill.schedule('s', { kind, cron: '@yearly', startAt })
+  await t.mill.schedule('due', daily(-5))
+  const change = (name: string) => t.mill.schedule(name, { kind, every: '2h', startAt })
+  expect(await change('s')).toMatchObject({ nextFireAt: at(1) })
+  expect(await change('due')).toMatchObject({ nextFireAt: at(-1) })
+})
+
+test.each([
+  ['commit', 70],
+  ['rollback', 60],
+])('a registration that waits for a transaction respects its %s', async (end, hours) => {
+  await using t = await manualSetup()
+  const tx = await t.session()
+  await tx.query('begin')
+  await t.mill.in(tx).schedule('s', daily(50))
+  expect(await t.mill.in(tx).schedule('s', daily(70))).toMatchObject({ nextFireAt: at(70) })
+  const waiting = t.mill.schedule('s', { ...daily(60), every: '1h' })
+  await untilBlocked(t.sql)
+  await tx.query(end)
+  expect(await waiting).toMatchObject({ everyMs: HOUR, nextFireAt: at(hours) })
+})
+
+test.each([
+  ['2030-01-01', 'it must be a Date'],
+  [NOON, 'it must be a Date'],
+  [null, 'it must be a Date'],
+  [new Date(Number.NaN), 'the Date is invalid'],
+  [new Date(NOON * 1_000), 'after the year 9999'],
+])('startAt: %s is rejected', async (startAt, message) => {
+  await using t = await manualSetup()
+  // @ts-expect-error Only a Date is allowed.
+  const call = t.mill.schedule('s', { kind, every: '1d', startAt })
+  await expect(call).rejects.toThrow(InvalidOptionError)
+  await expect(call).rejects.toThrow(new RegExp(`startAt.*${message}`))
+  expect(await t.mill.schedules.list()).toEqual([])
+})
