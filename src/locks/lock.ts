@@ -18,7 +18,9 @@ import type { RenewableLock, LockRenewal } from './lock-renewal.ts'
  * ```ts
  * await using lock = await mill.tryLock('nightly report', { ttl: '30s' })
  * if (lock !== null) {
- *   const signal = AbortSignal.any([lock.signal, AbortSignal.timeout(60_000)])
+ *   const timeout = new AbortController()
+ *   setTimeout(() => timeout.abort(new Error('timed out')), 60_000).unref()
+ *   const signal = AbortSignal.any([lock.signal, timeout.signal])
  *   await writeReport({ token: lock.token, signal })
  * }
  * ```

@@ -64,8 +64,8 @@ async function setupReviews({ timeoutMs, beforeClose, beforeEffect }: Timing) {
     withdraw: loadCode([SIGNALS_PAGE, 'function withdraw'], { mill: t.mill, sql }).get<
       (id: string) => Promise<boolean>
     >('withdraw'),
-    async start(): Promise<string> {
-      const { id } = await t.mill.enqueue(code.get('review'), { document: 'a.pdf' })
+    async start(round = 1): Promise<string> {
+      const { id } = await t.mill.enqueue(code.get('review'), { document: 'a.pdf', round })
       await until(() => asked.has(id), { every: 1 })
       return id
     },
@@ -94,6 +94,20 @@ test('only the first reviewer succeeds, also when they repeat the request', asyn
   effect.open()
   expect(await t.outcomeOf(id)).toEqual(OUTCOMES.bob)
   expect(await t.decide(id, 'bob', 'rejected')).toBe(true)
+})
+
+test('a second review starts while the first is still being archived', async () => {
+  using effect = gate()
+  await using t = await setupReviews({ timeoutMs: NEVER_MS, beforeEffect: () => effect.enter('') })
+  const first = await t.start(1)
+  await t.decide(first, 'bob', 'rejected')
+  await until(() => effect.now === 1)
+  const second = await t.start(2)
+  expect(second).not.toBe(first)
+  effect.open()
+  expect(await t.outcomeOf(first)).toEqual(OUTCOMES.bob)
+  expect(await t.decide(second, 'ada', 'approved')).toBe(true)
+  expect(await t.outcomeOf(second)).toEqual(OUTCOMES.ada)
 })
 
 test('a reviewer loses while an expired review is being archived', slow, async () => {

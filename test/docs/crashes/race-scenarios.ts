@@ -197,7 +197,7 @@ function reviewScenario(first: 'timeout' | 'approval' | 'withdrawal'): LibrarySc
         archive: (_document: string, key: string) => effect('expired', key),
       })
       const routes = loadCode([SIGNALS_PAGE, 'function withdraw'], { mill, sql })
-      const { id } = await mill.enqueue(code.get('review'), { document: 'a.pdf' })
+      const { id } = await mill.enqueue(code.get('review'), { document: 'a.pdf', round: 1 })
       await mill.drain(code.handlers())
       mill.advance('31d')
       const confirmed: string[] = []

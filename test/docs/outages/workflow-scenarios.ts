@@ -69,7 +69,8 @@ export const WORKFLOW_SCENARIOS: readonly OutageScenario[] = [
       const ids = new Map<string, string>()
       await play({
         handlers: code.handlers(),
-        start: async (document) => ids.set(document, (await mill.enqueue(review, { document })).id),
+        start: async (document) =>
+          ids.set(document, (await mill.enqueue(review, { document, round: 1 })).id),
         async repeat(document, round) {
           if (document !== SUBJECTS[round]) return
           await track(sql.query(APPROVE, [ids.get(document)]))

@@ -1,0 +1,34 @@
+import { readFileSync } from 'node:fs'
+import { expect, test } from 'vitest'
+import { filesIn } from './crashes/sources.ts'
+
+const root = new URL('../../', import.meta.url)
+
+/** Whether `AbortSignal.any` gets a signal of `AbortSignal.timeout`, directly or in a variable. */
+function combinesTimeout(text: string): boolean {
+  const variables = new Set(
+    [...text.matchAll(/(\w+) = AbortSignal\.timeout\(/g)].map(([, name]) => name),
+  )
+  return [...text.matchAll(/AbortSignal\.any\([\s*]*\[([^\]]*)/g)].some(
+    ([, list = '']) =>
+      list.includes('AbortSignal.timeout') ||
+      list.split(/[\s*,]+/).some((name) => variables.has(name)),
+  )
+}
+
+// On Node 20, a garbage collection drops such a timeout, so the work that it limits can hang forever.
+test('no page, doc comment or example passes AbortSignal.timeout to AbortSignal.any', () => {
+  const paths = ['README.md', ...['docs', 'src', 'examples'].flatMap(filesIn)]
+  expect(
+    paths.filter((path) => combinesTimeout(readFileSync(new URL(path, root), 'utf8'))),
+  ).toEqual([])
+})
+
+test.each([
+  ['AbortSignal.any([signal, AbortSignal.timeout(1)])', true],
+  [' * AbortSignal.any([\n *   AbortSignal.timeout(1),\n * ])', true],
+  ['const limit = AbortSignal.timeout(1)\nAbortSignal.any([signal, limit])', true],
+  ['const signal = AbortSignal.timeout(1)\nAbortSignal.any([lock.signal, timeout.signal])', false],
+])('the check of %j returns %s', (text, expected) => {
+  expect(combinesTimeout(text)).toBe(expected)
+})
