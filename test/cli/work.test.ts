@@ -86,6 +86,33 @@ test('work --once runs the due jobs and exits 0, although the module has a timer
   expect((await run(['jobs', 'show', id])).out).toMatch(/^state +completed$/m)
 })
 
+test.each([
+  { flags: [], says: 'aborts its jobs', state: 'pending' },
+  { flags: ['--abort', 'after-grace'], says: 'lets its jobs finish', state: 'completed' },
+])('with $flags, work says that it $says at a signal, and does so', async (row) => {
+  const kind = `deploy-${row.state}`
+  await using folder = await moduleFolder({
+    'handlers.mjs': `
+      import { once } from 'node:events'
+      import { defineHandlers, defineJob } from 'millrace'
+      export const handlers = defineHandlers().handle(defineJob('${kind}'), async (_input, run) => {
+        const signalled = once(process, 'SIGTERM')
+        process.kill(process.pid, 'SIGTERM')
+        await signalled
+        run.signal.throwIfAborted()
+      })
+    `,
+  })
+  const [id = ''] = (await run(['enqueue', kind])).out.split(' ')
+  const path = folder.path('handlers.mjs')
+  const worker = startMillrace(['work', path, ...row.flags, '-d', database.url])
+  let err = ''
+  worker.stderr.on('data', (chunk: Buffer) => (err += chunk.toString()))
+  expect(await new Promise((resolve) => worker.on('close', resolve))).toBe(0)
+  expect(err).toContain(`Ctrl-C ${row.says}`)
+  expect(JSON.parse((await run(['jobs', 'show', id, '--json'])).out).state).toBe(row.state)
+})
+
 test('a module may export a function that receives the client', { tags: ['slow'] }, async () => {
   await using folder = await moduleFolder({
     'handlers.mjs': `

@@ -14,7 +14,7 @@ import { warnIfIgnored } from '../input/option-warnings.ts'
 export function addWorkCommand(program: Command): void {
   program
     .command('work')
-    .description('run a worker until SIGTERM or Ctrl-C, then let its running jobs finish')
+    .description('run a worker until SIGTERM or Ctrl-C')
     .argument('<module>', 'a JavaScript module that exports handlers')
     .option(
       '-q, --queue <name>',
@@ -26,9 +26,12 @@ export function addWorkCommand(program: Command): void {
       '--connections <number>',
       'the maximum number of connections, at least 4 (default: no limit)',
     )
-    .option(
-      '--grace <duration>',
-      'how long running jobs may take to finish at shutdown (default: 25s)',
+    .option('--grace <duration>', 'how long a shutdown waits for running jobs (default: 25s)')
+    .addOption(
+      new Option(
+        '--abort <when>',
+        'when a shutdown aborts running jobs: at-stop is immediately, after-grace lets them finish (default: at-stop)',
+      ).choices(['at-stop', 'after-grace']),
     )
     .option('--poll <duration>', 'how often to poll for jobs without a notification')
     .option(
@@ -82,6 +85,7 @@ interface WorkFlags {
   readonly concurrency?: string
   readonly connections?: string
   readonly grace?: string
+  readonly abort?: WorkerOptions['abort']
   readonly poll?: string
   readonly environment?: string
   readonly deferNotify?: boolean
@@ -102,10 +106,13 @@ async function work(
   // Created before the module is loaded, so that no signal gets lost meanwhile.
   const signal = shutdownSignal()
   const found = await importWorkModule(path, mill)
-  const worker = mill.worker({ ...found.options, ...options }).use(...found.handlers)
-  output.info(
-    `worker ${worker.id} started; Ctrl-C lets its jobs finish, a second Ctrl-C stops it at once`,
-  )
+  const merged = { ...found.options, ...options }
+  const worker = mill.worker(merged).use(...found.handlers)
+  const effect =
+    merged.abort === 'after-grace'
+      ? 'lets its jobs finish within the grace period'
+      : 'aborts its jobs (--abort after-grace lets them finish)'
+  output.info(`worker ${worker.id} started; Ctrl-C ${effect}, a second Ctrl-C stops it at once`)
   const stopWatching = releaseJobsOnCrash(worker, output)
   await worker.run({ signal, until: isOnce ? 'idle' : undefined }).finally(stopWatching)
   output.info(`worker ${worker.id} ended`)
@@ -117,6 +124,7 @@ function workerOptions(flags: WorkFlags): WorkerOptions {
     ...(flags.queue && { queues: queuesOf(flags.queue) }),
     ...(flags.concurrency && { concurrency: countOption('--concurrency', flags.concurrency, 1) }),
     ...(flags.grace && { grace: durationOption('--grace', flags.grace) }),
+    ...(flags.abort && { abort: flags.abort }),
     ...(flags.poll && { poll: durationOption('--poll', flags.poll) }),
   }
 }
