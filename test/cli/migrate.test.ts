@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { shellQuote } from '../../src/core/text.ts'
 import { releasedMigrations } from '../../src/database/migration-files.ts'
+import { upText } from '../../src/cli/output/migration-text.ts'
 import { millrace } from '../support/command-line.ts'
 import { freshDatabase } from '../support/database.ts'
 import { runSql } from '../support/sql.ts'
@@ -12,7 +13,7 @@ import { runSql } from '../support/sql.ts'
 const migrations = await releasedMigrations()
 const FILES = migrations.map(({ name }) => name)
 const VERSION = FILES.length
-const APPLIED = FILES.map((name) => `applied ${name}\n`).join('')
+const CREATED = 'created the tables\n'
 
 test(
   'status on an empty database creates nothing and exits 1 with the command to run',
@@ -43,7 +44,7 @@ test(
 
     expect(await millrace(['migrate', 'up'], { env })).toEqual({
       code: 0,
-      out: APPLIED,
+      out: CREATED,
       err: '',
     })
     expect(await millrace(['migrate', 'up'], { env })).toMatchObject({
@@ -119,12 +120,17 @@ test('status does not create a missing embedded database', async () => {
   expect(existsSync(directory)).toBe(false)
 })
 
+test('up prints one line for a new database, and each migration of an upgrade', () => {
+  expect(upText({ applied: FILES })).toBe('created the tables')
+  expect(upText({ applied: FILES.slice(1, 3) })).toBe(`applied ${FILES[1]}\napplied ${FILES[2]}`)
+})
+
 test('up creates a missing embedded database', { tags: ['slow'] }, async () => {
   const directory = join(tmpdir(), `millrace-made-${process.pid}`)
   try {
     expect(await millrace(['migrate', 'up', '--database', directory])).toMatchObject({
       code: 0,
-      out: APPLIED,
+      out: CREATED,
     })
     expect(await millrace(['migrate', 'status', '--check', '--database', directory])).toMatchObject(
       {

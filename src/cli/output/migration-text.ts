@@ -15,7 +15,7 @@ export function upText({
           'repaired the functions of the renamed schema; also update your own SQL that uses its old name',
         ]
       : []),
-    ...applied.map((name) => `applied ${name}`),
+    ...appliedLines(applied),
     ...(distributed === true ? ['distributed the namespace'] : []),
     ...granted.map((role) => `granted privileges on new objects to ${role}`),
     ...advanced.map((name) => `advanced the sequence ${name}`),
@@ -25,6 +25,12 @@ export function upText({
       `restored the history of ${restored} ${restored === 1 ? 'migration' : 'migrations'}`,
     )
   return lines.length === 0 ? 'nothing to do' : lines.map(oneLine).join('\n')
+}
+
+/** The first migration creates the tables. The history after it is of no use to a new database. */
+function appliedLines(applied: readonly string[]): readonly string[] {
+  if (applied[0]?.startsWith('0001-') === true) return ['created the tables']
+  return applied.map((name) => `applied ${name}`)
 }
 
 export function problemLines({ problems }: MigrationStatus): readonly string[] {
