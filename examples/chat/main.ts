@@ -3,7 +3,7 @@ import { mkdir } from 'node:fs/promises'
 import { setTimeout as pause } from 'node:timers/promises'
 import { serve } from '@hono/node-server'
 import { build } from 'esbuild'
-import { open, shutdownSignal } from 'millrace'
+import { open } from 'millrace'
 import { createHandlers } from './answer.ts'
 import { createApp } from './app.ts'
 import { createModel } from './model.ts'
@@ -25,7 +25,6 @@ await mkdir('data', { recursive: true })
 await using mill = await open('./data/database', {
   maxPayload: 4_000_000, // a job's input is the whole chat, including its pictures
 })
-const signal = shutdownSignal()
 const streams = new AbortController()
 
 const port = Number(process.env['PORT'] ?? 3000)
@@ -35,6 +34,6 @@ const server = serve({ fetch, port, hostname: '127.0.0.1' }, (address) => {
 })
 
 // A step that needs longer than the grace period is repeated after the restart.
-await mill.worker({ grace: '3s', abort: 'after-grace' }).use(handlers).run({ signal })
+await mill.work(handlers, { grace: '3s' })
 streams.abort() // only now, so that readers get the output of the grace period
 await once(server.close(), 'close') // requests in progress still need the client

@@ -1,9 +1,9 @@
-import { open, shutdownSignal } from 'millrace'
+import { defineHandlers, open } from 'millrace'
 import { welcome } from './lib/jobs'
 
 await using mill = await open({ env: 'DATABASE_URL' })
 
-const worker = mill.worker({ abort: 'after-grace' }).handle(welcome, ({ email }, run) => {
+const handlers = defineHandlers().handle(welcome, ({ email }, run) => {
   run.note(`sent to ${email}`)
 })
-await worker.run({ signal: shutdownSignal() })
+await mill.work(handlers)

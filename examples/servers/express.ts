@@ -1,7 +1,6 @@
 // oxlint-disable oxc/no-async-endpoint-handlers -- Express 5 handles rejected promises
 import { once } from 'node:events'
 import express from 'express'
-import { shutdownSignal } from 'millrace'
 import { handlers, mill, pool, Signup, signUp } from './signup.ts'
 
 const port = Number(process.env['PORT'] ?? 3000)
@@ -19,7 +18,7 @@ await once(server, 'listening')
 const address = server.address()
 if (typeof address === 'object') console.log(`http://127.0.0.1:${address?.port}`)
 
-await mill.worker({ abort: 'after-grace' }).use(handlers).run({ signal: shutdownSignal() })
+await mill.work(handlers)
 await once(server.close(), 'close') // requests in progress still need the client
 await mill.close()
 await pool.end()

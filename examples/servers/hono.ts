@@ -1,7 +1,6 @@
 import { once } from 'node:events'
 import { serve } from '@hono/node-server'
 import { Hono } from 'hono'
-import { shutdownSignal } from 'millrace'
 import { handlers, mill, pool, Signup, signUp } from './signup.ts'
 
 const port = Number(process.env['PORT'] ?? 3000)
@@ -18,7 +17,7 @@ const server = serve({ fetch: app.fetch, port, hostname: '127.0.0.1' }, (address
   console.log(`http://127.0.0.1:${address.port}`)
 })
 
-await mill.worker({ abort: 'after-grace' }).use(handlers).run({ signal: shutdownSignal() })
+await mill.work(handlers)
 await once(server.close(), 'close') // requests in progress still need the client
 await mill.close()
 await pool.end()

@@ -14,7 +14,7 @@ import { until } from '../support/until.ts'
 const root = fileURLToPath(new URL('../../', import.meta.url))
 // The recipe continues the first example of its page.
 const PROGRAM = `
-import { defineJob, open, shutdownSignal, typed } from 'millrace'
+import { defineHandlers, defineJob, open, typed } from 'millrace'
 const mill = await open({ env: 'DATABASE_URL' })
 ${snippet('workers.md', 'new Piscina')}`
 const primes = defineJob('primes', {

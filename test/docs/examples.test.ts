@@ -29,13 +29,19 @@ test('the program in the README is examples/hello.ts', () => {
   expect(read('README.md')).toContain(`\`\`\`ts\n${read('examples/hello.ts')}\`\`\``)
 })
 
+test('the workflow in the README limits each step, not their sum', () => {
+  const { code } = findSource(['README.md', '.handle(checkout'])
+  expect(code).toContain('steps: { timeout:')
+  expect(code).not.toMatch(/^ +timeout:/m)
+})
+
 test(
   'the crash test of the README passes, and fails without the idempotency key',
   { tags: ['slow'], timeout: 120_000 },
   async () => {
     const program = [
       "import { defineJob, typed } from 'millrace'",
-      findSource(['README.md', '.handle(checkout']).code.replace(/^const shopWorker[^]*/m, ''),
+      findSource(['README.md', '.handle(checkout']).code.replace(/^await mill\.work[^]*/m, ''),
       findSource(['README.md', 'await crashTest']).code,
     ].join('\n')
     expect(await runProgram(program)).toMatchObject({ code: 0, err: '' })

@@ -31,6 +31,7 @@ export const reminders = defineJob('reminders', {
 export const importCsv = defineJob('import-csv', {
   ...workflowOptions,
   queue: 'imports',
+  timeout: '10m', // it reads the upload outside a step, where `steps.timeout` does not apply
   input: z.object({ uploadId: z.uuid() }),
   result: z.object({ added: z.int(), skipped: z.int() }),
 })

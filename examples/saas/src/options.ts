@@ -11,11 +11,13 @@ export const workerOptions = {
   grace: '25s', // below the time after which your platform kills the process
 } as const
 
-export const jobOptions = {
-  timeout: '20s', // below the grace period
+const recovery = {
   lease: '15s', // how long the jobs of a killed worker wait
   retry: { failures: 25, backoff: { type: 'exponential', base: '2s', cap: '1h' } }, // about 11 hours
 } as const
 
-// A workflow can stop between steps, so only each step must fit in the grace period.
-export const workflowOptions = { ...jobOptions, timeout: '10m', steps: { timeout: '20s' } } as const
+// The timeout is below the grace period.
+export const jobOptions = { ...recovery, timeout: '20s' } as const
+
+// A workflow can stop between steps, so each step gets the timeout. `timeout` would limit their sum.
+export const workflowOptions = { ...recovery, steps: { timeout: '20s' } } as const

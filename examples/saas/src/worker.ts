@@ -1,7 +1,6 @@
-import { shutdownSignal } from 'millrace'
 import { db, mill } from './db.ts'
 import { handlers } from './handlers.ts'
 import { workerOptions } from './options.ts'
 
-await mill.worker(workerOptions).use(handlers).run({ signal: shutdownSignal() })
+await mill.work(handlers, workerOptions)
 await Promise.all([mill.close(), db.$client.end()])
