@@ -62,7 +62,10 @@ export function newestFolder() {
   const libraries = join(folder, 'test', 'libraries')
   const manifest = manifestIn(libraries)
   for (const [name, version] of Object.entries(manifest.dependencies)) {
-    if (PRISMA_7.has(name)) manifest.dependencies[name] = `^${version}`
+    // The packages of nestjs-cls accept only certain major versions of each other. `untestedMajors` watches the one
+    // whose transactions we accept.
+    if (PRISMA_7.has(name) || name.includes('nestjs-cls'))
+      manifest.dependencies[name] = `^${version}`
     else if (!version.startsWith('npm:')) manifest.dependencies[name] = `>=${version}`
   }
   Object.assign(manifest.dependencies, POSTGRES_JS)
@@ -72,8 +75,8 @@ export function newestFolder() {
 }
 
 /**
- * The packages whose latest major version no test uses, with that version. An update cannot show these: each major
- * version has its own tests, and Prisma has also moved its client to another package.
+ * The packages whose latest major version no test uses, with that version. `newestFolder` cannot show these:
+ * each major version needs its own setup, and Prisma has also moved its client to another package.
  *
  * @returns {readonly string[]}
  */
@@ -82,6 +85,7 @@ export function untestedMajors() {
   const importer = manifestIn(join(packageFolder, 'test/importer/redis/releases')).dependencies
   const tested = {
     prisma: [libraries['@prisma/orm-postgres']],
+    '@nestjs-cls/transactional': [libraries['@nestjs-cls/transactional']],
     bullmq: Object.values(importer).filter((version) => version.startsWith('npm:bullmq@')),
   }
   return Object.entries(tested).flatMap(([name, versions]) => {
