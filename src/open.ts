@@ -7,8 +7,11 @@ import type { Database } from './database/connect.ts'
 import { openSettings } from './open-options.ts'
 import type { OpenOptions } from './open-options.ts'
 
-/** The same as `{ env }`. The compiler prints this name if client options are in the first argument of `open`. */
-interface OptionsAreTheSecondArgument {
+/**
+ * The same as `{ env }`. The compiler prints this name if client options are in the first argument of `open`.
+ * It is no interface, because the declaration of a wrapper of `open` could not name that.
+ */
+type OptionsAreTheSecondArgument = {
   /** The variable that holds the database. Client options are the second argument of `open`. */
   readonly env: string
 }

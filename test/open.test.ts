@@ -22,13 +22,23 @@ test('the compiler says that options are the second argument', { tags: ['slow'] 
   await using folder = await moduleFolder({
     'main.ts': `import { open } from 'millrace'
       await open({ env: 'DATABASE_URL', schema: 'jobs' })
-      await open({ schema: 'jobs' })`,
+      await open({ schema: 'jobs' })
+      const wrap = <A extends readonly unknown[], R>(fn: (...args: A) => R) => (...args: A) => fn(...args)
+      export const wrapped = wrap(open)`,
   })
-  const flags = ['--ignoreConfig', '--noEmit', '--skipLibCheck', '--module', 'nodenext']
+  const flags = [
+    '--ignoreConfig',
+    '--noEmit',
+    '--declaration',
+    '--skipLibCheck',
+    '--module',
+    'nodenext',
+  ]
   const args = ['node_modules/typescript/bin/tsc', ...flags, folder.path('main.ts')]
   const { stdout } = spawnSync(process.execPath, args, { encoding: 'utf8' })
   expect(stdout).toMatch(/main\.ts\(2,.*OptionsAreTheSecondArgument/)
   expect(stdout).toMatch(/main\.ts\(3,.*OptionsAreTheSecondArgument/)
+  expect(stdout).not.toContain('main.ts(5,')
 })
 
 test('open can be passed as a callback, wrapped and replaced', () => {

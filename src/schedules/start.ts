@@ -50,8 +50,9 @@ export function planStartMove(
 }
 
 export function hasTiming(row: ScheduleRow, timing: Timing): boolean {
+  // The driver of the application's transaction may return numbers as text.
   return timing.type === 'every'
-    ? row.every_ms === timing.everyMs
+    ? Number(row.every_ms) === timing.everyMs
     : row.cron === timing.cron && row.timezone === timing.timezone
 }
 

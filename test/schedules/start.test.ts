@@ -1,3 +1,4 @@
+import { TypeOverrides, types as pgTypes } from 'pg'
 import { expect, test } from 'vitest'
 import { defineJob, InvalidOptionError } from '../../src/index.ts'
 import { untilBlocked } from '../support/blocked.ts'
@@ -180,4 +181,15 @@ test.each([
   await expect(call).rejects.toThrow(InvalidOptionError)
   await expect(call).rejects.toThrow(new RegExp(`startAt.*${message}`))
   expect(await t.mill.schedules.list()).toEqual([])
+})
+
+test('a schedule can be registered again in a transaction that returns numbers as text', async () => {
+  await using t = await manualSetup()
+  const types = new TypeOverrides()
+  types.setTypeParser(pgTypes.builtins.FLOAT8, String)
+  const tx = { query: (text: string, values: unknown[]) => t.sql.query({ text, values, types }) }
+  await t.sql.query('begin')
+  for (let boot = 0; boot < 2; boot += 1) await t.mill.in(tx).schedule('s', { kind, every: '1h' })
+  await t.sql.query('commit')
+  expect(await t.mill.schedules.next('s', 1)).toEqual([at(1)])
 })
