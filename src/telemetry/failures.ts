@@ -120,6 +120,8 @@ function messageOf(event: JobEventName, update: EventOutcome | undefined, now: n
   if (event !== 'dead') {
     const delay = update?.delay_ms ?? (update?.due_ms ?? now) - now
     const next = `the job runs again ${delay > 0 ? `in ${ms(delay)}` : 'at once'}`
+    if (errorOf(update)?.outageUntil !== undefined)
+      return `the provider is down, so the job's queue or group is on hold; ${next}`
     return event === 'retried' ? `a run failed; ${next}` : `a run lost its worker; ${next}`
   }
   switch (update?.reason) {
@@ -138,8 +140,11 @@ function messageOf(event: JobEventName, update: EventOutcome | undefined, now: n
 
 /** A workflow that does not catch such a failure is dead before it reaches its own limit. */
 function isEndedByStep(update: EventOutcome | undefined): boolean {
-  const recorded: RecordedError | null = JSON.parse(update?.error ?? 'null')
-  return (recorded?.failedSteps?.length ?? 0) > 0
+  return (errorOf(update)?.failedSteps?.length ?? 0) > 0
+}
+
+function errorOf(update: EventOutcome | undefined): RecordedError | null {
+  return JSON.parse(update?.error ?? 'null')
 }
 
 function logFieldsOf({ id: job, kind, queue, run, worker, update }: EventJob): Readonly<LogFields> {

@@ -1,8 +1,9 @@
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { defineHandlers, defineJob, RateLimited, typed } from '../../src/index.ts'
 import type { Run } from '../../src/index.ts'
-import { runHandler } from '../../src/testing/index.ts'
+import { runHandler, testMill } from '../../src/testing/index.ts'
 import { collect } from '../support/collect.ts'
+import { databaseOfFile } from '../support/file-database.ts'
 import { NOON } from '../support/mill.ts'
 import { openMill, UNAVAILABLE } from './provider.ts'
 
@@ -42,6 +43,21 @@ describe('RateLimited with outage', () => {
     expect(await collect(mill.jobs.journal(id))).toMatchObject([
       { outcome: 'retried', failures: 0, error: { message: 'status 503' } },
     ])
+  })
+
+  test('is named in the log', async () => {
+    const warn = vi.fn<(facts: object, message: string) => void>()
+    const logger = { warn, error: warn, info() {}, debug() {} }
+    await using mill = await testMill({ database: await databaseOfFile(), logger })
+    await mill.enqueue(call, 'a')
+    await mill.drain(
+      defineHandlers().handle(call, () => Promise.reject(outage)),
+      { for: '1s' },
+    )
+    expect(warn).toHaveBeenCalledWith(
+      expect.objectContaining({ queue: 'provider' }),
+      "the provider is down, so the job's queue or group is on hold; the job runs again in 30s",
+    )
   })
 
   test('records itself if it has no cause', async () => {
