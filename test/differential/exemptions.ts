@@ -23,6 +23,18 @@ export const EXEMPTIONS: Readonly<Record<string, Readonly<Record<string, string>
   BullMQ: {
     ...because(DOCUMENTED, [...FEATURES, 'Workflows']),
     '`lifo`': 'Millrace has nothing to compare it with.',
+    ...because(
+      'It names another mechanism, which has its own tests, and claims no equal behaviour.',
+      [
+        "`worker.on('completed')`, to start more work",
+        "`worker.on('failed')`, after the last attempt",
+        "`worker.on('failed')`, to report each error",
+        '`worker.on(…)`, for logs and metrics',
+        "`worker.on('error')`",
+        '`QueueEvents`, for one job',
+        '`QueueEvents`, for all jobs',
+      ],
+    ),
     ...because(PRO, [
       'Round-robin between tenants',
       'Batch handlers',
