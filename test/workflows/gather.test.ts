@@ -323,8 +323,9 @@ test('runHandler says that gather needs a database', async () => {
   await expect(runHandler(handlers, book)).rejects.toThrow('needs a database')
 })
 
+const giveUp = (run: BookRun) => gatherAndJoin(run).catch(() => fail(new GiveUp('refunded')))
+
 test("a handler's own GiveUp keeps a retry by filter from repeating the children", async () => {
-  const giveUp = (run: BookRun) => gatherAndJoin(run).catch(() => fail(new GiveUp('refunded')))
   await using t = await start(giveUp, { broken: [2] })
   expect(await t.drain()).toBe('GiveUp: refunded')
   t.state.broken = []
