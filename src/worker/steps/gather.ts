@@ -36,9 +36,13 @@ export function prepareGather(
     }),
     errorOf({ name, value, children }) {
       const { dead, cancelled } = documentOf<CallCounts>(value)
-      return new GiveUp(
-        `not all ${children} child jobs of ${describeValue(name)} have completed: ${dead} dead, ${cancelled} cancelled.\nTo see them: millrace jobs list --parent ${workflow.host.id} --state dead. A retry of this job repeats only those children. If its handler has gone on, as in a catch or finally block, only a retry with { from: ${describeValue(name)} } repeats any.`,
-      )
+      const lines = [
+        `not all ${children} child jobs of ${describeValue(name)} have completed: ${dead} dead, ${cancelled} cancelled.`,
+        `To see them, run mill.jobs.list({ parent: '${workflow.host.id}', state: ['dead', 'cancelled'] }).`,
+        'A retry of this job repeats only those children, and none if its handler has continued after this error.',
+        `A retry with { from: ${describeValue(name)} } repeats all children, even completed ones. First check that the handler has not undone their work.`,
+      ]
+      return new GiveUp(lines.join('\n'))
     },
   }
 }
