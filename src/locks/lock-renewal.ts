@@ -2,7 +2,7 @@ import type { Clock } from '../core/time/clock.ts'
 import { runDetached } from '../core/async/run-detached.ts'
 import { createSleeper, wait } from '../core/async/wait.ts'
 import type { Lane } from '../database/connections/executor.ts'
-import { DatabaseError } from '../errors.ts'
+import { clientError } from '../errors.ts'
 import { heldLocks, renewLocks } from './lock-statements.ts'
 import type { HeldLockRow } from './lock-statements.ts'
 
@@ -49,7 +49,7 @@ export interface LockRenewalOptions {
    * How often the clock has jumped. After a jump the clock is set before any lock is declared lost.
    */
   readonly clockJumps: () => number
-  /** There a renewal waits for open transactions, so a late one is no outage. */
+  /** On an embedded database a renewal waits for open transactions, so a late one is no outage. */
   readonly isEmbedded?: boolean
   /** Called after each renewal that succeeded. */
   readonly onRenewed: () => void
@@ -78,7 +78,7 @@ export function createLockRenewal(options: LockRenewalOptions): LockRenewal {
   let knownJumps = options.clockJumps()
   let mustSetClock = false
   /** The requests since the last one that succeeded: when the first was sent, and the latest error. */
-  let silence: { readonly since: number; error?: unknown } | undefined
+  let unanswered: { readonly since: number; error?: unknown } | undefined
 
   async function run(): Promise<void> {
     while (held.size > 0) {
@@ -90,7 +90,7 @@ export function createLockRenewal(options: LockRenewalOptions): LockRenewal {
       await renewDue()
     }
     running = undefined
-    silence = undefined
+    unanswered = undefined
   }
 
   /**
@@ -152,10 +152,10 @@ export function createLockRenewal(options: LockRenewalOptions): LockRenewal {
   }
 
   async function request<T>(response: Promise<T>): Promise<T> {
-    const current = (silence ??= { since: clock.now() })
+    const current = (unanswered ??= { since: clock.now() })
     try {
       const result = await response
-      silence = undefined
+      unanswered = undefined
       return result
     } catch (error) {
       current.error = error
@@ -163,11 +163,15 @@ export function createLockRenewal(options: LockRenewalOptions): LockRenewal {
     }
   }
 
-  /** The error of the database, if that is why a lock has expired. It is not if this process was blocked. */
+  /** The outage that let a lock expire. Undefined if there was none, for example because this process was blocked. */
   function causeOfExpiry(lock: RenewableLock): unknown {
-    if (silence === undefined || !lock.renews || options.isEmbedded === true) return undefined
-    const wasBlocked = silence.since >= endOf(lock) || clock.now() - endOf(lock) > MAX_SLEEP_MS
-    return silence.error ?? (wasBlocked ? undefined : noResponseError())
+    if (unanswered === undefined || !lock.renews || options.isEmbedded === true) return undefined
+    if (unanswered.error !== undefined) return unanswered.error
+    const wasSentLate = unanswered.since >= endOf(lock)
+    const isNoticedLate = clock.now() - endOf(lock) > MAX_SLEEP_MS
+    if (wasSentLate || isNoticedLate) return undefined
+    const facts = { statement: renewLocks.name, retryable: true }
+    return clientError('the renewal of the lock got no response', facts)
   }
 
   /** Sets the new expiry times. Returns the locks that were not renewed. */
@@ -255,16 +259,6 @@ export function createLockRenewal(options: LockRenewalOptions): LockRenewal {
       await running
     },
   }
-}
-
-function noResponseError(): DatabaseError {
-  return new DatabaseError('the renewal of the lock got no response', {
-    sqlstate: null,
-    statement: renewLocks.name,
-    retryable: true,
-    outcomeUnknown: true,
-    unsent: false,
-  })
 }
 
 function jsonOf(locks: readonly RenewableLock[], ttlMs?: number): string {

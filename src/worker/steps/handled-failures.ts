@@ -40,8 +40,8 @@ export class HandledFailures {
   }
 
   /**
-   * The handler has thrown this. A `GiveUp` of its own says that it has dealt with its failures. A retry reads that from
-   * the job's error, but cannot tell it from the `GiveUp` of a `run.gather`, so those failures get the mark.
+   * To be called with the error that ends the handler. Its own `GiveUp` means that it has handled its failures.
+   * `run.gather` throws a `GiveUp` too, and a retry cannot tell the two apart. So failed gathers are marked here.
    */
   markIfGivenUp(thrown: unknown): Promise<void> | undefined {
     const gathers = this.#unmarked.filter(({ isGather }) => isGather)
