@@ -189,11 +189,11 @@ function claimParams(mark) {
     turn: 0,
     queue: QUEUE,
     level: LEVEL,
-    lane: 0,
+    kindSet: 0,
     kinds: [KIND],
     ...mark,
     most: CLAIM_SIZE,
-    lane_most: CLAIM_SIZE,
+    kindSetMax: CLAIM_SIZE,
     queue_most: CLAIM_SIZE,
   }
   return { ...probeParams([probe]), most: CLAIM_SIZE, worker: WORKER, ...USUAL }

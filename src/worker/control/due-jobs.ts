@@ -44,7 +44,7 @@ export async function findDueJobs(
 ): Promise<DueJobs> {
   const delayed = new Map<string, 'rate' | 'hold'>()
   const lane = executor.lane('maintenance')
-  const lanes = JSON.stringify([{ lane: 0, kinds: [...kinds.keys()] }])
+  const kindSets = JSON.stringify([{ lane: 0, kinds: [...kinds.keys()] }])
 
   async function withinLimits(jobs: readonly DueJob[]): Promise<readonly DueJob[]> {
     const limited = jobs.filter(({ queue }) => queueSettings.limited.has(queueOf(queue)))
@@ -68,7 +68,12 @@ export async function findDueJobs(
     let start: SearchStart | undefined = { beginning, queue: beginning, level: -1 }
     while (start !== undefined) {
       const starts: string = JSON.stringify([start])
-      const rows = await lane.run(seekQueues, { starts, lanes, until, most: PRIORITIES_PER_SEARCH })
+      const rows = await lane.run(seekQueues, {
+        starts,
+        lanes: kindSets,
+        until,
+        most: PRIORITIES_PER_SEARCH,
+      })
       const found = rows.filter((row) => row.queue !== null)
       const jobs = await withinLimits(
         found.flatMap(({ queue, due_at: dueAt }) =>

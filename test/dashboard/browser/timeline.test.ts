@@ -30,7 +30,7 @@ test('a running workflow shows its failed attempts, its running step and its liv
   await page.getByRole('log', { name: 'Output' }).getByText('Hello, Ada').waitFor()
   await page.getByRole('button', { name: 'model' }).press('Enter')
   await expect
-    .poll(() => page.locator('.lane-details').innerText())
+    .poll(() => page.locator('.timeline-details').innerText())
     .toMatch(/overloaded 1.*overloaded 2.*Attempt 3/s)
   await page.evaluate(axe.source)
   expect(await findProblems(page)).toEqual([])
@@ -56,10 +56,10 @@ test('a thousand steps have one tab stop, arrow keys and a filter', async () => 
   await page.keyboard.press('Tab')
   expect(await page.locator('.timeline :focus').count()).toBe(0)
   await page.getByLabel('Filter the rows').fill('line 77')
-  await expect.poll(() => page.locator('button.lane').count()).toBe(11)
+  await expect.poll(() => page.locator('button.timeline-row').count()).toBe(11)
   await page.getByLabel('Filter the rows').fill('')
   await page.getByRole('button', { name: 'Sort by duration' }).click()
-  await expect.poll(() => page.locator('.lane bdi').first().innerText()).toBe('line 500')
+  await expect.poll(() => page.locator('.timeline-row bdi').first().innerText()).toBe('line 500')
 })
 
 test('a completed step labels its earlier error, and its duration does not wrap', async () => {

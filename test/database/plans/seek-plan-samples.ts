@@ -12,9 +12,9 @@ import type { PlanSample } from './plan-sample.ts'
 import { probeParams } from '../../../src/worker/claim/send/due-rows.ts'
 
 const now = SEEDED_AT
-const lanes = kindSetsOf([{ name: 'greet', concurrency: null }])
+const kindSets = kindSetsOf([{ name: 'greet', concurrency: null }])
 const { rows } = planClaim(
-  { queues: ['default'], kindSets: lanes, queueCaps: new Map() },
+  { queues: ['default'], kindSets, queueCaps: new Map() },
   {
     slots: { freeOfKind: () => 9, freeOfQueue: () => 9 },
     positions: createScanPositions(),

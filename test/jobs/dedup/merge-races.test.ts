@@ -63,8 +63,8 @@ test('a claim with an older snapshot does not run the input that was replaced', 
   const namespace = createNamespace(t.schema)
   const gate = await t.session()
   const claiming = await t.session()
-  const probe = { turn: 0, queue: 'default', level: 5, lane: 0, kinds: ['sum'], most: 5 }
-  const more = { mark_due: '-infinity', mark_id: '', lane_most: 5, queue_most: 5 }
+  const probe = { turn: 0, queue: 'default', level: 5, kindSet: 0, kinds: ['sum'], most: 5 }
+  const more = { mark_due: '-infinity', mark_id: '', kindSetMax: 5, queue_most: 5 }
   const params = {
     ...probeParams([{ ...probe, ...more }]),
     most: 5,

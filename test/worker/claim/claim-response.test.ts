@@ -118,8 +118,8 @@ test('the response of a claim leaves out values that equal the defaults, and has
   await t.sql.query('update ready set run = 3, failures = 2 where job_id = $1', [again.id])
   await using executor = await executorOn(t)
   const claim = async (queue: string, level: number): Promise<readonly unknown[][]> => {
-    const probe = { turn: 0, queue, level, lane: 0, kinds: ['visit', 'call'], most: 9 }
-    const more = { mark_due: '-infinity', mark_id: '', lane_most: 9, queue_most: 9 }
+    const probe = { turn: 0, queue, level, kindSet: 0, kinds: ['visit', 'call'], most: 9 }
+    const more = { mark_due: '-infinity', mark_id: '', kindSetMax: 9, queue_most: 9 }
     const [response] = await executor.lane('claim').run(claimJobs, {
       ...probeParams([{ ...probe, ...more }]),
       most: 9,

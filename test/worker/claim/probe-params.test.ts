@@ -13,21 +13,21 @@ const range = (length: number): number[] => Array.from({ length }, (_, index) =>
 
 function rowsOf(
   caps: number,
-  moved: readonly (readonly [queue: number, level: number, lane: number])[],
+  moved: readonly (readonly [queue: number, level: number, kindSet: number])[],
 ) {
-  const lanes = kindSetsOf(
+  const kindSets = kindSetsOf(
     range(50).map((n) => ({ name: `kind ${n}`, concurrency: n < caps ? 5 : null })),
   )
   const positions = createScanPositions()
-  for (const [queue, level, lane] of moved) {
+  for (const [queue, level, kindSet] of moved) {
     const probe = {
       queue: `q${queue}`,
       level,
-      lane: lane % lanes.length,
+      kindSet: kindSet % kindSets.length,
     }
     positions.scanned(probe, { last: undefined, exhausted: true, now: NOON })
   }
-  const space = { queues: range(10).map((n) => `q${n}`), kindSets: lanes, queueCaps: new Map() }
+  const space = { queues: range(10).map((n) => `q${n}`), kindSets, queueCaps: new Map() }
   return planClaim(space, {
     slots: { freeOfKind: () => 5, freeOfQueue: () => 10 },
     positions,
@@ -37,7 +37,7 @@ function rowsOf(
 }
 
 test(
-  'the ranges stand for exactly the probes, and with one lane in their order',
+  'the ranges stand for exactly the probes, and with one kind set in their order',
   { tags: ['slow'] },
   () => {
     const moved = fc.array(fc.tuple(fc.nat(9), fc.nat(9), fc.nat(3)), { maxLength: 60 })
@@ -49,13 +49,14 @@ test(
             JSON.parse(probes)
           return ranges.flatMap(({ queue, levels, lanes = range(caps + 1), mark_due }) =>
             levels.flatMap((level) =>
-              lanes.map((lane) => `${storedText(queue)} ${level} ${lane} ${mark_due}`),
+              lanes.map((kindSet) => `${storedText(queue)} ${level} ${kindSet} ${mark_due}`),
             ),
           )
         }
         const sent = expand(probeParams(rows))
         const planned = rows.map(
-          ({ queue, level, lane, mark_due }) => `${storedText(queue)} ${level} ${lane} ${mark_due}`,
+          ({ queue, level, kindSet, mark_due }) =>
+            `${storedText(queue)} ${level} ${kindSet} ${mark_due}`,
         )
         expect(caps === 0 ? sent : sent.toSorted()).toEqual(
           caps === 0 ? planned : planned.toSorted(),

@@ -43,7 +43,7 @@ function plan(
 
 function waiting(...known: readonly number[]): Priorities {
   const claimPlan = createPriorities()
-  claimPlan.learn(known.map((level) => ({ queue: 'a', level, lane: 0 })))
+  claimPlan.learn(known.map((level) => ({ queue: 'a', level, kindSet: 0 })))
   return claimPlan
 }
 
@@ -70,13 +70,13 @@ function row(change: Partial<ClaimedRow> = {}): ClaimedRow {
   }
 }
 
-test('kinds without a cap share a lane, each capped kind has one of its own', () => {
-  const lanes = kindSetsOf([
+test('kinds without a cap share a kind set, each capped kind has one of its own', () => {
+  const kindSets = kindSetsOf([
     { name: 'z', concurrency: null },
     { name: 'h', concurrency: 2 },
     { name: 'a', concurrency: null },
   ])
-  expect(lanes.map(({ kinds, capped }) => ({ kinds, capped }))).toEqual([
+  expect(kindSets.map(({ kinds, capped }) => ({ kinds, capped }))).toEqual([
     { kinds: ['a', 'z'], capped: false },
     { kinds: ['h'], capped: true },
   ])
@@ -90,25 +90,25 @@ test('a claim probes every priority of every queue, starting with the queue whos
   ])
 })
 
-test('a claim does not probe a lane or a queue without a free slot', () => {
+test('a claim does not probe a kind set or a queue without a free slot', () => {
   const noHeavy: Room = { ...AMPLE, freeOfKind: () => 0 }
   expect(plan(capped, { room: noHeavy }).rows.every(({ kinds }) => kinds[0] === 'x')).toBe(true)
   const noB: Room = { ...AMPLE, freeOfQueue: (queue) => (queue === 'b' ? 0 : 99) }
   expect(plan(plain, { room: noB }).rows.every(({ queue }) => queue === 'a')).toBe(true)
 })
 
-test('a probe takes no more jobs than the claim, the lane and the queue have room for', () => {
+test('a probe takes no more jobs than the claim, the kind set and the queue have room for', () => {
   const room: Room = { freeOfKind: () => 3, freeOfQueue: () => 7 }
   const { rows: probes, mustCount } = plan(capped, { room, limit: 5 })
   expect(mustCount).toBe(true)
   expect(probes.find(({ kinds }) => kinds[0] === 'h')).toMatchObject({
     most: 3,
-    lane_most: 3,
+    kindSetMax: 3,
     queue_most: 5,
   })
   expect(probes.find(({ kinds }) => kinds[0] === 'x')).toMatchObject({
     most: 5,
-    lane_most: 1_000_000,
+    kindSetMax: 1_000_000,
     queue_most: 5,
   })
 })
@@ -133,9 +133,9 @@ test('when a claim found fewer jobs than its limit, every probe has scanned to t
     now: NOW,
     limit: 10,
   })
-  const lane = 0
-  expect(positions.of({ queue: 'a', level: 5, lane })).toEqual({ due: NOW - 100, id: 'Z' })
-  expect(positions.of({ queue: 'b', level: 0, lane })).toEqual({ due: NOW - 250, id: '' })
+  const kindSet = 0
+  expect(positions.of({ queue: 'a', level: 5, kindSet })).toEqual({ due: NOW - 100, id: 'Z' })
+  expect(positions.of({ queue: 'b', level: 0, kindSet })).toEqual({ due: NOW - 250, id: '' })
 })
 
 test('when a claim reaches its limit, it says nothing about the probes that come after', () => {
@@ -143,8 +143,9 @@ test('when a claim reaches its limit, it says nothing about the probes that come
   const claimPlan = plan(plain, { limit: 2 })
   const claimed = [row({ due_at: 7, job_id: 'A' }), row({ due_at: 8, job_id: 'B' })]
   recordScan(claimPlan, claimed, { space: plain, positions, now: NOW, limit: 2 })
-  const lane = 0
-  const dueOf = (queue: string, level: number): number => positions.of({ queue, level, lane }).due
+  const kindSet = 0
+  const dueOf = (queue: string, level: number): number =>
+    positions.of({ queue, level, kindSet }).due
   expect(dueOf('a', 4)).toBe(NOW - 250)
   expect(dueOf('a', 5)).toBe(8)
   expect(dueOf('a', 6)).toBe(Number.NEGATIVE_INFINITY)
@@ -157,8 +158,8 @@ test('when priorities take turns and a claim reaches its limit, the probes of hi
   expect(claimPlan.rotated?.queue).toBe('a')
   const claimed = [5, 8, 5, 8].map((priority, index) => row({ priority, due_at: index }))
   recordScan(claimPlan, claimed, { space: plain, positions, now: NOW, limit: 4 })
-  const lane = 0
-  const dueOf = (level: number): number => positions.of({ queue: 'a', level, lane }).due
+  const kindSet = 0
+  const dueOf = (level: number): number => positions.of({ queue: 'a', level, kindSet }).due
   // Higher priorities than those that take turns are probed first, without a share.
   expect([0, 4].map(dueOf)).toEqual([NOW - 250, NOW - 250])
   expect([5, 8].map(dueOf)).toEqual([2, 3])
@@ -169,14 +170,18 @@ test('when priorities take turns and a claim reaches its limit, the probes of hi
 test('a scan that found no job in a probe has reached the end of it', () => {
   const positions = createScanPositions()
   const claimPlan = plan(plain)
-  recordPeek(claimPlan, [{ queue: 'a', level: 5, lane: 0 }], { space: plain, positions, now: NOW })
-  const lane = 0
-  expect(positions.of({ queue: 'a', level: 5, lane }).due).toBe(Number.NEGATIVE_INFINITY)
-  expect(positions.of({ queue: 'a', level: 8, lane })).toEqual({ due: NOW - 250, id: '' })
-  expect(positions.of({ queue: 'b', level: 5, lane })).toEqual({ due: NOW - 250, id: '' })
+  recordPeek(claimPlan, [{ queue: 'a', level: 5, kindSet: 0 }], {
+    space: plain,
+    positions,
+    now: NOW,
+  })
+  const kindSet = 0
+  expect(positions.of({ queue: 'a', level: 5, kindSet }).due).toBe(Number.NEGATIVE_INFINITY)
+  expect(positions.of({ queue: 'a', level: 8, kindSet })).toEqual({ due: NOW - 250, id: '' })
+  expect(positions.of({ queue: 'b', level: 5, kindSet })).toEqual({ due: NOW - 250, id: '' })
 })
 
-test('a lane that took as many jobs as it may keeps its position at the last one, whatever the others found', () => {
+test('a kind set that took as many jobs as it may keeps its position at the last one, whatever the others found', () => {
   const positions = createScanPositions()
   const claimPlan = plan(capped, { room: { ...AMPLE, freeOfKind: () => 2 } })
   const claimed = [
@@ -184,15 +189,15 @@ test('a lane that took as many jobs as it may keeps its position at the last one
     row({ kind: 'h', due_at: 8, job_id: 'B' }),
   ]
   recordScan(claimPlan, claimed, { space: capped, positions, now: NOW, limit: 10 })
-  expect(positions.of({ queue: 'a', level: 5, lane: 1 }).due).toBe(8)
-  expect(positions.of({ queue: 'a', level: 6, lane: 1 }).due).toBe(Number.NEGATIVE_INFINITY)
-  expect(positions.of({ queue: 'a', level: 5, lane: 0 }).due).toBe(NOW - 250)
+  expect(positions.of({ queue: 'a', level: 5, kindSet: 1 }).due).toBe(8)
+  expect(positions.of({ queue: 'a', level: 6, kindSet: 1 }).due).toBe(Number.NEGATIVE_INFINITY)
+  expect(positions.of({ queue: 'a', level: 5, kindSet: 0 }).due).toBe(NOW - 250)
 })
 
 test('a row that a scan missed lowers the position of its probe alone', () => {
   const positions = createScanPositions()
   recordScan(plan(plain), [], { space: plain, positions, now: NOW, limit: 10 })
-  const lane = 0
+  const kindSet = 0
   const hidden = {
     queue: 'a',
     level: 3,
@@ -203,8 +208,8 @@ test('a row that a scan missed lowers the position of its probe alone', () => {
     has_groups: false,
   }
   expect(lowerPositions([hidden], positions)).toBe(true)
-  expect(positions.of({ queue: 'a', level: 3, lane })).toEqual({ due: 11, id: 'Q' })
-  expect(positions.of({ queue: 'a', level: 4, lane }).due).toBe(NOW - 250)
+  expect(positions.of({ queue: 'a', level: 3, kindSet })).toEqual({ due: 11, id: 'Q' })
+  expect(positions.of({ queue: 'a', level: 4, kindSet }).due).toBe(NOW - 250)
   expect(lowerPositions([{ queue: null, worked: 1, has_groups: false }], positions)).toBe(false)
 })
 
@@ -232,8 +237,8 @@ test('no scan position ever passes a due job that could have been claimed and wa
         const claimed = inOrder(claimBy(claimPlan, waiting, limit), claimPlan)
         recordScan(claimPlan, claimed, { space, positions, now: NOW, limit })
         for (const left of waiting.filter((each) => !claimed.includes(each))) {
-          const lane = space.kindSets.findIndex(({ kinds }) => kinds.includes(left.kind))
-          const mark = positions.of({ queue: left.queue, level: left.priority, lane })
+          const kindSet = space.kindSets.findIndex(({ kinds }) => kinds.includes(left.kind))
+          const mark = positions.of({ queue: left.queue, level: left.priority, kindSet })
           const isHidden =
             left.due_at < mark.due || (left.due_at === mark.due && left.job_id < mark.id)
           expect(isHidden).toBe(false)
@@ -261,8 +266,8 @@ function claimBy(
       claimPlan,
     ).slice(0, probe.most)
     for (const each of due) {
-      const inLane = taken.filter((other) => probe.kinds.includes(other.kind)).length
-      if (inLane < probe.lane_most) taken.push(each)
+      const inKindSet = taken.filter((other) => probe.kinds.includes(other.kind)).length
+      if (inKindSet < probe.kindSetMax) taken.push(each)
     }
   }
   return inOrder(taken, claimPlan).slice(0, limit)

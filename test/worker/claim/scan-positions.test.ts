@@ -7,7 +7,7 @@ import type {
   Probe,
 } from '../../../src/worker/claim/plan/scan-positions.ts'
 
-const probe: Probe = { queue: 'mail', level: 5, lane: 0 }
+const probe: Probe = { queue: 'mail', level: 5, kindSet: 0 }
 const START: ScanPosition = { due: Number.NEGATIVE_INFINITY, id: '' }
 
 function scannedTo(now: number): ScanPositions {
@@ -31,7 +31,7 @@ test('a scan moves the position of its own probe to the last row it took', () =>
   const positions = createScanPositions()
   positions.scanned(probe, { last: { due: 5, id: 'b' }, exhausted: false, now: 9_000 })
   expect(positions.of(probe)).toEqual({ due: 5, id: 'b' })
-  for (const other of [{ queue: 'x' }, { level: 4 }, { lane: 1 }]) {
+  for (const other of [{ queue: 'x' }, { level: 4 }, { kindSet: 1 }]) {
     expect(positions.of({ ...probe, ...other })).toEqual(START)
   }
   expect(positions.areSet).toBe(true)
@@ -44,7 +44,7 @@ test('after a scan that reached the end the next one starts at the current time,
   expect(positions.of(probe)).toEqual({ due: 8_900, id: 'c' })
 })
 
-test('a notification lowers the positions of its queue in every priority and lane, and never raises one', () => {
+test('a notification lowers the positions of its queue in every priority and kind set, and never raises one', () => {
   const positions = scannedTo(9_000)
   const other = { ...probe, level: 2 }
   positions.scanned(other, { last: { due: 3, id: 'a' }, exhausted: false, now: 9_000 })
@@ -73,7 +73,7 @@ test('a position that is lowered during a scan stays low after it', () => {
 
 test('the positions of one queue are never mistaken for those of another, whatever its name', () => {
   const positions = scannedTo(9_000)
-  const tricky = { queue: 'mail 5', level: 5, lane: 0 }
+  const tricky = { queue: 'mail 5', level: 5, kindSet: 0 }
   positions.beginScan()
   positions.markQueueDue('mail', 1)
   positions.scanned(tricky, { last: undefined, exhausted: true, now: 9_000 })

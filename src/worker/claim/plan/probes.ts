@@ -118,17 +118,17 @@ export function planClaim(
     if (queueLimit === 0) continue
     for (const { priority, kindSet } of probes) {
       if (mayHave?.(queue, priority, kindSet.index) === false) continue
-      const position = state.positions.of({ queue, level: priority, lane: kindSet.index })
+      const position = state.positions.of({ queue, level: priority, kindSet: kindSet.index })
       rows.push({
         turn,
         queue,
         level: priority,
-        lane: kindSet.index,
+        kindSet: kindSet.index,
         kinds: kindSet.kinds,
         mark_due: positionText(position.due),
         mark_id: position.id,
         most: Math.min(kindSet.limit, queueLimit),
-        lane_most: kindSet.capped ? kindSet.limit : NO_CAP,
+        kindSetMax: kindSet.capped ? kindSet.limit : NO_CAP,
         queue_most: queueLimit,
       })
     }
@@ -148,7 +148,7 @@ export function idleUnderCaps({ rows }: ClaimPlan, caps: Caps, ofGroups?: number
       idle = Math.min(idle, Math.max(0, cap.max - cap.taken))
   }
   for (const row of caps.exist ? rows : []) {
-    applyCap(caps.ofKind(row.kinds[0] ?? ''), row.lane_most)
+    applyCap(caps.ofKind(row.kinds[0] ?? ''), row.kindSetMax)
     applyCap(caps.ofQueue(row.queue), ofGroups ?? row.queue_most)
   }
   return idle

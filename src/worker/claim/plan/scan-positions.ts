@@ -43,13 +43,12 @@ export interface ScanPositions {
   readonly areSet: boolean
 }
 
-/** The fields have the names of released result columns, so a row of a statement is a probe. */
 export interface Probe {
   readonly queue: StoredQueue
   /** The priority. */
   readonly level: number
   /** The index of its `KindSet`. */
-  readonly lane: number
+  readonly kindSet: number
 }
 
 const START: ScanPosition = { due: Number.NEGATIVE_INFINITY, id: '' }
@@ -136,7 +135,7 @@ export function positionText(due: number): string {
 let latest = { due: Number.NaN, text: '' }
 
 function keyInQueue(probe: Probe): string {
-  return `${probe.level} ${probe.lane}`
+  return `${probe.level} ${probe.kindSet}`
 }
 
 /** No name of a queue contains U+0000, so this is never the key of a queue. */

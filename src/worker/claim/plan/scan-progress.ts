@@ -1,5 +1,6 @@
 import type { ClaimedRow } from '../../claimed-row.ts'
 import type { ProbeRow } from '../send/due-rows.ts'
+import { toProbe } from '../discovery/peek-statements.ts'
 import type { HiddenRow, NothingHidden } from '../discovery/peek-statements.ts'
 import { NO_CAP, PRIORITIES } from './probes.ts'
 import type { ClaimPlan, KindSet, ProbeSpace } from './probes.ts'
@@ -93,7 +94,7 @@ export function lowerPositions(
   positions: ScanPositions,
 ): boolean {
   const hidden = rows.filter((row) => row.queue !== null)
-  for (const row of hidden) positions.lower(row, { due: row.due_at, id: row.job_id })
+  for (const row of hidden) positions.lower(toProbe(row), { due: row.due_at, id: row.job_id })
   return hidden.length > 0
 }
 
@@ -114,7 +115,7 @@ function cappedProbes(plan: ClaimPlan, claimed: readonly ClaimedRow[]): (row: Pr
   const isAnyFull = plan.rows.some(isFull)
   return (row) =>
     isFull(row) ||
-    (row.lane_most !== NO_CAP && (isAnyFull || ofKind(row.kinds[0] ?? '') >= row.lane_most))
+    (row.kindSetMax !== NO_CAP && (isAnyFull || ofKind(row.kinds[0] ?? '') >= row.kindSetMax))
 }
 
 /**
@@ -129,12 +130,12 @@ function passedBy(
   const furthest = new Map<string, number>()
   for (const row of plan.rows) {
     if (!taken.has(probeKey(row))) continue
-    const key = `${row.lane} ${storedText(row.queue)}`
+    const key = `${row.kindSet} ${storedText(row.queue)}`
     furthest.set(key, Math.max(furthest.get(key) ?? -1, orderOf(row)))
   }
   return (row) =>
     row.places === undefined &&
-    orderOf(row) < (furthest.get(`${row.lane} ${storedText(row.queue)}`) ?? -1)
+    orderOf(row) < (furthest.get(`${row.kindSet} ${storedText(row.queue)}`) ?? -1)
 }
 
 /** Probes without reserved slots come first. */
@@ -158,7 +159,7 @@ function groupByProbe(
       const key = probeKey({
         queue: row.queue,
         level: row.priority,
-        lane: indexOfKind.get(row.kind) ?? -1,
+        kindSet: indexOfKind.get(row.kind) ?? -1,
       })
       group = groups.get(key) ?? []
       groups.set(key, group)

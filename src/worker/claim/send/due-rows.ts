@@ -2,11 +2,12 @@ import type { StoredQueue } from '../../../core/stored-queue.ts'
 import { hasGroups } from '../../../jobs/inspect/group-statements.ts'
 import type { Probe } from '../plan/scan-positions.ts'
 
+/** `lanes` is the released name of the parameter that lists the kind sets. */
 export type PeekParams = { readonly probes: string; readonly lanes: string }
 
 /**
  * The SQL that finds the due jobs of a claim. A claim is made of probes: each reads the due jobs of one
- * queue, one priority and one kind set in the order of an index. A kind set (`lane` in SQL) is all kinds without a
+ * queue, one priority and one kind set in the order of an index. A kind set is all kinds without a
  * cap together, or one kind that has a cap.
  */
 export interface ProbeRow extends Probe {
@@ -19,7 +20,7 @@ export interface ProbeRow extends Probe {
   /** At most this many jobs of this probe. */
   readonly most: number
   /** At most this many jobs of the kind set, in all queues. */
-  readonly lane_most: number
+  readonly kindSetMax: number
   /** At most this many jobs of the queue, of all priorities. */
   readonly queue_most: number
   /** With rotation: which slots of the queue are reserved for this priority. */
@@ -61,7 +62,7 @@ interface ProbeVariant {
 }
 
 /**
- * Reads the parameters of `probeParams`: the kind sets (`lanes`) and the joined probes (`ranges`). `p` has a row for each
+ * Reads the parameters of `probeParams`: the kind sets and the joined probes (`ranges`). `p` has a row for each
  * probe, but only in the priorities that have a job `r` of any kind with the condition. So an empty priority costs one
  * index lookup, however many kind sets there are. The order is that of the probes if there is one kind set.
  */
@@ -69,20 +70,20 @@ export const probesWhere = (
   condition: string,
   { ranges = `select * from ${RANGES}`, unless = '' }: ProbeVariant = {},
 ): string => `
-lanes as materialized (
-  select lane, kinds, max as lane_most
-  from json_to_recordset($lanes::text::json) as l(lane int, kinds text[], max int)
+kind_sets as materialized (
+  select lane as kind_set, kinds, max as kind_set_max
+  from json_to_recordset($lanes::text::json) as k(lane int, kinds text[], max int)
 ),
 ranges as materialized (
   ${ranges}
 ),
 p as materialized (
   select
-    g.turn, g.queue, level, l.lane, l.kinds, g.mark_due, g.mark_id, l.lane_most, g.queue_most, g.places,
-    least(l.lane_most, g.queue_most, cardinality(g.places)) as most
+    g.turn, g.queue, level, k.kind_set, k.kinds, g.mark_due, g.mark_id, k.kind_set_max, g.queue_most, g.places,
+    least(k.kind_set_max, g.queue_most, cardinality(g.places)) as most
   from ranges g
   cross join lateral unnest(g.levels) as level
-  join lanes l on g.lanes is null or l.lane = any (g.lanes)
+  join kind_sets k on g.lanes is null or k.kind_set = any (g.lanes)
   where ${unless}(
     select 1
     from millrace.ready r
@@ -101,7 +102,7 @@ export const probesDueBy = (time: string, variant?: ProbeVariant): string =>
 
 /** For claims of many groups. With one kind set the lookup would only repeat the probe, for each group. */
 export const probesOfRanges = (ranges: string): string =>
-  probesDueBy('$due_before', { ranges, unless: '(select count(*) from lanes) = 1 or ' })
+  probesDueBy('$due_before', { ranges, unless: '(select count(*) from kind_sets) = 1 or ' })
 
 export const PROBES: string = probesDueBy('$due_before')
 
@@ -153,12 +154,12 @@ chosen as materialized (
 // - `found` locks the due jobs of each probe.
 // - `in_turns` gives each job a slot that the rotation has reserved for its priority. A priority without reserved slots
 //   comes first: it is more urgent than all that were known to have jobs.
-// - `in_lanes` ranks the jobs of each kind set, over all queues.
+// - `in_kind_sets` ranks the jobs of each kind set, over all queues.
 // - `in_queues` drops those beyond the kind set's cap, and ranks the rest within each queue, for the queue's cap.
 const ranked = (columns: string, condition: string, inQueue?: string): string => `
 found as materialized (
   select
-    d.tid, d.due_at, d.job_id, d.run, d.failures, p.turn, p.level, p.lane, p.lane_most, p.queue_most, p.places,${columns}
+    d.tid, d.due_at, d.job_id, d.run, d.failures, p.turn, p.level, p.kind_set, p.kind_set_max, p.queue_most, p.places,${columns}
     row_number() over (partition by p.turn, p.level order by d.due_at, d.job_id) as rank_in_priority
   ${dueRows(condition, inQueue)}
 ),
@@ -166,18 +167,18 @@ in_turns as (
   select f.*, case when f.places is null then 0 else coalesce(f.places[f.rank_in_priority], ${LAST_POSITION}) end as slot
   from found f
 ),
-in_lanes as (
+in_kind_sets as (
   select
     t.*,
-    row_number() over (partition by t.lane order by t.turn, t.slot, t.level, t.due_at, t.job_id) as rank_in_kind_set
+    row_number() over (partition by t.kind_set order by t.turn, t.slot, t.level, t.due_at, t.job_id) as rank_in_kind_set
   from in_turns t
 ),
 in_queues as (
   select
     l.*,
     row_number() over (partition by l.turn order by l.slot, l.level, l.due_at, l.job_id) as rank_in_queue
-  from in_lanes l
-  where l.rank_in_kind_set <= l.lane_most
+  from in_kind_sets l
+  where l.rank_in_kind_set <= l.kind_set_max
 )`
 
 // Claims of a limited queue run one after another. The rows that the previous one locked and left are free by now, though
@@ -200,6 +201,7 @@ interface ProbeRange extends Pick<
 > {
   readonly places: ProbeRow['places']
   readonly levels: number[]
+  /** The indexes of the kind sets, under their released name. */
   readonly lanes: number[]
 }
 
@@ -211,8 +213,8 @@ type SentRange = Omit<ProbeRange, 'lanes'> & { readonly lanes: number[] | undefi
  * `lanes` stands for all.
  */
 export function probeParams(rows: readonly ProbeRow[]): PeekParams {
-  const { ranges, lanes } = rangesOf(rows)
-  return { probes: JSON.stringify(ranges), lanes }
+  const { ranges, kindSets } = rangesOf(rows)
+  return { probes: JSON.stringify(ranges), lanes: kindSets }
 }
 
 /**
@@ -220,7 +222,7 @@ export function probeParams(rows: readonly ProbeRow[]): PeekParams {
  * so ranges are also joined if they are not neighbors.
  */
 export function peekParams(rows: readonly ProbeRow[]): PeekParams {
-  const { ranges, lanes } = rangesOf(rows)
+  const { ranges, kindSets } = rangesOf(rows)
   const joined = new Map<
     string,
     Pick<SentRange, 'queue' | 'levels' | 'lanes' | 'mark_due' | 'mark_id'>
@@ -231,20 +233,19 @@ export function peekParams(rows: readonly ProbeRow[]): PeekParams {
     if (alike === undefined) joined.set(key, { queue, levels, lanes: ofRange, mark_due, mark_id })
     else alike.levels.push(...levels)
   }
-  return { probes: JSON.stringify([...joined.values()]), lanes }
+  return { probes: JSON.stringify([...joined.values()]), lanes: kindSets }
 }
 
 function rangesOf(rows: readonly ProbeRow[]): {
   readonly ranges: readonly SentRange[]
-  readonly lanes: string
+  readonly kindSets: string
 } {
-  const lanes = new Map<number, Pick<ProbeRow, 'lane' | 'kinds'> & { max: number }>()
+  const kindSets = new Map<number, { lane: number; kinds: readonly string[]; max: number }>()
   const ofPriorities: ProbeRange[] = []
   let ofPriority: ProbeRange[] = []
   for (const row of rows) {
-    const { turn, queue, level, lane, kinds, mark_due, mark_id, lane_most, queue_most, places } =
-      row
-    if (!lanes.has(lane)) lanes.set(lane, { lane, kinds, max: lane_most })
+    const { turn, queue, level, kindSet, kinds, mark_due, mark_id, queue_most, places } = row
+    if (!kindSets.has(kindSet)) kindSets.set(kindSet, { lane: kindSet, kinds, max: row.kindSetMax })
     if (ofPriority[0]?.turn !== turn || ofPriority[0].levels[0] !== level) ofPriority = []
     const alike = ofPriority.find((range) => areAlike(range, row))
     if (alike === undefined) {
@@ -252,7 +253,7 @@ function rangesOf(rows: readonly ProbeRow[]): {
         turn,
         queue,
         levels: [level],
-        lanes: [lane],
+        lanes: [kindSet],
         mark_due,
         mark_id,
         queue_most,
@@ -260,12 +261,14 @@ function rangesOf(rows: readonly ProbeRow[]): {
       }
       ofPriority.push(range)
       ofPriorities.push(range)
-    } else alike.lanes.push(lane)
+    } else alike.lanes.push(kindSet)
   }
   const ranges = joinPriorities(ofPriorities).map((range) =>
-    lanes.size > 1 && range.lanes.length === lanes.size ? { ...range, lanes: undefined } : range,
+    kindSets.size > 1 && range.lanes.length === kindSets.size
+      ? { ...range, lanes: undefined }
+      : range,
   )
-  return { ranges, lanes: JSON.stringify([...lanes.values()]) }
+  return { ranges, kindSets: JSON.stringify([...kindSets.values()]) }
 }
 
 /** Joins only neighbors, so that the order stays. */

@@ -83,7 +83,7 @@ test('a queue whose kinds are at their caps keeps its position until they have r
   const due = createDueQueues(createManualClock(NOON), 2)
   due.add('a', NOON)
   due.beginScan()
-  // The second lane had no free slot, and was not probed.
+  // The second kind set had no free slot, and was not probed.
   due.scanned(new Map([['a', EMPTY]]))
   expect(due.next(BUDGET, (_queue, probes) => probes.includes(0))).toEqual([])
   expect(due.next(BUDGET, (_queue, probes) => probes.includes(1))).toEqual(['a'])

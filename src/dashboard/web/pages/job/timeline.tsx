@@ -60,16 +60,16 @@ export function Timeline(
           onInput={(event) => setFilter(event.currentTarget.value)}
         />
       </div>
-      <div class="lanes">
-        <div class="lane ruler" aria-hidden="true" hidden={rows.length === 0}>
+      <div class="timeline-chart">
+        <div class="timeline-row ruler" aria-hidden="true" hidden={rows.length === 0}>
           <span class="track">
             {TICKS.map((at) => (
               <span style={{ left: `${at}%`, translate: `-${at}%` }}>{axis.label(at, origin)}</span>
             ))}
           </span>
         </div>
-        <div class="lane-rows" onKeyDown={moveFocus}>
-          <div class="lane folds" aria-hidden="true">
+        <div class="timeline-rows" onKeyDown={moveFocus}>
+          <div class="timeline-row folds" aria-hidden="true">
             <span class="track">
               {axis.folds.map((fold) => (
                 <i style={styleOf(fold, axis)} />
@@ -77,7 +77,7 @@ export function Timeline(
             </span>
           </div>
           {rows.map((row, at) => (
-            <Lane key={row.key} row={row} axis={axis} isFirst={at === 0} />
+            <TimelineRow key={row.key} row={row} axis={axis} isFirst={at === 0} />
           ))}
         </div>
       </div>
@@ -89,25 +89,25 @@ export function Timeline(
 
 /** The rows share one tab stop, so that Tab does not visit a thousand of them. */
 function moveFocus(event: KeyboardEvent & { currentTarget: HTMLElement }): void {
-  const lanes = [...event.currentTarget.querySelectorAll<HTMLElement>('button.lane')]
-  const at = lanes.findIndex((lane) => lane === event.target)
+  const rows = [...event.currentTarget.querySelectorAll<HTMLElement>('button.timeline-row')]
+  const at = rows.findIndex((row) => row === event.target)
   const by = MOVES[event.key]
   if (by === undefined || at === -1) return
   event.preventDefault()
-  lanes[Math.max(0, Math.min(lanes.length - 1, at + by))]?.focus()
+  rows[Math.max(0, Math.min(rows.length - 1, at + by))]?.focus()
 }
 
 function styleOf({ from, to }: Span, axis: Axis): Record<string, string> {
   return { left: `${axis.percent(from)}%`, right: `${100 - axis.percent(to)}%` }
 }
 
-function Lane({ row, axis, isFirst }: { row: Row; axis: Axis; isFirst: boolean }): VNode {
+function TimelineRow({ row, axis, isFirst }: { row: Row; axis: Axis; isFirst: boolean }): VNode {
   const [isOpen, setOpen] = useState(false)
   return (
     <>
       <button
         type="button"
-        class="lane"
+        class="timeline-row"
         tabIndex={isFirst || isOpen ? 0 : -1}
         aria-expanded={isOpen}
         aria-description={row.text}
@@ -124,7 +124,7 @@ function Lane({ row, axis, isFirst }: { row: Row; axis: Axis; isFirst: boolean }
         </span>
       </button>
       {isOpen ? (
-        <div class="lane-details">
+        <div class="timeline-details">
           <bdi class="b">{row.name}</bdi> <Sentence text={row.text} />{' '}
           {row.child ? (
             <Link page="jobs" of={row.child}>
