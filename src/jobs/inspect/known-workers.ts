@@ -50,3 +50,40 @@ export const withUsedSlots = (workers: string, leaseCondition = 'true'): string 
       select worker, count(*) as jobs, max(started_at) as claimed_at from millrace.leases where ${leaseCondition} group by worker
     ) l on l.worker = w.worker
   )`
+
+/**
+ * Adds each worker's jobs `by_queue` and `by_kind`, as JSON objects. `running` counts the leases by `worker`, `queue` (without
+ * the group) and `kind`.
+ */
+export const withJobCounts = (workers: string, running: string): string => `(
+    select w.*, c.by_queue, c.by_kind
+    from ${workers} w
+    left join (
+      select worker, jsonb_object_agg(queue, of_queue) as by_queue, jsonb_object_agg(kind, of_kind) as by_kind
+      from (
+        select worker, queue, kind, sum(jobs) over (partition by worker, queue) as of_queue, sum(jobs) over (partition by worker, kind) as of_kind
+        from ${running}
+      ) r
+      group by worker
+    ) c on c.worker = w.worker
+  )`
+
+/**
+ * A subquery for those `workers` (from `withJobCounts`) that claim one of the `kinds` from a queue. `queue_slots` and `kind_slots`
+ * are the slots that their caps allow for these jobs. `is_capped`: their caps let none of them start, even in a free slot.
+ */
+export const workersFor = (workers: string, queue: string, kinds: string): string => `(
+    select
+      w.*, least(w.concurrency, served.cap) as queue_slots, least(w.concurrency, handled.slots) as kind_slots,
+      ((w.by_queue ->> ${queue})::int4 >= served.cap or handled.are_capped) is true as is_capped
+    from ${workers} w
+    cross join lateral ${servedQueue('w', queue)} served
+    cross join lateral (
+      select
+        sum(coalesce((w.kinds ->> k.kind)::int4, w.concurrency)) as slots,
+        bool_and(((w.by_kind ->> k.kind)::int4 >= (w.kinds ->> k.kind)::int4) is true) as are_capped
+      from unnest(${kinds}) k (kind)
+      where (w.kinds -> k.kind) is not null
+    ) handled
+    where handled.slots is not null
+  )`
