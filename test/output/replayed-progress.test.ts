@@ -62,7 +62,8 @@ for (const [title, handler, expected] of CASES) {
     const { id } = await t.mill.enqueue(report, 1)
     await t.mill
       .worker()
-      .handle(page, () => undefined)
+      // If a child ended sooner, its parent could continue in the same run.
+      .handle(page, () => until(async () => (await t.mill.jobs.get(id))?.state !== 'running'))
       .handle(report, handler)
       .start()
     const events = await collect(t.mill.jobs.follow(id))
