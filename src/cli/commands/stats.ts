@@ -1,11 +1,13 @@
 import type { Command } from 'commander'
 import type { Mill, Stats } from '../../index.ts'
+import { readDrainTimes } from '../../metrics/drain-times.ts'
 import { EXIT_OK, EXIT_NEGATIVE } from '../exit-code.ts'
 import type { ExitCode } from '../exit-code.ts'
 import { findingsText } from '../output/findings-text.ts'
 import type { Output } from '../output/output.ts'
 import { runReadOnly } from '../run-command.ts'
 import { statsText } from '../output/stats-text.ts'
+import type { StatsReport } from '../output/stats-text.ts'
 import { watch } from '../output/watch.ts'
 import { warnIfIgnored } from '../input/option-warnings.ts'
 import { durationOption, collectValues } from '../input/values.ts'
@@ -33,7 +35,10 @@ export function addStatsCommand(program: Command): void {
           if (flags.attention === true) return showAttention(mill, output, flags)
           async function read(): Promise<{ json: Stats; text: string }> {
             const json = await mill.jobs.stats({ queue: flags.queue })
-            return { json, text: output.isJson ? '' : statsText(json) }
+            return {
+              json,
+              text: output.isJson ? '' : statsText(await readReport(mill, json, flags)),
+            }
           }
           if (flags.watch === true) return watch(read, output, everyMs)
           const { json, text } = await read()
@@ -49,6 +54,19 @@ interface StatsFlags extends TargetFlags {
   readonly watch?: boolean
   readonly every: string
   readonly attention?: boolean
+}
+
+async function readReport(mill: Mill, stats: Stats, flags: StatsFlags): Promise<StatsReport> {
+  const isChosen = ({ queue }: { readonly queue: string }): boolean =>
+    flags.queue?.includes(queue) ?? true
+  const rates = await mill.jobs.rates({ last: '1h', every: '1m' })
+  const queues = (await mill.queues.list()).filter(isChosen)
+  return {
+    stats,
+    rates: { ...rates, kinds: rates.kinds.filter(isChosen) },
+    queues,
+    drainTimes: await readDrainTimes(mill, queues, stats),
+  }
 }
 
 async function showAttention(

@@ -131,7 +131,7 @@ function write(text: string): void {
   process.stdout.write(`${text}\n`)
 }
 
-function cellText(value: Cell): string {
+export function cellText(value: Cell): string {
   if (value === null || value === undefined) return '-'
   if (value instanceof Date) return value.toISOString()
   return oneLine(String(value))

@@ -1,16 +1,64 @@
-import type { Count, QueueStats, Stats } from '../../index.ts'
-import { table } from './output.ts'
+import { drainText, perMinuteText, runTimeText } from '../../core/format/trend-text.ts'
+import type { Count, QueueRecord, QueueStats, Rates, Stats } from '../../index.ts'
+import type { DrainTime } from '../../metrics/drain-times.ts'
+import { joinActivity } from '../../metrics/kind-activity.ts'
+import { createTrendReader } from '../../metrics/trends.ts'
+import type { Trend, Trends } from '../../metrics/trends.ts'
+import { cellText, table } from './output.ts'
 import type { Cell } from './output.ts'
 
-/** Statistics as text: a line for each queue and kind, the total, what is due next, and the workers. */
-export function statsText({ at, total, queues, workers }: Stats): string {
-  const rows = queues.map((each) => [each.queue, each.kind, ...cells(each, at)])
-  const { alive, slots, busy } = workers
+export interface StatsReport {
+  readonly stats: Stats
+  /** The last hour, by minute. */
+  readonly rates: Rates
+  readonly queues: readonly QueueRecord[]
+  readonly drainTimes: ReadonlyMap<string, DrainTime>
+}
+
+/** A line for each queue and kind, the total, the queues that are restricted, what is due next, and the workers. */
+export function statsText({ stats, rates, queues, drainTimes }: StatsReport): string {
+  const { at, total } = stats
+  const trendsOf = createTrendReader(rates)
+  const kinds = joinActivity(stats, rates)
+  const rows = kinds.map((each) => [
+    each.stats.queue,
+    each.stats.kind,
+    ...cells(each.stats, at),
+    ...trendCells(trendsOf([each])),
+  ])
+  const totalRow = ['total', '', ...cells(total, at), ...trendCells(trendsOf(kinds))]
+  const { alive, slots, busy } = stats.workers
   return [
-    table(HEAD, [...rows, ['total', '', ...cells(total, at)]]),
+    table([...HEAD, 'arrivals/min (was)', 'run time (was)'], [...rows, totalRow]),
+    ...queues.flatMap((queue) => restrictionText(queue, drainTimes.get(queue.queue))),
     ...nextText(total, at),
     `${alive} ${alive === 1 ? 'worker' : 'workers'}, ${busy} of ${slots} slots busy`,
   ].join('\n')
+}
+
+function trendCells({ arrivals, runMs }: Trends): readonly Cell[] {
+  return [
+    arrivals === null ? 'not counted' : trendText(arrivals, perMinuteText),
+    trendText(runMs, runTimeText),
+  ]
+}
+
+function trendText({ now, earlier, isUnusual }: Trend, format: (value: number) => string): string {
+  const current = now === null ? '-' : format(now)
+  return earlier === null ? current : `${current} (${format(earlier)})${isUnusual ? ' !' : ''}`
+}
+
+function restrictionText(
+  { queue, paused, limits }: QueueRecord,
+  drainTime: DrainTime | undefined,
+): readonly string[] {
+  const name = cellText(queue)
+  if (paused) return [`${name} is paused`]
+  if (limits?.heldUntil) return [`${name} is on hold until ${cellText(limits.heldUntil)}`]
+  if (limits?.isWaiting !== true) return []
+  return [
+    `${name} is at its limit${drainTime === undefined ? '' : `, and ${drainText(drainTime)}`}`,
+  ]
 }
 
 /** A line with the total of each member. The most due jobs come last, where a terminal still shows them. */

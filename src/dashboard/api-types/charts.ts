@@ -10,6 +10,8 @@ export interface ChartStepResponse {
   readonly dead: number
   /** Of the jobs that started in this step; null if none did. */
   readonly waitMs: PercentilesResponse | null
+  /** Of the runs that ended in this step. Only for the last hour, and absent if none ended. */
+  readonly runMs?: PercentilesResponse
   /** The highest count of due jobs; null if it is unknown, as when no worker ran. */
   readonly backlog: CountResponse | null
 }

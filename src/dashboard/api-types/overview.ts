@@ -160,6 +160,37 @@ export interface OverviewResponse extends PolledResponse {
     readonly queue: string
     readonly limits: LimitStatusResponse
   }[]
+  /** One for each queue of `kinds`. */
+  readonly queues?: readonly QueueSummaryResponse[]
+  /** While no worker is alive: the last one that was seen within a day. `isStopped`: it stopped cleanly. */
+  readonly lastWorker?: { readonly seenAt: Time; readonly isStopped: boolean }
+  /** If there are dead jobs, and none died in the last hour: when the newest one died. */
+  readonly lastDeadAt?: Time
+}
+
+/** A figure of the last three minutes, and its median in the older half of the last hour. Null: nothing was measured. */
+export interface TrendResponse {
+  readonly now: number | null
+  readonly earlier: number | null
+  /** Whether `now` is far outside the range of the earlier values. */
+  readonly isUnusual: boolean
+}
+
+export interface TrendsResponse {
+  /** Jobs enqueued per minute. Null if they seem to come from SQL or hooks, which are not counted. */
+  readonly arrivals: TrendResponse | null
+  /** The mean run time. */
+  readonly runMs: TrendResponse
+}
+
+export interface QueueSummaryResponse extends TrendsResponse {
+  readonly queue: string
+  /** Up to three kinds that have an unusual figure. */
+  readonly unusualKinds: readonly (TrendsResponse & { readonly kind: string })[]
+  /** The most urgent finding about the queue or its kinds. */
+  readonly finding?: { readonly rule: string; readonly level: 'error' | 'warning' }
+  /** If it is at its limit: how long its due jobs take to start. Unless `exact`, this is a lower bound. */
+  readonly drainTime?: { readonly ms: number; readonly exact: boolean }
 }
 
 /** Failed runs of one kind with the same error. Placeholders such as `#` replace the parts of a message that vary. */

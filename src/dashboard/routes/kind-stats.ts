@@ -1,11 +1,10 @@
 import { sum } from '../../core/numbers.ts'
-import type { QueueStats, Rates, Stats } from '../../index.ts'
-import { createWorkerCounter, queueKindKey } from '../../metrics/worker-counts.ts'
+import type { RateSeries, Stats } from '../../index.ts'
+import { joinActivity } from '../../metrics/kind-activity.ts'
+import { createWorkerCounter } from '../../metrics/worker-counts.ts'
 import type { KindResponse, StatsResponse } from '../api-types/overview.ts'
 import type { StatsCache } from '../stats-cache.ts'
 import { timeOrNull } from './job-response.ts'
-
-type KindRates = Rates['kinds'][number]
 
 /** Statistics for each queue and kind: current job counts, and runs of the last hour. */
 export async function readKindStats(statsCache: StatsCache): Promise<readonly KindResponse[]> {
@@ -19,27 +18,13 @@ export async function readKindStats(statsCache: StatsCache): Promise<readonly Ki
     findings.flatMap(({ rule, subject }) => (rule === 'runs-fail' ? [subject] : [])),
   )
   const countWorkers = createWorkerCounter(workers, stats)
-  const ratesOf = new Map(rates.kinds.map((each) => [queueKindKey(each.queue, each.kind), each]))
-  const known = new Set(stats.queues.map((each) => queueKindKey(each.queue, each.kind)))
-  // A kind may have run within the hour and have no jobs left that wait or are dead.
-  const idle = rates.kinds
-    .filter((each) => !known.has(queueKindKey(each.queue, each.kind)))
-    .map((each) => idleKind(each))
-  const sorted = [...stats.queues, ...idle].toSorted(
-    (one, other) => compare(one.queue, other.queue) || compare(one.kind, other.kind),
-  )
-  return sorted.map((each) => ({
+  return joinActivity(stats, rates).map(({ stats: each, rates: hour }) => ({
     ...toStatsResponse(each),
     queue: each.queue,
     kind: each.kind,
     workers: countWorkers(each.queue, each.kind),
-    ...lastHour(ratesOf.get(queueKindKey(each.queue, each.kind)), failing.has(each.kind)),
+    ...lastHour(hour, failing.has(each.kind)),
   }))
-}
-
-/** Not by locale: names that differ must not be equal, or the kinds of a queue would not be adjacent. */
-function compare(one: string, other: string): number {
-  return Number(one > other) - Number(one < other)
 }
 
 export function toStatsResponse(total: Stats['total']): StatsResponse {
@@ -47,25 +32,6 @@ export function toStatsResponse(total: Stats['total']): StatsResponse {
     total
   const counts = { due, scheduled, retrying, paused, suspended, running, dead, perMinute }
   return { ...counts, oldestDueAt: timeOrNull(oldestDueAt) }
-}
-
-function idleKind({ queue, kind }: KindRates): QueueStats {
-  const none = { value: 0, exact: true }
-  return {
-    queue,
-    kind,
-    due: none,
-    scheduled: none,
-    retrying: none,
-    paused: none,
-    suspended: none,
-    dead: none,
-    running: 0,
-    oldestDueAt: null,
-    nextRetryAt: null,
-    nextScheduledAt: null,
-    perMinute: { completed: 0, failed: 0, enqueued: 0 },
-  }
 }
 
 type LastHour = Pick<KindResponse, 'failedShare' | 'failsOften' | 'runMs' | 'waitMs' | 'trend'>
@@ -78,7 +44,7 @@ const NOTHING_RAN: LastHour = {
   trend: [],
 }
 
-function lastHour(rates: KindRates | undefined, isFailing: boolean): LastHour {
+function lastHour(rates: RateSeries | undefined, isFailing: boolean): LastHour {
   if (rates === undefined) return NOTHING_RAN
   const failed = sum(rates.failed)
   const runs = rates.runs ?? failed + sum(rates.completed)

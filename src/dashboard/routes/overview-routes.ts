@@ -1,11 +1,13 @@
 import type { OverviewResponse, RatesResponse } from '../api-types/overview.ts'
-import type { Rates } from '../../index.ts'
+import type { Mill, Rates, WorkerRecord } from '../../index.ts'
+import { readDrainTimes } from '../../metrics/drain-times.ts'
 import type { RouteContext, Routes } from '../route.ts'
 import { toFailureResponse } from './failures-routes.ts'
 import { toFindingResponses } from './finding-response.ts'
 import { timeOrNull } from './job-response.ts'
 import { readKindStats, toStatsResponse } from './kind-stats.ts'
 import { toLimitStatusResponse } from './limits-response.ts'
+import { toQueueSummaries } from './queue-summaries.ts'
 import { cachedRoute } from '../route.ts'
 
 export const overviewRoutes: Routes = {
@@ -56,6 +58,11 @@ async function readOverview(
     statsCache.attention.get(),
     readKindStats(statsCache),
   ])
+  const deadInLastHour = await mill.jobs.count({
+    state: 'dead',
+    finishedAfter: new Date(stats.at.getTime() - HOUR_MS),
+  })
+  const drainTimes = await readDrainTimes(mill, queues, stats)
   return {
     at: stats.at,
     attention: toFindingResponses(attention, seesPayloads, redaction),
@@ -63,10 +70,7 @@ async function readOverview(
     workers: stats.workers,
     nextRetryAt: timeOrNull(stats.total.nextRetryAt),
     nextScheduledAt: timeOrNull(stats.total.nextScheduledAt),
-    deadInLastHour: await mill.jobs.count({
-      state: 'dead',
-      finishedAfter: new Date(stats.at.getTime() - HOUR_MS),
-    }),
+    deadInLastHour,
     rates: toRatesResponse(rates),
     failures: failures.groups.slice(0, 5).map((group) => toFailureResponse(group, redaction)),
     kinds,
@@ -74,7 +78,22 @@ async function readOverview(
     limitedQueues: queues.flatMap(({ queue, limits }) =>
       limits === undefined ? [] : { queue, limits: toLimitStatusResponse(limits) },
     ),
+    queues: toQueueSummaries({ stats, rates, findings: attention, drainTimes }),
+    ...(stats.workers.alive === 0 && lastWorkerOf(await statsCache.workers.get())),
+    ...(stats.total.dead.value > 0 && deadInLastHour.value === 0 && (await readLastDeath(mill))),
   }
+}
+
+/** The list has the most recently seen worker first. */
+function lastWorkerOf(workers: readonly WorkerRecord[]): Pick<OverviewResponse, 'lastWorker'> {
+  const last = workers.find(({ isAlive }) => !isAlive)
+  if (last === undefined) return {}
+  return { lastWorker: { seenAt: last.seenAt.toISOString(), isStopped: last.isStopped === true } }
+}
+
+async function readLastDeath(mill: Mill): Promise<Pick<OverviewResponse, 'lastDeadAt'>> {
+  const [job] = (await mill.jobs.dead({}, { limit: 1 }).page()).items
+  return job === undefined ? {} : { lastDeadAt: job.finishedAt.toISOString() }
 }
 
 function toRatesResponse({ from, everyMs, total: { completed, failed } }: Rates): RatesResponse {

@@ -16,6 +16,10 @@ const bucketsOf = (value: (bucket: number) => string): string =>
 export const histogramSum = (name: (typeof HISTOGRAMS)[number]): string =>
   bucketsOf((bucket) => `coalesce(sum(${name}[${bucket}]), 0)`)
 
+/** How many durations a histogram has counted. */
+export const histogramCount = (histogram: string): string =>
+  Array.from({ length: BUCKET_COUNT }, (_each, index) => `${histogram}[${index + 1}]`).join(' + ')
+
 /** Adds up the entries of each bucket in a list of packed histograms. Null if it is empty. */
 const merged = (packed: string): string => `(
       select string_agg(b.entry::text, ',')

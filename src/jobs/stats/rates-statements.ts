@@ -1,6 +1,13 @@
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
-import { COUNTED, FINE, fineSum, histogramSum, SUMS } from '../events/rollup-statements.ts'
+import {
+  COUNTED,
+  FINE,
+  fineSum,
+  histogramCount,
+  histogramSum,
+  SUMS,
+} from '../events/rollup-statements.ts'
 import { sqlQueueOf } from '../../core/stored-queue.ts'
 
 /** What happened to the jobs of a queue and kind. */
@@ -25,6 +32,8 @@ export type RateStep = readonly [
   failed: number,
   dead: number,
   lost: number,
+  timedRuns: number,
+  totalRunMs: number,
 ]
 
 export type RatesParams = {
@@ -41,7 +50,9 @@ const QUEUE = sqlQueueOf('queue')
 const ratesOf = (sums: string): string => `
 select
   s.queue, s.kind,
-  json_agg(json_build_array(s.step, s.enqueued, s.completed, s.failed, s.dead, s.lost))::text as steps,
+  json_agg(json_build_array(
+    s.step, s.enqueued, s.completed, s.failed, s.dead, s.lost, ${histogramCount('s.run_times')}, s.run_ms
+  ))::text as steps,
   array_to_string(${histogramSum('run_times')}, ',') as run_times,
   array_to_string(${histogramSum('waits')}, ',') as waits,
   ${fineSum('fine_run_times')} as fine_run_times,

@@ -38,6 +38,10 @@ export interface RateSeries {
   readonly dead: readonly number[]
   /** Runs whose lease expired, because their worker died or lost its connection. */
   readonly lost: readonly number[]
+  /** Runs whose time was measured: all that ended, except lost ones. */
+  readonly timedRuns?: readonly number[]
+  /** The sum of their run times. */
+  readonly totalRunMs?: readonly number[]
   /** All runs that ended, over the whole period. That includes those that paused, or were suspended at a wait. */
   readonly runs?: number
   /** How long handlers ran, over the whole period. Null if nothing was measured. */
@@ -142,19 +146,32 @@ const WHOLE_HOURS =
   "a step must be whole hours if `last` is more than 6 hours. Write it like '1h' or '1d'."
 const TOO_MANY = `that results in more than ${MAX_STEPS} steps. Pass a longer step.`
 
-type Steps = {
-  readonly [Name in 'enqueued' | 'completed' | 'failed' | 'dead' | 'lost']: number[]
-}
+/** In the order of `RateStep`. */
+const COUNTS = [
+  'enqueued',
+  'completed',
+  'failed',
+  'dead',
+  'lost',
+  'timedRuns',
+  'totalRunMs',
+] as const
+
+type Steps = Readonly<Record<(typeof COUNTS)[number], number[]>>
 
 function emptySteps(steps: number): Steps {
   const zeros = (): number[] => Array.from({ length: steps }, () => 0)
-  return { enqueued: zeros(), completed: zeros(), failed: zeros(), dead: zeros(), lost: zeros() }
+  return {
+    enqueued: zeros(),
+    completed: zeros(),
+    failed: zeros(),
+    dead: zeros(),
+    lost: zeros(),
+    timedRuns: zeros(),
+    totalRunMs: zeros(),
+  }
 }
 
-function add([step, enqueued, completed, failed, dead, lost]: RateStep, steps: Steps): void {
-  increase(steps.enqueued, step, enqueued)
-  increase(steps.completed, step, completed)
-  increase(steps.failed, step, failed)
-  increase(steps.dead, step, dead)
-  increase(steps.lost, step, lost)
+function add([step, ...counts]: RateStep, steps: Steps): void {
+  for (const [index, name] of COUNTS.entries()) increase(steps[name], step, counts[index] ?? 0)
 }

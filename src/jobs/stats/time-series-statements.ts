@@ -39,7 +39,7 @@ const rollupsOfStep = (end: string, condition = 'true'): string =>
   [...SUM_TABLES, ['rollups', 'true']]
     .map(
       ([table, hasStep]) => `
-      select ${sqlQueueOf('r.queue')} as queue, r.kind, ${COUNTS}, r.waits, r.fine_waits
+      select ${sqlQueueOf('r.queue')} as queue, r.kind, ${COUNTS}, r.waits, r.fine_waits, r.run_times, r.fine_run_times
       from millrace.${table} r
       where ${hasStep} and r.at >= s.at and r.at < ${end} and ${condition}`,
     )
@@ -177,6 +177,9 @@ export interface TimeStepRow {
   readonly dead: number
   readonly waits: string | null
   readonly fine_waits: string | null
+  /** Null if the step was read from its stored sums, which have no run times. */
+  readonly run_times: string | null
+  readonly fine_run_times: string | null
   /** Null: unknown. */
   readonly due: number | null
   readonly has_more_due: boolean
@@ -212,6 +215,7 @@ select
     .join(',\n  ')},
   coalesce(t.waits, c.waits) as waits,
   coalesce(t.fine_waits, c.fine_waits) as fine_waits,
+  case when not s.is_summed then c.run_times end as run_times, c.fine_run_times,
   coalesce(t.due, case when o.due is not null and not o.omits_due then 0 end) as due,
   coalesce(t.has_more_due, false) as has_more_due
 from steps s
@@ -227,7 +231,9 @@ left join lateral (
 ) o on true
 cross join lateral (
   select
-    ${SUMS}
+    ${SUMS},
+    array_to_string(${histogramSum('run_times')}, ',') as run_times,
+    ${fineSum('fine_run_times')} as fine_run_times
   from (${rollupsOfStep('s.ends_at', `not s.is_summed\n        and ${IS_CHOSEN}`)}
   ) r
 ) c

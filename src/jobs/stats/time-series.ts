@@ -11,6 +11,7 @@ import type { Runner } from '../../database/connections/executor.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import type { Count } from './stats.ts'
 import { timeSeries } from './time-series-statements.ts'
+import type { TimeStepRow } from './time-series-statements.ts'
 
 /** Options for `mill.jobs.timeSeries`. */
 export interface TimeSeriesOptions {
@@ -36,6 +37,8 @@ export interface TimeStep {
   readonly dead: number
   /** How long jobs were due before they started in this interval. Null if none started. */
   readonly waitMs: Percentiles | null
+  /** How long the runs took that ended in this interval. Only for `last: '1h'`, and absent if none ended. */
+  readonly runMs?: Percentiles
   /**
    * The highest count of due jobs. Workers count them once a minute. Null if it is unknown, for
    * example because no worker ran.
@@ -73,10 +76,20 @@ export async function readTimeSeries(
     queue: queue === undefined ? '' : checkName('queue', queue),
     kind: kind === undefined ? '' : checkName('kind', kind),
   })
-  const steps = rows.map(({ waits, fine_waits, due, has_more_due, ...counts }) => ({
-    ...counts,
-    waitMs: percentilesOf(readHistogram(waits, fine_waits)),
-    backlog: due === null ? null : { value: due, exact: !has_more_due },
-  }))
+  const steps = rows.map((row) => toTimeStep(row, last === '1h'))
   return { from: dateFrom(from), to: dateFrom(to), everyMs: range.everyMs, steps }
+}
+
+function toTimeStep(row: TimeStepRow, hasRunTimes: boolean): TimeStep {
+  const { enqueued, completed, failed, dead, due } = row
+  const runMs = hasRunTimes ? percentilesOf(readHistogram(row.run_times, row.fine_run_times)) : null
+  return {
+    enqueued,
+    completed,
+    failed,
+    dead,
+    waitMs: percentilesOf(readHistogram(row.waits, row.fine_waits)),
+    ...(runMs !== null && { runMs }),
+    backlog: due === null ? null : { value: due, exact: !row.has_more_due },
+  }
 }

@@ -38,7 +38,7 @@ async function openShop(): Promise<{ server: TestServer; mill: Mill; page: Page 
   const { origin, close } = await serve((request, response) => void board.node(request, response))
   browser.onCleanup(close)
   const page = await browser.open(`${origin}/`)
-  await page.getByRole('heading', { name: 'Nothing needs attention' }).waitFor()
+  await page.getByRole('heading', { name: 'No problems detected' }).waitFor()
   return { server, mill, page }
 }
 
@@ -73,7 +73,7 @@ test.skipIf(hasNoBrowser)(
       .toBe(3)
     await page.keyboard.press('Escape')
     await operator.follow(/^Overview/)
-    await page.getByRole('heading', { name: 'Nothing needs attention' }).waitFor(MINUTES_5)
+    await page.getByRole('heading', { name: 'No problems detected' }).waitFor(MINUTES_5)
   },
 )
 
@@ -88,7 +88,7 @@ test.skipIf(hasNoBrowser)(
     expect(await page.getByRole('heading', { level: 1 }).innerText()).toBe('Status unknown')
 
     await server.start()
-    await page.getByRole('heading', { name: 'Nothing needs attention' }).waitFor(MINUTES_5)
+    await page.getByRole('heading', { name: 'No problems detected' }).waitFor(MINUTES_5)
     const { id } = await mill.enqueue(receipt, 1)
     expect(await mill.jobs.wait(id)).toMatchObject({ state: 'completed' })
     expect(await page.getByRole('alert').count()).toBe(0)

@@ -47,7 +47,7 @@ test('partner down: the address and the status are shown, and the dead jobs are 
   await operator.press('Retry 60 jobs')
   await operator.cures('60 jobs were retried.')
   await incident.untilCount({ state: 'completed' }, 60)
-  expect(await incident.headlineAfter5Minutes()).toBe('Nothing needs attention')
+  expect(await incident.headlineAfter5Minutes()).toBe('No problems detected')
 })
 
 test('bad deploy: one bug is one group, whose jobs are retried after the rollback', async () => {
@@ -80,7 +80,7 @@ test('bad deploy: one bug is one group, whose jobs are retried after the rollbac
   await operator.press('Retry 12 jobs')
   await operator.cures('12 jobs were retried.')
   await incident.untilCount({ state: 'completed' }, 12)
-  expect(await incident.headlineAfter5Minutes()).toBe('Nothing needs attention')
+  expect(await incident.headlineAfter5Minutes()).toBe('No problems detected')
 })
 
 test('find order 4711: one search leads to its error, and the job is retried', async () => {
@@ -105,7 +105,7 @@ test('find order 4711: one search leads to its error, and the job is retried', a
   await operator.press('Retry')
   await operator.cures('ship-order runs again.')
   await incident.untilCount({ state: 'completed' }, 110)
-  expect(await incident.headlineAfter5Minutes()).toBe('Nothing needs attention')
+  expect(await incident.headlineAfter5Minutes()).toBe('No problems detected')
 })
 
 test('hung handler: the log shows where it hangs, and the job is cancelled by force', async () => {
@@ -133,7 +133,7 @@ test('hung handler: the log shows where it hangs, and the job is cancelled by fo
   await operator.press('Force')
   await operator.press('Cancel 1 job')
   await operator.cures('1 job was cancelled.')
-  expect(await incident.headlineAfter5Minutes()).toBe('Nothing needs attention')
+  expect(await incident.headlineAfter5Minutes()).toBe('No problems detected')
 })
 
 test('read a log: a nightly job died, its log says why, and it is retried', async () => {
@@ -158,7 +158,7 @@ test('read a log: a nightly job died, its log says why, and it is retried', asyn
   await operator.press('Retry')
   await operator.cures('import-feed runs again.')
   await incident.untilCount({ state: 'completed' }, 1)
-  expect(await incident.headlineAfter5Minutes()).toBe('Nothing needs attention')
+  expect(await incident.headlineAfter5Minutes()).toBe('No problems detected')
 })
 
 test('stuck workflow: the list names the signal, and all workflows get it', async () => {
@@ -184,7 +184,7 @@ test('stuck workflow: the list names the signal, and all workflows get it', asyn
   await operator.press('Signal 3 jobs')
   await operator.cures('3 jobs were signalled.')
   await incident.untilCount({ state: 'completed' }, 9)
-  expect(await incident.headlineAfter5Minutes()).toBe('Nothing needs attention')
+  expect(await incident.headlineAfter5Minutes()).toBe('No problems detected')
 })
 
 test('blocked event loop: the job names the worker that was blocked, and is cancelled', async () => {
@@ -217,7 +217,7 @@ test('blocked event loop: the job names the worker that was blocked, and is canc
   await operator.findsCause(/The event loop of that worker was blocked/)
   await operator.press('Cancel')
   await operator.cures(/was cancelled/)
-  expect(await incident.headlineAfter5Minutes()).toBe('Nothing needs attention')
+  expect(await incident.headlineAfter5Minutes()).toBe('No problems detected')
 })
 
 test('leftover schedule: no worker knows its kind, and it is removed with its jobs', async () => {
@@ -236,7 +236,7 @@ test('leftover schedule: no worker knows its kind, and it is removed with its jo
   await operator.findsCause('No live worker handles its kind')
   await operator.press('Remove schedule')
   await operator.cures(/The schedule old-digest was removed\. \d+ waiting jobs? w/)
-  expect(await incident.headlineAfter5Minutes()).toBe('Nothing needs attention')
+  expect(await incident.headlineAfter5Minutes()).toBe('No problems detected')
 })
 
 test('erase a person: all their jobs are deleted, and the audit log does not name them', async () => {
@@ -264,7 +264,7 @@ test('erase a person: all their jobs are deleted, and the audit log does not nam
   await operator.cures('No matching job remains.')
   await incident.untilCount({}, 57)
   expect(await collect(mill.jobs.list({ input: { email } }))).toEqual([])
-  expect(await incident.headlineAfter5Minutes()).toBe('Nothing needs attention')
+  expect(await incident.headlineAfter5Minutes()).toBe('No problems detected')
   await operator.follow('Audit log')
   await page.getByRole('row', { name: /ada deleted 3 jobs/ }).waitFor()
   expect(await page.locator('main').innerText()).not.toContain('4711')

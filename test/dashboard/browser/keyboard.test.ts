@@ -91,6 +91,6 @@ test('single-key shortcuts can be disabled', async () => {
   await page.keyboard.press('2')
   await page.keyboard.press('?')
   await page.reload()
-  await page.getByRole('heading', { name: 'Nothing needs attention' }).waitFor()
+  await page.getByRole('heading', { name: 'No problems detected' }).waitFor()
   expect(await page.getByRole('dialog').count()).toBe(0)
 })

@@ -1,4 +1,5 @@
 import { formatNumber, sum } from '../../../../core/numbers.ts'
+import type { TimeRange } from '../../../../core/time/time-ranges.ts'
 import type { ChartsResponse, ChartStepResponse } from '../../../api-types/charts.ts'
 import { distanceText, percentileText } from '../../format/duration.ts'
 import { dayText, minuteText } from '../../format/moment.ts'
@@ -26,6 +27,8 @@ export interface ChartModel {
   readonly series: readonly Series[]
   /** Followed by the range. */
   readonly empty: string
+  /** The only range that has these data. Default: all. */
+  readonly range?: TimeRange
   /** What a reader must know about these steps. */
   readonly note?: (steps: readonly ChartStepResponse[]) => string | null
 }
@@ -36,10 +39,21 @@ function counted(
   return { value: (step) => step[name], text: (step) => formatNumber(step[name]) }
 }
 
-function waited(name: 'p50' | 'p95'): Pick<Series, 'value' | 'text'> {
+/** The lines and the note of a chart of percentiles. `none` describes a step without a value. */
+function timed(field: 'waitMs' | 'runMs', none: string): Pick<ChartModel, 'series' | 'note'> {
+  const line = (name: 'p50' | 'p95'): Pick<Series, 'value' | 'text'> => ({
+    value: (step) => step[field]?.[name] ?? null,
+    text: ({ [field]: times = null }) => (times === null ? none : percentileText(times, name)),
+  })
   return {
-    value: ({ waitMs }) => waitMs?.[name] ?? null,
-    text: ({ waitMs }) => (waitMs === null ? 'no job started' : percentileText(waitMs, name)),
+    series: [
+      { label: 'p95', colour: '--chart-violet', shape: 'line', ...line('p95') },
+      { label: 'Median', colour: '--chart-blue', shape: 'area', ...line('p50') },
+    ],
+    note: (steps) =>
+      steps.some((step) => step[field]?.isRough === true)
+        ? 'Some values are rough: an older release counted them in wide buckets.'
+        : null,
   }
 }
 
@@ -68,15 +82,16 @@ export const CHARTS: readonly ChartModel[] = [
     title: 'Wait time',
     measure: 'duration',
     unit: 'from due to start, per',
-    series: [
-      { label: 'p95', colour: '--chart-violet', shape: 'line', ...waited('p95') },
-      { label: 'Median', colour: '--chart-blue', shape: 'area', ...waited('p50') },
-    ],
+    ...timed('waitMs', 'no job started'),
     empty: 'No job started',
-    note: (steps) =>
-      steps.some(({ waitMs }) => waitMs?.isRough === true)
-        ? 'Some values are rough: an older release counted them in wide buckets.'
-        : null,
+  },
+  {
+    title: 'Run time',
+    measure: 'duration',
+    unit: 'of runs that ended, per',
+    ...timed('runMs', 'no run ended'),
+    empty: 'No run ended',
+    range: '1h',
   },
   {
     title: 'Backlog',

@@ -26,7 +26,7 @@ export function useChartKinds(): ChartKindsResponse['kinds'] {
 }
 
 /**
- * Throughput, failures, wait time and backlog. The viewer chooses a range, a kind and, unless the page has one, a queue.
+ * Throughput, failures, wait time, run time and backlog. The viewer chooses a range, a kind and, unless the page has one, a queue.
  * The choice is in the fragment, so that it can be linked to.
  */
 export function Charts(props: { queue?: string }): VNode {
@@ -92,7 +92,7 @@ export function Charts(props: { queue?: string }): VNode {
         </p>
       )}
       <div class="chart-grid">
-        {CHARTS.map((model) => (
+        {CHARTS.filter(({ range = last }) => range === last).map((model) => (
           <ChartCard
             key={model.title}
             {...{ model, data, isTable }}

@@ -8,31 +8,34 @@ import type { QueryState } from '../../store/query-cache.ts'
 import { OVERVIEW_PATH } from '../../store/overview-path.ts'
 import { useQuery } from '../../store/use-query.ts'
 import { QueueSummary } from './queue-summary.tsx'
-import { StoppedQueues } from './stopped-queues.tsx'
+import { QueueNotes } from './queue-notes.tsx'
+import { hasUnreportedWait, queuesOf } from './queue-status.ts'
+import type { QueueFacts } from './queue-status.ts'
 import { StateCounts } from './state-counts.tsx'
 import { Link } from '../../components/link.tsx'
 import { pluralize } from '../../format/numbers.ts'
 import { errorLine } from '../../format/errors.ts'
 
-/** The start page: findings, job counts, charts and queues. */
+/** The start page: findings, job counts, queues and charts. */
 export function OverviewPage(): VNode {
   const query = useQuery<OverviewResponse>(OVERVIEW_PATH)
   const { data } = query
   // Kinds that run rarely have charts, although the last hour has nothing.
   const hasHistory = useChartKinds().length > 0
+  const queues = queuesOf(data)
   return (
-    <Page title={headingOf(query)} query={query}>
+    <Page title={headingOf(query, queues)} query={query}>
       {data === null || data.attention.length === 0 ? null : (
         <Findings of={data.attention} here="overview" />
       )}
-      <StoppedQueues of={data} />
+      <QueueNotes of={queues} />
       {data?.kinds.length === 0 && !hasHistory ? (
         <FirstJob />
       ) : (
         <>
           <StateCounts of={data} />
+          <QueueSummary of={data === null ? null : queues} />
           <Charts />
-          <QueueSummary of={data} />
           <TopFailures of={data?.failures ?? null} />
         </>
       )}
@@ -40,12 +43,17 @@ export function OverviewPage(): VNode {
   )
 }
 
-function headingOf({ data, error }: QueryState<OverviewResponse>): string {
+function headingOf(
+  { data, error }: QueryState<OverviewResponse>,
+  queues: readonly QueueFacts[],
+): string {
   // The last findings may be out of date.
   if (error !== null) return 'Status unknown'
   if (data === null) return 'Overview'
   const count = data.attention.length
-  if (count === 0) return 'Nothing needs attention'
+  // The rules cannot know how many jobs should arrive, or which waits are planned.
+  if (count === 0)
+    return queues.some(hasUnreportedWait) ? 'Jobs are waiting for a limit' : 'No problems detected'
   return count === 1 ? '1 thing needs attention' : `${count} things need attention`
 }
 

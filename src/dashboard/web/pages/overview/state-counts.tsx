@@ -24,7 +24,7 @@ export function StateCounts({ of }: { of: OverviewResponse | null }): VNode {
         )}
       </StateCount>
       <StateCount name="running" count={total?.running}>
-        {of === null ? '' : workersText(of.workers)}
+        {of === null ? '' : <WorkersText {...of} />}
       </StateCount>
       <StateCount name="retrying" count={total?.retrying}>
         {of?.nextRetryAt ? (
@@ -53,15 +53,30 @@ export function StateCounts({ of }: { of: OverviewResponse | null }): VNode {
         </StateCount>
       )}
       <StateCount name="dead" count={total?.dead}>
-        {of === null ? '' : `${countText(of.deadInLastHour)} in the last hour`}
+        {of === null ? '' : <DeadText {...of} />}
       </StateCount>
     </dl>
   )
 }
 
-function workersText({ alive, slots }: OverviewResponse['workers']): string {
-  if (alive === 0) return 'no live worker'
-  return `${pluralize(alive, 'worker')}, ${pluralize(slots, 'slot')}`
+function WorkersText({ workers: { alive, slots }, lastWorker }: OverviewResponse): VNode {
+  if (alive > 0) return <>{`${pluralize(alive, 'worker')}, ${pluralize(slots, 'slot')}`}</>
+  if (lastWorker === undefined) return <>no worker in the last day</>
+  return (
+    <>
+      last worker {lastWorker.isStopped ? 'stopped cleanly' : 'was lost'}{' '}
+      <RelativeTime at={lastWorker.seenAt} />
+    </>
+  )
+}
+
+function DeadText({ deadInLastHour, lastDeadAt }: OverviewResponse): VNode {
+  if (lastDeadAt === undefined) return <>{countText(deadInLastHour)} in the last hour</>
+  return (
+    <>
+      newest died <RelativeTime at={lastDeadAt} />
+    </>
+  )
 }
 
 interface StateCountProps {

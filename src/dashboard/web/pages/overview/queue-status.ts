@@ -1,0 +1,130 @@
+import { groupBy } from '../../../../core/maps.ts'
+import type {
+  KindResponse,
+  OverviewResponse,
+  QueueSummaryResponse,
+} from '../../../api-types/overview.ts'
+import type { LimitStatusResponse } from '../../../api-types/values.ts'
+import type { GlyphName } from '../../format/states.ts'
+
+/** What the overview knows about one queue. */
+export interface QueueFacts {
+  readonly queue: string
+  readonly kinds: readonly KindResponse[]
+  readonly summary: QueueSummaryResponse | undefined
+  readonly limits: LimitStatusResponse | undefined
+  readonly isPaused: boolean
+  readonly oldestDueAt: string | undefined
+  /** How long the oldest due job has waited. */
+  readonly waitMs: number
+}
+
+export function queuesOf(overview: OverviewResponse | null): readonly QueueFacts[] {
+  if (overview === null) return []
+  const kindsOf = groupBy(overview.kinds, ({ queue }) => queue)
+  const summaries = new Map(overview.queues?.map((each) => [each.queue, each]))
+  const limits = new Map(overview.limitedQueues.map((each) => [each.queue, each.limits]))
+  const paused = new Set(overview.pausedQueues)
+  const held = [...limits].flatMap(([queue, { heldUntil }]) => (heldUntil === null ? [] : queue))
+  return [...new Set([...paused, ...held, ...kindsOf.keys()])].map((queue) => {
+    const kinds = kindsOf.get(queue) ?? []
+    const [oldestDueAt] = kinds.flatMap((kind) => kind.oldestDueAt ?? []).toSorted()
+    return {
+      queue,
+      kinds,
+      summary: summaries.get(queue),
+      limits: limits.get(queue),
+      isPaused: paused.has(queue),
+      oldestDueAt,
+      waitMs: Date.parse(overview.at) - Date.parse(oldestDueAt ?? overview.at),
+    }
+  })
+}
+
+export function isHeld({ limits }: QueueFacts): boolean {
+  return limits !== undefined && limits.heldUntil !== null
+}
+
+const LONG_WAIT_MS = 300_000
+// A running job frees its slot for a moment, so a short wait does not show what a queue waits for.
+const NOTABLE_WAIT_MS = 10_000
+
+export function isAtLimit(queue: QueueFacts): boolean {
+  const { limits, isPaused, waitMs } = queue
+  return limits?.isWaiting === true && !isPaused && !isHeld(queue) && waitMs > NOTABLE_WAIT_MS
+}
+
+/** Only a target tells a planned backlog from an accident, so without one this is a fact and no finding. */
+export function hasUnreportedWait(queue: QueueFacts): boolean {
+  return (
+    isAtLimit(queue) &&
+    queue.waitMs > LONG_WAIT_MS &&
+    queue.summary?.finding?.rule !== 'waits-too-long'
+  )
+}
+
+export interface Status {
+  readonly label: string
+  readonly glyph: GlyphName
+  readonly tone: string
+}
+
+const FINDING_LABELS: Readonly<Record<string, string>> = {
+  'no-worker': 'No worker',
+  'waits-too-long': 'Waits too long',
+  'blocked-too-long': 'Blocked',
+  'always-rate-limited': 'Rate-limited',
+  'backlog-grows': 'Backlog grows',
+  'provider-down': 'Provider down',
+  'workers-full': 'Workers full',
+  'pause-forgotten': 'Group stopped',
+  'runs-fail': 'Failing',
+  'keeps-failing': 'Failing',
+  'patch-missing': 'Failing',
+  'jobs-died': 'Jobs died',
+  'run-too-long': 'Long run',
+  'workflow-stuck': 'Workflow stuck',
+}
+
+const isUnhandled = ({ due, workers }: KindResponse): boolean => due.value > 0 && workers === 0
+
+export function statusOf(queue: QueueFacts): Status {
+  const { kinds, summary, isPaused, waitMs } = queue
+  const finding = summary?.finding
+  const tone = finding?.level === 'error' ? 'dead' : 'retrying'
+  if (isPaused) return { label: 'Paused', glyph: 'paused', tone }
+  if (isHeld(queue) && finding?.rule !== 'provider-down')
+    return { label: 'On hold', glyph: 'scheduled', tone }
+  if (kinds.some(isUnhandled)) {
+    const label = kinds.every(({ workers }) => workers === 0) ? 'No worker' : 'Unhandled kind'
+    return { label, glyph: 'warn', tone: 'dead' }
+  }
+  if (finding !== undefined)
+    return { label: FINDING_LABELS[finding.rule] ?? 'Needs attention', glyph: 'warn', tone }
+  if (isAtLimit(queue)) return { label: 'At its limit', glyph: 'scheduled', tone: 'running' }
+  // One finding covers all the queues that wait for the same full workers.
+  if (waitMs > 60_000) return { label: 'Waiting', glyph: 'due', tone: '' }
+  if (kinds.some(({ perMinute }) => perMinute.completed > 0))
+    return { label: 'Active', glyph: 'completed', tone: 'completed' }
+  // These are not green: no run has completed lately.
+  if (kinds.some(({ running }) => running > 0))
+    return { label: 'Running', glyph: 'running', tone: 'running' }
+  return {
+    label: kinds.some(({ due }) => due.value > 0) ? 'Waiting' : 'Idle',
+    glyph: 'due',
+    tone: '',
+  }
+}
+
+/** The queues with the lowest ranks are shown if there are too many. */
+export function rankOf(queue: QueueFacts): number {
+  const { tone, label } = statusOf(queue)
+  return [
+    tone === 'dead',
+    tone === 'retrying',
+    (queue.summary?.unusualKinds.length ?? 0) > 0,
+    isAtLimit(queue) || label === 'Waiting',
+    label !== 'Idle',
+    true,
+  ].indexOf(true)
+}
