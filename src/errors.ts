@@ -165,7 +165,7 @@ export class RunTimeoutError extends MillraceError {
 
   constructor(id: string, timeoutMs: number) {
     super(
-      `job ${id} ran longer than its timeout of ${timeoutMs} ms. Raise \`timeout\`, or do less in one run.`,
+      `job ${id} ran longer than its timeout of ${timeoutMs} ms. Find out what it waited for, such as a database lock or a slow service. Only if the work itself takes this long, allow more time or split it.`,
     )
     this.id = id
     this.timeoutMs = timeoutMs

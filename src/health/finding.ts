@@ -33,6 +33,18 @@ export interface Finding {
   readonly message: string
   /** For `provider-down`: the provider's error, at most 500 characters. Unlike `message`, it may contain any data. */
   readonly error?: string
+  /**
+   * What keeps the slots that these jobs wait for, or blocks these runs. The dashboard and the CLI's
+   * text output show it first, once for all findings that have it.
+   */
+  readonly cause?: {
+    /** The kind whose runs have the slots. */
+    readonly kind: string
+    /** Starts with the kind. Says how long its runs take, and names a session that blocks them. */
+    readonly message: string
+    /** The `application_name` of that session. `message` then contains it. */
+    readonly application?: string
+  }
   /** The command, call or statement that fixes the problem. */
   readonly cure: string
   /** When the problem started, if that is known. */

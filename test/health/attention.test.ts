@@ -41,6 +41,8 @@ function facts(
     dead: [],
     hungRuns: [],
     usualRunMs: new Map(),
+    paces: new Map(),
+    lockHolders: [],
     refusedWorkers: [],
     stuckWaits: [],
     failedSchedules: [],

@@ -1,17 +1,26 @@
 import type { Diagnosis, Finding, Suggestion } from '../../index.ts'
 import { bold, oneLine } from './output.ts'
+import { causesFirst } from '../../core/format/causes-first.ts'
 import { cureParts } from '../../core/format/cure-parts.ts'
 
-/** A line for what is wrong, and its cure below it. */
+/** A line for what is wrong, and its cure below it. A cause comes first, with its findings below it. */
 export function findingsText(findings: readonly Finding[]): string {
-  return findings
-    .filter(({ isEffect }) => !isEffect)
-    .map(({ level, subject, message, error, cure }) => {
-      const last = error === undefined ? '' : ` Last error: ${oneLine(error)}`
-      const about = subject === null ? '' : `${bold(oneLine(subject))}: `
-      return `${level} ${about}${oneLine(message)}${last}\n  ${cureText(cure)}`
+  return causesFirst(findings.filter(({ isEffect }) => !isEffect))
+    .map((group) => {
+      const [first] = group
+      const lines =
+        first.cause === undefined
+          ? [findingLine(first)]
+          : [`${first.level} ${oneLine(first.cause.message)}`, ...group.map(findingLine)]
+      return [...lines, ...new Set(group.map(({ cure }) => cureText(cure)))].join('\n  ')
     })
     .join('\n')
+}
+
+function findingLine({ level, subject, message, error }: Finding): string {
+  const last = error === undefined ? '' : ` Last error: ${oneLine(error)}`
+  const about = subject === null ? '' : `${bold(oneLine(subject))}: `
+  return `${level} ${about}${oneLine(message)}${last}`
 }
 
 function suggestionText({ message, cure }: Suggestion): string {

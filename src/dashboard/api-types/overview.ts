@@ -68,6 +68,8 @@ export interface FindingResponse {
   /** The queue, kind, schedule, stream or outbox; null: the server. */
   readonly subject: string | null
   readonly message: string
+  /** What keeps the slots that these jobs wait for. Its message starts with the kind. */
+  readonly cause?: { readonly kind: string; readonly message: string }
   readonly cure: string
   readonly since: Time | null
   /** The page with the details, and the name of the item on it. */

@@ -4,7 +4,7 @@ import { timeOrNull } from './job-response.ts'
 import { shellQuote } from '../../core/text.ts'
 import type { Redaction } from '../secrets/redaction.ts'
 
-/** Without `redaction`, the errors of the findings are left out. */
+/** Without `redaction`, the errors and causes of the findings are left out. */
 export function toFindingResponses(
   findings: readonly Finding[],
   seesPayloads: boolean,
@@ -12,7 +12,20 @@ export function toFindingResponses(
 ): readonly FindingResponse[] {
   return findings
     .filter(({ isEffect }) => !isEffect)
-    .map((each) => toFindingResponse(withError(each, redaction), seesPayloads))
+    .map((each) => ({
+      ...toFindingResponse(withError(each, redaction), seesPayloads),
+      ...(each.cause && redaction && { cause: toCauseResponse(each.cause, redaction) }),
+    }))
+}
+
+/** A program chooses its own name, so that may contain any data. */
+function toCauseResponse(
+  { kind, message, application }: NonNullable<Finding['cause']>,
+  redaction: Redaction,
+): NonNullable<FindingResponse['cause']> {
+  if (application === undefined) return { kind, message }
+  const shown = redaction.text(application, { kind, part: 'note' })
+  return { kind, message: message.replace(`(${application},`, () => `(${shown},`) }
 }
 
 function withError(finding: Finding, redaction: Redaction | undefined): Finding {

@@ -35,7 +35,9 @@ import * as failures from './failure-statements.ts'
 import type { FailedScheduleRow, ResettingScheduleRow, LostRunsRow } from './failure-statements.ts'
 import { readRunFacts } from './hung-runs.ts'
 import type { RunFacts } from './hung-runs.ts'
-import { stalledMsOf } from './slots.ts'
+import { readCauses } from './causes.ts'
+import type { CauseFacts } from './causes.ts'
+import { FULL_WORKERS_THRESHOLD_MS, isFull, stalledMsOf } from './slots.ts'
 import { readStalls } from './stalls.ts'
 import type { StallFacts } from './stalls.ts'
 import type { TargetOf } from '../targets.ts'
@@ -53,7 +55,7 @@ import type { StoppedRow } from '../../queues/status-statements.ts'
 import type { CommitDelay } from '../../database/citus/barrier.ts'
 
 /** Everything that the rules evaluate. Times are in milliseconds since the Unix epoch. */
-export interface Facts extends RunFacts, StallFacts {
+export interface Facts extends RunFacts, StallFacts, CauseFacts {
   readonly now: number
   readonly command: Command
   readonly due: readonly DueRow[]
@@ -182,7 +184,29 @@ export async function readFacts(
     lateSchedules: late,
     haltedKeys: halted,
     laggingConsumers: trackOffsets(origin, lagging, now),
+    ...(await readCauses(runner, {
+      now,
+      kinds: suspectedKinds(ofQueues, now, targetOf),
+      // Members of a fleet share a server, whose sessions not every viewer of a member may see.
+      readsSessions: namespace.member === undefined,
+    })),
   }
+}
+
+/** The kinds that hang, or have slots for which jobs have waited long enough for a finding. */
+function suspectedKinds(
+  facts: Pick<Facts, 'due' | 'claimers' | 'hungRuns' | 'waitingForLimits' | 'pausedSince'>,
+  now: number,
+  targetOf: TargetOf,
+): readonly string[] {
+  const maxWaitOf = (queue: string): number =>
+    Math.min(FULL_WORKERS_THRESHOLD_MS, targetOf(queue) ?? Number.POSITIVE_INFINITY)
+  const holders = facts.due
+    .filter(({ queue }) => !facts.waitingForLimits.has(queue) && !facts.pausedSince.has(queue))
+    .filter(({ queue, oldest_due_at: since }) => now - since > maxWaitOf(queue))
+    .map(({ queue, kind }) => facts.claimers.of(queue, kind))
+    .flatMap((claims) => (isFull(claims) ? claims.holders : []))
+  return [...holders, ...facts.hungRuns].map(({ kind }) => kind)
 }
 
 // The database does not record when an offset last advanced, so each client remembers when it first saw it.

@@ -10,14 +10,11 @@ import { hasGroup, queueFields, queueOf } from '../../core/stored-queue.ts'
 import type { StoredQueue } from '../../core/stored-queue.ts'
 import { areMany, isLargeBacklog, LONG_PAUSE_THRESHOLD_MS } from './facts.ts'
 import { ofRule } from '../rules.ts'
-import { holdersOf, isFull, stallOf } from './slots.ts'
+import { FULL_WORKERS_THRESHOLD_MS, holdersOf, isFull, stallOf } from './slots.ts'
 import type { Stall } from './slots.ts'
 import { DEFAULT_TARGET_MS } from '../targets.ts'
 import type { TargetOf } from '../targets.ts'
 import { groupBy } from '../../core/maps.ts'
-
-const MINUTE = 60_000
-const FULL_WORKERS_THRESHOLD_MS = MINUTE
 
 /** The due jobs of one kind in a queue that is not paused. */
 export interface DueJobs {

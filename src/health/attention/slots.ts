@@ -2,6 +2,7 @@ import { sum } from '../../core/numbers.ts'
 import type { Claims, RunningRow } from '../../worker/inspect/claimers.ts'
 import { MAX_TIMES_USUAL } from './duration-statements.ts'
 
+export const FULL_WORKERS_THRESHOLD_MS = 60_000
 const MIN_STALL_MS = 60_000
 
 /** The runs in the slots that due jobs wait for. */

@@ -1,5 +1,6 @@
 import type { VNode } from 'preact'
 import type { FindingResponse, PageName, LinkResponse } from '../../api-types/overview.ts'
+import { causesFirst } from '../../../core/format/causes-first.ts'
 import { cureParts } from '../../../core/format/cure-parts.ts'
 import { sentence } from '../format/states.ts'
 import type { GlyphName } from '../format/states.ts'
@@ -38,10 +39,21 @@ const LINKS: Readonly<Record<PageName, string>> = {
  * show the suggested fix instead.
  */
 export function Findings({ of, here }: { of: readonly FindingResponse[]; here: PageName }): VNode {
+  const lines = causesFirst(of).flatMap((group) => {
+    const [first] = group
+    if (first.cause === undefined) return [{ finding: first, isVictim: false }]
+    return [
+      { finding: causeAsFinding(first, first.cause), isVictim: false },
+      ...group.map((finding) => ({ finding, isVictim: true })),
+    ]
+  })
   return (
     <ul class="findings">
-      {of.map((finding, at) => (
-        <li key={`${finding.code} ${finding.subject} ${at}`}>
+      {lines.map(({ finding, isVictim }, at) => (
+        <li
+          key={`${finding.code} ${finding.subject} ${at}`}
+          class={isVictim ? 'victim' : undefined}
+        >
           <Glyph
             name={GLYPHS[finding.rule ?? finding.code] ?? 'warn'}
             tone={finding.level === 'error' ? 'dead' : 'retrying'}
@@ -59,6 +71,14 @@ export function Findings({ of, here }: { of: readonly FindingResponse[]; here: P
       ))}
     </ul>
   )
+}
+
+function causeAsFinding(
+  { code, level, since }: FindingResponse,
+  { kind, message }: NonNullable<FindingResponse['cause']>,
+): FindingResponse {
+  const page: LinkResponse = { name: 'jobs', of: null, query: { state: 'running', kind } }
+  return { code, level, since, subject: kind, message, cure: '', page }
 }
 
 function Message({ subject, message }: FindingResponse): VNode {
