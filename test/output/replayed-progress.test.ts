@@ -1,7 +1,7 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { defineJob, typed } from '../../src/index.ts'
-import type { Handler as JobHandler, Run } from '../../src/index.ts'
+import type { Handler as JobHandler, Mill, Run } from '../../src/index.ts'
 import { WRITE_INTERVAL_MS } from '../../src/worker/output/output-store.ts'
 import { collect } from '../support/collect.ts'
 import { gate } from '../support/gate.ts'
@@ -19,6 +19,11 @@ async function reportAfterCalls(run: Run<typeof report>, values: readonly number
     run.progress(done, 9)
     await run.call(page, undefined, { name: `page ${index}` })
   }
+}
+
+/** If a child ended sooner, its parent could continue in the same run, without a replay. */
+async function untilSuspended(mill: Mill, parent: string): Promise<void> {
+  await until(async () => (await mill.jobs.get(parent))?.state !== 'running')
 }
 
 const CASES: readonly (readonly [string, Handler, readonly number[]])[] = [
@@ -62,8 +67,7 @@ for (const [title, handler, expected] of CASES) {
     const { id } = await t.mill.enqueue(report, 1)
     await t.mill
       .worker()
-      // If a child ended sooner, its parent could continue in the same run.
-      .handle(page, () => until(async () => (await t.mill.jobs.get(id))?.state !== 'running'))
+      .handle(page, () => untilSuspended(t.mill, id))
       .handle(report, handler)
       .start()
     const events = await collect(t.mill.jobs.follow(id))
@@ -83,7 +87,7 @@ for (const isReplayed of [true, false]) {
     const { id } = await t.mill.enqueue(report, 1)
     await t.mill
       .worker()
-      .handle(page, () => undefined)
+      .handle(page, () => untilSuspended(t.mill, id))
       .handle(report, async (_, run) => {
         if (run.number === 1 || isReplayed) {
           run.progress(3, 9)
@@ -112,7 +116,7 @@ test('a slow replay does not move the progress back', async () => {
   const { id } = await t.mill.enqueue(report, 1)
   await t.mill
     .worker()
-    .handle(page, () => undefined)
+    .handle(page, () => untilSuspended(t.mill, id))
     .handle(report, async (_, run) => {
       run.progress(0, 9)
       if (run.number > 1) await loading.enter('replay')
