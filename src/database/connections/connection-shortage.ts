@@ -2,6 +2,7 @@ import type { Clock } from '../../core/time/clock.ts'
 import { notice } from '../../core/contracts/telemetry.ts'
 import type { Origin } from '../../core/contracts/telemetry.ts'
 import type { DatabaseError } from '../../errors.ts'
+import { isBudgetError } from '../drivers/errors/budget-error.ts'
 import type { Connection, LaneConnection } from './lane-connection.ts'
 import type { LaneTraits } from './lane-traits.ts'
 import { isLoginRefused, isWriteRefused } from './with-retries.ts'
@@ -95,6 +96,8 @@ export function createConnectionShortage({
     },
     warn(purpose, error) {
       if (isServerDown(error) || isLoginRefused(error) || isWriteRefused(error)) return
+      // Under the client's own `connections`, lanes are meant to share.
+      if (isBudgetError(error)) return
       const isNew = clock.elapsed() - sharedAt > SHORTAGE_RESET_MS
       sharedAt = clock.elapsed()
       if (!isNew) return

@@ -4,6 +4,7 @@ import type { Origin } from '../../core/contracts/telemetry.ts'
 import { formatNames } from '../../core/format/quantities.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import { DatabaseError } from '../../errors.ts'
+import { isBudgetError } from '../drivers/errors/budget-error.ts'
 import { DISK_FULL, READ_ONLY, TOO_MANY_CONNECTIONS } from '../drivers/errors/sqlstates.ts'
 import { isLoginRefused, isUnavailable, isWriteRefused } from './with-retries.ts'
 import { textProperty } from '../drivers/property.ts'
@@ -34,6 +35,9 @@ const CAUSES = {
   'read-only': 'the database is read-only',
   'disk-full': 'the disk of the database is full',
 } as const
+
+const OWN_LIMIT = 'this client has reached its own limit of connections'
+const OWN_LIMIT_ADVICE = 'If this persists, raise the option connections.'
 
 const LOGIN_ADVICE =
   'If the credentials have changed, restart this process with the new credentials.'
@@ -109,7 +113,9 @@ export function createOutageLog(clock: Clock, isEmbedded: boolean): OutageLog {
       ...(workers.length > 0 && { worker: formatNames(workers) }),
       error: error.message,
     }
-    const advice = adviceFor(cause, workers)
+    const [text, advice] = isBudgetError(error)
+      ? [OWN_LIMIT, OWN_LIMIT_ADVICE]
+      : [CAUSES[cause], adviceFor(cause, workers)]
     const refusal = refusalOf(error)
     if (known === undefined) {
       if (problems.size === 0) {
@@ -126,7 +132,7 @@ export function createOutageLog(clock: Clock, isEmbedded: boolean): OutageLog {
       })
       prolong(operation, error)
       warn(
-        `${CAUSES[cause]}. Millrace keeps retrying, and logs when it works again.${advice && ` ${advice}`}`,
+        `${text}. Millrace keeps retrying, and logs when it works again.${advice && ` ${advice}`}`,
         facts,
       )
     } else if (
@@ -138,7 +144,7 @@ export function createOutageLog(clock: Clock, isEmbedded: boolean): OutageLog {
       known.warnedAt = now
       known.workers = workers
       const durationMs = Math.round(now - startedAt)
-      const message = `the outage continues after ${secondsText(durationMs)}: ${CAUSES[cause]}`
+      const message = `the outage continues after ${secondsText(durationMs)}: ${text}`
       warn(advice === '' ? message : `${message}. ${advice}`, { ...facts, durationMs })
     }
     return true
@@ -210,7 +216,9 @@ function adviceFor(cause: Cause, workers: readonly string[]): string {
 }
 
 /** The code of a failed attempt to connect. Undefined for other errors, and for those that every restart causes. */
-function refusalOf({ statement, sqlstate, cause }: DatabaseError): string | undefined {
+function refusalOf(error: DatabaseError): string | undefined {
+  if (isBudgetError(error)) return OWN_LIMIT
+  const { statement, sqlstate, cause } = error
   const code = statement === null ? (sqlstate ?? textProperty(cause, 'code')) : undefined
   return RESTART_CODES.has(code) ? undefined : code
 }

@@ -76,7 +76,7 @@ export function variableProblem(
 export const INVALID_PASSWORD = '28P01'
 
 // node-postgres fails before it responds to the server, and PgBouncer uses another SQLSTATE.
-function isPasswordRejected({ sqlstate, message }: DatabaseError): boolean {
+export function isPasswordRejected({ sqlstate, message }: DatabaseError): boolean {
   return (
     sqlstate === INVALID_PASSWORD ||
     /client password must be|(?:password|SASL) authentication failed/.test(message)
