@@ -44,9 +44,13 @@ const RULES_OF_SLOW_RUNS: ReadonlySet<string> = new Set<Rule>([
   'schedule-blocked',
 ])
 
+export function isAboutSlowRuns({ rule = '' }: Finding): boolean {
+  return RULES_OF_SLOW_RUNS.has(rule)
+}
+
 /** Behind a lock, it does not help to add workers or to cancel jobs. */
 export function withBlockerCure(finding: Finding, blocker: string | undefined): Finding {
-  if (blocker === undefined || !RULES_OF_SLOW_RUNS.has(finding.rule ?? '')) return finding
+  if (blocker === undefined || !isAboutSlowRuns(finding)) return finding
   const cure = `Runs may be waiting for the lock that ${blocker} holds, and further runs would wait too. Resolve that first, then run doctor again.`
   return { ...finding, cure }
 }

@@ -13,6 +13,8 @@ export interface CheckResult {
   readonly skipped?: readonly string[]
   /** The subjects of the findings about sessions that block Millrace. */
   readonly blockers?: readonly string[]
+  /** Commits wait for a synchronous standby, or the next one will. */
+  readonly lacksStandby?: boolean
 }
 
 /** What the checks work with. */
@@ -40,6 +42,8 @@ export interface Limits {
   readonly moveMs: number
   /** How old a transaction that blocks Millrace may be, in milliseconds. */
   readonly blockerMs: number
+  /** How long a commit may wait for a synchronous standby, in milliseconds. */
+  readonly commitMs: number
   readonly slotBytes: number
   readonly deadRows: number
   readonly earlyCheckpoints: number
@@ -58,6 +62,7 @@ export const LIMITS: Limits = {
   preparedMs: 120_000,
   moveMs: 5_000,
   blockerMs: 5_000,
+  commitMs: 5_000,
   slotBytes: 4 * 1_024 ** 3,
   deadRows: 100_000,
   earlyCheckpoints: 20,

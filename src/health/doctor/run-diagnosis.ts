@@ -27,6 +27,7 @@ import {
 } from './server-check.ts'
 import { serverFacts } from './server-statements.ts'
 import { checkSlots, checkSnapshots } from './snapshot-check.ts'
+import { checkStandby, withStandbyCure } from './standby-check.ts'
 import { checkTables } from './table-check.ts'
 import { checkHooks, checkMessages, checkTriggers } from './trigger-check.ts'
 import {
@@ -38,6 +39,8 @@ import {
 } from './work-check.ts'
 import type { TargetOf } from '../targets.ts'
 import { connectionProblemOf } from '../../database/drivers/errors/connection-error.ts'
+import { isBudgetError } from '../../database/drivers/errors/budget-error.ts'
+import { isPasswordRejected } from '../../database/drivers/errors/login-advice.ts'
 import { DISK_FULL } from '../../database/drivers/errors/sqlstates.ts'
 
 export interface RunDiagnosisOptions {
@@ -166,7 +169,13 @@ async function runChecks(
   options: RunDiagnosisOptions,
 ): Promise<void> {
   const servers = new Set([check, onRows])
-  for (const on of servers) await on('the server', checkServer, 'database')
+  let lacksStandby = false
+  for (const on of servers) {
+    await on('the server', checkServer, 'database')
+    const standby = await on('synchronous standbys', checkStandby, 'database')
+    lacksStandby ||= standby?.lacksStandby === true
+  }
+  const unlessWaiting = (on: Checker): Checker => (lacksStandby ? skipping(on) : on)
   const areReadable = (await check('the tables', checkTables))?.areReadable === true
   await check('the owners', checkOwners)
   if (areReadable) {
@@ -177,20 +186,37 @@ async function runChecks(
     if (onRows === check) await check('two-phase commit', onCluster(checkTwoPhase))
   }
   await check('the clock', (context) => checkClockOffset(context, options.machineNow), 'server')
-  const pooler = await check('the pooler', checkPooler, 'database')
+  const pooler = await unlessWaiting(check)('the pooler', checkPooler, 'database')
   if (pooler?.isEmbedded === true) return
   if (options.shared !== undefined) await check('locks for pg_dump', checkDumpLocks, 'database')
   for (const on of servers) {
     await on('notifications', checkNotificationQueue, 'server')
     // A distributed namespace cannot defer notifications, which is what this check suggests.
-    if (onRows === check) await on('waiting commits', checkWaitingCommits, 'database')
+    if (onRows === check)
+      await unlessWaiting(on)('waiting commits', checkWaitingCommits, 'database')
     await on('connections', (context) => checkConnections(context, areReadable), 'database')
-    const locks = await on('blocking sessions', checkBlockers, 'database')
-    await on('old snapshots', (context) => checkSnapshots(context, locks?.blockers), 'database')
+    const locks = await unlessWaiting(on)('blocking sessions', checkBlockers, 'database')
+    await unlessWaiting(on)(
+      'old snapshots',
+      (context) => checkSnapshots(context, locks?.blockers),
+      'database',
+    )
     await on('replication slots', checkSlots, 'server')
     await on('checkpoints', checkCheckpoints, 'server')
   }
   await check('prepared transactions on nodes', onCluster(checkPrepared), 'database')
+}
+
+/** Commits that wait for a standby keep their locks and hold back notifications. Other checks would blame them, or a pooler. */
+function skipping(check: Checker): Checker {
+  return async (what, _run, scope) => {
+    await check(
+      what,
+      () => ({ skipped: [`${what}: commits wait for a synchronous standby`] }),
+      scope,
+    )
+    return undefined
+  }
 }
 
 async function checkRows(check: Checker, { targetOf, shared }: RunDiagnosisOptions): Promise<void> {
@@ -227,6 +253,7 @@ function withNode(result: Result, node: string | undefined): Result {
   if (node === undefined) return result
   const { findings = [], passed = [], skipped = [] } = result
   return {
+    lacksStandby: result.lacksStandby === true,
     blockers: (result.blockers ?? []).map((subject) => `${subject} on ${node}`),
     findings: findings.map((each) => ({
       ...each,
@@ -252,9 +279,10 @@ async function checkAttention(
 
 function diagnosisOf(executor: Executor, results: readonly Result[]): Diagnosis {
   const [blocker] = results.flatMap((result) => result.blockers ?? [])
+  const lacksStandby = results.some((result) => result.lacksStandby === true)
   const all = results
     .flatMap((result) => result.findings ?? [])
-    .map((each) => withBlockerCure(each, blocker))
+    .map((each) => (lacksStandby ? withStandbyCure(each) : withBlockerCure(each, blocker)))
   const facts = results.find((result) => result.facts !== undefined)?.facts
   const findings = facts === undefined ? all : markEffects(facts, all)
   const ofLevel = (level: Finding['level']): readonly Finding[] =>
@@ -274,12 +302,23 @@ function unreachable(error: DatabaseError): Finding {
   const problem = connectionProblemOf(error)
   return createFinding('error', 'unreachable', {
     message: problem?.message ?? error.message,
-    cure:
-      problem?.fix ??
-      CURES.find(([state]) => error.sqlstate?.startsWith(state) === true)?.[1] ??
-      (error.sqlstate === null ? NO_RESPONSE : REFUSED),
+    cure: problem?.fix ?? cureOf(error),
   })
 }
+
+function cureOf(error: DatabaseError): string {
+  const { sqlstate } = error
+  if (isBudgetError(error)) return OWN_LIMIT
+  if (isPasswordRejected(error)) return WRONG_PASSWORD
+  if (sqlstate === null) return NO_RESPONSE
+  return CURES.find(([state]) => sqlstate.startsWith(state))?.[1] ?? REFUSED
+}
+
+const OWN_LIMIT =
+  'The limit is that of this client, not of the server. Raise connections in open(), or use diagnose() or millrace doctor, which connect by themselves.'
+
+const WRONG_PASSWORD =
+  'Check the user and password in the URL, and in the configuration of a pooler if you use one: psql "$DATABASE_URL"'
 
 const NO_RESPONSE =
   'Check that the server is running (a full disk can stop it), that host and port are correct, and that no firewall blocks this machine: pg_isready --host <host> --port <port>'
@@ -288,12 +327,15 @@ const REFUSED =
   'The server or its pooler responds, but with an error. Check its log, and the free space on its disks.'
 
 const CURES: readonly (readonly [sqlstate: string, cure: string])[] = [
-  ['08', NO_RESPONSE],
+  // A response with this class comes from a pooler. PgBouncer has one code for all its errors.
+  [
+    '08',
+    'A pooler responds, but refuses the connection. Check the user, password and database name in the URL. Then see the log of the pooler: its server may be down.',
+  ],
   [
     DISK_FULL,
     'The disk of the database is full. Enlarge it, or delete files that do not belong to PostgreSQL. Never delete files in pg_wal.',
   ],
-  ['28P01', 'Check the user and password in the URL: psql "$DATABASE_URL"'],
   [
     '28',
     'The server refuses this user or this machine. Ask its administrator to check: select * from pg_hba_file_rules',

@@ -12,6 +12,7 @@ export interface ServerRow {
   readonly has_citus: boolean
   readonly fsync: string
   readonly synchronous_commit: string
+  readonly synchronous_standby_names: string
   readonly autovacuum: string
   readonly track_counts: string
   readonly max_wal_size: string
@@ -38,6 +39,7 @@ select
   ${HAS_CITUS} as has_citus,
   current_setting('fsync') as fsync,
   current_setting('synchronous_commit') as synchronous_commit,
+  current_setting('synchronous_standby_names') as synchronous_standby_names,
   current_setting('autovacuum') as autovacuum,
   current_setting('track_counts') as track_counts,
   current_setting('max_wal_size') as max_wal_size,
@@ -144,7 +146,10 @@ order by 2 desc
 limit 20`,
 )
 
-/** Commits in this database that wait for the lock of NOTIFY, which is a lock on database 0. The sleep separates samples. */
+// The lock of NOTIFY is a lock on database 0. A transaction that notifies holds it during its commit.
+const IS_NOTIFY_LOCK = `l.locktype = 'object' and l.classid = 'pg_database'::regclass and l.objid = 0`
+
+/** Commits in this database that wait for the lock of NOTIFY. The sleep separates samples. */
 export const waitingCommits: Statement<Record<string, never>, { waiting: number }> = statement(
   'waiting_commits',
   `
@@ -152,7 +157,7 @@ select (
   select count(*)::int4
   from pg_locks l
   join pg_stat_activity a on a.pid = l.pid
-  where l.locktype = 'object' and l.classid = 'pg_database'::regclass and l.objid = 0 and not l.granted
+  where ${IS_NOTIFY_LOCK} and not l.granted
     and a.datname = current_database()
 ) as waiting
 from pg_sleep(0.01)`,
@@ -201,4 +206,36 @@ where c.pid not in (select pid from waits)
 group by c.pid, a.application_name, a.usename, a.state, a.xact_start
 order by waiting desc, age desc
 limit 20`,
+)
+
+/** Both are JSON arrays, or null if they would be empty. */
+export interface StandbyWaitsRow {
+  /** The names of the standbys that can confirm commits. */
+  readonly connected: string | null
+  readonly commits: string | null
+}
+
+// Every role sees the names of the standbys and all locks, but wait events only for its own sessions. A hidden session counts
+// while it holds the lock of NOTIFY. A commit in another database counts if it holds that lock, or if ours would wait too.
+export const standbyWaits: Statement<{ delay_ms: number }, StandbyWaitsRow> = statement(
+  'standby_waits',
+  `
+select
+  (
+    select json_agg(r.application_name)::text from pg_stat_replication r where r.state is null or r.state in ('streaming', 'stopping')
+  ) as connected,
+  (
+    select json_agg(c)::text
+    from (
+      select concat_ws(' ', a.pid, a.backend_xid, a.query_start) as id, extract(epoch from clock_timestamp() - a.query_start) * 1000 as age
+      from pg_stat_activity a
+      where case
+        when a.pid in (select l.pid from pg_locks l where ${IS_NOTIFY_LOCK} and l.granted) then a.wait_event = 'SyncRep' or a.state is null
+        else a.wait_event = 'SyncRep' and (a.datname = current_database() or current_setting('synchronous_commit') not in ('off', 'local'))
+      end
+      order by a.query_start nulls first
+      limit 20
+    ) c
+  ) as commits
+from pg_sleep($delay_ms::int / 1000.0)`,
 )
