@@ -110,6 +110,10 @@ const TEXTS: ReadonlyMap<string, Text> = new Map<string, Text>([
   ],
   ['GET charts/kinds', ['`ChartKindsResponse`', 'The queues and kinds that have or had jobs']],
   [
+    'GET attention',
+    ['`AttentionResponse`', 'The findings alone, or the last ones while the database is slow'],
+  ],
+  [
     'GET doctor',
     ['`DoctorResponse`', 'Problems with the server and the jobs, and the checks that ran'],
   ],

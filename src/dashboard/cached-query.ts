@@ -5,6 +5,8 @@ import { HttpError, toHttpError } from './http-error.ts'
 export interface CachedQuery<T> {
   /** Returns the latest result. Rejects if the last read failed, or if it takes longer than 5 s. */
   get(): Promise<T>
+  /** The result of the last read that succeeded, however old it is. */
+  peek(): { readonly value: T; readonly readAt: number } | undefined
   /** When the read of the latest result started, in epoch milliseconds. */
   readonly readAt: number
   /** Marks the result as stale after a manual change, unless the query is expensive. */
@@ -30,6 +32,7 @@ const INITIAL_MAX_TTL_MS = 5_000
 const CHEAP_QUERY_TTL_MS = 10_000
 /** After this time waiting callers get an error. The read continues, and its result is cached. */
 const QUERY_TIMEOUT_MS = 5_000
+const FALLBACK_TIMEOUT_MS = 2_000
 
 /**
  * Reads at most once per TTL. The TTL is 20 times the duration of the last read, between `minTtlMs` and
@@ -43,6 +46,7 @@ export function createCachedQuery<Raw, T>(options: CachedQueryOptions<Raw, T>): 
   let readAt = 0
   let isReading = false
   let last: Promise<T> | undefined
+  let known: ReturnType<CachedQuery<T>['peek']>
 
   async function reload(): Promise<T> {
     const startedAt = clock.elapsed()
@@ -55,7 +59,8 @@ export function createCachedQuery<Raw, T>(options: CachedQueryOptions<Raw, T>): 
       const queryMs = clock.elapsed() - startedAt
       const maxTtlMs = Math.min(Math.max(INITIAL_MAX_TTL_MS, 4 * ttlMs), MAX_TTL_MS)
       ttlMs = Math.min(Math.max(minTtlMs, TTL_FACTOR * queryMs), maxTtlMs)
-      return finish(raw, ttlMs)
+      known = { value: finish(raw, ttlMs), readAt }
+      return known.value
     } catch (error) {
       const isOutage = (toHttpError(error)?.status ?? 500) >= 500
       ttlMs = isOutage ? Math.min(Math.max(DEFAULT_MIN_TTL_MS, 2 * ttlMs), MAX_TTL_MS) : minTtlMs
@@ -76,6 +81,7 @@ export function createCachedQuery<Raw, T>(options: CachedQueryOptions<Raw, T>): 
       }
       return withTimeout(last, clock)
     },
+    peek: () => known,
     expire() {
       if (ttlMs <= CHEAP_QUERY_TTL_MS) expiresAt = 0
     },
@@ -88,9 +94,28 @@ export function createCachedQuery<Raw, T>(options: CachedQueryOptions<Raw, T>): 
   }
 }
 
-export function withTimeout<T>(result: Promise<T>, clock: Clock): Promise<T> {
+/** Like `get`, but returns the last result if the read fails or is slow, and before the caller's own query times out. */
+export async function getOrLast<T>(
+  query: CachedQuery<T>,
+  clock: Clock,
+): Promise<{ readonly value: T; readonly staleSince?: number }> {
+  const known = query.peek()
+  if (known === undefined) return { value: await query.get() }
+  try {
+    return { value: await withTimeout(query.get(), clock, FALLBACK_TIMEOUT_MS) }
+  } catch (error) {
+    if (toHttpError(error)?.code !== 'DATABASE') throw error
+    return { value: known.value, staleSince: known.readAt }
+  }
+}
+
+export function withTimeout<T>(
+  result: Promise<T>,
+  clock: Clock,
+  timeoutMs: number = QUERY_TIMEOUT_MS,
+): Promise<T> {
   return new Promise((resolve, reject) => {
-    const stop = clock.after(QUERY_TIMEOUT_MS, () =>
+    const stop = clock.after(timeoutMs, () =>
       reject(new HttpError(503, 'DATABASE', TIMEOUT_MESSAGE)),
     )
     result.then(resolve, reject).finally(stop)

@@ -1,3 +1,4 @@
+import { isTimeout } from '../core/timeout-states.ts'
 import { DatabaseError, MillraceError } from '../errors.ts'
 
 /** An error response: its status, a machine-readable code, and a human-readable message. */
@@ -38,7 +39,7 @@ export function toHttpError(error: unknown): HttpError | undefined {
 }
 
 function fromDatabaseError({ code, sqlstate }: DatabaseError): HttpError {
-  const why = sqlstate === null ? '' : ` (SQLSTATE ${sqlstate})`
-  const message = `the database is not responding${why}. See the server log for details, or run millrace doctor.`
+  const problem = isTimeout(sqlstate) ? 'took too long to respond' : 'is not responding'
+  const message = `the database ${problem}. See the server log for details, or run millrace doctor.`
   return new HttpError(503, code, message)
 }

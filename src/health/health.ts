@@ -4,6 +4,7 @@ import type { Duration } from '../core/time/duration.ts'
 import type { Executor, Runner } from '../database/connections/executor.ts'
 import { attention } from './attention/attention.ts'
 import { readFacts } from './attention/facts.ts'
+import { allowTimeouts } from './attention/partial-reads.ts'
 import { LIMITS } from './doctor/check.ts'
 import { runDiagnosis } from './doctor/run-diagnosis.ts'
 import type { Diagnosis, Finding } from './finding.ts'
@@ -16,6 +17,15 @@ export interface HealthOptions {
    * that you set also covers work that waits for another job, such as the later messages of a key.
    */
   targets?: Readonly<Record<string, Duration>> | undefined
+}
+
+/** Options for `mill.health.attention()`. */
+export interface AttentionOptions extends HealthOptions {
+  /**
+   * Called with a description, such as `the dead jobs`, if one read times out. The findings that do
+   * not need it are then returned. Without this option, or if all findings need it, the call rejects.
+   */
+  onTimeout?: ((what: string) => void) | undefined
 }
 
 /**
@@ -39,7 +49,7 @@ export interface Health {
    * for (const { subject, message, cure } of findings) console.log(subject, message, cure)
    * ```
    */
-  attention(options?: HealthOptions): Promise<readonly Finding[]>
+  attention(options?: AttentionOptions): Promise<readonly Finding[]>
   /**
    * Runs the checks of `attention`, and also examines the server. This covers its version and
    * settings, tables, privileges, connections, clocks, notifications, the pooler, old snapshots,
@@ -66,9 +76,11 @@ export interface HealthParts {
 export function createHealth({ executor, runner }: HealthParts): Health {
   return {
     async attention(options = {}) {
-      checkOptions('attention()', options, ['targets'])
+      checkOptions('attention()', options, ['targets', 'onTimeout'])
       const targetOf = readTargets(options.targets)
-      return attention(await readFacts(runner(), executor, targetOf), targetOf)
+      const { onTimeout } = options
+      const reader = onTimeout === undefined ? runner() : allowTimeouts(runner(), onTimeout)
+      return attention(await readFacts(reader, executor, targetOf), targetOf)
     },
     async diagnose(options = {}) {
       checkOptions('diagnose()', options, ['targets'])

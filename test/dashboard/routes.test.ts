@@ -103,6 +103,7 @@ test(
 
 test.each<readonly [route: string, field: string]>([
   ['api/doctor', 'findings'],
+  ['api/attention', 'findings'],
   ['api/queues', 'queues'],
   [`api/queues/next?queue=${encodeURIComponent(QUEUE)}`, 'jobs'],
   ['api/workers', 'workers'],

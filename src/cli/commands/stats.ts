@@ -1,7 +1,8 @@
 import type { Command } from 'commander'
 import type { Mill, Stats } from '../../index.ts'
 import { readDrainTimes } from '../../metrics/drain-times.ts'
-import { EXIT_OK, EXIT_NEGATIVE } from '../exit-code.ts'
+import { formatNames } from '../../core/format/quantities.ts'
+import { EXIT_FAILED, EXIT_OK, EXIT_NEGATIVE } from '../exit-code.ts'
 import type { ExitCode } from '../exit-code.ts'
 import { findingsText } from '../output/findings-text.ts'
 import type { Output } from '../output/output.ts'
@@ -74,7 +75,17 @@ async function showAttention(
   output: Output,
   { target }: TargetFlags,
 ): Promise<ExitCode> {
-  const findings = await mill.health.attention({ targets: target })
+  const unread = new Set<string>()
+  // A program cannot tell that a list is incomplete, so it gets the error.
+  const onTimeout = output.isJson ? undefined : (what: string) => void unread.add(what)
+  const findings = await mill.health.attention({ targets: target, onTimeout })
+  if (unread.size > 0) {
+    if (findings.length > 0) output.text(findingsText(findings))
+    output.info(
+      `The database was too slow to read ${formatNames([...unread])}, so findings may be missing. doctor names the sessions that hold locks.`,
+    )
+    return EXIT_FAILED
+  }
   output.document(findings, () =>
     findings.length === 0 ? 'nothing needs attention' : findingsText(findings),
   )

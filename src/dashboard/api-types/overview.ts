@@ -85,6 +85,13 @@ export interface LinkResponse {
   readonly query?: Readonly<Record<string, string>>
 }
 
+/** `GET api/attention`: the findings of the overview, without its other reads. */
+export interface AttentionResponse extends PolledResponse {
+  readonly findings: readonly FindingResponse[]
+  /** The database is slow or down, so these are the last findings, which were read at `at`. */
+  readonly isStale: boolean
+}
+
 /** `GET api/doctor`: findings about the server and the jobs. */
 export interface DoctorResponse extends PolledResponse {
   readonly findings: readonly FindingResponse[]

@@ -1,6 +1,7 @@
 import type { OverviewResponse, RatesResponse } from '../api-types/overview.ts'
 import type { Mill, Rates, WorkerRecord } from '../../index.ts'
 import { readDrainTimes } from '../../metrics/drain-times.ts'
+import { getOrLast } from '../cached-query.ts'
 import type { RouteContext, Routes } from '../route.ts'
 import { toFailureResponse } from './failures-routes.ts'
 import { toFindingResponses } from './finding-response.ts'
@@ -16,6 +17,17 @@ export const overviewRoutes: Routes = {
     return context.cache.get({ key: `overview ${byCause}` }, () =>
       readOverview(context, seesPayloads, byCause),
     )
+  }),
+  'GET attention': cachedRoute([], async ({ seesPayloads }, context) => {
+    const { cache, statsCache, redaction, clientContext } = context
+    return cache.get({ key: 'findings' }, async () => {
+      const { value, staleSince } = await getOrLast(statsCache.attention, clientContext.clock)
+      return {
+        ...(staleSince !== undefined && { at: new Date(staleSince) }),
+        findings: toFindingResponses(value, seesPayloads, redaction),
+        isStale: staleSince !== undefined,
+      }
+    })
   }),
   'GET doctor': cachedRoute(
     [],

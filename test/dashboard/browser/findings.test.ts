@@ -36,6 +36,27 @@ async function breakThings(mill: Mill, name: string): Promise<string> {
   return id
 }
 
+test('the findings stay while the overview cannot be read, with the cause first and no code', async () => {
+  const { page } = await show({ fill: (mill) => breakThings(mill, 'feed') })
+  const error = { code: 'DATABASE', message: 'the database took too long to respond' }
+  await page.route('**/api/overview*', (route) => route.fulfill({ status: 503, json: { error } }))
+  await page.route('**/api/attention', async (route) => {
+    const json = await (await route.fetch()).json()
+    const cause = { kind: 'order', message: 'order has 7 of 8 slots.' }
+    json.findings.push({ ...json.findings[0], rule: 'workers-full', subject: 'mail', cause })
+    await route.fulfill({ json })
+  })
+  await page.reload()
+
+  await page.getByText('could not be read. These findings are up to date.').waitFor()
+  const lines = await page.locator('.findings li').allInnerTexts()
+  expect(lines.slice(3)).toEqual([
+    expect.stringContaining('order has 7 of 8 slots.'),
+    expect.stringContaining('mail'),
+  ])
+  expect(await page.locator('main').innerText()).not.toContain('DATABASE')
+})
+
 test('each finding links to its cause, also with the keyboard', async () => {
   let hung = ''
   const opened = await show({ fill: async (mill) => (hung = await breakThings(mill, 'feed')) })

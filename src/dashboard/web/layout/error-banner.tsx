@@ -26,9 +26,7 @@ export function ErrorBanner({ query }: { query: Query<unknown> }): VNode | null 
       <Glyph name="warn" tone="dead" />
       <span>
         {data === null ? (
-          <>
-            {sentence(error.message)} <code>{error.code}</code>
-          </>
+          sentence(error.message)
         ) : (
           <>
             Not updated since <Moment at={query.readAt ?? query.at} />: {error.message}.

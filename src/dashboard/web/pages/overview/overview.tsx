@@ -7,6 +7,7 @@ import { EmptyPage, Empty } from '../../components/table.tsx'
 import type { QueryState } from '../../store/query-cache.ts'
 import { OVERVIEW_PATH } from '../../store/overview-path.ts'
 import { useQuery } from '../../store/use-query.ts'
+import { FindingsAlone } from './findings-alone.tsx'
 import { QueueSummary } from './queue-summary.tsx'
 import { QueueNotes } from './queue-notes.tsx'
 import { hasUnreportedWait, queuesOf } from './queue-status.ts'
@@ -25,7 +26,9 @@ export function OverviewPage(): VNode {
   const queues = queuesOf(data)
   return (
     <Page title={headingOf(query, queues)} query={query}>
-      {data === null || data.attention.length === 0 ? null : (
+      {query.error?.kind === 'failed' ? (
+        <FindingsAlone last={data?.attention ?? []} />
+      ) : data === null || data.attention.length === 0 ? null : (
         <Findings of={data.attention} here="overview" />
       )}
       <QueueNotes of={queues} />
