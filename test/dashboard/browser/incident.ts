@@ -65,7 +65,7 @@ export async function openIncident({ open, onCleanup }: BrowserFixture): Promise
       .toEqual(expected)
     await step()
     await page.goto(`${origin}/`)
-    await page.getByRole('heading', { name: /needs? attention/ }).waitFor()
+    await page.getByRole('heading', { name: /needs? attention|No problems detected/ }).waitFor()
     expect(await page.locator('.findings li').allInnerTexts()).toEqual(expected)
   }
 

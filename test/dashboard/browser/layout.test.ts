@@ -1,5 +1,6 @@
 import { defineJob, RateLimited } from 'millrace'
 import { expect, test } from 'vitest'
+import { insertCounts } from '../../support/minute-counts.ts'
 import { until } from '../../support/until.ts'
 import { useBrowser } from './fixture.ts'
 import { openIncident } from './incident.ts'
@@ -58,6 +59,20 @@ test('the overview has one row for each queue, with its status, and names those 
     ])
   const lines = await page.locator('.stopped-queues p').allTextContents()
   expect(lines).toEqual(['1 queue is paused:imports', '1 queue is on hold:payments'])
+})
+
+test('the queues come before the charts, and a kind whose arrivals have stopped is marked', async () => {
+  const { page, sql, go } = await show({ at: '/locks' })
+  await insertCounts(sql, Date.now(), [
+    { kind: 'busy', queue: 'shop', ago: [50, -5], enqueued: 900, completed: 900 },
+    { kind: 'order', queue: 'shop', ago: [50, 10], enqueued: 30, completed: 30 },
+  ])
+  await go('/')
+  const row = page.getByRole('row', { name: 'of which order' })
+  await row.getByText('(was 30)').waitFor()
+  expect(await row.locator('mark').innerText()).toBe('↓ 0')
+  await page.getByRole('region', { name: 'Run time chart' }).getByText('Median').waitFor()
+  expect((await page.locator('main h2').allInnerTexts()).slice(0, 2)).toEqual(['Queues', 'Charts'])
 })
 
 test('a kind whose only run failed is shown as failing', async () => {

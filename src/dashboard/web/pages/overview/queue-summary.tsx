@@ -140,17 +140,17 @@ interface ComparedProps {
 function Compared({ of, format }: ComparedProps): VNode | null {
   if (of === undefined || (of.now ?? of.earlier) === null) return null
   const { now, earlier, isUnusual } = of
-  const text = now === null ? 'none ended' : format(now)
+  const text = now === null ? '–' : format(now)
   return (
     <>
       {isUnusual ? (
-        <mark>
+        <mark class="retrying">
           {(now ?? 0) > (earlier ?? 0) ? '↑' : '↓'} {text}
         </mark>
       ) : (
         <span class={(now ?? 0) === 0 ? 'faint' : ''}>{text}</span>
       )}
-      {earlier === null ? null : <span class="earlier"> was {format(earlier)}</span>}
+      {earlier === null ? null : <span class="earlier"> (was {format(earlier)})</span>}
     </>
   )
 }
