@@ -57,6 +57,17 @@ test('the groups of a queue share one finding', async () => {
   ])
 })
 
+test('a group that has no jobs left is not named', async () => {
+  await using mill = await openMill()
+  const { id } = await mill.enqueue(call, 'a', { group: 'a' })
+  await mill.enqueue(call, 'b', { group: 'b' })
+  await mill.drain(failing)
+  await mill.jobs.cancel(id)
+  expect(await outagesOf(mill)).toMatchObject([
+    { group: 'b', message: expect.stringContaining('group "b" on hold') },
+  ])
+})
+
 test('a rate limit after an outage is not reported as one', async () => {
   await using mill = await openMill()
   const { id } = await mill.enqueue(call, 'a')

@@ -26,7 +26,7 @@ import { deadKinds } from './dead-statements.ts'
 import type { DeadJobsRow } from './dead-statements.ts'
 import { readFailingKinds } from './failing-kinds.ts'
 import type { FailingKind } from './failing-kinds.ts'
-import { refusedQueues } from './hold-statements.ts'
+import { groupsWithJobs, refusedQueues } from './hold-statements.ts'
 import type { RefusedRow } from './hold-statements.ts'
 import { findHiddenKinds } from '../../jobs/stats/hidden-kinds.ts'
 import { idPrefixAt } from '../../core/id.ts'
@@ -323,7 +323,7 @@ async function readFailureFacts(runner: Runner, now: number) {
   return {
     runs,
     retrying: new Map(retrying.map(({ kind, jobs }) => [kind, jobs])),
-    outages: await runner.run(outagesOfHolds, { held_after: ago(PROBE_WINDOW_MS) }),
+    outages: await readOutages(runner, ago(PROBE_WINDOW_MS)),
     missingPatches: await runner.run(failures.missingPatches, {
       since: ago(PATCH_WINDOW_MS),
       max_rows: MAX_FAILURES,
@@ -334,4 +334,14 @@ async function readFailureFacts(runner: Runner, now: number) {
     lostRuns: lost ?? null,
     expiredLeases: expired ?? { leases: 0, since: null },
   }
+}
+
+/** A group stays on hold after its last job has ended, but then nothing waits for its provider. */
+async function readOutages(runner: Runner, heldAfter: string): Promise<readonly OutageRow[]> {
+  const outages = await runner.run(outagesOfHolds, { held_after: heldAfter })
+  const groups = outages.map(({ queue }) => queue).filter(hasGroup)
+  if (groups.length === 0) return outages
+  const rows = await runner.run(groupsWithJobs, { groups: JSON.stringify(groups) })
+  const withJobs = new Set(rows.map(({ queue }) => queue))
+  return outages.filter(({ queue }) => !hasGroup(queue) || withJobs.has(queue))
 }

@@ -139,3 +139,13 @@ where case
 end
 order by x.since, x.queue`,
 )
+
+/** Those of these groups that have a pending or a running job. */
+export const groupsWithJobs: Statement<{ groups: string }, { queue: StoredQueue }> = statement(
+  'groups_with_jobs',
+  `
+select g.queue
+from json_array_elements_text($groups::text::json) g (queue)
+where (select true from millrace.ready r where r.queue = g.queue order by r.priority, r.due_at, r.job_id limit 1)
+  or g.queue in (select l.queue from millrace.leases l)`,
+)
