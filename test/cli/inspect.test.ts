@@ -28,6 +28,16 @@ afterAll(async () => {
 
 const namespaceArgs = () => ['-d', database.url, '-s', schema]
 
+test('jobs show aligns the lines of an error, and escapes its other control characters', async () => {
+  const kind = defineJob('two lines', { queue: 'two lines', retry: { failures: 1 } })
+  const { id } = await mill.enqueue(kind)
+  for (const job of await mill.claim({ kinds: [kind] }))
+    await job.fail(new Error('first\r\nsecond\u001B'))
+  const { out } = await millrace(['jobs', 'show', id, ...namespaceArgs()])
+  await mill.jobs.remove(id)
+  expect(out).toMatch(/^error( +)first\n {5}\1second\\u001b$/m)
+})
+
 test('jobs explain says in one sentence why a job waits, with the details below', async () => {
   const { id } = await mill.enqueue(visit, undefined, { queue: 'quiet' })
   await mill.queues.pause('quiet')
@@ -37,7 +47,7 @@ test('jobs explain says in one sentence why a job waits, with the details below'
   expect(first).toMatch(
     /^it is not running because queue "quiet" has been paused since \S+Z \(and 1 more\)$/,
   )
-  expect(second).toBe('  also: no-worker {"queue":"quiet","kind":"visit","lastSeenAt":null}')
+  expect(second).toBe('  also: no running worker takes kind "visit" from queue "quiet"')
 
   const json = await millrace(['jobs', 'explain', id, '--json', ...namespaceArgs()])
   expect(JSON.parse(json.out)).toMatchObject({ id, state: 'pending', reasons: [{}, {}] })

@@ -138,7 +138,7 @@ function stateDetails(job: JobRecord): readonly Detail[] {
       return [
         ['due', dueText(job)],
         ['expires', job.expiresAt],
-        ['last error', job.lastError?.message],
+        ...errorDetails('last error', job.lastError?.message),
       ]
     case 'running':
       return [
@@ -147,14 +147,14 @@ function stateDetails(job: JobRecord): readonly Detail[] {
         ['lease ends', job.leaseEndsAt],
         ['progress', progressText(job.progress)],
         ['cancel requested', job.cancelRequestedAt],
-        ['last error', job.lastError?.message],
+        ...errorDetails('last error', job.lastError?.message),
       ]
     case 'completed':
       return [...endDetails(job), ['result', storedText(job.result)]]
     case 'dead':
       return [
         ...endDetails(job),
-        ['error', job.error?.message],
+        ...errorDetails('error', job.error?.message),
         ['acknowledged', job.acknowledged?.at],
         ['acknowledged by', job.acknowledged?.by],
         ['why', job.acknowledged?.why],
@@ -169,6 +169,11 @@ function stateDetails(job: JobRecord): readonly Detail[] {
     default:
       return job satisfies never
   }
+}
+
+/** One row for each line. Later lines are indented, so that none can pass for another detail. */
+function errorDetails(name: string, message: string | undefined): readonly Detail[] {
+  return message?.split(/\r?\n/).map((line, index) => [index === 0 ? name : '', line]) ?? []
 }
 
 function endDetails(job: Extract<JobRecord, { readonly finishedAt: Date }>): readonly Detail[] {

@@ -1,4 +1,5 @@
 import type { Command } from 'commander'
+import { formatCount } from '../../../core/format/quantities.ts'
 import { messageLine } from '../../../core/query-errors.ts'
 import type { ExplainReport, ExplainReason, JobRecord, Mill } from '../../../index.ts'
 import { groupCell, oneLine } from '../../output/output.ts'
@@ -20,7 +21,7 @@ export function addExplainCommand(group: Command): void {
     )
 }
 
-/** The main reason as a sentence, then the other reasons with their code and details. */
+/** The main reason as a sentence, then the other reasons and the details. */
 function explainText({ summary, reasons }: ExplainReport, details: readonly string[]): string {
   const others = reasons.slice(1).map((reason) => `also: ${otherReasonText(reason)}`)
   return [summary, ...others, ...details].map(oneLine).join('\n  ')
@@ -39,11 +40,39 @@ async function detailsOf(mill: Mill, job: JobRecord): Promise<readonly string[]>
   )
 }
 
-function otherReasonText({ code, ...facts }: ExplainReason): string {
-  const limit = 'limit' in facts ? facts.limit : undefined
-  if (limit === undefined) return `${code} ${JSON.stringify(facts)}`
-  // Here the code alone would mislead: it is `not-due` also for a due job that waits for a rate.
-  const subject = limit.group === undefined ? 'its queue' : `group ${JSON.stringify(limit.group)}`
-  const until = 'dueAt' in facts ? ` until ${facts.dueAt.toISOString()}` : ''
-  return `${subject} is ${limit.type === 'hold' ? 'on hold' : `at its ${limit.type} limit`}${until}`
+function otherReasonText(reason: ExplainReason): string {
+  const limit = 'limit' in reason ? reason.limit : undefined
+  if (limit === undefined) return shortReasonText(reason)
+  const until = 'dueAt' in reason ? ` until ${reason.dueAt.toISOString()}` : ''
+  return `${queueText(limit.group)} is ${limit.type === 'hold' ? 'on hold' : `at its ${limit.type} limit`}${until}`
+}
+
+function shortReasonText(reason: ExplainReason): string {
+  switch (reason.code) {
+    case 'not-due':
+      if (reason.suspended !== undefined) return 'it is suspended'
+      return `it is due at ${reason.dueAt.toISOString()} (${reason.because})`
+    case 'queue-paused':
+      return `${queueText(reason.group)} has been paused since ${reason.since.toISOString()}`
+    case 'no-worker':
+      return `no running worker takes kind "${reason.kind}" from queue "${reason.queue}"`
+    case 'kind-at-cap':
+      return `its kind is at its limit: ${reason.running} of ${reason.cap} are running`
+    case 'queue-at-cap':
+      return `its queue is at its limit: ${reason.running} of ${reason.cap} slots are taken`
+    case 'worker-full':
+      return `all its workers are full: ${reason.running} of ${reason.cap} slots are taken`
+    case 'behind':
+      return `it is behind ${reason.ahead.exact ? '' : 'at least '}${formatCount(reason.ahead.value, 'due job')}`
+    case 'key-held':
+      return `it waits for job ${reason.by} of the same key`
+    case 'key-halted':
+      return `job ${reason.by} is dead and stops its key`
+    case 'expired':
+      return `it expired at ${reason.expiresAt.toISOString()}`
+  }
+}
+
+function queueText(group: string | undefined): string {
+  return group === undefined ? 'its queue' : `group ${JSON.stringify(group)}`
 }
