@@ -17,8 +17,6 @@ import { WORKFLOW_SCENARIOS } from './workflow-scenarios.ts'
 const NOT_A_JOB = 'crashTest disturbs jobs, not the consumers of streams.'
 
 const EXEMPTIONS: readonly (readonly [Location, reason: string])[] = [
-  [['docs/guide/dedup-and-merging.md', '.handle(reindex'], 'It only shows the order of runs.'],
-  [['docs/guide/enqueueing-jobs.md', '.handle(countWords'], 'It has no effect.'],
   [['docs/guide/streams-and-projections.md', 'insert into totals'], NOT_A_JOB],
   [['docs/guide/streams-and-projections.md', 'update documents'], NOT_A_JOB],
   [['docs/guide/streams-and-projections.md', 'search.example.com'], NOT_A_JOB],

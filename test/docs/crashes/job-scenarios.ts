@@ -1,6 +1,4 @@
-import { Injectable } from '@nestjs/common'
 import type { OutboxDefinition } from 'millrace'
-import { HandleMany } from 'millrace/nestjs'
 import { crashPoint } from 'millrace/testing'
 import { expect } from 'vitest'
 import { fakeService } from '../../support/fake-service.ts'
@@ -12,7 +10,6 @@ import {
   fakePartner,
   finish,
   outputOf,
-  providerHandlers,
 } from './scenario.ts'
 import type { Scenario } from './scenario.ts'
 import { TRANSACTION_SCENARIOS } from './transaction-scenarios.ts'
@@ -77,20 +74,6 @@ export const JOB_SCENARIOS: readonly Scenario[] = [
       await mill.enqueue(code.get('index'), { documentId: 'b' })
       await finish(mill, code.handlers())
       expect(new Set(add.applied)).toEqual(new Set(['a', 'b']))
-    },
-  },
-  {
-    title: 'a batch is indexed at least once',
-    at: ['docs/guide/nestjs.md', '@HandleMany('],
-    async run(mill, load) {
-      const add = fakeService('add')
-      const search = {
-        add: (ids: string[], { signal }: CallOptions) => abortable(signal, () => add(ids.join())),
-      }
-      const code = load({ search, Injectable, HandleMany })
-      await mill.enqueue(code.get('index'), { id: 'a' })
-      await finish(mill, await providerHandlers(code, 'SearchService'))
-      assertAtLeastOnce(add.applied, ['a'])
     },
   },
   {
@@ -190,18 +173,6 @@ export const JOB_SCENARIOS: readonly Scenario[] = [
         await mill.send(code.get<OutboxDefinition>('webhooks'), message)
       await finish(mill, code.handlers())
       expect(post.applied).toEqual(messages.map((message) => JSON.stringify(message)))
-    },
-  },
-  {
-    title: 'no message overtakes a failed one',
-    at: ['docs/guide/outbox-to-http.md', '.deliver(updates'],
-    async run(mill, load) {
-      const output = fakeConsole()
-      const code = load({ console: output, requests: 0 })
-      for (const status of ['placed', 'paid'])
-        await mill.send(code.get<OutboxDefinition>('updates'), status)
-      await finish(mill, code.handlers())
-      expect(output.lines.join('')).toMatch(/^(request \d: placed){2,}(request \d: paid)+$/)
     },
   },
   {

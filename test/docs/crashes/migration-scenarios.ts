@@ -1,35 +1,11 @@
 import { expect } from 'vitest'
 import { fakeService } from '../../support/fake-service.ts'
-import { assertAtLeastOnce, fakePartner, finish } from './scenario.ts'
+import { finish } from './scenario.ts'
 import type { Scenario } from './scenario.ts'
 
 export const MIGRATION_SCENARIOS: readonly Scenario[] = [
   welcomeScenario('docs/guide/from-bullmq.md'),
   welcomeScenario('docs/guide/from-pg-boss.md'),
-  {
-    title: 'a rejected push is repeated',
-    at: ['docs/guide/from-bullmq.md', '.handle(push'],
-    async run(mill, load) {
-      const { post, fetch } = fakePartner(429, 500)
-      const code = load({ fetch })
-      await mill.enqueue(code.get('push'), { url: '/crm' })
-      await finish(mill, code.handlers())
-      assertAtLeastOnce(post.applied, ['/crm'])
-    },
-  },
-  {
-    title: 'each mail is sent once',
-    at: ['docs/guide/from-dbos-and-inngest.md', '.handle(signup'],
-    async run(mill, load) {
-      const send = fakeService('send')
-      const code = load({
-        sendMail: (template: string, _email: string, key: string) => send(template, key),
-      })
-      await mill.enqueue(code.get('signup'), { email: 'ada' })
-      await finish(mill, code.handlers())
-      expect(send.applied).toEqual(['welcome', 'tips'])
-    },
-  },
   {
     title: 'the amount is booked once',
     at: ['docs/guide/from-graphile-worker.md', '.handle(book'],

@@ -1,4 +1,4 @@
-import { defineHandlers, defineJob, GiveUp, typed } from 'millrace'
+import { defineHandlers, defineJob, typed } from 'millrace'
 import type { Handlers, Run } from 'millrace'
 import { expect } from 'vitest'
 import { collect } from '../../support/collect.ts'
@@ -265,33 +265,6 @@ export const WORKFLOW_SCENARIOS: readonly Scenario[] = [
     },
   },
   {
-    title: 'a cart is ordered once, with every change',
-    at: ['docs/guide/workflow-recipes.md', '.handle(cart'],
-    async run(mill, load) {
-      const order = fakeService('order')
-      const code = load({
-        placeOrder: (_id: string, items: string[], key: string) => order(items, key),
-      })
-      const { id } = await mill.enqueue(code.get('cart'), { cartId: 'A', items: ['milk'] })
-      await mill.signal(code.get<Workflow>('cart'), id, 'add', 'tea')
-      await mill.signal(code.get<Workflow>('cart'), id, 'remove', 'milk')
-      await mill.signal(code.get<Workflow>('cart'), id, 'checkout', undefined)
-      await finish(mill, code.handlers())
-      expect(order.applied).toEqual([['tea']])
-    },
-  },
-  {
-    title: 'an abandoned cart gets one reminder',
-    at: ['docs/guide/workflow-recipes.md', '.handle(cart'],
-    async run(mill, load) {
-      const remind = fakeService('remind')
-      const code = load({ remind })
-      await mill.enqueue(code.get('cart'), { cartId: 'A', items: [] })
-      await finish(mill, code.handlers())
-      expect(remind.applied).toEqual(['A'])
-    },
-  },
-  {
     title: 'each month until the cancellation is charged once',
     at: ['docs/guide/workflow-recipes.md', '.handle(subscription'],
     async run(mill, load) {
@@ -326,22 +299,6 @@ export const WORKFLOW_SCENARIOS: readonly Scenario[] = [
       await finish(mill, code.handlers())
       expect(undo.applied).toEqual([1])
       assertAtLeastOnce(output.lines, ['bob is locked'])
-    },
-  },
-  {
-    title: 'a bad address is reported, and a good one gets one mail',
-    at: ['docs/guide/workflow-recipes.md', '.handle(mailing'],
-    async run(mill, load) {
-      const output = fakeConsole()
-      const mail = fakeService('mail')
-      const send = (address: string, key: string) =>
-        address === 'nobody' ? Promise.reject(new GiveUp('unknown')) : mail(address, key)
-      const code = load({ console: output, send })
-      await mill.enqueue(code.get('mailing'), { addresses: ['nobody', 'ada'] })
-      await finish(mill, code.handlers())
-      expect(mail.applied).toEqual(['ada'])
-      // If the last attempt crashes, the crash is the cause.
-      assertAtLeastOnce(output.lines, [expect.stringMatching(/^1 sent; failed: nobody: /)])
     },
   },
   {

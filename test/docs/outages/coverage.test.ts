@@ -9,15 +9,11 @@ import { WORKFLOW_SCENARIOS } from './workflow-scenarios.ts'
 const EXEMPTIONS: Readonly<Record<string, readonly Location[]>> = {
   'It only prints or computes.': [
     ['README.md', '.handle(welcome'],
-    ['docs/guide/dedup-and-merging.md', '.handle(reindex'],
-    ['docs/guide/enqueueing-jobs.md', '.handle(countWords'],
     ['docs/guide/getting-started.md', '.handle(greet'],
     ['docs/guide/live-output.md', '.handle(report'],
     ['docs/guide/live-output.md', '.handle(ask'],
     ['docs/guide/looking-inside.md', '.handle(report'],
     ['docs/guide/nestjs.md', '@Handle(welcome'],
-    ['docs/guide/nextjs.md', '.handle(welcome'],
-    ['docs/guide/outbox-to-http.md', '.deliver(updates'],
     ['docs/guide/pause-and-carry.md', '.handle(importPages'],
     ['docs/guide/web-servers.md', '.handle(welcome'],
     ['docs/guide/workers.md', '.handle(primes'],

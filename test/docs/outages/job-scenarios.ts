@@ -1,9 +1,6 @@
-import { Injectable } from '@nestjs/common'
 import type { OutboxDefinition } from 'millrace'
-import { HandleMany } from 'millrace/nestjs'
 import { expect } from 'vitest'
 import { loadCode } from '../crashes/load.ts'
-import { providerHandlers } from '../crashes/scenario.ts'
 import { withOptions } from './provider.ts'
 import type { ProviderError } from './provider.ts'
 import { assertAtLeastOnceEach, assertOnceEach, LAST_ROUND, SUBJECTS } from './scenario.ts'
@@ -98,19 +95,6 @@ export const JOB_SCENARIOS: readonly OutageScenario[] = [
       })
       assertAtLeastOnceEach(add.applied.flat())
       expect(add.applied.length).toBeLessThan(SUBJECTS.length / 2)
-    },
-  },
-  {
-    title: 'each document is indexed',
-    at: ['docs/guide/nestjs.md', '@HandleMany('],
-    async run({ mill, provider, play }, load) {
-      const add = provider.service()
-      const code = load({ search: { add: withOptions(add) }, Injectable, HandleMany })
-      await play({
-        handlers: await providerHandlers(code, 'SearchService'),
-        start: (id) => mill.enqueue(code.get('index'), { id }),
-      })
-      assertAtLeastOnceEach(add.applied.flat())
     },
   },
   {
@@ -273,19 +257,6 @@ export const JOB_SCENARIOS: readonly OutageScenario[] = [
   },
   syncScenario(429),
   syncScenario(503),
-  {
-    title: 'each push takes effect once',
-    at: ['docs/guide/from-bullmq.md', '.handle(push'],
-    async run({ mill, provider, play }, load) {
-      const { post, fetch } = provider.http(429)
-      const code = load({ fetch })
-      await play({
-        handlers: code.handlers(),
-        start: (url) => mill.enqueue(code.get('push'), { url }),
-      })
-      assertOnceEach(post.applied)
-    },
-  },
   translatedScenario('docs/guide/from-bullmq.md'),
   translatedScenario('docs/guide/from-pg-boss.md'),
   {

@@ -144,24 +144,6 @@ export const WORKFLOW_SCENARIOS: readonly OutageScenario[] = [
     },
   },
   {
-    title: 'each cart is ordered once, with its change',
-    at: [RECIPES, '.handle(cart'],
-    async run({ mill, provider, play }, load) {
-      const order = provider.service()
-      const code = load({
-        placeOrder: (_id: string, items: string[], key: string) => order(items.join(), key),
-      })
-      const carts = createWorkflows(mill, code.get('cart'))
-      async function start(cartId: string) {
-        await carts.start(cartId, { cartId, items: [] })
-        await carts.signal(cartId, 'add', cartId)
-        await carts.signal(cartId, 'checkout')
-      }
-      await play({ handlers: code.handlers(), start, repeat: start })
-      assertOnceEach(order.applied)
-    },
-  },
-  {
     title: 'each subscription is charged once, and none is locked',
     at: [RECIPES, '.handle(subscription'],
     async run({ mill, clock, provider, play }, load) {
@@ -182,23 +164,6 @@ export const WORKFLOW_SCENARIOS: readonly OutageScenario[] = [
       })
       assertOnceEach(charge.applied)
       expect(output.lines).toEqual([])
-    },
-  },
-  {
-    title: 'a mailing reports only the bad address',
-    at: [RECIPES, '.handle(mailing'],
-    async run({ mill, provider, play }, load) {
-      const mail = provider.service()
-      const output = fakeConsole()
-      const refuse = load().get<(address: string) => void>('send')
-      const send = (to: string, key: string) => (to === 'nobody' ? refuse(to) : mail(to, key))
-      const code = load({ console: output, send })
-      await play({
-        handlers: code.handlers(),
-        start: (to) => mill.enqueue(code.get('mailing'), { addresses: ['nobody', to] }),
-      })
-      assertOnceEach(mail.applied)
-      expect(output.lines).toEqual(SUBJECTS.map(() => '1 sent; failed: nobody: not an address'))
     },
   },
   {
@@ -243,22 +208,6 @@ export const WORKFLOW_SCENARIOS: readonly OutageScenario[] = [
       })
       assertAtLeastOnceEach(model.applied.map(([prompt]) => prompt))
       expect(callTool.applied).toEqual(SUBJECTS.map(() => 'refund'))
-    },
-  },
-  {
-    title: 'each mail is sent once',
-    at: ['docs/guide/from-dbos-and-inngest.md', '.handle(signup'],
-    async run({ mill, provider, play }, load) {
-      const mails = { welcome: provider.service(), tips: provider.service() }
-      const code = load({
-        sendMail: (name: keyof typeof mails, to: string, key: string) => mails[name](to, key),
-      })
-      await play({
-        handlers: code.handlers(),
-        start: (email) => mill.enqueue(code.get('signup'), { email }),
-      })
-      assertOnceEach(mails.welcome.applied)
-      assertOnceEach(mails.tips.applied)
     },
   },
 ]
