@@ -1,7 +1,9 @@
+import { isFunction } from '../core/objects.ts'
 import { checkOptions } from '../core/options.ts'
 import { machineTime } from '../core/time/clock.ts'
 import type { Duration } from '../core/time/duration.ts'
 import type { Executor, Runner } from '../database/connections/executor.ts'
+import { InvalidOptionError } from '../errors.ts'
 import { attention } from './attention/attention.ts'
 import { readFacts } from './attention/facts.ts'
 import { allowTimeouts } from './attention/partial-reads.ts'
@@ -79,6 +81,8 @@ export function createHealth({ executor, runner }: HealthParts): Health {
       checkOptions('attention()', options, ['targets', 'onTimeout'])
       const targetOf = readTargets(options.targets)
       const { onTimeout } = options
+      if (onTimeout !== undefined && !isFunction(onTimeout))
+        throw new InvalidOptionError('onTimeout', onTimeout, 'pass a function')
       const reader = onTimeout === undefined ? runner() : allowTimeouts(runner(), onTimeout)
       return attention(await readFacts(reader, executor, targetOf), targetOf)
     },

@@ -85,3 +85,10 @@ test('the dashboard returns the last findings while they cannot be read, and no 
   expect(status).toBe(503)
   expect(text).toContain('the database took too long to respond.')
 })
+
+test('onTimeout must be a function', async () => {
+  await using t = await openScene()
+  await expect(t.mill.health.attention(JSON.parse('{"onTimeout":true}'))).rejects.toMatchObject({
+    option: 'onTimeout',
+  })
+})

@@ -65,8 +65,8 @@ export interface LockHolderRow {
 // Follows each waiting session to one that does not wait itself. Any session counts, because handlers may use the
 // application's own pool. The limit is there because each call of pg_blocking_pids briefly stops the lock manager.
 // The state of a session is null if this role may not see it.
-export const lockHolders: Statement<Record<string, never>, LockHolderRow> = statement(
-  'lock_holders',
+export const rootBlockers: Statement<Record<string, never>, LockHolderRow> = statement(
+  'root_blockers',
   `
 with recursive waits as materialized (
   select w.*, pg_blocking_pids(w.pid) as blockers

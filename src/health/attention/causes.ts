@@ -2,7 +2,7 @@ import { sum } from '../../core/numbers.ts'
 import { instantText } from '../../core/time/instant-text.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { DatabaseError } from '../../errors.ts'
-import { lockHolders, runningKinds, runTimePeriods } from './cause-statements.ts'
+import { rootBlockers, runningKinds, runTimePeriods } from './cause-statements.ts'
 import type { LockHolderRow, RunTimePeriodRow } from './cause-statements.ts'
 
 /** Why runs keep their slots. Read only for the kinds that hang, or whose slots other jobs have waited for. */
@@ -90,7 +90,7 @@ const meanOf = (periods: Periods): number =>
 
 async function readLockHolders(runner: Runner): Promise<readonly LockHolderRow[]> {
   try {
-    return await runner.run(lockHolders, {})
+    return await runner.run(rootBlockers, {})
   } catch (error) {
     // Some servers revoke the views of sessions and locks.
     if (error instanceof DatabaseError && error.sqlstate === INSUFFICIENT_PRIVILEGE) return []
