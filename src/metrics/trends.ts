@@ -42,8 +42,10 @@ export function createTrendReader({ total }: Rates): TrendReader {
   const windows = windowsOf(total)
   return (kinds) => {
     const counted = kinds.filter((kind) => hasCountedArrivals(kind, windows))
+    // The zero of an idle kind must not stand for the uncounted kinds beside it.
+    const isUnknown = counted.length < kinds.length && !counted.some(hasEnqueues)
     return {
-      arrivals: counted.length === 0 ? null : arrivalsOf(counted, windows),
+      arrivals: isUnknown ? null : arrivalsOf(counted, windows),
       runMs: runTimeOf(kinds, windows),
     }
   }
@@ -60,6 +62,10 @@ function windowsOf({ enqueued, timedRuns = [] }: RateSeries): Windows {
 
 function sumWindow(minutes: readonly number[] | undefined, first: number): number {
   return sum(minutes?.slice(first, first + WINDOW_MINUTES) ?? [])
+}
+
+function hasEnqueues({ rates }: KindActivity): boolean {
+  return rates?.enqueued.some((jobs) => jobs > 0) === true
 }
 
 /** Jobs that no count explains come from SQL or hooks. Their kind must not look like one whose producer has stopped. */

@@ -1,4 +1,5 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
+import { createReportReader } from '../../src/cli/commands/stats.ts'
 import { defineJob } from '../../src/index.ts'
 import { millrace } from '../support/command-line.ts'
 import { setup } from '../support/mill.ts'
@@ -26,4 +27,27 @@ test('stats compares each kind with earlier, keeps one that has stopped, and nam
   expect(text).toMatch(/^mail is at its limit, and drains in about (1 d|23 h)/m)
   expect(await stats('--json')).not.toContain('order')
   expect(await stats('--queue', 'hook')).not.toMatch(/order|mail/)
+})
+
+test('stats shows no arrivals for jobs from SQL beside an idle kind, and 0 without any job', async () => {
+  await using t = await setup()
+  const stats = async () => (await millrace(['stats', '-d', t.url, '-s', t.schema])).out
+  expect(await stats()).not.toContain('not counted')
+
+  await insertCounts(t.sql, Date.now(), [{ kind: 'hook', ago: [50, -5], completed: 30 }])
+  await t.sql.query(`insert into rollups (at, queue, kind, enqueued, completed, failed, dead)
+    values (now(), 'hook', 'idle', 0, 0, 0, 1)`)
+  expect(await stats()).toMatch(/^total .* not counted /m)
+})
+
+test('stats --watch reads the rates of the hour twice a minute, and not at each refresh', async () => {
+  await using t = await setup()
+  const rates = vi.spyOn(t.mill.jobs, 'rates')
+  const readReport = createReportReader(t.mill, undefined)
+  const stats = await t.mill.jobs.stats()
+  const start = (await readReport(stats)).rates.to.getTime()
+  await readReport({ ...stats, at: new Date(start + 2_000) })
+  expect(rates).toHaveBeenCalledTimes(1)
+  await readReport({ ...stats, at: new Date(start + 30_000) })
+  expect(rates).toHaveBeenCalledTimes(2)
 })

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import type { Mill, Stats } from '../../index.ts'
+import type { Mill, Rates, Stats } from '../../index.ts'
 import { readDrainTimes } from '../../metrics/drain-times.ts'
 import { formatNames } from '../../core/format/quantities.ts'
 import { EXIT_FAILED, EXIT_OK, EXIT_NEGATIVE } from '../exit-code.ts'
@@ -34,12 +34,10 @@ export function addStatsCommand(program: Command): void {
         command,
         async (mill, { output }) => {
           if (flags.attention === true) return showAttention(mill, output, flags)
+          const readReport = createReportReader(mill, flags.queue)
           async function read(): Promise<{ json: Stats; text: string }> {
             const json = await mill.jobs.stats({ queue: flags.queue })
-            return {
-              json,
-              text: output.isJson ? '' : statsText(await readReport(mill, json, flags)),
-            }
+            return { json, text: output.isJson ? '' : statsText(await readReport(json)) }
           }
           if (flags.watch === true) return watch(read, output, everyMs)
           const { json, text } = await read()
@@ -57,16 +55,27 @@ interface StatsFlags extends TargetFlags {
   readonly attention?: boolean
 }
 
-async function readReport(mill: Mill, stats: Stats, flags: StatsFlags): Promise<StatsReport> {
+// The rates take a second to read with a thousand queues, and only whole minutes are shown.
+const RATES_TTL_MS = 30_000
+
+/** Adds what only the text shows to the statistics of the `chosen` queues. */
+export function createReportReader(
+  mill: Mill,
+  chosen: readonly string[] | undefined,
+): (stats: Stats) => Promise<StatsReport> {
   const isChosen = ({ queue }: { readonly queue: string }): boolean =>
-    flags.queue?.includes(queue) ?? true
-  const rates = await mill.jobs.rates({ last: '1h', every: '1m' })
-  const queues = (await mill.queues.list()).filter(isChosen)
-  return {
-    stats,
-    rates: { ...rates, kinds: rates.kinds.filter(isChosen) },
-    queues,
-    drainTimes: await readDrainTimes(mill, queues, stats),
+    chosen?.includes(queue) ?? true
+  let rates: Rates | undefined
+  return async (stats) => {
+    if (rates === undefined || stats.at.getTime() - rates.to.getTime() >= RATES_TTL_MS)
+      rates = await mill.jobs.rates({ last: '1h', every: '1m' })
+    const queues = (await mill.queues.list()).filter(isChosen)
+    return {
+      stats,
+      rates: { ...rates, kinds: rates.kinds.filter(isChosen) },
+      queues,
+      drainTimes: await readDrainTimes(mill, queues, stats),
+    }
   }
 }
 
