@@ -75,14 +75,18 @@ async function lockRow(t: OpenScene, waiting: number) {
 }
 
 /** The findings when each lock is a minute older, so that the test need not wait. */
-async function attentionWithOldLocks(t: OpenScene, url = t.url, member?: string) {
+async function attentionWithOldLocks(t: OpenScene, url = t.url, member?: string, waitedMs = 0) {
   await using executor = await executorOn(
     { url, schema: t.mill.schema },
     createManualClock(Date.now()),
   )
   const namespace = createNamespace(t.mill.schema, '', member)
   const facts = await readFacts(executor.lane('look'), { ...executor, namespace }, NO_TARGETS)
-  const lockHolders = facts.lockHolders.map((each) => ({ ...each, age: each.age + 60_000 }))
+  const lockHolders = facts.lockHolders.map((each) => ({
+    ...each,
+    age: each.age + 60_000,
+    shortest_wait: each.shortest_wait + waitedMs,
+  }))
   return attention({ ...facts, lockHolders }, NO_TARGETS)
 }
 
@@ -149,6 +153,18 @@ test('a lock that blocks few connections is not blamed for many slow runs', asyn
   await using _lock = await lockRow(t, 1)
 
   expect((await attentionWithOldLocks(t))[0]?.cause?.message).toMatch(/took 200 ms before\.$/)
+})
+
+test('a session whose waiters are older than the runs is not blamed, as in a leader election', async () => {
+  await using t = await openScene(6)
+  await fillSlots(t, 40)
+  await recordRuns(t, '20 minutes', 500, 200)
+  await using _lock = await lockRow(t, 4)
+
+  const [finding] = await attentionWithOldLocks(t, t.url, undefined, 60_000)
+
+  expect(finding?.cause?.message).toMatch(/took 200 ms before\.$/)
+  expect(finding?.cure).not.toContain('pg_terminate_backend')
 })
 
 test('no session is named to a role that may not see it, or to a member of a fleet', async () => {

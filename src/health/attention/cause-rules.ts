@@ -13,6 +13,8 @@ import type { DueJobs } from './queue-rules.ts'
 import { holdersOf, isFull } from './slots.ts'
 
 const MIN_LOCK_MS = 5_000
+// Runs and waits are timed by different clocks, and in different statements.
+const MAX_SKEW_MS = 5_000
 const MIN_SLOWDOWN = 3
 const MIN_SLOW_RUN_MS = 1_000
 
@@ -86,11 +88,16 @@ function describeKind({ paces, lockHolders }: Facts, kind: string): Holder | und
   const pace = paces.get(kind)
   if (pace === undefined) return undefined
   const isSlow = endsSlowly(pace) || hangs(pace)
-  // PostgreSQL does not know which run a connection belongs to, so the lock must be able to explain half of them.
-  const lock = lockHolders.find(
-    ({ age, waiting }) => age >= MIN_LOCK_MS && waiting >= pace.running / 2,
-  )
+  const lock = lockHolders.find((each) => mayBlock(each, pace))
   return { kind, pace, isSlow, lock: isSlow || pace.earlierMs === null ? lock : undefined }
+}
+
+/**
+ * PostgreSQL does not know which run a connection belongs to, so the lock must be able to explain half of them. Waits
+ * that began before those runs are not theirs. In a leader election, for example, some connections wait for days.
+ */
+function mayBlock({ age, waiting, shortest_wait: waitMs }: LockHolderRow, pace: Pace): boolean {
+  return age >= MIN_LOCK_MS && waiting >= pace.running / 2 && waitMs <= pace.runningMs + MAX_SKEW_MS
 }
 
 function endsSlowly({ recentMs, earlierMs }: Pace): boolean {

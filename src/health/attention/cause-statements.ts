@@ -60,6 +60,8 @@ export interface LockHolderRow {
   /** The age of its transaction, or of the longest wait for it, in milliseconds. */
   readonly age: number
   readonly waiting: number
+  /** How long the newest of those connections has waited, in milliseconds. */
+  readonly shortest_wait: number
 }
 
 // Follows each waiting session to one that does not wait itself. Any session counts, because handlers may use the
@@ -87,7 +89,8 @@ chains as (
 select
   c.pid, nullif(a.application_name, '') as application, a.usename::text as role, a.state,
   coalesce(extract(epoch from clock_timestamp() - least(a.xact_start, min(c.waitstart))) * 1000, 0)::float8 as age,
-  count(*)::int4 as waiting
+  count(*)::int4 as waiting,
+  coalesce(extract(epoch from clock_timestamp() - max(c.waitstart)) * 1000, 0)::float8 as shortest_wait
 from chains c
 join pg_stat_activity a on a.pid = c.pid
 where c.pid not in (select pid from waits) and a.state is not null and a.usename is not null
