@@ -89,6 +89,20 @@ test('a reached cap also counts while other queues fill the worker for a moment'
   expect(await isWaiting(t)).toBe(true)
 })
 
+test('workers that keep dying are not full only for a moment', async () => {
+  await using t = await manualSetup()
+  await t.mill.queues.limit('mail', RATE)
+  await run(t, [other, mail, mail])
+  await t.mill.enqueue(mail)
+  await report(t, 'w', { concurrency: 3, queues: { mail: null, default: null } })
+  expect(await isWaiting(t)).toBe(true)
+  await t.sql.query(
+    `insert into rollups (at, queue, kind, enqueued, completed, failed, lost) values ($1, 'mail', 'mail', 0, 0, 3, 3)`,
+    [new Date(t.clock.now())],
+  )
+  expect(await isWaiting(t)).toBe(false)
+})
+
 test.each<Report>([{ queues: { mail: 2 } }, { kinds: { mail: 2 } }])(
   'a queue that uses up its rate stays limited while %j is reached for a moment',
   async (given) => {

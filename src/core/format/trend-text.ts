@@ -1,7 +1,7 @@
 import { formatNumber } from '../numbers.ts'
 import { formatAge } from './quantities.ts'
 
-// The overview and `millrace stats` show the same figures.
+// The overview, `millrace stats` and the findings show the same figures.
 
 /** `0.3`, `1,240` */
 export function perMinuteText(jobs: number): string {

@@ -171,8 +171,8 @@ export interface OverviewResponse extends PolledResponse {
   }[]
   /** One for each queue of `kinds`. */
   readonly queues?: readonly QueueSummaryResponse[]
-  /** While no worker is alive: the last one that was seen within a day. `isStopped`: it stopped cleanly. */
-  readonly lastWorker?: { readonly seenAt: Time; readonly isStopped: boolean }
+  /** While no worker is alive: the last one, or null if none was seen within a day. `isStopped`: it stopped cleanly. */
+  readonly lastWorker?: { readonly seenAt: Time; readonly isStopped: boolean } | null
   /** If there are dead jobs, and none died in the last hour: when the newest one died. */
   readonly lastDeadAt?: Time
 }

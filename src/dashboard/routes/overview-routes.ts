@@ -96,10 +96,12 @@ async function readOverview(
   }
 }
 
-/** The list has the most recently seen worker first. */
+/** The list has the live workers first, and then the most recently seen one. */
 function lastWorkerOf(workers: readonly WorkerRecord[]): Pick<OverviewResponse, 'lastWorker'> {
-  const last = workers.find(({ isAlive }) => !isAlive)
-  if (last === undefined) return {}
+  const [last] = workers
+  if (last === undefined) return { lastWorker: null }
+  // This list is cached separately, and also has the programs that claim manually.
+  if (last.isAlive) return {}
   return { lastWorker: { seenAt: last.seenAt.toISOString(), isStopped: last.isStopped === true } }
 }
 

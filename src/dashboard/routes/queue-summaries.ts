@@ -55,12 +55,15 @@ const QUEUE_RULES = new Set([
   'pause-forgotten',
 ])
 
-/** The rules whose subject is a kind. A kind may be in several queues, so each tests for the jobs that it reports. */
+/** The rules about a kind. A kind may be in several queues, so each tests for the jobs that it reports. */
 const KIND_RULES: Readonly<Record<string, (kind: KindActivity) => boolean>> = {
   'runs-fail': hasFailedRuns,
   'keeps-failing': (kind) => hasFailedRuns(kind) || kind.stats.retrying.value > 0,
   'patch-missing': hasFailedRuns,
   'jobs-died': ({ stats }) => stats.dead.value > 0,
+  'keys-halted': ({ stats }) => stats.dead.value > 0,
+  'schedule-failed': ({ stats }) => stats.dead.value > 0,
+  'schedule-blocked': ({ stats }) => stats.running > 0,
   'run-too-long': ({ stats }) => stats.running > 0,
   'workflow-stuck': ({ stats }) => stats.suspended.value > 0,
 }
@@ -70,10 +73,10 @@ function hasFailedRuns({ rates }: KindActivity): boolean {
 }
 
 function isAbout(
-  { rule = '', subject }: Finding,
+  { rule = '', subject, kind = subject ?? '' }: Finding,
   queue: string,
   kinds: readonly KindActivity[],
 ): boolean {
   if (QUEUE_RULES.has(rule)) return subject === queue
-  return kinds.some((each) => each.stats.kind === subject && KIND_RULES[rule]?.(each) === true)
+  return kinds.some((each) => each.stats.kind === kind && KIND_RULES[rule]?.(each) === true)
 }

@@ -1,5 +1,6 @@
 import { WAIT_RULES } from '../../core/format/causes-first.ts'
 import { formatAge, formatCount, formatNames } from '../../core/format/quantities.ts'
+import { runTimeText } from '../../core/format/trend-text.ts'
 import { formatNumber, sum } from '../../core/numbers.ts'
 import { flag } from '../../database/migrate/migration-command.ts'
 import type { Claims } from '../../worker/inspect/claimers.ts'
@@ -133,11 +134,11 @@ function paceText({ pace, isSlow }: Holder): string {
   const haveEnded = recentMs !== null && (!isSlow || endsSlowly(pace))
   const current =
     haveEnded && runningMs < MIN_SLOWDOWN * Math.max(MIN_SLOW_RUN_MS, recentMs)
-      ? `its runs take ${formatAge(recentMs)}`
+      ? `its runs take ${runTimeText(recentMs)}`
       : `its runs have lasted ${formatAge(runningMs)} so far`
   const beforeMs = earlierMs ?? recentMs
   return isSlow && beforeMs !== null
-    ? `${current}, and took ${formatAge(beforeMs)} before`
+    ? `${current}, and took ${runTimeText(beforeMs)} before`
     : current
 }
 

@@ -82,6 +82,9 @@ const FINDING_LABELS: Readonly<Record<string, string>> = {
   'keeps-failing': 'Failing',
   'patch-missing': 'Failing',
   'jobs-died': 'Jobs died',
+  'keys-halted': 'Keys halted',
+  'schedule-failed': 'Jobs died',
+  'schedule-blocked': 'Long run',
   'run-too-long': 'Long run',
   'workflow-stuck': 'Workflow stuck',
 }

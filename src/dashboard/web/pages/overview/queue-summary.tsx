@@ -63,7 +63,8 @@ export function QueueSummary({ of }: { of: readonly QueueFacts[] | null }): VNod
 function QueueRow({ of }: { of: QueueFacts }): VNode {
   const { queue, kinds, limits, summary, oldestDueAt } = of
   const { label, glyph, tone } = statusOf(of)
-  const drainTime = isAtLimit(of) ? summary?.drainTime : undefined
+  // The estimate assumes that the runs complete.
+  const drainTime = isAtLimit(of) && tone !== 'dead' ? summary?.drainTime : undefined
   return (
     <tr>
       <th scope="row">

@@ -61,7 +61,8 @@ export function StateCounts({ of }: { of: OverviewResponse | null }): VNode {
 
 function WorkersText({ workers: { alive, slots }, lastWorker }: OverviewResponse): VNode {
   if (alive > 0) return <>{`${pluralize(alive, 'worker')}, ${pluralize(slots, 'slot')}`}</>
-  if (lastWorker === undefined) return <>no worker in the last day</>
+  if (lastWorker === undefined) return <>no live worker</>
+  if (lastWorker === null) return <>no worker in the last day</>
   return (
     <>
       last worker {lastWorker.isStopped ? 'stopped cleanly' : 'was lost'}{' '}
