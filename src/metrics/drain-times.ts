@@ -28,8 +28,12 @@ export async function readDrainTimes(
   for (const { queue, kinds } of limited) {
     // `queues.backlog` reads every pending job of the queue, without a limit.
     const isSmall = kinds.every(({ due, scheduled }) => due.exact && scheduled.exact)
-    const time = isSmall ? await readFromLimits(mill, queue, stats.at) : estimateFromRate(kinds)
-    if (time !== null) times.set(queue, time)
+    const fromLimits = isSmall ? await readFromLimits(mill, queue, stats.at) : null
+    // The limits assume that the workers keep up, so the slower estimate counts.
+    const [time] = [fromLimits, estimateFromRate(kinds)]
+      .filter((each) => each !== null)
+      .toSorted((one, other) => other.ms - one.ms)
+    if (time !== undefined) times.set(queue, time)
   }
   return times
 }

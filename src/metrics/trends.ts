@@ -29,6 +29,8 @@ export type TrendReader = (kinds: readonly KindActivity[]) => Trends
 interface Windows {
   readonly now: number
   readonly earlier: readonly number[]
+  /** The application began to run during the window `now`, or later. */
+  readonly isNew: boolean
 }
 
 const WINDOW_MINUTES = 3
@@ -51,13 +53,14 @@ export function createTrendReader({ total }: Rates): TrendReader {
   }
 }
 
-/** The last minute is still in progress. Before the first count, the application may not have run. */
+/** The last minute is still in progress. The application may have started during the first minute that has counts. */
 function windowsOf({ enqueued, timedRuns = [] }: RateSeries): Windows {
   const now = enqueued.length - 1 - WINDOW_MINUTES
-  const first = enqueued.findIndex((jobs, minute) => jobs + (timedRuns[minute] ?? 0) > 0)
+  const first = 1 + enqueued.findIndex((jobs, minute) => jobs + (timedRuns[minute] ?? 0) > 0)
   const available = Math.max(0, Math.floor((now - first) / WINDOW_MINUTES))
   const length = Math.ceil(available / 2)
-  return { now, earlier: Array.from({ length }, (_each, index) => first + index * WINDOW_MINUTES) }
+  const earlier = Array.from({ length }, (_each, index) => first + index * WINDOW_MINUTES)
+  return { now, earlier, isNew: first > now }
 }
 
 function sumWindow(minutes: readonly number[] | undefined, first: number): number {
@@ -79,6 +82,7 @@ function hasCountedArrivals({ stats, rates }: KindActivity, { now }: Windows): b
 }
 
 function arrivalsOf(kinds: readonly KindActivity[], windows: Windows): Trend {
+  if (windows.isNew) return { now: null, earlier: null, isUnusual: false }
   const perMinute = (first: number): number =>
     sum(kinds.map(({ rates }) => sumWindow(rates?.enqueued, first))) / WINDOW_MINUTES
   const now = perMinute(windows.now)

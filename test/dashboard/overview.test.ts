@@ -6,7 +6,7 @@ import {
   statusOf,
 } from '../../src/dashboard/web/pages/overview/queue-status.ts'
 import { defineJob, GiveUp } from '../../src/index.ts'
-import type { Mill } from '../../src/index.ts'
+import type { Duration, Mill } from '../../src/index.ts'
 import { manualSetup, NOON } from '../support/mill.ts'
 import type { ManualSetup } from '../support/mill.ts'
 import { insertCounts } from '../support/minute-counts.ts'
@@ -48,7 +48,12 @@ test.each<[string, readonly MinuteCounts[], object | null]>([
     [55, 40, 25, 10].map((ago) => steady(500, [ago, ago])),
     { now: 0, earlier: 0, isUnusual: false },
   ],
-  ['a new application', [steady(30, [3, 0])], { now: 30, earlier: null, isUnusual: false }],
+  ['a new application', [steady(30, [2, 0])], { now: null, earlier: null, isUnusual: false }],
+  [
+    'an application that started in mid-minute',
+    [steady(3, [7, 7]), steady(30, [6, 0])],
+    { now: 30, earlier: 30, isUnusual: false },
+  ],
   ['jobs from SQL', [{ kind: 'order', ago: [59, 0], completed: 30 }], null],
   ['a producer that moved to SQL', [NORMAL, { kind: 'order', ago: [5, 0], completed: 30 }], null],
 ])('the arrivals of %s are shown beside their earlier value', async (_title, counts, arrivals) => {
@@ -80,13 +85,9 @@ test('only the last hour has a chart of run times', async () => {
   expect((await t.mill.jobs.timeSeries({ last: '6h' })).steps.at(-1)).not.toHaveProperty('runMs')
 })
 
-const newsletter = defineJob('newsletter', {
-  queue: 'mail',
-  limits: { rate: { limit: 1, per: '1h' } },
-})
-
 /** Two of three jobs wait for a rate, and have been due for ten minutes. */
-async function waitBehindRate(t: ManualSetup): Promise<void> {
+async function waitBehindRate(t: ManualSetup, per: Duration = '1h'): Promise<void> {
+  const newsletter = defineJob('newsletter', { queue: 'mail', limits: { rate: { limit: 1, per } } })
   await t.mill.enqueueMany(newsletter, [undefined, undefined, undefined])
   await t.mill
     .worker()
@@ -107,6 +108,13 @@ test('a long wait behind a limit is named without a finding, with the time to dr
   })
   expect(queuesOf(overview).map(statusOf)).toMatchObject([{ label: 'At its limit' }])
   expect(queuesOf(overview).map(hasUnreportedWait)).toEqual([true])
+})
+
+test('the time to drain follows the throughput if the workers are slower than the limit', async () => {
+  await using t = await manualSetup()
+  await waitBehindRate(t, '1s')
+  await insertCounts(t.sql, NOON, [{ ...steady(1, [0, 0]), kind: 'newsletter', queue: 'mail' }])
+  expect((await overviewOf(t.mill)).queues?.[0]?.drainTime?.ms).toBe(2 * MINUTE_MS)
 })
 
 test('a queue that completes jobs and has a finding has the status of that finding', async () => {

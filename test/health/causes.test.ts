@@ -5,6 +5,7 @@ import { findingsText } from '../../src/cli/output/findings-text.ts'
 import { causesFirst } from '../../src/core/format/causes-first.ts'
 import { toFindingResponses } from '../../src/dashboard/routes/finding-response.ts'
 import { createRedaction } from '../../src/dashboard/secrets/redaction.ts'
+import { queuesOf, statusOf } from '../../src/dashboard/web/pages/overview/queue-status.ts'
 import { RunTimeoutError } from '../../src/errors.ts'
 import type { Finding } from '../../src/health/finding.ts'
 import { createManualClock } from '../../src/core/time/manual-clock.ts'
@@ -12,6 +13,7 @@ import { createNamespace } from '../../src/database/namespace.ts'
 import { attention } from '../../src/health/attention/attention.ts'
 import { readFacts } from '../../src/health/attention/facts.ts'
 import { NO_TARGETS } from '../../src/health/targets.ts'
+import { boardOf } from '../dashboard/board.ts'
 import { executorOn } from '../support/executor.ts'
 import { until } from '../support/until.ts'
 import { openScene } from './scene.ts'
@@ -108,6 +110,12 @@ test('a kind that has become slow is named once, before the queues that wait for
     expect.stringContaining('1 job is due'),
     expect.stringContaining('1 job is due'),
     expect.stringContaining('Find out what the runs of order wait for'),
+  ])
+  const overview = JSON.parse((await boardOf(t.mill).get('api/overview')).text)
+  expect(queuesOf(overview).map((queue) => [queue.queue, statusOf(queue).label])).toEqual([
+    ['invoices', 'Waits too long'],
+    ['mail', 'Waits too long'],
+    ['orders', 'Occupies slots'],
   ])
 })
 

@@ -15,6 +15,8 @@ export interface StatsReport {
   readonly drainTimes: ReadonlyMap<string, DrainTime>
 }
 
+const MARK = '!'
+
 /** A line for each queue and kind, the total, the queues that are restricted, what is due next, and the workers. */
 export function statsText({ stats, rates, queues, drainTimes }: StatsReport): string {
   const { at, total } = stats
@@ -27,9 +29,13 @@ export function statsText({ stats, rates, queues, drainTimes }: StatsReport): st
     ...trendCells(trendsOf([each])),
   ])
   const totalRow = ['total', '', ...cells(total, at), ...trendCells(trendsOf(kinds))]
+  const isMarked = [...rows, totalRow].some((row) =>
+    row.slice(-2).some((cell) => String(cell).endsWith(MARK)),
+  )
   const { alive, slots, busy } = stats.workers
   return [
     table([...HEAD, 'arrivals/min (was)', 'run time (was)'], [...rows, totalRow]),
+    ...(isMarked ? [`${MARK} marks a large change within the last hour`] : []),
     ...queues.flatMap((queue) => restrictionText(queue, drainTimes.get(queue.queue))),
     ...nextText(total, at),
     `${alive} ${alive === 1 ? 'worker' : 'workers'}, ${busy} of ${slots} slots busy`,
@@ -45,7 +51,9 @@ function trendCells({ arrivals, runMs }: Trends): readonly Cell[] {
 
 function trendText({ now, earlier, isUnusual }: Trend, format: (value: number) => string): string {
   const current = now === null ? '-' : format(now)
-  return earlier === null ? current : `${current} (${format(earlier)})${isUnusual ? ' !' : ''}`
+  return earlier === null
+    ? current
+    : `${current} (${format(earlier)})${isUnusual ? ` ${MARK}` : ''}`
 }
 
 function restrictionText(
@@ -57,7 +65,7 @@ function restrictionText(
   if (limits?.heldUntil) return [`${name} is on hold until ${cellText(limits.heldUntil)}`]
   if (limits?.isWaiting !== true) return []
   return [
-    `${name} is at its limit${drainTime === undefined ? '' : `, and ${drainText(drainTime)}`}`,
+    `${name} is at its limit${drainTime === undefined ? '' : `, and ${drainText(drainTime)} if no job is added`}`,
   ]
 }
 

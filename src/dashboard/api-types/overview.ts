@@ -196,8 +196,12 @@ export interface QueueSummaryResponse extends TrendsResponse {
   readonly queue: string
   /** Up to three kinds that have an unusual figure. */
   readonly unusualKinds: readonly (TrendsResponse & { readonly kind: string })[]
-  /** The most urgent finding about the queue or its kinds. */
-  readonly finding?: { readonly rule: string; readonly level: 'error' | 'warning' }
+  /** The most urgent finding about the queue or its kinds. `isCause`: its runs are the cause that the finding names. */
+  readonly finding?: {
+    readonly rule: string
+    readonly level: 'error' | 'warning'
+    readonly isCause: boolean
+  }
   /** If it is at its limit: how long its due jobs take to start. Unless `exact`, this is a lower bound. */
   readonly drainTime?: { readonly ms: number; readonly exact: boolean }
 }

@@ -25,7 +25,8 @@ export function toQueueSummaries({
   const queues = groupBy(joinActivity(stats, rates), (each) => each.stats.queue)
   const byLevel = findings.toSorted((one, other) => rankOf(one) - rankOf(other))
   return [...queues].map(([queue, kinds]) => {
-    const { rule, level } = byLevel.find((each) => isAbout(each, queue, kinds)) ?? {}
+    const caused = byLevel.find((each) => isCausedBy(each, kinds))
+    const { rule, level } = caused ?? byLevel.find((each) => isAbout(each, queue, kinds)) ?? {}
     const drainTime = drainTimes.get(queue)
     return {
       queue,
@@ -34,7 +35,8 @@ export function toQueueSummaries({
         .map((each) => ({ kind: each.stats.kind, ...trendsOf([each]) }))
         .filter(({ arrivals, runMs }) => arrivals?.isUnusual === true || runMs.isUnusual)
         .slice(0, MAX_UNUSUAL_KINDS),
-      ...(rule !== undefined && level !== undefined && { finding: { rule, level } }),
+      ...(rule !== undefined &&
+        level !== undefined && { finding: { rule, level, isCause: caused !== undefined } }),
       ...(drainTime !== undefined && { drainTime }),
     }
   })
@@ -70,6 +72,10 @@ const KIND_RULES: Readonly<Record<string, (kind: KindActivity) => boolean>> = {
 
 function hasFailedRuns({ rates }: KindActivity): boolean {
   return rates?.failed.some((runs) => runs > 0) === true
+}
+
+function isCausedBy({ cause }: Finding, kinds: readonly KindActivity[]): boolean {
+  return kinds.some(({ stats }) => stats.kind === cause?.kind && stats.running > 0)
 }
 
 function isAbout(

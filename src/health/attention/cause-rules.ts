@@ -46,7 +46,7 @@ export function withCauses(
     const cause = causeOf(holder)
     if (holder.lock) return { ...finding, cause, cure: lockCure(holder.kind, holder.lock) }
     const isSlow = holder.isSlow && !isStalled
-    return { ...finding, cause, cure: isSlow ? slowRunsCure(facts, holder.kind) : cure }
+    return { ...finding, cause, cure: isSlow ? slowRunsCure(facts, holder.kind, finding) : cure }
   })
 }
 
@@ -148,11 +148,15 @@ function lockText({ pid, application, role, state, age, waiting }: LockHolderRow
 }
 
 function lockCure(kind: string, { pid }: LockHolderRow): string {
-  return `The runs of ${kind} probably wait for the lock of session ${pid}, so neither more workers nor a longer timeout would help. Let it finish. If its transaction may be rolled back, end the session: select pg_terminate_backend(${pid})`
+  return `The runs of ${kind} probably wait for the lock of session ${pid}, so neither more workers nor a longer timeout would help. Let it finish. If its transaction may be rolled back, end the session, as a superuser or as its role: select pg_terminate_backend(${pid})`
 }
 
-function slowRunsCure({ command }: Facts, kind: string): string {
-  return `Find out what the runs of ${kind} wait for, such as a slow service, or a database lock, whose session doctor names. More workers would add to its load. To keep slots free for other jobs, pass a concurrency to worker.handle() for this kind. To list its runs: ${command(`jobs list --oldest --state running ${flag('--kind', kind)}`)}`
+function slowRunsCure({ command }: Facts, kind: string, waiting: Finding): string {
+  const cap =
+    waiting.kind === kind
+      ? ''
+      : ' To keep slots free for other jobs, pass a concurrency to worker.handle() for this kind.'
+  return `Find out what the runs of ${kind} wait for, such as a slow service, or a database lock, whose session doctor names. More workers would add to its load.${cap} To list its runs: ${command(`jobs list --oldest --state running ${flag('--kind', kind)}`)}`
 }
 
 function lostWorkersCure({ command }: Facts, { subject }: Finding): string {

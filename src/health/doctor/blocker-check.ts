@@ -24,7 +24,7 @@ export async function checkBlockers(context: CheckContext): Promise<CheckResult>
           : {
               subject: `session ${pid}`,
               message: `${application ?? 'a program without a name'} (role ${role ?? 'unknown'}, ${state ?? 'state not visible'}) ${blocks}. Its transaction or lock is at least ${formatAge(age)} old.`,
-              cure: `Let it finish. If its transaction may be rolled back, end the session: select pg_terminate_backend(${pid})`,
+              cure: `Let it finish. If its transaction may be rolled back, end the session, as a superuser or as its role: select pg_terminate_backend(${pid})`,
             }
       return {
         code: 'old-snapshot',

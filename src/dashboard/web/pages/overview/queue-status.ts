@@ -102,6 +102,7 @@ export function statusOf(queue: QueueFacts): Status {
     const label = kinds.every(({ workers }) => workers === 0) ? 'No worker' : 'Unhandled kind'
     return { label, glyph: 'warn', tone: 'dead' }
   }
+  if (finding?.isCause === true) return { label: 'Occupies slots', glyph: 'warn', tone }
   if (finding !== undefined)
     return { label: FINDING_LABELS[finding.rule] ?? 'Needs attention', glyph: 'warn', tone }
   if (isAtLimit(queue)) return { label: 'At its limit', glyph: 'scheduled', tone: 'running' }

@@ -75,7 +75,11 @@ function QueueRow({ of }: { of: QueueFacts }): VNode {
         <span class={`state ${tone}`}>
           <Glyph name={glyph} tone="" /> {label}
         </span>
-        {drainTime === undefined ? null : <div class="earlier">{drainText(drainTime)}</div>}
+        {drainTime === undefined ? null : (
+          <div class="earlier" title="If no job is added">
+            {drainText(drainTime)}
+          </div>
+        )}
       </td>
       <td class="kind-links">
         {kinds.slice(0, MAX_KINDS).map(({ kind }) => (
