@@ -30,7 +30,7 @@ export async function readDrainTimes(
     const isSmall = kinds.every(({ due, scheduled }) => due.exact && scheduled.exact)
     const fromLimits = isSmall ? await readFromLimits(mill, queue, stats.at) : null
     // The limits assume that the workers keep up, so the slower estimate counts.
-    const [time] = [fromLimits, estimateFromRate(kinds)]
+    const [time] = [fromLimits, estimateFromRate(kinds, stats.at)]
       .filter((each) => each !== null)
       .toSorted((one, other) => other.ms - one.ms)
     if (time !== undefined) times.set(queue, time)
@@ -43,9 +43,13 @@ async function readFromLimits(mill: Mill, queue: string, now: Date): Promise<Dra
   return drainsAt === null ? null : { ms: drainsAt.getTime() - now.getTime(), exact: true }
 }
 
-function estimateFromRate(kinds: readonly QueueStats[]): DrainTime | null {
+/** The last minute shows the rate only if jobs were waiting for all of it. */
+function estimateFromRate(kinds: readonly QueueStats[], now: Date): DrainTime | null {
   const completed = sum(kinds.map(({ perMinute }) => perMinute.completed))
-  if (completed === 0) return null
+  const hasWaited = kinds.some(
+    ({ oldestDueAt }) => now.getTime() - (oldestDueAt ?? now).getTime() >= MINUTE_MS,
+  )
+  if (completed === 0 || !hasWaited) return null
   return {
     ms: (countDue(kinds) / completed) * MINUTE_MS,
     exact: kinds.every(({ due }) => due.exact),
