@@ -25,6 +25,12 @@ const DEFINER = 'language plpgsql security definer set search_path = pg_catalog,
 // one, no deadlock detector sees the cycle. So this wait has a timeout, even if the caller has set none.
 const LIMIT_MOVE_WAIT = `set_config('lock_timeout', coalesce(nullif(timeout, '0'), '30s'), true)`
 
+// If the origin's host vanishes, its session on the holder keeps its locks until TCP gives up, by default after two hours.
+// These settings end it after about 10 seconds. A live host answers the probes, however long its transaction takes.
+const DETECT_LOST_ORIGIN = `set_config('tcp_keepalives_idle', '5', true), set_config('tcp_keepalives_interval', '2', true),
+      set_config('tcp_keepalives_count', '3', true), set_config('tcp_user_timeout', '10000', true)
+    where starts_with(current_setting('application_name'), 'citus_internal')`
+
 /** Created once, before the schema is distributed. */
 export const COMMIT_TRIGGERS: string =
   TURN_TRIGGER +
@@ -79,6 +85,7 @@ declare
   result json[] := '{}';
 begin
   if ${NAME} is distinct from name then
+    perform ${DETECT_LOST_ORIGIN};
     perform ${LIMIT_MOVE_WAIT}, millrace.pin(), set_config('citus.enable_manual_changes_to_shards', 'on', true),
       set_config('{{channel}}.transaction_name', name, true);
     perform millrace.arrive();

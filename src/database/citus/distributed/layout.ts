@@ -19,7 +19,7 @@ export interface Layout {
 }
 
 // Increase it with each released change of a `*-sql.ts` file in this folder.
-const VERSION = 1
+const VERSION = 2
 
 // Only the catalogue is read, so this needs neither a privilege nor the holder.
 const distributedLayout = unlistedStatement<{ schema: string; prefix: string }, unknown>(
