@@ -12,6 +12,7 @@ import { ClosedError } from '../../errors.ts'
 import type { Engine, Queryable } from '../database.ts'
 import { withTimeout } from '../drivers/deadline.ts'
 import type { Namespace } from '../namespace.ts'
+import { withDeferredHints } from '../notifier/relay-statements.ts'
 import { createRelay, NO_RELAY } from '../notifier/relay.ts'
 import type { Relay, RelayOptions } from '../notifier/relay.ts'
 import { sampleInTransaction } from './clock-sample.ts'
@@ -29,6 +30,7 @@ import type { Runner } from './runner.ts'
 import type { SharedSessions } from './shared-sessions.ts'
 import { createCommitBarrier } from '../citus/barrier.ts'
 import type { CommitBarrier } from '../citus/barrier.ts'
+import { loadsCitus } from '../citus/detection.ts'
 import { reportOutage } from './outage-log.ts'
 import type { OutageLog } from './outage-log.ts'
 
@@ -113,8 +115,8 @@ export interface Executor {
 }
 
 export interface ExecutorOptions extends DatabaseOptions {
-  /** Default: the client neither defers nor relays hints. */
-  readonly deferNotify?: RelayOptions['deferNotify'] | undefined
+  /** Default: the client defers and relays hints only on Citus. */
+  readonly deferNotify?: RelayOptions['deferNotify']
   /** Replaces how a member's lanes are created. `withTurns` adds a queue of calls that waits for locks until `signal` aborts. */
   readonly createLane?: (
     find: () => OpenLane,
@@ -144,15 +146,18 @@ export function createExecutorOn(
   const lockWaits = new AbortController()
   setMaxListeners(0, lockWaits.signal)
   closing.cutOff.addEventListener('abort', () => lockWaits.abort())
-  const { deferNotify } = options
+  const isCitus = (): boolean => loadsCitus(options.engine)
+  const onCitus = { ...options, namespace: withDeferredHints(options.namespace) }
   // The commits of an embedded database are serial anyway, and a manual clock would stop the relay.
   const relay =
-    deferNotify === undefined || options.engine.isSingleConnection || options.databaseClock === null
+    options.engine.isSingleConnection || options.databaseClock === null
       ? NO_RELAY
       : createRelay({
           clock: options.clock,
           runner: () => lane('enqueue'),
-          deferNotify,
+          deferNotify: options.deferNotify,
+          isCitus,
+          isMember: role === 'member',
           warn: createWarn(options),
         })
   let isClosed = false
@@ -242,7 +247,7 @@ export function createExecutorOn(
     synchronizeClock,
     borrow(transaction, holder = transaction) {
       transaction.onCallStart?.()
-      return relay.wrap(runnerOn(transaction, 'borrowed', options), holder)
+      return relay.wrap(runnerOn(transaction, 'borrowed', isCitus() ? onCitus : options), holder)
     },
     close() {
       closing.end()

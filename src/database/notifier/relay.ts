@@ -7,13 +7,15 @@ import { DatabaseError } from '../../errors.ts'
 import type { Runner } from '../connections/runner.ts'
 import { MAY_DEFER } from '../statement.ts'
 import type { WakeHint } from './hint.ts'
-import { relayHints } from './relay-statements.ts'
+import { relayHints, relayHintsOnCitus } from './relay-statements.ts'
 import type { RelayState } from './relay-statements.ts'
 
 /**
  * Sends the hints that transactions have deferred (ADR 49). Transactions defer only while some client holds
  * the relay lease. A client requests it while its calls in transactions are frequent. Each renewal sends the
  * hint `relay`. When those stop, listening clients relay until no transaction can have a deferred hint left.
+ *
+ * On Citus, workers and consumers always request the lease, so that no transaction notifies (ADR 76).
  */
 export interface Relay {
   /** Call it once the tables have been checked. */
@@ -30,8 +32,14 @@ export interface Relay {
 export interface RelayOptions {
   readonly clock: Clock
   readonly runner: () => Runner
-  /** True: it always requests the lease. False: it never does, and its own transactions never defer. */
-  readonly deferNotify: boolean | 'auto'
+  /**
+   * True: it always requests the lease. False: its calls never request it, and defer only on Citus. Undefined: like false,
+   * and the client watches only on Citus.
+   */
+  readonly deferNotify: boolean | 'auto' | undefined
+  readonly isCitus?: () => boolean
+  /** Members of a fleet share a connection, so each calls less often while it is idle. */
+  readonly isMember?: boolean
   readonly warn: Warn
 }
 
@@ -52,14 +60,33 @@ const HOLDER_INTERVAL_MS = 20
 const STANDBY_INTERVAL_MS = 500
 const TAKEOVER_DELAY_MS = 1_000
 const START_TIMEOUT_MS = 500
+// A transaction that finds no lease notifies, so this one outlasts a holder that stalls or dies.
+const CITUS_LEASE_MS = 5_000
+// The server hands a lease over in its last 500 ms.
+const CITUS_STANDBY_INTERVAL_MS = 400
+// Both are below `TAKEOVER_DELAY_MS`, so that other clients send nothing.
+const IDLE_INTERVAL_MS = 250
+const MEMBER_IDLE_INTERVAL_MS = 750
+// After an error, or while the server refuses the lease.
+const REFUSED_INTERVAL_MS = 5_000
+// insufficient_privilege and read_only_sql_transaction
+const CANNOT_WRITE = new Set<string | null>(['42501', '25006'])
 
-export function createRelay({ clock, runner, deferNotify, warn }: RelayOptions): Relay {
+/** The pause between calls on Citus: 20 ms while hints flow, 100 ms after 400 ms without one, and at most `idleMs`. */
+export const relayInterval = (quietMs: number, idleMs: number): number =>
+  Math.min(idleMs, Math.max(HOLDER_INTERVAL_MS, Math.floor(quietMs / 4)))
+
+export function createRelay(options: RelayOptions): Relay {
+  const { clock, runner, deferNotify, warn, isCitus = () => false } = options
+  const idleMs = options.isMember === true ? MEMBER_IDLE_INTERVAL_MS : IDLE_INTERVAL_MS
   const client = createId(clock.now())
   const sleeper = createSleeper(clock)
   const callTimes: number[] = []
   let lastTransaction: object | undefined
   let leaseNeededUntil = deferNotify === true ? Infinity : -Infinity
   let lastDurationMs = 0
+  let lastHintsAt = -Infinity
+  let canWrite = true
   let loop: Promise<void> | undefined
   let starting: { readonly done: Promise<void>; readonly end: () => void } | undefined
   let hasStartTimedOut = false
@@ -69,26 +96,43 @@ export function createRelay({ clock, runner, deferNotify, warn }: RelayOptions):
   let cancelTakeover: (() => void) | undefined
 
   const needsLease = (): boolean => !isClosed && clock.elapsed() < leaseNeededUntil
+  const wantsLease = (): boolean =>
+    needsLease() || (!isClosed && isWatching && canWrite && isCitus())
+
+  async function send(leaseMs: number | null): Promise<RelayState | undefined> {
+    const params = { client, lease_ms: leaseMs }
+    if (!isCitus()) return (await runner().run(relayHints, params))[0]?.state
+    const [row] = await runner().run(relayHintsOnCitus, params)
+    if (row?.has_hints === true) lastHintsAt = clock.elapsed()
+    return row?.state
+  }
 
   async function relayOnce(): Promise<RelayState> {
     const startedAt = clock.elapsed()
     const endStart = starting?.end
     // The commit of the lease queues behind those that notify, and the lease must outlast that.
-    const leaseMs = Math.min(MAX_LEASE_MS, Math.ceil(LEASE_MS + 2 * lastDurationMs))
+    const baseMs = isCitus() ? CITUS_LEASE_MS : LEASE_MS
+    const leaseMs = Math.min(MAX_LEASE_MS, Math.ceil(baseMs + 2 * lastDurationMs))
     try {
-      const [row] = await runner().run(relayHints, {
-        client,
-        lease_ms: needsLease() ? leaseMs : null,
-      })
+      const state = await send(wantsLease() ? leaseMs : null)
       lastDurationMs = clock.elapsed() - startedAt
-      return row?.state ?? 'idle'
+      return state ?? 'idle'
     } catch (error) {
       if (error instanceof DatabaseError && error.retryable) return 'standby'
-      if (!isClosed) warn('deferred notifications could not be sent', { error: String(error) })
+      // A role that only reads streams leaves the lease to others.
+      const isReader = error instanceof DatabaseError && CANNOT_WRITE.has(error.sqlstate)
+      if (isReader && wantsLease() && !needsLease()) canWrite = false
+      else if (!isClosed) warn('deferred notifications could not be sent', { error: String(error) })
       return 'idle'
     } finally {
       endStart?.()
     }
+  }
+
+  function intervalAfter(state: RelayState): number {
+    if (!isCitus()) return state === 'holder' ? HOLDER_INTERVAL_MS : STANDBY_INTERVAL_MS
+    if (state === 'holder') return relayInterval(clock.elapsed() - lastHintsAt, idleMs)
+    return state === 'standby' ? CITUS_STANDBY_INTERVAL_MS : REFUSED_INTERVAL_MS
   }
 
   async function run(): Promise<void> {
@@ -97,8 +141,9 @@ export function createRelay({ clock, runner, deferNotify, warn }: RelayOptions):
       const isLast = isClosed
       const state = await relayOnce()
       const isWatched = state === 'standby' && cancelTakeover !== undefined
-      if (isLast || ((state === 'idle' || isWatched) && !needsLease() && !isRequested)) break
-      await sleeper.sleep(state === 'holder' ? HOLDER_INTERVAL_MS : STANDBY_INTERVAL_MS)
+      const isDone = state === 'idle' ? !wantsLease() : isWatched && !needsLease()
+      if (isLast || (isDone && !isRequested)) break
+      await sleeper.sleep(intervalAfter(state))
     }
     loop = undefined
   }
@@ -121,7 +166,7 @@ export function createRelay({ clock, runner, deferNotify, warn }: RelayOptions):
   }
 
   function onCall(transaction: object): void {
-    if (deferNotify === true || isClosed || transaction === lastTransaction) return
+    if (deferNotify !== 'auto' || isClosed || transaction === lastTransaction) return
     lastTransaction = transaction
     const now = clock.elapsed()
     if (callTimes.push(now) < FREQUENT_CALLS) return
@@ -136,6 +181,7 @@ export function createRelay({ clock, runner, deferNotify, warn }: RelayOptions):
   // After `resync`, the client may have missed the last renewal.
   function onHint({ type }: WakeHint): void {
     if (isClosed || (type !== 'relay' && type !== 'resync')) return
+    if (type === 'resync') canWrite = true
     cancelTakeover?.()
     cancelTakeover = clock.after(TAKEOVER_DELAY_MS, () => {
       cancelTakeover = undefined
@@ -148,7 +194,7 @@ export function createRelay({ clock, runner, deferNotify, warn }: RelayOptions):
       if (needsLease()) request()
     },
     wrap(borrowed, transaction) {
-      if (deferNotify === false) return borrowed
+      if (!deferNotify && !isCitus()) return borrowed
       return {
         async run(statement, params) {
           if (!statement.parameters.includes(MAY_DEFER)) return borrowed.run(statement, params)
@@ -159,10 +205,11 @@ export function createRelay({ clock, runner, deferNotify, warn }: RelayOptions):
       }
     },
     watch(notifier) {
-      if (isWatching || isClosed) return
+      if (isWatching || isClosed || (deferNotify === undefined && !isCitus())) return
       isWatching = true
       notifier.subscribe(onHint)
       onHint({ type: 'resync' })
+      if (isCitus()) request()
     },
     needsLease,
     async close() {

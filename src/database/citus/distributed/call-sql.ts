@@ -1,5 +1,5 @@
 // The functions that run a statement on the holder, inside a transaction that began on any node (ADR 63).
-import { HINTS_FIT, MESSAGE_FITS } from '../../notifier/notification-queue.ts'
+import { MESSAGE_FITS } from '../../notifier/notification-queue.ts'
 import { keySubjectOf, WATCHED_WRITES } from '../two-phase-sql.ts'
 import {
   LOCK_SUBJECTS,
@@ -47,12 +47,16 @@ alter table millrace.${table} enable always trigger {{${table}_two_phase}};`,
 /** Their tables become shards. `pg_notify (`, with the space, is not replaced by `hint`. */
 export const HOLDER_FUNCTIONS: string = `${PREPARED_FUNCTIONS}
 
--- A prepared transaction cannot notify, so its origin does. The stored copy covers commits that no listener hears.
+-- A prepared transaction cannot notify. Clients relay our hints after the commit (ADR 76). The origin sends channel messages.
 create or replace function millrace.hint(channel text, payload text) returns void ${DEFINER} as $body$
 begin
-  if coalesce(${NAME}, '') = '' then perform pg_notify (channel, payload); return; end if;
-  perform set_config('{{channel}}.hints', current_setting('{{channel}}.hints') || ',' || json_build_array(channel, payload), true);
-  if channel = '{{channel}}' then insert into millrace.deferred_hints values (pg_current_xact_id(), payload); end if;
+  if coalesce(${NAME}, '') = '' then
+    perform pg_notify (channel, payload);
+  elsif channel = '{{channel}}' then
+    insert into millrace.deferred_hints values (pg_current_xact_id(), payload);
+  else
+    perform set_config('{{channel}}.hints', current_setting('{{channel}}.hints') || ',' || json_build_array(channel, payload), true);
+  end if;
 end $body$;
 
 create or replace function millrace.record_commit() returns trigger ${DEFINER} set enable_seqscan = off set jit = off as $body$
@@ -129,9 +133,7 @@ begin
   select millrace.run(statement, args, has_rows, name, timeout) into response from millrace.anchor where id = 1;
   if not found then raise serialization_failure using message = 'millrace: the namespace moved after this snapshot; retry the transaction'; end if;
   for hint in select json_array_elements(response -> 'hints') loop
-    if hint ->> 0 = '{{channel}}' then
-      continue when not ${HINTS_FIT};
-    elsif not starts_with(name, 'citus_0_') then
+    if not starts_with(name, 'citus_0_') then
       raise feature_not_supported using message = 'millrace: listeners of a distributed namespace are on the coordinator; call notify() in a transaction there';
     elsif not ${MESSAGE_FITS} then
       raise program_limit_exceeded using message = 'millrace: the notification queue of the coordinator is full';

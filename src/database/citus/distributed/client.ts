@@ -8,7 +8,8 @@ import { runnerOn } from '../../connections/runner.ts'
 import { isOutage } from '../../connections/with-retries.ts'
 import { withTimeout } from '../../drivers/deadline.ts'
 import type { Notifier } from '../../notifier/notifier.ts'
-import { relayHints } from '../../notifier/relay-statements.ts'
+import { relayInterval } from '../../notifier/relay.ts'
+import { relayHintsOnCitus } from '../../notifier/relay-statements.ts'
 import type { SharedNotifier } from '../../notifier/shared-notifier.ts'
 import { createFencedLane } from './fenced-lane.ts'
 import { createHolderNotifier } from './holder-notifier.ts'
@@ -102,7 +103,8 @@ function isUp({ unprepared }: Executor): Promise<boolean> {
   )
 }
 
-const RELAY_INTERVAL_MS = { listen: 1_000, poll: 30_000 }
+// Every listening client calls, because there is no lease.
+const IDLE_INTERVAL_MS = { listen: 500, poll: 30_000 }
 
 /** Adds the holder to the notifier of the `coordinator`. */
 export function routeNotifier(
@@ -118,11 +120,17 @@ export function routeNotifier(
   // A prepared transaction cannot notify, so it stores its hints. This also lets an idle client notice a move. A client
   // that polls only keeps the table small.
   async function relay(): Promise<void> {
+    const { clock } = executor
+    let lastHintsAt = -Infinity
     while (!signal.aborted) {
       try {
-        await pause(RELAY_INTERVAL_MS[wake], undefined, { signal, ref: false })
-        await executor.lane('enqueue').run(relayHints, { client: '', lease_ms: null })
+        const intervalMs = relayInterval(clock.elapsed() - lastHintsAt, IDLE_INTERVAL_MS[wake])
+        await pause(intervalMs, undefined, { signal, ref: false })
+        const lane = executor.lane('enqueue')
+        const [row] = await lane.run(relayHintsOnCitus, { client: '', lease_ms: null })
+        if (wake === 'listen' && row?.has_hints === true) lastHintsAt = clock.elapsed()
       } catch (error) {
+        lastHintsAt = -Infinity
         if (!signal.aborted && !isOutage(error))
           warn('deferred notifications could not be sent', { error: String(error) })
       }

@@ -4,7 +4,7 @@ import type { Notifier } from '../../notifier/notifier.ts'
 import type { Holder } from './holder.ts'
 import { COORDINATOR_GROUP } from './node.ts'
 
-/** Hints of lanes arrive on the holder. Those of the application's transactions, and channels, arrive on the coordinator. */
+/** Hints arrive on the holder, and the messages of channels on the coordinator. */
 export function createHolderNotifier(
   coordinator: Notifier,
   holder: Holder,

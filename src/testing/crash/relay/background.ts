@@ -14,7 +14,7 @@ export type Owner = 'application' | 'transaction' | 'notifier' | 'lane'
 // The writes that clients and workers start by themselves, by statement name. Any other write keeps its points.
 const BACKGROUND_NAMES = [
   // Statistics and hints.
-  /^(?:append_rollups|sum_\w+|sample_\w+|notify_events|relay_hints|announce_\w+)$/,
+  /^(?:append_rollups|sum_\w+|sample_\w+|notify_events|relay_hints\w*|announce_\w+)$/,
   // Heartbeats.
   /^(?:renew_\w+|publish_kinds|declare_limits|(?:tell|forget)_worker|note_stall|(?:take|keep)_consumer)$/,
   // Polling.
