@@ -151,12 +151,15 @@ long-running reads fail.
 
 ## Failover
 
-List all servers in the URL: \`postgres://a,b/app\`.
+List all servers in the URL: \`postgres://a,b/app\`. Your own node-postgres pool cannot use such a URL.
 
 | Standby | When the primary fails |
 | --- | --- |
 | Synchronous | No acknowledged write is lost. Work resumes within a second of the promotion, or after about 20 seconds if the old primary hangs with its connections open |
 | Asynchronous | The most recent changes are lost, including jobs |
+
+**Patroni** 3.0 with HAProxy 2.6, PostgreSQL 15 and \`synchronous_mode_strict\` lost and doubled nothing in a switchover, a crash and two
+network partitions. CI does not run these checks.
 `
 
 function runtimeVersion(folder: string, name: string): string {
