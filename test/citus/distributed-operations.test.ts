@@ -69,7 +69,7 @@ test('a healthy cluster has no findings, and the holder is checked', async () =>
     found.filter(({ subject }) => !/^(?:fsync|synchronous_commit)/.test(subject ?? '')),
   ).toEqual([])
   expect(found.map(({ subject }) => subject)).toContain(`fsync on node 127.0.0.1:${port}`)
-  expect(skipped.filter((text) => !text.includes('pg_read_all_stats'))).toEqual([])
+  expect(skipped.filter((text) => !text.includes('pg_read_all_'))).toEqual([])
   expect(passed).toContain('all Citus nodes are reachable, and no move is waiting')
 })
 

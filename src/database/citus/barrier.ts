@@ -61,10 +61,12 @@ export function createCommitBarrier(
   const unreachable = new Set<string>()
   let retryAt = 0
   let wasInstalled = false
+  let nodes = 1
 
   async function isInstalled(runner: Runner): Promise<boolean> {
     if (loadsCitus(engine))
       wasInstalled = (await runner.run(findBarrier, { schema, prefix })).length > 0
+    if (wasInstalled) nodes = (await runner.run(countNodes, {}))[0]?.nodes ?? nodes
     return wasInstalled
   }
 
@@ -77,6 +79,7 @@ export function createCommitBarrier(
       subjects: toArrayLiteral(subjects),
       skipped_nodes: toArrayLiteral(isRetry ? [] : [...unreachable]),
       timeout_ms: isRetry ? RECONNECT_TIMEOUT_MS : CONNECT_TIMEOUT_MS,
+      nodes,
     })
     for (const row of rows) if (row.is_unreachable) unreachable.add(row.node)
     return rows
@@ -161,6 +164,16 @@ where to_regclass('pg_catalog.pg_dist_node') is not null
   and to_regproc(format('%I.%I', $schema::text, $prefix::text || 'confirm_commits')) is not null`,
 )
 
+// Not a part of `confirm_commits`, which must also work after Citus was dropped.
+const countNodes = unlistedStatement<Record<string, never>, { nodes: number }>(
+  'count_nodes',
+  `select greatest(count(*), 1)::int4 as nodes from pg_dist_node where groupid <> 0 and noderole = 'primary'`,
+)
+
+// Even if all nodes are silent, Citus must give up before the statement is cancelled: see `withNodeTimeouts`.
+const TIMEOUT_PER_NODE = `greatest(10, least($timeout_ms::int,
+  nullif(date_part('epoch', current_setting('statement_timeout')::interval), 0) * 1000 / 2 / $nodes::int))::int`
+
 export const REQUESTED_SUBJECTS: string = `requested as materialized (
   select s.subject, k.stored
   from unnest($subjects::text::text[]) s (subject)
@@ -171,14 +184,14 @@ export const REQUESTED_SUBJECTS: string = `requested as materialized (
 )`
 
 const confirmCommits = unlistedStatement<
-  { subjects: string; skipped_nodes: string; timeout_ms: number },
+  { subjects: string; skipped_nodes: string; timeout_ms: number; nodes: number },
   PendingRow
 >(
   'confirm_commits',
   `
 with ${REQUESTED_SUBJECTS}
 select r.subject, c.node, c.is_unreachable, c.age_ms
-from millrace.confirm_commits(array(select stored from requested), $skipped_nodes::text::text[], $timeout_ms::int) c
+from millrace.confirm_commits(array(select stored from requested), $skipped_nodes::text::text[], ${TIMEOUT_PER_NODE}) c
 join requested r on r.stored = c.subject`,
 )
 

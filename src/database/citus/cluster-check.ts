@@ -15,7 +15,7 @@ export interface ClusterWarning {
     | 'unreachable'
     | 'server-version'
     | 'waits-too-long'
-  readonly level?: 'error'
+  readonly level?: 'error' | 'warning'
   readonly subject: string
   readonly message: string
   readonly cure: string

@@ -1,7 +1,8 @@
 import type { ClusterCheck } from '../../database/citus/cluster-check.ts'
 import type { Layout } from '../../database/citus/distributed/layout.ts'
+import { withNodeTimeouts } from '../../database/citus/node-connections.ts'
 import type { Executor, Runner } from '../../database/connections/executor.ts'
-import type { Session, SessionOptions } from '../../database/database.ts'
+import type { Queryable, Session, SessionOptions } from '../../database/database.ts'
 import type { Finding, Suggestion } from '../finding.ts'
 import type { ServerRow } from './server-statements.ts'
 
@@ -95,6 +96,11 @@ export function createFinding(
   { subject = null, message, cure }: { subject?: string | null; message: string; cure: string },
 ): Finding {
   return { code, level, subject, message, cure, since: null }
+}
+
+/** For statements that make Citus connect to other nodes. */
+export function clusterSession({ session, executor }: CheckContext): Queryable {
+  return withNodeTimeouts(session, executor.namespace, DOCTOR_SESSION.timeoutMs)
 }
 
 export function clusterResult({ warnings, ...rest }: ClusterCheck): CheckResult {

@@ -1,8 +1,9 @@
+import { unreachableNode } from '../../database/citus/node-connections.ts'
 import { checkPlacement } from '../../database/citus/placement.ts'
 import type { Layout } from '../../database/citus/distributed/layout.ts'
 import { runnerOn } from '../../database/connections/runner.ts'
 import type { Queryable } from '../../database/database.ts'
-import { clusterResult, DOCTOR_SESSION } from './check.ts'
+import { clusterResult, clusterSession, DOCTOR_SESSION } from './check.ts'
 import type { CheckContext, CheckResult, CheckTarget } from './check.ts'
 
 /** The node that has the rows of a distributed namespace. The caller closes its engine. */
@@ -41,7 +42,7 @@ export async function locateHolder({
     unreachable: ({ message }) =>
       clusterResult({
         warnings: [
-          citus.unreachableNode(
+          unreachableNode(
             namespace.schema,
             `its jobs are on ${node.name}, which cannot be used: ${message}`,
           ),
@@ -49,7 +50,7 @@ export async function locateHolder({
       }),
     checkNodes: async (context) =>
       clusterResult(
-        await citus.checkNodes(context.session, executor, {
+        await citus.checkNodes(clusterSession(context), executor, {
           ...DOCTOR_SESSION,
           moveMs: context.limits.moveMs,
         }),

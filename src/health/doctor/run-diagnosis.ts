@@ -1,4 +1,5 @@
 import { checkPrepared, checkTwoPhase } from '../../database/citus/cluster-check.ts'
+import { checkLogins, checkTcpSettings } from '../../database/citus/node-connections.ts'
 import type { Executor } from '../../database/connections/executor.ts'
 import { DatabaseError } from '../../errors.ts'
 import { attention, markEffects } from '../attention/attention.ts'
@@ -7,7 +8,7 @@ import type { Facts } from '../attention/facts.ts'
 import type { Diagnosis, Finding } from '../finding.ts'
 import { checkOwners, checkViews } from './access-check.ts'
 import { checkBlockers, withBlockerCure } from './blocker-check.ts'
-import { clusterResult, DOCTOR_SESSION, createFinding } from './check.ts'
+import { clusterResult, clusterSession, DOCTOR_SESSION, createFinding } from './check.ts'
 import type { Limits, CheckResult, CheckContext, CheckTarget } from './check.ts'
 import { checkClockJumps, checkClockOffset } from './clock-check.ts'
 import { checkConnections } from './connection-check.ts'
@@ -205,6 +206,12 @@ async function runChecks(
     await on('checkpoints', checkCheckpoints, 'server')
   }
   await check('prepared transactions on nodes', onCluster(checkPrepared), 'database')
+  await check('citus.node_conninfo', onCluster(checkTcpSettings), 'database')
+  if (onRows !== check) return
+  const logins = onCluster((cluster, namespace) =>
+    checkLogins(cluster, namespace, { isDistributed: false }),
+  )
+  await check('the nodes', logins, 'database')
 }
 
 /** Commits that wait for a standby keep their locks and hold back notifications. Other checks would blame them, or a pooler. */
@@ -245,8 +252,11 @@ async function checkRows(check: Checker, { targetOf, shared }: RunDiagnosisOptio
 }
 
 function onCluster(run: typeof checkPrepared): Check<CheckResult> {
-  return async ({ server, session, executor, limits }) =>
-    server.has_citus ? clusterResult(await run(session, executor.namespace, limits.preparedMs)) : {}
+  return async (context) => {
+    const { server, executor, limits } = context
+    if (!server.has_citus) return {}
+    return clusterResult(await run(clusterSession(context), executor.namespace, limits.preparedMs))
+  }
 }
 
 function withNode(result: Result, node: string | undefined): Result {

@@ -8,6 +8,7 @@ import { delayedCommitsWhere } from '../barrier.ts'
 import type { CommitBarrier } from '../barrier.ts'
 import { RECOVER_PREPARED } from '../cluster-check.ts'
 import type { ClusterCheck, ClusterWarning } from '../cluster-check.ts'
+import { checkLogins, unreachableNode } from '../node-connections.ts'
 import type { Layout } from './layout.ts'
 import { versionProblem } from './start-check.ts'
 import { preparationSql } from './storage-sql.ts'
@@ -54,11 +55,6 @@ left join (
 ) m on true`,
 )
 
-const failedLogins = unlistedStatement(
-  'failed_logins',
-  `select 'node ' || nodename || ':' || nodeport as name, result from run_command_on_workers('select 1') where not success`,
-)
-
 async function readNodes(
   coordinator: Queryable,
   namespace: Namespace,
@@ -88,12 +84,6 @@ export function engineOf(coordinator: Engine, { group, host, port }: NodeAddress
   const engine = coordinator.clone?.(group === 0 ? undefined : { host, port })
   if (engine === undefined) throw clientError('this client cannot connect to Citus nodes.')
   return engine
-}
-
-export function unreachableNode(subject: string, message: string): ClusterWarning {
-  const cure =
-    'Start the node or promote its standby. Clients and the coordinator must be able to log in to it with this role, at its address in: select * from pg_dist_node'
-  return { code: 'unreachable', level: 'error', subject, message, cure }
 }
 
 /** Connects to every node as a client would, and looks for moves that have waited for `moveMs`. */
@@ -131,12 +121,7 @@ export async function checkNodes(
   )
   const warnings = (await Promise.all(results)).flat()
   if (warnings.length > 0) return { warnings }
-  for (const { name, result } of await coordinator.query(bind(failedLogins, {}, namespace)))
-    warnings.push(unreachableNode(String(name), `the coordinator cannot use it: ${String(result)}`))
-  return {
-    warnings,
-    passed: warnings.length > 0 ? [] : ['all Citus nodes are reachable, and no move is waiting'],
-  }
+  return checkLogins(coordinator, namespace, { isDistributed: true })
 }
 
 function waitingMove(node: NodeAddress, schema: unknown, blockers: string): ClusterWarning {
