@@ -54,7 +54,8 @@ export interface OpenOptions {
    * Whether concurrent transactions notify workers after their commit, instead of in it. PostgreSQL
    * serializes commits that notify. `'auto'` defers while this client's calls in transactions are
    * frequent. `true` always does, also for other processes and for SQL functions: set it on your
-   * workers. With `false`, this client's transactions never defer. Default: `'auto'`.
+   * workers. With `false`, this client's transactions never defer. On Citus, transactions always
+   * defer while a worker or consumer runs. Default: `'auto'`.
    */
   deferNotify?: boolean | 'auto' | undefined
   /**

@@ -68,6 +68,22 @@ test.each(Object.entries(CALLS))('the relay, not the commit, announces %s', asyn
   expect(await t.received()).toHaveLength(1)
 })
 
+test('without Citus, a worker requests no lease, and a hook notifies in its commit', async () => {
+  await using t = await deferring()
+  const undo = defineJob('undo', { input: typed<unknown>(), queue: 'hooks' })
+  const hooked = defineJob('hooked', { whenCancelled: undo })
+  const { id } = await t.mill.enqueue(hooked, undefined, { delay: '1h' })
+  using statements = watchStatements(t.schema)
+  await t.mill
+    .worker()
+    .handle(ship, () => undefined)
+    .start()
+  await t.tx.query('select cancel_job($1)', [id])
+  expect(await t.received()).toContainEqual(expect.stringMatching(/^due \d+ hooks$/))
+  expect(statements.names).not.toContain('relay_hints_on_citus')
+  expect((await t.sql.query('select holder from relay_leases')).rows).toEqual([{ holder: 'test' }])
+})
+
 test('the writes and follow-ups of run.transaction defer too', async () => {
   await using t = await deferring()
   await t.sql.query(`create table seen (hint text);

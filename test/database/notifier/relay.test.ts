@@ -6,12 +6,13 @@ import type { Queryable } from '../../../src/database/database.ts'
 import { createNamespace } from '../../../src/database/namespace.ts'
 import type { WakeHint } from '../../../src/database/notifier/hint.ts'
 import { createRelay } from '../../../src/database/notifier/relay.ts'
+import type { RelayOptions } from '../../../src/database/notifier/relay.ts'
 import { DatabaseError } from '../../../src/errors.ts'
 import { announceRerun } from '../../../src/jobs/dedup/rerun-statements.ts'
 import { openSettings } from '../../../src/open-options.ts'
 import { NOON } from '../../support/mill.ts'
 
-function setup(deferNotify: boolean | 'auto' = 'auto') {
+function setup(deferNotify: boolean | 'auto' = 'auto', overrides: Partial<RelayOptions> = {}) {
   const clock = createManualClock(NOON)
   const options = {
     clock,
@@ -22,17 +23,24 @@ function setup(deferNotify: boolean | 'auto' = 'auto') {
   const leases: unknown[] = []
   const mayDefer: unknown[] = []
   const server = {
+    hasHints: false,
     respond: async (lease: unknown): Promise<string> => (lease === null ? 'idle' : 'holder'),
   }
   const own = runner(async ({ values: [, lease] }) => {
     leases.push(lease)
-    return [{ state: await server.respond(lease) }]
+    return [{ state: await server.respond(lease), has_hints: server.hasHints }]
   })
   const borrowed = runner(async ({ values: [value] }) => {
     mayDefer.push(value)
     return []
   })
-  const relay = createRelay({ clock, runner: () => own, deferNotify, warn: () => undefined })
+  const relay = createRelay({
+    clock,
+    runner: () => own,
+    deferNotify,
+    warn: () => undefined,
+    ...overrides,
+  })
   const handlers: ((hint: WakeHint) => void)[] = []
   const call = (transaction = {}) =>
     relay.wrap(borrowed, transaction).run(announceRerun, { hint_until: '' })
@@ -120,6 +128,64 @@ test('a worker checks after a reconnect, and retries after a transient error', a
   t.server.respond = () => Promise.reject(new DatabaseError('lost', facts))
   t.hint('resync')
   expect(await t.advance(2_000)).toBe(3)
+})
+
+const CITUS = { isCitus: () => true }
+
+test.each(['auto', false, undefined] as const)(
+  'on Citus with deferNotify %s, a worker holds the lease, and transactions defer',
+  async (deferNotify) => {
+    const t = setup('auto', { ...CITUS, deferNotify })
+    t.watch()
+    await t.call()
+    expect([t.leases, t.mayDefer]).toEqual([[5_000], [true]])
+  },
+)
+
+test('without Citus, a worker that polls sends nothing, and transactions do not defer', async () => {
+  const t = setup('auto', { deferNotify: undefined })
+  t.watch()
+  await t.burst()
+  await t.advance(3_000)
+  expect([t.leases, new Set(t.mayDefer)]).toEqual([[], new Set([false])])
+})
+
+test.each([
+  [false, 12],
+  [true, 4],
+])('on Citus, the holder is fast only while hints flow (member: %s)', async (isMember, idle) => {
+  const t = setup('auto', { ...CITUS, isMember })
+  t.watch()
+  await t.advance(2_000)
+  expect(await t.advance(3_000)).toBe(idle)
+  t.server.hasHints = true
+  await t.advance(1_000)
+  expect(await t.advance(1_000)).toBe(50)
+  t.server.hasHints = false
+  await t.advance(4_000)
+  expect(await t.advance(3_000)).toBe(idle)
+})
+
+test('on Citus, other workers send nothing until the holder stops, and then take its lease', async () => {
+  const t = setup('auto', CITUS)
+  t.server.respond = async () => 'standby'
+  t.watch()
+  for (let renewal = 0; renewal < 5; renewal += 1) await t.advance(750).then(() => t.hint('relay'))
+  expect(t.leases).toEqual([5_000])
+  expect(await t.advance(1_000)).toBe(1)
+  expect(await t.advance(4_000)).toBe(10)
+  expect(t.leases).not.toContain(null)
+})
+
+test('on Citus, a role that cannot write stops requesting the lease, without a warning', async () => {
+  const warnings: string[] = []
+  const t = setup('auto', { ...CITUS, warn: (message) => void warnings.push(message) })
+  const facts = { sqlstate: '42501', statement: 'relay', retryable: false, outcomeUnknown: false }
+  t.server.respond = async (lease) =>
+    lease === null ? 'idle' : Promise.reject(new DatabaseError('denied', facts))
+  t.watch()
+  await t.advance(10_000)
+  expect([t.leases, warnings]).toEqual([[5_000, null], []])
 })
 
 test('an invalid deferNotify is rejected with its fix', () => {
