@@ -136,15 +136,14 @@ describe.each(['plain', 'spread'])('in the schema %s', (schema) => {
     expect(await holdsLock(() => slowOrder((tx) => mill.in(tx).notify('prices')))).toBe(true)
   })
 
-  test('run.transaction holds no lock for its jobs, follow-ups and output', async () => {
+  test('run.transaction holds no lock for its jobs and follow-ups', async () => {
     const { mill } = await startWorker(schema)
-    const kind = defineJob('bill', { output: typed<string>() })
+    const kind = defineJob('bill')
     const worker = mill.worker().handle(kind, (_, run) => {
       void run.enqueue(ship)
       return run.transaction(async (tx) => {
         await tx.enqueue(ship)
         await shop.order(tx, 'slow', SLOW)
-        run.emit('billed')
       })
     })
     await worker.start()
@@ -253,4 +252,23 @@ describe.each(['plain', 'spread'])('in the schema %s', (schema) => {
     await tx.query('commit')
     await eventually(() => expect(started).toEqual(['left']))
   })
+})
+
+test('output that is flushed in the transaction, because its own connection is stuck, holds no lock', async () => {
+  const { mill } = await startWorker('plain')
+  await using gate = await connectTo(coordinator.url())
+  await gate.query(`set citus.enable_ddl_propagation = off;
+    create function plain.stick() returns trigger language plpgsql as $$ begin perform pg_advisory_xact_lock_shared(9); return null; end $$;
+    create trigger stick before insert on plain.outputs
+      when (current_setting('application_name') like 'millrace output%') execute function plain.stick();
+    select pg_advisory_lock(9)`)
+  const kind = defineJob('report', { output: typed<string>() })
+  const worker = mill.worker().handle(kind, (_, run) =>
+    run.transaction(async (tx) => {
+      await shop.order(tx, 'slow', SLOW)
+      run.emit('done')
+    }),
+  )
+  await worker.start()
+  expect(await holdsLock(async () => mill.jobs.wait((await mill.enqueue(kind)).id))).toBe(false)
 })
