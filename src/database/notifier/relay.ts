@@ -24,6 +24,8 @@ export interface Relay {
   wrap(runner: Runner, transaction: object): Runner
   /** Takes over when the holder of the lease stops. For workers and consumers. Idempotent. */
   watch(notifier: { subscribe(handler: (hint: WakeHint) => void): unknown }): void
+  /** On Citus, requests the lease until the returned function is called. For a running worker or consumer. */
+  retain(): () => void
   /** True while calls are frequent, and with `deferNotify: true`. */
   needsLease(): boolean
   close(): Promise<void>
@@ -47,6 +49,7 @@ export const NO_RELAY: Relay = {
   start: () => undefined,
   wrap: (runner) => runner,
   watch: () => undefined,
+  retain: () => () => undefined,
   needsLease: () => false,
   close: () => Promise.resolve(),
 }
@@ -82,6 +85,7 @@ export function createRelay(options: RelayOptions): Relay {
   const client = createId(clock.now())
   const sleeper = createSleeper(clock)
   const callTimes: number[] = []
+  const retainers = new Set<symbol>()
   let lastTransaction: object | undefined
   let leaseNeededUntil = deferNotify === true ? Infinity : -Infinity
   let lastDurationMs = 0
@@ -97,7 +101,7 @@ export function createRelay(options: RelayOptions): Relay {
 
   const needsLease = (): boolean => !isClosed && clock.elapsed() < leaseNeededUntil
   const wantsLease = (): boolean =>
-    needsLease() || (!isClosed && isWatching && canWrite && isCitus())
+    needsLease() || (!isClosed && retainers.size > 0 && canWrite && isCitus())
 
   async function send(leaseMs: number | null): Promise<RelayState | undefined> {
     const params = { client, lease_ms: leaseMs }
@@ -209,7 +213,13 @@ export function createRelay(options: RelayOptions): Relay {
       isWatching = true
       notifier.subscribe(onHint)
       onHint({ type: 'resync' })
-      if (isCitus()) request()
+    },
+    retain() {
+      const retainer = Symbol()
+      const wasWanted = wantsLease()
+      retainers.add(retainer)
+      if (!wasWanted && wantsLease()) request()
+      return () => void retainers.delete(retainer)
     },
     needsLease,
     async close() {

@@ -5,6 +5,7 @@ import { createDisabledNotifier } from './disabled-notifier.ts'
 import { createMemberNotifier } from './member-notifier.ts'
 import { createNotifier } from './notifier.ts'
 import type { Notifier } from './notifier.ts'
+import type { Relay } from './relay.ts'
 
 /**
  * The one notifier of a client. It is created at the first `get`, so a client that only enqueues
@@ -44,7 +45,7 @@ export function createSharedNotifier(
     get,
     getWithRelay() {
       executor.relay.watch(get())
-      return get()
+      return retaining(get(), executor.relay)
     },
     get isCreated() {
       return notifier !== undefined
@@ -53,5 +54,28 @@ export function createSharedNotifier(
       isClosed = true
       await notifier?.close()
     },
+  }
+}
+
+/** Each subscription retains the relay, so a client whose workers and consumers have stopped sends nothing. */
+function retaining(notifier: Notifier, relay: Relay): Notifier {
+  return {
+    subscribe(handler) {
+      const unsubscribe = notifier.subscribe(handler)
+      const release = relay.retain()
+      return () => {
+        unsubscribe()
+        release()
+      }
+    },
+    listen: (channel, listener) => notifier.listen(channel, listener),
+    get isListening() {
+      return notifier.isListening
+    },
+    get problem() {
+      return notifier.problem
+    },
+    close: () => notifier.close(),
+    [Symbol.asyncDispose]: () => notifier.close(),
   }
 }

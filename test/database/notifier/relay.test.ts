@@ -51,7 +51,11 @@ function setup(deferNotify: boolean | 'auto' = 'auto', overrides: Partial<RelayO
     mayDefer,
     call,
     burst: () => Promise.all(Array.from({ length: 10 }, () => call())),
-    watch: () => relay.watch({ subscribe: (handler) => handlers.push(handler) }),
+    /** Like a worker that starts. Returns the function that stops it. */
+    watch() {
+      relay.watch({ subscribe: (handler) => handlers.push(handler) })
+      return relay.retain()
+    },
     hint: (type: 'relay' | 'resync') => handlers.forEach((handler) => handler({ type })),
     /** Returns how many statements the relay has sent meanwhile. */
     async advance(ms: number) {
@@ -175,6 +179,19 @@ test('on Citus, other workers send nothing until the holder stops, and then take
   expect(await t.advance(1_000)).toBe(1)
   expect(await t.advance(4_000)).toBe(10)
   expect(t.leases).not.toContain(null)
+})
+
+test('on Citus, a client sends nothing once its last worker has stopped', async () => {
+  const t = setup('auto', CITUS)
+  const [stopFirst, stopSecond] = [t.watch(), t.watch()]
+  stopFirst()
+  await t.advance(2_000)
+  expect(t.leases).not.toContain(null)
+  stopSecond()
+  await t.advance(1_000)
+  expect(await t.advance(10_000)).toBe(0)
+  t.watch()
+  expect(t.leases.slice(-2)).toEqual([null, 5_000])
 })
 
 test('on Citus, a role that cannot write stops requesting the lease, without a warning', async () => {
