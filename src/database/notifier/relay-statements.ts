@@ -24,9 +24,12 @@ export const relayHints: Statement<
   { state: RelayState }
 > = statement('relay_hints', 'select millrace.relay_hints($client::text, $lease_ms::int) as state')
 
-/** `has_hints` is read in the snapshot before the call. Like the call, it skips the rows that earlier calls have deleted. */
+/**
+ * `has_hints` is read in the snapshot before the call. Like the call, it skips the rows that earlier calls have deleted.
+ * A database without the extension has no nodes, so there the lease is requested only if it `is_needed` anyway.
+ */
 export const relayHintsOnCitus: Statement<
-  { client: string; lease_ms: number | null },
+  { client: string; lease_ms: number | null; is_needed: boolean },
   { state: RelayState; has_hints: boolean }
 > = unlistedStatement(
   'relay_hints_on_citus',
@@ -34,7 +37,10 @@ export const relayHintsOnCitus: Statement<
 with lease as (
   select coalesce((select l.relayed from millrace.relay_leases l order by l.ends_at desc limit 1), '1:1:') as relayed
 )
-select millrace.relay_hints($client::text, $lease_ms::int) as state,
+select
+  millrace.relay_hints(
+    $client::text, case when $is_needed::boolean or to_regclass('pg_catalog.pg_dist_node') is not null then $lease_ms::int end
+  ) as state,
   exists (select from millrace.deferred_hints d where d.transaction_id >= pg_snapshot_xmax(relayed))
     or exists (select from millrace.deferred_hints d where d.transaction_id = any (array(select pg_snapshot_xip(relayed)))) as has_hints
 from lease`,

@@ -106,7 +106,7 @@ export function createRelay(options: RelayOptions): Relay {
   async function send(leaseMs: number | null): Promise<RelayState | undefined> {
     const params = { client, lease_ms: leaseMs }
     if (!isCitus()) return (await runner().run(relayHints, params))[0]?.state
-    const [row] = await runner().run(relayHintsOnCitus, params)
+    const [row] = await runner().run(relayHintsOnCitus, { ...params, is_needed: needsLease() })
     if (row?.has_hints === true) lastHintsAt = clock.elapsed()
     return row?.state
   }

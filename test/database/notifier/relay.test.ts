@@ -26,7 +26,8 @@ function setup(deferNotify: boolean | 'auto' = 'auto', overrides: Partial<RelayO
     hasHints: false,
     respond: async (lease: unknown): Promise<string> => (lease === null ? 'idle' : 'holder'),
   }
-  const own = runner(async ({ values: [, lease] }) => {
+  const own = runner(async ({ values }) => {
+    const lease = values.at(-1)
     leases.push(lease)
     return [{ state: await server.respond(lease), has_hints: server.hasHints }]
   })

@@ -127,7 +127,11 @@ export function routeNotifier(
         const intervalMs = relayInterval(clock.elapsed() - lastHintsAt, IDLE_INTERVAL_MS[wake])
         await pause(intervalMs, undefined, { signal, ref: false })
         const lane = executor.lane('enqueue')
-        const [row] = await lane.run(relayHintsOnCitus, { client: '', lease_ms: null })
+        const [row] = await lane.run(relayHintsOnCitus, {
+          client: '',
+          lease_ms: null,
+          is_needed: false,
+        })
         if (wake === 'listen' && row?.has_hints === true) lastHintsAt = clock.elapsed()
       } catch (error) {
         lastHintsAt = -Infinity
