@@ -1,11 +1,14 @@
 import { once } from 'node:events'
 import { connect, createServer, type Socket } from 'node:net'
+import { setTimeout as pause } from 'node:timers/promises'
 import type { CitusServer, Cluster } from './cluster.ts'
 
 /** A TCP relay in front of a node. It holds messages to the node, and loses none. */
 export interface NodeRelay extends AsyncDisposable {
   /** Holds each `COMMIT PREPARED`, until the result is disposed of. */
   holdCommits(): HeldCommits
+  /** Delays each `COMMIT PREPARED` from now on. */
+  delayCommits(ms: number): void
 }
 
 export interface HeldCommits extends Disposable {
@@ -13,6 +16,8 @@ export interface HeldCommits extends Disposable {
   readonly pids: readonly number[]
   /** Holds all other messages too. */
   silence(): void
+  /** The same, beginning with the first message that contains `text`. Resolves when that has arrived. */
+  silenceAt(text: string): Promise<void>
 }
 
 const COMMIT = /COMMIT PREPARED 'citus_0_(\d+)_/
@@ -42,12 +47,17 @@ export async function relayNode({ coordinator }: Cluster, node: CitusServer): Pr
   await coordinator.sql('select start_metadata_sync_to_all_nodes()')
 
   return {
+    delayCommits(ms) {
+      hold = (message) => (COMMIT.test(message) ? pause(ms) : undefined)
+    },
     holdCommits() {
       const released = new AbortController()
       const release = once(released.signal, 'abort')
       const pids: number[] = []
       let isSilent = false
+      let onMessage: ((message: string) => void) | undefined
       hold = (message) => {
+        onMessage?.(message)
         const [, pid] = COMMIT.exec(message) ?? []
         if (pid !== undefined) pids.push(Number(pid))
         return isSilent || pid !== undefined ? release : undefined
@@ -55,6 +65,13 @@ export async function relayNode({ coordinator }: Cluster, node: CitusServer): Pr
       return {
         pids,
         silence: () => void (isSilent = true),
+        silenceAt: (text) =>
+          new Promise((resolve) => {
+            onMessage = (message) => {
+              isSilent ||= message.includes(text)
+              if (isSilent) resolve()
+            }
+          }),
         [Symbol.dispose]() {
           hold = undefined
           released.abort()

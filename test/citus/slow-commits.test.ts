@@ -2,6 +2,7 @@ import type { Client } from 'pg'
 import { afterAll, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { defineJob, defineOutbox, defineStream, open, typed } from '../../src/index.ts'
 import type { Mill, OpenOptions } from '../../src/index.ts'
+import { watchStatements } from '../support/statements.ts'
 import { startCluster } from './cluster.ts'
 import { connectTo, distributedNamespace, holderOf } from './distributed.ts'
 import { relayNode } from './node-relay.ts'
@@ -252,6 +253,37 @@ describe.each(['plain', 'spread'])('in the schema %s', (schema) => {
     await tx.query('commit')
     await eventually(() => expect(started).toEqual(['left']))
   })
+})
+
+test('a node that falls silent while a worker checks a commit on it delays no other job', async () => {
+  const { mail, started } = await startWorker('plain')
+  const mill = await openOn('plain')
+  {
+    using held = relay.holdCommits()
+    void slowOrder((tx) => mill.in(tx).enqueue(mail, 'slow'))
+    await held.silenceAt('pg_prepared_xacts')
+    await mill.enqueue(mail, 'alone')
+    await eventually(() => expect(started).toEqual(['alone']))
+  }
+  await eventually(() => expect(started).toEqual(['alone', 'slow']))
+})
+
+test('a worker takes no lease in a database without the extension', async () => {
+  await coordinator.sql('create database bare')
+  const url = new URL(coordinator.url())
+  url.pathname = 'bare'
+  await using mill = await open(url.href, { migrate: 'auto', logger: false })
+  await using db = await connectTo(url.href)
+  using statements = watchStatements('millrace')
+  await mill
+    .worker()
+    .handle(ship, () => undefined)
+    .start()
+  // The second call follows the end of the first.
+  await eventually(() =>
+    expect(statements.names.filter((name) => name === 'relay_hints_on_citus')[1]).toBeDefined(),
+  )
+  expect((await db.query('table millrace.relay_leases')).rows).toEqual([])
 })
 
 test('output that is flushed in the transaction, because its own connection is stuck, holds no lock', async () => {

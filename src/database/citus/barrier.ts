@@ -1,6 +1,7 @@
 import { toArrayLiteral } from '../../core/array-literal.ts'
 import { wait } from '../../core/async/wait.ts'
 import type { Clock } from '../../core/time/clock.ts'
+import { DatabaseError } from '../../errors.ts'
 import type { Runner } from '../connections/runner.ts'
 import type { Engine } from '../database.ts'
 import type { Namespace } from '../namespace.ts'
@@ -19,11 +20,20 @@ export interface CommitBarrier {
   /** False: nothing is ever pending. */
   readonly isNeeded: boolean
   /** The subjects that were changed by a transaction that some node has not confirmed. */
-  pending(runner: Runner, subjects: readonly string[]): Promise<ReadonlySet<string>>
+  pending(
+    runner: Runner,
+    subjects: readonly string[],
+    options?: PendingOptions,
+  ): Promise<ReadonlySet<string>>
   /** What earlier calls of `pending` found, in any process. It asks no node. */
   delays(runner: Runner): Promise<readonly CommitDelay[]>
   /** Deletes the records of transactions that Citus knows to be complete. Returns their count. */
   prune(runner: Runner, maxRows: number): Promise<number>
+}
+
+interface PendingOptions {
+  /** The runner is a lane and no transaction, so the check may close its connection if it hangs. */
+  readonly mayReconnect?: boolean
 }
 
 export interface CommitDelay {
@@ -51,6 +61,7 @@ const IN_PROGRESS_MS = 200
 const IN_PROGRESS_DELAYS_MS = [5, 20, 80]
 const CONNECT_TIMEOUT_MS = 500
 const RECONNECT_TIMEOUT_MS = 2_000
+const RESPONSE_TIMEOUT_MS = 2_000
 
 /** `slowRunner` retries unreachable nodes, so that other work does not wait for their timeouts. */
 export function createCommitBarrier(
@@ -73,9 +84,9 @@ export function createCommitBarrier(
   async function confirm(
     runner: Runner,
     subjects: readonly string[],
-    isRetry = false,
+    { isRetry = false, statement = confirmCommits } = {},
   ): Promise<readonly PendingRow[]> {
-    const rows = await runner.run(confirmCommits, {
+    const rows = await runner.run(statement, {
       subjects: toArrayLiteral(subjects),
       skipped_nodes: toArrayLiteral(isRetry ? [] : [...unreachable]),
       timeout_ms: isRetry ? RECONNECT_TIMEOUT_MS : CONNECT_TIMEOUT_MS,
@@ -85,12 +96,26 @@ export function createCommitBarrier(
     return rows
   }
 
+  // Citus has no timeout for a node that falls silent after it has connected. A second check must connect again, which does
+  // time out. The first one is abandoned and not cancelled, because a cancel can crash the server.
+  async function confirmOrReconnect(
+    lane: Runner,
+    subjects: readonly string[],
+  ): Promise<readonly PendingRow[]> {
+    try {
+      return await confirm(lane, subjects, { statement: confirmCommitsQuickly })
+    } catch (error) {
+      if (error instanceof DatabaseError && error.outcomeUnknown) return confirm(lane, subjects)
+      throw error
+    }
+  }
+
   async function retry(skipped: readonly PendingRow[]): Promise<void> {
     const startedAt = clock.elapsed()
     if (skipped.length === 0 || startedAt < retryAt) return
     retryAt = Number.POSITIVE_INFINITY
     try {
-      const rows = await confirm(slowRunner(), subjectsOf(skipped), true)
+      const rows = await confirm(slowRunner(), subjectsOf(skipped), { isRetry: true })
       const failed = new Set(rows.flatMap((row) => (row.is_unreachable ? row.node : [])))
       for (const { node } of skipped) if (!failed.has(node)) unreachable.delete(node)
     } catch {
@@ -104,11 +129,12 @@ export function createCommitBarrier(
     get isNeeded() {
       return loadsCitus(engine)
     },
-    async pending(runner, subjects) {
+    async pending(runner, subjects, { mayReconnect = false } = {}) {
       if (subjects.length === 0 || !(wasInstalled || (await isInstalled(runner)))) return new Set()
       const rows = await awaitCommitsInProgress(subjects, {
         clock,
-        confirm: (rest) => confirm(runner, rest),
+        confirm: (rest) =>
+          mayReconnect ? confirmOrReconnect(runner, rest) : confirm(runner, rest),
         isReachable: ({ node }) => !unreachable.has(node),
       })
       void retry(rows.filter(({ node }) => unreachable.has(node)))
@@ -194,6 +220,11 @@ select r.subject, c.node, c.is_unreachable, c.age_ms
 from millrace.confirm_commits(array(select stored from requested), $skipped_nodes::text::text[], ${TIMEOUT_PER_NODE}) c
 join requested r on r.stored = c.subject`,
 )
+
+const confirmCommitsQuickly: typeof confirmCommits = {
+  ...confirmCommits,
+  timeoutMs: RESPONSE_TIMEOUT_MS,
+}
 
 export const delayedCommitsWhere = (
   condition: string,

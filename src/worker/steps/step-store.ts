@@ -185,7 +185,9 @@ export function createStepStore(options: StepStoreOptions): StepStore {
   const pendingChecks = createBatcher<Pick<Write, 'run'>, boolean>({
     async flush(items) {
       const ids = items.map(({ run }) => run.id)
-      const pending = await retryWhileLeased(items, () => executor.barrier.pending(lane, ids))
+      const pending = await retryWhileLeased(items, () =>
+        executor.barrier.pending(lane, ids, { mayReconnect: true }),
+      )
       return ids.map((id) => pending.has(id))
     },
     bytes: () => ROW_BYTES,

@@ -33,7 +33,7 @@ export function watchPostponed({
   async function check(): Promise<void> {
     const lane = executor.lane('claim')
     const jobs = [...postponed]
-    const pending = await barrier.pending(lane, [...postponed.keys()])
+    const pending = await barrier.pending(lane, [...postponed.keys()], { mayReconnect: true })
     const now = clock.now()
     const changes = jobs.flatMap(([id, job]) => {
       if (pending.has(id) && job.until > now + POSTPONE_MS / 2) return []
