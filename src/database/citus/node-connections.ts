@@ -92,12 +92,15 @@ export async function checkTcpSettings(
     /tcp_user_timeout\s*=\s*'?[1-9]/.test(conninfo) &&
     /keepalives_idle\s*=\s*'?[1-9]/.test(conninfo)
   )
-    return { warnings: [], passed: ['citus.node_conninfo limits the wait for a silent node'] }
+    return {
+      warnings: [],
+      passed: ['citus.node_conninfo on this server limits its wait for a vanished node'],
+    }
   const warning: ClusterWarning = {
     code: 'waits-too-long',
     subject: 'citus.node_conninfo',
     message:
-      'it lacks tcp_user_timeout or keepalives_idle. If a node vanishes, its transactions keep their locks for 15 minutes or more. Change it on every server.',
+      'it lacks tcp_user_timeout or keepalives_idle. If a node vanishes, its transactions keep their locks for 15 minutes or more. Change it on every server, and shorten tcp_keepalives_idle there too.',
     cure: `alter system set citus.node_conninfo = ${literal(`${conninfo} ${TCP_SETTINGS}`.trim())}; select pg_reload_conf()`,
   }
   return { warnings: [warning] }

@@ -122,7 +122,9 @@ const COMMIT_SAMPLES = 5
 // With deferral, one transaction and the relay still notify, and so do workers.
 const MIN_WAITING_COMMITS = 3
 
-export async function checkWaitingCommits({ runner }: CheckContext): Promise<CheckResult> {
+export async function checkWaitingCommits({ runner, server }: CheckContext): Promise<CheckResult> {
+  // There workers always defer, so the option would change nothing.
+  if (server.has_citus) return {}
   let total = 0
   for (let sample = 0; sample < COMMIT_SAMPLES; sample += 1)
     total += (await runner.run(waitingCommits, {}))[0]?.waiting ?? 0
