@@ -19,6 +19,8 @@ const ship = defineJob('ship')
 const cluster = await startCluster()
 const { coordinator, nodes } = cluster
 const pool = new Pool({ connectionString: coordinator.url(), max: CONNECTIONS })
+// The cluster stops while connections are still closing.
+pool.on('error', () => undefined)
 
 /** Also writes on the coordinator, so that an order without a job commits in two phases too. */
 async function order(work: Work): Promise<void> {
