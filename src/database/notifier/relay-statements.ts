@@ -1,3 +1,4 @@
+import type { Runner } from '../connections/runner.ts'
 import type { Namespace } from '../namespace.ts'
 import { statement, unlistedStatement } from '../statement.ts'
 import type { Statement } from '../statement.ts'
@@ -24,14 +25,18 @@ export const relayHints: Statement<
   { state: RelayState }
 > = statement('relay_hints', 'select millrace.relay_hints($client::text, $lease_ms::int) as state')
 
+type CitusRelayParams = { client: string; lease_ms: number | null; is_needed: boolean }
+
+interface CitusRelayRow {
+  readonly state: RelayState
+  readonly has_hints: boolean
+}
+
 /**
  * `has_hints` is read in the snapshot before the call. Like the call, it skips the rows that earlier calls have deleted.
  * A database without the extension has no nodes, so there the lease is requested only if it `is_needed` anyway.
  */
-export const relayHintsOnCitus: Statement<
-  { client: string; lease_ms: number | null; is_needed: boolean },
-  { state: RelayState; has_hints: boolean }
-> = unlistedStatement(
+const relayHintsOnCitus = unlistedStatement<CitusRelayParams, CitusRelayRow>(
   'relay_hints_on_citus',
   `
 with lease as (
@@ -45,3 +50,10 @@ select
     or exists (select from millrace.deferred_hints d where d.transaction_id = any (array(select pg_snapshot_xip(relayed)))) as has_hints
 from lease`,
 )
+
+export async function relayOnCitus(
+  runner: Runner,
+  params: CitusRelayParams,
+): Promise<CitusRelayRow | undefined> {
+  return (await runner.run(relayHintsOnCitus, params))[0]
+}

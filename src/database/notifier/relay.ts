@@ -7,7 +7,7 @@ import { DatabaseError } from '../../errors.ts'
 import type { Runner } from '../connections/runner.ts'
 import { MAY_DEFER } from '../statement.ts'
 import type { WakeHint } from './hint.ts'
-import { relayHints, relayHintsOnCitus } from './relay-statements.ts'
+import { relayHints, relayOnCitus } from './relay-statements.ts'
 import type { RelayState } from './relay-statements.ts'
 
 /**
@@ -106,7 +106,7 @@ export function createRelay(options: RelayOptions): Relay {
   async function send(leaseMs: number | null): Promise<RelayState | undefined> {
     const params = { client, lease_ms: leaseMs }
     if (!isCitus()) return (await runner().run(relayHints, params))[0]?.state
-    const [row] = await runner().run(relayHintsOnCitus, { ...params, is_needed: needsLease() })
+    const row = await relayOnCitus(runner(), { ...params, is_needed: needsLease() })
     if (row?.has_hints === true) lastHintsAt = clock.elapsed()
     return row?.state
   }

@@ -10,7 +10,7 @@ const names = namesIn(manual)
 const isTest = (name: string): boolean => name.endsWith('.test.ts')
 
 const PROMISE = /<!--\s+checked\s+by\s.+?-->(?:\s*<!-- needs .+?-->)?/gs
-const NEEDS_FAULT = /<!-- needs a (?:process|server) fault -->/
+const NEEDS_FAULT = /<!-- needs (?:a process fault|a server fault|Citus) -->/
 const OTHER_SUITES = /\.long\.test\.ts$|^test\/(?:citus|dashboard\/browser)\//
 const isUntagged = (code: string): boolean => !/tags: \['slow'\]|,\s+slow,/i.test(code)
 
@@ -55,7 +55,7 @@ test('the tests that the manual names exist', () => {
   expect(names.filter(isTest).filter((path) => !existsSync(new URL(path, ROOT)))).toEqual([])
 })
 
-test('each promise names a file that runs in npm test, unless it needs a fault', () => {
+test('each promise names a file that runs in npm test, unless it needs a fault or Citus', () => {
   const promises = manual.match(PROMISE) ?? []
   const unchecked = promises.filter(
     (comment) => !NEEDS_FAULT.test(comment) && !namesIn(comment).some(runsInNpmTest),

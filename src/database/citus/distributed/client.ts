@@ -9,7 +9,7 @@ import { isOutage } from '../../connections/with-retries.ts'
 import { withTimeout } from '../../drivers/deadline.ts'
 import type { Notifier } from '../../notifier/notifier.ts'
 import { relayInterval } from '../../notifier/relay.ts'
-import { relayHintsOnCitus } from '../../notifier/relay-statements.ts'
+import { relayOnCitus } from '../../notifier/relay-statements.ts'
 import type { SharedNotifier } from '../../notifier/shared-notifier.ts'
 import { createFencedLane } from './fenced-lane.ts'
 import { createHolderNotifier } from './holder-notifier.ts'
@@ -127,7 +127,7 @@ export function routeNotifier(
         const intervalMs = relayInterval(clock.elapsed() - lastHintsAt, IDLE_INTERVAL_MS[wake])
         await pause(intervalMs, undefined, { signal, ref: false })
         const lane = executor.lane('enqueue')
-        const [row] = await lane.run(relayHintsOnCitus, {
+        const row = await relayOnCitus(lane, {
           client: '',
           lease_ms: null,
           is_needed: false,
