@@ -18,7 +18,10 @@ const key = (input: Input): string | undefined => input.key
 
 export interface Rule {
   readonly dedup?: Dedup<Input>
-  readonly merge?: 'keep' | 'independent' | (() => 'replace')
+  readonly merge?:
+    | 'keep'
+    | 'independent'
+    | ((existing: { input: Input }, incoming: { input: Input }) => 'keep' | 'replace')
 }
 
 export const RULES: Readonly<Record<string, Rule>> = {

@@ -127,10 +127,10 @@ test('filters select schedules, and restrictions for jobs alone are rejected', a
   expect(await stored(t)).toMatchObject({ revision: 1 })
 })
 
-test('all pages are updated, and an unreadable schedule is reported', SLOW, async () => {
+test('all pages are updated, and an unreadable schedule is reported', async () => {
   await using t = await manualSetup()
   await t.mill.schedule('a', { ...daily, input: '' })
-  for (let user = 0; user < 101; user += 1) await t.mill.schedule(`user/${user}`, daily)
+  await Promise.all(Array.from({ length: 101 }, (_, n) => t.mill.schedule(`user/${n}`, daily)))
   const { schedules } = await t.mill.jobs.applyOptions(after, {}, SCHEDULES)
   expect(schedules).toMatchObject({ applied: 101, unreadable: 1, errors: [{ name: 'a' }] })
 })

@@ -11,7 +11,10 @@ import type { Input, Rule } from '../add-job/random-calls.ts'
 import { createChanges } from '../add-job/random-changes.ts'
 
 const SEEDS = Array.from({ length: Number(process.env['ADD_JOB_SEEDS'] ?? 1) }, (_, n) => n)
-const WITH_FUNCTION: Rule = { dedup: 'a', merge: () => 'replace' }
+const WITH_FUNCTION: Rule = {
+  dedup: 'a',
+  merge: (existing, incoming) => (incoming.input.n > existing.input.n ? 'replace' : 'keep'),
+}
 const CASES = Object.entries({ ...RULES, 'a merge function': WITH_FUNCTION }).map(
   ([name, rule], index) => ({ name, rule, index }),
 )
@@ -81,6 +84,21 @@ describe.each(CASES)('$name', ({ name, rule, index }) => {
       }
     },
   )
+})
+
+test('a merge function decides about a duplicate in a transaction', async () => {
+  await using t = await manualSetup()
+  const sum = defineJob('sum', {
+    input: typed<number>(),
+    dedup: 'a',
+    merge: (existing, incoming) => ({ input: existing.input + incoming.input }),
+  })
+  const { id } = await t.mill.enqueue(sum, 1)
+  await t.sql.query('begin')
+  const result = await t.mill.in(t.sql).enqueue(sum, 2)
+  await t.sql.query('commit')
+  expect(result).toMatchObject({ id, outcome: 'merged' })
+  expect(await t.mill.jobs.get(id)).toMatchObject({ input: 3 })
 })
 
 test('a new key and a duplicate take one round trip with every rule', async () => {
