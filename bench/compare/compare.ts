@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 import { environmentOf } from '../environment.ts'
 import { startMeasuredServer } from '../measured-server.ts'
 import { SYSTEMS } from './contenders.ts'
-import { goalsText } from './goals.ts'
+import { enforceCountGuards, GOALS, goalsText } from './goals.ts'
 import { installPeers } from './install.ts'
 import type { CompareOptions } from './options.ts'
 import { runComparison, SHARE } from './run.ts'
@@ -28,6 +28,8 @@ export async function benchCompare(options: CompareOptions): Promise<void> {
         process.exitCode = 1
       },
     })
+    const goals = GOALS.map((goal) => ({ ...goal, measured: goal.measure(samples) }))
+    failures.push(...enforceCountGuards(goals))
     const text = options.json
       ? JSON.stringify({ environment, options, samples, failures })
       : [

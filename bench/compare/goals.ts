@@ -24,6 +24,8 @@ export interface Bound {
   readonly value: number
   /** It protects a known figure against regression, and is not a target. */
   readonly isGuard?: boolean
+  /** The figure hardly depends on the machine, so a regression fails the command. */
+  readonly isCount?: boolean
 }
 
 export const atLeast = (value: number): Bound => ({ sign: '≥', value })
@@ -42,7 +44,10 @@ const guard = (sign: Bound['sign'], value: number): Bound => ({
 // Each takes its baseline from bench/README.md.
 export const guardRate = (baseline: number): Bound => guard('≥', baseline / TIME_MARGIN)
 export const guardTime = (baseline: number): Bound => guard('≤', baseline * TIME_MARGIN)
-export const guardCount = (baseline: number): Bound => guard('≤', baseline * COUNT_MARGIN)
+export const guardCount = (baseline: number): Bound => ({
+  ...guard('≤', baseline * COUNT_MARGIN),
+  isCount: true,
+})
 
 // WAL bytes a job of the in-place layout with a journal, enqueue and drain, measured on 2026-11-30:
 // it was a prototype, and what a job writes hardly depends on the machine.
@@ -166,6 +171,26 @@ export function verdictOn(bound: Bound, measured: number | null): Verdict {
   const isMet = bound.sign === '≥' ? measured >= bound.value : measured <= bound.value
   if (bound.isGuard === true) return isMet ? 'guard holds' : 'REGRESSED'
   return isMet ? 'met' : 'NOT MET'
+}
+
+interface Measurement {
+  readonly what: string
+  readonly bound: Bound
+  readonly measured: number | null
+}
+
+/** Fails the command if a guard on a count has regressed, and returns the failures. Times and rates are too noisy for that. */
+export function enforceCountGuards(measurements: readonly Measurement[]): string[] {
+  const failures = measurements
+    .filter(
+      ({ bound, measured }) => bound.isCount === true && verdictOn(bound, measured) === 'REGRESSED',
+    )
+    .map(
+      ({ what, bound, measured }) =>
+        `${what}: ${measured?.toPrecision(3)}, expected ${bound.sign} ${bound.value}`,
+    )
+  if (failures.length > 0) process.exitCode = 1
+  return failures
 }
 
 /** Every goal, its measured value, and whether it is met. */

@@ -1,3 +1,4 @@
+import { enforceCountGuards } from '../compare/goals.ts'
 import { installPeers } from '../compare/install.ts'
 import { environmentText } from '../compare/tables.ts'
 import { environmentOf } from '../environment.ts'
@@ -29,6 +30,9 @@ export async function benchProduction(options: ProductionOptions): Promise<void>
     },
   })
   const goals = judgeGoals(cases, samples)
+  failures.push(
+    ...enforceCountGuards(goals.map((goal) => ({ ...goal, what: `${goal.case}: ${goal.what}` }))),
+  )
   const text = options.json
     ? JSON.stringify({ environment, rounds, backlog, samples, goals, failures })
     : [

@@ -1,7 +1,9 @@
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { parseCompareOptions } from '../../bench/compare/options.ts'
 import type { Part } from '../../bench/compare/options.ts'
 import {
+  atMost,
+  enforceCountGuards,
   GOALS,
   goalsText,
   guardCount,
@@ -109,6 +111,23 @@ test.each([
     ])
   },
 )
+
+test.each([
+  ['a count beyond its guard', guardCount(4), 6, 1, ['figure: 6.00, expected ≤ 5']],
+  ['a count within its guard', guardCount(4), 5, 0, []],
+  ['a count that was not measured', guardCount(4), null, 0, []],
+  ['a time beyond its guard', guardTime(2), 6, 0, []],
+  ['a rate below its guard', guardRate(3), 1, 0, []],
+  ['a missed goal', atMost(4), 6, 0, []],
+])('only a regressed count fails the command: %s', (_, bound, value, exitCode, failures) => {
+  const before = process.exitCode
+  onTestFinished(() => {
+    process.exitCode = before
+  })
+  process.exitCode = 0
+  expect(enforceCountGuards([{ what: 'figure', bound, measured: value }])).toEqual(failures)
+  expect(process.exitCode).toBe(exitCode)
+})
 
 test('the table of goals shows the measured value of each and whether it is met', () => {
   const text = goalsText(drains)
