@@ -24,7 +24,7 @@ test.each([{}, { ahead: 0 }, { queues: { default: 3 } }])(
     for (const name of names) await fill(fleet, name, 30)
     const ids: string[] = []
     let peak = 0
-    const worker = fleet.worker({ concurrency: 10, ...options })
+    const worker = fleet.worker({ concurrency: 9, ...options })
     worker.handle(task, async (_, run) => {
       peak = Math.max(peak, worker.running.length)
       await nextTick()
@@ -33,7 +33,7 @@ test.each([{}, { ahead: 0 }, { queues: { default: 3 } }])(
     await worker.start()
     await until(() => new Set(ids).size === 240)
     expect(ids).toHaveLength(240)
-    expect(peak).toBeLessThanOrEqual(10)
+    expect(peak).toBeLessThanOrEqual(9)
   },
 )
 

@@ -38,7 +38,7 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8, 9, 10])(
     await worker.start()
     const enqueued = await bench.mill.enqueueMany(charge, numbers)
     for (const { id } of enqueued) await bench.mill.jobs.wait(charge, id)
-    expect({ enqueued: JOBS, calls, records: await records(bench) }).toEqual({
+    expect({ enqueued: enqueued.length, calls, records: await records(bench) }).toEqual({
       enqueued: JOBS,
       calls: JOBS,
       records: JOBS,

@@ -53,7 +53,7 @@ describe.each([5 * MINUTE, -5 * MINUTE])('on a host whose clock is %d ms off', (
   test('a worker starts jobs neither early nor late, and its leases end at the right time', async () => {
     setHost()
     await using t = await setup()
-    const soon = defineJob('soon', { input: typed<{ n: number }>(), lease: '60s' })
+    const soon = defineJob('soon', { input: typed<{ n: number }>(), lease: '1h' })
     using held = gate()
     const worker = t.mill.worker().handle(soon, () => held.enter('soon'))
     await worker.start()
@@ -64,8 +64,8 @@ describe.each([5 * MINUTE, -5 * MINUTE])('on a host whose clock is %d ms off', (
       `select (extract(epoch from lease_ends_at - clock_timestamp()) * 1000)::float8 as left from leases`,
     )
     expect(rows).toHaveLength(1)
-    expect(rows[0]?.left).toBeGreaterThan(0)
-    expect(rows[0]?.left).toBeLessThan(61_000)
+    expect(rows[0]?.left).toBeGreaterThan(59 * MINUTE)
+    expect(rows[0]?.left).toBeLessThan(60 * MINUTE + 1_000)
     expect(await t.mill.jobs.get(later.id)).toMatchObject({
       state: 'pending',
       waiting: 'scheduled',

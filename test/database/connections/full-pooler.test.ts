@@ -10,7 +10,11 @@ import { pgBouncerVersion, startPgBouncer } from '../../support/pgbouncer.ts'
 
 const number = typed<number>()
 const plain = defineJob('plain', { input: number, signals: { go: number } })
-const keyed = defineJob('keyed', { input: number, dedup: () => 'k', merge: () => 'replace' })
+const keyed = defineJob('keyed', {
+  input: number,
+  dedup: () => 'k',
+  merge: (existing, incoming) => ({ input: existing.input + incoming.input }),
+})
 const checked = defineJob('checked', { input: z.number().refine(async () => true) })
 const outer = defineJob('outer', { lease: '1h', timeout: '1h', retry: { failures: 1 } })
 const outbox = defineOutbox('outbox', { message: number, key: () => 'k' })
@@ -22,8 +26,18 @@ const CALLS: Record<
   keyof TransactionProducer,
   (tx: TransactionProducer, id: string) => Promise<unknown>
 > = {
-  enqueue: (tx) =>
-    Promise.all([tx.enqueue(checked, 1), tx.enqueue(keyed, 1), tx.enqueue(keyed, 2)]),
+  async enqueue(tx) {
+    const results = await Promise.all([
+      tx.enqueue(checked, 1),
+      tx.enqueue(keyed, 1),
+      tx.enqueue(keyed, 2),
+    ])
+    expect(results.map(({ outcome }) => outcome).toSorted()).toEqual([
+      'inserted',
+      'inserted',
+      'merged',
+    ])
+  },
   enqueueMany: (tx) => tx.enqueueMany(plain, slowInputs()),
   send: (tx) => tx.send(outbox, 1),
   publish: (tx) => tx.publish(events, 1),

@@ -4,7 +4,7 @@ import { untilBlocked } from '../../support/blocked.ts'
 import { manualSetup, countRows } from '../../support/mill.ts'
 import { until } from '../../support/until.ts'
 
-const visit = defineJob('visit', { lease: '60s' })
+const visit = defineJob('visit', { lease: '40s' })
 
 test('a job whose claim arrives when its lease is nearly over goes back, and the next job gets its slot at once', async () => {
   // Without notifications nothing else would wake the worker.
@@ -20,7 +20,7 @@ test('a job whose claim arrives when its lease is nearly over goes back, and the
   const [first, second] = [await mill.enqueue(visit), await mill.enqueue(visit)]
   await worker.start()
   await untilBlocked(sql)
-  clock.advance(46_000)
+  clock.advance(31_000)
   await other.query('rollback')
   const freedAt = clock.now()
   await until(async () => {

@@ -179,7 +179,7 @@ test(
     await using bench = await manualSetup()
     const { mill, sql, clock } = bench
     const started: string[] = []
-    const worker = mill.worker({ poll: '30s' }).handle(visit, (name) => {
+    const worker = mill.worker({ poll: '10s' }).handle(visit, (name) => {
       started.push(name)
     })
     await mill.enqueue(visit, 'first')
@@ -187,20 +187,20 @@ test(
     await until(() => started.length === 1 && isListening(bench))
     using statements = watchStatements(bench.schema)
     await statements.quiet()
-    clock.advance(30_000)
+    clock.advance(10_000)
     await statements.quiet()
     const queryCounts = (): readonly number[] =>
       ['check_queues', 'next_due', 'look_before_marks', 'claim_jobs'].map((name) =>
         statements.count(name),
       )
     const [checks = 0, ...others] = queryCounts()
-    clock.advance(30_000)
+    clock.advance(10_000)
     await statements.quiet()
-    clock.advance(30_000)
+    clock.advance(10_000)
     await statements.quiet()
     expect(queryCounts()).toEqual([checks + 2, ...others])
     await insertUnannouncedJob(sql)
-    clock.advance(30_000)
+    clock.advance(10_000)
     await until(() => started.includes('old'))
   },
 )
