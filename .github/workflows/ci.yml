@@ -25,7 +25,7 @@ jobs:
       image: node:20-bookworm
       options: --init --shm-size=1g
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           # The upgrade tests build earlier releases from the history.
           fetch-depth: 0
@@ -46,10 +46,10 @@ jobs:
           - os: ubuntu-latest
             container: node:24-alpine
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v7
         if: ${{ !matrix.container }}
         with:
           node-version: 24
