@@ -67,12 +67,7 @@ test('each handler passes its crash test, on a database that the tests start and
   onTestFinished(() => rmSync(realpathSync(data), { recursive: true }))
   // A busy machine needs a longer timeout. A short run tries only crashes and races.
   editForTest('test/handlers.test.ts', 'abort:', "timeout: '1m', abort:")
-  if (isShortRun)
-    editForTest(
-      'test/handlers.test.ts',
-      "'deploy', 'error', 'clock', 'race', 'sql-error'",
-      "'race'",
-    )
+  if (isShortRun) editForTest('test/handlers.test.ts', "faults: 'all'", "faults: ['crash', 'race']")
   const env = { PGPORT: String(await freePort()), TEST_DATABASE_URL: undefined }
   const { stdout, stderr } = await npmRun(['test'], env)
 

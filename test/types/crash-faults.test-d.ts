@@ -1,6 +1,11 @@
 import { expectTypeOf, test } from 'vitest'
 import { crashTest } from '../../src/testing/index.ts'
-import type { CrashFault, CrashScenario, CrashTestOptions } from '../../src/testing/index.ts'
+import type {
+  CrashFault,
+  CrashScenario,
+  CrashTestOptions,
+  OptInFault,
+} from '../../src/testing/index.ts'
 
 declare const options: CrashTestOptions
 
@@ -18,6 +23,19 @@ test('only a test that names a new fault sees it in its types', () => {
     async (_, { fault }) => expectTypeOf(fault).toEqualTypeOf<CrashFault | 'race' | null>(),
     { faults: ['crash', 'race'] },
   )
+})
+
+test("'all' adds the opt-in faults, and is not part of the released types", () => {
+  void crashTest(
+    async (_, { fault }) => expectTypeOf(fault).toEqualTypeOf<CrashFault | OptInFault | null>(),
+    { ...options, faults: 'all' },
+  )
+  expectTypeOf<'all'>().not.toExtend<CrashTestOptions<OptInFault>['faults']>()
+  expectTypeOf<Parameters<typeof crashTest>[1]>().toExtend<CrashTestOptions | undefined>()
+  // @ts-expect-error -- not a fault
+  void crashTest(async () => {}, { faults: ['all'] })
+  // @ts-expect-error -- not a list
+  void crashTest(async () => {}, { faults: 'race' })
 })
 
 const withTimeout: typeof crashTest = (scenario, own) =>

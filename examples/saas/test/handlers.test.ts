@@ -15,7 +15,7 @@ const options = {
   client,
   abort: workerOptions.abort,
   // A race needs a rival, so each scenario has two jobs that are due together.
-  faults: ['crash', 'deploy', 'error', 'clock', 'race', 'sql-error'],
+  faults: 'all',
   points: 'all',
 } as const
 const userId = crypto.randomUUID()

@@ -25,9 +25,8 @@ export function createHistory(current: Case | undefined): History {
 
   function startRun(run: Run): (line: string) => void {
     if (!jobs.includes(run.id)) jobs.push(run.id)
-    // Rivals often have the same kind.
-    const job = current?.fault === 'race' ? `Job ${jobs.indexOf(run.id) + 1}` : 'Job'
-    const heading = `${job} '${run.kind}', run ${run.number}`
+    // Several jobs often have the same kind.
+    const heading = `Job ${jobs.indexOf(run.id) + 1} '${run.kind}', run ${run.number}`
     lines.push(`${heading}:`)
     lastRun = run
     return (line) => {

@@ -52,11 +52,12 @@ export function createRunPoints(
   let hasReturned = false
   let hasEnded = false
 
-  const record: Reach = (type, text, { event, sql, site = text } = {}) => {
+  const record: Reach = (type, text, { event, sql, table, site = text } = {}) => {
     // Code may outlive its run, as the loser of a race does.
     if (process.isDead || hasEnded) return undefined
     const suffix = ` (job '${run.kind}', run ${run.number})`
-    const id = context.addPoint(run.kind, { type, sql, text: text + suffix, site: site + suffix })
+    const point = { type, sql, table, text: text + suffix, site: site + suffix }
+    const id = context.addPoint(run.kind, point)
     hasEnded = type === 'end'
     if (event !== undefined) log(event)
     if (id !== current?.pointId) return undefined

@@ -1,21 +1,29 @@
 import { checkInteger } from '../../core/options.ts'
 import { InvalidOptionError } from '../../errors.ts'
-import type { CrashTestOptions, OptInFault } from './api.ts'
+import type { CrashTestOptions } from './api.ts'
 import {
   casesOf,
   DEFAULT_FAULTS,
   isOptIn,
+  needsAllFaults,
   OPT_IN_FAULTS,
   sampleLoops,
   sampleSites,
 } from './cases.ts'
 import type { Case, Fault, Point } from './cases.ts'
 
+/** The options with every form of `faults`. The public type has only the list, because programs read it. */
+export interface AnyCrashTestOptions extends Omit<CrashTestOptions, 'faults'> {
+  faults?: readonly Fault[] | 'all' | undefined
+}
+
 /** The validated options that decide which cases run. */
 export interface Selection extends Pick<CrashTestOptions, 'only' | 'points'> {
   readonly faults: readonly Fault[]
   readonly limit: number
   readonly hasOptInFault: boolean
+  /** Whether the points of `faults: 'all'` count too. */
+  readonly hasAllFaults: boolean
 }
 
 interface Selected {
@@ -27,22 +35,31 @@ interface Selected {
   readonly skipNotice: string | undefined
 }
 
-export function readSelection(options: CrashTestOptions<OptInFault>): Selection {
-  const { only, faults = DEFAULT_FAULTS, points, limit = 200, database } = options
+const NEEDS_SERVER =
+  'the faults race and sql-error need a server. Pass the URL from `await crashDatabase(url)` as the option database.'
+
+export function readSelection(options: AnyCrashTestOptions): Selection {
+  const { only, faults: chosen = DEFAULT_FAULTS, points, limit = 200, database } = options
   const known = [...DEFAULT_FAULTS, ...OPT_IN_FAULTS]
+  if (chosen === 'all' && database === undefined)
+    throw new InvalidOptionError('faults', chosen, NEEDS_SERVER)
+  const faults = chosen === 'all' ? known : chosen
   if (!Array.isArray(faults) || !faults.every((fault) => known.includes(fault)))
-    throw new InvalidOptionError('faults', faults, `pass an array of: ${known.join(', ')}.`)
+    throw new InvalidOptionError(
+      'faults',
+      faults,
+      `pass an array of: ${known.join(', ')}. Or pass 'all'.`,
+    )
   if (points !== undefined && points !== 'all' && points !== 'sampled')
     throw new InvalidOptionError('points', points, "pass 'all' or 'sampled'.")
   checkInteger('limit', limit, { min: 1, advice: 'pass an integer of at least 1.' })
   const hasOptInFault =
     only === undefined ? faults.some(isOptIn) : isOptIn(String(only).split(':')[0])
-  const selection = { only, faults, points, limit, hasOptInFault }
+  // An id ends with the type and the ordinal of its point.
+  const hasAllFaults = chosen === 'all' || needsAllFaults(String(only).split('/').at(-2))
+  const selection = { only, faults, points, limit, hasOptInFault, hasAllFaults }
   if (!hasOptInFault || database !== undefined) return selection
-  throw selectionError(
-    selection,
-    'the faults race and sql-error need a server. Pass the URL from `await crashDatabase(url)` as the option database.',
-  )
+  throw selectionError(selection, NEEDS_SERVER)
 }
 
 /** Throws `InvalidOptionError` if there is no case, or too many. */

@@ -1,15 +1,18 @@
 import type { Query, Row } from '../../database/database.ts'
+import { DatabaseError } from '../../errors.ts'
 import type { Reach } from './cases.ts'
 import type { Gate } from './relay/connection.ts'
 import { STATEMENT_TIMEOUT } from './relay/observer.ts'
 import type { RequestObserver } from './relay/observer.ts'
-import { statementsOf, writeOf } from './relay/writes.ts'
+import { statementsOf, tableReadBy, writeOf } from './relay/writes.ts'
 import type { Write } from './relay/writes.ts'
 
 /** The points of a run at single statements, which only the faults `race` and `sql-error` use. */
 export interface StatementPoints extends RequestObserver {
   /** Sends a statement of `tx.query` or `mill.query`. These do not pass the relay. */
   query(query: Query, send: (query: Query) => Promise<readonly Row[]>): Promise<readonly Row[]>
+  /** Passes the point before a writing method of the client. Returns the error, if the call is to fail. */
+  beforeCall(method: string): DatabaseError | undefined
 }
 
 interface StatementPointsOptions {
@@ -38,6 +41,14 @@ export function createStatementPoints({
     }
   }
 
+  async function beforeReads(statements: readonly string[]): Promise<void> {
+    for (const sql of statements) {
+      const table = isOfApplication({ sql }) ? tableReadBy(sql) : undefined
+      // The relay can hold only a whole request.
+      if (table !== undefined) return reach('read', `before "${shorten(sql)}"`, { sql, table })
+    }
+  }
+
   function atCommit(side: 'before' | 'after', writes: readonly Write[]): Promise<void> | undefined {
     const write = writes.find(isOfApplication) ?? writes[0]
     return write && reach('gap', `${side} the commit of ${write.label}`, { sql: write.sql })
@@ -50,10 +61,10 @@ export function createStatementPoints({
   }
 
   return {
-    // Reads of a library get no points, because drivers also read when they connect.
-    async before({ writes, committed }) {
+    async before({ statements, writes, committed }) {
       const write = writes.find(isOfApplication)
       if (write !== undefined) return beforeWrite(write)
+      await beforeReads(statements)
       await atCommit('before', committed)
       return 'send'
     },
@@ -74,6 +85,17 @@ export function createStatementPoints({
       })
       logStatements(statements, false)
       return rows
+    },
+    beforeCall(method) {
+      try {
+        // No fault waits here, so the method still reads its arguments before it returns.
+        void reach('call', `at mill.${method}()`)
+        return undefined
+      } catch {
+        const { message, sqlstate } = STATEMENT_TIMEOUT
+        const facts = { sqlstate, statement: null, retryable: true, outcomeUnknown: false }
+        return new DatabaseError(message, { ...facts, unsent: false })
+      }
     },
   }
 }

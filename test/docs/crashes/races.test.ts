@@ -1,6 +1,5 @@
 import { readFileSync } from 'node:fs'
-import { defineHandlers, defineJob, typed } from 'millrace'
-import type { Handlers } from 'millrace'
+import { defineHandlers, defineJob, open, typed } from 'millrace'
 import { crashTest } from 'millrace/testing'
 import type { CrashFault, CrashScenario } from 'millrace/testing'
 import postgres from 'postgres'
@@ -60,14 +59,13 @@ test('a dedup key with the default scope books twice', SLOW, async () => {
 })
 
 const RACE_TEST = 'a repeated payment'
-const FAILED_WRITE_TEST = 'a failed write loses'
+const REQUEST_TEST = 'an order is stored with its job'
 const book = loadCode(UNGUARDED_BOOKING).get('book')
 
-async function runGuideTest(title: string, handlers: readonly Handlers<string>[]): Promise<void> {
+async function runGuideTest(title: string, values: object): Promise<void> {
   const tests: Promise<void>[] = []
   await loadCode([TESTING_GUIDE, title], {
-    book,
-    handlers,
+    ...values,
     expect,
     test: (_title: string, _options: object, body: () => Promise<void>) => tests.push(body()),
     crashTest: (scenario: CrashScenario, options: object) =>
@@ -81,20 +79,57 @@ test("the guide's test finds a check before a write, as the page shows", async (
   const page = readFileSync(new URL(`../../../${TESTING_GUIDE}`, import.meta.url), 'utf8')
   const [history = 'a history on the page'] = /^Job 1 'book'[^`]+(?=\n```)/m.exec(page) ?? []
   const handlers = loadCode(UNGUARDED_BOOKING).handlers()
-  await expect(runGuideTest(RACE_TEST, handlers)).rejects.toThrow(history)
+  await expect(runGuideTest(RACE_TEST, { book, handlers })).rejects.toThrow(history)
 })
 
-test("the guide's test finds a swallowed error", async () => {
+test('a single job reveals a swallowed error, as the guide says', async () => {
   await server.pool.query(CREATE_LEDGER)
   const code = loadCode([TESTING_GUIDE, 'function insertBooking'], { pool: server.pool })
   const insert = code.get<(payment: number, cents: number) => Promise<void>>('insertBooking')
-  const handlers = [defineHandlers().handle(book, () => insert(7, 500))]
-  await expect(runGuideTest(FAILED_WRITE_TEST, handlers)).rejects.toThrow('an sql-error at insert')
+  await server.pool.query(ADD_CONSTRAINT)
+  const single = defineJob('single')
+  const result = crashTest(
+    async (mill) => {
+      await mill.query('delete from ledger')
+      await mill.enqueue(single)
+      await mill.drain(defineHandlers().handle(single, () => insert(7, 500)))
+      expect((await mill.query('table ledger')).rows).toHaveLength(1)
+    },
+    { database: server.database, faults: 'all', timeout: '1m' },
+  )
+  await expect(result).rejects.toThrow('an sql-error at insert')
 })
 
-test("the guide's tests pass with a unique constraint", async () => {
+test("the guide's test passes with a unique constraint", async () => {
   await server.pool.query(`${CREATE_LEDGER}; ${ADD_CONSTRAINT}`)
-  for (const title of [RACE_TEST, FAILED_WRITE_TEST])
-    await runGuideTest(title, loadCode(UNIQUE_BOOKING).handlers())
+  await runGuideTest(RACE_TEST, { book, handlers: loadCode(UNIQUE_BOOKING).handlers() })
+  expect(server.warnings).toEqual([])
+})
+
+test("the guide's test of a request passes one commit, and fails two", async () => {
+  const { database, pool } = server
+  await pool.query('create table orders (id int)')
+  await using client = await open(database, { migrate: 'auto' })
+  const ship = defineJob('ship')
+  const options = { client, faults: 'all', allow: ['race-without-rival'] }
+  const check = (placeOrder: () => Promise<void>) =>
+    runGuideTest(REQUEST_TEST, { ship, options, placeOrder })
+
+  await check(async () => {
+    const tx = await pool.connect()
+    try {
+      await tx.query('begin')
+      await tx.query('insert into orders values (7)')
+      await client.in(tx).enqueue(ship)
+      await tx.query('commit')
+    } finally {
+      await tx.query('rollback').finally(() => tx.release())
+    }
+  })
+  const twoCommits = check(async () => {
+    await pool.query('insert into orders values (7)')
+    await client.enqueue(ship)
+  })
+  await expect(twoCommits).rejects.toThrow('a crash after the commit of insert into orders')
   expect(server.warnings).toEqual([])
 })

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { defineHandlers, defineJob } from '../../../src/index.ts'
 import type { JobKind, Run } from '../../../src/index.ts'
-import { crashTest, fakeEffect } from '../../../src/testing/index.ts'
+import { crashTest } from '../../../src/testing/index.ts'
 import type { CrashMill, CrashTestOptions, OptInFault } from '../../../src/testing/index.ts'
 import { slowUnless } from '../../support/tags.ts'
 import { useCrashServer } from './server.ts'
@@ -127,36 +127,6 @@ job 1 'book', run 1, continues:
     const kind = defineJob('book', { queue: 'books', group: () => 'seat', limits })
     const result = check(() => bookIfDue(server.pool), { kind, allow: ['race-without-rival'] })
     await expect(result).resolves.toMatchObject({ races: 0 })
-  })
-
-  test('a call to a service passes only if the row is claimed first', SLOW, async () => {
-    const claim = 'insert into bookings values (1) on conflict do nothing returning 1'
-    const chargeAfter = (guard: string) =>
-      crashTest(
-        async (mill) => {
-          const charge = fakeEffect('charge')
-          await mill.query(RESET)
-          await mill.enqueueMany(book, [undefined, undefined])
-          await mill.drain(
-            defineHandlers().handle(book, async (_, run) => {
-              const isFree = await run.transaction(
-                'reserve',
-                async (tx) => (await tx.query(guard)).rows.length > 0,
-              )
-              if (!isFree) return
-              await run.step('charge', (idempotencyKey) => charge('seat', { idempotencyKey }))
-              await run.transaction('book', async (tx) => void (await tx.query(claim)))
-            }),
-          )
-          expect(charge.applied).toHaveLength(1)
-        },
-        { database: server.database, faults: ['race'], timeout: '1m' },
-      )
-
-    await expect(chargeAfter('select where not exists (table bookings)')).rejects.toThrow(
-      'claim the row',
-    )
-    expect((await chargeAfter(claim)).races).toBeGreaterThan(0)
   })
 
   test('a rival waits for a lock of the held run', SLOW, async () => {

@@ -81,11 +81,11 @@ test('a crash between two commits fails the test, which shows both runs without 
     ['paid', 'receipt'],
   )
   await expect(failure).rejects.toThrow(`
-Job 'job', run 1:
+Job 1 'job', run 1:
   'charge' took effect
   commit of select add_fact()
   -- crash after the commit of select add_fact()
-Job 'job', run 2:
+Job 1 'job', run 2:
   'charge' took effect
 Writes and jobs that belong together need one commit`)
 })

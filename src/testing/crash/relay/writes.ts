@@ -19,6 +19,8 @@ const WRITE = new RegExp(
   ].join('|'),
   'iu',
 )
+const READ = new RegExp(String.raw`^(?:table|\(*\s*(?:select|with)\b.*?\bfrom)\s+(${NAME})`, 'iu')
+const CATALOGUE = /^(?:pg_|information_schema\.)/i
 const CALL = /(?:"([^"]+)"|(?<![\p{L}\w$])([\p{L}\w$]+))\s*\(/gu
 
 export const BEGIN: RegExp = /^\s*(?:begin|start\s+transaction)\b/i
@@ -33,6 +35,13 @@ export function statementsOf(text: string): string[] {
     .replaceAll(/\bmillrace_test_\d+/g, 'millrace')
     .split(';')
     .map((sql) => sql.replaceAll(/\s+/g, ' ').trim())
+}
+
+/** The first table that a query reads. Ignores the system catalogues, which drivers read when they connect. */
+export function tableReadBy(sql: string): string | undefined {
+  const name = READ.exec(sql)?.[1]?.replaceAll('"', '')
+  // Without the schema, which a test may name at random.
+  return name === undefined || CATALOGUE.test(name) ? undefined : name.split('.').at(-1)
 }
 
 export function writeOf(sql: string, volatileFunctions: ReadonlySet<unknown>): Write | undefined {
