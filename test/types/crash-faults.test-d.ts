@@ -48,3 +48,19 @@ test('wrappers compile, and an unknown fault does not', () => {
   // @ts-expect-error -- not a fault
   void crashTest(async () => {}, { faults: ['races'] })
 })
+
+function withFaults<Fault extends CrashFault>(scenario: CrashScenario, faults: readonly Fault[]) {
+  return crashTest(scenario, { faults })
+}
+
+function withSameSignature<Chosen extends string>(
+  scenario: CrashScenario<NoInfer<Extract<Chosen, OptInFault>>>,
+  own?: CrashTestOptions<NoInfer<Extract<Chosen, OptInFault>>> & { faults?: readonly Chosen[] },
+) {
+  return crashTest<Chosen>(scenario, own)
+}
+
+test('generic wrappers that were written for 0.6.0 compile', () => {
+  expectTypeOf(withFaults(async () => {}, ['crash'])).resolves.toHaveProperty('races')
+  expectTypeOf(withSameSignature<'race'>(async () => {})).resolves.toHaveProperty('races')
+})
