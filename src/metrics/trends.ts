@@ -77,8 +77,10 @@ function hasCountedArrivals({ stats, rates }: KindActivity, { now }: Windows): b
   const completed = sum(rates?.completed ?? [])
   if (enqueued === 0)
     return completed + sum(rates?.failed ?? []) + stats.due.value + stats.running === 0
-  const maxExplained = UNUSUAL_FACTOR * sumWindow(rates?.enqueued, now) + WINDOW_MINUTES
-  return completed <= enqueued || sumWindow(rates?.completed, now) <= maxExplained
+  if (completed <= enqueued) return true
+  // The excess may be from before the hour, so the last minutes decide. One job a minute may be a late one.
+  const maxCompleted = UNUSUAL_FACTOR * sumWindow(rates?.enqueued, now) + WINDOW_MINUTES
+  return sumWindow(rates?.completed, now) <= maxCompleted
 }
 
 function arrivalsOf(kinds: readonly KindActivity[], windows: Windows): Trend {

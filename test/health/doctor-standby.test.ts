@@ -73,7 +73,7 @@ test(
     await using standby = await startStandby(server, {})
     onTestFinished(() => rmSync(standby.directory, { recursive: true, force: true }))
     expect((await doctor(server.url(), 0)).passed).toContain(
-      'the synchronous standbys are connected',
+      'enough synchronous standbys are connected',
     )
 
     const [receiver] = await runSql(standby.url(), 'select pid from pg_stat_wal_receiver')

@@ -100,7 +100,8 @@ export function createRelay(options: RelayOptions): Relay {
   let cancelTakeover: (() => void) | undefined
 
   const needsLease = (): boolean => !isClosed && clock.elapsed() < leaseNeededUntil
-  const wantsLease = (): boolean =>
+  // On Citus, a running worker or consumer requests the lease even if this client's own calls do not need it.
+  const requestsLease = (): boolean =>
     needsLease() || (!isClosed && retainers.size > 0 && canWrite && isCitus())
 
   async function send(leaseMs: number | null): Promise<RelayState | undefined> {
@@ -118,14 +119,14 @@ export function createRelay(options: RelayOptions): Relay {
     const baseMs = isCitus() ? CITUS_LEASE_MS : LEASE_MS
     const leaseMs = Math.min(MAX_LEASE_MS, Math.ceil(baseMs + 2 * lastDurationMs))
     try {
-      const state = await send(wantsLease() ? leaseMs : null)
+      const state = await send(requestsLease() ? leaseMs : null)
       lastDurationMs = clock.elapsed() - startedAt
       return state ?? 'idle'
     } catch (error) {
       if (error instanceof DatabaseError && error.retryable) return 'standby'
       // A role that only reads streams leaves the lease to others.
       const isReader = error instanceof DatabaseError && CANNOT_WRITE.has(error.sqlstate)
-      if (isReader && wantsLease() && !needsLease()) canWrite = false
+      if (isReader && requestsLease() && !needsLease()) canWrite = false
       else if (!isClosed) warn('deferred notifications could not be sent', { error: String(error) })
       return 'idle'
     } finally {
@@ -145,7 +146,7 @@ export function createRelay(options: RelayOptions): Relay {
       const isLast = isClosed
       const state = await relayOnce()
       const isWatched = state === 'standby' && cancelTakeover !== undefined
-      const isDone = state === 'idle' ? !wantsLease() : isWatched && !needsLease()
+      const isDone = state === 'idle' ? !requestsLease() : isWatched && !needsLease()
       if (isLast || (isDone && !isRequested)) break
       await sleeper.sleep(intervalAfter(state))
     }
@@ -216,9 +217,9 @@ export function createRelay(options: RelayOptions): Relay {
     },
     retain() {
       const retainer = Symbol()
-      const wasWanted = wantsLease()
+      const wasRequesting = requestsLease()
       retainers.add(retainer)
-      if (!wasWanted && wantsLease()) request()
+      if (!wasRequesting && requestsLease()) request()
       return () => void retainers.delete(retainer)
     },
     needsLease,

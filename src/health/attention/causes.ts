@@ -51,14 +51,14 @@ export async function readCauses(
   })
   const paces = running.map(({ kind, runs, started_at: startedAt }): [string, Pace] => {
     const own = periods.filter((each) => each.kind === kind)
-    return [kind, { running: runs, runningMs: now - startedAt, ...meansOf(own, now, startedAt) }]
+    return [kind, { running: runs, runningMs: now - startedAt, ...runTimesOf(own, now, startedAt) }]
   })
   return { paces: new Map(paces), lockHolders: readsSessions ? await readLockHolders(runner) : [] }
 }
 
 type Periods = readonly RunTimePeriodRow[]
 
-function meansOf(
+function runTimesOf(
   periods: Periods,
   now: number,
   startedAt: number,

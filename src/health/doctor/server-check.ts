@@ -123,7 +123,7 @@ const COMMIT_SAMPLES = 5
 const MIN_WAITING_COMMITS = 3
 
 export async function checkWaitingCommits({ runner, server }: CheckContext): Promise<CheckResult> {
-  // There workers always defer, so the option would change nothing.
+  // On Citus, workers always defer notifications, so the suggested option would change nothing.
   if (server.has_citus) return {}
   let total = 0
   for (let sample = 0; sample < COMMIT_SAMPLES; sample += 1)

@@ -23,9 +23,9 @@ export async function checkStandby(context: CheckContext): Promise<CheckResult> 
   const available = connected.filter((each) => names.some((name) => matches(name, each))).length
   const isLost = available < required
   const missing = names.filter((name) => !connected.some((each) => matches(name, each)))
-  const waitedMs = await longestWait(context, commits, isLost)
+  const waitedMs = await measureMaxWait(context, commits, isLost)
   const isStalled = waitedMs !== null && waitedMs >= limits.commitMs
-  if (!isStalled && !isLost) return { passed: ['the synchronous standbys are connected'] }
+  if (!isStalled && !isLost) return { passed: ['enough synchronous standbys are connected'] }
   if (!isStalled && ['off', 'local'].includes(server.synchronous_commit)) return {}
 
   const isCertain = commits.some(({ age }) => age !== null)
@@ -54,7 +54,7 @@ const CURE =
   "Do that in your cluster manager if you have one, otherwise run: alter system set synchronous_standby_names = ''; select pg_reload_conf()"
 
 /** How long the slowest of these commits has waited, watching for at most `commitMs`. Null once they have all returned. */
-async function longestWait(
+async function measureMaxWait(
   context: CheckContext,
   commits: readonly Commit[],
   isLost: boolean,
