@@ -39,3 +39,27 @@ export const KEYED_COMMITS_CASE: Case = {
     ...DUPLICATES.map(({ name }) => ratio([name, 'pg-boss'], 'rate', atLeast(1))),
   ],
 }
+
+// Slower polling would make graphile-worker wait between two jobs of a named queue.
+const ONE_KEY = {
+  task: 'oneKey',
+  peers: { 'graphile-worker': { openOptions: { pollInterval: 1 } } },
+}
+
+export const ONE_KEY_CASE: Case = {
+  name: 'one-key',
+  title: 'A backlog of outbox messages with one key, and an empty handler',
+  figures: ['rate', 'roundTrip', 'commitMs'],
+  summary: ['rate'],
+  variants: [
+    { ...ONE_KEY, name: 'local', options: { messages: 5_000, durationMs: 2_000 } },
+    {
+      ...ONE_KEY,
+      name: '5 ms flush, 2 ms round trip',
+      options: { messages: 500, durationMs: 3_000 },
+      flushDelayMs: 5,
+      route: 2,
+    },
+  ],
+  goals: [],
+}

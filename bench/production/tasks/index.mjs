@@ -7,6 +7,7 @@ import { keyed } from './keyed.mjs'
 import { list } from './list.mjs'
 import { lowRate } from './low-rate.mjs'
 import { cleaner, idle, schedules } from './maintenance.mjs'
+import { oneKey } from './one-key.mjs'
 import { frozen, paced } from './paced.mjs'
 import { soak } from './soak.mjs'
 import { coldStart, migrate } from './start.mjs'
@@ -26,6 +27,7 @@ export const tasks = {
   list,
   lowRate,
   migrate,
+  oneKey,
   paced,
   schedules,
   soak,
