@@ -52,7 +52,7 @@ export const ONE_KEY_CASE: Case = {
   figures: ['rate', 'roundTrip', 'commitMs'],
   summary: ['rate'],
   variants: [
-    { ...ONE_KEY, name: 'local', options: { messages: 5_000, durationMs: 2_000 } },
+    { ...ONE_KEY, name: 'local', options: { messages: 1_000, durationMs: 2_000 } },
     {
       ...ONE_KEY,
       name: '5 ms flush, 2 ms round trip',

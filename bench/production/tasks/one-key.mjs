@@ -14,7 +14,8 @@ export async function oneKey(session, { messages, durationMs, openOptions }, mea
   const delivered = []
   const client = await session.connect({ openOptions })
   await orderedQueueOf(client).deliver(({ number }) => void delivered.push(number))
-  if (!(await until(() => delivered.length > 0, TIMEOUT_MS))) throw new Error('nothing was delivered')
+  if (!(await until(() => delivered.length > 0, TIMEOUT_MS)))
+    throw new Error('nothing was delivered')
   await until(() => delivered.length > messages * 0.25, WARM_UP_MS)
   return session.measure({ measured, count: () => delivered.length }, async () => {
     const [start, first] = [now(), delivered.length]
