@@ -1,3 +1,4 @@
+import { isObject } from '../../core/objects.ts'
 import type { Query, Row } from '../../database/database.ts'
 import { DatabaseError } from '../../errors.ts'
 import type { Reach } from './cases.ts'
@@ -12,7 +13,7 @@ export interface StatementPoints extends RequestObserver {
   /** Sends a statement of `tx.query` or `mill.query`. These do not pass the relay. */
   query(query: Query, send: (query: Query) => Promise<readonly Row[]>): Promise<readonly Row[]>
   /** Passes the point before a writing method of the client. Returns the error, if the call is to fail. */
-  beforeCall(method: string): DatabaseError | undefined
+  beforeCall(method: string, target: unknown): DatabaseError | undefined
 }
 
 interface StatementPointsOptions {
@@ -86,10 +87,13 @@ export function createStatementPoints({
       logStatements(statements, false)
       return rows
     },
-    beforeCall(method) {
+    beforeCall(method, target) {
+      // Without the name of the kind, outbox or stream, sampling would take different calls for a loop.
+      const name = isObject(target) ? target['name'] : undefined
+      const suffix = typeof name === 'string' ? ` for '${name}'` : ''
       try {
         // No fault waits here, so the method still reads its arguments before it returns.
-        void reach('call', `at mill.${method}()`)
+        void reach('call', `at mill.${method}()${suffix}`)
         return undefined
       } catch {
         const { message, sqlstate } = STATEMENT_TIMEOUT

@@ -172,6 +172,23 @@ describe('a failed call of the client', () => {
     expect(await crashTest(mailing(handler), { ...options(), only })).toMatchObject({ cases: 1 })
   })
 
+  test('is tried for each kind, and sampled only in a loop over one kind', async () => {
+    const kinds = ['a', 'b', 'c', 'd', 'e', 'e', 'e', 'e'].map((name) => defineJob(name))
+    const failed: string[] = []
+    await crashTest(
+      async (mill) => {
+        await mill.enqueue(job, 'ams')
+        await mill.drain(
+          defineHandlers().handle(job, async () => {
+            for (const kind of kinds) await mill.enqueue(kind).catch(() => failed.push(kind.name))
+          }),
+        )
+      },
+      { ...options(), points: 'sampled' },
+    )
+    expect(failed).toEqual(['a', 'b', 'c', 'd', 'e', 'e', 'e'])
+  })
+
   test('is tried at a signal and a send, but not outside a job', async () => {
     const failed: string[] = []
     await crashTest(async (mill) => {
