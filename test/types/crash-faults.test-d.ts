@@ -64,3 +64,9 @@ test('generic wrappers that were written for 0.6.0 compile', () => {
   expectTypeOf(withFaults(async () => {}, ['crash'])).resolves.toHaveProperty('races')
   expectTypeOf(withSameSignature<'race'>(async () => {})).resolves.toHaveProperty('races')
 })
+
+test('faults of the type any add no opt-in fault to the types', () => {
+  void crashTest(async (_, { fault }) => expectTypeOf(fault).toEqualTypeOf<CrashFault | null>(), {
+    faults: JSON.parse('["crash"]'),
+  })
+})
