@@ -29,12 +29,15 @@ const FIXTURES: InternalNames = {
 // tests an internal. If a signature changes, export an adapter from `scripts/internals.ts`.
 const SUPPORT: InternalNames = {
   ...FIXTURES,
+  acquireSchema: 'unusedSchema',
   connect: 'connect',
+  CONNECTION_INFO: 'CONNECTION_INFO',
   createEngine: 'engineFor',
   createFleet: 'createFleet',
   createNamespace: 'namespace',
   definedStatements: 'definedStatements',
   openSettings: 'openSettings',
+  RELEASE: 'RELEASE',
   startPglite: 'startPglite',
 }
 

@@ -39,6 +39,7 @@ test.each([
   ['an internal for support files', `import { connect } from '../src/client.ts'`, 'connect()'],
   ['an internal indirectly', `import { explain } from './support/mill.ts'`, 'explain()'],
   ['the manual', `const page = read('../docs/größe.md')`, 'page'],
+  ['the snapshot of the API', '', `read('api.txt')`],
 ])('a test that uses %s is left out, and the next one stays on its line', (_, imports, body) => {
   const { pruned, leftOut } = select({
     [FILE]: `${imports}\ntest('subject', () => ${body})\n${PLAIN}`,

@@ -34,7 +34,7 @@ const REPOSITORY_TESTS =
   /^test\/(architecture|bench|differential|docs|examples|package|release|scripts|security\/supply-chain|support|torture)[/.]/
 // These inspect or reload the modules of `src`, or test a fixture. Their imports do not show that.
 const MODULE_TESTS = /^test\/(copies|core\/(id|manual-clock)|worker\/plain-path)\.test/
-const REPOSITORY_PATH = /^(\.\.\/)*(src|docs|examples|bench|scripts)\//
+const REPOSITORY_PATH = /^(\.\.\/)*((src|docs|examples|bench|scripts)\/|api\.txt$)/
 // It names folders of `src` only for its cache key: see `stampTemplate`.
 const TEMPLATE = 'test/support/migrated-template.ts'
 
