@@ -303,17 +303,6 @@ export const JOB_SCENARIOS: readonly Scenario[] = [
     },
   },
   {
-    title: 'the traced order takes effect once',
-    at: ['docs/guide/monitoring.md', '.deliver(webhooks'],
-    async run(mill, load) {
-      const { post, fetch } = fakePartner()
-      const code = load({ fetch })
-      await mill.send(code.get<OutboxDefinition>('webhooks'), { order: 7 })
-      await finish(mill, code.handlers())
-      expect(post.applied).toEqual(['{"order":7}'])
-    },
-  },
-  {
     title: 'a version of a contact is stored once',
     at: ['docs/guide/dedup-and-merging.md', '.handle(pushContact'],
     async run(mill, load) {

@@ -15,7 +15,6 @@ const EXEMPTIONS: Readonly<Record<string, readonly Location[]>> = {
     ['docs/guide/looking-inside.md', '.handle(report'],
     ['docs/guide/nestjs.md', '@Handle(welcome'],
     ['docs/guide/pause-and-carry.md', '.handle(importPages'],
-    ['docs/guide/web-servers.md', '.handle(welcome'],
     ['docs/guide/workers.md', '.handle(primes'],
     ['docs/guide/workflows.md', '// crash.mts'],
   ],

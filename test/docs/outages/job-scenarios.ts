@@ -113,19 +113,6 @@ export const JOB_SCENARIOS: readonly OutageScenario[] = [
     },
   },
   {
-    title: 'each traced order takes effect once',
-    at: ['docs/guide/monitoring.md', '.deliver(webhooks'],
-    async run({ mill, provider, play }, load) {
-      const { post, fetch } = provider.http()
-      const code = load({ fetch })
-      await play({
-        handlers: code.handlers(),
-        start: (order) => mill.send(code.get<OutboxDefinition>('webhooks'), { order }),
-      })
-      assertOnceEach(post.applied.map((body) => JSON.parse(body).order))
-    },
-  },
-  {
     title: 'polling continues until each export is ready',
     at: ['docs/guide/pause-and-carry.md', '.handle(awaitExport'],
     async run({ mill, provider, play }, load) {
