@@ -106,7 +106,7 @@ test("the guide's test passes with a unique constraint", async () => {
   expect(server.warnings).toEqual([])
 })
 
-test("the guide's test of a request passes one commit, and fails two", async () => {
+test("the guide's test of a request passes one commit, and fails two or none", async () => {
   const { database, pool } = server
   await pool.query('create table orders (id int)')
   await using client = await open(database, { migrate: 'auto' })
@@ -132,4 +132,5 @@ test("the guide's test of a request passes one commit, and fails two", async () 
   })
   await expect(twoCommits).rejects.toThrow('a crash after the commit of insert into orders')
   expect(server.warnings).toEqual([])
+  await expect(check(() => Promise.reject(new Error('broken')))).rejects.toThrow('length of 1')
 })
