@@ -1,6 +1,11 @@
 // Each test prunes many cases together, so that it fails if a subquery reads the rows of another job.
 import { expect, test } from 'vitest'
+import type { Runner } from '../../src/database/connections/runner.ts'
+import { cleanUpFinished } from '../../src/jobs/change/cleanup-statements.ts'
+import { removeJobs, removeLinks } from '../../src/jobs/change/remove-statements.ts'
 import { pruneJobs } from '../../src/jobs/retention-statements.ts'
+import { pruneLeftovers } from '../../src/jobs/workflow/child-statements.ts'
+import { restartJob } from '../../src/worker/settle/restart.ts'
 import { executorOn } from '../support/executor.ts'
 import { manualSetup, NOON } from '../support/mill.ts'
 import type { Setup } from '../support/mill.ts'
@@ -10,10 +15,33 @@ import type { StoredJob } from './stored-jobs.ts'
 const isDue = true
 const KEPT_LONGER = 'select job_id from finished where prune_at is not null'
 
-async function prune(t: Setup, jobs: Record<string, StoredJob>): Promise<void> {
+const states = '{completed,dead}'
+const DECISION = { by: null, why: null, decision: null, name: 'ids' }
+
+/** The statements that delete links. `ids` are the due jobs, and a cleanup finds them by their kind. */
+const DELETIONS = {
+  retention: (runner) => runner.run(pruneJobs, { most: 100 }),
+  cleanup: (runner) =>
+    runner.run(cleanUpFinished, { states, before: 'infinity', kind: 'due', after: '', bound: 100 }),
+  remove: (runner, ids) => runner.run(removeJobs, { ...DECISION, ids, states }),
+  links: (runner, ids) => runner.run(removeLinks, { ids }),
+  leftovers: (runner) => runner.run(pruneLeftovers, { after: '', most: 100 }),
+  restart: (runner) => runner.run(restartJob, { id: 'parent', run: 1, input: '1', unused: '{}' }),
+} satisfies Record<string, (runner: Runner, ids: string) => Promise<unknown>>
+
+const OF_RECORDS = ['retention', 'cleanup', 'remove'] as const
+
+async function prune(
+  t: Setup,
+  jobs: Record<string, StoredJob>,
+  deletion: keyof typeof DELETIONS = 'retention',
+): Promise<void> {
   await insertJobs(t.sql, jobs)
+  if (deletion === 'cleanup')
+    await t.sql.query(`update finished set kind = 'due' where prune_at is not null`)
+  const due = Object.keys(jobs).filter((id) => jobs[id]?.isDue)
   await using executor = await executorOn(t)
-  await executor.lane('maintenance').run(pruneJobs, { most: 100 })
+  await DELETIONS[deletion](executor.lane('maintenance'), `{${due.join()}}`)
 }
 
 async function idsOf({ sql }: Setup, query: string): Promise<readonly unknown[]> {
@@ -116,67 +144,116 @@ test.each(['parent', 'formerParent'])(
   },
 )
 
-test('the link from a deleted parent records whether it continued without the child', async () => {
-  await using t = await manualSetup()
-  const discarded = { is_starting: true, generation: 1 }
-  const later = new Date(NOON + 1)
-  await prune(t, {
-    dead: { isDue },
-    discarded: { parent: 'dead', call: discarded },
-    handled: { parent: 'dead', call: { is_handled: true } },
-    starting: { parent: 'dead', call: { is_starting: true } },
-    unhandled: { parent: 'dead', call: { is_handled: false } },
-    completed: { isDue, state: 'completed' },
-    ofCompleted: { parent: 'completed', call: {} },
-    fulfilled: { state: 'completed', parent: 'completed', call: {} },
-    gaveUp: { isDue, finished: { reason: 'gave-up', error: '{"failedSteps":[]}' } },
-    ofGaveUp: { parent: 'gaveUp', call: {} },
-    rethrew: { isDue, finished: { reason: 'gave-up', error: '{"failedSteps":["discarded"]}' } },
-    sameCallName: { parent: 'rethrew', link: { name: 'discarded' }, call: { name: 'discarded' } },
-    // Without `is_handled`, only a step that started after the failure shows a `catch`.
-    continued: { isDue, rows: { steps: { start_order: 2 } } },
-    beforeStep: { parent: 'continued', call: {} },
-    besideStep: { parent: 'continued', call: { finished_at: later } },
-    other: { isDue },
-    sameNameAsHandled: { parent: 'other', link: { name: 'handled' }, call: { name: 'handled' } },
-  })
-  expect(await idsOf(t, 'select child_id from former_children where is_caught')).toEqual([
-    'beforeStep',
-    'discarded',
-    'handled',
-    'ofCompleted',
-    'ofGaveUp',
-  ])
-})
+test.each([
+  ['retention', 'dead'],
+  ['cleanup', 'dead'],
+  ['remove', 'dead'],
+  ['links', 'deleted'],
+  ['leftovers', 'deleted'],
+  ['restart', 'pending'],
+] as const)(
+  'a failure is caught after call and gather, but not after callMany (%s)',
+  async (deletion, state) => {
+    await using t = await manualSetup()
+    const call = { type: 'call-many', outcome: 'completed', is_handled: true }
+    const ofMany = { parent: 'parent', link: { position: 1 }, call }
+    const jobs: Record<string, StoredJob> = {
+      parent: { isDue, state },
+      called: { parent: 'parent', call: { is_handled: true } },
+      counted: ofMany,
+      deleted: { state: 'deleted', parent: 'parent', link: { outcome: 'dead' } },
+      gathered: { ...ofMany, isGathered: true },
+      unreceived: { parent: 'parent', call: { outcome: 'waiting' } },
+    }
+    await prune(t, jobs, deletion)
+    expect(await idsOf(t, 'select child_id, is_caught from former_children')).toEqual(
+      // A parent that restarts continues without all its calls.
+      Object.entries({
+        called: true,
+        counted: false,
+        gathered: true,
+        unreceived: deletion === 'restart',
+      }).flat(),
+    )
+  },
+)
 
-test('the parent keeps the result of a deleted child that completed after it was reported as dead', async () => {
-  await using t = await manualSetup()
-  const late = {
-    isDue,
-    state: 'completed',
-    parent: 'parent',
-    link: { outcome: 'dead' },
-    finished: { result: '7' },
-  } as const
-  await prune(t, {
-    parent: {},
-    due: { isDue },
-    dead: { isDue, parent: 'parent' },
-    kept: { ...late, isDue: false },
-    late,
-    ofCallMany: { ...late, link: { outcome: 'dead', position: 1 } },
-    ofDue: { ...late, parent: 'due' },
-    reported: { ...late, link: { value: '1' } },
-  })
-  const { rows } = await t.sql.query('select child_id, outcome, value from children order by 1')
-  expect(rows).toEqual([
-    { child_id: 'dead', outcome: 'dead', value: null },
-    { child_id: 'kept', outcome: 'dead', value: null },
-    { child_id: 'late', outcome: 'completed', value: 7 },
-    { child_id: 'ofCallMany', outcome: 'completed', value: null },
-    { child_id: 'reported', outcome: 'completed', value: 1 },
-  ])
-})
+test.each(OF_RECORDS)(
+  'the link from a deleted parent records whether it continued without the child (%s)',
+  async (deletion) => {
+    await using t = await manualSetup()
+    const discarded = { is_starting: true, generation: 1 }
+    const later = new Date(NOON + 1)
+    const gather = { type: 'call-many', outcome: 'completed' }
+    const jobs: Record<string, StoredJob> = {
+      dead: { isDue },
+      discarded: { parent: 'dead', call: discarded },
+      handled: { parent: 'dead', call: { is_handled: true } },
+      starting: { parent: 'dead', call: { is_starting: true } },
+      unhandled: { parent: 'dead', call: { is_handled: false } },
+      completed: { isDue, state: 'completed' },
+      ofCompleted: { parent: 'completed', call: {} },
+      fulfilled: { state: 'completed', parent: 'completed', call: {} },
+      gaveUp: { isDue, finished: { reason: 'gave-up', error: '{"failedSteps":[]}' } },
+      ofGaveUp: { parent: 'gaveUp', call: {} },
+      // The `GiveUp` may be that of `run.gather` itself.
+      gathered: { parent: 'gaveUp', isGathered: true, link: { position: 1 }, call: gather },
+      failed: { isDue, finished: { error: '{"failedSteps":[]}' } },
+      ofFailed: { parent: 'failed', call: {} },
+      rethrew: { isDue, finished: { reason: 'gave-up', error: '{"failedSteps":["discarded"]}' } },
+      sameCallName: { parent: 'rethrew', link: { name: 'discarded' }, call: { name: 'discarded' } },
+      // Without `is_handled`, only a step that started after the failure shows a `catch`.
+      continued: { isDue, rows: { steps: { start_order: 2 } } },
+      beforeStep: { parent: 'continued', call: {} },
+      besideStep: { parent: 'continued', call: { finished_at: later } },
+      other: { isDue },
+      sameNameAsHandled: { parent: 'other', link: { name: 'handled' }, call: { name: 'handled' } },
+    }
+    await prune(t, jobs, deletion)
+    expect(await idsOf(t, 'select child_id from former_children where is_caught')).toEqual([
+      'beforeStep',
+      'discarded',
+      'handled',
+      'ofCompleted',
+      'ofGaveUp',
+    ])
+  },
+)
+
+test.each(OF_RECORDS)(
+  'the parent keeps the result of a deleted child that completed after it was reported as dead (%s)',
+  async (deletion) => {
+    await using t = await manualSetup()
+    const late = {
+      isDue,
+      state: 'completed',
+      parent: 'parent',
+      link: { outcome: 'dead' },
+      finished: { result: '7' },
+    } as const
+    const jobs: Record<string, StoredJob> = {
+      parent: {},
+      due: { isDue },
+      dead: { isDue, parent: 'parent' },
+      kept: { ...late, isDue: false },
+      late,
+      ofCallMany: { ...late, link: { outcome: 'dead', position: 1 } },
+      ofDue: { ...late, parent: 'due' },
+      ofGather: { ...late, isGathered: true, link: { outcome: 'dead', position: 1 } },
+      reported: { ...late, link: { value: '1' } },
+    }
+    await prune(t, jobs, deletion)
+    const { rows } = await t.sql.query('select child_id, outcome, value from children order by 1')
+    expect(rows).toEqual([
+      { child_id: 'dead', outcome: 'dead', value: null },
+      { child_id: 'kept', outcome: 'dead', value: null },
+      { child_id: 'late', outcome: 'completed', value: 7 },
+      { child_id: 'ofCallMany', outcome: 'completed', value: null },
+      { child_id: 'ofGather', outcome: 'completed', value: [7] },
+      { child_id: 'reported', outcome: 'completed', value: 1 },
+    ])
+  },
+)
 
 test('deleting a compensated workflow blocks the retry of its failed children, and of no other job', async () => {
   await using t = await manualSetup()

@@ -48,6 +48,8 @@ export interface StoredJob {
   /** Columns of the parent's step, which is named after the child. */
   readonly call?: Row
   readonly formerParent?: string
+  /** It was started by `run.gather`. */
+  readonly isGathered?: boolean
 }
 
 const DEFAULTS: Readonly<Record<string, Row>> = {
@@ -95,7 +97,7 @@ function* rowsOf(id: string, job: StoredJob): Generator<readonly [string, Row]> 
   if (formerParent !== undefined)
     yield ['former_children', { child_id: id, parent_id: formerParent }]
   if (state === 'deleted') return
-  yield ['jobs', { id }]
+  yield ['jobs', { id, options: job.isGathered === true ? '{"isGathered":true}' : null }]
   for (const [table, row] of Object.entries(job.rows ?? {})) yield [table, { job_id: id, ...row }]
   if (state === 'pending') yield ['ready', { job_id: id }]
   else {

@@ -1,9 +1,11 @@
 import { TypeOverrides, types as pgTypes } from 'pg'
 import { expect, test } from 'vitest'
 import { defineJob, InvalidOptionError } from '../../src/index.ts'
+import { registerSchedule } from '../../src/schedules/statements.ts'
 import { untilBlocked } from '../support/blocked.ts'
 import { manualSetup, NOON } from '../support/mill.ts'
 import type { ManualSetup } from '../support/mill.ts'
+import { statementSetup } from '../support/statement-setup.ts'
 import { until } from '../support/until.ts'
 import { boundariesOf, nextOf, startUnrelatedWorker } from './fire/fired.ts'
 
@@ -166,6 +168,48 @@ test.each([
   await untilBlocked(t.sql)
   await tx.query(end)
   expect(await waiting).toMatchObject({ everyMs: HOUR, nextFireAt: at(hours) })
+})
+
+const REGISTRATION = {
+  schedule: 's',
+  kind: 'sweep',
+  queue: 'default',
+  payload: 'null',
+  options: null,
+  dedup_key: null,
+  dedup: null,
+  merge: null,
+  cron: null,
+  timezone: null,
+  every_ms: DAY,
+  expires_after_ms: null,
+  lease_ms: 1_000,
+  priority: 5,
+  catch_up: 1,
+  skips_overlap: false,
+  next_fire_at: at(24).toISOString(),
+  start_at: at(1).toISOString(),
+  first_fire_at: at(1).toISOString(),
+  moved_revision: null,
+  moved_start_at: null,
+  moved_fire_at: null,
+}
+
+test.each([
+  ['has fired', 'last_fire_at = start_at'],
+  ['has changed', 'revision = revision + 1'],
+])('a start is not postponed if the schedule %s since it was read', async (_title, change) => {
+  await using t = await statementSetup()
+  await t.run(registerSchedule, REGISTRATION)
+  await t.sql.query(`update schedules set ${change}`)
+  const later = at(50).toISOString()
+  const move = { ...REGISTRATION, moved_revision: 1, moved_start_at: later, moved_fire_at: later }
+
+  expect(await t.run(registerSchedule, move)).toEqual([])
+  await t.run(registerSchedule, { ...move, priority: 1 })
+  expect(
+    (await t.sql.query('select priority, start_at, next_fire_at from schedules')).rows,
+  ).toEqual([{ priority: 1, start_at: at(1), next_fire_at: at(1) }])
 })
 
 test.each([

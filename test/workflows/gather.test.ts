@@ -335,6 +335,23 @@ test("a handler's own GiveUp keeps a retry by filter from repeating the children
   expect(t.calls.toSorted((a, b) => a - b)).toEqual([1, 2, 3])
 })
 
+test('a caught gather is marked like a discarded call, and a caught call is not', async () => {
+  await using t = await setup()
+  await workOnChildren(t.mill, () => fail(new GiveUp('torn')))
+  const id = await startFlow(t.mill, async (run) => {
+    await run.call(child, 1, { name: 'call' }).catch(() => undefined)
+    await run.gather(child, [2], { name: 'gather' }).catch(() => undefined)
+    await run.step('refund', () => undefined)
+  })
+  await endOf(t, id)
+
+  const marks = 'select name, is_starting, generation from steps where is_handled order by name'
+  expect((await t.sql.query(marks)).rows).toEqual([
+    { name: 'call', is_starting: false, generation: null },
+    { name: 'gather', is_starting: true, generation: 0 },
+  ])
+})
+
 test('inputs in another order fail the run, instead of getting the results of others', async () => {
   await using t = await start(async (run) =>
     join(run, await run.gather(page, run.number === 1 ? [1, 2] : [2, 1], NAMED)),

@@ -11,6 +11,11 @@ const FIRE_GUARD = [
   's.paused_at is null',
 ]
 
+const PARENT_OUTCOME = [
+  "( p.state is null or (s.outcome = 'failed' and p.reason = 'gave-up' and millrace.readable(p.error) ->> 'failedSteps' = '[]') or coalesce(s.is_handled, ( select bool_or(n.start_order > s.start_order and n.started_at >= s.finished_at) from millrace.steps n where n.job_id = s.job_id )) )",
+  "p.reason = 'gave-up'",
+]
+
 export const SCHEDULES_AND_RETENTION: readonly Reason[] = [
   {
     reason: 'The two conditions of `readyRow` mean the same. Only the planner needs both.',
@@ -55,5 +60,10 @@ export const SCHEDULES_AND_RETENTION: readonly Reason[] = [
     reason:
       'The delete runs first, and `for update` skips a row that its own statement has deleted.',
     conditions: { prune_jobs: ['c.child_id not in (select job_id from deleted)'] },
+  },
+  {
+    reason:
+      'These statements select only parents without a record, so `p.state` is null. Other statements share this fragment.',
+    conditions: { prune_leftovers: PARENT_OUTCOME, remove_links: PARENT_OUTCOME },
   },
 ]
