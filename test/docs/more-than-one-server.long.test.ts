@@ -25,7 +25,14 @@ const handlers = defineHandlers().handle(invoice, async ({ order }, run) => {
 })
 `
 
-const WORKER = `${KIND}${clients}${work}process.exit(0)\n`
+// Without the page's limit, the transactions that wait for the killed server could take all slots.
+const LIMITS = `for (const { name } of fleet.list()) {
+  const mill = await fleet.get(name)
+  await ${/`(mill\.queues\.limit\(.+?)`/.exec(page)?.[1]}
+}
+`
+
+const WORKER = `${KIND}${clients}${LIMITS}${work}process.exit(0)\n`
 
 // Enqueues for the tenants of both servers until SIGTERM, and retries what failed with the same id.
 const PRODUCER = `${KIND}${clients}
