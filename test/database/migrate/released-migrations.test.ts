@@ -10,6 +10,7 @@ test.each([
   { release: '0.4.0', newest: 77, hash: '6446073177a1fa53' },
   { release: '0.5.0', newest: 80, hash: 'c7a54dcdac2e122e' },
   { release: '0.6.0', newest: 83, hash: '47287683bc2d72a9' },
+  { release: '0.7.0', newest: 86, hash: '0a71d51610b06a20' },
 ])('the migrations of release $release are unchanged', async ({ newest, hash }) => {
   const checksums = (await releasedMigrations()).slice(0, newest).map(({ checksum }) => checksum)
   expect(createHash('sha256').update(checksums.join()).digest('hex').slice(0, 16)).toBe(hash)
