@@ -1,4 +1,4 @@
-import { TypeOverrides, types as pgTypes } from 'pg'
+import { types as pgTypes } from 'pg'
 import { expect, test } from 'vitest'
 import { defineJob, InvalidOptionError } from '../../src/index.ts'
 import { registerSchedule } from '../../src/schedules/statements.ts'
@@ -229,8 +229,11 @@ test.each([
 
 test('a schedule can be registered again in a transaction that returns numbers as text', async () => {
   await using t = await manualSetup()
-  const types = new TypeOverrides()
-  types.setTypeParser(pgTypes.builtins.FLOAT8, String)
+  const { builtins, getTypeParser } = pgTypes
+  const types = {
+    getTypeParser: (oid: Parameters<typeof getTypeParser>[0]) =>
+      oid === builtins.FLOAT8 ? String : getTypeParser(oid),
+  }
   const tx = { query: (text: string, values: unknown[]) => t.sql.query({ text, values, types }) }
   await t.sql.query('begin')
   for (let boot = 0; boot < 2; boot += 1) await t.mill.in(tx).schedule('s', { kind, every: '1h' })
