@@ -54,7 +54,8 @@ export default { default: new WebAssembly.Module(bytes) }`
 
 beforeAll(async () => {
   cpSync(source, folder, { recursive: true, filter: (path) => basename(path) !== 'node_modules' })
-  await run('npm', ['ci', '--ignore-scripts', '--prefer-offline', '--no-audit', '--no-fund'])
+  // Not `--prefer-offline`: the matrix locks the newest versions, which a cached list of versions may lack.
+  await run('npm', ['ci', '--ignore-scripts', '--no-audit', '--no-fund'])
   await generatePrismaClient('.')
   for (const project of ['prisma-5', 'prisma-6']) {
     await generatePrismaClient(project)
