@@ -111,46 +111,43 @@ const RULES: readonly Rule[] = [
   { pattern: `${STATUS_MARK}([0-9]{3})#`, replacement: '$1', guard: 'strpos(line, chr(2)) > 0' },
 ]
 
-// Stored keys may be of an earlier release, which replaced only these.
-const NUMBER_RULES: readonly Rule[] = [
-  { pattern: `${UUID}|${ULID}|[0-9]+`, replacement: '#', guard: `line ~ '[0-9A-Za-f-]{26}'` },
-  { pattern: '[0-9#]+', replacement: '#' },
-]
-
 // Characters of the line that are read, and those of the key. More are read, since variable parts become shorter.
 const MAX_LINE_LENGTH = 1_000
 const MAX_KEY_LENGTH = 200
 
-/** A function of a message, in both languages. */
-interface Normalizer {
-  apply(message: string): string
-  /** An expression. `message` is one too. */
-  sql(message: string): string
-}
+const COMPILED_RULES = RULES.map((rule) => ({
+  pattern: new RegExp(`${rule.start ?? ''}${rule.pattern}`, flagsOf(rule)),
+  replacement: rule.replacement,
+}))
 
-/** The first line without addresses, ids and numbers, except HTTP statuses. */
-export const withoutVariables: Normalizer = createNormalizer(RULES, {
-  // The first line of indented JSON says nothing, so all its lines are joined. The messages of zod are such.
-  apply: (text) => (INDENTED_JSON.test(text) ? text.replaceAll(SPACE, ' ') : firstLine(text)),
-  sql: (text) =>
-    `case when ${text} ~ ${literal(INDENTED_JSON.source)} then regexp_replace(${text}, ${literal(SPACE.source)}, ' ', 'g') else ${firstLineSql(text)} end`,
-})
-
-/** The first line with `#` for all numbers, UUIDs and job ids. */
-export const withoutNumbers: Normalizer = createNormalizer(NUMBER_RULES, {
-  apply: firstLine,
-  sql: firstLineSql,
-})
-
+// The first line of indented JSON says nothing, so all its lines are joined. The messages of zod are such.
 const INDENTED_JSON = /^[[{][\r\n]/
 const SPACE = /[ \t\r\n]+/g
 
-export function firstLine(text: string): string {
-  return startOf(text).split(/[\r\n]/, 1)[0] ?? ''
+/** The first line without addresses, ids and numbers, except HTTP statuses. */
+export function withoutVariables(message: string): string {
+  const start = startOf(message)
+  let line = INDENTED_JSON.test(start) ? start.replaceAll(SPACE, ' ') : firstLine(start)
+  for (const { pattern, replacement } of COMPILED_RULES)
+    line = line.replaceAll(pattern, replacement)
+  return truncate(line, MAX_KEY_LENGTH)
+    .replace(/(?<![ \t])[ \t]+$/, '')
+    .replaceAll(ID_MARK, ID)
 }
 
-function firstLineSql(text: string): string {
-  return String.raw`split_part(split_part(${text}, E'\n', 1), E'\r', 1)`
+/** The same as an expression. `message` is one too. */
+export function withoutVariablesSql(message: string): string {
+  const joined = `regexp_replace(line, ${literal(SPACE.source)}, ' ', 'g')`
+  const first = String.raw`split_part(split_part(line, E'\n', 1), E'\r', 1)`
+  const line = `case when line ~ ${literal(INDENTED_JSON.source)} then ${joined} else ${first} end`
+  // With the collation C, words and cases are those of ASCII, as in JavaScript. `offset 0`: each rule runs once.
+  let rows = `select ${line} as line from (select ${startSql(message)} as line offset 0) l`
+  for (const rule of RULES) rows = `select ${sqlOf(rule)} as line from (\n${rows} offset 0) l`
+  return String.raw`(select replace(rtrim(left(line, ${MAX_KEY_LENGTH}), E' \t'), chr(1), '${ID}') from (${rows}) l)`
+}
+
+export function firstLine(text: string): string {
+  return startOf(text).split(/[\r\n]/, 1)[0] ?? ''
 }
 
 function startOf(message: string): string {
@@ -160,29 +157,6 @@ function startOf(message: string): string {
 /** The part of a message that the rules read. */
 export function startSql(message: string): string {
   return String.raw`left(ltrim(${message}, E' \t\r\n'), ${MAX_LINE_LENGTH}) collate "C"`
-}
-
-function createNormalizer(rules: readonly Rule[], lineOf: Normalizer): Normalizer {
-  const compiled = rules.map((rule) => ({
-    pattern: new RegExp(`${rule.start ?? ''}${rule.pattern}`, flagsOf(rule)),
-    replacement: rule.replacement,
-  }))
-  return {
-    apply(message) {
-      let line = lineOf.apply(startOf(message))
-      for (const { pattern, replacement } of compiled) line = line.replaceAll(pattern, replacement)
-      return truncate(line, MAX_KEY_LENGTH)
-        .replace(/(?<![ \t])[ \t]+$/, '')
-        .replaceAll(ID_MARK, ID)
-    },
-    // With the collation C, words and cases are those of ASCII, as in JavaScript. `offset 0`: each rule runs once.
-    sql(message) {
-      const start = `select ${startSql(message)} as line`
-      let rows = `select ${lineOf.sql('line')} as line from (${start} offset 0) l`
-      for (const rule of rules) rows = `select ${sqlOf(rule)} as line from (\n${rows} offset 0) l`
-      return String.raw`(select replace(rtrim(left(line, ${MAX_KEY_LENGTH}), E' \t'), chr(1), '${ID}') from (${rows}) l)`
-    },
-  }
 }
 
 function flagsOf({ ignoresCase }: Rule): string {

@@ -238,9 +238,7 @@ test(
         expect.objectContaining({ error: { ...shown, exact: true, group: expect.any(String) } }),
       ]),
     })
-    // As an earlier release showed it.
-    const error = { name: 'Error', message: 'declined # times by postgres://ada:hidden@host/db' }
-    const filter = { state: ['dead'], kind: ['__proto__'], error }
+    const filter = { state: ['dead'], kind: ['__proto__'], error: shown }
     expect((await board.post('api/jobs/query', filter)).json).toMatchObject({ items: [{ id }] })
     const counted = await board.post('api/jobs/retry', { filter, dryRun: true })
     expect(counted.json).toMatchObject({ matched: 1 })

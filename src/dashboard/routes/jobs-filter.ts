@@ -5,7 +5,7 @@ import type { WaitingName } from '../api-types/jobs.ts'
 import type { Parameters } from '../parameters.ts'
 import { HttpError } from '../http-error.ts'
 import type { RouteContext, Call } from '../route.ts'
-import { earlierKey, findStoredError } from './stored-error.ts'
+import { findStoredError } from './stored-error.ts'
 import { SEARCH } from '../../core/contracts/job-search.ts'
 import { createJobSearch } from '../search/job-search.ts'
 import { checkSearchable, parseSearch, parsePrintedJson } from '../search/parse-search.ts'
@@ -133,8 +133,8 @@ function isShownAs(
     const shown = redact(stored)
     if (shown.message !== message || shown.code !== code) return false
     // The server compares keys, and a guess could hide from `redact` in what its key leaves out.
-    const keys = [errorKey(stored), earlierKey(stored)]
-    return stored.message !== message || keys.every((key) => redact(key).message === key.message)
+    const key = errorKey(stored)
+    return stored.message !== message || redact(key).message === key.message
   } catch {
     return false
   }

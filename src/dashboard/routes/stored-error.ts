@@ -1,4 +1,3 @@
-import { withoutNumbers } from '../../core/message-rules.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { errorKey } from '../../index.ts'
 import type { ErrorKey, FailureGroup, Mill, RecordedError } from '../../index.ts'
@@ -45,20 +44,11 @@ export async function findStoredError(
   const restored = (error: ErrorKey): ErrorKey =>
     isExact ? error : { ...given, message: error.message }
   const named = group === undefined ? undefined : await errorOf(group, mill)
-  if (named !== undefined) {
-    const keys = [errorKey(named.error), ...(isExact ? [] : [earlierKey(named.error)])]
-    const key = keys.find((each) => matchesRedacted(each, named.kind))
-    if (key !== undefined) return restored(key)
+  if (named !== undefined && matchesRedacted(errorKey(named.error), named.kind)) {
+    return restored(errorKey(named.error))
   }
   const { groups } = await mill.jobs.failures({ last: '30d', kind, byCause: given.byCause })
-  let candidates: readonly KindError[] = groups.filter((each) =>
-    matchesRedacted(each.error, each.kind),
-  )
-  if (candidates.length === 0 && !isExact) {
-    candidates = (await earlierKeys(mill, kind)).filter((each) =>
-      matchesRedacted(each.error, each.kind),
-    )
-  }
+  const candidates = groups.filter((each) => matchesRedacted(each.error, each.kind))
   // The key of a cause cannot be computed from its wrapper alone, so it is taken from the groups.
   const current = groups.find((each) => groupName(each) === group && candidates.includes(each))
   if (current !== undefined) return restored(current.error)
@@ -78,20 +68,6 @@ const AMBIGUOUS_MESSAGE =
 interface KindError {
   readonly error: ErrorKey & Pick<RecordedError, 'causes'>
   readonly kind: string
-}
-
-/** The key as an earlier release computed it, which a script may have stored. */
-export function earlierKey({ name, message }: ErrorKey): ErrorKey {
-  return { name, message: withoutNumbers.apply(message) }
-}
-
-const MAX_SCANNED_JOBS = 1_000
-
-async function earlierKeys(mill: Mill, kind: string | undefined): Promise<readonly KindError[]> {
-  const { items } = await mill.jobs.dead({ kind }, { limit: MAX_SCANNED_JOBS, within: '2s' }).page()
-  return items.flatMap((job) =>
-    job.error === null ? [] : { error: earlierKey(job.error), kind: job.kind },
-  )
 }
 
 /** A job that failed more often since then is not worth a longer search. */

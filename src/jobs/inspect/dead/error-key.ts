@@ -1,4 +1,9 @@
-import { firstLine, ID, withoutNumbers, withoutVariables } from '../../../core/message-rules.ts'
+import {
+  firstLine,
+  ID,
+  withoutVariables,
+  withoutVariablesSql,
+} from '../../../core/message-rules.ts'
 import type { RecordedError } from '../../../core/recorded-error.ts'
 import { InvalidOptionError } from '../../../errors.ts'
 import { causeOf } from './error-cause.ts'
@@ -53,7 +58,7 @@ export function errorKey(error: ErrorKey): ErrorKey {
   if (name === LOST) return exactKey({ name, message: LOST_MESSAGE, byCause })
   return exactKey({
     name,
-    message: exact === true ? message : withoutVariables.apply(message),
+    message: exact === true ? message : withoutVariables(message),
     status,
     code: codeOf(error),
     byCause,
@@ -82,11 +87,8 @@ export type ErrorParams = {
   /** Empty: errors without one. */
   readonly error_status: string | null
   readonly error_code: string | null
-  /** A job matches if the message of its key matches this pattern. Null: none does. */
+  /** A job matches if the message of its key matches this pattern. */
   readonly error_pattern: string | null
-  /** It also matches if its message without numbers is this, and its key matches `error_statuses`. Null: none does. */
-  readonly error_message: string | null
-  readonly error_statuses: string | null
   readonly error_by_cause: boolean | null
 }
 
@@ -95,8 +97,6 @@ const ANY_ERROR: ErrorParams = {
   error_status: null,
   error_code: null,
   error_pattern: null,
-  error_message: null,
-  error_statuses: null,
   error_by_cause: null,
 }
 
@@ -114,20 +114,25 @@ export function errorParams(filter: ErrorKey | undefined): ErrorParams {
     error_status: status === undefined && !exact ? null : String(status ?? ''),
     error_code: code === undefined && !exact ? null : (code ?? ''),
   }
-  const line = firstLine(message)
-  if (exact) return { ...fields, error_pattern: patternOf(line, `(?:#|${ID})`) }
-  // Only `error_message` applies to a key of an earlier release, so it selects the same jobs as then.
-  const key = withoutVariables.apply(message)
-  return {
-    ...fields,
-    error_pattern: NOT_IN_EARLIER_KEYS.test(line) ? patternOf(line, ANY_NUMBER) : null,
-    error_message: withoutNumbers.apply(message),
-    error_statuses: /\d/.test(key) ? patternOf(key, ANY_NUMBER) : null,
-  }
+  if (exact) return { ...fields, error_pattern: patternOf(firstLine(message), `(?:#|${ID})`) }
+  return { ...fields, error_pattern: patternOf(keyOfFilter(message), ANY_NUMBER) }
 }
 
-// A status, a placeholder, or the joined lines of JSON.
-const NOT_IN_EARLIER_KEYS = /\d|<(?:id|email|ip|path)>|^[[{] /
+/** The message of a filter that the caller has written, or copied from a group. */
+function keyOfFilter(message: string): string {
+  const line = firstLine(message)
+  if (PLACEHOLDER.test(line)) return line
+  // The caller may mean only this address or id, but a key would select all of them. `#.#.#.#` is an address too.
+  const key = withoutVariables(message.replaceAll('#', '1'))
+  if (!PLACEHOLDER.test(key)) return withoutVariables(message)
+  throw new InvalidOptionError(
+    'error',
+    line,
+    `errors are compared without their ids, addresses and paths. To select all similar errors, pass the message ${JSON.stringify(key)}, or errorKey(error). To select only some, pass their job ids.`,
+  )
+}
+
+const PLACEHOLDER = /<(?:id|email|ip|path)>/
 const ANY_NUMBER = `(?:#|${ID}|[0-9]{3})`
 
 function patternOf(message: string, variable: string): string {
@@ -194,17 +199,7 @@ export const errorMatches = (job: string): string => `(
       or (
         select case
           when e.name <> $error_name::text or e.status <> $error_status::text or e.code <> $error_code::text then false
-          else (
-            select case
-              when n.is_equal and $error_statuses::text is null then true
-              when n.is_equal or $error_pattern::text is not null then ${withoutVariables.sql('e.message')}
-                ~ any (array[$error_pattern::text, case when n.is_equal then $error_statuses::text end])
-            end is true
-            from (
-              select $error_message::text is not null and ${withoutNumbers.sql('e.message')} = $error_message::text as is_equal
-              offset 0
-            ) n
-          )
+          else ${withoutVariablesSql('e.message')} ~ $error_pattern::text
         end
         from millrace.finished f
         cross join lateral (select case when $error_by_cause::boolean then ${causeOf('f.job_id', 'f.error')} end as cause offset 0) c
