@@ -1,5 +1,5 @@
 import type { Run } from '../../index.ts'
-import { isOptIn } from './cases.ts'
+import { needsServer } from './cases.ts'
 import type { Case } from './cases.ts'
 
 /** What the runs of a case did, in order, for the message of a failure. */
@@ -17,7 +17,7 @@ export interface History {
 const MAX_LINES = 60
 
 export function createHistory(current: Case | undefined): History {
-  const hasStatements = isOptIn(current?.fault)
+  const hasStatements = needsServer(current?.fault)
   const lines: string[] = []
   const jobs: string[] = []
   let lastRun: Run | undefined

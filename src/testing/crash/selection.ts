@@ -1,29 +1,14 @@
 import { checkInteger } from '../../core/options.ts'
 import { InvalidOptionError } from '../../errors.ts'
-import type { CrashTestOptions } from './api.ts'
-import {
-  casesOf,
-  DEFAULT_FAULTS,
-  isOptIn,
-  needsAllFaults,
-  OPT_IN_FAULTS,
-  sampleLoops,
-  sampleSites,
-} from './cases.ts'
-import type { Case, Fault, Point } from './cases.ts'
-
-/** The options with every form of `faults`. The public type has only the list, because programs read it. */
-export interface AnyCrashTestOptions extends Omit<CrashTestOptions, 'faults'> {
-  faults?: readonly Fault[] | 'all' | undefined
-}
+import type { CrashFault, CrashTestOptions } from './api.ts'
+import { casesOf, FAULTS, needsServer, sampleLoops, sampleSites } from './cases.ts'
+import type { Case, Point } from './cases.ts'
 
 /** The validated options that decide which cases run. */
 export interface Selection extends Pick<CrashTestOptions, 'only' | 'points'> {
-  readonly faults: readonly Fault[]
+  readonly faults: readonly CrashFault[]
   readonly limit: number
-  readonly hasOptInFault: boolean
-  /** Whether the points of `faults: 'all'` count too. */
-  readonly hasAllFaults: boolean
+  readonly hasStatementPoints: boolean
 }
 
 interface Selected {
@@ -38,27 +23,26 @@ interface Selected {
 const NEEDS_SERVER =
   'the faults race and sql-error need a server. Pass the URL from `await crashDatabase(url)` as the option database.'
 
-export function readSelection(options: AnyCrashTestOptions): Selection {
-  const { only, faults: chosen = DEFAULT_FAULTS, points, limit = 200, database } = options
-  const known = [...DEFAULT_FAULTS, ...OPT_IN_FAULTS]
+export function readSelection(options: CrashTestOptions): Selection {
+  const { only, points, limit = 200, database } = options
+  const possible = FAULTS.filter((fault) => database !== undefined || !needsServer(fault))
+  const { faults: chosen = possible } = options
   if (chosen === 'all' && database === undefined)
     throw new InvalidOptionError('faults', chosen, NEEDS_SERVER)
-  const faults = chosen === 'all' ? known : chosen
-  if (!Array.isArray(faults) || !faults.every((fault) => known.includes(fault)))
+  const faults = chosen === 'all' ? FAULTS : chosen
+  if (!Array.isArray(faults) || !faults.every((fault) => FAULTS.includes(fault)))
     throw new InvalidOptionError(
       'faults',
       faults,
-      `pass an array of: ${known.join(', ')}. Or pass 'all'.`,
+      `pass an array of: ${FAULTS.join(', ')}. Or pass 'all'.`,
     )
   if (points !== undefined && points !== 'all' && points !== 'sampled')
     throw new InvalidOptionError('points', points, "pass 'all' or 'sampled'.")
   checkInteger('limit', limit, { min: 1, advice: 'pass an integer of at least 1.' })
-  const hasOptInFault =
-    only === undefined ? faults.some(isOptIn) : isOptIn(String(only).split(':')[0])
-  // An id ends with the type and the ordinal of its point.
-  const hasAllFaults = chosen === 'all' || needsAllFaults(String(only).split('/').at(-2))
-  const selection = { only, faults, points, limit, hasOptInFault, hasAllFaults }
-  if (!hasOptInFault || database !== undefined) return selection
+  const hasStatementPoints =
+    only === undefined ? faults.some(needsServer) : needsServer(String(only).split(':')[0])
+  const selection = { only, faults, points, limit, hasStatementPoints }
+  if (!hasStatementPoints || database !== undefined) return selection
   throw selectionError(selection, NEEDS_SERVER)
 }
 
@@ -99,8 +83,7 @@ export function selectCases(all: readonly Point[], selection: Selection): Select
   return {
     cases,
     tried: candidates.filter((point) => sampled.has(point)).map(({ text }) => text),
-    // As released, the count also includes points of default faults that were not selected.
-    skippedPoints: selection.hasOptInFault ? skipped.length : all.length - sampled.size,
+    skippedPoints: skipped.length,
     skipNotice: skipped.length > 0 && points === undefined ? notice : undefined,
   }
 }

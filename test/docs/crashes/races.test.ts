@@ -111,7 +111,7 @@ test("the guide's test of a request passes one commit, and fails two or none", a
   await pool.query('create table orders (id int)')
   await using client = await open(database, { migrate: 'auto' })
   const ship = defineJob('ship')
-  const options = { client, faults: 'all', allow: ['race-without-rival'] }
+  const options = { client }
   const check = (placeOrder: () => Promise<void>) =>
     runGuideTest(REQUEST_TEST, { ship, options, placeOrder })
 

@@ -8,12 +8,7 @@ import {
 } from '../../../src/index.ts'
 import type { Run } from '../../../src/index.ts'
 import { crashTest, fakeEffect } from '../../../src/testing/index.ts'
-import type {
-  CrashMill,
-  CrashScenario,
-  FakeEffect,
-  OptInFault,
-} from '../../../src/testing/index.ts'
+import type { CrashMill, CrashScenario, FakeEffect } from '../../../src/testing/index.ts'
 import { useCrashServer } from './server.ts'
 
 const SLOW = { tags: ['slow'] }
@@ -22,7 +17,7 @@ const job = defineJob('job', { input: typed<string>() })
 
 function options() {
   const { database } = server
-  return { database, faults: 'all', timeout: '1m', allow: ['race-without-rival'] } as const
+  return { database, timeout: '1m' } as const
 }
 
 test.each([{}, { only: 'crash:job/start/1' }])(
@@ -43,7 +38,7 @@ create table votes (region text primary key);
 create table alerts (region text)`
 
 /** Two regions report an outage, and the second vote causes one alert. */
-function outage(condition: string): CrashScenario<OptInFault> {
+function outage(condition: string): CrashScenario {
   const { pool } = server
   const alert = `with changed as (update monitor set state = 'down' ${condition} returning 1)
     insert into alerts select $1 from changed`
@@ -62,7 +57,7 @@ function outage(condition: string): CrashScenario<OptInFault> {
 }
 
 /** Its handler makes the reads, and always succeeds. */
-function reading(read: (run: Run) => Promise<unknown>): CrashScenario<OptInFault> {
+function reading(read: (run: Run) => Promise<unknown>): CrashScenario {
   return async (mill) => {
     await mill.query(RESET_VOTES)
     await mill.enqueue(job, 'ams')
@@ -77,7 +72,7 @@ describe('a race between two reads', () => {
     const failure = await crashTest(outage(''), options()).catch((error) => error)
     expect(failure).toMatchObject({ reason: 'assertion', caseId: only })
     expect(failure.message).toContain('  -- race before "select region from votes"\nJob 2')
-    const repeated = crashTest(outage(''), { ...options(), faults: undefined, only })
+    const repeated = crashTest(outage(''), { ...options(), faults: ['crash'], only })
     await expect(repeated).rejects.toThrow(failure.message)
   })
 
@@ -119,9 +114,7 @@ const approval = defineJob('approval', { signals: { approved: typed<undefined>()
 const hooks = defineOutbox('hooks', { message: typed<string>() })
 
 /** Its handler must leave exactly one mail. */
-function mailing(
-  handler: (mill: CrashMill, run: Run) => Promise<unknown>,
-): CrashScenario<OptInFault> {
+function mailing(handler: (mill: CrashMill, run: Run) => Promise<unknown>): CrashScenario {
   return async (mill) => {
     await mill.enqueue(job, 'ams')
     await mill.drain(
@@ -205,14 +198,20 @@ describe('a failed call of the client', () => {
   })
 })
 
-test('a test that lists its faults gets neither new kind of point', async () => {
-  const scenario = mailing(async (mill) => {
-    await server.pool.query('select from generate_series(1, 1)')
-    await enqueueMail(mill).catch(() => undefined)
-  })
-  const report = await crashTest(scenario, { ...options(), faults: ['race', 'sql-error'] })
-  expect(report).toEqual({ cases: 1, races: 0, skippedPoints: 0 })
-  expect(report.points).toEqual(["before the handler starts (job 'job', run 1)"])
+test('a listed fault has the points that it has by default', async () => {
+  const race = crashTest(outage(''), { ...options(), faults: ['race'] })
+  await expect(race).rejects.toMatchObject({ caseId: 'race:job/votes/read/1' })
+  const scenario = mailing((mill) => enqueueMail(mill).catch(() => undefined))
+  const sqlError = crashTest(scenario, { ...options(), faults: ['sql-error'] })
+  await expect(sqlError).rejects.toMatchObject({ caseId: 'sql-error:job/call/1' })
+})
+
+test('a scenario with one job is warned about only if the test asks for races', async () => {
+  const scenario = reading(() => server.pool.query('delete from votes'))
+  const byDefault = await crashTest(scenario, options())
+  expect([byDefault.races, server.warnings]).toEqual([0, []])
+  expect(await crashTest(scenario, { ...options(), faults: 'all' })).toEqual(byDefault)
+  expect(server.warnings).toEqual([expect.stringContaining('had a rival')])
 })
 
 type Publish = (send: FakeEffect<string>, run: Run) => Promise<unknown>
@@ -220,7 +219,7 @@ type Publish = (send: FakeEffect<string>, run: Run) => Promise<unknown>
 const CLAIM = `update post set state = 'claimed' where state = 'planned' returning 1`
 
 /** Two jobs publish one post. */
-function publishing(publish: Publish): CrashScenario<OptInFault> {
+function publishing(publish: Publish): CrashScenario {
   return async (mill) => {
     const send = fakeEffect<string>('send')
     await mill.query(`drop table if exists post; create table post as select 'planned' as state`)

@@ -49,7 +49,7 @@ function chatScenario(
 }
 
 // Each passes an ordinary test, and is listed under a fault that exposes it.
-const WRONG: Record<CrashFault, Record<string, CrashScenario>> = {
+const WRONG: Record<Exclude<CrashFault, 'race' | 'sql-error'>, Record<string, CrashScenario>> = {
   crash: {
     'an effect outside a step': scenarioOf(
       async (run, { api }) => {

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { defineHandlers, defineJob } from '../../../src/index.ts'
 import type { JobKind, Run } from '../../../src/index.ts'
 import { crashTest } from '../../../src/testing/index.ts'
-import type { CrashMill, CrashTestOptions, OptInFault } from '../../../src/testing/index.ts'
+import type { CrashMill, CrashTestOptions } from '../../../src/testing/index.ts'
 import { slowUnless } from '../../support/tags.ts'
 import { useCrashServer } from './server.ts'
 
@@ -29,11 +29,7 @@ async function bookIfDue(db: Db, { lock = '', payment = 'null' } = {}): Promise<
 
 function check(
   handler: Handler,
-  {
-    jobs = 2,
-    kind = book,
-    ...options
-  }: CrashTestOptions<OptInFault> & { jobs?: number; kind?: JobKind } = {},
+  { jobs = 2, kind = book, ...options }: CrashTestOptions & { jobs?: number; kind?: JobKind } = {},
 ) {
   async function scenario(mill: CrashMill): Promise<void> {
     await mill.query(RESET)
