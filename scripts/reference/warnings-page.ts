@@ -25,8 +25,8 @@ releases. The field \`kind\` names the kind, outbox or stream, if the warning is
 
 ## Allow a warning
 
-If your code is intended, pass the warning's code in \`allow\`, as in \`allow: ['lost-data']\`. An unknown code throws
-\`InvalidOptionError\`.
+If your code is intended, pass the warning's code in \`allow\`, as in \`allow: ['lost-data']\`. The type lists the current
+codes. Other codes are ignored, so a program still starts when a release removes a warning.
 
 | Option of | Silences |
 | --- | --- |

@@ -129,11 +129,19 @@ test('runHandler prints a mistake unless it is allowed', async () => {
   expect(warnings).toMatchObject([{ code: 'missing-await', kind: 'ship' }])
 })
 
-test('allow must be an array of known codes', async () => {
+test('allow must be an array of strings', async () => {
   // @ts-expect-error -- not an array
   expect(() => defineHandlers({ allow: 'lost-data' })).toThrow('pass an array')
-  // @ts-expect-error -- not a code
-  await expect(open('memory:', { allow: ['toString'] })).rejects.toThrow(/toString.*lost-data/)
+  // @ts-expect-error -- not a string
+  await expect(open('memory:', { allow: [7] })).rejects.toThrow('pass an array')
+})
+
+test('allow ignores the code of a removed warning, and still applies the others', async () => {
+  const warnings = printed()
+  // @ts-expect-error -- the type lists only current codes
+  const handlers = defineHandlers({ allow: ['step-without-context', 'missing-await'] })
+  await runHandler(handlers.handle(ship, forgetAwait), ship)
+  expect(warnings).toEqual([])
 })
 
 test("a handler's allow covers the merge of a job that it enqueues", async () => {

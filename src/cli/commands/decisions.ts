@@ -16,12 +16,9 @@ export function addDecisionsCommand(program: Command): void {
     .action((name: string | undefined, flags: DecisionFlags, command: Command) => {
       const limit = countOption('--limit', flags.limit, 1)
       return runReadOnly(command, async (mill, { output }) => {
-        const { items } = await (
-          flags.jobs === true
-            ? mill.decisions.list({ what: 'all', acknowledgements: true, name, limit })
-            : mill.decisions.list({ name, limit })
-        ).page()
-        output.list<Entry>(items, 'no decisions', decisionTable)
+        const what = flags.jobs === true ? 'all' : undefined
+        const { items } = await mill.decisions.list({ what, name, limit }).page()
+        output.list(items, 'no decisions', decisionTable)
         if (flags.jobs !== true && !output.isJson) output.info(JOBS_HINT)
       })
     })
@@ -32,12 +29,7 @@ interface DecisionFlags {
   readonly jobs?: boolean
 }
 
-type Entry = Omit<DecisionRecord, 'what'> & {
-  readonly what: string
-  readonly count?: number | null
-}
-
-function decisionTable(decisions: readonly Entry[]): string {
+function decisionTable(decisions: readonly DecisionRecord[]): string {
   return table(
     ['at', 'what', 'name', 'jobs', 'group', 'by', 'why'],
     decisions.map(({ at, what, name, group, by, why, count }) => [

@@ -98,7 +98,7 @@ export interface JobEvents {
   emit(event: JobEventName, job: EventJob): void
   /** Calls `listener` for each event of this client. The returned function ends the subscription. */
   subscribe(listener: (event: JobEventName, job: EventJob) => void): () => void
-  /** An attempt of a step has failed. It is not a `JobEventName`, since a new member would break exhaustive switches. */
+  /** An attempt of a step has failed. It is no `JobEventName`, because the job's state has not changed. */
   emitStepFailure(job: StepFailureEvent): void
   subscribeToStepFailures(listener: (job: StepFailureEvent) => void): () => void
 }

@@ -1,3 +1,4 @@
+import type { DecisionListOptions } from '../../index.ts'
 import type { AuditResponse } from '../api-types/actions.ts'
 import type { Routes } from '../route.ts'
 import { groupField } from './job-response.ts'
@@ -12,9 +13,8 @@ export const decisionsRoutes: Routes = {
     async ({ parameters, seesPayloads }, { cache, mill }) => {
       const what = parameters.string('what') ?? 'all'
       const options = {
-        // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- list() validates it, and this overload returns all types
-        what: what as 'all',
-        acknowledgements: what === 'all',
+        // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- list() validates it
+        what: what as DecisionListOptions['what'],
         name: parameters.string('name'),
         cursor: parameters.string('cursor'),
         limit: Math.max(1, parameters.integer('limit', MAX_PAGE_SIZE) ?? DEFAULT_PAGE_SIZE),

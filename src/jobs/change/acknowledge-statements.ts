@@ -19,7 +19,7 @@ interface AcknowledgeRow {
   readonly decision: string | null
 }
 
-// The audit entry is written in the same commit. The journal gets no entry, because its outcomes are a released union.
+// The audit entry is written in the same commit. The journal gets no entry, because the job's state does not change.
 export const acknowledgeJobs: Statement<AcknowledgeParams, AcknowledgeRow> = statement(
   'acknowledge_jobs',
   `

@@ -28,8 +28,8 @@ export function createTransactionCancel(
   clock: Clock,
   inside: <R>(work: (runner: Runner) => Promise<R>) => Promise<R>,
 ): (which: Ids | KeyFilter, options?: DecisionOptions) => Promise<Changed> {
-  return async (which, ...rest) => {
-    const decision = decisionParams('cancel() in a transaction', rest)
+  return async (which, options) => {
+    const decision = decisionParams('cancel() in a transaction', options)
     const target = readTarget(which)
     return inside(async (runner) => {
       const found = 'ids' in target ? target.ids : await lockAndFind(runner, target)

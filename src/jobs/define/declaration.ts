@@ -30,8 +30,8 @@ export interface DeclaredHook {
 }
 
 export function declarationOf(definition: Definition, outbox?: Declaration['outbox']): Declaration {
-  const { settings, derived, dedup, merge, hooks = [], limits, steps = {} } = definition
-  const signals = [...(definition.signals?.keys() ?? [])].toSorted()
+  const { settings, derived, dedup, merge, hooks = [], limits, steps } = definition
+  const signals = [...definition.signals.keys()].toSorted()
   const computed = derived.map(({ option }) => option)
   return {
     settings,

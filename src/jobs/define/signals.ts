@@ -31,13 +31,13 @@ export function readSignals(value: unknown = {}): ReadonlyMap<string, Schema> {
 
 /** The schema of a signal, whose name may have a suffix. Throws if the kind does not declare it. */
 export function signalSchema(
-  kind: { readonly name: string; readonly signals?: ReadonlyMap<string, Schema> },
+  kind: { readonly name: string; readonly signals: ReadonlyMap<string, Schema> },
   name: unknown,
 ): Schema {
   const [base = ''] = checkName('signal name', name).split(':')
-  const schema = kind.signals?.get(base)
+  const schema = kind.signals.get(base)
   if (schema !== undefined) return schema
-  const names = [...(kind.signals?.keys() ?? [])].join(', ')
+  const names = [...kind.signals.keys()].join(', ')
   throw new InvalidOptionError(
     'name',
     name,

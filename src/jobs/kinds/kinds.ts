@@ -47,8 +47,8 @@ export function createKinds({ runner }: { readonly runner: () => Runner }): Kind
       const declaration = await readDeclaration(runner(), checkName('kind', name))
       return declaration === null ? null : declaredKind(name, declaration)
     },
-    async forget(name, ...rest) {
-      const params = { kind: checkName('kind', name), ...decisionParams('kinds.forget()', rest) }
+    async forget(name, options) {
+      const params = { kind: checkName('kind', name), ...decisionParams('kinds.forget()', options) }
       const [row] = await runner().run(forgetKind, params)
       if (typeof row?.worker !== 'string') return row?.is_forgotten === true
       const fix = `the live worker ${row.worker} declares it. Stop the workers that handle it first. A killed worker counts as live for a minute.`

@@ -30,9 +30,8 @@ test('an acknowledgement belongs to one death, and is audited once', async () =>
   expect(await jobs.acknowledge(id, { by: 'bob' })).toMatchObject({ matched: 1, applied: 0 })
   expect(await jobs.get(id)).toEqual({ ...job, acknowledged })
   const entry = { ...acknowledged, what: 'acknowledge-jobs', name: 'charge', jobId: id, count: 1 }
-  expect(await collect(decisions.list({ what: 'all', acknowledgements: true }))).toEqual([entry])
-  // Programs switch over the types in these lists.
-  expect(await collect(decisions.list({ what: 'all' }))).toEqual([])
+  expect(await collect(decisions.list({ what: 'all' }))).toEqual([entry])
+  expect(await collect(decisions.list())).toEqual([])
   expect(await collect(jobs.journal(id))).toEqual(journal)
 
   await jobs.retry(id)

@@ -1,10 +1,15 @@
-import { checkBoolean, checkOptions } from '../../../core/options.ts'
+import { checkOptions } from '../../../core/options.ts'
 import { dateFrom } from '../../../core/time/instant-text.ts'
 import { checkName } from '../../../core/names.ts'
 import type { Runner } from '../../../database/connections/executor.ts'
 import { InvalidOptionError, MillraceError } from '../../../errors.ts'
 import { listDecisions, readDecision } from '../../../journal/decisions.ts'
-import type { DecisionRow, DecisionWhat, DecisionOptions } from '../../../journal/decisions.ts'
+import type {
+  DecisionRow,
+  DecisionWhat,
+  DecisionOptions,
+  JobDecisionWhat,
+} from '../../../journal/decisions.ts'
 import { textOption, checkId } from '../list/filter.ts'
 import type { Cursor, Listing } from '../list/list-options.ts'
 import { listing } from '../list/listing.ts'
@@ -22,22 +27,6 @@ import type { OpenParams } from '../../../journal/job-decisions.ts'
  * queue is kept as long as it lasts.
  */
 export interface Decisions {
-  /** Lists the recorded changes to jobs of one type, such as `'remove-jobs'`, newest first. */
-  list(
-    options: Omit<DecisionListOptions, 'what'> & { what: JobDecisionWhat },
-  ): Listing<JobDecisionRecord>
-  /** Lists the calls of `jobs.acknowledge`, newest first. */
-  list(
-    options: Omit<DecisionListOptions, 'what'> & { what: 'acknowledge-jobs' },
-  ): Listing<AcknowledgementRecord>
-  /** Lists the whole audit log, newest first: all recorded changes, and acknowledgements. */
-  list(
-    options: Omit<DecisionListOptions, 'what'> & { what: 'all'; acknowledgements: boolean },
-  ): Listing<DecisionRecord | JobDecisionRecord | AcknowledgementRecord>
-  /** Lists all recorded changes, including changes to jobs but no acknowledgements, newest first. */
-  list(
-    options: Omit<DecisionListOptions, 'what'> & { what: 'all' },
-  ): Listing<DecisionRecord | JobDecisionRecord>
   /**
    * Lists changes to queues, schedules, locks and outboxes, newest first. A change that had no
    * effect, such as a second pause, is not recorded. To list changes to jobs, pass their `what`, or
@@ -71,8 +60,8 @@ export interface Decisions {
 
 /** Options for `mill.decisions.list`. */
 export interface DecisionListOptions {
-  /** Only changes of this type. Default: all types in `DecisionWhat`. */
-  what?: DecisionWhat | undefined
+  /** One type, or `'all'` for the whole log. Default: changes to queues, schedules, locks and outboxes. */
+  what?: DecisionWhat | 'all' | undefined
   /** Only changes to the queue, schedule, lock or outbox with this name. Default: all. */
   name?: string | undefined
   /**
@@ -84,7 +73,7 @@ export interface DecisionListOptions {
   cursor?: Cursor | string | undefined
 }
 
-/** An entry of the audit log: a manual change to a queue, schedule, lock or outbox. */
+/** An entry of the audit log: a manual change to jobs, or to a queue, schedule, lock or outbox. */
 export interface DecisionRecord {
   readonly at: Date
   readonly what: DecisionWhat
@@ -93,7 +82,7 @@ export interface DecisionRecord {
    * hold. Later releases may add values.
    */
   readonly detail?: 'limits-set' | 'limits-removed' | 'hold-ended'
-  /** The queue, schedule, lock or outbox. */
+  /** The queue, schedule, lock or outbox. For jobs, their kind if it is known, and otherwise `jobs`. */
   readonly name: string
   /** The group of the queue, if the decision was about one. */
   readonly group?: string
@@ -102,44 +91,13 @@ export interface DecisionRecord {
   /** Who made the change. Null if the caller passed no `by`. */
   readonly by: string | null
   readonly why: string | null
-}
-
-/**
- * The types of changes to jobs in the audit log. They are separate from `DecisionWhat`, so that an
- * exhaustive `switch` over that type keeps compiling.
- */
-export type JobDecisionWhat =
-  | 'remove-jobs'
-  | 'cancel-jobs'
-  | 'force-cancel-jobs'
-  | 'retry-jobs'
-  | 'reschedule-jobs'
-  | 'signal-jobs'
-  | 'enqueue-jobs'
-
-/**
- * An audit log entry for a call of `jobs.remove` or `decisions.record`. Its `name` is the kind of
- * the jobs if that is known, and otherwise `jobs`.
- */
-export interface JobDecisionRecord extends Omit<DecisionRecord, 'what'> {
-  readonly what: JobDecisionWhat
-  /**
-   * How many jobs were changed. Null if the change is in progress, or was interrupted.
-   */
-  readonly count: number | null
-}
-
-/**
- * An audit log entry for a call of `jobs.acknowledge`. It is listed only on request, so that an
- * exhaustive `switch` over the other types stays complete.
- */
-export interface AcknowledgementRecord extends Omit<JobDecisionRecord, 'what'> {
-  readonly what: 'acknowledge-jobs'
+  /** Only for jobs: how many were changed. Null if the change is in progress, or was interrupted. */
+  readonly count?: number | null
 }
 
 /** The description of a change to jobs that you pass to `decisions.record`. */
 export interface JobDecision extends DecisionOptions {
-  what: Exclude<JobDecisionWhat, 'remove-jobs'>
+  what: Exclude<JobDecisionWhat, 'remove-jobs' | 'acknowledge-jobs'>
   /** The kind of the jobs, if they all have the same one. */
   kind?: string | undefined
   /** The id of the job, if there is only one. */
@@ -160,7 +118,7 @@ const RECORDED_TYPES: readonly JobDecisionWhat[] = [
   'enqueue-jobs',
 ]
 
-const DECISION_TYPES: readonly DecisionWhat[] = [
+const DEFAULT_TYPES: readonly DecisionWhat[] = [
   'pause-queue',
   'resume-queue',
   'set-queue',
@@ -173,35 +131,18 @@ const DECISION_TYPES: readonly DecisionWhat[] = [
 ]
 const AFTER_ALL = '9223372036854775807'
 
-const ALL_TYPES: readonly string[] = [...DECISION_TYPES, 'remove-jobs', ...RECORDED_TYPES]
-
-const ACKNOWLEDGEMENT = 'acknowledge-jobs'
-
-type AnyOptions = Omit<DecisionListOptions, 'what'> & {
-  readonly what?: string | undefined
-  readonly acknowledgements?: boolean
-}
-type AnyRecord = DecisionRecord | JobDecisionRecord | AcknowledgementRecord
+const ALL_TYPES: readonly string[] = [
+  ...DEFAULT_TYPES,
+  'remove-jobs',
+  'acknowledge-jobs',
+  ...RECORDED_TYPES,
+]
 
 export function createDecisions({ runner }: { readonly runner: () => Runner }): Decisions {
-  function list(options: AnyOptions & { what: JobDecisionWhat }): Listing<JobDecisionRecord>
-  function list(options: AnyOptions & { what: 'acknowledge-jobs' }): Listing<AcknowledgementRecord>
-  function list(
-    options: AnyOptions & { what: 'all'; acknowledgements: boolean },
-  ): Listing<AnyRecord>
-  function list(options: AnyOptions & { what: 'all' }): Listing<DecisionRecord | JobDecisionRecord>
-  function list(options?: DecisionListOptions): Listing<DecisionRecord>
-  function list(options: AnyOptions = {}): Listing<AnyRecord> {
-    checkOptions('decisions.list()', options, [
-      'what',
-      'name',
-      'limit',
-      'cursor',
-      'acknowledgements',
-    ])
+  function list(options: DecisionListOptions = {}): Listing<DecisionRecord> {
+    checkOptions('decisions.list()', options, ['what', 'name', 'limit', 'cursor'])
     const { limit, cursor } = options
-    const more = checkBoolean('acknowledgements', options.acknowledgements) ? [ACKNOWLEDGEMENT] : []
-    const types = toPlainArrayLiteral([...typesOf(options.what ?? null), ...more])
+    const types = toPlainArrayLiteral(typesOf(options.what ?? null))
     const name = options.name === undefined ? null : textOption('name', options.name)
     return listing({ limit, cursor, isKey }, async ({ after, limit: pageSize }) => {
       const before = after ?? AFTER_ALL
@@ -256,32 +197,16 @@ function readJobDecision(decision: JobDecision): OpenParams & { readonly since: 
 }
 
 function typesOf(what: string | null): readonly string[] {
-  if (what === null) return DECISION_TYPES
+  if (what === null) return DEFAULT_TYPES
   if (what === 'all') return ALL_TYPES
-  if (ALL_TYPES.includes(what) || what === ACKNOWLEDGEMENT) return [what]
-  throw new InvalidOptionError(
-    'what',
-    what,
-    `pass one of ${ALL_TYPES.join(', ')}, ${ACKNOWLEDGEMENT}, or all`,
-  )
+  if (ALL_TYPES.includes(what)) return [what]
+  throw new InvalidOptionError('what', what, `pass one of ${ALL_TYPES.join(', ')}, or all`)
 }
 
-function toRecord(row: DecisionRow): AnyRecord {
-  const { name, job_id: jobId, decided_by: by, why } = row
-  const what = DECISION_TYPES.find((each) => each === row.what)
+function toRecord(row: DecisionRow): DecisionRecord {
+  const { what, name, job_id: jobId, decided_by: by, why } = row
   const at = dateFrom(row.at)
-  if (what === undefined) {
-    const change = RECORDED_TYPES.find((each) => each === row.what) ?? 'remove-jobs'
-    return {
-      at,
-      what: row.what === ACKNOWLEDGEMENT ? ACKNOWLEDGEMENT : change,
-      name,
-      jobId,
-      by,
-      why,
-      count: row.job_count,
-    }
-  }
+  if (!DEFAULT_TYPES.includes(what)) return { at, what, name, jobId, by, why, count: row.job_count }
   const { queue, ...group } = what.endsWith('-queue') ? queueFields(name) : { queue: name }
   return { at, what, ...detailOf(row), name: queue, ...group, jobId, by, why }
 }
