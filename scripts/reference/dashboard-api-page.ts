@@ -56,7 +56,8 @@ curl -s http://127.0.0.1:4311/api/jobs/retry -H 'content-type: application/json'
   and any filter with \`group\`, \`dedupKey\`, \`search\`, \`text\` or \`error\`.
 - **Changes** use \`POST\` with \`content-type: application/json\` and a body of at most 1 MB.
 - **For a [fleet](../guide/dashboard.md#fleets)**, add \`?member=<name>\` to the URL, also with \`POST\`.
-- **Times** are ISO 8601 strings in UTC.
+- **Times** are ISO 8601 strings in UTC. A request may use any offset, also as psql prints it: \`2030-01-31 13:00:00+01\`.
+  In a URL, write \`+\` as \`%2B\`.
 - **Lists** are paginated. To get the next page, pass the response's \`next\` as \`cursor\`. A search stops after a second, so a
   page can be empty and still have \`next\`.
 - **Responses with \`refresh\`** are cached for each access level. Poll again after that many milliseconds. If you send

@@ -1,4 +1,5 @@
 import { isRecord } from '../core/objects.ts'
+import { parseInstant } from '../core/time/parse-instant.ts'
 import { InvalidOptionError } from '../errors.ts'
 import { HttpError } from './http-error.ts'
 
@@ -111,15 +112,7 @@ function createParameters(values: ReadonlyMap<string, unknown>): Parameters {
     },
     time(name) {
       const value = string(name)
-      if (value === undefined) return undefined
-      const time = new Date(value)
-      if (!ISO_TIME.test(value) || Number.isNaN(time.getTime())) {
-        throw new InvalidOptionError(name, value, 'expected a time such as 2030-01-31T12:00:00Z.')
-      }
-      // `Date` reads February 31 as a day in March.
-      const day = value.slice(0, 10)
-      if (new Date(day).toISOString().startsWith(day)) return time
-      throw new InvalidOptionError(name, value, 'the month has no such day. Correct the date.')
+      return value === undefined ? undefined : parseInstant(name, value)
     },
     oneOf(name, known) {
       const value = string(name)
@@ -133,6 +126,3 @@ function createParameters(values: ReadonlyMap<string, unknown>): Parameters {
     },
   }
 }
-
-// The zone is required, or the same string would mean different times on different machines.
-const ISO_TIME = /^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}(?::\d{2}(?:\.\d+)?)?(?:Z|[+-]\d{2}:\d{2})$/

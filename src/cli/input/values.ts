@@ -1,24 +1,14 @@
 import type { Command } from 'commander'
 import { checkGroup, checkName } from '../../core/names.ts'
 import { MAX_DURATION_MS, parseDurationText } from '../../core/time/duration.ts'
+import { parseInstant } from '../../core/time/parse-instant.ts'
 import type { Priority, Retry, TrimOptions } from '../../index.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { MAX_COUNT } from '../../core/limit-bounds.ts'
 
 /** Reads a time. A date alone means midnight UTC. */
 export function instantOption(option: string, text: string): Date {
-  const instant = new Date(text)
-  if (ISO.test(text) && !Number.isNaN(instant.getTime())) {
-    // `Date` reads February 31 as a day in March.
-    const day = text.slice(0, 10)
-    if (new Date(day).toISOString().startsWith(day)) return instant
-    throw new InvalidOptionError(option, text, 'the month has no such day. Correct the date.')
-  }
-  throw new InvalidOptionError(
-    option,
-    text,
-    'expected a time with a time zone, like 2030-01-31T12:00:00Z.',
-  )
+  return parseInstant(option, text, { allowDate: true })
 }
 
 /** Reads the address to listen on. Node would treat an empty one as all interfaces. */
@@ -34,7 +24,7 @@ export function hostOption(text: string): string {
 /** Reads where to trim a stream: an offset, an age with its unit, or a time. */
 export function beforeOption(text: string): TrimOptions['before'] {
   if (/^\d+$/.test(text)) return countOption('--before', text, 1)
-  if (ISO.test(text)) return instantOption('--before', text)
+  if (/^\d{4}-/.test(text)) return instantOption('--before', text)
   return `${durationOption('--before', text)}ms`
 }
 
@@ -163,9 +153,6 @@ export function portOption(text: string): number {
   if (/^\d+$/.test(text) && Number(text) <= MAX_PORT) return Number(text)
   throw new InvalidOptionError('--port', text, `expected an integer from 0 to ${MAX_PORT}.`)
 }
-
-// The time zone is required: without it, the same text would mean another time on another machine.
-const ISO = /^\d{4}-\d{2}-\d{2}(T\d{2}:\d{2}(:\d{2}(\.\d+)?)?(Z|[+-]\d{2}:\d{2}))?$/
 
 const PRIORITIES: readonly Priority[] = ['high', 'normal', 'low', 0, 1, 2, 3, 4, 5, 6, 7, 8, 9]
 
