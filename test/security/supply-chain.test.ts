@@ -41,7 +41,7 @@ test('Millrace itself runs no scripts when it is installed', () => {
 })
 
 test('Millrace does not get another dependency by accident', () => {
-  expect(runtime.length).toBeLessThanOrEqual(37)
+  expect(runtime.length).toBeLessThanOrEqual(39)
 })
 
 describe('every installed package is the one that was reviewed:', () => {

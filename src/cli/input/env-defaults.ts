@@ -7,10 +7,10 @@ import { withoutPassword } from '../../core/passwords.ts'
  * Takes options from `./.env` if neither `--database` nor DATABASE_URL is set. Schema, prefix and
  * environment in the file describe its database, so they never apply to another one.
  */
-export function applyEnvFile(program: Command, command: Command): void {
+export async function applyEnvFile(program: Command, command: Command): Promise<void> {
   if (program.getOptionValue('database') !== undefined || isDemo(command)) return
   if ((program.getOptionValue('fleet') ?? program.getOptionValue('member')) !== undefined) return
-  const file = fileWithDatabase(command)
+  const file = await fileWithDatabase(command)
   if (file === undefined) return
   const used: string[] = []
   for (const owner of [program, command]) {
@@ -31,15 +31,15 @@ export function applyEnvFile(program: Command, command: Command): void {
   process.stderr.write(`${isJson ? JSON.stringify({ notice }) : oneLine(notice)}\n`)
 }
 
-function fileWithDatabase(command: Command): EnvFile | undefined {
+async function fileWithDatabase(command: Command): Promise<EnvFile | undefined> {
   if (needsDatabase(command)) {
-    const file = readEnvFile()
+    const file = await readEnvFile()
     const database = file.get('DATABASE_URL')?.trim()
     if (database !== '') return database === undefined ? undefined : file
     throw envFileError('DATABASE_URL is empty. Set it to a PostgreSQL URL, or pass --database.')
   }
   try {
-    const file = readEnvFile()
+    const file = await readEnvFile()
     return file.has('DATABASE_URL') ? file : undefined
   } catch {
     // These commands also run for users who may not read the application's secrets.
