@@ -4,6 +4,7 @@ import type { Documents } from './core/json-text.ts'
 import { checkName } from './core/names.ts'
 import type { Tracing } from './core/contracts/tracing.ts'
 import { checkBoolean, checkInteger, checkOptions, coerceBoolean } from './core/options.ts'
+import { DEFAULT_MAX_PAYLOAD } from './core/payload-limits.ts'
 import type { PgPool, PostgresJs } from './database/connect.ts'
 import { MIN_CONNECTIONS } from './database/connections/connection-budget.ts'
 import { InvalidOptionError } from './errors.ts'
@@ -139,7 +140,6 @@ export interface OpenSettings {
 
 // PostgreSQL's own limit for `max_connections`.
 const MAX_CONNECTIONS = 262_143
-const DEFAULT_MAX_PAYLOAD = 256 * 1024
 
 export const OPEN_OPTIONS: readonly (keyof OpenOptions)[] = [
   'schema',

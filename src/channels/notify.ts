@@ -1,3 +1,4 @@
+import { MAX_NOTIFY_PAYLOAD_BYTES } from '../core/payload-limits.ts'
 import { byteLength } from '../core/text.ts'
 import type { Runner } from '../database/connections/executor.ts'
 import { fullQueueError } from '../database/notifier/notification-queue.ts'
@@ -22,9 +23,6 @@ export function createNotify(
     })
   }
 }
-
-/** The longest payload of a notification in PostgreSQL, in bytes of UTF-8. */
-export const MAX_NOTIFY_PAYLOAD_BYTES = 7_999
 
 function checkPayload(payload: unknown): string {
   if (typeof payload !== 'string') {

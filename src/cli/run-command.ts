@@ -1,7 +1,8 @@
 import type { Command } from 'commander'
 import { commandTarget } from '../core/contracts/command-target.ts'
+import { DEFAULT_MAX_PAYLOAD } from '../core/payload-limits.ts'
 import { open } from '../index.ts'
-import type { Mill, OpenOptions } from '../index.ts'
+import type { JsonText, Mill, OpenOptions } from '../index.ts'
 import {
   clientOptions,
   configOf,
@@ -9,6 +10,7 @@ import {
   requireExistingDatabase,
 } from './input/config.ts'
 import type { Config, FleetInvocation } from './input/config.ts'
+import { readJsonArgument } from './input/json-input.ts'
 import { exitSoon } from './input/work-module.ts'
 import type * as FleetCommands from './fleet/fleet-commands.ts'
 import type { ExitCode } from './exit-code.ts'
@@ -61,18 +63,37 @@ export function runWithMill(
   options: OpenOptions = {},
 ): Promise<void> {
   return runCommand(command, async (invocation) => {
-    const { schema, prefix, listenUrl } = invocation.config
-    const database = requireDatabase(invocation.config)
-    const events = invocation.config.fleet?.options.events
-    await using mill = await open(database, {
-      ...clientOptions(invocation.config),
-      schema,
-      prefix,
-      listenUrl,
-      events,
-      ...options,
-    })
+    await using mill = await openMill(invocation.config, options)
     return await work(mill, invocation)
+  })
+}
+
+/**
+ * The same for commands with a JSON argument. It is read after the fleet's module, which may set its
+ * limit, and before the client opens, so that a slow pipe holds no connection or embedded database.
+ */
+export function runWithJson(
+  command: Command,
+  json: string | undefined,
+  work: (mill: Mill, document: JsonText | null, invocation: Invocation) => Promise<ExitCode | void>,
+): Promise<void> {
+  return runCommand(command, async (invocation) => {
+    const { maxPayload = DEFAULT_MAX_PAYLOAD } = clientOptions(invocation.config)
+    const document = await readJsonArgument(json, maxPayload)
+    await using mill = await openMill(invocation.config)
+    return await work(mill, document, invocation)
+  })
+}
+
+function openMill(config: Config, options: OpenOptions = {}): Promise<Mill> {
+  const { schema, prefix, listenUrl } = config
+  return open(requireDatabase(config), {
+    ...clientOptions(config),
+    schema,
+    prefix,
+    listenUrl,
+    events: config.fleet?.options.events,
+    ...options,
   })
 }
 

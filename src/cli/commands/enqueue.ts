@@ -7,8 +7,7 @@ import { InvalidOptionError } from '../../errors.ts'
 import { DECLARED_HELP, resolveKind, warnAboutDropped } from '../input/declared.ts'
 import { printWarning } from '../input/option-warnings.ts'
 import type { KindCall } from '../input/declared.ts'
-import { readJsonArgument } from '../input/json-input.ts'
-import { runWithMill } from '../run-command.ts'
+import { runWithJson } from '../run-command.ts'
 import {
   addGroupOptions,
   addRetryOptions,
@@ -55,9 +54,14 @@ export function addEnqueueCommand(program: Command): void {
     )
     .action(async (...[kind, json, flags, command]: Arguments) => {
       const options = enqueueOptions(flags)
-      const input = await readJsonArgument(json)
-      const job = { kind, input, options, merge: flags.merge, isDeclared: flags.declared === true }
-      await runWithMill(command, async (mill, { output }) => {
+      await runWithJson(command, json, async (mill, input, { output }) => {
+        const job = {
+          kind,
+          input,
+          options,
+          merge: flags.merge,
+          isDeclared: flags.declared === true,
+        }
         const result = await enqueue(mill, job, flags)
         output.document(result, () => `${result.id} ${result.outcome}`)
       })

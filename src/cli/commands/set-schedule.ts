@@ -6,8 +6,7 @@ import type { CatchUp, ScheduleRecord } from '../../index.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { DECLARED_HELP, resolveKind, warnAboutDropped } from '../input/declared.ts'
 import { printWarning } from '../input/option-warnings.ts'
-import { readJsonArgument } from '../input/json-input.ts'
-import { runWithMill } from '../run-command.ts'
+import { runWithJson } from '../run-command.ts'
 import { addGroupOptions, addRetryOptions, countOption, durationOption } from '../input/values.ts'
 import { enqueueOptions } from './enqueue.ts'
 import type { EnqueueFlags } from './enqueue.ts'
@@ -34,9 +33,8 @@ export function addSetCommand(group: Command): void {
     .action(async (...[name, kind, json, flags, command]: Arguments) => {
       const options = jobOptionsOf(flags)
       const settings = { ...timingOf(flags), ...settingsOf(flags), ...options }
-      const input = await readJsonArgument(json)
       const call = { kind, options, isDeclared: flags.declared === true, isSchedule: true }
-      await runWithMill(command, async (mill, { output }) => {
+      await runWithJson(command, json, async (mill, input, { output }) => {
         const resolved = await resolveKind(mill, call)
         const stored = storedOptionsOf(mill)
         const before = await ifPermitted(stored.ofSchedule(name))

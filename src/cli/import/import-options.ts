@@ -1,4 +1,5 @@
 import { readFile } from 'node:fs/promises'
+import { text as readText } from 'node:stream/consumers'
 import { messageOf } from '../../core/error-message.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import type { ImportOptions } from '../../importer/options.ts'
@@ -154,5 +155,5 @@ async function readCrontab(path: string): Promise<string> {
     const text = `it cannot be read (${why}). Pass the path of the file, like ./crontab`
     throw new InvalidOptionError('--crontab', path, { text, cause })
   })
-  return decodeText('--crontab', bytes)
+  return readText(decodeText([bytes], { option: '--crontab', path }))
 }

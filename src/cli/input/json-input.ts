@@ -7,10 +7,13 @@ import { readStandardInput } from './standard-input.ts'
  * Reads JSON from the command line, and keeps its exact text; `-` reads it from standard input. Null
  * if there is none.
  */
-export async function readJsonArgument(json: string | undefined): Promise<JsonText | null> {
+export async function readJsonArgument(
+  json: string | undefined,
+  maxBytes: number,
+): Promise<JsonText | null> {
   if (json === undefined) return null
   const isStdin = json === '-'
-  return jsonOption('json', isStdin ? await readStandardInput('json') : json, isStdin)
+  return jsonOption('json', isStdin ? await readStandardInput('json', maxBytes) : json, isStdin)
 }
 
 export function jsonOption(option: string, json: string, isStdin = false): JsonText {

@@ -1,8 +1,7 @@
 import type { Command } from 'commander'
 import type { CopyOptions } from '../../../index.ts'
-import { readJsonArgument } from '../../input/json-input.ts'
 import { groupOption } from '../../input/values.ts'
-import { runWithMill } from '../../run-command.ts'
+import { runWithJson } from '../../run-command.ts'
 import { addDecisionOptions, decisionFromFlags } from '../../input/decision-options.ts'
 import type { DecisionFlags } from '../../input/decision-options.ts'
 
@@ -14,10 +13,9 @@ export function addCopyCommand(group: Command): void {
     .option('--group <name>', 'the group of the copy (default: that of the original)', groupOption)
     .option('--position <place>', 'last (default), or original to replace a halting outbox message')
     .action(async (...[id, json, flags, command]: Arguments) => {
-      const input = json === undefined ? undefined : await readJsonArgument(json)
-      await runWithMill(command, async (mill, { output }) => {
+      await runWithJson(command, json, async (mill, input, { output }) => {
         const copy = await mill.jobs.copy(id, {
-          input,
+          input: input ?? undefined,
           group: flags.group,
           position: flags.position,
           ...decisionFromFlags(flags),

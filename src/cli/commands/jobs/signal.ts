@@ -2,9 +2,8 @@ import type { Command } from 'commander'
 import { defineJob, typed } from '../../../index.ts'
 import type { JobRecord, Mill } from '../../../index.ts'
 import { EXIT_OK, EXIT_NEGATIVE } from '../../exit-code.ts'
-import { readJsonArgument } from '../../input/json-input.ts'
 import { printJobNotFound } from '../../output/job-not-found.ts'
-import { runWithMill } from '../../run-command.ts'
+import { runWithJson } from '../../run-command.ts'
 
 export function addSignalCommand(group: Command): void {
   group
@@ -15,14 +14,13 @@ export function addSignalCommand(group: Command): void {
     .argument('[json]', 'its data; - reads it from standard input')
     .option('--signal-id <text>', 'an idempotency key: the job stores only one signal with this id')
     .action(async (...[id, name, json, { signalId }, command]: Arguments) => {
-      const data = (await readJsonArgument(json)) ?? undefined
-      await runWithMill(command, async (mill, { output }) => {
+      await runWithJson(command, json, async (mill, data, { output }) => {
         const job = await mill.jobs.get(id)
         if (job === null) return printJobNotFound(output, id)
         const [declared = ''] = name.split(':')
         const kind = defineJob(job.kind, { signals: { [declared]: typed<unknown>() } })
         const warning = output.isJson ? null : await warningOf(mill, job, name)
-        const sent = await mill.jobs.signal(kind, id, name, data, { id: signalId })
+        const sent = await mill.jobs.signal(kind, id, name, data ?? undefined, { id: signalId })
         const notSent =
           sent.stored === undefined
             ? `not sent: job ${id} has ended`
