@@ -95,8 +95,9 @@ export async function upload(
   site: string,
   { cookie }: User,
   csv: string | Uint8Array<ArrayBuffer>,
+  type = 'text/csv',
 ): Promise<number> {
-  return (await post(`${site}/imports`, csv, { cookie, 'content-type': 'text/csv' })).status
+  return (await post(`${site}/imports`, csv, { cookie, 'content-type': type })).status
 }
 
 export async function untilAccount(

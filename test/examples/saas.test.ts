@@ -1,4 +1,6 @@
 import { readFileSync } from 'node:fs'
+import { MIMEType } from 'node:util'
+import { getBOMEncoding, TextDecoder } from '@exodus/bytes/encoding.js'
 import type { WorkerOptions } from 'millrace'
 import { expect, test } from 'vitest'
 import { loadCode } from '../docs/crashes/load.ts'
@@ -47,6 +49,28 @@ test('a payment with an uppercase UUID has the key of the reminders', async () =
   await mill.jobs.cancel({ kind, dedupKey })
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'cancelled' })
 })
+
+// The example's own tests read whole files, with a parser that only the example installs.
+const csv = loadCode(['examples/saas/src/csv.ts'], { MIMEType, getBOMEncoding, TextDecoder })
+
+test('an upload is decoded strictly with its charset, by default UTF-8', () => {
+  const decode = csv.get<(bytes: Buffer, type?: string) => string | undefined>('decode')
+  const windows = Buffer.from('Zoë O\x92Neil', 'latin1')
+  expect(decode(Buffer.from('Zoë O’Neil'))).toBe('Zoë O’Neil')
+  expect(decode(windows, 'text/csv; charset=windows-1252')).toBe('Zoë O’Neil')
+  expect(decode(windows, 'text/csv')).toBeUndefined()
+})
+
+test.each(['First Name,Surname', 'Forename,Last Name', 'Given Name,Family Name', 'Name,Surname'])(
+  'an import keeps the whole name under %s',
+  (header) => {
+    const columns = csv.get<(header: string[]) => string[]>('columnNames')(header.split(','))
+    const findColumns = csv.get<(all: string[]) => { nameColumns: string[] }>('findColumns')
+    const { nameColumns } = findColumns([...columns, 'email'])
+    const cells = nameColumns.map((column) => ['Ana', 'Roe'][columns.indexOf(column)])
+    expect(csv.get<(parts: unknown[]) => string>('wholeName')(cells)).toBe('Ana Roe')
+  },
+)
 
 test('production runs compiled code, with the commands of the README', () => {
   const { scripts } = JSON.parse(readFileSync('examples/saas/package.json', 'utf8'))

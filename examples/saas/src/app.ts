@@ -59,8 +59,13 @@ app.get('/account', async (c) => {
 
 app.post('/imports', async (c) => {
   const user = await currentUser(c)
-  const csv = decode(Buffer.from(await c.req.arrayBuffer()))
-  if (csv.includes('\0')) return c.text('The file is not plain text. Save it as CSV in UTF-8.', 400)
+  const csv = decode(new Uint8Array(await c.req.arrayBuffer()), c.req.header('content-type'))
+  if (csv === undefined) {
+    return c.text(
+      'The file cannot be read as text. Save it as CSV in UTF-8 (in Excel, "CSV UTF-8").',
+      400,
+    )
+  }
   const upload = { id: crypto.randomUUID(), userId: user.id, csv }
   await db.transaction(async (tx) => {
     await tx.insert(uploads).values(upload) // too large for a job's input

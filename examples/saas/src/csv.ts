@@ -1,14 +1,21 @@
+import { MIMEType } from 'node:util'
+// Node 20's own TextDecoder misreads Windows-1252.
+import { getBOMEncoding, TextDecoder } from '@exodus/bytes/encoding.js'
 import { CsvError, parse } from 'csv-parse/sync'
-import iconv from 'iconv-lite' // Node 20's TextDecoder misreads Windows-1252
 import { GiveUp } from 'millrace'
 
-/** Spreadsheets save UTF-8, UTF-16 with a byte order mark, or the code page of Windows. */
-export function decode(bytes: Buffer) {
-  if (['fffe', 'feff'].includes(bytes.toString('hex', 0, 2))) return iconv.decode(bytes, 'utf-16')
-  // The majority decides, so that one stray byte does not garble every name of a UTF-8 file.
-  const nonAscii = bytes.toString().replaceAll(/\p{ASCII}/gu, '')
-  const valid = nonAscii.replaceAll('\uFFFD', '')
-  return iconv.decode(bytes, 2 * valid.length >= nonAscii.length ? 'utf-8' : 'windows-1252')
+/**
+ * Decodes an upload with the charset that its byte order mark or its type declares, by default UTF-8.
+ * Returns undefined if it is not text in that charset, because a guess could garble names.
+ */
+export function decode(bytes: Uint8Array, contentType = 'text/csv') {
+  try {
+    const charset = getBOMEncoding(bytes) ?? new MIMEType(contentType).params.get('charset')
+    const text = new TextDecoder(charset ?? 'utf-8', { fatal: true }).decode(bytes)
+    return text.includes('\0') ? undefined : text // PostgreSQL cannot store NUL
+  } catch {
+    return undefined
+  }
 }
 
 /** A retry cannot repair a file, so this gives up, with a message for the user. */
@@ -26,7 +33,7 @@ export function parseCsv(csv: string): unknown[] {
       skipEmptyLines: true,
       skipRecordsWithEmptyValues: true,
     }).map((row) => ({
-      name: nameColumns.flatMap((column) => row[column] || []).join(' '),
+      name: wholeName(nameColumns.map((column) => column && row[column])),
       email: row[emailColumn]?.split(' ::: ')[0], // Google puts several addresses in one cell
     }))
     if (rows.some(({ name, email }) => name && email?.includes('@'))) return rows
@@ -52,15 +59,42 @@ function findHeader(lines: readonly string[]) {
 
 // In order of preference. Mailchimp exports "Email Address", and Google "E-mail 1 - Value".
 const EMAIL_COLUMNS = ['email', 'emailaddress', 'email1value']
-const NAME_COLUMNS = [['name'], ['fullname'], ['firstname', 'middlename', 'lastname']]
+const GIVEN_NAME = /^(?:first|(?:first|given|fore|christian|f)names?)$/
+const MIDDLE_NAME = /^(?:middle|(?:middle|additional|second)names?)$/
+const FAMILY_NAME = /^(?:last|(?:last|family|sur|l)names?)$/
 
 function findColumns(columns: readonly string[]) {
-  const count = (name: string) => columns.filter((column) => column === name).length
-  const emailColumn = EMAIL_COLUMNS.find(count)
-  const nameColumns = NAME_COLUMNS.find((names) => names.some(count))
-  if (!emailColumn || !nameColumns) return undefined
-  const isAmbiguous = [emailColumn, ...nameColumns].some((name) => count(name) > 1)
-  return isAmbiguous ? undefined : { nameColumns, emailColumn }
+  const matching = (pattern: RegExp) => columns.filter((column) => pattern.test(column))
+  const emailColumn = EMAIL_COLUMNS.find((name) => columns.includes(name))
+  const [full, plain] = [matching(/^fullname$/), matching(/^name$/)]
+  const [given, family] = [matching(GIVEN_NAME), matching(FAMILY_NAME)]
+  if (!emailColumn || full.length + plain.length + given.length === 0) return undefined
+  // Beside both parts, Name is the whole name. Beside one part, it may be the other.
+  const isWhole = plain.length > 0 && given.length > 0 && family.length > 0
+  const whole = full.length === 0 && isWhole ? plain : full
+  const parts = whole.length > 0 ? [whole] : [plain, given, matching(MIDDLE_NAME), family]
+  const emails = columns.filter((column) => column === emailColumn)
+  if ([emails, ...parts].some((found) => found.length > 1)) return undefined
+  return { nameColumns: parts.map(([column]) => column), emailColumn }
+}
+
+function wholeName([name, given, middle, family]: readonly (string | undefined)[]) {
+  if (!name) return join(given, middle, family)
+  if (family) {
+    const hasFamily = name.includes(' ') && words(name).includes(words(family))
+    return hasFamily ? name : join(name, middle, family)
+  }
+  // Beside a first name, a single other word is the family name.
+  return given && given !== name && !name.includes(' ') ? join(given, middle, name) : name
+}
+
+/** With spaces around it, so that `includes` finds only whole words. */
+function words(text: string) {
+  return ` ${text.toLowerCase().replaceAll(',', '')} `
+}
+
+function join(...parts: readonly (string | undefined)[]) {
+  return parts.filter(Boolean).join(' ')
 }
 
 function firstRow(text: string, delimiter: string) {
