@@ -79,6 +79,8 @@ export interface Migrations extends AsyncDisposable {
    * any later one is applied. Throws `NotMigratedError` if the history of migrations does not match
    * this release. An empty schema gets all migrations in one transaction.
    *
+   * While a worker older than the previous release is live, it throws `MigrationError` and changes nothing.
+   *
    * Roles that were passed to `grants` get the same privileges on new objects. Sequences that are
    * behind their tables are advanced, and a lost history and a renamed schema are repaired.
    */
@@ -160,6 +162,7 @@ class DefaultMigrations implements Migrations {
     const session = await this.#connected()
     const migrated = await migrateUp(session, this.#namespace, {
       late: coerceBoolean(options.late),
+      isEmbedded: await this.#isEmbedded(),
       onWait,
       distribute: distribute ? { partitions } : undefined,
     })
@@ -171,7 +174,8 @@ class DefaultMigrations implements Migrations {
   }
 
   async status(): Promise<MigrationStatus> {
-    return migrationStatus(await this.#connected(), this.#namespace)
+    const session = await this.#connected()
+    return migrationStatus(session, this.#namespace, { isEmbedded: await this.#isEmbedded() })
   }
 
   export(directory: string): Promise<readonly string[]> {
@@ -213,6 +217,10 @@ class DefaultMigrations implements Migrations {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
+  }
+
+  async #isEmbedded(): Promise<boolean> {
+    return (await this.#engine)?.driver === 'pglite'
   }
 
   async #connected(): Promise<Session> {

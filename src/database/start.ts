@@ -35,7 +35,7 @@ export function createTiming(manual: Clock | undefined): Timing {
  */
 export async function startCheck(
   queryable: Queryable,
-  engine: Pick<Engine, 'connect' | 'startWithTables'>,
+  engine: Pick<Engine, 'connect' | 'driver' | 'startWithTables'>,
   { namespace, origin, clock, migrate, environment, passed, advice = '' }: StartCheckOptions,
 ): Promise<Inspection['layout']> {
   const isDefault = namespace.schema === 'millrace' && namespace.prefix === ''
@@ -51,6 +51,7 @@ export async function startCheck(
   if (problems.length > 0 && migrate === 'auto') {
     await withSession(engine, MIGRATION_SESSION.timeoutMs, (session) =>
       migrateUp(session, namespace, {
+        isEmbedded: engine.driver === 'pglite',
         onWait: ({ message, ...facts }) => notice({ origin, level: 'info', message, facts }),
       }),
     )

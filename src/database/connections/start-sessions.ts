@@ -11,7 +11,7 @@ import { createMemberTurns } from './member-turns.ts'
 /** Where a start check sends its queries, and gets the session for a migration. */
 export interface StartAccess {
   readonly queryable: Queryable
-  readonly engine: Pick<Engine, 'connect' | 'startWithTables'>
+  readonly engine: Pick<Engine, 'connect' | 'driver' | 'startWithTables'>
 }
 
 /**
@@ -65,7 +65,7 @@ export function createStartSessions(database: DatabaseConnections, signal: Abort
     }
     const connect: Engine['connect'] = (options) => closeSession().then(() => open(options))
     try {
-      await check({ queryable: { query }, engine: { connect } })
+      await check({ queryable: { query }, engine: { driver: engine.driver, connect } })
     } finally {
       await closeSession()
       permit?.release()

@@ -130,8 +130,8 @@ async function transfer(copy: Copy): Promise<{ readonly mark: CopyMark; readonly
   const { namespace, onProgress } = copy
   // Checked first, so that a wrong URL neither migrates nor locks a database that is in use.
   await requireEmpty(copy, copy.target)
-  await migrateExactly(copy.source.session, namespace, 'in the directory, ')
-  await migrateExactly(copy.target, namespace, 'on the server, ')
+  await migrateExactly(copy.source.session, namespace, { isEmbedded: true })
+  await migrateExactly(copy.target, namespace, { isEmbedded: false })
   const now = await currentTimestamp(copy.target, namespace)
   let isMarked = false
   try {
@@ -192,9 +192,10 @@ async function requireEmpty({ namespace, targetError }: Copy, target: Queryable)
 async function migrateExactly(
   session: Session,
   namespace: Namespace,
-  where: string,
+  { isEmbedded }: { readonly isEmbedded: boolean },
 ): Promise<void> {
-  await migrateUp(session, namespace)
+  const where = isEmbedded ? 'in the directory, ' : 'on the server, '
+  await migrateUp(session, namespace, { isEmbedded })
   const { problems, applied, released } = await inspectDatabase(session, namespace)
   if (problems.length > 0) throw new NotMigratedError(namespace.schema, problems, where)
   if (versionOf(applied) === versionOf(released)) return

@@ -3,7 +3,9 @@ import { inspectDatabase } from '../verify/check.ts'
 import type { Queryable } from '../database.ts'
 import { readEnvironments } from '../environment/environment.ts'
 import type { Migration } from '../migration-files.ts'
-import { versionOf } from './migration-history.ts'
+import { findIncompatibleWorkers } from './incompatible-workers.ts'
+import type { Upgrade } from './incompatible-workers.ts'
+import { pendingMigrations, versionOf } from './migration-history.ts'
 import type { AppliedMigration, DatabaseProblem } from './migration-history.ts'
 import type { Namespace } from '../namespace.ts'
 
@@ -41,17 +43,36 @@ export interface MigrationStatus {
 export async function migrationStatus(
   queryable: Queryable,
   namespace: Namespace,
+  { isEmbedded = false }: { readonly isEmbedded?: boolean } = {},
 ): Promise<MigrationStatus> {
   const { released, applied, problems } = await inspectDatabase(queryable, namespace)
+  const version = versionOf(applied)
+  const upgrade = { namespace, version, pending: pendingMigrations(released, applied), isEmbedded }
   return {
     schema: namespace.schema,
     prefix: namespace.prefix,
-    version: versionOf(applied),
+    version,
     environments: await readableEnvironments(queryable, namespace),
     needed: versionOf(released),
     migrations: migrationStates(released, applied),
-    problems,
+    problems: await withIncompatibleWorkers(queryable, problems, upgrade),
   }
+}
+
+/** The cure for `behind` is `migrate up`, so that problem also says why the command would refuse. */
+async function withIncompatibleWorkers(
+  queryable: Queryable,
+  problems: readonly DatabaseProblem[],
+  upgrade: Upgrade,
+): Promise<readonly DatabaseProblem[]> {
+  // With any other problem, the table of workers may be missing or unreadable.
+  if (problems.length === 0 || problems.some(({ code }) => code !== 'behind')) return problems
+  const found = await findIncompatibleWorkers(queryable, upgrade)
+  if (found === undefined) return problems
+  return problems.map((each) => ({
+    ...each,
+    what: `${each.what}. It cannot be migrated while ${found.reason}`,
+  }))
 }
 
 /**

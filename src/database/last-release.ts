@@ -1,0 +1,5 @@
+/**
+ * The only earlier release that may run beside this one (ADR 78). Every later migration has its `newestMigration` as
+ * `compatible-from`. Update it in the first commit after a release.
+ */
+export const LAST_RELEASE = { version: '0.7.0', newestMigration: 86 } as const
