@@ -49,7 +49,7 @@ test('an upgrade replaces the policies of release 0.3.0 with the grants that eac
     grant select on old.ready to reader;
     insert into old.pending_commits values ('job', 'citus_0_1_1_')`)
   await up('old', { url: urlOf('app') })
-  expect(await warnings('old')).toMatch(/^pending_commits has row-level security.*$/)
+  expect(await warnings('old')).toMatch(/^two-phase commit still has .* an earlier release\.$/)
 
   await Promise.all([up('old'), up('old')])
 

@@ -238,9 +238,7 @@ test('every trigger function runs after the moves', async () => {
     insert into millrace.deferred_cancels (transaction_id, key_lock, job_id) values (pg_current_xact_id(), 1, '${shipId}');
     insert into millrace.queue_limits (queue, declared, held_until, changed_at, used_at) values ('q', '{"counts":"jobs"}', now(), now(), now());
     insert into millrace.children values ('child', '${shipId}', 'step', 0, 1);
-    update millrace.queue_limits set declared_by = '{}';
     update millrace.jobs set payload = '2' where kind = 'keyed';
-    insert into millrace.workers (worker, started_at, seen_at, concurrency, busy, queues, kinds, schema_version) values ('w', now(), now(), 1, 0, '{}', '{}', 45);
     update millrace.ready set slot = 'own', queue = 'other' where kind = 'keyed';
     update millrace.ready set reason = null where reason = 'line';
     set local {{channel}}.transaction_name = 'test'; set local {{channel}}.hints = '';

@@ -6,15 +6,14 @@ import * as current from '../../src/index.ts'
 import {
   builtVersion,
   NO_HISTORY,
-  releases,
+  previousRelease,
   thisVersion,
 } from '../torture/migrations/earlier-version.ts'
 import { startCluster } from './cluster.ts'
 import { holderOf, move } from './distributed.ts'
 import { createShop, eventually } from './two-phase-shop.ts'
 
-// Just after a release, the last one has every migration, so there would be nothing to upgrade.
-const release = releases().findLast(({ newest }) => newest < thisVersion().newest)
+const release = previousRelease()
 if (release === undefined) throw new Error(NO_HISTORY)
 const folder = builtVersion(release)
 const previous: typeof current = createRequire(join(folder, 'package.json'))('millrace')

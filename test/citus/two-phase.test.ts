@@ -78,15 +78,6 @@ test('a failed commit keeps no order, whatever call shared its transaction', asy
   expect(split).toEqual(['no call'])
 })
 
-test('two-phase commit starts when no worker of 0.2.0 is live', async () => {
-  const { mill, schema } = await shop.open()
-  await coordinator.sql(`insert into ${schema}.workers (worker, started_at, seen_at, concurrency, busy, queues, kinds, schema_version)
-    values ('old', now(), now(), 1, 0, '{}', '{}', 45)`)
-  expect(await shop.failCommit((tx) => mill.in(tx).enqueue(ship, ''))).toBe(1)
-  await coordinator.sql(`update ${schema}.workers set seen_at = now() - interval '3 minutes'`)
-  expect(await shop.failCommit((tx) => mill.in(tx).enqueue(ship, ''))).toBe(0)
-})
-
 test('an ordinary owner installs, repairs and drops it, and the documented grants suffice', async () => {
   const urlOf = (role: string): string =>
     Object.assign(new URL(coordinator.url()), { username: role }).href

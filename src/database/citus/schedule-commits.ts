@@ -1,5 +1,5 @@
 // `schedules` has no trigger for two-phase commit (ADR 60), so a transaction that changes a schedule inserts and deletes a
-// consumer of that name. The trigger of `consumers` still fires, also in installations that release 0.4.0 has set up.
+// consumer of that name. The trigger of `consumers` still fires, so existing installations need no new trigger.
 import type { Runner } from '../connections/runner.ts'
 import { unlistedStatement } from '../statement.ts'
 

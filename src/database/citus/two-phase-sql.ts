@@ -1,5 +1,5 @@
 // What `migrate up` installs on a coordinator (ADR 60). It is not a migration, because Citus may be added at any time.
-// The script runs again for a repair or a new version, so it is idempotent, and must keep serving earlier releases.
+// The script runs again for a repair or a new version, so it is idempotent, and must keep serving the previous release.
 
 /** Every call that shares a transaction with the application makes one of these writes. */
 export const WATCHED_WRITES: Readonly<Record<string, string>> = {
@@ -96,10 +96,8 @@ begin
     if ${LACKS_CITUS} then
       return null;
     end if;
-    -- The write turns on two-phase commit. Workers that have no relay have no barrier either.
-    if not millrace.has_worker_without_relay() then
-      delete from millrace.anchor where id = 0;
-    end if;
+    -- The write turns on two-phase commit.
+    delete from millrace.anchor where id = 0;
     select format('citus_%s_%s_%s_', t.initiator_node_identifier, pg_backend_pid(), t.transaction_number)
     into transaction_name from get_current_transaction_id() t where t.transaction_number <> 0;
     if not found then

@@ -16,7 +16,7 @@ export type TwoPhaseState = (typeof STATES)[number]
 const STATES = ['not-coordinator', 'unregistered', 'missing', 'outdated', 'installed'] as const
 const TABLES = Object.keys(WATCHED_WRITES)
 // Increase it with each change of `two-phase-sql.ts`.
-const VERSION = 3
+const VERSION = 4
 // From this version on, two-phase commit works, and an upgrade need not lock the busy tables to replace their triggers.
 const TRIGGERS_VERSION = 2
 const STORE_VERSION = `comment on table millrace.pending_commits is 'Work whose transaction may not have committed on all nodes. Version ${VERSION}.'`

@@ -18,6 +18,7 @@ const DEFINITIONS = `
   union all select definition from pg_views where schemaname = 'millrace'
   union all select indexdef from pg_indexes where schemaname = 'millrace'
   union all select pg_get_constraintdef(oid) from pg_constraint where connamespace = 'millrace'::regnamespace
+  union all select pg_get_triggerdef(oid) from pg_trigger where not tgisinternal
   union all select name || checksum from millrace.migrations
   order by 1`
 

@@ -62,7 +62,37 @@ export async function rollOutAndBack(url: string, options: RolloutOptions): Prom
     await untilProgress(next)
     current = next
   }
+  return await finish(url, workload)
+}
 
+/**
+ * Upgrades from a release that cannot run beside this version. `migrate up` must refuse until its workers have stopped.
+ * This version then finishes what the release has left, including the jobs of a killed worker.
+ */
+export async function stopAndUpgrade(url: string, options: RolloutOptions): Promise<RolloutReport> {
+  const { from, createWorkload, seed, jobs } = options
+  const release = builtVersion(from)
+  const { folder } = thisVersion()
+  await migrateFirst(url, release, from.newest)
+  await using workload = await createWorkload(url, { seed, folder: release })
+  const old = await deploy(workload, release)
+  await untilEnded(url, old.workers, jobs)
+
+  const { printed } = await migrateProcess(folder, url).ended
+  const isNamed = old.workers.every(({ name }) => printed.includes(name))
+  if (!isNamed || (await versionOf(url)) !== from.newest)
+    throw new Error(`migrate up did not refuse the live workers: ${printed}`)
+
+  await retire(old)
+  await workload.stopOwnClient?.()
+  // Saves the two minutes for which the killed worker counts as live.
+  await runSql(url, `update millrace.workers set seen_at = seen_at - interval '2 minutes'`)
+  await migrateFirst(url, folder, thisVersion().newest)
+  await deploy(workload, folder)
+  return await finish(url, workload)
+}
+
+async function finish(url: string, workload: Workload): Promise<RolloutReport> {
   const violations = [...(await workload.finish())]
   const deadlocks = await deadlocksOf(url)
   if (deadlocks > 0) violations.push(`the server detected ${deadlocks} deadlocks`)

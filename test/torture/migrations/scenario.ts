@@ -1,59 +1,45 @@
 import { startServer } from '../../support/postgres-server.ts'
 import type { TestServer } from '../../support/postgres-server.ts'
-import {
-  earlierVersions,
-  firstRelease,
-  NO_HISTORY,
-  releases,
-  thisVersion,
-} from './earlier-version.ts'
+import { NO_HISTORY, olderReleases, previousRelease, thisVersion } from './earlier-version.ts'
 import { formatUnderLoad, isClean, rolloutText } from './report.ts'
-import { rollOutAndBack, WORKLOADS } from './rollout.ts'
+import { rollOutAndBack, stopAndUpgrade, WORKLOADS } from './rollout.ts'
 import type { RolloutOptions } from './rollout.ts'
-import { opensOwnSchema, migrateUnderLoad } from './under-load.ts'
+import { migrateUnderLoad } from './under-load.ts'
 import type { UnderLoadOptions } from './under-load.ts'
 
-/** From each earlier version to this one, each on a database of its own. Returns whether all passed. */
+/** From the previous release to this version. Returns whether it passed. */
 export async function migrationsUnderLoad(
   options: Omit<UnderLoadOptions, 'from' | 'to'>,
   print: (line: string) => void,
 ): Promise<boolean> {
-  const versions = earlierVersions()
-  if (versions.length === 0) throw new Error(NO_HISTORY)
+  const from = previousRelease()
+  if (from === undefined) throw new Error(NO_HISTORY)
   const server = await startDurableServer()
   try {
-    let hasPassed = true
-    for (const from of versions) {
-      const url = await server.createDatabase(`from_${from.newest}`)
-      if (!(await opensOwnSchema(url, from))) {
-        print(
-          `from version    ${from.newest}: commit ${from.commit.slice(0, 12)} refuses its own tables`,
-        )
-        continue
-      }
-      const report = await migrateUnderLoad(url, { ...options, from, to: thisVersion() })
-      print(formatUnderLoad(from, report))
-      hasPassed &&= isClean(report)
-    }
-    return hasPassed
+    const url = await server.createDatabase(`from_${from.newest}`)
+    const report = await migrateUnderLoad(url, { ...options, from, to: thisVersion() })
+    print(formatUnderLoad(from, report))
+    return isClean(report)
   } finally {
     await server.close()
   }
 }
 
-/** From each release to this version and back, with each workload. Returns whether all passed. */
+/** From each release to this version, and back to the previous one, with each workload. Returns whether all passed. */
 export async function rollouts(
   options: Pick<RolloutOptions, 'seed' | 'jobs'>,
   print: (line: string) => void,
 ): Promise<boolean> {
-  if (firstRelease() === undefined) throw new Error(NO_HISTORY)
+  const previous = previousRelease()
+  if (previous === undefined) throw new Error(NO_HISTORY)
   const server = await startDurableServer()
   try {
     let hasPassed = true
-    for (const from of releases()) {
+    for (const from of [...olderReleases(), previous]) {
+      const upgrade = from === previous ? rollOutAndBack : stopAndUpgrade
       for (const [name, createWorkload] of WORKLOADS) {
         const url = await server.createDatabase(`${name}_${from.commit.slice(0, 12)}`)
-        const report = await rollOutAndBack(url, { ...options, from, createWorkload })
+        const report = await upgrade(url, { ...options, from, createWorkload })
         print(rolloutText(`${name} from version ${from.newest}`, report))
         hasPassed &&= report.violations.length === 0
       }

@@ -17,7 +17,7 @@ export async function stallSteps(url: string, seconds: number): Promise<void> {
        end loop;
      end $$;
      create event trigger stall on ddl_command_end
-       when tag in ('CREATE TABLE', 'ALTER TABLE', 'CREATE INDEX', 'DROP INDEX', 'CREATE FUNCTION', 'CREATE TRIGGER', 'COMMENT')
+       when tag in ('CREATE TABLE', 'ALTER TABLE', 'CREATE INDEX', 'DROP INDEX', 'CREATE FUNCTION', 'CREATE TRIGGER', 'DROP TRIGGER', 'COMMENT')
        execute function public.stall()`,
   )
 }

@@ -11,7 +11,6 @@ import type { TortureProcess } from '../process.ts'
 import { builtVersion } from './earlier-version.ts'
 import type { EarlierVersion } from './earlier-version.ts'
 import { migrateProcess } from './migrate-process.ts'
-import { tryOpen } from './compatibility.ts'
 import { endStalls, killInside, stallSteps, versionOf } from './stalls.ts'
 
 export interface UnderLoadOptions {
@@ -88,13 +87,6 @@ export async function migrateUnderLoad(
   }
 }
 
-/** Whether a version works with the tables that it creates: a commit between two others may not. */
-export async function opensOwnSchema(url: string, version: EarlierVersion): Promise<boolean> {
-  const folder = builtVersion(version)
-  await migrateFirst(url, folder, version.newest)
-  return tryOpen(folder, url)[0] === 'opened'
-}
-
 const CONCURRENCY = 20
 /** Seconds that each command of a step takes longer. */
 export const STALL_SECONDS: number = isShortRun ? 0.02 : 0.05
@@ -105,7 +97,7 @@ const SECOND_RANGE_START = 1_000_000_000
 export async function migrateFirst(url: string, folder: string, newest: number): Promise<void> {
   const { code, printed } = await migrateProcess(folder, url).ended
   if (code !== 0 || (await versionOf(url)) !== newest) {
-    throw new Error(`the earlier version did not create its tables: ${printed}`)
+    throw new Error(`migrate up of ${folder} did not reach version ${newest}: ${printed}`)
   }
 }
 

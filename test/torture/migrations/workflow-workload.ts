@@ -47,6 +47,11 @@ export const workflowWorkload: CreateWorkload = async (url, { seed, folder: rele
       return { ...worker, isBusy: async () => (await countLeases(url, worker.name)) > 0 }
     },
     startProducer: (folder) => startRole('sender', folder),
+    async stopOwnClient() {
+      stop.abort()
+      await stopped
+      await mill.close()
+    },
     async finish() {
       stop.abort()
       const started = await enqueuing

@@ -4,6 +4,8 @@ import { runSql } from '../../support/sql.ts'
 export interface Workload extends AsyncDisposable {
   startWorker(folder: string): Promise<WorkerProcess>
   startProducer(folder: string): Promise<ProducerProcess>
+  /** Stops the client of the first version, if the workload enqueues with one in this process. */
+  stopOwnClient?(): Promise<void>
   /** Stops the load, waits until all jobs have ended, and returns a sentence for each violation. */
   finish(): Promise<readonly string[]>
 }
