@@ -28,7 +28,7 @@ export interface LimitStatus {
   readonly holding?: number
   /** Whether due jobs are waiting because of limits or holds. More workers would not help. */
   readonly isWaiting: boolean
-  /** Workers whose runs the limits do not count. If this persists, they run an older release. */
+  /** Workers whose runs the limits do not count. They claimed those jobs before the queue had limits. */
   readonly uncountedWorkers: readonly string[]
 }
 

@@ -237,7 +237,7 @@ test('a hold also recalls the jobs of a claim that is in flight', SLOW, async ()
   expect(t.runs.started).toHaveLength(before)
 })
 
-test('a hold that release 0.2.0 writes returns the prefetched jobs too', SLOW, async () => {
+test('a hold that is written without a hint returns the prefetched jobs too', SLOW, async () => {
   await using t = await backlog()
   await startPrefetching(t)
   await t.sql.query(`update queue_limits set held_until = '2100-01-01'`)

@@ -136,24 +136,20 @@ test('a rate of jobs charges once if another worker declares a concurrency', SLO
   expect(runs).toBeGreaterThan(requests.limit)
 })
 
-test(
-  'a claim that knows only one bucket, as in release 0.2.0, pays all of them',
-  SLOW,
-  async () => {
-    await using t = await manualSetup()
-    await t.mill.queues.limit('api', {
-      rate: { limit: 500, per: '1h', burst: 500 },
-      rates: [requests, tokens],
-    })
-    const { rows } = await t.sql.query(
-      `select tokens, save_limit_usage(queue, tokens - 30, $1, null, 0) from queue_capacity('api', '{api}', $1, true)`,
-      [new Date(NOON)],
-    )
-    expect(rows).toMatchObject([{ tokens: 1 }])
-    const usage = await t.sql.query('select tokens from limit_usage order by tokens')
-    expect(usage.rows.map((row) => row.tokens)).toEqual([3, 70, 470])
-  },
-)
+test('a claim that knows only one bucket pays all of them', SLOW, async () => {
+  await using t = await manualSetup()
+  await t.mill.queues.limit('api', {
+    rate: { limit: 500, per: '1h', burst: 500 },
+    rates: [requests, tokens],
+  })
+  const { rows } = await t.sql.query(
+    `select tokens, save_limit_usage(queue, tokens - 30, $1, null, 0) from queue_capacity('api', '{api}', $1, true)`,
+    [new Date(NOON)],
+  )
+  expect(rows).toMatchObject([{ tokens: 1 }])
+  const usage = await t.sql.query('select tokens from limit_usage order by tokens')
+  expect(usage.rows.map((row) => row.tokens)).toEqual([3, 70, 470])
+})
 
 const rate = { limit: 100, per: '1m', burst: 20 } as const
 

@@ -68,7 +68,7 @@ export interface LimitStatusResponse {
   readonly running: number
   /** It has due jobs that wait because of limits or holds. */
   readonly isWaiting: boolean
-  /** Workers whose runs the limits do not count. If that lasts, they run an older release. */
+  /** Workers whose runs the limits do not count. They claimed those jobs before the queue had limits. */
   readonly uncountedWorkers: readonly string[]
 }
 

@@ -19,7 +19,7 @@ const hasData = (
     and ($input::text is null or millrace.payload_contains(${json}::json, (select $input::text::jsonb))))`
 
 // Reads the page after a key. `matches` is JSON: an array of `Candidate`, or null. For the format of `calls`, see
-// `saved-calls.ts`. Earlier releases leave the rows of deleted jobs behind.
+// `saved-calls.ts`. Earlier releases have left the rows of deleted jobs behind.
 export const matchingFollowUps: Statement<RowKey & CallFilter, SavedRow> = statement(
   'matching_follow_ups',
   `

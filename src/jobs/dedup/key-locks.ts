@@ -38,7 +38,7 @@ export async function lockKeyForCancel(
 
 /** Callers sort their jobs by key, so all calls lock in the same order and cannot deadlock. */
 function locksOf(kind: string, keys: ReadonlySet<string>): readonly LockRow[] {
-  // A large call of release 0.2.0 locks the whole kind instead of its keys.
+  // From this row, `lock_keys` derives the lock that tells whether a large transaction has keys of the kind.
   const kindLock = { name: JSON.stringify([kind]), is_shared: true }
   const keyLocks = [...keys].map((key) => ({ name: JSON.stringify([kind, key]), is_shared: false }))
   return [kindLock, ...keyLocks]

@@ -42,7 +42,7 @@ export type RatesParams = {
   readonly last_step: number
 }
 
-// A worker of an older release counts each group as a queue.
+// In rollups that an older release stored, each group is a queue.
 const QUEUE = sqlQueueOf('queue')
 
 // `sum_rollups` moves rows from `rollups` to the sums in one statement, so each count is in one of the two tables. A

@@ -34,7 +34,7 @@ const SUM_TABLES = [
   ['rollup_hours', `s.every_ms >= ${HOUR_MS}`],
 ] as const
 
-/** The rollups of the step `s`. Each count is in `rollups` or in the sums. An older worker counts each group as a queue. */
+/** The rollups of the step `s`. Each count is in `rollups` or in the sums. Older releases stored each group as a queue. */
 const rollupsOfStep = (end: string, condition = 'true'): string =>
   [...SUM_TABLES, ['rollups', 'true']]
     .map(

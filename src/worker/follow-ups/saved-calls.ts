@@ -16,7 +16,7 @@ export interface Chunk<Job = NewJob> {
   /** A hash of the saved carry. */
   readonly position: string
   readonly isProgress: boolean
-  /** The run had used a workflow method. 0.3.0 does not store this. */
+  /** The run had used a workflow method. 0.3.0 did not store this. */
   readonly isWorkflow?: boolean | undefined
   readonly wait?: string | undefined
   readonly calls: readonly (Omit<Call, 'job' | 'isLast' | 'isProgress'> & { readonly job: Job })[]

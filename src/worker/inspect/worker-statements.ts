@@ -34,7 +34,7 @@ const MAX_FAILURES = 2_000
 
 // One snapshot of reports and leases. It reads 1 000 workers and 100 000 leases at most, and the
 // records of 1 000 jobs: first the oldest of each worker. A lease without a report belongs to a
-// client that claims manually, or to a worker of an older release that stopped before its handler returned.
+// client that claims manually.
 export const listWorkers: Statement<WorkersParams, WorkerRow> = statement(
   'list_workers',
   `

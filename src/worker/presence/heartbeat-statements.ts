@@ -145,7 +145,7 @@ limit $max_rows::int`,
 )
 
 // How many connections the clients of the live workers may open. One without a budget counts as `$usual`, and as that plus one
-// for each slot if all its handlers use run.transaction. Workers up to 0.5.0 report no client, so each counts as one.
+// for each slot if all its handlers use run.transaction.
 export const workerConnections: Statement<
   { alive_after: string; usual: number },
   { workers: number; needed: number; with_transactions: number }
@@ -159,6 +159,6 @@ select
 from (
   select count(*) as workers, max(connections) as connections, sum(concurrency) as slots
   from ${LIVE_WORKERS} w
-  group by coalesce(client, worker)
+  group by client
 ) clients`,
 )

@@ -52,7 +52,7 @@ export class HandledFailures {
 }
 
 // It returns no row if the lease is gone. A call of `run.gather` is also marked like a discarded call (`isDiscarded`).
-// That is the only mark for which a retry by filter in 0.6.0 skips the children of a `call-many` step.
+// A gather is recorded as completed, so a retry needs that mark to see that its failure was caught (`is_caught_gather`).
 export const markHandled: Statement<
   { id: string; run: number; worker: string; names: string; gathers: string },
   { job_id: string }

@@ -25,7 +25,7 @@ export class InputHash {
     return this
   }
 
-  /** It includes the count, because an earlier release may start more children without updating it. */
+  /** It includes the count, because an earlier release may have started more children without updating it. */
   get text(): string {
     return `${this.count}:${this.#hash.copy().digest('base64url').slice(0, 22)}`
   }

@@ -7,7 +7,7 @@ import type { StepLog } from './step-log.ts'
 import type { ReadStepRow, StepRow } from './step-statements.ts'
 
 // The decision of `run.patched` is a hidden row of the log. So it has no position among the outcomes, a manual retry
-// keeps it, a restart deletes it, and earlier releases ignore it (ADR 57).
+// keeps it, and a restart deletes it (ADR 57).
 
 /** A call of `run.patched`. */
 export interface PatchCall {

@@ -38,7 +38,7 @@ test('the list shows limits and a hold, and the page of the queue ends the hold'
   })
   await page.getByText('2 of 50 running, 600 per min, burst 100').waitFor()
   await page.getByText('on hold until').waitFor()
-  // As a worker of an older release writes them.
+  // As a claim writes them before the queue has limits.
   await sql.query(`update leases set limited_queue = null, worker = 'old-1'`)
   await page.getByRole('rowheader').getByRole('link', { name: 'sync' }).click()
   await page.getByRole('button', { name: 'End hold' }).click()

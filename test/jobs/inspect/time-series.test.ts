@@ -57,7 +57,7 @@ test('every range has the same counts before and after workers sum them', async 
   await using t = await manualSetup()
   for (const ageMs of [-90_000, 20 * MINUTE, 5 * HOUR, 20 * HOUR, 6 * DAY, 29 * DAY, 89 * DAY]) {
     await count(t, ageMs, ['mail', 'letter'], 1)
-    // An older worker counts a group as a queue.
+    // Older releases stored a group as a queue.
     await count(t, ageMs, ['mail\u001Facme', 'visit'], 10)
     await count(t, ageMs, ['default', 'visit'], 100)
   }

@@ -39,7 +39,7 @@ test.each([
   ['0 0 * * MON/2', '0 0 * * MON-7/2', '0 0 * * MON,WED,FRI,SUN'],
   ['0 0 * * SUN/3', '0 0 * * SUN-7/3', '0 0 * * SUN,WED,SAT'],
   ['0 0 13 * +5/2', '0 0 13 * +5-7/2', '0 0 13 * +FRI,SUN'],
-])('%s is stored as %s, which earlier releases parse, and fires like %s', (cron, stored, list) => {
+])('%s is stored as %s, and fires like %s', (cron, stored, list) => {
   const timezone = 'Europe/Berlin'
   const timing = readTiming({ cron, timezone })
   expect(timing).toEqual({ type: 'cron', cron: stored, timezone })

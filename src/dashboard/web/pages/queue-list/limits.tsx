@@ -64,7 +64,7 @@ export function Limits({ of }: { of: LimitStatusResponse }): VNode | null {
         <>
           <p class="lead">
             <Glyph name="warn" tone="retrying" /> The limits do not count the runs of these workers.
-            If this lasts, they run an older release: upgrade them.
+            They claimed those jobs before the queue had limits.
           </p>
           <ul class="names">
             {uncountedWorkers.map((worker) => (
