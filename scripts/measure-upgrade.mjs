@@ -1,4 +1,4 @@
-// Runs this build's `migrate up` beside workers of an earlier release, overlapping transactions and a report.
+// Runs this build's `migrate up` beside workers of the previous release, overlapping transactions and a report.
 // Usage: DATABASE_URL=… node scripts/measure-upgrade.mjs --from <built checkout> [--jobs 1000000]
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -22,7 +22,9 @@ const { values } = parseArgs({
 })
 const url = process.env['DATABASE_URL'] ?? ''
 if (url === '' || values.from === undefined)
-  throw new Error('Set DATABASE_URL, and pass --from with a built checkout of the earlier release.')
+  throw new Error(
+    'Set DATABASE_URL, and pass --from with a built checkout of the previous release.',
+  )
 /** @type {typeof Millrace} */
 const earlier = await import(pathToFileURL(resolve(values.from, 'dist/index.js')).href)
 const schema = `upgrade_${process.pid}`
