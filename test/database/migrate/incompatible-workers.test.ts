@@ -1,7 +1,5 @@
-import { mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { expect, onTestFinished, test } from 'vitest'
+import { PGlite } from '@electric-sql/pglite'
+import { expect, test } from 'vitest'
 import type { Session } from '../../../src/database/database.ts'
 import { createEngine } from '../../../src/database/connect.ts'
 import { LAST_RELEASE } from '../../../src/database/last-release.ts'
@@ -82,22 +80,19 @@ test('the migrations keep every table, view and function of the last release', a
   expect(await runSql(database.url, objects)).toEqual(expect.arrayContaining([...before]))
 })
 
-test('a killed worker does not block the upgrade of an embedded directory', async () => {
-  const folder = await mkdtemp(join(tmpdir(), 'millrace-upgrade-'))
-  onTestFinished(() => rm(folder, { recursive: true }))
-  const directory = join(folder, 'data')
+test('a killed worker does not block the upgrade of an embedded database', async () => {
+  await using embedded = await PGlite.create()
   {
-    await using engine = await createEngine(directory)
+    await using engine = await createEngine(embedded)
     await using session = await engine.connect(MIGRATION_SESSION)
     await installWithWorker(session, OLDER)
   }
-  {
-    await using tables = migrations(directory)
-    expect((await tables.status()).problems[0]?.what).not.toContain('live')
-  }
+  await using tables = migrations(embedded)
+  expect((await tables.status()).problems[0]?.what).not.toContain('live')
 
-  await using mill = await open(directory, { logger: false })
-  expect(await mill.jobs.get('missing')).toBeNull()
+  await (await open(embedded, { migrate: 'auto', logger: false })).close()
+
+  expect((await tables.status()).problems).toEqual([])
 })
 
 test('a worker of a release that reports no version is too old', SLOW, async () => {

@@ -79,7 +79,7 @@ test('the commands of the previous release work after the migration', async ({ s
     [database.url, 'migrate up'],
     [database.url, `migrate grants --role ${app.name}`],
     [database.url, 'verify'],
-    ...['migrate status --check', 'doctor', 'stats', 'workers', 'queues', 'kinds'].map(
+    ...['migrate status --check', 'doctor', 'stats', 'workers', 'queues list', 'kinds list'].map(
       (command) => [app.url, command],
     ),
   ]
