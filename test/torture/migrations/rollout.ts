@@ -58,7 +58,8 @@ export async function rollOutAndBack(url: string, options: RolloutOptions): Prom
     await migrateSlowly(url, folder)
     const next = await deploy(workload, folder)
     await Promise.all([current, next].map(untilProgress))
-    await retire(current)
+    await current.producer.terminate()
+    await stopWorkers(current)
     await untilProgress(next)
     current = next
   }
@@ -83,7 +84,9 @@ export async function stopAndUpgrade(url: string, options: RolloutOptions): Prom
   if (!isNamed || (await versionOf(url)) !== from.newest)
     throw new Error(`migrate up did not refuse the live workers: ${printed}`)
 
-  await retire(old)
+  // The producer stops last, because nothing else keeps the workers busy.
+  await stopWorkers(old)
+  await old.producer.terminate()
   await workload.stopOwnClient?.()
   // Saves the two minutes for which the killed worker counts as live.
   await runSql(url, `update millrace.workers set seen_at = seen_at - interval '2 minutes'`)
@@ -105,8 +108,7 @@ async function deploy(workload: Workload, folder: string): Promise<Deployment> {
 }
 
 /** The kill comes last, so that only the other version can recover those jobs. */
-async function retire({ workers: [stopped, killed], producer }: Deployment): Promise<void> {
-  await producer.terminate()
+async function stopWorkers({ workers: [stopped, killed] }: Deployment): Promise<void> {
   await until(stopped.isBusy, { ms: TIMEOUT_MS })
   await stopped.terminate()
   await until(killed.isBusy, { ms: TIMEOUT_MS })
