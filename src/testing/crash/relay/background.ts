@@ -16,7 +16,7 @@ const BACKGROUND_NAMES = [
   // Statistics and hints.
   /^(?:append_rollups|sum_\w+|sample_\w+|notify_events|relay_hints\w*|announce_\w+)$/,
   // Heartbeats.
-  /^(?:renew_\w+|publish_kinds|declare_limits|(?:tell|forget)_worker|note_stall|(?:take|keep)_consumer)$/,
+  /^(?:renew_\w+|publish_kinds|(?:tell|forget)_worker|note_stall|(?:take|keep)_consumer)$/,
   // Polling.
   /^(?:claim_(?!handles)\w+|poll_\w+|offer_slots|move_postponed|sequence_events)$/,
   // Maintenance.
