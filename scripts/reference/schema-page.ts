@@ -33,7 +33,7 @@ export async function schemaPage(runQuery: RunQuery): Promise<string> {
     HEAD,
     ...relations.filter(({ kind }) => kind === 'v').map(section),
     '## Functions',
-    'In triggers and other languages, prefer `add_job` to `enqueue`, which ignores the options of the kind.',
+    'In triggers and other languages, prefer `add_job` to `enqueue`, which applies only some options of the kind.',
     ...PUBLIC_FUNCTIONS.flatMap((name) =>
       functions.filter((row) => row['name'] === name).map(functionSection),
     ),

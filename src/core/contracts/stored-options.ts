@@ -3,6 +3,9 @@ import type { OptionTexts } from '../format/option-texts.ts'
 /** The property of a client that has its `StoredOptions`. Registered, like `CLIENT_CONTEXT`. */
 export const STORED_OPTIONS: unique symbol = Symbol.for('millrace.stored-options')
 
+/** With its hooks, the options of a published kind that every job gets. The SQL function `published_policy` has the same list. */
+export const POLICY_OPTIONS = ['retry', 'timeout', 'lease'] as const
+
 /** A hidden option of `send`: more options of `enqueue` for the job of the message, such as its id. */
 export const JOB_OPTIONS: unique symbol = Symbol.for('millrace.job-options')
 

@@ -1,21 +1,31 @@
+import { POLICY_OPTIONS } from '../../core/contracts/stored-options.ts'
+import { storedFields } from '../../core/job-options.ts'
 import { hasGroup, queueOf } from '../../core/stored-queue.ts'
 import type { Executor } from '../../database/connections/executor.ts'
 import { storedStamp, unmetOptions } from '../../jobs/define/computed-options.ts'
 import { dedupKeyOf } from '../../jobs/define/dedup-options.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'
+import { HOOK_OPTIONS } from '../../jobs/define/hooks.ts'
 import type { JobKind } from '../../jobs/define/kind.ts'
 import { DEFAULT_PRIORITY, DEFAULT_QUEUE, derivedFrom } from '../../jobs/define/options.ts'
+import { SETTINGS_OF } from '../../jobs/define/stamped-options.ts'
 import { outboxRuleOf } from '../../outbox/outbox.ts'
 import type { ClaimedRow } from '../claimed-row.ts'
 import { checkBareJob } from './bare-job-statements.ts'
 import { sampled } from './sampled.ts'
 
-// The SQL function `enqueue` writes a bare job: one without stored options, dedup key and expiry.
-// Where such a job has a default although its kind declares another value, it was enqueued without the kind.
+// The SQL function `enqueue` writes a bare job: one without dedup key and expiry, which stores at most the retry,
+// timeout, lease and hooks of its kind. This reports the other options that the kind declares and the job lacks.
 
 export type BareJobCheck = (row: ClaimedRow, input: unknown) => void
 
 const BARE = storedStamp({ queue: DEFAULT_QUEUE, priority: DEFAULT_PRIORITY, options: null })
+
+const BARE_FIELDS = new Set<string>([
+  ...POLICY_OPTIONS.flatMap((option) => SETTINGS_OF[option]),
+  ...HOOK_OPTIONS,
+  'isWorkflow',
+])
 
 // A claim does not return the expiry, so every job of a kind with only that option looks bare.
 const READ_INTERVAL_MS = 60_000
@@ -45,7 +55,7 @@ export function createBareJobCheck(
   }
 
   return (row, input) => {
-    if (hasReported || row.options !== null || row.dedup_key !== null || row.run > 1) return
+    if (hasReported || row.dedup_key !== null || row.run > 1 || !hasBareOptions(row)) return
     let suspected: string | undefined
     for (const { option, appliesTo } of declared) {
       if (hasDefault(row, option) && appliesTo(input))
@@ -85,8 +95,14 @@ function declaredOptions(kind: JobKind): readonly DeclaredOption[] {
   ]
 }
 
+function hasBareOptions({ options }: ClaimedRow): boolean {
+  return Object.keys(storedFields(options)).every((field) => BARE_FIELDS.has(field))
+}
+
 /** Another queue, group or priority was an argument of the call. */
-function hasDefault({ queue, priority }: ClaimedRow, option: string): boolean {
+function hasDefault({ queue, priority, options }: ClaimedRow, option: string): boolean {
+  // A job lacks these only if it was enqueued before the kind was published with them.
+  if (option === 'retry' || option === 'lease') return options === null
   if (option === 'queue') return queueOf(queue) === DEFAULT_QUEUE
   if (option === 'group') return !hasGroup(queue)
   return option !== 'priority' || priority === DEFAULT_PRIORITY

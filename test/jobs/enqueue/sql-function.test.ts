@@ -175,7 +175,7 @@ test.each([
     { failureLimit: 1, crashLimit: 1 },
   ],
   [{ crashes: 3 }, { failureLimit: 10, crashLimit: 3 }],
-  [{ failures: 3 }, { failureLimit: 10 }],
+  [{ failures: 3 }, { failureLimit: 3 }],
 ])('with the queue default %j a job has %j', async (retry, limits) => {
   await t.mill.queues.set('sms', { retry })
   const id = await enqueue(`'greet', queue => 'sms'`)

@@ -91,7 +91,7 @@ test('batch handlers, outboxes and mill.claim warn too', async () => {
 test.for([
   ['queue', 'api'],
   ['priority', 1],
-  ['retry', { failures: 3 }],
+  ['keep', { dead: '1h' }],
   ['expires', '1h'],
   ['dedup', String],
 ] as const)(
@@ -99,7 +99,7 @@ test.for([
   { tags: ['slow'] },
   async ([option, value]) => {
     await using t = await setup()
-    const kind: JobKind = defineJob('sync', { input, [option]: value })
+    const kind: JobKind = defineJob('sync', { input, retry: { failures: 3 }, [option]: value })
     const { id } = await t.mill.enqueue(kind, 1)
     using log = notices(t.schema)
     const warnings = () => log.messages.filter((text) => text.includes('runs without'))
@@ -111,6 +111,24 @@ test.for([
     await t.sql.query(`select enqueue('sync', '2'), enqueue('sync', '3')`)
     await work(t.mill, kind)
     expect(warnings()).toEqual([expect.stringMatching(`declares: ${option}[.].*add_job`)])
+  },
+)
+
+test.for([
+  ['retry', { failures: 3 }],
+  ['lease', '5m'],
+] as const)(
+  'a job from the SQL function enqueue causes a warning about %s only if it is older than the declaration',
+  { tags: ['slow'] },
+  async ([option, value]) => {
+    await using t = await setup()
+    using log = notices(t.schema)
+    const kind: JobKind = defineJob('sync', { input, [option]: value })
+    for (let round = 0; round < 2; round += 1) {
+      await t.sql.query(`select enqueue('sync', '1')`)
+      await work(t.mill, kind)
+      expect(log.messages).toEqual([expect.stringContaining(`declares: ${option}.`)])
+    }
   },
 )
 
