@@ -1,3 +1,4 @@
+import { POLICY_OPTIONS } from '../core/contracts/stored-options.ts'
 import type { StoredOptions } from '../core/contracts/stored-options.ts'
 import { optionTexts } from '../core/format/option-texts.ts'
 import type { OptionTexts } from '../core/format/option-texts.ts'
@@ -9,6 +10,7 @@ import { statement } from '../database/statement.ts'
 import type { Statement } from '../database/statement.ts'
 import { InvalidOptionError } from '../errors.ts'
 import { hasLiveKey } from '../jobs/dedup/key-rules.ts'
+import { pick } from '../jobs/define/computed-options.ts'
 import { dedupKeyOf, ruleOf } from '../jobs/define/dedup-options.ts'
 import { definitionOf } from '../jobs/define/definition.ts'
 import { kindFrom } from '../jobs/define/kind.ts'
@@ -16,6 +18,7 @@ import type { JobKind } from '../jobs/define/kind.ts'
 import { DEFAULT_QUEUE, stampOptions } from '../jobs/define/options.ts'
 import type { EnqueueOptions } from '../jobs/define/options.ts'
 import type { KnownDefaults } from '../jobs/define/queue-defaults.ts'
+import { SETTINGS_OF } from '../jobs/define/stamped-options.ts'
 import { storedKind } from '../jobs/define/stored-kind.ts'
 import { getJob } from '../jobs/inspect/inspect-statements.ts'
 import { dateOrNull } from '../jobs/inspect/records.ts'
@@ -35,6 +38,8 @@ from millrace.schedules s
 where s.schedule = $schedule::text`,
 )
 
+const POLICY_SETTINGS = POLICY_OPTIONS.flatMap((option) => SETTINGS_OF[option])
+
 /** Reads the options of calls, jobs and schedules in one form, so that they can be compared. */
 export function createStoredOptions(
   runner: () => Runner,
@@ -42,6 +47,14 @@ export function createStoredOptions(
 ): StoredOptions<JobKind> {
   return {
     constantKind: (name, merge) => constantKind(runner(), name, merge),
+    async policyKind(name, merge) {
+      const definition = definitionOf(await constantKind(runner(), name, merge ?? 'replace'))
+      return kindFrom({
+        ...definition,
+        settings: pick(definition.settings, POLICY_SETTINGS),
+        dedup: null,
+      })
+    },
     ofCall(kind, options: EnqueueOptions) {
       const stamp = stampOptions(kind, undefined, { options, queues })
       const { dedup, merge } = definitionOf(kind)

@@ -18,6 +18,7 @@ const pay = defineJob('pay', {
 const mail = defineJob('mail', { input, queue: 'mail', retry: { failures: 10 } })
 const sum = defineJob('sum', { input, group: String, dedup: String, merge: () => 'keep' })
 const crm = defineOutbox('crm', { message: input, key: String, onDead: 'halt', queue: 'crm' })
+const slowly = defineJob('slowly', { input, timeout: (n) => n, retry: () => undefined })
 const noop = (): void => undefined
 
 async function publish({ mill, url, schema }: Awaited<ReturnType<typeof setup>>) {
@@ -26,6 +27,7 @@ async function publish({ mill, url, schema }: Awaited<ReturnType<typeof setup>>)
     .handle(pay, noop)
     .handle(mail, noop)
     .handle(sum, noop)
+    .handle(slowly, noop)
     .deliver(crm, noop)
   await worker.start()
   await worker.stop()
@@ -61,6 +63,40 @@ test.each([
   expect((await t.mill.jobs.count()).value).toBe(0)
 })
 
+test('without --declared, a job or schedule gets the retry and hooks of its kind, but not its queue or key', async () => {
+  await using t = await setup()
+  const run = await publish(t)
+  await t.mill.enqueue(defineJob('pay', { retry: { failures: 1, crashes: 1 }, whenDead: undo }))
+  await run('enqueue pay 2')
+  await run('schedules set s pay 2 --every 1h')
+  const { rows } = await t.sql.query(
+    `select queue, options, dedup_key from jobs union all select queue, options, dedup_key from schedules`,
+  )
+  expect(rows).toEqual([rows[0], rows[0], rows[0]])
+})
+
+test(
+  'without --declared, flags win over the kind, and replace what it computes',
+  SLOW,
+  async () => {
+    await using t = await setup()
+    const run = await publish(t)
+    const limitsOf = async (line: string) =>
+      t.mill.jobs.get((await run(line)).out.split(' ')[0] ?? '')
+    expect(await limitsOf('enqueue pay 1 --failures 4')).toMatchObject({
+      failureLimit: 4,
+      crashLimit: 1,
+    })
+    expect(await run('enqueue slowly 1 --failures 2')).toMatchObject({
+      out: '',
+      err: expect.stringContaining('cannot call: timeout. Pass --timeout.'),
+    })
+    expect(await limitsOf('enqueue slowly 1 --failures 2 --timeout 1m')).toMatchObject({
+      failureLimit: 2,
+    })
+  },
+)
+
 test('without --declared, a command warns only if the job would differ', SLOW, async () => {
   await using t = await setup()
   const run = await publish(t)
@@ -69,7 +105,7 @@ test('without --declared, a command warns only if the job would differ', SLOW, a
   expect([code, JSON.parse(out).outcome]).toEqual([0, 'inserted'])
   expect(err).toMatch(/kind "mail" .*: queue \(mail\)\. Pass --declared\./)
   await t.mill.queues.set('mail', { retry: { failures: 2 } })
-  expect((await run('schedules set s mail --every 1h -q mail')).err).toContain('retry.failures')
+  expect((await run('schedules set s mail --every 1h -q mail')).err).toBe('')
 })
 
 test(
@@ -112,7 +148,7 @@ test('kinds are listed, shown and forgotten', SLOW, async () => {
   expect(await run('kinds forget pay')).toMatchObject({ code: 0, out: 'pay forgotten\n' })
   expect(await run('kinds show pay --json')).toMatchObject({ code: 1, out: 'null\n' })
   const lines = (await run('kinds --json')).out.trim().split('\n')
-  expect(lines.map((line) => JSON.parse(line).kind)).toEqual(['crm', 'mail', 'sum'])
+  expect(lines.map((line) => JSON.parse(line).kind)).toEqual(['crm', 'mail', 'slowly', 'sum'])
 })
 
 test(

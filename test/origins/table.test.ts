@@ -49,7 +49,7 @@ function coversOrigin(term: string, origin: string): boolean {
 
 function coversCell(term: string, { title, form, option }: Cell): boolean {
   if (term === 'all but a constant at-most-once `retry`') return title !== 'constant retry'
-  return ['all', form, `\`${option.name}\``].includes(term)
+  return [form, `\`${option.name}\``, `${form} \`${option.name}\``].includes(term)
 }
 
 function documented(origin: string, cell: Cell): string {
@@ -100,6 +100,7 @@ const QUICK_ORIGINS = new Set([
   'Hook',
   '`mill.schedule`',
   'SQL `add_job`',
+  'SQL `enqueue`',
 ])
 
 for (const [name, create] of Object.entries(ORIGINS)) {

@@ -31,7 +31,7 @@ export function addEnqueueCommand(program: Command): void {
     )
     .option('--at <time>', 'start it at this time: 2030-01-31T12:00:00Z')
     .option('--expires <duration>', 'expire it if it has not started within this duration: 1h')
-    .option('--timeout <duration>', 'how long a run may take (default: no limit)')
+    .option('--timeout <duration>', 'how long a run may take (default: that of the kind)')
     .option('--id <ulid>', 'your own id; enqueueing the same id again has no effect')
     .option('--dedup-key <key>', 'deduplicate against other jobs of the kind with this key')
     .addOption(

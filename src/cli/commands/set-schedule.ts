@@ -28,7 +28,7 @@ export function addSetCommand(group: Command): void {
     .option('-q, --queue <name>', 'the queue of its jobs (default: default)')
     .option('--priority <0-9>', '0 runs first; or high, normal, low (default: normal)')
     .option('--expires <duration>', 'expire a job if it has not started within this duration: 1h')
-    .option('--timeout <duration>', 'how long a run may take (default: no limit)')
+    .option('--timeout <duration>', 'how long a run may take (default: that of the kind)')
     .option('--dedup-key <key>', 'the dedup key of its jobs')
     .action(async (...[name, kind, json, flags, command]: Arguments) => {
       const options = jobOptionsOf(flags)

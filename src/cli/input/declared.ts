@@ -1,4 +1,4 @@
-import { storedOptionsOf } from '../../core/contracts/stored-options.ts'
+import { POLICY_OPTIONS, storedOptionsOf } from '../../core/contracts/stored-options.ts'
 import { optionTexts } from '../../core/format/option-texts.ts'
 import type { OptionTexts } from '../../core/format/option-texts.ts'
 import { ifPermitted, omittedOptions, unpublishedWarnings } from '../../dashboard/published-kind.ts'
@@ -7,7 +7,7 @@ import { defineJob, typed } from '../../index.ts'
 import type { EnqueueOptions, JobKind, KindRecord, Mill } from '../../index.ts'
 import { printWarning } from './option-warnings.ts'
 
-export const DECLARED_HELP = 'apply the options that workers have published for the kind'
+export const DECLARED_HELP = 'apply all options that workers have published for the kind'
 
 /** What `enqueue` or `schedules set` was asked for. */
 export interface KindCall {
@@ -38,7 +38,7 @@ export interface ResolvedKind {
   readonly warnings: readonly string[]
 }
 
-/** With `--declared`, throws unless the whole declaration can be applied. Without it, says what is not applied. */
+/** With `--declared`, throws unless the whole declaration can be applied. Without it, applies what the SQL function `enqueue` applies, and says what is left. */
 export async function resolveKind(mill: Mill, call: KindCall): Promise<ResolvedKind> {
   const { kind: name, options, merge } = call
   const stored = storedOptionsOf<JobKind>(mill)
@@ -47,10 +47,14 @@ export async function resolveKind(mill: Mill, call: KindCall): Promise<ResolvedK
     checkDeclared(record, call)
     return { kind: await stored.constantKind(name, merge), record, warnings: [] }
   }
-  const kind = defineJob(name, { input: typed<unknown>(), merge })
-  const actual = stored.ofCall(kind, options)
   const record = await ifPermitted(mill.kinds.get(name))
-  if (record === null) return { kind, record, warnings: await unpublishedWarnings(mill, name) }
+  if (record === null) {
+    const kind = defineJob(name, { input: typed<unknown>(), merge })
+    return { kind, record, warnings: await unpublishedWarnings(mill, name) }
+  }
+  checkPolicy(record, call)
+  const kind = await stored.policyKind(name, merge)
+  const actual = stored.ofCall(kind, options)
   // A throttle or debounce would reject `due`, which this call may use.
   const { dedup } = options
   const comparable = {
@@ -128,10 +132,19 @@ function checkDeclared(record: KindRecord | null, call: KindCall): void {
     ...omittedOptions(record, call.options),
     ...(needsMergeFunction(record, call) ? ['merge'] : []),
   ]
+  if (omitted.length > 0) throw computedError(call, omitted, cureOf(record, call))
+}
+
+function checkPolicy(record: KindRecord, call: KindCall): void {
+  const computed = omittedOptions(record, call.options)
+  const omitted = POLICY_OPTIONS.filter((option) => computed.includes(option))
   if (omitted.length > 0)
-    throw invalid(
-      `it computes these options with functions that this command cannot call: ${omitted.join(', ')}. ${cureOf(record, call)}`,
-    )
+    throw computedError(call, omitted, flagsCure(omitted.map((option) => FLAGS[option])))
+}
+
+function computedError({ kind }: KindCall, options: readonly string[], cure: string): Error {
+  const text = `it computes these options with functions that this command cannot call: ${options.join(', ')}. ${cure}`
+  return new InvalidOptionError('kind', kind, text)
 }
 
 function needsMergeFunction(record: KindRecord, { merge, options: { dedup } }: KindCall): boolean {
@@ -140,10 +153,14 @@ function needsMergeFunction(record: KindRecord, { merge, options: { dedup } }: K
 
 function cureOf(record: KindRecord, call: KindCall): string {
   if (record.outbox !== null && call.isSchedule === true) return NO_SCHEDULED_MESSAGES
-  const flags = [
+  return flagsCure([
     ...(call.isDeclared ? [] : ['--declared']),
     ...omittedOptions(record, call.options).map((option) => FLAGS[option]),
     ...(needsMergeFunction(record, call) ? [call.isSchedule === true ? undefined : '--merge'] : []),
-  ]
+  ])
+}
+
+/** Undefined stands for an option without a flag. */
+function flagsCure(flags: readonly (string | undefined)[]): string {
   return flags.includes(undefined) ? USE_CODE : `Pass ${flags.join(' and ')}.`
 }

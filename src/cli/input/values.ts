@@ -67,7 +67,10 @@ export interface RetryFlags {
 
 export function addRetryOptions(command: Command): Command {
   return command
-    .option('--failures <number>', 'the number of failures after which a job is dead (default: 10)')
+    .option(
+      '--failures <number>',
+      'the number of failures after which a job is dead (built-in default: 10)',
+    )
     .option(
       '--crashes <number>',
       'the number of crashes after which a job is dead (default: they count as failures)',
