@@ -19,6 +19,7 @@ import { DEFAULT_QUEUE, stampOptions } from '../jobs/define/options.ts'
 import type { EnqueueOptions } from '../jobs/define/options.ts'
 import type { KnownDefaults } from '../jobs/define/queue-defaults.ts'
 import { SETTINGS_OF } from '../jobs/define/stamped-options.ts'
+import type { Settings } from '../jobs/define/stamped-options.ts'
 import { storedKind } from '../jobs/define/stored-kind.ts'
 import { getJob } from '../jobs/inspect/inspect-statements.ts'
 import { dateOrNull } from '../jobs/inspect/records.ts'
@@ -47,11 +48,13 @@ export function createStoredOptions(
 ): StoredOptions<JobKind> {
   return {
     constantKind: (name, merge) => constantKind(runner(), name, merge),
-    async policyKind(name, merge) {
+    async policyKind(name, merge, queue = DEFAULT_QUEUE) {
       const definition = definitionOf(await constantKind(runner(), name, merge ?? 'replace'))
+      const settings = pick(definition.settings, POLICY_SETTINGS)
+      await queues.fresh()
       return kindFrom({
         ...definition,
-        settings: pick(definition.settings, POLICY_SETTINGS),
+        settings: keepAtMostOnce(settings, queues.defaultsOf(queue)),
         dedup: null,
       })
     },
@@ -90,6 +93,13 @@ export function createStoredOptions(
       return textsOf({ ...row, ...job }, { expires, dedup, merge, catchUp, overlap, timezone })
     },
   }
+}
+
+/** The caller has chosen the queue, so if it is at most once, the kind cannot raise its limits. */
+function keepAtMostOnce(ofKind: Settings, ofQueue: Settings | undefined): Settings {
+  if (ofQueue?.crashes !== 1) return ofKind
+  const limits = [ofKind.failures, ofQueue.failures].filter((limit) => limit !== undefined)
+  return { ...ofKind, crashes: 1, ...(limits.length > 0 && { failures: Math.min(...limits) }) }
 }
 
 async function constantKind(

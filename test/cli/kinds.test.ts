@@ -171,3 +171,11 @@ test('an unpublished outbox is recognized by its waiting messages', SLOW, async 
   await t.mill.kinds.forget('crm')
   expect((await run('enqueue crm 2')).err).toContain('bypasses the order of its keys')
 })
+
+test('without --declared, an at-most-once queue stays so for a kind with more attempts', async () => {
+  await using t = await setup()
+  const run = await publish(t)
+  await t.mill.queues.set('once', { retry: { failures: 1, crashes: 1 } })
+  const [id = ''] = (await run('enqueue mail 1 --queue once')).out.split(' ')
+  expect(await t.mill.jobs.get(id)).toMatchObject({ failureLimit: 1, crashLimit: 1 })
+})

@@ -85,6 +85,12 @@ test.each<readonly [redact: string, field: string, right: string, wrong: string]
   ['default', 'text', '"password":"h', '"password":"i'],
   ['default', 'text', '"password":"', '"pin":"'],
   ['default', 'text', '"credentials":{', '"credentials":['],
+  [
+    'default',
+    'error',
+    'refused by postgres://ada:swordfish@host/db',
+    'refused by postgres://ada:catfish@host/db',
+  ],
   ['default', 'search', 'reset:tok-77', 'reset:tok-78'],
   ['custom', 'search', 'patient:grace', 'patient:alice'],
   ['custom', 'search', 'email=ada@example.org', 'email=eve@example.org'],
@@ -93,6 +99,12 @@ test.each<readonly [redact: string, field: string, right: string, wrong: string]
   ['custom', 'search', 'hunter2', 'hunter3'],
   ['custom', 'text', '"email":"a', '"email":"b'],
   ['custom', 'error', 'no record of Grace', 'no record of Alice'],
+  [
+    'custom',
+    'error',
+    'refused by postgres://ada:swordfish@host/db',
+    'refused by postgres://ada:catfish@host/db',
+  ],
   ['throwing', 'search', 'hunter2', 'hunter3'],
 ])(
   'with the %s redact, the %s %j gets the responses of %j',
@@ -108,15 +120,6 @@ test.each<readonly [redact: string, field: string, right: string, wrong: string]
       { matched: 0 },
       { applied: 0 },
     ])
-  },
-)
-
-test.each(['default', 'custom'])(
-  'with the %s redact, an error with a URL is rejected whatever its password',
-  async (redact) => {
-    const seen = await observe(redact, error('refused by postgres://ada:swordfish@host/db'))
-    expect(seen).toEqual(await observe(redact, error('refused by postgres://ada:catfish@host/db')))
-    expect(new Set(seen.map((response) => Object(response).status))).toEqual(new Set([400]))
   },
 )
 
@@ -138,11 +141,11 @@ test.each<readonly [redact: string, filter: object, jobs: number]>([
   ['default', { search: 'reset:2' }, 1],
   ['default', { dedupKey: 'patient:grace' }, 1],
   ['default', error('no record of Grace'), 1],
-  ['default', error('refused by postgres://host/<path>'), 1],
+  ['default', error('refused by postgres://ada:hidden@host/db'), 1],
   ['custom', { search: '"plan": "Basic monthly"' }, 3],
   ['custom', { text: 'files.test' }, 3],
   ['custom', error('REDACTED'), 1],
-  ['custom', error('refused by postgres://host/<path>'), 1],
+  ['custom', error('refused by postgres://ada:hidden@host/db'), 1],
 ])('with the %s redact, what the viewer sees is found: %j', async (redact, filter, jobs) => {
   const { json } = await boardOf(open.mill, { redact: REDACT[redact] }).post(
     'api/jobs/query',

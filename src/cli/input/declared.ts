@@ -53,7 +53,7 @@ export async function resolveKind(mill: Mill, call: KindCall): Promise<ResolvedK
     return { kind, record, warnings: await unpublishedWarnings(mill, name) }
   }
   checkPolicy(record, call)
-  const kind = await stored.policyKind(name, merge)
+  const kind = await stored.policyKind(name, merge, options.queue)
   const actual = stored.ofCall(kind, options)
   // A throttle or debounce would reject `due`, which this call may use.
   const { dedup } = options

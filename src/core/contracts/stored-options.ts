@@ -16,8 +16,12 @@ export const JOB_OPTIONS: unique symbol = Symbol.for('millrace.job-options')
 export interface StoredOptions<Kind> {
   /** The constant part of a published kind. The caller has to deal with what is computed. */
   constantKind(name: string, merge: 'replace' | 'keep' | undefined): Promise<Kind>
-  /** The same with only its `POLICY_OPTIONS` and hooks. */
-  policyKind(name: string, merge: 'replace' | 'keep' | undefined): Promise<Kind>
+  /** The same with only its `POLICY_OPTIONS` and hooks, as the SQL function `enqueue` applies them in that queue. */
+  policyKind(
+    name: string,
+    merge: 'replace' | 'keep' | undefined,
+    queue: string | undefined,
+  ): Promise<Kind>
   /** What a job would get from this call. */
   ofCall(kind: Kind, options: object): OptionTexts
   ofJob(id: string): Promise<OptionTexts | null>

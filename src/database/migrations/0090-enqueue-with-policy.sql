@@ -31,8 +31,14 @@ begin
       hint = 'Call add_job and pass each value in its argument options, or declare a constant in defineJob().';
   end if;
 
-  -- As in add_job, the options of the kind win over the defaults of the queue.
-  settings := coalesce(settings, '{}') || coalesce(declared -> 'settings', '{}');
+  -- As in add_job, the options of the kind win over the defaults of the queue. But the caller has chosen this queue, so
+  -- if it is at most once, the kind cannot raise its limits.
+  settings := coalesce(settings, '{}') || coalesce(declared -> 'settings', '{}') || case
+    when settings -> 'crashes' = '1' then jsonb_strip_nulls(jsonb_build_object(
+      'crashes', 1, 'failures', least(settings -> 'failures', declared #> '{settings,failures}')
+    ))
+    else '{}'
+  end;
   lease_ms := coalesce(settings -> 'leaseMs', '60000')::bigint;
   if settings <> '{}' then
     fields := millrace.policy_fields(settings - '{cost,keepCompleted,keepCancelled,keepDead}'::text[]);

@@ -130,6 +130,14 @@ describe.each([
     },
   )
 
+  test('keeps the limits of an at-most-once queue that its kind would raise', async () => {
+    await using t = await setup()
+    await publish(t.mill, defineJob('sms', { retry: { failures: 3, crashes: 5 } }))
+    await t.mill.queues.set('once', { retry: once })
+    const stored = await storedBy(t, call(`'sms', queue => 'once'`))
+    expect(stored).toMatchObject({ options: JSON.stringify(once) })
+  })
+
   test('gives a job of an unpublished kind the defaults of its queue, and its worker warns', async () => {
     await using t = await setup()
     using log = notices(t.schema)

@@ -5,7 +5,7 @@ import { recordError } from '../../../src/core/recorded-error.ts'
 import { defineJob, InvalidOptionError } from '../../../src/index.ts'
 import type { ErrorKey, Mill } from '../../../src/index.ts'
 import { errorFieldsOf, errorKey } from '../../../src/jobs/inspect/dead/error-key.ts'
-import { withoutVariables, withoutVariablesSql } from '../../../src/core/message-rules.ts'
+import { withoutNumbers, withoutVariables } from '../../../src/core/message-rules.ts'
 import { ownFrame } from '../../../src/jobs/stats/failures.ts'
 import { collect } from '../../support/collect.ts'
 import { setup } from '../../support/mill.ts'
@@ -34,7 +34,7 @@ test.each<[message: string, key: string]>([
   expect(errorKey(key)).toEqual(key)
   await using t = await setup()
   const { rows } = await t.sql.query(
-    `select k.name, ${withoutVariablesSql('k.message')} as message from (select $1::json as error) x cross join lateral (${errorFieldsOf('x.error', 'null::text')}) k`,
+    `select k.name, ${withoutVariables.sql('k.message')} as message from (select $1::json as error) x cross join lateral (${errorFieldsOf('x.error', 'null::text')}) k`,
     [JSON.stringify(recorded)],
   )
   expect(rows).toEqual([{ name: 'HttpError', message: expected }])
@@ -81,30 +81,25 @@ test('each cause is one group, and its key selects exactly its jobs', async () =
   }
 })
 
-test.each([
-  ['no mailbox ada@example.org', 'no mailbox <email>'],
-  ['GET /users/#/orders failed', 'GET /users/<path> failed'],
-  ['connect ECONNREFUSED #.#.#.#:#', 'connect ECONNREFUSED <ip>'],
-  ['no customer cus_N4fR8Lw2', 'no customer cus_<id>'],
-])('a filter by %j is rejected, because it would select other errors too', async (message, key) => {
-  await using t = await setup()
-  const error = thrown('Error', message.replaceAll('#', '7'))
-  const ids = await die(t.mill, [error])
-  const remove = t.mill.jobs.remove({ state: 'dead', error: { name: 'Error', message } })
-  await expect(remove).rejects.toThrow(`pass the message "${key}", or errorKey(error)`)
-  expect(await selected(t.mill, { name: 'Error', message: key })).toEqual(new Set(ids))
-  expect(await selected(t.mill, errorKey(error))).toEqual(new Set(ids))
-})
+/** The message of a key as the first release computed it. */
+function releasedKey(message: string): string {
+  const [line = ''] = message.trimStart().split('\n')
+  return line
+    .replaceAll(/[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}|[0-7][\dA-HJKMNP-TV-Z]{25}|\d+/g, '#')
+    .replaceAll(/#+/g, '#')
+}
 
-test('a filter by a whole message ignores its numbers, but not its status', async () => {
+test('a key that an earlier release returned selects the same jobs as then', async () => {
   await using t = await setup()
-  const [first, second] = await die(t.mill, [
-    thrown('Error', 'status 503 for order 1'),
-    thrown('Error', 'status 503 for order 2'),
-    thrown('Error', 'status 401 for order 1'),
-  ])
-  const error = { name: 'Error', message: 'status 503 for order 77' }
-  expect(await selected(t.mill, error)).toEqual(new Set([first, second]))
+  const errors = CAUSES.flatMap(([, each]) => each)
+  const ids = await die(t.mill, errors)
+  const keys = errors.map(({ name, message }) => ({ name, message: releasedKey(message) }))
+  for (const key of keys) {
+    const expected = ids.filter(
+      (_id, at) => keys[at]?.name === key.name && keys[at].message === key.message,
+    )
+    expect([key, await selected(t.mill, key)]).toEqual([key, new Set(expected)])
+  }
 })
 
 test('in a filter # matches any number, and a status or a code restricts it', async () => {
@@ -117,6 +112,8 @@ test('in a filter # matches any number, and a status or a code restricts it', as
   const any = 'status # for <email>, order #'
   for (const [filter, expected] of [
     [{ message: any }, [denied, down, reset]],
+    [{ message: 'status # for ada@example.org, order #' }, [denied, down]],
+    [{ message: 'status 503 for ada@example.org, order 77' }, [down]],
     [{ message: 'status 401 for <email>, order #' }, [denied]],
     [{ message: any, status: 503 }, [down]],
     [{ message: any, status: null }, [reset]],
@@ -168,7 +165,7 @@ test.each(['PostgreSQL', 'PGlite'])(
     await using t = await setup()
     await using pglite = engine === 'PGlite' ? await startPglite() : undefined
     const texts = fc.sample(messages, { seed: 1, numRuns: 4_000 })
-    const text = `select ${withoutVariablesSql('m')} as key from json_array_elements_text($1::text::json) m`
+    const text = `select ${withoutVariables.sql('m')} as key, ${withoutNumbers.sql('m')} as old from json_array_elements_text($1::text::json) m`
     const values = [JSON.stringify(texts)]
     const { rows } = await (pglite === undefined
       ? t.sql.query(text, values)
@@ -176,7 +173,8 @@ test.each(['PostgreSQL', 'PGlite'])(
     for (const [at, message] of texts.entries()) {
       expect({ message, ...Object(rows[at]) }).toEqual({
         message,
-        key: withoutVariables(message),
+        key: withoutVariables.apply(message),
+        old: withoutNumbers.apply(message),
       })
     }
   },
