@@ -26,6 +26,8 @@ const ALNUM = '[A-Za-z0-9]'
 const HEX = '[0-9a-fA-F]'
 const UUID = `${HEX}{8}-${HEX}{4}-${HEX}{4}-${HEX}{4}-${HEX}{12}`
 const ULID = '[0-7][0-9A-HJKMNP-TV-Z]{25}'
+/** What `#` stands for, in a key and in a filter. */
+export const NUMBER: string = `(?:${UUID}|${ULID}|[0-9#])+`
 const IN_EMAIL = String.raw`[^ \t@<>()"'\x60,;:=/\[\]]`
 const IN_TOKEN = '[A-Za-z0-9_.~+/=-]'
 const IN_BASE64 = '[A-Za-z0-9+/=]'
@@ -138,8 +140,7 @@ export function withoutVariables(message: string): string {
 /** The same as an expression. `message` is one too. */
 export function withoutVariablesSql(message: string): string {
   const joined = `regexp_replace(line, ${literal(SPACE.source)}, ' ', 'g')`
-  const first = String.raw`split_part(split_part(line, E'\n', 1), E'\r', 1)`
-  const line = `case when line ~ ${literal(INDENTED_JSON.source)} then ${joined} else ${first} end`
+  const line = `case when line ~ ${literal(INDENTED_JSON.source)} then ${joined} else ${firstLineSql('line')} end`
   // With the collation C, words and cases are those of ASCII, as in JavaScript. `offset 0`: each rule runs once.
   let rows = `select ${line} as line from (select ${startSql(message)} as line offset 0) l`
   for (const rule of RULES) rows = `select ${sqlOf(rule)} as line from (\n${rows} offset 0) l`
@@ -148,6 +149,10 @@ export function withoutVariablesSql(message: string): string {
 
 export function firstLine(text: string): string {
   return startOf(text).split(/[\r\n]/, 1)[0] ?? ''
+}
+
+export function firstLineSql(text: string): string {
+  return String.raw`split_part(split_part(${text}, E'\n', 1), E'\r', 1)`
 }
 
 function startOf(message: string): string {

@@ -141,11 +141,11 @@ test.each<readonly [redact: string, filter: object, jobs: number]>([
   ['default', { search: 'reset:2' }, 1],
   ['default', { dedupKey: 'patient:grace' }, 1],
   ['default', error('no record of Grace'), 1],
-  ['default', error('refused by postgres://ada:hidden@host/db'), 1],
+  ['default', error('refused by postgres://host/<path>'), 1],
   ['custom', { search: '"plan": "Basic monthly"' }, 3],
   ['custom', { text: 'files.test' }, 3],
   ['custom', error('REDACTED'), 1],
-  ['custom', error('refused by postgres://ada:hidden@host/db'), 1],
+  ['custom', error('refused by postgres://host/<path>'), 1],
 ])('with the %s redact, what the viewer sees is found: %j', async (redact, filter, jobs) => {
   const { json } = await boardOf(open.mill, { redact: REDACT[redact] }).post(
     'api/jobs/query',

@@ -16,7 +16,7 @@ export function parseInstant(
   { allowDate = false }: { readonly allowDate?: boolean } = {},
 ): Date {
   const full = allowDate && /^\d{4}-\d\d-\d\d$/.test(text) ? `${text}T00:00Z` : text
-  const [, day, time, sign, hours = 0, minutes = 0, seconds = 0] = INSTANT.exec(full) ?? []
+  const [, day, time, sign, hours = 0, minutes = 0, seconds = 0] = INSTANT.exec(full.trim()) ?? []
   const wallTime = Date.parse(`${day}T${time}Z`)
   if (day === undefined || Number.isNaN(wallTime)) {
     const rule =

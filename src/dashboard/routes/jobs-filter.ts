@@ -1,3 +1,4 @@
+import { NUMBER } from '../../core/message-rules.ts'
 import { AS_COUNTED } from '../../core/contracts/counted-filter.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import type { ErrorKey, JobFilter, JobState } from '../../index.ts'
@@ -132,9 +133,10 @@ function isShownAs(
   try {
     const shown = redact(stored)
     if (shown.message !== message || shown.code !== code) return false
-    // The server compares keys, and a guess could hide from `redact` in what its key leaves out.
-    const key = errorKey(stored)
-    return stored.message !== message || redact(key).message === key.message
+    // The server ignores numbers and compares keys, so a guess could hide from `redact` in what those leave out.
+    const withoutNumbers = stored.message.replaceAll(new RegExp(NUMBER, 'g'), '#')
+    const keys = [errorKey(stored), { name: stored.name, message: withoutNumbers }]
+    return stored.message !== message || keys.every((key) => redact(key).message === key.message)
   } catch {
     return false
   }

@@ -5,7 +5,7 @@ import { recordError } from '../../../src/core/recorded-error.ts'
 import { defineJob, InvalidOptionError } from '../../../src/index.ts'
 import type { ErrorKey, Mill } from '../../../src/index.ts'
 import { errorFieldsOf, errorKey } from '../../../src/jobs/inspect/dead/error-key.ts'
-import { withoutNumbers, withoutVariables } from '../../../src/core/message-rules.ts'
+import { withoutVariables, withoutVariablesSql } from '../../../src/core/message-rules.ts'
 import { ownFrame } from '../../../src/jobs/stats/failures.ts'
 import { collect } from '../../support/collect.ts'
 import { setup } from '../../support/mill.ts'
@@ -34,7 +34,7 @@ test.each<[message: string, key: string]>([
   expect(errorKey(key)).toEqual(key)
   await using t = await setup()
   const { rows } = await t.sql.query(
-    `select k.name, ${withoutVariables.sql('k.message')} as message from (select $1::json as error) x cross join lateral (${errorFieldsOf('x.error', 'null::text')}) k`,
+    `select k.name, ${withoutVariablesSql('k.message')} as message from (select $1::json as error) x cross join lateral (${errorFieldsOf('x.error', 'null::text')}) k`,
     [JSON.stringify(recorded)],
   )
   expect(rows).toEqual([{ name: 'HttpError', message: expected }])
@@ -81,25 +81,18 @@ test('each cause is one group, and its key selects exactly its jobs', async () =
   }
 })
 
-/** The message of a key as the first release computed it. */
-function releasedKey(message: string): string {
-  const [line = ''] = message.trimStart().split('\n')
-  return line
-    .replaceAll(/[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}|[0-7][\dA-HJKMNP-TV-Z]{25}|\d+/g, '#')
-    .replaceAll(/#+/g, '#')
-}
-
-test('a key that an earlier release returned selects the same jobs as then', async () => {
+test.each([
+  ['no mailbox ada@example.org', 'no mailbox ada@example.org', 'no mailbox bo@example.org'],
+  ['GET /users/#/orders failed', 'GET /users/7/orders failed', 'GET /users/7/bills failed'],
+  ['connect to #.#.#.#:#', 'connect to 10.0.0.1:80', 'connect to [::1]:80'],
+  ['invoice A# not found', 'invoice A1234567 not found', 'invoice B1234567 not found'],
+  ['unknown account #', 'unknown account 4711', 'unknown account 9f8e7d6c5b'],
+  ['unknown account 17', 'unknown account 4711', 'unknown account 9f8e7d6c5b'],
+  ['no job #', 'no job 01ARZ3NDEKTSV4RRFFQ69G5FAV', 'no job here'],
+])('the written filter %j selects %j, but not %j', async (message, wanted, other) => {
   await using t = await setup()
-  const errors = CAUSES.flatMap(([, each]) => each)
-  const ids = await die(t.mill, errors)
-  const keys = errors.map(({ name, message }) => ({ name, message: releasedKey(message) }))
-  for (const key of keys) {
-    const expected = ids.filter(
-      (_id, at) => keys[at]?.name === key.name && keys[at].message === key.message,
-    )
-    expect([key, await selected(t.mill, key)]).toEqual([key, new Set(expected)])
-  }
+  const [id] = await die(t.mill, [thrown('Error', wanted), thrown('Error', other)])
+  expect(await selected(t.mill, { name: 'Error', message })).toEqual(new Set([id]))
 })
 
 test('in a filter # matches any number, and a status or a code restricts it', async () => {
@@ -165,7 +158,7 @@ test.each(['PostgreSQL', 'PGlite'])(
     await using t = await setup()
     await using pglite = engine === 'PGlite' ? await startPglite() : undefined
     const texts = fc.sample(messages, { seed: 1, numRuns: 4_000 })
-    const text = `select ${withoutVariables.sql('m')} as key, ${withoutNumbers.sql('m')} as old from json_array_elements_text($1::text::json) m`
+    const text = `select ${withoutVariablesSql('m')} as key from json_array_elements_text($1::text::json) m`
     const values = [JSON.stringify(texts)]
     const { rows } = await (pglite === undefined
       ? t.sql.query(text, values)
@@ -173,8 +166,7 @@ test.each(['PostgreSQL', 'PGlite'])(
     for (const [at, message] of texts.entries()) {
       expect({ message, ...Object(rows[at]) }).toEqual({
         message,
-        key: withoutVariables.apply(message),
-        old: withoutNumbers.apply(message),
+        key: withoutVariables(message),
       })
     }
   },

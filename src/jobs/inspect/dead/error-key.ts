@@ -1,6 +1,9 @@
 import {
   firstLine,
+  firstLineSql,
   ID,
+  NUMBER,
+  startSql,
   withoutVariables,
   withoutVariablesSql,
 } from '../../../core/message-rules.ts'
@@ -89,6 +92,8 @@ export type ErrorParams = {
   readonly error_code: string | null
   /** A job matches if the message of its key matches this pattern. */
   readonly error_pattern: string | null
+  /** It also matches if the first line of its message matches this pattern. */
+  readonly error_line: string | null
   readonly error_by_cause: boolean | null
 }
 
@@ -97,6 +102,7 @@ const ANY_ERROR: ErrorParams = {
   error_status: null,
   error_code: null,
   error_pattern: null,
+  error_line: null,
   error_by_cause: null,
 }
 
@@ -114,30 +120,35 @@ export function errorParams(filter: ErrorKey | undefined): ErrorParams {
     error_status: status === undefined && !exact ? null : String(status ?? ''),
     error_code: code === undefined && !exact ? null : (code ?? ''),
   }
-  if (exact) return { ...fields, error_pattern: patternOf(firstLine(message), `(?:#|${ID})`) }
-  return { ...fields, error_pattern: patternOf(keyOfFilter(message), ANY_NUMBER) }
-}
-
-/** The message of a filter that the caller has written, or copied from a group. */
-function keyOfFilter(message: string): string {
   const line = firstLine(message)
-  if (PLACEHOLDER.test(line)) return line
-  // The caller may mean only this address or id, but a key would select all of them. `#.#.#.#` is an address too.
-  const key = withoutVariables(message.replaceAll('#', '1'))
-  if (!PLACEHOLDER.test(key)) return withoutVariables(message)
-  throw new InvalidOptionError(
-    'error',
-    line,
-    `errors are compared without their ids, addresses and paths. To select all similar errors, pass the message ${JSON.stringify(key)}, or errorKey(error). To select only some, pass their job ids.`,
-  )
+  if (exact) return { ...fields, error_pattern: keyPattern(line, `(?:#|${ID})`) }
+  // A filter is either copied from a group, or written from a message. Only the former stands for other ids and addresses.
+  return {
+    ...fields,
+    error_pattern: keyPattern(line, LOOKS_LIKE_KEY.test(line) ? `(?:#|${ID}|[0-9]{3})` : '#'),
+    error_line: linePattern(line),
+  }
 }
 
-const PLACEHOLDER = /<(?:id|email|ip|path)>/
-const ANY_NUMBER = `(?:#|${ID}|[0-9]{3})`
+// A status, a placeholder, or the joined lines of JSON.
+const LOOKS_LIKE_KEY = /\d|<(?:id|email|ip|path)>|^[[{] /
 
-function patternOf(message: string, variable: string): string {
-  const parts = message.replaceAll(ID, '#').split('#')
-  return `^${parts.map((part) => part.replaceAll(/[$()*+.?[\\\]^{|}]/g, String.raw`\$&`)).join(variable)}$`
+function keyPattern(message: string, variable: string): string {
+  return `^${message.replaceAll(ID, '#').split('#').map(escapeText).join(variable)}$`
+}
+
+/** Matches the line with any other numbers, except for its status. */
+function linePattern(line: string): string {
+  const statuses = new Set(withoutVariables(line).match(/\d+/g))
+  const parts = line.trimEnd().split(new RegExp(`(${NUMBER})`))
+  const patterns = parts.map((part, index) =>
+    index % 2 === 0 || statuses.has(part) ? escapeText(part) : NUMBER,
+  )
+  return String.raw`^${patterns.join('')}\s*$`
+}
+
+function escapeText(text: string): string {
+  return text.replaceAll(/[$()*+.?[\\\]^{|}]/g, String.raw`\$&`)
 }
 
 function checkError(value: unknown): void {
@@ -199,6 +210,7 @@ export const errorMatches = (job: string): string => `(
       or (
         select case
           when e.name <> $error_name::text or e.status <> $error_status::text or e.code <> $error_code::text then false
+          when ${firstLineSql(startSql('e.message'))} ~ $error_line::text then true
           else ${withoutVariablesSql('e.message')} ~ $error_pattern::text
         end
         from millrace.finished f
