@@ -24,7 +24,7 @@ export function hostOption(text: string): string {
 /** Reads where to trim a stream: an offset, an age with its unit, or a time. */
 export function beforeOption(text: string): TrimOptions['before'] {
   if (/^\d+$/.test(text)) return countOption('--before', text, 1)
-  if (/^\d{4}-/.test(text)) return instantOption('--before', text)
+  if (/^\s*\d{4}-/.test(text)) return instantOption('--before', text)
   return `${durationOption('--before', text)}ms`
 }
 
