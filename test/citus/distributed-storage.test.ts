@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { onShards } from '../../src/database/citus/distributed/layout.ts'
 import type { Session } from '../../src/database/database.ts'
+import { LAST_RELEASE } from '../../src/database/last-release.ts'
 import { migrateUp } from '../../src/database/migrate/migrate.ts'
 import { historyProblems, readHistory } from '../../src/database/migrate/migration-history.ts'
 import { releasedMigrations } from '../../src/database/migration-files.ts'
@@ -139,7 +140,7 @@ test('a namespace is refused for another role than its owner, and while it is in
     .start()
   await expect.poll(() => sql('select from millrace.workers')).toHaveLength(1)
   await expect(up({ distribute: true })).rejects.toThrow('Stop all clients')
-  expect(await problemsAt(45)).toEqual([])
+  expect(await problemsAt(LAST_RELEASE.newestMigration)).toEqual([])
 })
 
 test('after an interruption between the transactions, nothing can use the namespace', async () => {
