@@ -87,3 +87,15 @@ function suggestionFor(option: string, known: readonly string[]): string {
   }
   return `Valid options: ${known.join(', ')}.`
 }
+
+/**
+ * Rejects fields of a filter that are present but undefined, by default all. Ignoring one, as from an unset variable,
+ * would select everything. Throws `InvalidOptionError`.
+ */
+export function rejectUndefined(filter: object, fields?: readonly string[]): void {
+  for (const [field, value] of Object.entries(filter ?? {})) {
+    if (value !== undefined || fields?.includes(field) === false) continue
+    const rule = 'pass a value, or leave it out of the filter to match any.'
+    throw new InvalidOptionError(field, undefined, rule)
+  }
+}

@@ -12,6 +12,16 @@ export async function looksLikePattern(runner: Runner, queue: string): Promise<b
   return row?.is_used !== true
 }
 
+/** Throws `InvalidOptionError`, because limits or defaults under such a name would apply to no job. */
+export async function rejectPattern(runner: Runner, queue: string): Promise<void> {
+  if (!(await looksLikePattern(runner, queue))) return
+  throw new InvalidOptionError(
+    'queue',
+    queue,
+    '* is not a wildcard here, so nothing was changed. Pass each queue by its name. If this is the name, enqueue a job or start a worker for it first.',
+  )
+}
+
 const MAX_EXAMPLES = 3
 
 /** Throws `InvalidOptionError` if the caller seems to mean other queues, which would keep running. */

@@ -111,7 +111,11 @@ describe('groups', () => {
   test('a filter with an undefined group does not change the jobs of all tenants', async () => {
     await using t = await manualSetup()
     await t.mill.enqueue(sync, undefined, { group: 'acme' })
-    await assertError(() => t.mill.jobs.cancel({ group: undefined }), InvalidOptionError, /./)
+    await assertError(
+      () => t.mill.jobs.cancel(unchecked({ group: undefined })),
+      InvalidOptionError,
+      /./,
+    )
   })
 
   test.each(['group', 'cost'])('the caller gets the error of a function for %s', async (option) => {
@@ -195,13 +199,13 @@ describe('limits', () => {
     await assertError(call, InvalidOptionError, /Pass \{ concurrency, rate \}/)
   })
 
-  test('an override for an unknown queue or group is stored, and * is no pattern', async () => {
+  test('an override for an unknown queue or group is stored', async () => {
     await using t = await manualSetup()
     await t.mill.enqueue(sync)
-    await t.mill.queues.limit('*', { concurrency: 1 })
+    await t.mill.queues.limit('later', { concurrency: 1 })
     await t.mill.queues.limit('new', { concurrency: 2 }, { group: 'nobody' })
-    const [star, , plain] = await t.mill.queues.list()
-    expect(star).toMatchObject({ queue: '*', limits: { effective: { concurrency: 1 } } })
+    const [later, , plain] = await t.mill.queues.list()
+    expect(later).toMatchObject({ queue: 'later', limits: { effective: { concurrency: 1 } } })
     expect(plain).not.toHaveProperty('limits')
     expect((await t.mill.queues.groups('new').page()).items).toMatchObject([
       { group: 'nobody', override: { concurrency: 2 } },

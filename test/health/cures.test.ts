@@ -112,7 +112,7 @@ test('a release with a token leaves the lock to a later holder', async () => {
   const token = await mill.withLock(
     'a',
     { ttl: '1m' },
-    async () => (await mill.locks.list())[0]?.token,
+    async () => (await mill.locks.list())[0]?.token ?? 0,
   )
   expect(await mill.withLock('a', { ttl: '1m' }, () => mill.locks.release('a', { token }))).toBe(
     false,

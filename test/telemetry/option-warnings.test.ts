@@ -14,14 +14,11 @@ const later = new Date(NOON + 3_600_000)
 const key = 'k'
 
 test.each<readonly [string, (mill: Mill) => unknown]>([
-  ['dedupKey is undefined', (mill) => mill.jobs.cancel({ kind, dedupKey: undefined })],
-  ['kind is undefined', (mill) => mill.jobs.cleanup({ finishedBefore: 0, kind: undefined })],
-  ['prefix is undefined', (mill) => mill.schedules.prune([], { prefix: undefined })],
   ['wildcard in the prefix', (mill) => mill.schedules.prune([], { prefix: 'a/*' })],
   ['wildcard in the filter queue', (mill) => mill.jobs.retry({ queue: ['a', 'b-*'] })],
   ['wildcard in the filter kind', (mill) => mill.jobs.dead({ kind: '*' })],
   ['waiting has no effect', (mill) => mill.jobs.list({ state: 'dead', waiting: 'due' })],
-  ['wildcard in queues.set', (mill) => mill.queues.set('*', { priority: 1 })],
+  ['wildcard in queues.set', (mill) => mill.queues.set('*', {})],
   ['wildcard in queues.resume', (mill) => mill.queues.resume('*')],
   ['wildcard in queues.pause', (mill) => mill.queues.pause('a*b')],
   [

@@ -239,6 +239,7 @@ test('signal counts the jobs that it found and those that have not ended', async
     matched: 1,
     applied: 1,
   })
+  // @ts-expect-error -- a variable that is not set
   await expect(mill.jobs.signal(flow, { dedupKey: undefined }, 'go')).rejects.toThrow(
     '"dedupKey" got undefined',
   )

@@ -27,9 +27,10 @@ export function addLocksCommands(program: Command): void {
     .option('--token <token>', 'only if its holder has this token')
     .action((name: string, flags: DecisionFlags & { token?: string }, command: Command) =>
       runWithMill(command, async (mill, { output }) => {
-        const token = flags.token === undefined ? undefined : countOption('--token', flags.token, 1)
-        const released = await mill.locks.release(name, { ...decisionFromFlags(flags), token })
-        const notHeld = token === undefined ? 'was not held' : 'was not held with this token'
+        const holder =
+          flags.token === undefined ? {} : { token: countOption('--token', flags.token, 1) }
+        const released = await mill.locks.release(name, { ...decisionFromFlags(flags), ...holder })
+        const notHeld = flags.token === undefined ? 'was not held' : 'was not held with this token'
         output.line({ name, released }, () => `${name} ${released ? 'released' : notHeld}`)
         return released ? EXIT_OK : EXIT_NEGATIVE
       }),

@@ -62,7 +62,7 @@ export function addFilterOptionsExceptKind(command: Command): Command {
 }
 
 export function filterFromFlags(flags: FilterFlags): JobFilter {
-  const filter: JobFilter = {
+  const filter: { [F in keyof JobFilter]: JobFilter[F] | undefined } = {
     kind: flags.kind,
     queue: flags.queue,
     group: flags.group,

@@ -58,7 +58,7 @@ export async function parseJobFilter(
   const waiting = names?.filter((name) => isIn(WAITING, name)) ?? []
   const filtersByWaiting = waiting.length > 0 && states?.includes('pending') !== true
   const state = filtersByWaiting ? [...(states ?? []), 'pending' as const] : states
-  const filter: JobFilter = {
+  const filter: { [F in keyof JobFilter]: JobFilter[F] | undefined } = {
     id: search?.type === 'id' ? search.ids : undefined,
     state,
     waiting: filtersByWaiting ? waiting : undefined,
@@ -76,7 +76,7 @@ export async function parseJobFilter(
   }
   const { error, acceptsKind } = await parseErrorFilter(parameters, context)
   const jobSearch = createJobSearch({ search: inputSearch, text, acceptsKind }, context.redaction)
-  // A bulk change warns about undefined fields.
+  // A filter rejects undefined fields.
   const fields = Object.entries({ ...filter, error, [SEARCH]: jobSearch }).filter(
     ([, value]) => value !== undefined,
   )

@@ -2,7 +2,6 @@ import { checkOptions } from '../../core/options.ts'
 import { instantText } from '../../core/time/instant-text.ts'
 import { readDecision } from '../../journal/decisions.ts'
 import { closeDecision } from '../../journal/job-decisions.ts'
-import { rejectUndefined } from '../inspect/list/filter.ts'
 import type { JobFilter } from '../inspect/list/list-options.ts'
 import { acknowledgeJobs } from './acknowledge-statements.ts'
 import { parseBulkCursor } from './bulk-chunks.ts'
@@ -17,7 +16,6 @@ export async function acknowledge(
 ): Promise<ChangedStep> {
   checkOptions('acknowledge()', options, STEP_OPTIONS)
   // Otherwise a variable that is not set would silence the deaths of all kinds.
-  if (!isIds(which)) rejectUndefined(which)
   const byAndWhy = readDecision(options)
   const { startedAt, now } = parseBulkCursor(options.cursor, context.clock)
   let decision: string | null = null

@@ -38,12 +38,7 @@ export function cancel(
     !isIds(which) && (which?.kind ?? which?.id) === undefined && decision.by !== BY_LABEL
 
   async function withoutHooks(ids: string, skip: (id: string) => void): Promise<string> {
-    const hooks = await context.runner().run(hooksAmong, { ids })
-    if (hooks.length > 0)
-      context.warn('cancel has skipped hooks. To cancel them too, name their kind or their ids.', {
-        code: 'hooks-skipped',
-      })
-    return withoutSkipped(ids, hooks, skip)
+    return withoutSkipped(ids, await context.runner().run(hooksAmong, { ids }), skip)
   }
 
   async function apply(

@@ -2,7 +2,7 @@ import { checkBoolean, checkOptions } from '../../core/options.ts'
 import { readDecision } from '../../journal/decisions.ts'
 import { releaseRerunsOf } from '../dedup/rerun-statements.ts'
 import { ANY_KIND, closeDecision } from '../../journal/job-decisions.ts'
-import { kindOption, rejectUndefined, STATES } from '../inspect/list/filter.ts'
+import { kindOption, STATES } from '../inspect/list/filter.ts'
 import type { JobFilter } from '../inspect/list/list-options.ts'
 import { eraseChildOutputs } from '../output/erase-statements.ts'
 import { createRelatives } from '../workflow/relatives.ts'
@@ -52,8 +52,6 @@ export interface RemoveContext extends BulkContext {
 
 const REMOVABLE = STATES.filter((state) => state !== 'running')
 const MAX_LISTED = 100
-const PENDING_HOOKS =
-  'remove has skipped hooks that have not run. To remove them too, name their kind or their ids.'
 const IN_CLEANUP =
   'remove has skipped workflows whose hooks have not ended. Call it again when they have.'
 
@@ -68,7 +66,6 @@ export async function remove(
 ): Promise<RemoveResult> {
   checkOptions('remove()', options, [...STEP_OPTIONS, 'descendants'])
   const withDescendants = checkBoolean('descendants', options.descendants)
-  if (!isIds(which)) rejectUndefined(which)
   const { runner, warn } = context
   const byAndWhy = readDecision(options)
   // As for a cancel: a refund must not get lost with a purge of its queue.
@@ -87,13 +84,13 @@ export async function remove(
 
   async function withoutProtected(
     all: string,
-    skip: (id: string, warning: string) => void,
+    skip: (id: string, warning?: string) => void,
   ): Promise<string> {
     const inCleanup = await runner().run(jobsInCleanup, { ids: all })
     const ids = withoutSkipped(all, inCleanup, (id) => skip(id, IN_CLEANUP))
     if (!skipsHooks) return ids
     const hooks = await runner().run(pendingHooksAmong, { ids })
-    return withoutSkipped(ids, hooks, (id) => skip(id, PENDING_HOOKS))
+    return withoutSkipped(ids, hooks, (id) => skip(id))
   }
 
   /** Related jobs count as left until they are deleted. */
@@ -129,7 +126,7 @@ export async function remove(
   ): Promise<readonly string[]> {
     const ids = await withoutProtected(all, (id, warning) => {
       skip(id)
-      warn(warning, warning === PENDING_HOOKS ? { code: 'hooks-skipped' } : {})
+      if (warning !== undefined) warn(warning, {})
     })
     const rows = await findRelated(ids)
     const { busy, ended, pending } = planOf(rows, states)

@@ -123,6 +123,7 @@ test('filters select schedules, and restrictions for jobs alone are rejected', a
     expect((await applyOptions(moved, filter, SCHEDULES)).schedules?.matched).toBe(1)
   await expect(applyOptions(moved, { state: 'dead' }, SCHEDULES)).rejects.toThrow('only to jobs')
   await expect(applyOptions(moved, {}, { ...SCHEDULES, limit: 1 })).rejects.toThrow('only to jobs')
+  // @ts-expect-error -- a variable that is not set
   await expect(applyOptions(moved, { group: undefined }, SCHEDULES)).rejects.toThrow('pass a value')
   expect(await stored(t)).toMatchObject({ revision: 1 })
 })

@@ -54,7 +54,7 @@ const MISSPELT = { queues: 'mail' }
 
 test.each<readonly [why: string, which: string | string[] | JobFilter, options: object]>([
   ['every job', {}, {}],
-  ['every job', { kind: undefined }, {}],
+  ['leave it out', { kind: undefined }, {}],
   ['no such option', { kind: 'visit', ...MISSPELT }, {}],
   ['no such option', { kind: 'visit' }, { reason: 'x' }],
   ['pass the id', ['01ARZ3NDEKTSV4RRFFQ69G5FAV', 'x'], {}],

@@ -124,9 +124,9 @@ void test('a tenant sees all its jobs, newest first, and no others', async () =>
   assert.equal(await getJob('acme', foreign.id), null)
   assert.equal(await getJob('acme', 'no id'), null)
   // @ts-expect-error a request without an id
-  assert.equal(await getJob('acme', undefined), null)
+  await assert.rejects(getJob('acme', undefined), /"id" got undefined/)
   // @ts-expect-error a session without a tenant
-  await assert.rejects(listJobs(undefined), /no tenant/)
+  await assert.rejects(listJobs(undefined), /"group" got undefined/)
 })
 
 void test('a deletion includes what a running job enqueues, and spares other tenants', async () => {

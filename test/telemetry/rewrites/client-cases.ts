@@ -53,29 +53,6 @@ export const CLIENT_CASES: readonly Case[] = [
     right: 1,
   },
   {
-    code: 'undefined-group',
-    title: 'a request without a tenant',
-    advice: 'Check that the tenant is known',
-    program: onTestMill(async (mill, isRewritten) => {
-      await mill.enqueue(mail, 1, { group: 'acme' })
-      const countOf = async (group?: string) =>
-        isRewritten && group === undefined ? 0 : (await mill.jobs.count({ group })).value
-      return [await countOf('acme'), await countOf()]
-    }),
-    wrong: [1, 1],
-    right: [1, 0],
-  },
-  {
-    code: 'undefined-group',
-    title: 'an overview of all tenants',
-    advice: 'leave the field out',
-    program: onTestMill(async (mill, isRewritten) => {
-      await mill.enqueue(mail, 1, { group: 'acme' })
-      return (await mill.jobs.count(isRewritten ? {} : { group: undefined })).value
-    }),
-    right: 1,
-  },
-  {
     code: 'duplicate-workflow',
     title: 'revisions of a document',
     advice: "scope: 'live' and rerun: true",
@@ -204,21 +181,6 @@ export const CLIENT_CASES: readonly Case[] = [
     }),
     wrong: 0,
     right: 1,
-  },
-  {
-    code: 'hooks-skipped',
-    title: 'a cancel of all pending jobs',
-    advice: 'name their kind',
-    program: onTestMill(async (mill, isRewritten) => {
-      const refund = defineJob('refund', { input: typed<unknown>() })
-      const order = defineJob('order', { whenDead: refund, retry: { failures: 1 } })
-      await mill.enqueue(order)
-      await mill.drain(defineHandlers().handle(order, () => failIf(true)))
-      await mill.jobs.cancel(isRewritten ? { kind: refund } : { state: 'pending' })
-      return (await mill.jobs.count({ state: 'pending' })).value
-    }),
-    wrong: 1,
-    right: 0,
   },
   {
     code: 'default-queue-held',

@@ -81,6 +81,9 @@ export interface SearchListing<T> extends Listing<T> {
  * comments note this. Except for `text` and `input`, they are fast if `state` excludes
  * `'completed'`. With the list option `trustIds`, time bounds are fast too.
  *
+ * A field that is `undefined` is an error in a change. In a read, that applies to `id`, `group`,
+ * `dedupKey`, `parent`, `schedule` and `input`.
+ *
  * @example
  * ```ts
  * mill.jobs.list({
@@ -92,7 +95,7 @@ export interface SearchListing<T> extends Listing<T> {
  */
 export interface JobFilter<K extends JobKind = JobKind> {
   /** Only jobs with these ids; the server reads no others. An empty array matches nothing. */
-  id?: string | readonly string[] | undefined
+  id?: string | readonly string[]
   /**
    * Only jobs of these kinds. For a rare or unknown kind, the server scans all completed jobs. A
    * list avoids that with the index that `millrace doctor` suggests.
@@ -104,7 +107,7 @@ export interface JobFilter<K extends JobKind = JobKind> {
    */
   queue?: string | readonly string[] | undefined
   /** Only jobs in these groups. Without `queue`, it matches the groups in every queue. */
-  group?: string | readonly string[] | undefined
+  group?: string | readonly string[]
   /** Only jobs in these states. */
   state?: JobState | readonly JobState[] | undefined
   /**
@@ -127,11 +130,11 @@ export interface JobFilter<K extends JobKind = JobKind> {
   /** Only dead jobs that are acknowledged, themselves or through their workflow. With `false`, only the other dead jobs. */
   acknowledged?: boolean | undefined
   /** Only jobs with this deduplication key. The server scans all completed jobs. */
-  dedupKey?: string | undefined
+  dedupKey?: string
   /** Only jobs enqueued by the schedule with this name. */
-  schedule?: string | undefined
+  schedule?: string
   /** Only the children of the workflow with this id. The server reads no other jobs. */
-  parent?: string | undefined
+  parent?: string
   /** Only jobs whose input, as JSON text, contains this substring. The server scans all jobs. */
   text?: string | undefined
   /**
@@ -139,7 +142,7 @@ export interface JobFilter<K extends JobKind = JobKind> {
    * Objects may have more fields, and arrays more items. An empty object, an empty array or
    * `undefined` inside it is an error. The server scans all jobs that match the other fields.
    */
-  input?: NoInfer<NonNullable<InputPattern<InputOf<K>>> | AnyIfUntyped<K>> | JsonText | undefined
+  input?: NoInfer<NonNullable<InputPattern<InputOf<K>>> | AnyIfUntyped<K>> | JsonText
   /**
    * Only dead jobs with this error. Pass the `error` of a group from `jobs.failures()`, or of any
    * dead job. Numbers in the message are ignored, except an HTTP status, and `#` matches any
@@ -212,7 +215,7 @@ export interface DeadFilter<K extends JobKind = JobKind> {
   /** Only jobs in these queues. */
   queue?: JobFilter['queue']
   /** Only jobs in these groups. */
-  group?: JobFilter['group']
+  group?: string | readonly string[]
   /** Only jobs that died with this error. */
   error?: JobFilter['error']
 }
