@@ -47,7 +47,7 @@ test('kinds, handlers, GiveUp and RetryIn of another copy of the package work', 
 test('a circuit breaker of another copy holds the queue, and repeats no at-most-once step', async () => {
   await using bench = await setup()
   const { mill } = bench
-  const pay = here.defineJob('pay', { input: here.typed<boolean>(), group: String })
+  const pay = here.defineJob('pay', { input: here.typed<boolean>(), queue: 'pay', group: String })
   const breaker = there.circuitBreaker({ timeout: '1s', threshold: 1, isDown: () => true })
   const handlers = there.defineHandlers().handle(pay, async (atMostOnce, run) => {
     await run.step('pay', () => breaker(run, () => Promise.reject(new Error('down'))), {

@@ -287,7 +287,7 @@ test('a batch that throws RateLimited holds its group with one statement', async
   const worker = t.mill.worker().handleMany(
     tenant,
     (_jobs, { group }) => {
-      if (group === 'g0') throw new RateLimited('1h')
+      if (group === 'g0') throw new RateLimited('1h', { scope: 'group' })
     },
     { size: 5, perGroup: true },
   )

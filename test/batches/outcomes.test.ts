@@ -72,7 +72,7 @@ test('each entry of a list decides about its own job', async () => {
         new GiveUp('never'),
         new RetryIn('5m'),
         jobs[4]?.run.pause({ for: '7m' }) ?? 0,
-        new RateLimited('9m'),
+        new RateLimited('9m', { scope: 'queue' }),
         12,
       ],
       { size: 7 },

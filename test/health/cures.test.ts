@@ -93,7 +93,7 @@ describe('the command of', () => {
     await using t = await openScene(61)
     await t.mill.enqueueMany(charge, ['a', 'b'])
     const [job] = await t.mill.claim({ kinds: [charge], limit: 1 })
-    await job?.retry({ error: new RateLimited('5h') })
+    await job?.retry({ error: new RateLimited('5h', { scope: 'queue' }) })
     await t.mill.queues.pause('default')
     expect(await t.mill.health.attention()).toEqual([])
     t.mill.advance('61m')

@@ -19,9 +19,9 @@ const runWith = (handler: (run: Run) => Promise<void>) =>
   )
 
 test.each([
-  [undefined, /circuitBreaker\(\).*expected an object/],
-  [{ timeout: '1s' }, /isDown.*pass a function/],
-  [{ isDown }, /timeout.*a duration/],
+  [null, /circuitBreaker\(\).*expected an object/],
+  [{ isDown: true }, /isDown.*pass a function/],
+  [{ timeout: 'soon' }, /timeout.*a duration/],
   [{ isDown, timeout: 0 }, /timeout/],
   [{ isDown, timeout: '1s', threshold: 0 }, /threshold.*at least 1/],
   [{ isDown, timeout: '1s', hold: '8d' }, /hold/],

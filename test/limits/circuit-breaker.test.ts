@@ -27,7 +27,7 @@ import {
 
 const input = typed<string>()
 const queue = 'provider'
-const call = defineJob('call', { input, queue })
+const call = defineJob('call', { input, queue, retry: { failures: 10 } })
 const NAMES = 'abcdefgh'.split('')
 const now = new Date(NOON)
 

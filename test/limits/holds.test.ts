@@ -206,7 +206,7 @@ test(
     await t.mill
       .worker()
       .deliver(hooks, (name) => {
-        if (started.push(name) === 1) throw new RateLimited('10s')
+        if (started.push(name) === 1) throw new RateLimited('10s', { scope: 'queue' })
       })
       .start()
     await t.passUntil(() => countOf(t.sql, PAUSED), 100)

@@ -56,7 +56,7 @@ describe('RateLimited with outage', () => {
     )
     expect(warn).toHaveBeenCalledWith(
       expect.objectContaining({ queue: 'provider' }),
-      "the provider is down, so the job's queue or group is on hold; the job runs again in 30s",
+      'the provider is down; the job runs again in 30s',
     )
   })
 

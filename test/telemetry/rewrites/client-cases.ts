@@ -1,4 +1,4 @@
-import { defineHandlers, defineJob, RateLimited, typed } from '../../../src/index.ts'
+import { defineHandlers, defineJob, typed } from '../../../src/index.ts'
 import { failIf, onTestMill } from './case.ts'
 import type { Case, Program } from './case.ts'
 
@@ -181,22 +181,5 @@ export const CLIENT_CASES: readonly Case[] = [
     }),
     wrong: 0,
     right: 1,
-  },
-  {
-    code: 'default-queue-held',
-    title: 'a 429 beside another kind',
-    advice: 'its own queue',
-    program: onTestMill(async (mill, isRewritten) => {
-      const ask = defineJob('ask', { queue: isRewritten ? 'model' : undefined })
-      const handlers = defineHandlers()
-        .handle(mail, () => {})
-        .handle(ask, () => Promise.reject(new RateLimited('1h')))
-      await mill.enqueue(ask)
-      const { id } = await mill.enqueue(mail, 1, { delay: '1m' })
-      await mill.drain(handlers, { for: '5m' })
-      return (await mill.jobs.get(id))?.state
-    }),
-    wrong: 'pending',
-    right: 'completed',
   },
 ]

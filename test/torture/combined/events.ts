@@ -67,9 +67,9 @@ export const EVENTS: Readonly<Record<Combination['event'], TrialEvent>> = {
   error,
   'always-error': { ...error, repeats: true },
   '429': rateLimited(() => new RateLimited(BACKOFF_MS)),
-  'long-429': longHold(rateLimited(() => new RateLimited(30 * 86_400_000))),
-  'header-429': longHold(rateLimited(() => RateLimited.fromHeader('2592000.0'))),
-  'unreadable-429': longHold(rateLimited(() => new RateLimited(new Date('soon')))),
+  'long-429': longRateLimit((options) => new RateLimited(30 * 86_400_000, options)),
+  'header-429': longRateLimit((options) => RateLimited.fromHeader('2592000.0', options)),
+  'unreadable-429': longRateLimit((options) => new RateLimited(new Date('soon'), options)),
   // It lasts for as many runs as would end the job or its step, if they counted.
   outage: { ...outage(BACKOFF_MS, RETRIES.failures.failures), repeats: true },
   'long-outage': longHold(outage('1d', 1)),
@@ -192,14 +192,21 @@ export function needsWorker({ handler, event }: Combination): boolean {
   return handler !== 'claim' || EVENTS[event].fault === undefined
 }
 
-function rateLimited(create: () => RateLimited): TrialEvent {
+function rateLimited(create: (attempt: Attempt) => RateLimited): TrialEvent {
   return {
     inHandler(attempt) {
       attempt.emit({ what: 'limited', item: positionOf(attempt) })
-      throw create()
+      throw create(attempt)
     },
     happened: (run) => has(run, 'limited') && !run.isLost,
   }
+}
+
+/** Without a scope, a message holds only its own key, as in the event `429`. */
+function longRateLimit(
+  create: (options: { scope: 'group' | undefined }) => RateLimited,
+): TrialEvent {
+  return longHold(rateLimited(({ delivery }) => create({ scope: delivery && 'group' })))
 }
 
 /** Each of that many runs makes two requests, and the second one starts the hold. */

@@ -249,3 +249,8 @@ export function countEntries(job: ObservedJob, ...outcomes: readonly Entry['outc
 export function pairsOf<T>(items: readonly T[]): readonly (readonly [T, T])[] {
   return items.flatMap((one, index) => items.slice(index + 1).map((other) => [one, other] as const))
 }
+
+export function batchOf({ runs }: History, run: ObservedRun): readonly ObservedRun[] {
+  const { batch } = run.start
+  return batch === undefined ? [run] : runs.filter(({ start }) => start.batch === batch)
+}

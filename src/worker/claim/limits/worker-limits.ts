@@ -1,4 +1,3 @@
-import { MISTAKES } from '../../../core/mistakes.ts'
 import { secureRandom } from '../../../core/id.ts'
 import type { WakeHint } from '../../../database/notifier/hint.ts'
 import { createKindPublisher } from '../../presence/kind-publisher.ts'
@@ -13,7 +12,6 @@ import { createRevocations } from './revocations.ts'
 import type { PutBack } from './revocations.ts'
 import { createSlotSharing } from './slot-sharing.ts'
 import type { SlotSharing } from './slot-sharing.ts'
-import { DEFAULT_QUEUE } from '../../../jobs/define/options.ts'
 import type { WorkerEnv } from '../../part.ts'
 
 /** The parts of a worker that deal with limits for all workers (docs/adr/0035). */
@@ -24,15 +22,12 @@ export interface WorkerLimits {
   holds?: Holds
   /** Created as soon as a queue is limited. */
   sharing?: SlotSharing
-  readonly addHold: (hold: Hold, kind: string) => Promise<void>
+  readonly addHold: (hold: Hold) => Promise<void>
   onHint(hint: WakeHint): void
   onSettingsChanged(): void
   /** From now on every slot is offered to other workers. */
   windDown(): void
 }
-
-const DEFAULT_QUEUE_HELD =
-  'RateLimited holds the default queue, and so the jobs of all other kinds in it'
 
 export function createWorkerLimits(
   env: WorkerEnv,
@@ -61,10 +56,7 @@ export function createWorkerLimits(
   const limits: WorkerLimits = {
     publisher,
     queues,
-    addHold(hold, kind) {
-      const code = 'default-queue-held'
-      if (hold.queue === DEFAULT_QUEUE && setup.kinds.size > 1)
-        env.warnOnce(DEFAULT_QUEUE_HELD, { code, kind, error: MISTAKES[code].rewrite })
+    addHold(hold) {
       limits.holds ??= createHolds({ lane, settings, onStored: wake, warn })
       return limits.holds.add(hold)
     },

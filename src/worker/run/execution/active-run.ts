@@ -36,6 +36,7 @@ export interface JobAtWork {
  * for a slot (`WaitingRun`), its handler runs, and then it is its own settlement (`EndedRun`).
  */
 export interface ActiveRun extends WaitingRun, EndedRun {
+  readonly failures: number
   readonly row: ClaimedRow
   readonly policy: Policy
   readonly scope: RunScope

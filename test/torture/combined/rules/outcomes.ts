@@ -1,5 +1,6 @@
 import {
   abortOf,
+  batchOf,
   countEntries,
   finalRun,
   has,
@@ -223,9 +224,4 @@ function* graceViolations({ workflow }: Trial, run: ObservedRun): Iterable<strin
 
 function hasFailed({ entry, isLost }: ObservedRun): boolean {
   return !isLost && (entry?.outcome === 'retried' || entry?.outcome === 'dead')
-}
-
-function batchOf({ runs }: History, run: ObservedRun): readonly ObservedRun[] {
-  const { batch } = run.start
-  return batch === undefined ? [run] : runs.filter(({ start }) => start.batch === batch)
 }

@@ -1,4 +1,4 @@
-import { countEntries, has, isBefore, runsOf } from '../history.ts'
+import { batchOf, countEntries, has, isBefore, runsOf } from '../history.ts'
 import type { History, ObservedRun, Rule } from '../history.ts'
 import { hasAtMostOnceStep, PROVIDER_ERROR, RETRIES } from '../kinds.ts'
 import { only } from '../log.ts'
@@ -16,7 +16,12 @@ export const PROVIDER_RULES: Readonly<Record<string, Rule>> = {
       const later = runsOf(history, run.job).filter(({ number }) => number > run.number)
       if (isInterrupted(run)) continue
       const actual = down.errors.join(', ')
-      if (actual !== expected) yield `the breaker of ${run.name} threw ${actual}, not ${expected}`
+      // After lost runs, a job can be so near its failure limit that the first error starts the hold.
+      const isAtRisk =
+        mayRepeat &&
+        batchOf(history, run).some(({ number }) => number + 1 >= RETRIES[trial.retry].failures)
+      if (actual !== expected && !(isAtRisk && actual === 'RateLimited, RateLimited'))
+        yield `the breaker of ${run.name} threw ${actual}, not ${expected}`
       if (!mayRepeat) {
         if (later.some((each) => has(each, 'provider-down')))
           yield `the at-most-once request of ${run.name} was repeated`
