@@ -12,7 +12,7 @@ import {
   runsOf,
   wasAborted,
 } from '../history.ts'
-import type { History, ObservedRun, Rule } from '../history.ts'
+import type { ObservedRun, Rule } from '../history.ts'
 import { BACKOFF_MS, BATCH_SIZE, GRACE_MS, RETRIES, TIMEOUT_MS, WITHIN_MS } from '../kinds.ts'
 import type { Trial } from '../kinds.ts'
 import { only } from '../log.ts'
