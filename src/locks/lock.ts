@@ -18,10 +18,10 @@ import type { RenewableLock, LockRenewal } from './lock-renewal.ts'
  * ```ts
  * await using lock = await mill.tryLock('nightly report', { ttl: '30s' })
  * if (lock !== null) {
- *   const timeout = new AbortController()
- *   setTimeout(() => timeout.abort(new Error('timed out')), 60_000).unref()
- *   const signal = AbortSignal.any([lock.signal, timeout.signal])
- *   await writeReport({ token: lock.token, signal })
+ *   const controller = new AbortController()
+ *   setTimeout(() => controller.abort(new Error('timed out')), 60_000).unref()
+ *   lock.signal.addEventListener('abort', () => controller.abort(lock.signal.reason))
+ *   await writeReport({ token: lock.token, signal: controller.signal })
  * }
  * ```
  */
