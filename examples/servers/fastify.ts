@@ -12,7 +12,7 @@ app.post('/signup', async (request, reply) => {
   return job === null ? reply.code(409).send() : reply.code(202).send({ id: job.id })
 })
 
-app.addHook('onReady', () => mill.worker({ abort: 'after-grace' }).use(handlers).start())
+app.addHook('onReady', () => mill.worker().use(handlers).start())
 app.addHook('onClose', async () => {
   await mill.close() // stops the worker first
   await pool.end()

@@ -47,7 +47,7 @@ const openClients = new Set<Mill>()
 export async function startTestClient(setup: TestClientSetup): Promise<TestClient> {
   const { namespace, settings, start, onTime } = setup
   onTime?.(new Date(start))
-  const clock = createManualClock(start)
+  const clock = Object.assign(createManualClock(start), { isTestKit: true })
   const { engine, schema } = namespace
   const isChecked = checked.has(namespace)
   const client = await connect(keptOpen(engine), { ...settings, schema, isChecked }, clock)

@@ -39,7 +39,7 @@ import type { Origin } from '../core/contracts/telemetry.ts'
  * ```ts
  * import { shutdownSignal } from 'millrace'
  *
- * const worker = mill.worker({ concurrency: 20, abort: 'after-grace' }).use(handlers)
+ * const worker = mill.worker({ concurrency: 20 }).use(handlers)
  * await worker.run({ signal: shutdownSignal() })
  * await mill.close() // its connections would keep the process alive
  * ```
@@ -115,9 +115,9 @@ export interface Worker<Names extends string = never> extends AsyncDisposable {
    * Stops claiming jobs, and waits up to `grace` for running handlers. The default is the worker's
    * `grace` option (25 seconds).
    *
-   * Their signals abort with `ShutdownError`, immediately or as set by the `abort` option. Jobs
-   * that are still running after the grace period are handed to other workers, which does not count
-   * as a failure. A second call ends the grace period.
+   * Then the signals of unfinished jobs abort with `ShutdownError`, unless `abort: 'at-stop'` did
+   * that earlier. For one more second a pause or checkpoint counts, but no result. The other jobs are
+   * handed to other workers, which does not count as a failure. A second call ends the grace period.
    */
   stop(options?: { grace?: Duration | undefined }): Promise<void>
   /**
@@ -397,7 +397,13 @@ export class JobWorker implements Worker<string> {
 
   async #stop(graceMs: number): Promise<void> {
     try {
-      await this.#runningWorker?.stop(graceMs)
+      const stopped = this.#runningWorker?.stop(graceMs)
+      const { running } = this
+      if (running.length > 0) {
+        const kinds = [...new Set(running.map(({ kind }) => kind))]
+        this.#log('a worker waits for its running jobs', { jobs: running.length, kinds, graceMs })
+      }
+      await stopped
       this.#log('a worker has stopped')
     } finally {
       this.#parts.onStopped()

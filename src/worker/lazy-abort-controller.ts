@@ -5,6 +5,8 @@
 export class LazyAbortController {
   /** The reason of an abort that will follow unless the work ends first. */
   deferredReason: Error | undefined
+  /** The abort came at the end of the grace period. Work that it may have cut short must not be recorded. */
+  isGraceOver = false
   /** Called after `abort` and `abortLater`. Unlike a listener, it does not count as reading the signal. */
   onStop: (() => void) | undefined
   #controller: AbortController | undefined
@@ -37,6 +39,10 @@ export class LazyAbortController {
     this.#onAbort?.(reason)
     this.#controller?.abort(this.#reason)
     this.onStop?.()
+  }
+
+  throwIfGraceIsOver(): void {
+    if (this.isGraceOver && this.#reason !== undefined) throw this.#reason
   }
 
   abortLater(reason: Error): void {

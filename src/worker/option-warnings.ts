@@ -43,9 +43,6 @@ export function ineffectiveOptions(
       `failures: ${failures} of the worker can only lower the limit of a job, and its kinds allow fewer. To raise it, set retry.failures.`,
     )
   }
-  if (options.graceMs === 0 && options.abort === 'after-grace') {
-    messages.push(`abort: 'after-grace' has no effect with grace: 0. Raise grace.`)
-  }
   return messages
 }
 

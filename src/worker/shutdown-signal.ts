@@ -21,7 +21,7 @@ import { basename } from 'node:path'
  * ```ts
  * import { shutdownSignal } from 'millrace'
  *
- * await mill.worker({ abort: 'after-grace' }).use(handlers).run({ signal: shutdownSignal() })
+ * await mill.worker().use(handlers).run({ signal: shutdownSignal() })
  * await mill.close() // its connections would keep the process alive
  * ```
  */

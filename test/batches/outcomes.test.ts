@@ -211,7 +211,7 @@ async function runningBatch() {
   const held = gate()
   let call: { jobs: readonly BatchJob<typeof index>[]; batch: Batch } | undefined
   await t.mill.enqueueMany(index, numbers(3), { lease: '3s' })
-  const worker = t.mill.worker().handleMany(
+  const worker = t.mill.worker({ abort: 'at-stop' }).handleMany(
     index,
     async (jobs, batch) => {
       call ??= { jobs, batch }

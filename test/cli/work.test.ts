@@ -87,8 +87,8 @@ test('work --once runs the due jobs and exits 0, although the module has a timer
 })
 
 test.each([
-  { flags: [], says: 'aborts its jobs', state: 'pending' },
-  { flags: ['--abort', 'after-grace'], says: 'lets its jobs finish', state: 'completed' },
+  { flags: ['--abort', 'at-stop'], says: 'aborts its jobs', state: 'pending' },
+  { flags: [], says: 'lets its jobs finish', state: 'completed' },
 ])('with $flags, work says that it $says at a signal, and does so', async (row) => {
   const kind = `deploy-${row.state}`
   await using folder = await moduleFolder({

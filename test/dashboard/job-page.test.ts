@@ -14,7 +14,7 @@ const feed = defineJob('import-feed', { retry: { failures: 1 } })
 
 /** A running job that has logged these lines, and has the last one as its progress message. */
 async function startLogging(mill: Mill, lines: readonly string[]): Promise<string> {
-  const worker = mill.worker().handle(feed, (_input, run) => {
+  const worker = mill.worker({ abort: 'at-stop' }).handle(feed, (_input, run) => {
     for (const line of lines) run.log(line)
     run.progress(1, 2, lines.at(-1))
     return new Promise((resolve) => run.signal.addEventListener('abort', resolve))

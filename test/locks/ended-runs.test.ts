@@ -62,7 +62,7 @@ const cases: readonly [string, Place, Ending, error: string][] = [
 ]
 
 async function start(t: ManualSetup, place: Place, work: Work) {
-  const worker = t.mill.worker({ grace: 0 })
+  const worker = t.mill.worker({ grace: 0, abort: 'at-stop' })
   place(worker, work)
   const { id } = await t.mill.enqueue(payout)
   await worker.start()

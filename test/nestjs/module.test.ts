@@ -129,7 +129,7 @@ test('the worker starts after all providers and stops before them, and the clien
     }
   }
   const { app } = await start({
-    imports: [MillraceModule.forRoot(await freshOptions())],
+    imports: [MillraceModule.forRoot({ ...(await freshOptions()), worker: { abort: 'at-stop' } })],
     providers: [Pool, Slow],
   })
   await until(() => held.now === 1)

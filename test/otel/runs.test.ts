@@ -13,7 +13,7 @@ const after = defineJob('after', { input: typed<number>() })
 test('a pause, a cancel and a release at a shutdown are not errors; a dead job is one', async () => {
   await using otel = startOpenTelemetry()
   await using t = await setup({ tracing: tracing() })
-  const worker = t.mill.worker().handle(visit, async (n, run) => {
+  const worker = t.mill.worker({ abort: 'at-stop' }).handle(visit, async (n, run) => {
     if (n === 1 && run.number === 1) run.pause({ for: '1ms' })
     if (n === 2) throw new TypeError('no')
     if (n > 2) await aborted(run.signal)

@@ -111,8 +111,8 @@ async function deploy(
   return { requests, jobs, dead, calls: workers.flatMap(({ calls }) => calls) }
 }
 
-test("rolling restarts with abort: 'after-grace' repeat no request and cause no failure", async () => {
-  const { requests, jobs, calls } = await deploy('SIGTERM', { abort: 'after-grace' }, () => ({
+test('rolling restarts repeat no request and cause no failure', async () => {
+  const { requests, jobs, calls } = await deploy('SIGTERM', {}, () => ({
     retry: { failures: 1, crashes: 2 },
   }))
   expect([requests.length, new Set(requests).size]).toEqual([JOBS, JOBS])

@@ -7,7 +7,11 @@ export interface Notices extends Disposable {
   readonly facts: readonly Readonly<Record<string, unknown>>[]
 }
 
-const WORKER_LIFECYCLE = new Set(['a worker has started', 'a worker has stopped'])
+const WORKER_LIFECYCLE = new Set([
+  'a worker has started',
+  'a worker waits for its running jobs',
+  'a worker has stopped',
+])
 
 export function notices(schema: string): Notices {
   const messages: string[] = []

@@ -29,12 +29,14 @@ test('a job that runs longer than the grace is released then, without a failure,
   const { mill, sql, clock, schema } = bench
   using runs = gate()
   const seen: Run[] = []
-  const worker = mill.worker({ grace: '20s' }).handle(visit, async (name, run) => {
-    seen.push(run)
-    run.note('reached page 7')
-    await runs.enter(name)
-    return name
-  })
+  const worker = mill
+    .worker({ grace: '20s', abort: 'at-stop' })
+    .handle(visit, async (name, run) => {
+      seen.push(run)
+      run.note('reached page 7')
+      await runs.enter(name)
+      return name
+    })
   const { id } = await mill.enqueue(visit, 'long', { priority: 3 })
   await worker.start()
   await until(() => runs.now === 1)
@@ -121,7 +123,7 @@ test.each<[string, (run: Run) => unknown]>([
     await using bench = await setup()
     const { mill } = bench
     let hasStarted = false
-    const worker = mill.worker().handle(visit, async (_name, run) => {
+    const worker = mill.worker({ abort: 'at-stop' }).handle(visit, async (_name, run) => {
       hasStarted = true
       await new Promise((resolve) => {
         run.signal.addEventListener('abort', resolve)
@@ -140,7 +142,7 @@ test('a library that receives the signal releases its run by itself', async () =
   await using bench = await setup()
   const { mill } = bench
   let hasStarted = false
-  const worker = mill.worker().handle(visit, async (_name, run) => {
+  const worker = mill.worker({ abort: 'at-stop' }).handle(visit, async (_name, run) => {
     const waiting = pause(600_000, 'x', { signal: run.signal })
     hasStarted = true
     return waiting

@@ -8,6 +8,7 @@ import { until } from '../support/until.ts'
 
 const post = defineJob('post', { retry: { failures: 1 } })
 const charge = defineJob('charge', { retry: { failures: 1, crashes: 1 } })
+const AT_STOP = { abort: 'at-stop' } as const
 const canceled = Object.assign(new Error('canceled'), { name: 'CanceledError' })
 
 async function request(signal: AbortSignal, error: unknown = canceled) {
@@ -19,7 +20,7 @@ test("a library's own abort error releases the job, and stays in the journal", a
   await using bench = await manualSetup()
   const { mill, sql } = bench
   const { id } = await mill.enqueue(post)
-  const worker = mill.worker().handle(post, (_, run) => request(run.signal))
+  const worker = mill.worker(AT_STOP).handle(post, (_, run) => request(run.signal))
   await worker.start()
   await until(() => worker.running.length)
   await worker.stop()
@@ -35,7 +36,7 @@ test.each([new GiveUp('gone'), new RetryIn('1h')])(
   async (error) => {
     await using bench = await manualSetup()
     const { id } = await bench.mill.enqueue(post)
-    const worker = bench.mill.worker().handle(post, (_, run) => request(run.signal, error))
+    const worker = bench.mill.worker(AT_STOP).handle(post, (_, run) => request(run.signal, error))
     await worker.start()
     await until(() => worker.running.length)
     await worker.stop()
@@ -55,7 +56,7 @@ test('an error during a shutdown is a failure unless the signal was read, also i
   ]
   const fail = () => runs.enter('').then(() => Promise.reject(canceled))
   const worker = mill
-    .worker()
+    .worker(AT_STOP)
     .handle(post, fail)
     .deliver(hooks, (reads, delivery) => (reads ? request(delivery.signal) : fail()))
   await worker.start()
@@ -74,7 +75,7 @@ test('a step that the shutdown aborts is not recorded as failed, even in its las
   const { id } = await mill.enqueue(flow)
   let signal: AbortSignal | undefined
   const worker = mill
-    .worker()
+    .worker(AT_STOP)
     .handle(flow, (_, run) => run.step('pay', () => request((signal = run.signal))))
   await worker.start()
   await until(() => signal)
@@ -84,12 +85,13 @@ test('a step that the shutdown aborts is not recorded as failed, even in its las
 })
 
 test.each([
-  [undefined, undefined, undefined, true],
+  [undefined, undefined, undefined, false],
+  ['at-stop', undefined, undefined, true],
   ['after-grace', undefined, undefined, false],
-  [undefined, 'after-grace', undefined, false],
-  ['after-grace', 'at-stop', undefined, true],
+  ['at-stop', 'after-grace', undefined, false],
+  [undefined, 'at-stop', undefined, true],
   ['at-stop', 'at-stop', 1, false],
-  [undefined, undefined, 2, true],
+  ['at-stop', undefined, 2, true],
 ] as const)(
   'worker %s, handler %s, crashes %s: aborted during the grace period is %s',
   async (workerAbort, abort, crashes, expected) => {
@@ -126,10 +128,7 @@ test('at the end of the grace period signals abort; an at-most-once job is dead,
     signals.push(signal)
     return request(signal)
   }
-  const worker = mill
-    .worker({ abort: 'after-grace', grace: '5s' })
-    .handle(post, handler)
-    .handle(charge, handler)
+  const worker = mill.worker({ grace: '5s' }).handle(post, handler).handle(charge, handler)
   await worker.start()
   await until(() => signals.length === 2)
   const stopped = worker.stop()
@@ -146,13 +145,13 @@ test('at the end of the grace period signals abort; an at-most-once job is dead,
 test.each([
   ['stops after its current step', undefined, 'pending', ['pay']],
   ['continues if it must not be repeated', 1, 'completed', ['pay', 'ship']],
-])("with 'after-grace' a workflow %s", async (_title, crashes, state, steps) => {
+])('at a shutdown, a workflow %s', async (_title, crashes, state, steps) => {
   await using bench = await manualSetup()
   const { mill, sql } = bench
   using runs = gate()
   const flow = defineJob('flow', { retry: { failures: 1, crashes } })
   const { id } = await mill.enqueue(flow)
-  const worker = mill.worker({ abort: 'after-grace' }).handle(flow, async (_, run) => {
+  const worker = mill.worker().handle(flow, async (_, run) => {
     for (const name of ['pay', 'ship']) await run.step(name, () => runs.enter(name))
   })
   await worker.start()

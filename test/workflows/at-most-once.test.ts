@@ -48,7 +48,7 @@ test.each([
 
 test('the step may finish within the grace period', async () => {
   await using t = await setup()
-  const worker = t.mill.worker({ grace: '20s' })
+  const worker = t.mill.worker({ grace: '20s', abort: 'at-stop' })
   worker.handle(flow, (_input, run) =>
     run.step(
       'pay',
@@ -70,7 +70,7 @@ test('a shutdown between the mark and the call leaves the call to the next worke
   await other.query('begin; lock table steps in exclusive mode')
   let signal: AbortSignal | undefined
   const worker = t.mill
-    .worker()
+    .worker({ abort: 'at-stop' })
     .handle(flow, (_input, run) => ((signal = run.signal), handler(run)))
   await worker.start()
   const { id } = await t.mill.enqueue(flow)

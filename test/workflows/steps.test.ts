@@ -5,16 +5,7 @@ import { gate } from '../support/gate.ts'
 import { manualSetup, NOON, setup } from '../support/mill.ts'
 import { proxyTo } from '../support/proxy.ts'
 import { until } from '../support/until.ts'
-import {
-  startFlow,
-  endOf,
-  fail,
-  flow,
-  outcomesOf,
-  stepsOf,
-  untilSuspended,
-  workOn,
-} from './flows.ts'
+import { startFlow, endOf, fail, flow, outcomesOf, stepsOf, untilSuspended } from './flows.ts'
 
 test('a completed step is not called again, and a failed one is called with the same key', async () => {
   await using t = await setup()
@@ -205,7 +196,7 @@ test.each([
     await using t = await setup()
     let isInside = false
     const after = vi.fn<() => void>()
-    const worker = await workOn(t.mill, async (run) => {
+    const worker = t.mill.worker({ abort: 'at-stop' }).handle(flow, async (_input, run) => {
       await run.step('first', () => 1)
       await run
         .step(
@@ -222,6 +213,7 @@ test.each([
         .catch(after)
       await run.step('third', after).catch(after)
     })
+    await worker.start()
     const { id } = await t.mill.enqueue(flow, undefined, { retry: { failures: 1 } })
     await until(() => isInside)
     await worker.stop({ grace })

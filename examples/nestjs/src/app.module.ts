@@ -4,9 +4,7 @@ import { MailService } from './mail.service.js'
 import { SignupController } from './signup.controller.js'
 
 @Module({
-  imports: [
-    MillraceModule.forRoot({ database: { env: 'DATABASE_URL' }, worker: { abort: 'after-grace' } }),
-  ],
+  imports: [MillraceModule.forRoot({ database: { env: 'DATABASE_URL' } })],
   controllers: [SignupController],
   providers: [MailService],
 })

@@ -7,7 +7,6 @@ export const clientOptions = {
 export const workerOptions = {
   concurrency: 4, // below the size of Drizzle's pool, and of a pooler's
   queues: { default: 4, mail: 2, imports: 1 }, // slow mails and imports leave a slot for upgrades
-  abort: 'after-grace', // a deploy lets requests finish
   grace: '25s', // below the time after which your platform kills the process
 } as const
 

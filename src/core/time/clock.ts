@@ -14,6 +14,8 @@ import { MIN_CLOCK_JUMP_MS, createClockJumps } from './clock-jumps.ts'
 export interface Clock {
   /** A test moves it, so it differs from the database's. */
   readonly isManual?: boolean
+  /** It belongs to `testMill`, whose tests do not move it while they wait for a shutdown. */
+  readonly isTestKit?: boolean
   /**
    * Milliseconds since the Unix epoch. Goes back only when the server's clock was far ahead and is
    * corrected.

@@ -44,8 +44,9 @@ export function signalWithGrace(workflow: Workflow): AbortSignal {
   const { host, rollback } = workflow
   const controller = createSharedController()
   function relay(): void {
-    const { reason } = host.stop
-    const isInGrace = reason instanceof ShutdownError && rollback.reason === undefined
+    const { reason, isGraceOver } = host.stop
+    const isInGrace =
+      reason instanceof ShutdownError && !isGraceOver && rollback.reason === undefined
     if (reason !== undefined && !isInGrace) controller.abort(reason)
   }
   for (const { signal } of [host.stop, rollback]) signal.addEventListener('abort', relay)

@@ -28,7 +28,8 @@ const DEFAULT_FAULTS: Scenario['faults'] = isShortRun ? ['crash'] : undefined
 
 /** Throws if a case fails. Returns the mistakes that were warned about, each with its case. */
 export async function runScenario(
-  { at, run, abort, faults = DEFAULT_FAULTS }: Scenario,
+  // The harder setting: a recipe must also survive an abort in the middle of a request.
+  { at, run, abort = 'at-stop', faults = DEFAULT_FAULTS }: Scenario,
   database?: string,
 ): Promise<readonly string[]> {
   const mistakes: string[] = []

@@ -59,7 +59,7 @@ test('a rerun waits for a workflow whose first step a shutdown interrupted', SLO
   await using t = await setup()
   const started: number[] = []
   const createWorker = () =>
-    t.mill.worker().handle(rerun, async (revision, run) => {
+    t.mill.worker({ abort: 'at-stop' }).handle(rerun, async (revision, run) => {
       await run.step('first', async () => {
         if (started.push(revision) > 1) return
         await until(() => run.signal.aborted)

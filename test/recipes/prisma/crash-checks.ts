@@ -13,7 +13,6 @@ import { wrappingModels } from './usual-extensions.ts'
 const options = {
   database: { env: 'DATABASE_URL' },
   client,
-  abort: 'after-grace',
   timeout: '1m',
 } as const
 

@@ -20,10 +20,14 @@ function deploy(request: 'finishes' | 'is cut short', rewrite: 'after-grace' | '
     const createWorker = () =>
       t.mill
         .worker()
-        .handle(other, async (_, { number, signal }) => {
-          if (number === 1) await (shutdown = once(signal, 'abort'))
-          signal.throwIfAborted()
-        })
+        .handle(
+          other,
+          async (_, { number, signal }) => {
+            if (number === 1) await (shutdown = once(signal, 'abort'))
+            signal.throwIfAborted()
+          },
+          { abort: 'at-stop' },
+        )
         .handle(
           ask,
           async (_, { signal }) => {
@@ -32,7 +36,7 @@ function deploy(request: 'finishes' | 'is cut short', rewrite: 'after-grace' | '
             if (isRewritten && rewrite === 'throw') signal.throwIfAborted()
             stored.push(request === 'is cut short' && signal.aborted ? 'half' : 'whole')
           },
-          isRewritten && rewrite === 'after-grace' ? { abort: rewrite } : {},
+          isRewritten && rewrite === 'after-grace' ? {} : { abort: 'at-stop' },
         )
     const worker = createWorker()
     await t.mill.enqueue(other)
@@ -117,14 +121,14 @@ export const WORKER_CASES: readonly Case[] = [
   {
     code: 'return-after-abort',
     title: 'a request that finishes',
-    advice: "set abort: 'after-grace'",
+    advice: "remove abort: 'at-stop'",
     program: deploy('finishes', 'after-grace'),
     right: ['whole'],
   },
   ...(['after-grace', 'throw'] as const).map((advice): Case => ({
     code: 'return-after-abort',
     title: 'a stream that ends early',
-    advice,
+    advice: advice === 'throw' ? advice : "remove abort: 'at-stop'",
     program: deploy('is cut short', advice),
     wrong: ['half'],
     right: ['whole'],

@@ -210,7 +210,9 @@ const RIGHT: Record<string, CrashScenario> = {
 describe('handlers', { timeout: 120_000 }, () => {
   describe.each(['crash', 'deploy', 'error', 'clock'] as const)('the fault %s', (fault) => {
     test.each(Object.entries(WRONG[fault]))('exposes %s', async (_name, scenario) => {
-      await expect(crashTest(scenario, { faults: [fault] })).rejects.toMatchObject({
+      await expect(
+        crashTest(scenario, { faults: [fault], abort: 'at-stop' }),
+      ).rejects.toMatchObject({
         reason: 'assertion',
         caseId: expect.stringContaining(fault),
       })
@@ -218,6 +220,6 @@ describe('handlers', { timeout: 120_000 }, () => {
   })
 
   test.each(Object.entries(RIGHT))('no fault breaks %s', async (_name, scenario) => {
-    expect((await crashTest(scenario)).cases).toBeGreaterThanOrEqual(10)
+    expect((await crashTest(scenario, { abort: 'at-stop' })).cases).toBeGreaterThanOrEqual(10)
   })
 })

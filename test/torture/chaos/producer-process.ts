@@ -24,6 +24,7 @@ import { createAppPool, QUERY_TIMEOUT_MS } from './app-tables.ts'
 import { openMill } from './retry.ts'
 import { publishSome, sendOne } from './messages.ts'
 import type { MessageContext } from './messages.ts'
+import { createAbortingWorker } from '../processes/aborting-worker.ts'
 import { logSettlements } from '../processes/log-settlements.ts'
 import { logLostLeases } from './lost-leases.ts'
 import { trueNow } from './true-time.ts'
@@ -72,7 +73,7 @@ async function produce(settings: ChaosProducerSettings): Promise<void> {
   const own = createAppPool(url, 6)
   // A worker of its own client: while idle it starts single jobs with their enqueue.
   const { queues, kinds } = CAPS
-  const worker = mill.worker({ concurrency: CONCURRENCY, queues, grace: '5s' })
+  const worker = createAbortingWorker(mill, { concurrency: CONCURRENCY, queues, grace: '5s' })
   const emit = createFactLog(log, worker.id, trueNow)
   emit({ what: 'joined', worker: worker.id, concurrency: CONCURRENCY, queues, kinds })
   logSettlements(emit, worker.id)

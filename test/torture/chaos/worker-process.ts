@@ -10,6 +10,7 @@ import { runLockHolders } from './lock-holders.ts'
 import { tick } from './kinds.ts'
 import { createAppPool } from './app-tables.ts'
 import { openMill, retryOnDatabaseError } from './retry.ts'
+import { createAbortingWorker } from '../processes/aborting-worker.ts'
 import { logSettlements } from '../processes/log-settlements.ts'
 import { logLostLeases } from './lost-leases.ts'
 import { trueNow } from './true-time.ts'
@@ -27,7 +28,7 @@ async function work({ url, log, seed, connections }: ChaosWorkerSettings): Promi
   const signal = shutdownSignal()
   const mill = await openMill(url, connections)
   const { concurrency, queues } = CAPS
-  const worker = mill.worker({ concurrency, queues, grace: '5s' })
+  const worker = createAbortingWorker(mill, { concurrency, queues, grace: '5s' })
   const emit = createFactLog(log, worker.id, trueNow)
   const logError = createErrorLog(log)
   const own = createAppPool(url, 6)

@@ -3,6 +3,7 @@ import { createFactLog } from '../history/log.ts'
 import type { ProgramSettings } from '../process.ts'
 import { createWarningLogger } from './warnings.ts'
 import { task } from './task.ts'
+import { createAbortingWorker } from './aborting-worker.ts'
 import { logSettlements } from './log-settlements.ts'
 import { doTask } from './run-task.ts'
 
@@ -13,7 +14,7 @@ export interface WorkerSettings extends ProgramSettings {
 
 async function work({ url, log, concurrency }: WorkerSettings): Promise<void> {
   const mill = await open(url, { logger: createWarningLogger(log) })
-  const worker = mill.worker({ concurrency })
+  const worker = createAbortingWorker(mill, { concurrency })
   const emit = createFactLog(log, worker.id)
   emit({ what: 'joined', worker: worker.id, concurrency, queues: {}, kinds: {} })
   logSettlements(emit, worker.id)

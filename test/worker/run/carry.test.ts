@@ -94,7 +94,7 @@ test('a run that dies, gives up or is cancelled leaves the carry as it was befor
 test('a run that is released at shutdown leaves the carry as it was before', async () => {
   await using bench = await manualSetup()
   const { mill } = bench
-  const worker = mill.worker().handle(walk, async (_input, run) => {
+  const worker = mill.worker({ abort: 'at-stop' }).handle(walk, async (_input, run) => {
     run.carry.page = 5
     await new Promise((_resolve, reject) => {
       run.signal.addEventListener('abort', () => reject(run.signal.reason))

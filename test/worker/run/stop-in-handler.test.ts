@@ -18,14 +18,16 @@ test('a handler that stops its worker at once also stops the jobs that were clai
   using runs = gate()
   const seen: Run[] = []
   let stopped: Promise<void> | undefined
-  const worker = mill.worker({ concurrency: 3, grace: '20s' }).handle(visit, (number, run) => {
-    if (number === 0) {
-      stopped = worker.stop()
-      return undefined
-    }
-    seen.push(run)
-    return runs.enter(String(number))
-  })
+  const worker = mill
+    .worker({ concurrency: 3, grace: '20s', abort: 'at-stop' })
+    .handle(visit, (number, run) => {
+      if (number === 0) {
+        stopped = worker.stop()
+        return undefined
+      }
+      seen.push(run)
+      return runs.enter(String(number))
+    })
   await mill.enqueueMany(visit, [0, 1, 2])
   await worker.start()
   await until(() => stopped !== undefined)

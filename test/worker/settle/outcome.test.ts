@@ -187,5 +187,5 @@ test('delays are integer milliseconds, failures never decrease, and the last fai
 })
 
 function aborted(reason: Error | undefined) {
-  return { reason, deferredReason: undefined, isSignalRead: false }
+  return { reason, deferredReason: undefined, isSignalRead: false, isGraceOver: false }
 }

@@ -96,7 +96,7 @@ test('a transaction that ends within the grace of a shutdown commits', async () 
   const { mill } = bench
   const done = await effects(bench)
   let isOpen = false
-  const worker = mill.worker().handle(book, (_input, run) =>
+  const worker = mill.worker({ abort: 'at-stop' }).handle(book, (_input, run) =>
     run.transaction(async (tx) => {
       await tx.query(done.insert, [run.id, run.number])
       isOpen = true

@@ -59,13 +59,14 @@ export interface ActiveRun extends WaitingRun, EndedRun {
   index: number
   /** Why its signal was aborted. */
   readonly abortReason: Error | undefined
+  readonly stop: Pick<LazyAbortController, 'isSignalRead' | 'abort'>
   /** Whether it keeps its slot past a timeout, or only for the backoff of a step. */
   blocksSlot(): boolean
   /** Calls the handler. */
   start(now: number): void
   /** The worker stops. `mode` is its option `abort`. */
   shutDown(reason: Error, mode: AbortMode): void
-  /** The grace period is over: ends the run, even if the handler has not ended. */
+  /** The grace period is over: ends the run within a second, even if the handler has not ended. */
   release(): void
 }
 
