@@ -133,7 +133,8 @@ long-running reads fail.
 - The application's role needs only [the privileges](security.md#privileges-of-the-application) that \`migrate grants\` grants.
 - Schema names and prefixes may contain any characters, up to 63 bytes.
 - The role's defaults for the isolation level, date format, \`statement_timeout\`, \`transaction_timeout\`,
-  \`idle_session_timeout\` and \`search_path\` do not matter. Millrace overrides them on its own connections.
+  \`idle_session_timeout\` and \`search_path\` do not matter. Millrace overrides them on its own connections. Only
+  \`run.transaction\` and \`consume\` [reject a stricter level](transactions.md#isolation-level).
 - With \`default_transaction_read_only = on\`, reads work. Writes fail with an error that explains the fix.
 
 ## The database

@@ -21,7 +21,9 @@ releases. The field \`kind\` names the kind, outbox or stream, if the warning is
 - A worker logs each warning once per kind. It logs \`error-after-transaction\` and \`second-transaction\` every time,
   and \`unserved-queue\` again if the problem returns.
 - A client repeats a warning about its calls at most once in ten minutes.
-- \`testMill\` and \`runHandler\` print these warnings to standard error.
+- \`testMill\` and \`runHandler\` print these warnings to standard error. \`drain\` and \`crashTest\` throw on
+  \`error-after-transaction\` and \`second-transaction\`.
+- With \`enqueue-outside-transaction\` and \`isolation-lowered\`, the call also rejects, unless the code is allowed.
 
 ## Allow a warning
 

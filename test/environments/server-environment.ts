@@ -20,7 +20,8 @@ export function serverEnvironment(config: ServerEnvironmentOptions): Environment
   const { database, url, direct = url, hasNotifications = true, ...options } = config
   const { schema = 'millrace', prefix = '' } = options
   return {
-    open: () => open(database ?? url, { logger: false, ...options }),
+    // Some roles have a stricter default level.
+    open: () => open(database ?? url, { logger: false, allow: ['isolation-lowered'], ...options }),
     table: (name) => `${quoted(schema)}.${quoted(prefix + name)}`,
     query: (text) => runSql(direct, text),
     hasNotifications,

@@ -64,7 +64,7 @@ test('its worker runs and stops', async () => {
 
 test('under a stricter default, the transaction must begin at READ COMMITTED', async () => {
   const strict = "alter role app set default_transaction_isolation = 'repeatable read'"
-  await expect(runChecks('worker-checks.js', strict)).rejects.toThrow('before any query')
+  await expect(runChecks('worker-checks.js', strict)).rejects.toThrow('need READ COMMITTED')
 
   const db = await project.run('cat db.js')
   onTestFinished(() => project.write('db.js', db))

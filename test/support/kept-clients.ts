@@ -112,6 +112,10 @@ class KeptClient extends EventEmitter {
     this.emit('end')
   }
 
+  getTypeParser(oid: number): unknown {
+    return this.#client?.getTypeParser(oid)
+  }
+
   get connection(): unknown {
     return Reflect.get(this.#client ?? {}, 'connection')
   }

@@ -20,37 +20,44 @@ const allowIf = (variant: string, code: MistakeCode): MistakeCode[] =>
 describe('enqueue-outside-transaction', () => {
   const code = 'enqueue-outside-transaction'
   test.each([
-    ['mill.enqueue', 2, true],
-    ['mill.enqueueMany in a named transaction', 2, true],
+    ['mill.enqueue', 0, true],
+    ['mill.enqueueMany in a named transaction', 0, true],
     ['tx.enqueue', 1, false],
     ['a callback that outlives the transaction', 1, false],
     ['allow', 2, false],
-  ])('with %s, a rollback and a commit write %i jobs; warns: %s', async (variant, jobs, warns) => {
-    const { mistakes, logger } = recordMistakes()
-    await using context = await setup({ logger })
-    const { mill } = context
-    const ship = defineJob('ship')
-    const book = defineJob('book', { retry: { backoff: { type: 'fixed', base: 1 } } })
-    let callback: (() => Promise<unknown>) | undefined
-    const worker = mill.worker().handle(
-      book,
-      (_, run) => {
-        async function write(tx: Pick<typeof mill, 'enqueue'>): Promise<void> {
-          if (variant.includes('callback')) callback = AsyncResource.bind(() => mill.enqueue(ship))
-          else if (variant.includes('Many')) await mill.enqueueMany(ship, [undefined])
-          else await (variant === 'tx.enqueue' ? tx : mill).enqueue(ship)
-          if (run.number === 1) throw new Error('out of stock')
-        }
-        return variant.includes('named') ? run.transaction('book', write) : run.transaction(write)
-      },
-      { allow: allowIf(variant, code) },
-    )
-    await worker.start()
-    await mill.jobs.wait((await mill.enqueue(book)).id)
-    await callback?.()
-    expect(await mill.jobs.count({ kind: ship })).toMatchObject({ value: jobs })
-    expect(mistakes).toMatchObject(warns ? [{ code, kind: 'book' }] : [])
-  })
+  ])(
+    'with %s, a rollback and a commit write %i jobs; rejects: %s',
+    async (variant, jobs, warns) => {
+      const { mistakes, logger } = recordMistakes()
+      await using context = await setup({ logger })
+      const { mill } = context
+      const ship = defineJob('ship')
+      const book = defineJob('book', {
+        retry: { failures: 2, backoff: { type: 'fixed', base: 1 } },
+      })
+      let callback: (() => Promise<unknown>) | undefined
+      const worker = mill.worker().handle(
+        book,
+        (_, run) => {
+          async function write(tx: Pick<typeof mill, 'enqueue'>): Promise<void> {
+            if (variant.includes('callback'))
+              callback = AsyncResource.bind(() => mill.enqueue(ship))
+            else if (variant.includes('Many')) await mill.enqueueMany(ship, [undefined])
+            else await (variant === 'tx.enqueue' ? tx : mill).enqueue(ship)
+            if (run.number === 1) throw new Error('out of stock')
+          }
+          return variant.includes('named') ? run.transaction('book', write) : run.transaction(write)
+        },
+        { allow: allowIf(variant, code) },
+      )
+      await worker.start()
+      const { state } = await mill.jobs.wait((await mill.enqueue(book)).id)
+      expect(state).toBe(warns ? 'dead' : 'completed')
+      await callback?.()
+      expect(await mill.jobs.count({ kind: ship })).toMatchObject({ value: jobs })
+      expect(mistakes).toMatchObject(warns ? [{ code, kind: 'book' }] : [])
+    },
+  )
 })
 
 describe('duplicate-workflow', () => {

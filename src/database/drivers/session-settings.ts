@@ -15,7 +15,8 @@ import type { Query, Row, SessionOptions } from '../database.ts'
  * The settings of a session:
  *
  * - `PLAN_SETTINGS`, unless statements of the application run on the session too.
- * - READ COMMITTED, and the formats of times, numbers and names that statements and the start check read.
+ * - READ COMMITTED, and the formats of times, numbers and names that statements and the start check read. A session
+ *   that the application shares keeps its default level, so that it can be reported. Each `begin` sets the level.
  * - `statement_timeout` ends a query on the server soon after the client stopped waiting for it, so
  *   that it does not take effect much later.
  * - `idle_in_transaction_session_timeout`: our transactions never idle, except where the caller's
@@ -40,7 +41,7 @@ export function sessionSettings({
   return {
     ...(isShared === true ? {} : PLAN_SETTINGS),
     ...(hasGenericPlans === true && { plan_cache_mode: 'force_generic_plan' }),
-    default_transaction_isolation: 'read committed',
+    ...(isShared === true ? {} : { default_transaction_isolation: 'read committed' }),
     DateStyle: 'ISO, MDY',
     extra_float_digits: '1',
     quote_all_identifiers: 'off',
@@ -99,6 +100,8 @@ export interface ConnectionInfo {
   readonly hasSafeDefaults: boolean
   /** The role or the database limits how long a transaction may take. */
   readonly limitsTransactions: boolean
+  readonly defaultIsolation: string
+  readonly role: string
   /** The number of the server process. */
   readonly pid: number
   /**
@@ -125,6 +128,7 @@ export const CONNECTION_INFO: Query = {
   pg_catalog.current_setting('enable_seqscan') as seqscan,
   pg_catalog.current_setting('jit') as jit,
   pg_catalog.current_setting('default_transaction_isolation') as isolation,
+  pg_catalog.current_setting('role') as role,
   pg_catalog.current_setting('DateStyle') as spelling,
   pg_catalog.current_setting('extra_float_digits') as digits,
   pg_catalog.current_setting('quote_all_identifiers') as quotes,
@@ -167,6 +171,8 @@ export function parseConnectionInfo(
       row['quotes'] === 'off' &&
       limits.every((seconds) => seconds === 0 || seconds >= MIN_ROLE_TIMEOUT_SECONDS),
     limitsTransactions: limits[1] !== 0,
+    defaultIsolation: String(row?.['isolation']),
+    role: String(row?.['role']),
     pid: Number(row?.['pid']),
     serverProcess: `${String(row?.['pid'])} ${String(row?.['began'])}`,
   }

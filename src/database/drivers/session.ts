@@ -21,7 +21,7 @@ export function createSession(wire: Wire, options: WireSessionOptions): Session 
   return new WireSession(wire, options)
 }
 
-export interface WireSessionOptions {
+export interface WireSessionOptions extends Pick<Session, 'defaultIsolation' | 'roles'> {
   readonly runExclusive: RunExclusive
   readonly timeoutMs: number
   /** The statement that begins a transaction. Default: READ COMMITTED. */
@@ -44,6 +44,8 @@ const BEGIN = 'begin isolation level read committed'
 const PIN = 'set local enable_seqscan = off'
 
 class WireSession implements Session, WatchedSession {
+  readonly defaultIsolation: Session['defaultIsolation']
+  readonly roles: Session['roles']
   readonly #wire: Wire
   readonly #runExclusive: RunExclusive
   readonly #timeoutMs: number
@@ -59,6 +61,8 @@ class WireSession implements Session, WatchedSession {
   #current: SentStatement | undefined
 
   constructor(wire: Wire, options: WireSessionOptions) {
+    this.defaultIsolation = options.defaultIsolation
+    this.roles = options.roles
     this.#wire = wire
     this.#runExclusive = options.runExclusive
     this.#timeoutMs = options.timeoutMs

@@ -37,6 +37,8 @@ export interface Wire {
   readonly isTransactional?: boolean | undefined
   /** Statements are sent at once, also while earlier ones have no response. */
   readonly isPipelined?: boolean | undefined
+  /** Runs the connect hooks of the application's pool. Only on a connection that `isShared`, if there are any. */
+  readonly runHooks?: (() => Promise<void>) | undefined
   /** From now on statements are sent unprepared. */
   disablePrepare?(): void
   /** Closes the connection at once. Running statements reject. */
@@ -52,6 +54,8 @@ export interface WireOptions {
    */
   readonly settings: Readonly<Record<string, string>>
   readonly prepare: boolean
+  /** The application's statements run on this connection too, with the parsers and hooks of its driver. */
+  readonly isShared?: boolean | undefined
   readonly isPipelined?: boolean | undefined
   readonly onNotification?: ((channel: string, payload: string) => void) | undefined
   /**

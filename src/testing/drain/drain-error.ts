@@ -1,7 +1,10 @@
 import { MillraceError } from '../../errors.ts'
 import type { RunReport } from '../reports.ts'
 
-/** `drain()` cannot finish: the jobs never end, or another session blocks its next action. */
+/**
+ * `drain()` cannot finish: the jobs never end, another session blocks its next action, or a handler
+ * has failed after `run.transaction` completed its job.
+ */
 export class DrainError extends MillraceError {
   readonly code = 'DRAIN_FAILED'
   /** The runs up to the failure. */

@@ -1,5 +1,5 @@
 import { untilAborted } from '../../core/async/wait.ts'
-import { createWarn } from '../../core/warn.ts'
+import { createRefuse, createWarn } from '../../core/warn.ts'
 import { createBorrowedTransaction } from '../../database/drivers/borrowed/borrowed.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { createConsumerGate } from './consumer-gate.ts'
@@ -44,7 +44,7 @@ export function createBatchTransactions(
       const batch =
         source === undefined
           ? withGate(ownBatch(pool, services), executor)
-          : foreignBatch(source, executor, createIsolation(warn, 'consume()', stream))
+          : foreignBatch(source, executor, createIsolation(createRefuse(executor)))
       if (!batch.isForeign && !executor.engine.isSingleConnection) return batch
       // No server ends these transactions, so a long batch may still commit.
       const text = `a batch of stream "${stream}" has run for a whole lease, and blocks its consumer. Give its requests a timeout, or pass a longer lease.`

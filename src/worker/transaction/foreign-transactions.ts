@@ -1,5 +1,5 @@
 import { currentHandler } from '../../core/run-scope.ts'
-import { createWarnOnce, forHandler } from '../../core/warn.ts'
+import { createRefuse } from '../../core/warn.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { createBorrowedTransaction } from '../../database/drivers/borrowed/borrowed.ts'
 import { isWholeDatabase } from '../../database/drivers/borrowed/whole-database.ts'
@@ -32,14 +32,13 @@ export function createForeignTransactions(services: TransactionServices): Foreig
   let hasSeenOtherLevel = false
   // Objects of known libraries that have opened a real transaction. The server need not confirm their later ones.
   const verified = new WeakSet<object>()
-  const warn = createWarnOnce(executor, services.worker)
+  const refuse = createRefuse(executor)
   const isolations = new Map<string, Isolation>()
 
   function isolationOfKind(): Isolation {
     const handled = currentHandler()
     const kind = handled?.kind.name ?? ''
-    const isolation =
-      isolations.get(kind) ?? createIsolation(forHandler(warn, handled), 'run.transaction()', kind)
+    const isolation = isolations.get(kind) ?? createIsolation(refuse, handled)
     isolations.set(kind, isolation)
     return isolation
   }
@@ -63,7 +62,6 @@ export function createForeignTransactions(services: TransactionServices): Foreig
       role = row?.role
       if (row === undefined || row.outcome === 'missing') return 'missing'
       if (row.outcome !== 'locked' && row.outcome !== 'cancelled') {
-        isolation.report(row.outcome)
         attempt.hasOtherLevel = true
         throw new Error('run.transaction() needs the isolation level READ COMMITTED')
       }

@@ -1,6 +1,7 @@
 import { untilAborted } from '../../core/async/wait.ts'
 import { runSerially } from '../../database/connections/run-serially.ts'
 import type { Queryable, Value } from '../../database/database.ts'
+import { restoreTimes } from '../../database/drivers/column-values.ts'
 import { USER_STATEMENT } from '../../database/drivers/errors/sqlstates.ts'
 import type { Producer } from '../../jobs/enqueue/producer.ts'
 import { createNestedTransactions } from './nested-transactions.ts'
@@ -24,7 +25,10 @@ import type { LeaseParams, LeaseState } from './transaction-statements.ts'
  * committed or rolled back together with your own writes.
  */
 export interface Transaction extends Producer {
-  /** Runs an SQL statement in the transaction. Use `$1`, `$2` and so on for `values`. */
+  /**
+   * Runs an SQL statement in the transaction. Use `$1`, `$2` and so on for `values`. The rows are
+   * those of your driver. A `Date` from them keeps its microseconds when you pass it back.
+   */
   query<Row = Record<string, unknown>>(
     text: string,
     values?: readonly unknown[],
@@ -117,5 +121,5 @@ function rowsOf<Row>(rows: readonly unknown[]): Row[] {
 
 function valuesOf(values: readonly unknown[]): readonly Value[] {
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the driver encodes them
-  return values as readonly Value[]
+  return values.map(restoreTimes) as readonly Value[]
 }

@@ -38,7 +38,12 @@ await checkBusyPool(busy, (work) => busy.transaction(work))
 await busy.close()
 await small.end()
 
-await using mill = await open(serverUrl, { schema: 'prisma', migrate: 'auto', logger: false })
+await using mill = await open(serverUrl, {
+  schema: 'prisma',
+  migrate: 'auto',
+  logger: false,
+  allow: ['isolation-lowered'],
+})
 await using direct = postgres({ ...options, url: serverUrl })
 const order = defineJob('order', { retry: { failures: 1 } })
 

@@ -34,7 +34,12 @@ export interface Fixture {
 }
 
 export async function createFixture(embedded: PGlite | undefined): Promise<Fixture> {
-  const mill = await open(embedded ?? serverUrl, { schema: SCHEMA, migrate: 'auto', logger: false })
+  const mill = await open(embedded ?? serverUrl, {
+    schema: SCHEMA,
+    migrate: 'auto',
+    logger: false,
+    allow: ['isolation-lowered'],
+  })
   const pool = new Pool({ connectionString: serverUrl })
   const sql = async (text: string): Promise<unknown[]> =>
     (await (embedded?.query(text) ?? pool.query(text))).rows

@@ -7,11 +7,11 @@ import { createPool } from './pool.ts'
 const ship = defineJob('ship')
 
 test.each([
-  ['mill', 1],
-  ['tx', 0],
-  ['mill beside a library', 1],
-  ['mill.in(tx) of a library', 0],
-])('an enqueue on %s in a failed batch leaves %i jobs and warnings', async (on, count) => {
+  ['mill', true],
+  ['tx', false],
+  ['mill beside a library', true],
+  ['mill.in(tx) of a library', false],
+])('an enqueue on %s in a failed batch leaves no job; it rejects: %s', async (on, rejects) => {
   const codes: unknown[] = []
   const warn = (facts: object): void => void ('code' in facts && codes.push(facts.code))
   await using bench = await setup({ logger: { warn, error() {}, info() {}, debug() {} } })
@@ -26,9 +26,9 @@ test.each([
         fail(mill.in(tx)),
       )
     : mill.consume(orders, { as: 'a' }, (_, tx) => fail(tx))
-  await expect(consuming).rejects.toThrow('out of stock')
-  expect(await mill.jobs.count({ kind: ship })).toMatchObject({ value: count })
-  expect(codes).toEqual(count === 0 ? [] : ['enqueue-outside-transaction'])
+  await expect(consuming).rejects.toThrow(rejects ? 'Call it on tx' : 'out of stock')
+  expect(await mill.jobs.count({ kind: ship })).toMatchObject({ value: 0 })
+  expect(codes).toEqual(rejects ? ['enqueue-outside-transaction'] : [])
 })
 
 test('a rebuild from offset 1 throws if events were trimmed, also after a restart', async () => {

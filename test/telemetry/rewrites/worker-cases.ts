@@ -1,6 +1,4 @@
 import { once } from 'node:events'
-import { Pool } from 'pg'
-import { onTestFinished } from 'vitest'
 import { defineJob } from '../../../src/index.ts'
 import { manualSetup, setup } from '../../support/mill.ts'
 import { until } from '../../support/until.ts'
@@ -92,32 +90,6 @@ function outage(cause: 'backoff' | 'timeout' | 'step timeout'): Program {
 }
 
 export const WORKER_CASES: readonly Case[] = [
-  {
-    code: 'pool-hook-skipped',
-    title: 'a hook that changes a setting',
-    advice: 'run.transaction(pool, fn)',
-    async program(isRewritten, logger) {
-      await using base = await setup()
-      const pool = new Pool({ connectionString: base.url })
-      pool.on('connect', (client) => void client.query("set app.tenant = 'a'"))
-      onTestFinished(() => pool.end())
-      await using t = await setup({ database: pool, schema: base.schema, logger })
-      let result: unknown
-      const read = "select current_setting('app.tenant', true) as tenant"
-      const worker = t.mill
-        .worker()
-        .handle(other, (_, run) =>
-          isRewritten
-            ? run.transaction(pool, async (tx) => void (result = (await tx.query(read)).rows))
-            : run.transaction(async (tx) => void (result = (await tx.query(read)).rows)),
-        )
-      await worker.start()
-      await t.mill.jobs.wait((await t.mill.enqueue(other)).id)
-      return result
-    },
-    wrong: [{ tenant: null }],
-    right: [{ tenant: 'a' }],
-  },
   {
     code: 'return-after-abort',
     title: 'a request that finishes',

@@ -25,7 +25,7 @@ test.for(['a job', 'a step'])(
   'the transaction of %s sets the isolation level only after it has found another one',
   { tags: ['slow'] },
   async (form) => {
-    await using t = await setup()
+    await using t = await setup({ allow: ['isolation-lowered'] })
     const { pool, sent } = await watchedPool(t.url)
     const seen: unknown[] = []
     const fn = async (tx: Pick<Pool, 'query'>) => {
@@ -47,7 +47,7 @@ test.for(['a job', 'a step'])(
     expect(await statementsOfJob()).toBe('begin select show record commit')
     await pool.query(`set default_transaction_isolation = 'serializable'`)
     expect(await statementsOfJob()).toBe(
-      'begin select rollback begin set select show record commit',
+      'begin select rollback begin show set select show record commit',
     )
     expect(await statementsOfJob()).toBe('begin set select show record commit')
     expect(seen).toEqual(Array.from({ length: 3 }, () => ['read committed', 0]))
@@ -57,7 +57,7 @@ test.for(['a job', 'a step'])(
 test.for(['read committed', 'serializable'])(
   'at %s, fn is not called without the lease',
   async (level) => {
-    await using t = await setup()
+    await using t = await setup({ allow: ['isolation-lowered'] })
     const { pool } = await watchedPool(t.url)
     await pool.query(`set default_transaction_isolation = '${level}'`)
     const fn = vi.fn<() => Promise<void>>()
@@ -78,7 +78,7 @@ test(
   "the application's own transaction(fn) is called once at a stricter level",
   { tags: ['slow'] },
   async () => {
-    await using t = await setup()
+    await using t = await setup({ allow: ['isolation-lowered'] })
     const client = await t.session()
     let calls = 0
     async function transaction(fn: (tx: typeof client) => Promise<unknown>) {

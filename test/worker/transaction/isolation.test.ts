@@ -1,4 +1,5 @@
 import { defineJob } from 'millrace'
+import type { MillTransaction } from 'millrace'
 import { Pool } from 'pg'
 import type { Client } from 'pg'
 import { expect, onTestFinished, test, vi } from 'vitest'
@@ -8,6 +9,9 @@ import { notices } from '../../support/notices.ts'
 import type { Notices } from '../../support/notices.ts'
 import { numbered, orders } from '../../support/streams.ts'
 import { until } from '../../support/until.ts'
+
+const ONCE = { retry: { failures: 1 } } as const
+const BOTH_CURES = /allow: \['isolation-lowered'\].+To keep the level/
 
 const warnedKinds = ({ facts }: Notices) =>
   facts.filter(({ code }) => code === 'isolation-lowered').map(({ kind }) => kind)
@@ -27,40 +31,44 @@ function wrapperAt(level: string, client: Client) {
   return {
     async transaction(fn: (tx: Client) => Promise<unknown>) {
       await client.query(`begin isolation level ${level}`)
-      await fn(client)
+      try {
+        await fn(client)
+      } catch (error) {
+        await client.query('rollback')
+        throw error
+      }
       await client.query('commit')
     },
   }
 }
 
-test("a library's options after the function cause a warning, and the job still completes", async () => {
+test("a library's options after the function are rejected", async () => {
   await using t = await setup()
-  using log = notices(t.schema)
-  const job = defineJob('job')
+  const job = defineJob('job', ONCE)
   const db = wrapperAt('read committed', await t.session())
   const args = [db, levelOf, { isolationLevel: 'Serializable' }]
   await t.mill
     .worker()
     .handle(job, (_input, run) => Reflect.apply(run.transaction, run, args))
     .start()
-  const { state } = await t.mill.jobs.wait((await t.mill.enqueue(job)).id)
-  expect(state).toBe('completed')
-  expect(log.facts).toContainEqual(expect.objectContaining({ code: 'ineffective-option' }))
+  expect(await t.mill.jobs.wait((await t.mill.enqueue(job)).id)).toMatchObject({
+    error: { message: expect.stringContaining('takes no options') },
+  })
 })
 
-test('a worker warns once for each kind whose level it lowers, unless the handler allows it', async () => {
+test('a stricter level rejects before the function is called, unless the handler allows it', async () => {
   await using t = await setup()
   using log = notices(t.schema)
   const [pool, client] = [serializablePool(t), await t.session()]
   const [job, step, wrapped, allowed, plain] = [
-    defineJob('job'),
-    defineJob('step'),
-    defineJob('wrapped'),
+    defineJob('job', ONCE),
+    defineJob('step', ONCE),
+    defineJob('wrapped', ONCE),
     defineJob('allowed'),
     defineJob('plain'),
   ]
-  const levels = new Set<string>()
-  const fn = async (tx: Pick<Client, 'query'>) => void levels.add(await levelOf(tx))
+  const levels: string[] = []
+  const fn = async (tx: Pick<Client, 'query'>) => void levels.push(await levelOf(tx))
   await t.mill
     .worker()
     .handle(job, (_input, run) => run.transaction(pool, fn))
@@ -69,19 +77,49 @@ test('a worker warns once for each kind whose level it lowers, unless the handle
     .handle(allowed, (_input, run) => run.transaction(pool, fn), { allow: ['isolation-lowered'] })
     .handle(plain, (_input, run) => run.transaction(wrapperAt('read committed', client), fn))
     .start()
-  for (const kind of [job, job, allowed, step, wrapped, plain])
-    await t.mill.jobs.wait((await t.mill.enqueue(kind)).id)
+  for (const kind of [job, allowed, job, step, wrapped, plain]) {
+    const ended = await t.mill.jobs.wait((await t.mill.enqueue(kind)).id)
+    expect(ended.state === 'dead' ? ended.error?.message : ended.state).toMatch(
+      kind === allowed || kind === plain ? 'completed' : BOTH_CURES,
+    )
+  }
 
   expect(warnedKinds(log)).toEqual(['job', 'step', 'wrapped'])
-  expect([...levels]).toEqual(['read committed'])
+  expect(levels).toEqual(['read committed', 'read committed'])
+})
+
+test("so does a stricter default on the worker's own connection, and in a consumer", async () => {
+  await using base = await setup()
+  const pool = serializablePool(base)
+  await using t = await setup({ database: pool, schema: base.schema })
+  const [job, allowed] = [defineJob('job', ONCE), defineJob('allowed')]
+  const levels: unknown[] = []
+  const fn = async (tx: MillTransaction) =>
+    void levels.push(...(await tx.query('show transaction_isolation')).rows)
+  await t.mill
+    .worker()
+    .handle(job, (_input, run) => run.transaction(fn))
+    .handle(allowed, (_input, run) => run.transaction(fn), { allow: ['isolation-lowered'] })
+    .start()
+  await t.mill.jobs.wait((await t.mill.enqueue(allowed)).id)
+  expect(await t.mill.jobs.wait((await t.mill.enqueue(job)).id)).toMatchObject({
+    error: { message: expect.stringMatching(BOTH_CURES) },
+  })
+  expect(levels).toEqual([{ transaction_isolation: 'read committed' }])
+
+  await t.mill.publish(orders, { n: 1 })
+  const own = t.mill.consume(orders, { as: 'a' }, () => expect.unreachable())
+  await expect(own).rejects.toThrow(BOTH_CURES)
+  const options = { as: 'b', transaction: pool }
+  const foreign = t.mill.consume(orders, options, () => expect.unreachable())
+  await expect(foreign).rejects.toThrow(BOTH_CURES)
 })
 
 test.each([
-  ['read committed', 'show show show', []],
-  ['serializable', 'show set set set', [orders.name]],
-])('at %s, three batches of a consumer send: %s', async (level, expected, warned) => {
-  await using t = await setup()
-  using log = notices(t.schema)
+  ['read committed', 'show show show'],
+  ['serializable', 'show set set set'],
+])('at %s, three batches of a consumer send: %s', async (level, expected) => {
+  await using t = await setup({ allow: ['isolation-lowered'] })
   const client = await t.session()
   const query = vi.spyOn(client, 'query')
   onTestFinished(() => query.mockRestore())
@@ -96,11 +134,10 @@ test.each([
   expect(query.mock.calls.flatMap(([text]) => /^(?:show|set)/.exec(text) ?? []).join(' ')).toBe(
     expected,
   )
-  expect(warnedKinds(log)).toEqual(warned)
 })
 
 test('with the advised lock, two withdrawals cannot overdraw', { tags: ['slow'] }, async () => {
-  await using t = await setup()
+  await using t = await setup({ allow: ['isolation-lowered'] })
   const pool = serializablePool(t)
   await t.sql.query('create table account as select 100 as balance')
   const withdraw = defineJob('withdraw')

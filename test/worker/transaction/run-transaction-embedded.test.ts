@@ -90,15 +90,19 @@ test.each(['ours', 'theirs'])(
   },
 )
 
-test('an enqueue outside the open transaction fails soon and names mill.in(tx); tx.enqueue works', async () => {
+test('an allowed enqueue outside the open transaction fails soon and names mill.in(tx); tx.enqueue works', async () => {
   const other = defineJob('other', { input: typed<string>() })
   let thrown: unknown
-  const worker = mill.worker().handle(book, async (_name, run) => {
-    await run.transaction(async (tx) => {
-      thrown = await thrownBy(mill.enqueue(other, 'beside'))
-      await tx.enqueue(other, 'inside')
-    })
-  })
+  const worker = mill.worker().handle(
+    book,
+    async (_name, run) => {
+      await run.transaction(async (tx) => {
+        thrown = await thrownBy(mill.enqueue(other, 'beside'))
+        await tx.enqueue(other, 'inside')
+      })
+    },
+    { allow: ['enqueue-outside-transaction'] },
+  )
   const { id } = await mill.enqueue(book, 'x')
   await worker.start()
   await until(async () => (await mill.jobs.get(id))?.state === 'completed')

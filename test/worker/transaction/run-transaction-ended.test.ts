@@ -114,7 +114,7 @@ test('a transaction that ends within the grace of a shutdown commits', async () 
 })
 
 test('a cancel during the transaction aborts the signal; if the callback returns all the same, the job is completed', async () => {
-  await using bench = await setup()
+  await using bench = await setup({ allow: ['enqueue-outside-transaction'] })
   const { mill } = bench
   const done = await effects(bench)
   const handler = (throws: boolean) => async (_input: string, run: Run<typeof book>) => {

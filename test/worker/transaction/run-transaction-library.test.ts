@@ -12,7 +12,7 @@ test(
   'the run is settled although its lease was renewed meanwhile, at any default isolation level',
   { tags: ['slow'] },
   async () => {
-    await using bench = await setup()
+    await using bench = await setup({ allow: ['isolation-lowered'] })
     const { sql, url, schema } = bench
     const name = new URL(url).pathname.slice(1)
     await sql.query(`alter database ${name} set default_transaction_isolation = 'serializable'`)
@@ -186,7 +186,7 @@ test(
   'functions of the caller can open the transaction, at any isolation level, and are detected when they open none',
   { tags: ['slow'] },
   async () => {
-    await using bench = await manualSetup()
+    await using bench = await manualSetup({ allow: ['isolation-lowered'] })
     const client = await bench.session()
     const openedBy = (begin: string, commit: string) => ({
       async transaction<T>(fn: (tx: Pick<typeof client, 'query'>) => Promise<T>): Promise<T> {

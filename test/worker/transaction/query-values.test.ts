@@ -1,0 +1,202 @@
+import { Pool, TypeOverrides } from 'pg'
+import postgres from 'postgres'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { defineHandlers, defineJob, jsonOf, open } from '../../../src/index.ts'
+import type { Database, Mill, MillTransaction } from '../../../src/index.ts'
+import { testMill } from '../../../src/testing/index.ts'
+import { databaseOfFile, freshSchema } from '../../support/file-database.ts'
+import { startPglite } from '../../support/pglite.ts'
+import { postgres4 } from '../../support/postgres-4.ts'
+import { runSql } from '../../support/sql.ts'
+
+const UUID = '0b0e8f1c-52f3-4c5e-9f43-6a1d2c3b4a59'
+const AT = '2027-01-05 09:00:00.123456'
+const AT_UTC = new Date('2027-01-05T09:00:00.123Z')
+
+type Column = readonly [type: string, text: string, value: unknown]
+
+const EQUAL: readonly Column[] = [
+  ['boolean', 't', true],
+  ['int2', '-2', -2],
+  ['int4', '4', 4],
+  ['float4', '1.5', 1.5],
+  ['float8', '0.1', 0.1],
+  ['numeric', '12345678901234567890.10', '12345678901234567890.10'],
+  ['text', 'Grüße', 'Grüße'],
+  ['varchar', '12', '12'],
+  ['uuid', UUID, UUID],
+  ['inet', '10.0.0.1', '10.0.0.1'],
+  ['time', '09:00:00.123456', '09:00:00.123456'],
+  ['timestamp', AT, new Date(2027, 0, 5, 9, 0, 0, 123)],
+  ['timestamptz', `${AT}Z`, AT_UTC],
+  ['json', '[1, "a"]', [1, 'a']],
+  ['jsonb', '{"opt_out": true}', { opt_out: true }],
+  ['boolean[]', '{t,f}', [true, false]],
+  ['int4[]', '{{1,2},{3,4}}', [1, 3].map((first) => [first, first + 1])],
+  ['text[]', String.raw`{a,"b,\"c\\","","NULL","{}"}`, ['a', 'b,"c\\', '', 'NULL', '{}']],
+  ['jsonb[]', String.raw`{"{\"a\": 1}"}`, [{ a: 1 }]],
+  ['timestamptz[]', `{"${AT}Z"}`, [AT_UTC]],
+]
+
+const DRIVERS = ['node-postgres', 'postgres.js', 'embedded'] as const
+
+// The values are in the order of `DRIVERS`.
+const DIFFERENT: readonly (readonly [type: string, text: string, ...values: unknown[]])[] = [
+  ['int8', '8', '8', '8', 8],
+  ['date', '2027-01-05', new Date(2027, 0, 5), new Date('2027-01-05'), new Date('2027-01-05')],
+  ['bytea', String.raw`\x01`, Buffer.of(1), Buffer.of(1), Uint8Array.of(1)],
+  ['interval', '1 day', expect.objectContaining({ days: 1 }), '1 day', '1 day'],
+  ['point', '(1,2)', { x: 1, y: 2 }, '(1,2)', '(1,2)'],
+  ['numeric[]', '{1.10}', [1.1], ['1.10'], ['1.10']],
+]
+
+const selectAll = (columns: readonly (readonly [string, string, ...unknown[]])[]): string =>
+  `select ${columns.map(([type, text]) => `'${text}'::${type} as "${type}"`).join(', ')}`
+
+let kinds = 0
+const mail = defineJob('mail', { dedup: 'key' })
+
+async function inTransaction<T>(mill: Mill, fn: (tx: MillTransaction) => Promise<T>): Promise<T> {
+  const kind = defineJob(`read-${(kinds += 1)}`, { retry: { failures: 1 } })
+  const values: T[] = []
+  await using worker = mill
+    .worker()
+    .handle(kind, (_, run) => run.transaction(async (tx) => void values.push(await fn(tx))))
+  const { id } = await mill.enqueue(kind)
+  await worker.start()
+  const job = await mill.jobs.wait(id)
+  if (job.state === 'dead') throw new Error(job.error?.message)
+  return values[0]!
+}
+
+const rowOf = (mill: Mill, text: string) =>
+  inTransaction(mill, async (tx) => (await tx.query(text)).rows[0])
+
+async function openOn(database: Database): Promise<Mill> {
+  return open(database, { schema: await freshSchema(), migrate: 'auto', logger: false })
+}
+
+async function connect(driver: (typeof DRIVERS)[number]) {
+  if (driver === 'embedded') {
+    const pglite = await startPglite()
+    const query = async (text: string) => (await pglite.query(text)).rows
+    const mill = await open(pglite, { migrate: 'auto', logger: false })
+    return { mill, query, end: () => pglite.close() }
+  }
+  const url = await databaseOfFile()
+  if (driver === 'node-postgres')
+    return { mill: await openOn(url), query: (text: string) => runSql(url, text), end() {} }
+  const sql = postgres(url)
+  const query = async (text: string) => [...(await sql.unsafe(text))]
+  return { mill: await openOn(sql), query, end: () => sql.end() }
+}
+
+describe.each(DRIVERS)('tx.query on %s', (driver) => {
+  let client: Awaited<ReturnType<typeof connect>>
+  beforeAll(async () => void (client = await connect(driver)))
+  afterAll(() => client.mill.close().then(client.end))
+
+  test(`returns the same values as the other drivers for ${EQUAL.length} column types`, async () => {
+    const row = await rowOf(client.mill, selectAll(EQUAL))
+    expect(row).toEqual(Object.fromEntries(EQUAL.map(([type, , value]) => [type, value])))
+    expect([row]).toEqual(await client.query(selectAll(EQUAL)))
+  })
+
+  test('returns the values of its own driver where the drivers differ', async () => {
+    const row = await rowOf(client.mill, selectAll(DIFFERENT))
+    const index = DRIVERS.indexOf(driver)
+    expect(row).toEqual(
+      Object.fromEntries(DIFFERENT.map(([type, , ...values]) => [type, values[index]])),
+    )
+    expect([row]).toEqual(await client.query(selectAll(DIFFERENT)))
+  })
+
+  test('finds a row by each value that it returned, also by a timestamp with microseconds', async () => {
+    // `json` has no equality, and node-postgres cannot send its own points.
+    const columns = [...EQUAL, ...DIFFERENT].filter(([type]) => !['json', 'point'].includes(type))
+    const missed = await inTransaction(client.mill, async (tx) => {
+      const [row] = (await tx.query(selectAll(columns))).rows
+      const types = []
+      for (const [type] of columns) {
+        const text = `select 1 from (${selectAll(columns)}) found where "${type}" = $1`
+        if ((await tx.query(text, [row?.[type]])).rows.length === 0) types.push(type)
+      }
+      return types
+    })
+    expect(missed).toEqual([])
+  })
+
+  test('sends a changed or new Date as it is, and a string of JSON once', async () => {
+    const row = await inTransaction(client.mill, async (tx) => {
+      const { rows } = await tx.query<{ at: Date }>(`select '${AT}Z'::timestamptz as at`)
+      rows[0]?.at.setUTCFullYear(2030)
+      const text = `select $1::timestamptz as changed, $2::timestamptz as new, $3::jsonb as json,
+        $4::int4[] as list`
+      return (await tx.query(text, [rows[0]?.at, new Date(5), '{"a":1}', [1, null]])).rows[0]
+    })
+    expect(row).toMatchObject({
+      changed: new Date('2030-01-05T09:00:00.123Z'),
+      new: new Date(5),
+      json: { a: 1 },
+      list: [1, null],
+    })
+  })
+})
+
+test('a timestamp in the result of a step finds its row in a later run', async () => {
+  await using mill = await testMill({ database: await databaseOfFile() })
+  const select = `select '${AT}Z'::timestamptz as at`
+  const ship = defineJob('ship')
+  let found: unknown
+  await mill.enqueue(ship)
+  const handlers = defineHandlers().handle(ship, async (_, run) => {
+    const { rows } = await run.transaction('read', (tx) => tx.query<{ at: Date }>(select), {
+      result: jsonOf<{ rows: { at: Date }[] }>(),
+    })
+    await run.sleep('pack', '1m')
+    found = await run.transaction('find', (tx) =>
+      tx.query(`select 1 as n from (${select}) orders where at = $1`, [rows[0]?.at]),
+    )
+  })
+  await mill.drain(handlers, { for: '1h' })
+  expect(found).toEqual({ rows: [{ n: 1 }] })
+})
+
+const OIDS = [16, 23, 25, 701]
+const wrap = (text: string) => ({ text })
+const TYPES = { types: { all: { to: 23, from: OIDS, parse: wrap, serialize: String } } }
+
+async function withParsers(driver: string): Promise<Mill> {
+  const url = await databaseOfFile()
+  if (driver === 'node-postgres') {
+    const types = new TypeOverrides()
+    for (const oid of OIDS) types.setTypeParser(oid, wrap)
+    return openOn(new Pool({ connectionString: url, types }))
+  }
+  if (driver === 'embedded') {
+    const pglite = await startPglite()
+    onTestFinished(() => pglite.close())
+    for (const oid of OIDS) pglite.parsers[oid] = wrap
+    return open(pglite, { migrate: 'auto', logger: false })
+  }
+  const library = driver === 'postgres.js' ? postgres : await postgres4()
+  return openOn(library(url, { ...TYPES, transform: postgres.camel }))
+}
+
+test.each([
+  ['node-postgres', 'user_id'],
+  ['postgres.js', 'userId'],
+  ['postgres.js 4', 'userId'],
+  ['embedded', 'user_id'],
+])(
+  "on %s, the application's parsers and transforms apply only to tx.query",
+  async (driver, key) => {
+    await using mill = await withParsers(driver)
+    const seen = await inTransaction(mill, async (tx) => [
+      (await tx.query('select 7 as user_id')).rows,
+      (await tx.enqueue(mail)).outcome,
+      (await tx.jobs.cancel({ kind: mail, dedupKey: 'key' })).applied,
+    ])
+    expect(seen).toEqual([[{ [key]: { text: '7' } }], 'inserted', 1])
+  },
+)
