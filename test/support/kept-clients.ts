@@ -112,7 +112,7 @@ class KeptClient extends EventEmitter {
     this.emit('end')
   }
 
-  getTypeParser(oid: number): unknown {
+  getTypeParser(oid: Parameters<Client['getTypeParser']>[0]): unknown {
     return this.#client?.getTypeParser(oid)
   }
 

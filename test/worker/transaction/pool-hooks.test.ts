@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto'
-import { Client, Pool } from 'pg'
+import { Client, Pool, types } from 'pg'
 import type { ClientBase, ClientConfig, PoolConfig } from 'pg'
 import { expect, onTestFinished, test } from 'vitest'
 import { defineJob } from '../../../src/index.ts'
@@ -38,15 +38,21 @@ const append = (client: ClientBase, name: string) =>
     `select set_config('app.hooks', concat(current_setting('app.hooks', true), '${name};'), false)`,
   )
 
+const read = async (tx: MillTransaction) =>
+  (await tx.query("select current_setting('app.hooks', true) as hooks")).rows[0]?.['hooks']
+
 test('the hooks of a pool run once, in its order, for run.transaction and consume', async () => {
   const pool = await createPool({
-    onConnect: async (client) => void (await append(client, 'onConnect')),
-    verify: (client, done) => void append(client, 'verify').then(() => done()),
+    async onConnect(client) {
+      await append(client, 'onConnect')
+    },
+    async verify(client, done) {
+      await append(client, 'verify')
+      done()
+    },
   })
   await using t = await setup({ database: pool })
   pool.on('connect', (client) => void append(client, 'listener'))
-  const read = async (tx: MillTransaction) =>
-    (await tx.query("select current_setting('app.hooks', true) as hooks")).rows[0]?.['hooks']
 
   const seen = await twice(t.mill, read)
   await t.mill.publish(orders, { n: 1 })
@@ -101,7 +107,8 @@ test.each([
 test("the parsers and formats of a hook do not change Millrace's statements", async () => {
   const pool = await createPool()
   pool.on('connect', (client) => {
-    for (const oid of [16, 23, 25]) client.setTypeParser(oid, (text) => ({ text }))
+    for (const oid of [types.builtins.BOOL, types.builtins.INT4, types.builtins.TEXT])
+      client.setTypeParser(oid, (text) => ({ text }))
     void client.query("set datestyle = 'German'; set timezone = 'Asia/Tokyo'")
   })
   await using t = await setup({ database: pool })

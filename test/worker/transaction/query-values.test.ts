@@ -56,7 +56,7 @@ const selectAll = (columns: readonly (readonly [string, string, ...unknown[]])[]
 let kinds = 0
 const mail = defineJob('mail', { dedup: 'key' })
 
-async function inTransaction<T>(mill: Mill, fn: (tx: MillTransaction) => Promise<T>): Promise<T> {
+async function inTransaction<T>(mill: Mill, fn: (tx: MillTransaction) => Promise<T>) {
   const kind = defineJob(`read-${(kinds += 1)}`, { retry: { failures: 1 } })
   const values: T[] = []
   await using worker = mill
@@ -66,7 +66,7 @@ async function inTransaction<T>(mill: Mill, fn: (tx: MillTransaction) => Promise
   await worker.start()
   const job = await mill.jobs.wait(id)
   if (job.state === 'dead') throw new Error(job.error?.message)
-  return values[0]!
+  return values[0]
 }
 
 const rowOf = (mill: Mill, text: string) =>
