@@ -49,8 +49,8 @@ export interface ConsumeOptions extends SubscribeOptions {
 export interface ConsumeContext {
   /**
    * Aborts when the batch is abandoned: it can no longer commit, and newer batches may run beside
-   * this function. Pass it to requests, and call `signal.throwIfAborted()` before each effect outside
-   * the database. A consumer that stops finishes its batch, so that does not abort it.
+   * this function. Reading an element of `events` then throws. Pass the signal to requests, and check it in a
+   * loop over a copy. A consumer that stops finishes its batch, so that does not abort it.
    */
   readonly signal: AbortSignal
 }
