@@ -1,9 +1,11 @@
 import type { Clock } from '../../core/time/clock.ts'
 import { wait } from '../../core/async/wait.ts'
+import { isObject } from '../../core/objects.ts'
 import { DatabaseError } from '../../errors.ts'
 import {
   DISK_FULL,
   endsSession,
+  isWriteStop,
   LOCK_NOT_AVAILABLE,
   READ_ONLY,
 } from '../drivers/errors/sqlstates.ts'
@@ -59,11 +61,11 @@ export function isOutage(error: unknown): boolean {
   return error.unsent || error.outcomeUnknown
 }
 
-/** The server responds, but cannot write: it is read-only, or its disk is full. */
+/** The server responds, but cannot write: it is read-only, has stopped writes, or its disk is full. */
 export function isWriteRefused(error: unknown): boolean {
-  return (
-    error instanceof DatabaseError && (error.sqlstate === READ_ONLY || error.sqlstate === DISK_FULL)
-  )
+  if (!(error instanceof DatabaseError)) return false
+  const { sqlstate, cause } = error
+  return sqlstate === READ_ONLY || sqlstate === DISK_FULL || (isObject(cause) && isWriteStop(cause))
 }
 
 /** A new connection fails until an operator acts, for example after a password rotation. */

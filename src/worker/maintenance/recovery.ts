@@ -22,7 +22,7 @@ import type { JobUpdateRow, SettledRow } from '../settle/settle-statements.ts'
 import type { LostClaims } from '../claim/send/lost-claims.ts'
 import { emitSettled } from '../settle/run-events.ts'
 import type { Shared } from '../worker-context.ts'
-import { isOutage, isUnavailable } from '../../database/connections/with-retries.ts'
+import { isLockTimeout, isUnavailable } from '../../database/connections/with-retries.ts'
 import { DatabaseError } from '../../errors.ts'
 
 /**
@@ -169,19 +169,38 @@ export function createRecovery(options: RecoveryOptions): Recovery {
       wasUnavailable = false
       resumesAt = clock.elapsed() + KEPT_OUTCOMES_DELAY_MS
     }
-    return clock.elapsed() < resumesAt ? 0 : recover(updates, before)
+    if (clock.elapsed() < resumesAt) return 0
+    return recover(updates, before).catch((error: unknown) => {
+      wasUnavailable ||= error instanceof DatabaseError && !isConflict(error)
+      throw error
+    })
   }
 
-  async function assertWritable(updates: readonly JobUpdateRow[], before: string): Promise<void> {
-    try {
-      await lane.transaction(async (runner) => {
-        await move(runner, updates, before)
-        throw new Error('roll back')
-      })
-    } catch (error) {
-      // `recover` handles the errors of single jobs.
-      if (isOutage(error)) throw error
+  function assertWritable(updates: readonly JobUpdateRow[], before: string): Promise<void> {
+    const rollback = new Error('roll back')
+    async function tryMove(runner: Runner, batch: readonly JobUpdateRow[]): Promise<void> {
+      await move(runner, batch, before)
+      throw rollback
     }
+    return writeEach(updates, (batch) =>
+      lane
+        .transaction((runner) => tryMove(runner, batch))
+        .catch((error: unknown) => {
+          if (error !== rollback) throw error
+        }),
+    )
+  }
+
+  /** Skips the jobs that the database rejects. If that is all of them, they may not be the cause, and this rejects. */
+  async function writeEach(
+    all: readonly JobUpdateRow[],
+    write: (batch: readonly JobUpdateRow[]) => Promise<void>,
+  ): Promise<void> {
+    let rejected = 0
+    await bisectBatch(all, write, (_update, error) => {
+      if ((rejected += 1) === all.length) throw error
+      options.onFailure(error)
+    })
   }
 
   function move(
@@ -199,23 +218,19 @@ export function createRecovery(options: RecoveryOptions): Recovery {
 
   async function recover(all: readonly JobUpdateRow[], before: string): Promise<number> {
     let moved = 0
-    await bisectBatch(
-      all,
-      async (batch) => {
-        const rows = await move(lane, batch, before)
-        moved += rows.length
-        const updates = new Map(batch.map((each) => [each.id, each]))
-        emitSettled(
-          options.events,
-          rows.map((row) => {
-            const update = updates.get(row.id)
-            // A claim whose response was lost started no run.
-            return { ...row, update, isLost: update?.outcome !== 'released' }
-          }),
-        )
-      },
-      (_update, error) => options.onFailure(error),
-    )
+    await writeEach(all, async (batch) => {
+      const rows = await move(lane, batch, before)
+      moved += rows.length
+      const updates = new Map(batch.map((each) => [each.id, each]))
+      emitSettled(
+        options.events,
+        rows.map((row) => {
+          const update = updates.get(row.id)
+          // A claim whose response was lost started no run.
+          return { ...row, update, isLost: update?.outcome !== 'released' }
+        }),
+      )
+    })
     return moved
   }
 
@@ -275,6 +290,11 @@ function updateOfFormer(
       ? afterInterruption(job, 'its process was stopped')
       : afterLeaseExpiry(job, lapse, row.has_last_attempt)
   return { id, run, worker, failures, ...update }
+}
+
+/** A lock timeout, deadlock or serialization failure, which says nothing about other statements. */
+function isConflict(error: DatabaseError): boolean {
+  return isLockTimeout(error) || error.sqlstate?.startsWith('40') === true
 }
 
 /** Where the next scan may start: the leases that end before it are all known. */

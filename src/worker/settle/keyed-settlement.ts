@@ -2,13 +2,13 @@ import { SKIPPED } from '../../database/connections/batcher.ts'
 import type { Lane, Runner } from '../../database/connections/executor.ts'
 import type { LanePool } from '../../database/connections/lane-pool.ts'
 import { withLockTimeout } from '../../database/connections/lock-timeout.ts'
-import { isLockTimeout, withRetries } from '../../database/connections/with-retries.ts'
+import { forever, isLockTimeout, withRetries } from '../../database/connections/with-retries.ts'
 import type { RetryOptions } from '../../database/connections/with-retries.ts'
 import type { CancelledRow } from '../../jobs/change/cancel-statements.ts'
 import type { NewJob } from '../../jobs/enqueue/new-job.ts'
 import { emitCancelled } from '../../jobs/workflow/relatives.ts'
 import { createLockWait, findSkipped } from '../lease/locked-leases.ts'
-import { createTransientCheck, whileHeld } from './batch-settler.ts'
+import { createTransientCheck } from './batch-settler.ts'
 import { restart } from './restart.ts'
 import { settledRuns, settleRun } from './settle-statements.ts'
 import type { SettledRow } from './settle-statements.ts'
@@ -32,6 +32,8 @@ export interface KeyedSettlementOptions extends Shared<'worker' | 'executor' | '
   /** The application waits for the result, so retries end with the lease, also without a connection. */
   readonly isAwaited?: boolean
   readonly onLocked?: (kind: string, error: unknown) => void
+  /** Called for each other failure after which the transaction is repeated. */
+  readonly onFailure?: (error: unknown) => void
   /** Runs first in the transaction. False: the run is not settled. */
   readonly precondition?: ((runner: Runner) => Promise<boolean>) | undefined
   /** Called with the settled run after the commit. Not called if the response was lost. */
@@ -86,11 +88,11 @@ export async function settleKeyed(
   const leaseEndsAt = (): number => settlement.leaseEndsAt
   const retrying: RetryOptions = {
     clock: executor.clock,
-    until: options.isAwaited === true ? leaseEndsAt : whileHeld(leaseEndsAt),
+    until: options.isAwaited === true ? leaseEndsAt : forever,
     isTransient: createTransientCheck(),
     onFailure: (error) => {
       if (isLockTimeout(error)) options.onLocked?.(settlement.kind, error)
-      else reportOutage(error)
+      else (options.onFailure ?? reportOutage)(error)
     },
     signal,
   }

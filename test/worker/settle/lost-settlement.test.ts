@@ -116,19 +116,19 @@ test('a deadlock, a serialization failure or a full disk counts no failure of th
 })
 
 test(
-  'a settlement that is rejected until the lease has ended counts no failure, and the job comes back',
+  'a settlement that is always rejected for its data counts no failure, and the job comes back',
   { tags: ['slow'] },
   async () => {
     await using bench = await setup()
     const { mill, sql, schema } = bench
     using log = notices(schema)
     await sql.query(`
-    create function out_of_memory() returns trigger language plpgsql as $$
+    create function overflow() returns trigger language plpgsql as $$
     begin
-      raise exception 'memory' using errcode = '53200';
+      raise exception 'overflow' using errcode = '22003';
     end $$`)
     await sql.query(
-      'create trigger out_of_memory before insert on finished for each row execute function out_of_memory()',
+      'create trigger overflow before insert on finished for each row execute function overflow()',
     )
     let calls = 0
     const worker = mill.worker().handle(visit, (name) => {
@@ -140,7 +140,7 @@ test(
     await until(() =>
       log.messages.some((message) => message.startsWith('a run could not be settled')),
     )
-    await sql.query('drop trigger out_of_memory on finished')
+    await sql.query('drop trigger overflow on finished')
     await until(async () => (await countRows(sql, schema)).finished === 1)
     expect(calls).toBe(2)
     // Its own worker put it back: a lease in its name that it does not run.

@@ -27,6 +27,16 @@ export function isTransientRefusal(sqlstate: string, message: string): boolean {
   return isRetryable(sqlstate) || !PERMANENT.some((prefix) => sqlstate.startsWith(prefix))
 }
 
+/**
+ * True if this error of a driver says that the server has stopped all writes, with an SQLSTATE that one row
+ * may cause too. PostgreSQL does so before a wraparound, and so does the extension pg_readonly of some hosts.
+ */
+export function isWriteStop(error: object): boolean {
+  const routine: unknown = Reflect.get(error, 'routine')
+  if (routine === 'GetNewTransactionId' || routine === 'GetNewMultiXactId') return true
+  return String(Reflect.get(error, 'message')).endsWith('because cluster is read-only')
+}
+
 /** True if the server closes the connection after this error. */
 export function endsSession(sqlstate: string): boolean {
   return SESSION_ENDING.some((prefix) => sqlstate.startsWith(prefix))
