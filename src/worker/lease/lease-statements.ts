@@ -37,6 +37,20 @@ where l.job_id = any (array(select job_id from held))
 returning l.job_id, l.run, (extract(epoch from l.lease_ends_at) * 1000)::float8 as lease_ends_at`,
 )
 
+// A write, so that it succeeds only after an outage. A job that is put back needs a moment to be claimed.
+export const renewExpiredLease: Statement<
+  { id: string; run: number; worker: string },
+  { may_run_again: boolean }
+> = statement(
+  'renew_expired_lease',
+  `
+update millrace.leases l
+set lease_ends_at = greatest(l.lease_ends_at, ${NOW} + l.lease_ms * interval '1 millisecond')
+where l.job_id = $id::text and l.run = $run::int and l.worker = $worker::text
+returning
+  l.cancel_requested_at is null and (l.expires_at <= ${NOW} + interval '5 seconds') is not true as may_run_again`,
+)
+
 // A renewal does not return leases that were locked, nor those that are lost. This statement tells which of
 // them still exist.
 export const heldLeases: Statement<

@@ -62,6 +62,7 @@ import { extendLease, lockLivingLease } from '../../../src/worker/handles/handle
 import {
   heldLeases,
   lapsedLeases,
+  renewExpiredLease,
   renewLeases,
 } from '../../../src/worker/lease/lease-statements.ts'
 import {
@@ -249,6 +250,7 @@ export const SAMPLES: readonly PlanSample[] = [
     'finished_pkey',
   ]),
   hot(renewLeases, { runs, worker, now }, ['leases_pkey']),
+  rare(renewExpiredLease, { ...runOf, worker, now }, ['leases_pkey']),
   hot(heldLeases, { runs, worker }, ['leases_pkey']),
   hot(lapsedLeases, { mark: '-infinity', until: now, most: 500 }, ['leases_end', 'jobs_pkey']),
   hot(enqueueJobs, { asks: requests, hint_until: now, now }, []),

@@ -155,3 +155,16 @@ test('a transaction begins after the loss of its lock only if its job cannot rep
   // The handler can see such a loss before it asks.
   expect(rulesOfLock('failures', [false, false])).not.toContain('one-lock-holder')
 })
+
+test('a result that follows an expired lease must not complete a job that can run again', () => {
+  const start = [a.start, a.did({ ...options, failureLimit: 5 })]
+  const [lost, returned] = [a.abort('LeaseLostError'), a.did({ what: 'returned' })]
+  const rulesOf = (...facts: FactData[]) =>
+    violatedRules({
+      loses: 'everything',
+      facts: [...start, ...facts],
+      jobs: [{ state: 'completed' }],
+    })
+  expect(rulesOf(lost, returned)).toContain('at-least-once')
+  expect(rulesOf(returned, lost)).not.toContain('at-least-once')
+})

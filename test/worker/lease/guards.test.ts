@@ -6,6 +6,7 @@ import { saveFollowUps } from '../../../src/worker/follow-ups/follow-up-statemen
 import { extendLease, lockLivingLease } from '../../../src/worker/handles/handle-statements.ts'
 import {
   heldLeases,
+  renewExpiredLease,
   renewLeases,
   saveCarry,
   saveProgress,
@@ -77,6 +78,7 @@ const DEAD = { outcome: 'dead', reason: 'failed' }
 const STATEMENTS: Record<string, (lane: Lane, lease: LeaseParams) => Promise<readonly unknown[]>> =
   {
     renew_leases: (lane, lease) => lane.run(renewLeases, runsOf(lease)),
+    renew_expired_lease: (lane, lease) => lane.run(renewExpiredLease, lease),
     held_leases: (lane, lease) => lane.run(heldLeases, runsOf(lease)),
     extend_lease: (lane, lease) => lane.run(extendLease, { ...lease, extend_ms: 5_000 }),
     lock_lease: (lane, lease) => lane.run(lockLease, lease),

@@ -32,8 +32,31 @@ test('an outage that outlasts the lease repeats no finished work, and records no
   const { results, warnings } = await assertResults(
     { state: 'read-only', exceeds: 'lease', workers: 'alone' },
     {
-      'a result that follows the abort counts': ['lease renewal', 'finishes', 'default', ONCE],
-      'also at most once': ['lease renewal', 'finishes', 'at most once', ONCE],
+      'a result that follows the abort counts at most once': [
+        'lease renewal',
+        'finishes',
+        'at most once',
+        ONCE,
+      ],
+      'also with one failure': ['lease renewal', 'finishes', 'one failure', ONCE],
+      'otherwise the job runs again': [
+        'lease renewal',
+        'returns half',
+        'default',
+        { state: 'completed', sent: ['first', 'first', 'last'] },
+      ],
+      'also in a batch': [
+        'outcome of a batch',
+        'returns half',
+        'default',
+        { state: 'completed', sent: ['first', 'first', 'last'] },
+      ],
+      'an outcome that precedes the abort counts': [
+        'outcome',
+        'finishes',
+        'default',
+        { state: 'completed', sent: ['first'] },
+      ],
       'a failed checkpoint keeps its carry': [
         'checkpoint',
         'throws',
@@ -72,7 +95,7 @@ test('an outage that outlasts the lease repeats no finished work, and records no
         { state: 'completed', sent: ['first'] },
       ],
       'a payment under a lock is recorded': ['transaction', 'throws', 'at most once', PAID_ONCE],
-      'also with one failure': ['transaction', 'throws', 'one failure', PAID_ONCE],
+      'and with one failure': ['transaction', 'throws', 'one failure', PAID_ONCE],
     },
   )
   expect(warnings).toContainEqual(

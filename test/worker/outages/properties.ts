@@ -20,10 +20,15 @@ const PROPERTIES: Record<string, (comparison: Comparison) => boolean> = {
   'no failure is counted': ({ job, outage }) =>
     failuresOf(job).every((entry) => isDocumentedFailure(entry, job, outage)),
 
-  'a completed job has all its effects, or a warning names it': ({ job, control, trial }) =>
+  'a completed job has all its effects, or it cannot repeat and a warning names it': ({
+    job,
+    control,
+    trial,
+  }) =>
     job.state !== 'completed' ||
     (job.bookings === control.bookings && control.sent.every((name) => job.sent.includes(name))) ||
-    trial.warnings.some(({ code, id }) => code === 'return-after-abort' && id === job.id),
+    (!mayRepeat(job) &&
+      trial.warnings.some(({ code, id }) => code === 'return-after-abort' && id === job.id)),
 
   'effects repeat only after a recorded crash or put-back, and never at most once': ({ job }) => {
     const isOnce = job.limits === 'at most once' || job.write === 'at-most-once step'

@@ -57,6 +57,8 @@ export interface ActiveRun extends WaitingRun, EndedRun {
   batchCall: BatchCall | undefined
   /** Its index in the `RunningSet`. */
   index: number
+  /** The event loop was blocked for a third of its lease. */
+  wasStalled?: true | undefined
   /** Why its signal was aborted. */
   readonly abortReason: Error | undefined
   readonly stop: Pick<LazyAbortController, 'isSignalRead' | 'abort'>
@@ -103,6 +105,7 @@ export abstract class RunData implements ActiveRun {
   batchCall: BatchCall | undefined = undefined
   logLines = 0
   declare progressSaved: Promise<unknown> | undefined
+  declare wasStalled: true | undefined
   index = -1
   ranMs: number | undefined = undefined
   asWorkflow: WorkflowSummary | undefined = undefined

@@ -13,7 +13,15 @@ import {
   wasAborted,
 } from '../history.ts'
 import type { ObservedRun, Rule } from '../history.ts'
-import { BACKOFF_MS, BATCH_SIZE, GRACE_MS, RETRIES, TIMEOUT_MS, WITHIN_MS } from '../kinds.ts'
+import {
+  BACKOFF_MS,
+  BATCH_SIZE,
+  GRACE_MS,
+  mayRepeat,
+  RETRIES,
+  TIMEOUT_MS,
+  WITHIN_MS,
+} from '../kinds.ts'
 import type { Trial } from '../kinds.ts'
 import { only } from '../log.ts'
 import { isolationViolations, wasInterrupted } from './isolation.ts'
@@ -38,6 +46,8 @@ export const OUTCOME_RULES: Readonly<Record<string, Rule>> = {
       const isDone = run !== undefined && has(run, 'returned', 'tx-ending') && !has(run, 'failing')
       if (job.state === 'completed' && !isDone) yield `${job.id} completed, but no handler did`
       const isRequested = only(facts, 'cancelling').some((fact) => fact.job === job.id)
+      if (job.state === 'completed' && !isRequested && run && mustBeDiscarded(history.trial, run))
+        yield `${job.id} completed with a result that followed the end of its lease`
       if (job.state === 'cancelled' && !isRequested && job.successor === undefined) {
         yield `${job.id} was cancelled without a request or a successor`
       }
@@ -224,4 +234,14 @@ function* graceViolations({ workflow }: Trial, run: ObservedRun): Iterable<strin
 
 function hasFailed({ entry, isLost }: ObservedRun): boolean {
   return !isLost && (entry?.outcome === 'retried' || entry?.outcome === 'dead')
+}
+
+/** Every generated handler reads its signal. A last attempt keeps its result if the process had stalled. */
+function mustBeDiscarded(trial: Trial, run: ObservedRun): boolean {
+  if (trial.isOld || trial.handler === 'claim' || !mayRepeat(trial)) return false
+  const [options] = only(run.facts, 'options')
+  if ((options?.failures ?? 0) + 1 >= (options?.failureLimit ?? 0)) return false
+  const isFinal = trial.transaction !== 'none' && trial.workflow === 'none'
+  const [end] = only(run.facts, isFinal ? 'tx-requested' : 'returned')
+  return isBefore(abortOf(run, 'LeaseLostError'), end)
 }
