@@ -114,9 +114,9 @@ test('a worker that cannot renew aborts its runs before their leases end', async
 
   await other.query('rollback')
   stays.open()
-  // A run whose lease expired can still settle while no other worker took the job.
+  // The handler returned at the abort, so its result is discarded, and the job runs again.
   await until(async () => (await countRows(sql, bench.schema)).finished === 1)
-  expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed', run: 1 })
+  expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed', run: 2, failures: 0 })
 })
 
 test('after a failover that forgot the claim, the old worker settles nothing of a run with the same number', async () => {

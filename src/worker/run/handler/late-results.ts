@@ -28,7 +28,7 @@ export async function rejectIfRepeatable(run: RunInternals, runner?: Runner): Pr
   } finally {
     wait?.ended()
   }
-  if (run.isResultDiscarded === true) throw run.abortReason
+  if (run.isResultDiscarded === true) run.stop.signal.throwIfAborted()
 }
 
 /** Rejects if this is a late result that the worker discards, and warns of one that counts. */
