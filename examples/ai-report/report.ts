@@ -11,7 +11,6 @@ export const report = defineJob('report', {
   input: typed<{ owner: string; messages: ModelMessage[] }>(),
   output: typed<Chunk>(),
   signals: { approved: typed<undefined>() },
-  retry: { failures: 20 }, // several hours, so that a report survives an outage of the provider
   steps: { timeout: '5m' },
 })
 

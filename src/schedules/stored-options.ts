@@ -17,6 +17,7 @@ import { kindFrom } from '../jobs/define/kind.ts'
 import type { JobKind } from '../jobs/define/kind.ts'
 import { DEFAULT_QUEUE, stampOptions } from '../jobs/define/options.ts'
 import type { EnqueueOptions } from '../jobs/define/options.ts'
+import { decodePolicy, hasDefaultRetry, PLAIN_OPTIONS } from '../jobs/define/policy.ts'
 import type { KnownDefaults } from '../jobs/define/queue-defaults.ts'
 import { SETTINGS_OF } from '../jobs/define/stamped-options.ts'
 import type { Settings } from '../jobs/define/stamped-options.ts'
@@ -124,7 +125,7 @@ interface StoredJob {
   readonly options: string | null
 }
 
-const PLAIN_JOB: StoredJob = { queue: DEFAULT_QUEUE, priority: 5, options: null }
+const PLAIN_JOB = { queue: DEFAULT_QUEUE, priority: 5 }
 const OTHER_DEFAULTS = {
   dedup: { scope: 'pending', due: 'earlier', rerun: false },
   merge: 'replace',
@@ -134,7 +135,9 @@ const OTHER_DEFAULTS = {
 }
 
 function textsOf(job: StoredJob, others: object): OptionTexts {
-  const defaults = optionTexts({ ...optionsOf(PLAIN_JOB), ...OTHER_DEFAULTS })
+  // Neither the default retry nor the values of absent fields are options that a caller could have dropped.
+  const options = hasDefaultRetry(decodePolicy(job.options)) ? PLAIN_OPTIONS : null
+  const defaults = optionTexts({ ...optionsOf({ ...PLAIN_JOB, options }), ...OTHER_DEFAULTS })
   const texts = Object.entries(optionTexts({ ...optionsOf(job), ...others }))
   return Object.fromEntries(texts.filter(([path, text]) => text !== defaults[path]))
 }

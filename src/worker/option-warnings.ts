@@ -1,6 +1,6 @@
 import { definitionOf } from '../jobs/define/definition.ts'
 import type { Definition } from '../jobs/define/definition.ts'
-import { DEFAULT_POLICY } from '../jobs/define/policy.ts'
+import { retryOf } from '../jobs/define/policy.ts'
 import { isPattern, createQueueMatcher } from '../core/queue-patterns.ts'
 import type { CheckedWorkerOptions, WorkerSetup } from './options.ts'
 
@@ -48,5 +48,5 @@ export function ineffectiveOptions(
 
 function maxFailures({ settings, derived }: Definition): number {
   if (derived.some(({ option }) => option === 'retry')) return Number.POSITIVE_INFINITY
-  return settings.failures ?? DEFAULT_POLICY.failures
+  return retryOf(settings).failures
 }

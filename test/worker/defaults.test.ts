@@ -9,18 +9,18 @@ import { until } from '../support/until.ts'
 
 const visit = defineJob('visit')
 
-test('a job is dead after 10 failures, and is then kept for 30 days', async () => {
+test('a job is dead after 50 failures, and is then kept for 30 days', async () => {
   await using t = await manualSetup()
   const { id } = await t.mill.enqueue(visit)
   await t.mill
     .worker()
     .handle(visit, () => Promise.reject(new Error('closed')))
     .start()
-  for (let failures = 1; failures < 10; failures += 1) {
+  for (let failures = 1; failures < 50; failures += 1) {
     await until(async () => (await t.mill.jobs.get(id))?.failures === failures)
     expect(await t.mill.jobs.reschedule(id, { delay: 0 })).toMatchObject({ applied: 1 })
   }
-  await until(async () => (await t.mill.jobs.get(id))?.failures === 10)
+  await until(async () => (await t.mill.jobs.get(id))?.failures === 50)
 
   const { rows } = await t.sql.query('select state, prune_at from finished')
   expect(rows).toEqual([{ state: 'dead', prune_at: new Date(NOON + 30 * 86_400_000) }])

@@ -69,7 +69,7 @@ export function addRetryOptions(command: Command): Command {
   return command
     .option(
       '--failures <number>',
-      'the number of failures after which a job is dead (built-in default: 10)',
+      'the number of failures after which a job is dead (built-in default: 50)',
     )
     .option(
       '--crashes <number>',

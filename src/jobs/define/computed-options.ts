@@ -7,7 +7,7 @@ import type { Definition } from './definition.ts'
 import { kindFrom } from './kind.ts'
 import { DEFAULT_QUEUE, derivedFrom, stampOptions, storedSettings } from './options.ts'
 import type { Stamp, StampContext } from './options.ts'
-import { decodePolicy } from './policy.ts'
+import { decodePolicy, DEFAULT_POLICY, hasDefaultRetry } from './policy.ts'
 import { SETTINGS, SETTINGS_OF } from './stamped-options.ts'
 import type { Setting, Settings } from './stamped-options.ts'
 
@@ -52,10 +52,13 @@ function restamp(stamp: Stamp, settings: Settings, queues: NewInput['queues']): 
   return { ...next, delayMs: stamp.delayMs, at: stamp.at, policyText }
 }
 
-/** The settings in which a stamp differs from that of a call without options. */
+/** The settings in which the stamp of an earlier release differs from that of a call without options. */
 export function overriddenSettings(stamp: Stamp, input: NewInput): readonly Setting[] {
   const own = settingsOf(stamp)
-  const plain = settingsOf(stampOf(declaredSettings(input.definition, input.parsed), input.queues))
+  const fresh = stampOf(declaredSettings(input.definition, input.parsed), input.queues)
+  // That release stored no default retry.
+  const { failures, backoff } = hasDefaultRetry(fresh.policy) && !hasDefaultRetry(stamp.policy) ? DEFAULT_POLICY : fresh.policy
+  const plain = { ...settingsOf(fresh), failures, backoff }
   return SETTINGS.filter((name) => !isSame(own[name], plain[name]))
 }
 

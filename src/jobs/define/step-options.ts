@@ -13,8 +13,9 @@ import type { Retry } from './stamped-options.ts'
 export interface AttemptOptions {
   /**
    * Retries the step within the current run, while its promise stays pending. A backoff of more
-   * than a minute ends the run. Its fields default to the job's `failures`, and to exponential
-   * backoff from 1 second up to 30 seconds. Without `retry`, each attempt is a new run.
+   * than a minute ends the run. Its fields default to the `failures` that are set for the job or
+   * else 10, and to exponential backoff from 1 second up to 30 seconds. Without `retry`, each
+   * attempt is a new run.
    */
   retry?: Omit<Retry, 'crashes'> | undefined
   /**

@@ -8,6 +8,7 @@ import { definitionOf } from '../../jobs/define/definition.ts'
 import { HOOK_OPTIONS } from '../../jobs/define/hooks.ts'
 import type { JobKind } from '../../jobs/define/kind.ts'
 import { DEFAULT_PRIORITY, DEFAULT_QUEUE, derivedFrom } from '../../jobs/define/options.ts'
+import { PLAIN_OPTIONS } from '../../jobs/define/policy.ts'
 import { SETTINGS_OF } from '../../jobs/define/stamped-options.ts'
 import { outboxRuleOf } from '../../outbox/outbox.ts'
 import type { ClaimedRow } from '../claimed-row.ts'
@@ -18,8 +19,6 @@ import { sampled } from './sampled.ts'
 // timeout, lease and hooks of its kind. This reports the other options that the kind declares and the job lacks.
 
 export type BareJobCheck = (row: ClaimedRow, input: unknown) => void
-
-const BARE = storedStamp({ queue: DEFAULT_QUEUE, priority: DEFAULT_PRIORITY, options: null })
 
 const BARE_FIELDS = new Set<string>([
   ...POLICY_OPTIONS.flatMap((option) => SETTINGS_OF[option]),
@@ -36,9 +35,10 @@ export function createBareJobCheck(
   executor: Executor,
   onMissing: (job: string, options: readonly string[]) => void,
 ): BareJobCheck | undefined {
-  // The timeout is a safeguard, and the handler may have its own.
-  const declared = declaredOptions(kind).filter(({ option }) => option !== 'timeout')
-  if (declared.length === 0) return undefined
+  // Null options mean ten failures, so they meet a declared `failures: 10`, and plain options do not.
+  const beyondNull = declaredOptions(kind, null)
+  const beyondPlain = declaredOptions(kind, PLAIN_OPTIONS)
+  if (beyondNull.length + beyondPlain.length === 0) return undefined
   const nextReadAt = new Map<string, number>()
   let hasReported = false
 
@@ -55,7 +55,9 @@ export function createBareJobCheck(
   }
 
   return (row, input) => {
-    if (hasReported || row.dedup_key !== null || row.run > 1 || !hasBareOptions(row)) return
+    const declared = row.options === PLAIN_OPTIONS ? beyondPlain : beyondNull
+    if (hasReported || declared.length === 0) return
+    if (row.dedup_key !== null || row.run > 1 || !hasBareOptions(row)) return
     let suspected: string | undefined
     for (const { option, appliesTo } of declared) {
       if (hasDefault(row, option) && appliesTo(input))
@@ -75,34 +77,41 @@ interface DeclaredOption {
   readonly appliesTo: (input: unknown) => boolean
 }
 
-function declaredOptions(kind: JobKind): readonly DeclaredOption[] {
+/** What the kind declares beyond these stored options. */
+function declaredOptions(kind: JobKind, options: string | null): readonly DeclaredOption[] {
+  const bare = storedStamp({ queue: DEFAULT_QUEUE, priority: DEFAULT_PRIORITY, options })
   const definition = definitionOf(kind)
   const { settings, derived } = definition
   // A worker gives a message its key.
   const dedup = outboxRuleOf(kind) === undefined ? definition.dedup : null
-  return [
-    ...unmetOptions(BARE, settings).map((option) => ({ option, appliesTo: () => true })),
+  const declared = [
+    ...unmetOptions(bare, settings).map((option) => ({ option, appliesTo: () => true })),
     ...derived.map((each) => ({
       option: each.option,
       appliesTo: sampled(
         (input) =>
-          unmetOptions(BARE, derivedFrom({ ...definition, derived: [each] }, input)).length > 0,
+          unmetOptions(bare, derivedFrom({ ...definition, derived: [each] }, input)).length > 0,
       ),
     })),
     ...(dedup === null
       ? []
       : [{ option: 'dedup', appliesTo: sampled((input) => dedupKeyOf(dedup, input) !== null) }]),
   ]
+  // The timeout is a safeguard, and the handler may have its own.
+  return declared.filter(({ option }) => option !== 'timeout')
 }
 
 function hasBareOptions({ options }: ClaimedRow): boolean {
-  return Object.keys(storedFields(options)).every((field) => BARE_FIELDS.has(field))
+  return (
+    options === PLAIN_OPTIONS ||
+    Object.keys(storedFields(options)).every((field) => BARE_FIELDS.has(field))
+  )
 }
 
 /** Another queue, group or priority was an argument of the call. */
 function hasDefault({ queue, priority, options }: ClaimedRow, option: string): boolean {
   // A job lacks these only if it was enqueued before the kind was published with them.
-  if (option === 'retry' || option === 'lease') return options === null
+  if (option === 'retry' || option === 'lease') return options === null || options === PLAIN_OPTIONS
   if (option === 'queue') return queueOf(queue) === DEFAULT_QUEUE
   if (option === 'group') return !hasGroup(queue)
   return option !== 'priority' || priority === DEFAULT_PRIORITY

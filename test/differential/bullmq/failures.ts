@@ -64,14 +64,14 @@ export const failures: readonly Scenario<BullmqSide>[] = [
     same: 3,
   },
   {
-    title: 'by default a failing job runs once, and ten times in Millrace',
+    title: 'by default a failing job runs once, and 50 times in Millrace',
     rows: ['Default attempts'],
     peer: async (side) => (await bullDelays(side, {})).length + 1,
     millrace: async (side) => (await millDelays(side, {})).length + 1,
     differs: {
-      stated: 'BullMQ runs a failing job once, and Millrace ten times',
+      stated: 'BullMQ runs a failing job once, and Millrace 50 times',
       peer: 1,
-      millrace: 10,
+      millrace: 50,
     },
   },
   {

@@ -42,12 +42,12 @@ export const failures: readonly Scenario<PgBossSide>[] = [
     same: 3,
   },
   {
-    title: 'by default a failing job runs three times, and ten times in Millrace',
+    title: 'by default a failing job runs three times, and 50 times in Millrace',
     rows: ['Default attempts'],
     peer: async ({ frozen }) => (await bossDelays(await frozen())).length + 1,
     millrace: async ({ frozen }) =>
       (await retryDelays(await frozen(), defineJob('job'))).length + 1,
-    differs: { stated: '| Default attempts | 10 |', peer: 3, millrace: 10 },
+    differs: { stated: '| Default attempts | 50 |', peer: 3, millrace: 50 },
   },
   {
     title: 'retryDelay is the exact delay of each retry, also above an hour',

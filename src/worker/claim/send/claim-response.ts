@@ -1,6 +1,7 @@
 import { decodeJson, RECORD_SEPARATOR } from '../../../core/json.ts'
 import { hasRoundedInteger } from '../../../core/rounded-integers.ts'
 import { OMITTED, SAME_IDS } from './claim-statements.ts'
+import { PLAIN_OPTIONS } from '../../../jobs/define/policy.ts'
 import type { PackedJobs, ClaimDefaultParams, Stamp, UnusualJob } from './claim-statements.ts'
 import type { ClaimedRow } from '../../claimed-row.ts'
 import type { ProbeSpace } from '../plan/probes.ts'
@@ -28,7 +29,7 @@ export function initialDefaults({ queues, kindSets }: ProbeSpace): ClaimDefaults
     queue: queues[0] ?? '',
     priority: INITIAL_PRIORITY,
     lease_ms: INITIAL_LEASE_MS,
-    options: null,
+    options: PLAIN_OPTIONS,
   }
 }
 
