@@ -24,11 +24,12 @@ const KIND = 'noop'
 const QUEUE = 'default'
 const LEVEL = 5
 const LEASE_MS = 60_000
+const OPTIONS = '{"failures":50,"backoff":{"capMs":600000}}'
 const ALIKE = {
   kind: KIND,
   queue: QUEUE,
   priority: LEVEL,
-  options: null,
+  options: OPTIONS,
   lease_ms: LEASE_MS,
   expires_at: null,
 }
@@ -39,7 +40,7 @@ const USUAL = {
   usual_queue: QUEUE,
   usual_priority: LEVEL,
   usual_lease_ms: LEASE_MS,
-  usual_options: null,
+  usual_options: OPTIONS,
 }
 const KEEP_MS = 7 * 24 * 3_600_000
 const WORKER = 'bare-loop'

@@ -62,7 +62,7 @@ test('the job that notifies all rows sends nothing if it is cancelled', async ()
   expect(await t.mill.jobs.count({ kind: 'notify' })).toMatchObject({ value: 0 })
 })
 
-test('polling outlasts more failed polls than the default retry allows', async () => {
+test('polling outlasts a dozen failed polls within an hour', async () => {
   await using mill = await testMill({ database: await databaseOfFile(), logger: false })
   let polls = 0
   function status() {

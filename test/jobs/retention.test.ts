@@ -6,6 +6,7 @@ import { retryJobs } from '../../src/jobs/change/retry-statements.ts'
 import { defineJob } from '../../src/jobs/define/kind.ts'
 import { expiredJobs, expireJobs, pruneJobs } from '../../src/jobs/retention-statements.ts'
 import { createCleaner } from '../../src/worker/maintenance/cleaner.ts'
+import { PLAIN_TEXT } from '../support/default-retry.ts'
 import { executorOn } from '../support/executor.ts'
 import { insertFinished } from '../support/finished.ts'
 import { assertEachJobInOneTable, manualSetup, NOON, countRows } from '../support/mill.ts'
@@ -128,7 +129,7 @@ test('a job that is claimed after it was read as expired is left to its run', as
   const { id } = await t.mill.enqueue(plain, { n: 1 }, { expires: new Date(NOON) })
   const lane = executor.lane('maintenance')
   const [row] = await lane.run(expiredJobs, { most: 10, now })
-  expect(row).toEqual({ job_id: id, options: null })
+  expect(row).toEqual({ job_id: id, options: PLAIN_TEXT })
   await t.sql.query('begin')
   await t.sql.query('select from ready where job_id = $1 for update', [id])
   const jobs = JSON.stringify([{ id, keep_ms: 1_000 }])

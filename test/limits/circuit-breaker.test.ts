@@ -153,7 +153,7 @@ describe('timeouts and aborts', () => {
   test('a timeout is an ordinary failure unless isDown accepts it', async () => {
     const breaker = breakerWith({ threshold: 1, timeout: 1, isDown: () => false })
     const report = await runWith((run) => breaker(run, () => new Promise(() => {})), {
-      failures: 9,
+      failures: 49,
     })
     expect(report).toMatchObject({ outcome: 'dead', error: { name: 'TimeoutError' } })
   })

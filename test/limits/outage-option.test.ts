@@ -70,7 +70,7 @@ describe('RateLimited with outage', () => {
       async (run) => {
         if (run.isLastAttempt) throw outage
       },
-      { failures: 9 },
+      { failures: 49 },
     )
     expect(report).toMatchObject({ outcome: 'dead', error: { message: 'status 503' } })
   })

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { trace } from '@opentelemetry/api'
 import { defineJob, defineOutbox, typed } from '../../src/index.ts'
 import { tracing } from '../../src/otel/tracing.ts'
+import { DEFAULT_RETRY, PLAIN_TEXT } from '../support/default-retry.ts'
 import { setup } from '../support/mill.ts'
 import { startOpenTelemetry } from '../support/open-telemetry.ts'
 
@@ -23,7 +24,7 @@ test('without tracing nothing is stored, and jobs have no trace', async () => {
     await t.mill.send(webhooks, 'x')
   })
   const { rows } = await t.sql.query('select distinct options::text from jobs')
-  expect(rows).toEqual([{ options: null }])
+  expect(rows).toEqual([{ options: PLAIN_TEXT }])
   for await (const job of t.mill.jobs.list()) expect(job.traceId).toBeNull()
 })
 
@@ -32,7 +33,7 @@ test('without an SDK nothing is stored either', async () => {
   await t.mill.enqueue(visit, 1)
   await t.mill.enqueueMany(visit, [2, 3])
   const { rows } = await t.sql.query('select distinct options::text from jobs')
-  expect(rows).toEqual([{ options: null }])
+  expect(rows).toEqual([{ options: PLAIN_TEXT }])
 })
 
 test('each way to enqueue stores its span, and records and lists show the trace', async () => {
@@ -50,7 +51,7 @@ test('each way to enqueue stores its span, and records and lists show the trace'
   expect(sent.map((span) => span.attributes['messaging.message.id'])).toEqual(ids)
   const jobs = await Promise.all(ids.map((id) => t.mill.jobs.get(id)))
   expect(jobs.map((job) => job?.traceId)).toEqual(sent.map((span) => span.spanContext().traceId))
-  expect(jobs.map((job) => job?.failureLimit)).toEqual([2, 10, 10])
+  expect(jobs.map((job) => job?.failureLimit)).toEqual([2, 50, 50])
   const listed = await t.mill.jobs.list({}, { bodies: false }).page()
   expect(listed.items.map((job) => job.traceId)).not.toContain(null)
 })
@@ -66,7 +67,8 @@ test('the jobs of one enqueueMany share one span, and are written as equal jobs'
   })
   const { traceId, spanId } = sent.spanContext()
   const { rows } = await t.sql.query('select distinct options::text from jobs')
-  expect(rows).toEqual([{ options: `{"traceparent":"00-${traceId}-${spanId}-01"}` }])
+  const traceparent = `00-${traceId}-${spanId}-01`
+  expect(rows).toEqual([{ options: JSON.stringify({ ...DEFAULT_RETRY, traceparent }) }])
 })
 
 test('a job that another one replaces gets the trace of the last enqueue; one that is kept keeps its own', async () => {
@@ -93,5 +95,5 @@ test('jobs of schedules and of the SQL function have no trace', async () => {
   const { rows } = await t.sql.query(
     'select options from jobs union all select options from schedules',
   )
-  expect(rows).toEqual([{ options: null }, { options: null }, { options: null }])
+  expect(rows).toEqual(Array.from({ length: 3 }, () => ({ options: DEFAULT_RETRY })))
 })

@@ -136,8 +136,8 @@ test.each<readonly [WorkerOptions, readonly string[]]>([
   [{ concurrency: 4 }, ['the limit of 5 for kind "mail"']],
   [{ queues: { '*': 1, 'tenant-*': 5 } }, ['"*" matches first']],
   [{ queues: ['all'] }, ['a queue named "all"']],
-  [{ failures: 25 }, ['set retry.failures']],
-  [{ queues: { 'tenant-*': 10, '*': 1, mail: Infinity }, failures: 10 }, []],
+  [{ failures: 51 }, ['set retry.failures']],
+  [{ queues: { 'tenant-*': 10, '*': 1, mail: Infinity }, failures: 50 }, []],
   [{ queues: 'all' }, []],
 ])('the warnings for a worker with %j are %j', (options, texts) => {
   const kinds = new Map([[kind.name, handledKind(kind, () => undefined, { concurrency: 5 })]])

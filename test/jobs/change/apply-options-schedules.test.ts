@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { z } from 'zod'
 import { defineJob, typed } from '../../../src/index.ts'
 import type { HookInput, JobKind } from '../../../src/index.ts'
+import { DEFAULT_RETRY } from '../../support/default-retry.ts'
 import { manualSetup, setup } from '../../support/mill.ts'
 import type { Setup } from '../../support/mill.ts'
 import { notices } from '../../support/notices.ts'
@@ -111,7 +112,7 @@ test('a schedule stays in a paused queue, and at most once unless forced', async
   expect(await apply(false)).toMatchObject({ applied: 1, keptAtMostOnce: 1 })
   expect(await stored(t)).toMatchObject({ queue: 'mail', options: retry })
   await apply(true)
-  expect(await stored(t)).toMatchObject({ options: null })
+  expect(await stored(t)).toMatchObject({ options: DEFAULT_RETRY })
 })
 
 test('filters select schedules, and restrictions for jobs alone are rejected', async () => {

@@ -3,6 +3,7 @@ import { z } from 'zod'
 import { defineJob, defineOutbox, GiveUp, typed, UnknownKindError } from '../../../src/index.ts'
 import type { HookInput } from '../../../src/index.ts'
 import { collect } from '../../support/collect.ts'
+import { DEFAULT_RETRY } from '../../support/default-retry.ts'
 import { manualSetup, NOON } from '../../support/mill.ts'
 import type { Setup } from '../../support/mill.ts'
 import { notices } from '../../support/notices.ts'
@@ -118,7 +119,7 @@ test('all other stored fields are kept as they are', async () => {
   await t.sql.query('update jobs set options = $1', [`{"failures":2,${rest}`])
   await t.mill.jobs.applyOptions(defineJob('order', { timeout: 5 }))
   const { rows } = await t.sql.query('select id, options::text from jobs')
-  expect(rows).toEqual([{ id, options: `{"timeoutMs":5,${rest}` }])
+  expect(rows).toEqual([{ id, options: `{"failures":50,"timeoutMs":5,"backoff":{"capMs":600000},${rest}` }])
 })
 
 test('a job stays at most once unless forced', async () => {
@@ -133,7 +134,7 @@ test('a job stays at most once unless forced', async () => {
     applied: 1,
     keptAtMostOnce: 0,
   })
-  expect(await storedJob(t, id)).toMatchObject({ options: null })
+  expect(await storedJob(t, id)).toMatchObject({ options: DEFAULT_RETRY })
 })
 
 test('a job that has reached its new failure limit is reported, and gets one more run', async () => {

@@ -2,14 +2,12 @@ import { expect, test } from 'vitest'
 import { defineHandlers, defineJob, defineOutbox, GiveUp, typed } from '../../../src/index.ts'
 import type { HookInput, JobKind, Mill, Retry } from '../../../src/index.ts'
 import { testMill } from '../../../src/testing/index.ts'
+import { DEFAULT_RETRY, PLAIN_TEXT } from '../../support/default-retry.ts'
 import { databaseOfFile } from '../../support/file-database.ts'
 import { manualSetup } from '../../support/mill.ts'
 import type { Setup } from '../../support/mill.ts'
 import { notices } from '../../support/notices.ts'
 
-// The texts are the stored format, which earlier releases read, so they are not imported from the source.
-const DEFAULT_RETRY = { failures: 50, backoff: { capMs: 600_000 } }
-const PLAIN_TEXT = '{"failures":50,"backoff":{"capMs":600000}}'
 const MINUTE = 60_000
 
 const input = typed<number>()

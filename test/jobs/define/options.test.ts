@@ -7,6 +7,7 @@ import type { JobKind } from '../../../src/jobs/define/kind.ts'
 import type { EnqueueOptions, Stamp } from '../../../src/jobs/define/options.ts'
 import { stampOptions as stamped } from '../../../src/jobs/define/options.ts'
 import { DEFAULT_POLICY } from '../../../src/jobs/define/policy.ts'
+import { PLAIN_TEXT } from '../../support/default-retry.ts'
 
 const DAY = 86_400_000
 const plain = defineJob('plain')
@@ -25,14 +26,14 @@ test('the defaults', () => {
     delayMs: null,
     at: null,
     policy: {
-      failures: 10,
+      failures: 50,
       crashes: null,
-      backoff: { type: 'exponential', baseMs: 1_000, factor: 2, capMs: 3_600_000, jitter: 0.5 },
+      backoff: { type: 'exponential', baseMs: 1_000, factor: 2, capMs: 600_000, jitter: 0.5 },
       leaseMs: 60_000,
       timeoutMs: null,
       keep: { completed: 7 * DAY, cancelled: 7 * DAY, dead: 30 * DAY },
     },
-    policyText: null,
+    policyText: PLAIN_TEXT,
   })
 })
 

@@ -3,6 +3,7 @@ import { z } from 'zod'
 import { typed } from '../../../src/core/schema.ts'
 import { InvalidOptionError } from '../../../src/errors.ts'
 import { defineJob } from '../../../src/jobs/define/kind.ts'
+import { DEFAULT_RETRY } from '../../support/default-retry.ts'
 import { manualSetup, NOON, countRows, setup } from '../../support/mill.ts'
 import type { ManualSetup } from '../../support/mill.ts'
 import { until } from '../../support/until.ts'
@@ -23,14 +24,14 @@ async function stored({ sql }: ManualSetup): Promise<Record<string, unknown>> {
   return rows[0] ?? {}
 }
 
-test('without options a job has the defaults, and nothing of them is stored', async () => {
+test('without options a job has the defaults, and stores only that of retry', async () => {
   await using t = await manualSetup()
   await t.mill.enqueue(defineJob('plain', { input }), { n: 1 })
   expect(await stored(t)).toEqual({
     queue: 'default',
     priority: 5,
     lease_ms: 60_000,
-    options: null,
+    options: DEFAULT_RETRY,
     due_at: NOON,
     expires_at: null,
     created_at: NOON,

@@ -6,6 +6,7 @@ import { InvalidInputError, InvalidOptionError, PayloadTooLargeError } from '../
 import type { NewJob, NewJobContext } from '../../../src/jobs/enqueue/new-job.ts'
 import { prepareJob } from '../../../src/jobs/enqueue/new-job.ts'
 import { defineJob } from '../../../src/jobs/define/kind.ts'
+import { PLAIN_TEXT } from '../../support/default-retry.ts'
 
 const NOW = 1_800_000_000_000
 const context: NewJobContext = { options: {}, now: NOW, maxPayload: 262_144 }
@@ -17,7 +18,7 @@ test('a job with a synchronous schema is prepared without a promise', () => {
   expect(job).toMatchObject({
     kind: 'welcome',
     payload: '{"userId":"a"}',
-    stamp: { queue: 'mail', priority: 5, delayMs: 1_000, at: null, policyText: null },
+    stamp: { queue: 'mail', priority: 5, delayMs: 1_000, at: null, policyText: PLAIN_TEXT },
   })
   expect(isId(job.id)).toBe(true)
 })

@@ -174,7 +174,7 @@ test.each([
     { failures: 1, crashes: 1 },
     { failureLimit: 1, crashLimit: 1 },
   ],
-  [{ crashes: 3 }, { failureLimit: 10, crashLimit: 3 }],
+  [{ crashes: 3 }, { failureLimit: 50, crashLimit: 3 }],
   [{ failures: 3 }, { failureLimit: 3 }],
 ])('with the queue default %j a job has %j', async (retry, limits) => {
   await t.mill.queues.set('sms', { retry })

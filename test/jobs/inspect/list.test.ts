@@ -292,7 +292,7 @@ test('get returns a job with its state, or null if there is no record of it', as
     carry: null,
     run: 0,
     failures: 0,
-    failureLimit: 10,
+    failureLimit: 50,
     createdAt: new Date(NOON),
     schedule: null,
     parent: null,

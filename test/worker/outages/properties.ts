@@ -92,7 +92,7 @@ function isDocumentedFailure(entry: JournalEntry, job: Result, outage: Outage): 
 }
 
 function mayRepeat({ limits }: Case): boolean {
-  const { failures = 10, crashes = failures }: Record<string, number> = LIMITS[limits]
+  const { failures = 50, crashes = failures }: Record<string, number> = LIMITS[limits]
   return crashes > 1
 }
 
