@@ -57,7 +57,8 @@ export function overriddenSettings(stamp: Stamp, input: NewInput): readonly Sett
   const own = settingsOf(stamp)
   const fresh = stampOf(declaredSettings(input.definition, input.parsed), input.queues)
   // That release stored no default retry.
-  const { failures, backoff } = hasDefaultRetry(fresh.policy) && !hasDefaultRetry(stamp.policy) ? DEFAULT_POLICY : fresh.policy
+  const { failures, backoff } =
+    hasDefaultRetry(fresh.policy) && !hasDefaultRetry(stamp.policy) ? DEFAULT_POLICY : fresh.policy
   const plain = { ...settingsOf(fresh), failures, backoff }
   return SETTINGS.filter((name) => !isSame(own[name], plain[name]))
 }

@@ -3,6 +3,7 @@ import { defineJob, defineOutbox, open, typed } from 'millrace'
 import { isId, timeOfId } from '../../../src/core/id.ts'
 import { createNamespace } from '../../../src/database/namespace.ts'
 import { decodeDefaults } from '../../../src/jobs/define/queue-defaults.ts'
+import { DEFAULT_RETRY } from '../../support/default-retry.ts'
 import { setup } from '../../support/mill.ts'
 import type { Setup } from '../../support/mill.ts'
 import { startPglite } from '../../support/pglite.ts'
@@ -105,7 +106,7 @@ describe('add_job', () => {
     expect(await stored(id)).toEqual({
       queue: 'new',
       payload: 'null',
-      options: { timeoutMs: 60_000 },
+      options: { ...DEFAULT_RETRY, timeoutMs: 60_000 },
       dedup_key: null,
     })
   })

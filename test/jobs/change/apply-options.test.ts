@@ -67,7 +67,7 @@ test('a rollback removes options, except for the group and the cost', async () =
   const { id } = await t.mill.enqueue(after, 'acme')
   await t.mill.jobs.applyOptions(before)
   expect(await t.mill.jobs.get(id)).toMatchObject({ queue: 'default', group: 'acme' })
-  expect((await storedJob(t, id))['options']).toEqual({ cost: 4 })
+  expect((await storedJob(t, id))['options']).toEqual({ ...DEFAULT_RETRY, cost: 4 })
 })
 
 test('the defaults of the new queue apply, and the lease and retention stay', async () => {
@@ -78,6 +78,7 @@ test('the defaults of the new queue apply, and the lease and retention stay', as
   await t.mill.queues.set('shop', { timeout: '7s', lease: '1s' })
   await t.mill.jobs.applyOptions(moved)
   expect((await storedJob(t, id))['options']).toEqual({
+    ...DEFAULT_RETRY,
     timeoutMs: 7_000,
     leaseMs: 9_000,
     keep: { dead: null },
@@ -119,7 +120,9 @@ test('all other stored fields are kept as they are', async () => {
   await t.sql.query('update jobs set options = $1', [`{"failures":2,${rest}`])
   await t.mill.jobs.applyOptions(defineJob('order', { timeout: 5 }))
   const { rows } = await t.sql.query('select id, options::text from jobs')
-  expect(rows).toEqual([{ id, options: `{"failures":50,"timeoutMs":5,"backoff":{"capMs":600000},${rest}` }])
+  expect(rows).toEqual([
+    { id, options: `{"failures":50,"timeoutMs":5,"backoff":{"capMs":600000},${rest}` },
+  ])
 })
 
 test('a job stays at most once unless forced', async () => {

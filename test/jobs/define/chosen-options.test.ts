@@ -8,7 +8,7 @@ test.for([
   [{ dedup: 'key' }, null],
 ] as const)('the job of a schedule records what the call chose: %j', async ([options, stored]) => {
   await using t = await manualSetup()
-  const kind = defineJob('sync', options)
+  const kind = defineJob('sync', { ...options, retry: { failures: 10 } })
   await t.mill.schedule('s', { every: '1h', kind, queue: 'bulk', group: 'a' })
   await t.mill.schedules.runNow('s')
   expect((await t.sql.query('select options from jobs')).rows).toMatchObject([

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { defineJob, defineOutbox, typed } from 'millrace'
 import type { Mill } from 'millrace'
 import { tracing } from 'millrace/otel'
+import { PLAIN_TEXT } from '../../support/default-retry.ts'
 import { setup } from '../../support/mill.ts'
 import type { Setup } from '../../support/mill.ts'
 import { startOpenTelemetry } from '../../support/open-telemetry.ts'
@@ -10,8 +11,10 @@ import { addJob, publish } from '../add-job/calls.ts'
 
 // Earlier releases and migrations 51 and 54 search this text, so the order of the fields and the lack of spaces count.
 
-const plain = defineJob('plain')
-const alert = defineJob('alert', { input: typed<unknown>(), retry: { crashes: 3 } })
+// It adds no field.
+const retry = { failures: 10 }
+const plain = defineJob('plain', { retry })
+const alert = defineJob('alert', { input: typed<unknown>(), retry: { ...retry, crashes: 3 } })
 const full = defineJob('full', {
   retry: { failures: 2, crashes: 4, backoff: { type: 'fixed', base: '2s', jitter: 0 } },
   lease: '5s',
@@ -24,8 +27,18 @@ const full = defineJob('full', {
   dedup: { key: 'k', scope: 'live' },
   merge: 'replace',
 })
-const priced = defineJob('priced', { input: typed<number>(), cost: (n) => n, whenDead: alert })
-const mails = defineOutbox('mails', { message: typed<string>(), key: (to) => to, timeout: '1s' })
+const priced = defineJob('priced', {
+  input: typed<number>(),
+  cost: (n) => n,
+  retry,
+  whenDead: alert,
+})
+const mails = defineOutbox('mails', {
+  message: typed<string>(),
+  key: (to) => to,
+  retry,
+  timeout: '1s',
+})
 
 const HOOK = '{"kind":"alert","queue":"default","priority":5,"options":{"crashes":3,"isHook":true}}'
 const FULL =
@@ -42,7 +55,8 @@ const moved = (options: object) => async (mill: Mill) =>
   mill.jobs.reschedule((await mill.enqueue(plain, undefined, options)).id, { queue: 'q' })
 
 test.each<[string, (mill: Mill) => Promise<unknown>, string | null]>([
-  ['a plain job', (mill) => mill.enqueue(plain), null],
+  ['a job without options', (mill) => mill.enqueue(defineJob('bare')), PLAIN_TEXT],
+  ['a job with ten failures', (mill) => mill.enqueue(plain), null],
   ['every option', (mill) => mill.enqueue(full, undefined, { queue: 'q' }), FULL],
   ['a message', (mill) => mill.send(mails, 'a"b'), String.raw`{"timeoutMs":1000,"key":"a\"b"}`],
   ['a move', moved({}), '{"chosen":["queue"]}'],
@@ -69,7 +83,7 @@ test.each<[string, (mill: Mill) => Promise<unknown>, string | null]>([
     'applied options',
     async (mill) => {
       await mill.enqueue(plain, undefined, { lease: '5s', dedup: 'k' })
-      await mill.jobs.applyOptions(defineJob('plain', { timeout: '1s', whenDead: alert }))
+      await mill.jobs.applyOptions(defineJob('plain', { retry, timeout: '1s', whenDead: alert }))
     },
     `{"timeoutMs":1000,"whenDead":${HOOK},"leaseMs":5000,"chosen":["leaseMs"],"isReplacing":true}`,
   ],
@@ -101,7 +115,7 @@ test('a child stores its trace, and then its depth', async () => {
 
 test('a worker replaces the dedup rules of an unordered message by its key', async () => {
   await using t = await setup()
-  const asJob = defineJob('mails', { input: typed<string>(), dedup: 'k', cost: 2 })
+  const asJob = defineJob('mails', { input: typed<string>(), dedup: 'k', cost: 2, retry })
   await t.mill.enqueue(asJob, 'a')
   let isDelivered = false
   await t.mill

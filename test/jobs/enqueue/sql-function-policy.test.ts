@@ -142,7 +142,9 @@ describe.each([
     await using t = await setup()
     using log = notices(t.schema)
     await t.mill.queues.set('default', { timeout: '1m' })
-    expect(await storedBy(t, call(`'charge'`))).toMatchObject({ options: '{"timeoutMs":60000}' })
+    expect(await storedBy(t, call(`'charge'`))).toMatchObject({
+      options: '{"failures":50,"timeoutMs":60000,"backoff":{"capMs":600000}}',
+    })
     await t.mill
       .worker()
       .handle(defineJob('charge', { retry: once }), () => undefined)

@@ -9,6 +9,7 @@ import {
   defaultsFrom,
   initialDefaults,
 } from '../../../src/worker/claim/send/claim-response.ts'
+import { PLAIN_TEXT } from '../../support/default-retry.ts'
 import { executorOn } from '../../support/executor.ts'
 import { NOON, setup } from '../../support/mill.ts'
 import { probeParams } from '../../../src/worker/claim/send/due-rows.ts'
@@ -85,7 +86,7 @@ test.each([
 
 test('the next claim takes its defaults from the last job, and an empty claim changes nothing', () => {
   const first = initialDefaults(space)
-  expect(first).toEqual({ ...DEFAULTS, options: null })
+  expect(first).toEqual({ ...DEFAULTS, options: PLAIN_TEXT })
   const last = row({ kind: 'call', queue: 'calls', priority: 0, lease_ms: 5_000 })
   expect(defaultsFrom([row({}), last], first)).toEqual({
     kind: 'call',
@@ -138,7 +139,7 @@ test('the response of a claim leaves out values that equal the defaults, and has
   ])
   expect(await claim('calls', 0)).toEqual([
     [[called.id, 'call', 'calls', 0, 5_000, 1, 0, null, null]],
-    [[called.id, '{"leaseMs":5000}', null]],
+    [[called.id, '{"failures":50,"leaseMs":5000,"backoff":{"capMs":600000}}', null]],
   ])
   expect(await claim('default', 5)).toEqual([[], []])
 })
