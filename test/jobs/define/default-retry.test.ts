@@ -127,7 +127,7 @@ test.for([
   await t.mill.enqueue(mail, 1)
   await t.sql.query('update jobs set options = $1', [stored])
   await work(t.mill, defineJob('mail', { input, ...declared }))
-  expect(log.messages).toEqual(warns ? [expect.stringContaining('runs without options')] : [])
+  expect(log.facts.map(({ code }) => code)).toEqual(warns ? ['missing-options'] : [])
 })
 
 const FIFTY = { failures: 50, backoff: { type: 'exponential', cap: '10m' } } as const
