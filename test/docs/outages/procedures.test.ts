@@ -37,7 +37,7 @@ test.each([
           if (mill.now.getTime() < recoversAt) throw new Error('503')
         })
       })
-    const before = defineJob('order', { steps: { retry } })
+    const before = defineJob('order', { retry: { failures: 10 }, steps: { retry } })
     const both = defineJob('order', { retry, steps: { retry } })
     const after = defineJob('order', { retry })
 
