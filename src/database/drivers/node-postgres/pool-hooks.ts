@@ -12,7 +12,9 @@ export function hasConnectHooks(pool: unknown): boolean {
 export async function runConnectHooks(pool: unknown, client: object): Promise<void> {
   const options = property(pool, 'options')
   await callMethod(options, 'onConnect', client)
-  callMethod(pool, 'emit', 'connect', client)
+  // Unlike `emit`, this waits for async listeners. A late `set role` would otherwise miss the first transaction.
+  const listeners = [callMethod(pool, 'rawListeners', 'connect')].flat()
+  await Promise.all(listeners.map(async (each) => callMethod(each, 'call', pool, client)))
   if (!hasMethod(options, 'verify')) return
   await new Promise<void>((resolve, reject) => {
     callMethod(options, 'verify', client, (error: unknown) => (error ? reject(error) : resolve()))
