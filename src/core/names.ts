@@ -42,10 +42,10 @@ export function checkGroup(value: unknown): string {
     )
   }
   if (value === null)
-    throw new InvalidNameError('group', 'null', 'expected a string, or undefined for no group.')
+    throw new InvalidNameError('group', 'null', 'pass the name of a group.')
   const group = checkString('group', value, MAX_NAME_BYTES)
   if (group === '')
-    throw new InvalidNameError('group', group, 'it is empty. Leave it out (undefined) for none.')
+    throw new InvalidNameError('group', group, 'it is empty, so pass the name of a group.')
   if (hasGroup(group))
     throw new InvalidNameError('group', group, 'it contains U+001F, which is reserved. Remove it.')
   return group

@@ -46,7 +46,7 @@ describe('groups', () => {
     ['a\u001Fb', /U\+001F/],
     ['a\uD800', /surrogate/],
     [42, /42.*String\(/],
-    [null, /undefined for no group/],
+    [null, /name of a group/],
     [Promise.resolve('acme'), /synchronous/],
   ]
 

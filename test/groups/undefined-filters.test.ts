@@ -62,6 +62,11 @@ test.each<[string, string, Call]>([
   await expect(call(t.mill, {})).resolves.toBeDefined()
 })
 
+test.each([null, ''])('the error for the group %j does not advise selecting all', async (group) => {
+  await using t = await setup()
+  await expect(t.mill.jobs.count(Object({ group }))).rejects.toThrow(/pass the name of a group\.$/)
+})
+
 test('the dashboard lists all groups', async () => {
   await using t = await setup()
   const board = boardOf(t.mill)

@@ -84,7 +84,11 @@ async function behindPooler() {
   const direct = await setup()
   const settings = { default_pool_size: '1' }
   const pooler = await startPgBouncer(direct.url, { mode: 'transaction', settings })
-  const { mill, close } = await setup({ schema: direct.schema, database: pooler.url })
+  const { mill, close } = await setup({
+    schema: direct.schema,
+    database: pooler.url,
+    allow: ['isolation-lowered'],
+  })
   const pool = new Pool({ connectionString: pooler.url }).on('error', () => undefined)
   await direct.mill.queues.set('default', { priority: 1 })
   const { id } = await direct.mill.enqueue(plain, 0)
