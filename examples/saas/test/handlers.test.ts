@@ -4,7 +4,6 @@ import { crashTest, fakeEffect, type CrashMill } from 'millrace/testing'
 import { db, mill as client } from '../src/db.ts'
 import { handlers } from '../src/handlers.ts'
 import { digest, importCsv, reminders, upgrade, welcome } from '../src/jobs.ts'
-import { workerOptions } from '../src/options.ts'
 import { contacts, payments, uploads, users } from '../src/schema.ts'
 
 const REMINDER = 'Day 3 of your trial: upgrade to Pro'
@@ -13,7 +12,6 @@ const RECEIPT = 'We received $9.00'
 const options = {
   database: { env: 'DATABASE_URL' },
   client,
-  abort: workerOptions.abort,
   // A race needs a rival, so each scenario has two jobs that are due together.
   faults: 'all',
   points: 'all',
