@@ -30,7 +30,10 @@ export function register(shared: Application, shutdown: AbortSignal): void {
     return outcome === 'restart' ? run.restart(input) : run.pause({ for: BACKOFF_MS })
   }
   const timeout = trial.timeout === 'handler' ? timeoutOf(trial, SUBJECT) : undefined
-  const options = { timeout, followUps: trial.followUpRule }
+  // In these events, the transaction waits for another job, so that job must commit by itself.
+  const enqueuesOutside = trial.event === 'deadlock' || trial.event === 'ended-session'
+  const allow = enqueuesOutside ? (['enqueue-outside-transaction'] as const) : undefined
+  const options = { timeout, followUps: trial.followUpRule, allow }
   switch (trial.handler) {
     case 'single':
       worker.handle(kindOf(trial), (input, run) => handleRun(input, run), options)
