@@ -41,8 +41,7 @@ export function checkGroup(value: unknown): string {
       'return the string from a synchronous function.',
     )
   }
-  if (value === null)
-    throw new InvalidNameError('group', 'null', 'pass the name of a group.')
+  if (value === null) throw new InvalidNameError('group', 'null', 'pass the name of a group.')
   const group = checkString('group', value, MAX_NAME_BYTES)
   if (group === '')
     throw new InvalidNameError('group', group, 'it is empty, so pass the name of a group.')

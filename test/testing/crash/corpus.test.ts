@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto'
 import { describe, expect, test } from 'vitest'
 import { fakeService } from '../../support/fake-service.ts'
-import { defineHandlers, defineJob, typed } from '../../../src/index.ts'
+import { defineHandlers, defineJob, GiveUp, typed } from '../../../src/index.ts'
 import type { Run } from '../../../src/index.ts'
 import { crashPoint, crashTest } from '../../../src/testing/index.ts'
 import type { CrashFault, CrashScenario } from '../../../src/testing/index.ts'
@@ -136,7 +136,7 @@ const WRONG: Record<Exclude<CrashFault, 'race' | 'sql-error'>, Record<string, Cr
   },
   clock: {
     'a deadline that is checked outside steps': scenarioOf(async (run) => {
-      if (Date.now() > run.createdAt.getTime() + DAY_MS) throw new Error('too late to start')
+      if (Date.now() > run.createdAt.getTime() + DAY_MS) throw new GiveUp('too late to start')
       await run.sleep('due', '2d')
     }),
   },
