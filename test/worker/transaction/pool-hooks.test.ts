@@ -64,12 +64,13 @@ test('the hooks of a pool run once, in its order, for run.transaction and consum
   expect(seen).toEqual(Array.from({ length: 3 }, () => 'onConnect;listener;verify;'))
 })
 
+async function prepare(client: ClientBase): Promise<void> {
+  for (const name of 'abcdefgh') await append(client, name)
+}
+
 test('a transaction waits for all statements of an async listener', async () => {
   const pool = await createPool()
   await using t = await setup({ database: pool })
-  async function prepare(client: ClientBase): Promise<void> {
-    for (const name of 'abcdefgh') await append(client, name)
-  }
   // oxlint-disable-next-line typescript/no-misused-promises -- as applications write it
   pool.on('connect', prepare)
   expect(await twice(t.mill, read)).toEqual(['a;b;c;d;e;f;g;h;', 'a;b;c;d;e;f;g;h;'])
