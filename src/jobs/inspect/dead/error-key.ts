@@ -125,13 +125,13 @@ export function errorParams(filter: ErrorKey | undefined): ErrorParams {
   // A filter is either copied from a group, or written from a message. Only the former stands for other ids and addresses.
   return {
     ...fields,
-    error_pattern: keyPattern(line, LOOKS_LIKE_KEY.test(line) ? `(?:#|${ID}|[0-9]{3})` : '#'),
+    error_pattern: keyPattern(line, KEY_MARKER.test(line) ? `(?:#|${ID}|[0-9]{3})` : '#'),
     error_line: linePattern(line),
   }
 }
 
-// A status, a placeholder, or the joined lines of JSON.
-const LOOKS_LIKE_KEY = /\d|<(?:id|email|ip|path)>|^[[{] /
+// Shows that a filter may be copied from a group: a status, a placeholder, or the joined lines of JSON.
+const KEY_MARKER = /\d|<(?:id|email|ip|path)>|^[[{] /
 
 function keyPattern(message: string, variable: string): string {
   return `^${message.replaceAll(ID, '#').split('#').map(escapeText).join(variable)}$`
