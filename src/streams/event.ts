@@ -5,11 +5,11 @@ import type {
 } from '../core/contracts/event-producer.ts'
 import { isId, createId } from '../core/id.ts'
 import { decodeJson } from '../core/json.ts'
-import { plainValue } from '../core/json-text.ts'
 import { checkKey } from '../core/names.ts'
 import { checkOptions } from '../core/options.ts'
 import { encodeOrThrow, validate } from '../core/schema.ts'
 import { byteLength, fits } from '../core/text.ts'
+import { validatePassed } from '../core/validate-passed.ts'
 import type { Warn } from '../core/warn.ts'
 import { InvalidOptionError, PayloadTooLargeError } from '../errors.ts'
 import type { EventRow } from './publish/publish-statements.ts'
@@ -62,7 +62,7 @@ export function prepareEvent(
     ...(key === undefined ? {} : { key: checkKey('event key', key) }),
     data,
   }
-  const checked = validate(schema, name, plainValue(event.data))
+  const checked = validatePassed(schema, name, { value: event.data, text: data })
   return checked instanceof Promise ? checked.then(() => row) : row
 }
 

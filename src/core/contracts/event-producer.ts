@@ -75,8 +75,9 @@ export interface EventProducer {
     options?: PublishOptions,
   ): Promise<Published>
   /**
-   * Publishes any number of events in order, atomically. The iterable is read lazily, and each
-   * statement writes up to 5 000 events. Throws the same errors as `publish`.
+   * Publishes any number of events in order, atomically. An array or a Set is taken as it is at the
+   * call, and an iterator is read lazily. Each statement writes up to 5 000 events. Throws the same
+   * errors as `publish`.
    *
    * @example
    * ```ts

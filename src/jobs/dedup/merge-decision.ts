@@ -65,7 +65,7 @@ export async function decideMerge(
   const existing = await existingSide(job, { ...waiting, payload: stored })
   if (existing === null) return { type: 'independent', isUnreadable: true }
   const hasCarry = definition.carry !== null
-  const decision = decisionFrom(merge(existing, incomingSide(job)), hasCarry)
+  const decision = decisionFrom(merge(existing, await incomingSide(job)), hasCarry)
   if (decision === 'replace') return { type: 'replace', payload: job.payload }
   if (typeof decision === 'string') return { type: decision }
   const payload = encodeInput(definition, decision.input, { maxPayload, warn })
@@ -114,8 +114,10 @@ async function existingSide(
   }
 }
 
-function incomingSide({ payload, keyed }: KeyedJob): object {
-  const carry = initialCarry(keyed.definition, keyed.parsed)
+async function incomingSide({ payload, keyed: { definition } }: KeyedJob): Promise<object> {
+  // From the stored text, because the caller may have changed its object since the call.
+  const parsed: unknown = definition.carry === null ? null : await readInput(definition, payload)
+  const carry = initialCarry(definition, parsed)
   // A copy: the merge function may change it, and the caller still has the original.
   return { input: inputOf(payload), carry }
 }

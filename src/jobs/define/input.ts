@@ -1,6 +1,7 @@
 import { decodeJson } from '../../core/json.ts'
 import { plainValue } from '../../core/json-text.ts'
 import { encodeOrThrow, isJsonOf, validate } from '../../core/schema.ts'
+import { validatePassed } from '../../core/validate-passed.ts'
 import { byteLength, fits } from '../../core/text.ts'
 import type { Warn } from '../../core/warn.ts'
 import { InvalidInputError, PayloadTooLargeError } from '../../errors.ts'
@@ -39,7 +40,9 @@ export function parseInput({ name, input: schema }: Definition, input: unknown):
 /** Like `parseInput`, for what a caller has passed, and the text of `encodeInput` for it. */
 export function parsePassed(definition: Definition, input: unknown, payload: string): unknown {
   const isConverted = input !== undefined && isJsonOf(definition.input)
-  return parseInput(definition, isConverted ? decodeJson(payload) : plainValue(input))
+  if (isConverted || definition.input === null)
+    return parseInput(definition, isConverted ? decodeJson(payload) : plainValue(input))
+  return validatePassed(definition.input, definition.name, { value: input, text: payload })
 }
 
 /** Like `inputFrom`, for the stored text. Also throws `SyntaxError`. */

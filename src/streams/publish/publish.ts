@@ -11,6 +11,7 @@ import { checkName } from '../../core/names.ts'
 import { createPendingWork } from '../../core/async/pending-work.ts'
 import type { PendingWork } from '../../core/async/pending-work.ts'
 import { checkOptions } from '../../core/options.ts'
+import { listOf, takeItems } from '../../core/snapshot.ts'
 import { createWarn } from '../../core/warn.ts'
 import {
   createBatcher,
@@ -176,15 +177,18 @@ export function createPublisher({
           ? whenPrepared(prepared, publishRow)
           : publishRow(prepared)
       },
-      publishMany(stream, events) {
+      async publishMany(stream, events) {
         const source = createBulkSource(events)
         let index = -1
-        const chunks = chunksOf(events, source, (event) => {
+        function prepareNext(event: { readonly data: unknown }): EventRow | Promise<EventRow> {
           index += 1
           const checked = checkOptions('publishMany()', event, EVENT_OPTIONS)
           return prepareAtIndex(index, () => prepare(stream, { ...checked, data: event.data }))
-        })
-        return many(chunks, source)
+        }
+        const list = listOf(events)
+        const [items, prepareItem] =
+          list === undefined ? [events, prepareNext] : takeItems(list, prepareNext)
+        return many(chunksOf(items, source, prepareItem), source)
       },
       async saveOffset(stream, as, offset) {
         const consumerKey = { stream: sourceOf(stream).name, consumer: checkName('consumer', as) }

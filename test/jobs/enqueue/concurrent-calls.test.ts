@@ -55,21 +55,16 @@ test('calls in a transaction keep their order if a schema is asynchronous', asyn
 test.each(['in', 'outside of'])(
   'calls %s a transaction keep their order while the defaults of queues are read',
   async (where) => {
-    await using t = await manualSetup()
+    // The first call logs a warning when its read has ended. The call that is made then needs another read.
+    const warn = (): void => void calls.push(producer.send(outbox, 2))
+    await using t = await manualSetup({ logger: { debug() {}, info() {}, warn, error() {} } })
     const outbox = defineOutbox('outbox', { message: typed<number>(), key: () => 'k' })
     t.clock.advance(6_000)
     await t.sql.query('begin')
     const producer: Producer = where === 'in' ? t.mill.in(t.sql) : t.mill
     const calls: Promise<unknown>[] = []
-    let stamps = 0
-    // The options of the first call are computed again when its read has ended. The second call needs another read.
-    const first = defineJob('first', {
-      queue() {
-        if ((stamps += 1) === 2) calls.push(producer.send(outbox, 2))
-        return 'default'
-      },
-    })
-    await Promise.all([producer.enqueue(first), producer.send(outbox, 1)])
+    const expiring = { delay: '2h', expires: '1h' } as const
+    await Promise.all([producer.enqueue(plain, 1, expiring), producer.send(outbox, 1)])
     await Promise.all(calls)
     await t.sql.query('commit')
     expect(await column(t, MESSAGES)).toEqual([1, 2])
