@@ -2,7 +2,14 @@ import { Option } from 'commander'
 import type { Command } from 'commander'
 import { storedOptionsOf } from '../../core/contracts/stored-options.ts'
 import { ifPermitted, sendMessage } from '../../dashboard/published-kind.ts'
-import type { DedupDue, EnqueueOptions, EnqueueResult, JobKind, Mill } from '../../index.ts'
+import type {
+  DedupDue,
+  Duration,
+  EnqueueOptions,
+  EnqueueResult,
+  JobKind,
+  Mill,
+} from '../../index.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { DECLARED_HELP, resolveKind, warnAboutDropped } from '../input/declared.ts'
 import { printWarning } from '../input/option-warnings.ts'
@@ -140,13 +147,13 @@ export function enqueueOptions(flags: EnqueueFlags): EnqueueOptions {
     cost: flags.cost,
     priority:
       flags.priority === undefined ? undefined : priorityOption('--priority', flags.priority),
-    expires: millisecondsOf('--expires', flags.expires),
-    timeout: millisecondsOf('--timeout', flags.timeout),
+    expires: optionalDuration('--expires', flags.expires),
+    timeout: optionalDuration('--timeout', flags.timeout),
     retry: retryOption(flags),
     id: flags.id,
     dedup: dedupOption(flags),
     ...(flags.at === undefined
-      ? { delay: millisecondsOf('--delay', flags.delay) }
+      ? { delay: optionalDuration('--delay', flags.delay) }
       : { at: instantOption('--at', flags.at) }),
   }
 }
@@ -169,6 +176,6 @@ function dedupOption(flags: EnqueueFlags): EnqueueOptions['dedup'] {
   return { key, scope }
 }
 
-function millisecondsOf(option: string, text: string | undefined): number | undefined {
+function optionalDuration(option: string, text: string | undefined): Duration | undefined {
   return text === undefined ? undefined : durationOption(option, text)
 }

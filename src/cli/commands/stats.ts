@@ -11,7 +11,7 @@ import { statsText } from '../output/stats-text.ts'
 import type { StatsReport } from '../output/stats-text.ts'
 import { watch } from '../output/watch.ts'
 import { warnIfIgnored } from '../input/option-warnings.ts'
-import { durationOption, collectValues } from '../input/values.ts'
+import { millisecondsOption, collectValues } from '../input/values.ts'
 import { createTargetOption } from '../input/targets.ts'
 import type { TargetFlags } from '../input/targets.ts'
 
@@ -25,7 +25,7 @@ export function addStatsCommand(program: Command): void {
     .option('--attention', 'list only what needs attention; exits with 1 if there is anything')
     .addOption(createTargetOption())
     .action((flags: StatsFlags, command: Command) => {
-      const everyMs = durationOption('--every', flags.every)
+      const everyMs = millisecondsOption('--every', flags.every)
       if (flags.attention === true) warnIfIgnored(command, 'watch', 'with --attention')
       if (flags.attention === true) warnIfIgnored(command, 'queue', 'with --attention')
       if (flags.attention !== true) warnIfIgnored(command, 'target', 'without --attention')

@@ -1,6 +1,7 @@
 import type { Command } from 'commander'
 import { checkGroup, checkName } from '../../core/names.ts'
-import { MAX_DURATION_MS, parseDurationText } from '../../core/time/duration.ts'
+import { MAX_DURATION_MS, parseDurationText, toDuration } from '../../core/time/duration.ts'
+import type { Duration } from '../../core/time/duration.ts'
 import { parseInstant } from '../../core/time/parse-instant.ts'
 import type { Priority, Retry, TrimOptions } from '../../index.ts'
 import { InvalidOptionError } from '../../errors.ts'
@@ -25,11 +26,15 @@ export function hostOption(text: string): string {
 export function beforeOption(text: string): TrimOptions['before'] {
   if (/^\d+$/.test(text)) return countOption('--before', text, 1)
   if (/^\s*\d{4}-/.test(text)) return instantOption('--before', text)
-  return `${durationOption('--before', text)}ms`
+  return `${millisecondsOption('--before', text)}ms`
+}
+
+export function durationOption(option: string, text: string): Duration {
+  return toDuration(millisecondsOption(option, text))
 }
 
 /** Reads a duration in milliseconds. It needs a unit, because a bare 30 could mean seconds. */
-export function durationOption(option: string, text: string): number {
+export function millisecondsOption(option: string, text: string): number {
   const ms = parseDuration(text)
   if (ms !== undefined) return ms
   const rule =

@@ -1,5 +1,6 @@
 import ms from 'ms'
 import { InvalidOptionError } from '../../errors.ts'
+import { asRefusal } from '../refusal.ts'
 
 /** The unit of a `Duration`: milliseconds, seconds, minutes, hours, days or weeks. */
 export type Unit = 'ms' | 's' | 'm' | 'h' | 'd' | 'w'
@@ -7,7 +8,8 @@ export type Unit = 'ms' | 's' | 'm' | 'h' | 'd' | 'w'
 /**
  * A length of time: a string such as `'250ms'`, `'30s'`, `'5m'`, `'1h'`, `'7d'` or `'2w'`, or a
  * number of **milliseconds**. It must be a whole number of milliseconds, greater than 0 and at most
- * 100 years. Options that accept 0 state so.
+ * 100 years. Options that accept 0 state so. A number that is a timestamp, such as `Date.now()`, is
+ * refused.
  *
  * @example
  * ```ts
@@ -63,6 +65,7 @@ export function checkLeaseDuration(
 
 /** Checks the value of `option`, and returns it in milliseconds. */
 export function checkDuration(option: string, value: unknown, limits: DurationLimits = {}): number {
+  if (isTimestamp(value)) throw timestampError(option, value)
   const found = typeof value === 'string' ? parseDurationText(value) : value
   if (typeof found !== 'number' || Number.isNaN(found)) {
     throw new InvalidOptionError(option, value, GRAMMAR)
@@ -70,6 +73,25 @@ export function checkDuration(option: string, value: unknown, limits: DurationLi
   const problem = problemOf(found, limits)
   if (problem !== undefined) throw new InvalidOptionError(option, value, problem)
   return found
+}
+
+/**
+ * Whether the value is a time in epoch milliseconds, from September 2020 to January 2065. As durations, these are 51 to 95
+ * years, so 50 or 99 years can still stand for "never". Epoch seconds cannot be told from a delay of three weeks.
+ */
+export function isTimestamp(value: unknown): value is number {
+  return typeof value === 'number' && value >= 1.6e12 && value < 3e12
+}
+
+/** For milliseconds that are known to be a duration, because they had a unit or were stored as one. */
+export function toDuration(milliseconds: number): Duration {
+  return isTimestamp(milliseconds) ? `${milliseconds}ms` : milliseconds
+}
+
+function timestampError(option: string, value: number): InvalidOptionError {
+  const days = Math.round(value / DAY)
+  const advice = `it is a timestamp (${new Date(value).toISOString()}), not a duration. Subtract Date.now(), or pass a Date where one is accepted, as in at and until. If you mean ${Math.round(days / 365.25)} years, write '${days}d'.`
+  return asRefusal('timestamp-as-duration', new InvalidOptionError(option, value, advice))
 }
 
 const GRAMMAR =

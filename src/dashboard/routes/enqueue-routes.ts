@@ -66,7 +66,7 @@ async function enqueue(call: Call, context: RouteContext): Promise<EnqueueRespon
     cost: parameters.integer('cost', MAX_COUNT, 1),
     priority: priorityOf(parameters),
     dedup: parameters.string('dedupKey'),
-    delay: delay === undefined ? undefined : duration(delay),
+    delay: delay === undefined ? undefined : (`${duration(delay)}ms` as const),
   }
   const decision = { kind: name, jobId: id, ...decisionFromRequest(call) }
   const { write, warnings } = await planEnqueue({ name, input, options }, context)

@@ -1,3 +1,4 @@
+import { toDuration } from '../../core/time/duration.ts'
 import type { StampedOptions } from '../../jobs/define/stamped-options.ts'
 import { remainingRetry } from '../remaining-retry.ts'
 import type { OldCurve } from '../remaining-retry.ts'
@@ -154,7 +155,7 @@ function isShort(retentionMs: number | undefined): boolean {
 
 function optionsOf(settings: Settings, failed: number): StampedOptions {
   const { retrylimit = 0, expireseconds, deletionseconds = DEFAULT_DELETION_SECONDS } = settings
-  const completed = deletionseconds === 0 ? 'forever' : deletionseconds * 1_000
+  const completed = deletionseconds === 0 ? 'forever' : toDuration(deletionseconds * 1_000)
   return {
     retry: remainingRetry({ runs: retrylimit + 1, failed, curve: curveOf(settings) }),
     timeout: expireseconds === DEFAULT_TIMEOUT_SECONDS ? undefined : multiply(expireseconds, 1_000),

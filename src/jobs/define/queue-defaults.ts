@@ -1,6 +1,8 @@
 import { parseFields } from '../../core/job-options.ts'
 import { encodeJson } from '../../core/json.ts'
 import { checkOptions } from '../../core/options.ts'
+import { isRecord } from '../../core/objects.ts'
+import { toDuration } from '../../core/time/duration.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { readOption, STAMPED_OPTIONS } from './stamped-options.ts'
 import type { Settings, StampedOptions } from './stamped-options.ts'
@@ -57,7 +59,7 @@ export function decodeDefaults(text: string): Settings {
     if (value !== undefined)
       Object.assign(
         settings,
-        tryRead(() => readOption(option, value)),
+        tryRead(() => readOption(option, withUnits(value))),
       )
   }
   return settings
@@ -66,6 +68,13 @@ export function decodeDefaults(text: string): Settings {
 /** The stored defaults, as they were passed. */
 export function defaultsFrom(text: string): QueueDefaults {
   return parseFields(text)
+}
+
+/** Release 0.7.0 stored durations that are now refused as timestamps. They keep their meaning. */
+function withUnits(value: unknown): unknown {
+  if (typeof value === 'number') return toDuration(value)
+  if (!isRecord(value)) return value
+  return Object.fromEntries(Object.entries(value).map(([name, each]) => [name, withUnits(each)]))
 }
 
 function tryRead<T>(read: () => T): T | undefined {

@@ -1,5 +1,5 @@
 import type { RawOptions } from '../../core/options.ts'
-import { duration, checkDuration } from '../../core/time/duration.ts'
+import { checkDuration, duration, toDuration } from '../../core/time/duration.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { checkCron, cronPattern } from './cron.ts'
 import { intervalIn } from './cron-names.ts'
@@ -85,7 +85,7 @@ function readInterval(cron: unknown, interval: string): number {
     throw new InvalidOptionError('cron', cron, "expected a duration, like '@every 5m' or '1h30m'.")
   }
   const everyMs = parts.reduce((sum, part) => sum + duration(part), 0)
-  if (everyMs >= MIN_INTERVAL_MS) return checkDuration('cron', everyMs)
+  if (everyMs >= MIN_INTERVAL_MS) return checkDuration('cron', toDuration(everyMs))
   throw new InvalidOptionError(
     'cron',
     cron,

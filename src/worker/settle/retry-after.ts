@@ -1,4 +1,4 @@
-import { parseDurationText } from '../../core/time/duration.ts'
+import { isTimestamp, parseDurationText } from '../../core/time/duration.ts'
 import { describeValue } from '../../errors.ts'
 
 // Delays often come from another service's response. They are corrected instead of rejected, because every job of a
@@ -13,7 +13,7 @@ export interface Delay {
   readonly warning?: string
 }
 
-/** Reads a duration, and never throws. One above `maxMs` counts as 7 days. */
+/** Reads a duration, and never throws. A timestamp, or one above `maxMs`, counts as 7 days. */
 export function readDelay(value: unknown, maxMs: number): Delay {
   const ms = typeof value === 'string' ? parseDurationText(value) : value
   if (typeof ms !== 'number' || Number.isNaN(ms)) {
@@ -23,7 +23,7 @@ export function readDelay(value: unknown, maxMs: number): Delay {
       warning: `the delay ${shown} is not readable, and counts as 30 seconds`,
     }
   }
-  if (ms <= maxMs) return { ms: Math.max(0, Math.ceil(ms)) }
+  if (ms <= maxMs && !isTimestamp(value)) return { ms: Math.max(0, Math.ceil(ms)) }
   return { ms: MAX_HOLD_MS, warning: `the delay of ${ms} ms is too long, and counts as 7 days` }
 }
 
