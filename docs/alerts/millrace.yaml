@@ -102,6 +102,12 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: '{{ with $labels.member }}{{ . }}: {{ end }}A job of {{ $labels.kind }} keeps failing'
+      - alert: MillraceRunsRefused
+        expr: millrace_findings{rule="runs-refused"}
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: '{{ with $labels.member }}{{ . }}: {{ end }}Jobs of {{ $labels.kind }} wait for corrected code'
       - alert: MillracePatchMissing
         expr: millrace_findings{rule="patch-missing"}
         for: 5m

@@ -50,6 +50,7 @@ function facts(
     unhandledSchedules: [],
     laggingConsumers: [],
     outages: [],
+    refusedKinds: [],
     missingPatches: [],
     failingJobs: [],
     blocked: [],

@@ -150,6 +150,7 @@ type LocalRule = Exclude<
   | 'commit-pending'
   | 'coordinator-down'
   | 'patch-missing'
+  | 'runs-refused'
   | 'provider-down'
   | 'consumer-stuck'
   | 'blocked-too-long'

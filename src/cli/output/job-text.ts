@@ -120,13 +120,14 @@ function progressText(progress: Progress | null): string | null {
 
 const LAST_INSTANT = 8.64e15
 
-/** The record has the last possible time while the job waits for another one of its key, a signal or a child. */
+/** The record has the last possible time while the job waits for another one of its key, a signal, a child or corrected code. */
 function dueText(
-  { dueAt, suspended }: Pick<PendingJob, 'dueAt' | 'suspended'>,
+  { dueAt, suspended, waiting }: Pick<PendingJob, 'dueAt' | 'suspended' | 'waiting'>,
   prefix = '',
 ): string {
   const isSuspended = suspended === true
   if (dueAt.getTime() === LAST_INSTANT) {
+    if (waiting === 'retrying') return 'when its code is corrected'
     return isSuspended ? 'when a signal or a child wakes it' : 'when its key is free'
   }
   return `${prefix}${dueAt.toISOString()}${isSuspended ? ' at the latest' : ''}`

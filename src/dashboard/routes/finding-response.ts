@@ -90,6 +90,7 @@ function pagesOf(finding: Finding): readonly [page: LinkResponse, related?: Link
     'run-too-long': [job, jobs({ state: 'running' })],
     'workflow-stuck': [jobs({ state: 'suspended' }), job],
     'lock-outlives-run': [{ name: 'locks', of: null }, job],
+    'runs-refused': [job],
     'patch-missing': [job],
     'keeps-failing': [job, failures('1d')],
     'blocked-too-long': [job, page('queues')],

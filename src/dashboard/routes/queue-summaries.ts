@@ -61,6 +61,7 @@ const QUEUE_RULES = new Set([
 const KIND_RULES: Readonly<Record<string, (kind: KindActivity) => boolean>> = {
   'runs-fail': hasFailedRuns,
   'keeps-failing': (kind) => hasFailedRuns(kind) || kind.stats.retrying.value > 0,
+  'runs-refused': ({ stats }) => stats.retrying.value > 0,
   'patch-missing': hasFailedRuns,
   'jobs-died': ({ stats }) => stats.dead.value > 0,
   'keys-halted': ({ stats }) => stats.dead.value > 0,

@@ -75,6 +75,8 @@ function textOf(reason: ExplainReason, redact: RedactText): string {
       return `It is waiting for job ${reason.by} with the same key to end.`
     case 'key-halted':
       return `Job ${reason.by} is dead and halts its key. Retry that job, or skip it.`
+    case 'refused':
+      return `Its run was refused (${reason.mistake}). Deploy corrected code${reason.isRepeatable ? '' : ', and then run the job now'}: ${redact(reason.error, 'error')}`
     case 'expired':
       return `It expired at ${reason.expiresAt.toISOString()}.`
   }

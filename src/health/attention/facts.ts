@@ -93,6 +93,7 @@ export interface Facts extends RunFacts, StallFacts, CauseFacts {
   readonly haltedKeys: readonly HaltedRow[]
   readonly laggingConsumers: readonly LaggingConsumer[]
   readonly outages: readonly OutageRow[]
+  readonly refusedKinds: readonly failures.RefusedKindRow[]
   readonly missingPatches: readonly failures.MissingPatchRow[]
   readonly lostRuns: LostRunsRow | null
   readonly expiredLeases: { readonly leases: number; readonly since: number | null }
@@ -324,6 +325,7 @@ async function readFailureFacts(runner: Runner, now: number) {
     runs,
     retrying: new Map(retrying.map(({ kind, jobs }) => [kind, jobs])),
     outages: await readOutages(runner, ago(PROBE_WINDOW_MS)),
+    refusedKinds: await runner.run(failures.refusedKinds, {}),
     missingPatches: await runner.run(failures.missingPatches, {
       since: ago(PATCH_WINDOW_MS),
       max_rows: MAX_FAILURES,

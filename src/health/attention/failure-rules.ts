@@ -10,6 +10,7 @@ import type { LostOption } from './dead-rules.ts'
 import type { FailingKind } from './failing-kinds.ts'
 import { ofRule } from '../rules.ts'
 import type { Facts } from './facts.ts'
+import { MAX_REFUSED_JOBS } from './failure-statements.ts'
 import { failsOften, isQuietAfterFailures, MIN_FAILURE_RATE } from './failure-rate.ts'
 
 const MIN_RETRYING_JOBS = 10
@@ -73,6 +74,22 @@ function rateText(failed: number, runs: number, period: string): string {
 
 function minutesText(ms: number): string {
   return ms < 60_000 ? 'less than a minute' : formatAge(ms - (ms % 60_000))
+}
+
+export function refusedRuns({ command, refusedKinds }: Facts): readonly Finding[] {
+  return refusedKinds.map(({ kind, jobs, job_id: job, code, message, is_repeatable, at }) => {
+    const resume = command('jobs reschedule --delay 0s', [job])
+    return {
+      ...ofRule('runs-refused'),
+      level: 'error',
+      subject: kind,
+      job,
+      message: `${jobs < MAX_REFUSED_JOBS ? '' : 'at least '}${formatCount(jobs, 'job')} cannot continue, because a run was refused (${code}).`,
+      error: message,
+      cure: `Correct the code as the error says, and deploy it. ${is_repeatable ? 'If a job still waits afterwards' : 'Then, because the job may run only once, check that it can start again'}, make it due: ${resume}`,
+      since: new Date(at),
+    }
+  })
 }
 
 export function missingPatches({ command, missingPatches: rows }: Facts): readonly Finding[] {

@@ -97,7 +97,7 @@ function findStalls({ now, failingJobs, blocked }: Facts, targetOf: TargetOf): r
 }
 
 function explainsFailures({ rule, subject, kind }: Finding, job: FailingJob): boolean {
-  if (rule === 'patch-missing') return subject === job.kind
+  if (rule === 'patch-missing' || rule === 'runs-refused') return subject === job.kind
   if (rule === 'provider-down') return kind === job.kind
   return rule === 'schedule-failed' && kind === job.kind && job.defect === 'never-dies'
 }

@@ -2,8 +2,8 @@ import { MillraceError } from '../../errors.ts'
 import type { RunReport } from '../reports.ts'
 
 /**
- * `drain()` cannot finish: the jobs never end, another session blocks its next action, or a handler
- * has failed after `run.transaction` completed its job.
+ * `drain()` cannot finish: the jobs never end, another session blocks its next action, a run was refused,
+ * or a handler has failed after `run.transaction` completed its job.
  */
 export class DrainError extends MillraceError {
   readonly code = 'DRAIN_FAILED'

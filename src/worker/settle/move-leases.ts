@@ -55,7 +55,7 @@ settled as materialized (
     end as slot,
     x.carry, x.note, x.attachment, x.result,
     case when c.is_cancelled then d.failures else coalesce(x.failures, d.failures) end as failures,
-    coalesce(${NOW} + x.delay_ms * interval '1 millisecond', case when x.reason in ('suspend', 'rerun') then 'infinity' else d.due_at end) as due_at,
+    coalesce(${NOW} + x.delay_ms * interval '1 millisecond', case when x.reason in ('suspend', 'rerun', 'retry') then 'infinity' else d.due_at end) as due_at,
     ${NOW}
       + case when c.is_cancelled then x.cancelled_keep_ms else x.keep_ms end * interval '1 millisecond' as prune_at,
     ${NOW} + x.check_ms * interval '1 millisecond' as check_at,

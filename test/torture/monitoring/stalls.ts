@@ -128,6 +128,7 @@ function causeOf(
     case 'kind-at-cap':
     case 'worker-full':
     case 'behind':
+    case 'refused':
     case 'expired':
       return 'needs-finding'
   }

@@ -68,6 +68,8 @@ function shortReasonText(reason: ExplainReason): string {
       return `it waits for job ${reason.by} of the same key`
     case 'key-halted':
       return `job ${reason.by} is dead and stops its key`
+    case 'refused':
+      return `its run was refused (${reason.mistake})`
     case 'expired':
       return `it expired at ${reason.expiresAt.toISOString()}`
   }

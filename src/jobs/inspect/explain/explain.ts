@@ -100,6 +100,16 @@ export type ExplainReason =
       readonly dedupKey: string
       readonly by: string
     }
+  | {
+      /** Its last run was refused, so it waits for corrected code. */
+      readonly code: 'refused'
+      /** The code of the mistake. */
+      readonly mistake: string
+      /** The message of the error, which names the cure. */
+      readonly error: string
+      /** Whether a deploy continues the job. Otherwise only `jobs.reschedule` does. */
+      readonly isRepeatable: boolean
+    }
   | { readonly code: 'expired'; readonly expiresAt: Date }
 
 /** The result of `mill.jobs.explain`: why a job is not running. */
@@ -228,6 +238,10 @@ function pausedSince(queue: StoredQueue, since: number | null): readonly Explain
 function notDue(row: ExplainRow, now: number): readonly ExplainReason[] {
   const { due_at, dedup_key: dedupKey } = row
   if (due_at === null || due_at <= now) return []
+  if (row.refusal !== null)
+    return [
+      { ...documentOf<Extract<ExplainReason, { code: 'refused' }>>(row.refusal), code: 'refused' },
+    ]
   if (row.reason === 'suspend') {
     return [
       {
@@ -333,6 +347,8 @@ export function reasonText(reason: ExplainReason): string {
       return `it waits until job ${reason.by} of the same key has ended`
     case 'key-halted':
       return `job ${reason.by} is dead and stops its key: retry that job, or skip it with mill.outboxes.skip()`
+    case 'refused':
+      return `its run was refused (${reason.mistake}), and it waits for corrected code${reason.isRepeatable ? '' : ' and jobs.reschedule()'}: ${reason.error}`
     case 'expired':
       return `it expired at ${reason.expiresAt.toISOString()}; maintenance will end it`
   }

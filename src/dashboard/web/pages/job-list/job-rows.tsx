@@ -100,6 +100,7 @@ export function JobRows({ label, jobs, isLoading = false, ...props }: JobRowsPro
 
 function Ran({ state, waiting, dueAt, startedAt, finishedAt }: JobRowResponse): VNode | null {
   if (state === 'pending') {
+    if (dueAt === null && waiting === 'retrying') return <>waiting for corrected code</>
     if (dueAt === null) return waiting === 'suspended' ? null : <>waiting for its turn</>
     return waiting === 'due' ? (
       <>

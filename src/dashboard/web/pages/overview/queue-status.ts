@@ -80,6 +80,7 @@ const FINDING_LABELS: Readonly<Record<string, string>> = {
   'pause-forgotten': 'Group stopped',
   'runs-fail': 'Failing',
   'keeps-failing': 'Failing',
+  'runs-refused': 'Failing',
   'patch-missing': 'Failing',
   'jobs-died': 'Jobs died',
   'keys-halted': 'Keys halted',
