@@ -26,10 +26,9 @@ describe('enqueue-outside-transaction', () => {
     ['a callback that outlives the transaction', 1, false],
     ['allow', 2, false],
   ])(
-    'with %s, a rollback and a commit write %i jobs; rejects: %s',
-    async (variant, jobs, warns) => {
-      const { mistakes, logger } = recordMistakes()
-      await using context = await setup({ logger })
+    'with %s, a rollback and a commit write %i jobs; is refused: %s',
+    async (variant, jobs, isRefused) => {
+      await using context = await setup()
       const { mill } = context
       const ship = defineJob('ship')
       const book = defineJob('book', {
@@ -51,11 +50,14 @@ describe('enqueue-outside-transaction', () => {
         { allow: allowIf(variant, code) },
       )
       await worker.start()
-      const { state } = await mill.jobs.wait((await mill.enqueue(book)).id)
-      expect(state).toBe(warns ? 'dead' : 'completed')
+      const { id } = await mill.enqueue(book)
+      const end = await until(async () => {
+        const { state, reasons } = await mill.jobs.explain(id)
+        return reasons[0]?.code === 'refused' ? reasons[0].mistake : state === 'completed' && state
+      })
+      expect(end).toBe(isRefused ? code : 'completed')
       await callback?.()
       expect(await mill.jobs.count({ kind: ship })).toMatchObject({ value: jobs })
-      expect(mistakes).toMatchObject(warns ? [{ code, kind: 'book' }] : [])
     },
   )
 })

@@ -5,7 +5,6 @@ import { testMill } from '../../../src/testing/index.ts'
 import { thrownBy } from '../../support/booking.ts'
 import { poolOfFile } from '../../support/file-database.ts'
 import { orders } from '../../support/streams.ts'
-import { warningsInto } from '../../support/warnings.ts'
 
 const book = defineJob('book')
 const ship = defineJob('ship')
@@ -30,19 +29,16 @@ async function inTransaction(mill: Awaited<ReturnType<typeof testMill>>, fn: Bod
 
 type Body = (tx: MillTransaction) => Promise<void>
 
-test('in a transaction, each method of the client that tx also has rejects, names both cures, and is logged', async () => {
-  const warnings: string[] = []
-  await using mill = await testMill({
-    database: await poolOfFile(),
-    logger: warningsInto(warnings),
-  })
+test('in a transaction, each method of the client that tx also has rejects, names both cures, and refuses the run', async () => {
+  await using mill = await testMill({ database: await poolOfFile() })
   const errors = new Map<string, unknown>()
-  await inTransaction(mill, async ({ query: _query, ...tx }) => {
+  const transaction = inTransaction(mill, async ({ query: _query, ...tx }) => {
     for (const [name, path] of methodsOf(tx))
       errors.set(name, await thrownBy(callWithoutArguments(mill, path)))
   })
 
-  expect([errors.size, warnings.length]).toEqual([11, 11])
+  await expect(transaction).rejects.toThrow("Refused 'enqueue-outside-transaction'")
+  expect(errors.size).toBe(11)
   for (const [name, error] of errors) {
     expect(error).toBeInstanceOf(InvalidOptionError)
     expect(String(error)).toContain(`mill.${name}() was called inside`)

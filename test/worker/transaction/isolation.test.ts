@@ -1,20 +1,25 @@
 import { defineJob } from 'millrace'
-import type { MillTransaction } from 'millrace'
+import type { JobKind, MillTransaction } from 'millrace'
 import { Pool } from 'pg'
 import type { Client } from 'pg'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { setup } from '../../support/mill.ts'
 import type { Setup } from '../../support/mill.ts'
-import { notices } from '../../support/notices.ts'
-import type { Notices } from '../../support/notices.ts'
 import { numbered, orders } from '../../support/streams.ts'
 import { until } from '../../support/until.ts'
 
 const ONCE = { retry: { failures: 1 } } as const
 const BOTH_CURES = /allow: \['isolation-lowered'\].+To keep the level/
 
-const warnedKinds = ({ facts }: Notices) =>
-  facts.filter(({ code }) => code === 'isolation-lowered').map(({ kind }) => kind)
+/** The error with which a new job of the kind is refused, or else its final state. */
+async function verdictOf({ mill }: Setup, kind: JobKind<undefined>): Promise<string> {
+  const { id } = await mill.enqueue(kind)
+  return until(async () => {
+    const { state, reasons } = await mill.jobs.explain(id)
+    if (reasons[0]?.code === 'refused') return reasons[0].error
+    return state !== 'pending' && state !== 'running' && state
+  })
+}
 
 async function levelOf(tx: Pick<Client, 'query'>): Promise<string> {
   return (await tx.query(`select current_setting('transaction_isolation') as level`)).rows[0].level
@@ -56,9 +61,8 @@ test("a library's options after the function are rejected", async () => {
   })
 })
 
-test('a stricter level rejects before the function is called, unless the handler allows it', async () => {
+test('a stricter level refuses the run before the function is called, unless the handler allows it', async () => {
   await using t = await setup()
-  using log = notices(t.schema)
   const [pool, client] = [serializablePool(t), await t.session()]
   const [job, step, wrapped, allowed, plain] = [
     defineJob('job', ONCE),
@@ -78,13 +82,11 @@ test('a stricter level rejects before the function is called, unless the handler
     .handle(plain, (_input, run) => run.transaction(wrapperAt('read committed', client), fn))
     .start()
   for (const kind of [job, allowed, job, step, wrapped, plain]) {
-    const ended = await t.mill.jobs.wait((await t.mill.enqueue(kind)).id)
-    expect(ended.state === 'dead' ? ended.error?.message : ended.state).toMatch(
+    expect(await verdictOf(t, kind)).toMatch(
       kind === allowed || kind === plain ? 'completed' : BOTH_CURES,
     )
   }
 
-  expect(warnedKinds(log)).toEqual(['job', 'step', 'wrapped'])
   expect(levels).toEqual(['read committed', 'read committed'])
 })
 
@@ -102,9 +104,7 @@ test("so does a stricter default on the worker's own connection, and in a consum
     .handle(allowed, (_input, run) => run.transaction(fn), { allow: ['isolation-lowered'] })
     .start()
   await t.mill.jobs.wait((await t.mill.enqueue(allowed)).id)
-  expect(await t.mill.jobs.wait((await t.mill.enqueue(job)).id)).toMatchObject({
-    error: { message: expect.stringMatching(BOTH_CURES) },
-  })
+  expect(await verdictOf(t, job)).toMatch(BOTH_CURES)
   expect(levels).toEqual([{ transaction_isolation: 'read committed' }])
 
   await t.mill.publish(orders, { n: 1 })

@@ -1,4 +1,3 @@
-import { runsAtMostOnce } from '../../../jobs/define/policy.ts'
 import { afterRefusal } from '../../settle/outcome.ts'
 import type { HandlerState } from '../handler/handler-state.ts'
 import type { HandlerEnd, RunInternals } from '../handler/internals.ts'
@@ -23,6 +22,7 @@ export async function stopRefusedRun(
 }
 
 export function endOfRefusal(run: RunInternals, state: HandlerState, error: Error): HandlerEnd {
-  const isRepeatable = state.workflow !== undefined || !runsAtMostOnce(run.policy)
+  const { failures, crashes } = run.policy
+  const isRepeatable = state.workflow !== undefined || Math.max(failures, crashes ?? 1) > 1
   return ended(afterRefusal(run, error, isRepeatable))
 }
