@@ -73,12 +73,14 @@ test('a refused run.enqueue never settles, releases the locks of the handler, an
     }
   }
   const handlers = defineHandlers().handle(order, (_, run) =>
-    mill.withLock('stock', { ttl: '1m' }, async () => {
-      await run.enqueue(mail)
-      await run
-        .enqueue(mail, undefined, { delay: TIMESTAMP })
-        .finally(() => reached.push('finally'))
-    }),
+    mill
+      .withLock('stock', { ttl: '1m' }, async () => {
+        await run.enqueue(mail)
+        await run
+          .enqueue(mail, undefined, { delay: TIMESTAMP })
+          .finally(() => reached.push('finally'))
+      })
+      .catch(() => reached.push('catch')),
   )
   await mill.enqueue(order)
   await expect(mill.drain(handlers, { middleware: [middleware] })).rejects.toThrow(REFUSED)
@@ -150,11 +152,15 @@ test('the error of a call on the client refuses the run if it leaves a step', as
 test('in a batch the refused call rejects, so that the other jobs end', async () => {
   await using mill = await open()
   const row = defineJob('row', { input: typed<number>() })
-  const handlers = defineHandlers().handleMany(row, { size: 2 }, async (jobs) => {
-    await Promise.allSettled(
-      jobs.map(({ input, run }) => run.enqueue(mail, undefined, { delay: input })),
-    )
-  })
+  const handlers = defineHandlers().handleMany(
+    row,
+    async (jobs) => {
+      await Promise.allSettled(
+        jobs.map(({ input, run }) => run.enqueue(mail, undefined, { delay: input })),
+      )
+    },
+    { size: 2 },
+  )
   const [wrong, right] = [await mill.enqueue(row, TIMESTAMP), await mill.enqueue(row, 5)]
   await expect(mill.drain(handlers, { for: '1m' })).rejects.toThrow(REFUSED)
   expect(await mill.jobs.get(wrong.id)).toMatchObject({ state: 'pending', failures: 0 })

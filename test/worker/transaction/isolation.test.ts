@@ -12,8 +12,8 @@ const ONCE = { retry: { failures: 1 } } as const
 const BOTH_CURES = /allow: \['isolation-lowered'\].+To keep the level/
 
 /** The error with which a new job of the kind is refused, or else its final state. */
-async function verdictOf({ mill }: Setup, kind: JobKind<undefined>): Promise<string> {
-  const { id } = await mill.enqueue(kind)
+async function verdictOf({ mill }: Setup, kind: JobKind): Promise<string> {
+  const { id } = await mill.enqueue(kind, undefined)
   return until(async () => {
     const { state, reasons } = await mill.jobs.explain(id)
     if (reasons[0]?.code === 'refused') return reasons[0].error

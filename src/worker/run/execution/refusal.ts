@@ -10,6 +10,7 @@ export async function stopRefusedRun(
   error: Error,
 ): Promise<HandlerEnd> {
   const { workflow } = state
+  run.scope.rejectCallingSection(error)
   if (workflow === undefined) {
     run.scope.end()
     run.scope.abandon()
