@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import { decodeJson } from '../../core/json.ts'
-import { overriddenSettings, recompute } from '../define/computed-options.ts'
+import { declaredSettings, overriddenSettings, recompute } from '../define/computed-options.ts'
 import type { Stamp } from '../define/options.ts'
 import type { KeyedContext } from './keyed-context.ts'
 import { initialCarry } from '../define/definition.ts'
@@ -90,7 +90,8 @@ function mergedStamp(
   if (definition.derived.length === 0) return undefined
   // A schedule of an earlier release has not stored what its call passed.
   const kept = passed ?? overriddenSettings(stamp, { definition, parsed, queues })
-  return recompute(stamp, { definition, parsed: merged, queues }, kept)
+  const declared = declaredSettings(definition, merged)
+  return recompute(stamp, { definition, declared, queues }, kept)
 }
 
 /** The waiting job, as passed to the merge function. Null: it cannot be read. */

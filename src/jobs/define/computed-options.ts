@@ -22,14 +22,19 @@ export interface NewInput extends Pick<StampContext, 'queues'> {
   readonly parsed: unknown
 }
 
+export interface ComputedInput extends Omit<NewInput, 'parsed'> {
+  /** What `declaredSettings` returned for the input. */
+  readonly declared: Settings
+}
+
 /**
  * The stamp with the options that the kind computes from another input, except for the `kept` settings.
  * If that changes the queue, its defaults apply. Throws what `stampOptions` throws.
  */
-export function recompute(stamp: Stamp, input: NewInput, kept: readonly Setting[]): Stamp {
-  const { definition, parsed, queues } = input
+export function recompute(stamp: Stamp, input: ComputedInput, kept: readonly Setting[]): Stamp {
+  const { definition, declared, queues } = input
   const old = settingsOf(stamp)
-  const fresh = { ...declaredSettings(definition, parsed), ...pick(old, kept) }
+  const fresh = { ...declared, ...pick(old, kept) }
   const computed = new Set(definition.derived.flatMap(({ option }) => SETTINGS_OF[option]))
   const hasMoved = computed.has('queue') && (fresh.queue ?? DEFAULT_QUEUE) !== old.queue
   const unchanged = SETTINGS.filter(
