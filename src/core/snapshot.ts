@@ -76,7 +76,7 @@ function preparedNow<T, R>(list: readonly T[], prepare: Prepare<T, R>): Prepare<
 const MAX_OPTIONS_DEPTH = 5
 const MAX_ITEM_DEPTH = 100
 // An object that many items share, such as a template, is among the first. Remembering all would cost more than the copy.
-const MAX_REMEMBERED = 1_000
+const MAX_REMEMBERED = 200
 
 interface Copying {
   /** Returns what stands for a value that is not plain data. */
@@ -96,8 +96,10 @@ function copy(value: unknown, depth: number, copying: Copying): unknown {
   if (!isObject(value)) return value
   if (depth === 0) return copying.onOther(value)
   const { copies } = copying
+  // Decided first, because the parts of a large object would fill the map.
+  const isRemembered = copies !== undefined && copies.size < MAX_REMEMBERED
   const copied = copies?.get(value) ?? copyObject(value, depth - 1, copying)
-  if (copies !== undefined && copies.size < MAX_REMEMBERED) copies.set(value, copied)
+  if (isRemembered) copies.set(value, copied)
   return copied
 }
 

@@ -12,7 +12,7 @@ async function inputs({ sql }: Setup): Promise<unknown[]> {
 }
 
 test('plain items are copied without being prepared, and an object that they share is copied once', () => {
-  const template = { text: 'hello' }
+  const template = { blocks: Array.from({ length: 2_000 }, () => ({ text: 'hello' })) }
   const [items] = takeItems([{ template }, { template }], () => expect.unreachable())
   expect(items[0]?.template).not.toBe(template)
   expect(items[0]?.template).toBe(items[1]?.template)
