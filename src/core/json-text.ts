@@ -1,10 +1,12 @@
 import { recogniseInAllCopies } from './copies.ts'
+import { parseExactly } from './rounded-integers.ts'
 
 /**
  * JSON text that is stored exactly as written. Use it where parsing would change the document, as
  * with very large numbers, `1.0` or duplicate keys.
  *
- * Pass it instead of a job's input or an event's data. Handlers receive the parsed value. With the
+ * Pass it instead of a job's input or an event's data. Handlers receive the parsed value, with a
+ * `bigint` for each integer that a number would round. With the
  * `open` option `documents: 'text'`, records contain `JsonText` too.
  *
  * @example
@@ -42,7 +44,7 @@ export type Documents = 'values' | 'text'
 
 /** The value of an input for schemas, key functions and handlers. */
 export function plainValue(input: unknown): unknown {
-  return input instanceof JsonText ? input.toJSON() : input
+  return input instanceof JsonText ? parseExactly(input.text) : input
 }
 
 /** How deeply arrays and objects are nested. `text` must be valid JSON. */

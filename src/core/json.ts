@@ -1,8 +1,11 @@
+import { PayloadTooLargeError } from '../errors.ts'
 import { messageOf } from './error-message.ts'
 import { depthOf, JsonText } from './json-text.ts'
-import { reportCount, reportGetters } from './lost-data.ts'
+import { lostGetters, reportCount, reportGetters } from './lost-data.ts'
 import type { LossReport } from './lost-data.ts'
-import { tagOf } from './objects.ts'
+import { isObject, tagOf } from './objects.ts'
+import { asRefusal } from './refusal.ts'
+import { isRounded, parseExactly } from './rounded-integers.ts'
 
 /**
  * A value that can be stored as JSON unchanged.
@@ -12,8 +15,8 @@ import { tagOf } from './objects.ts'
  * Only properties that are `undefined` are omitted, as always in JSON.
  *
  * Objects with a `toJSON` method are rejected too, because the handler would get the result of the
- * method and not the object. Instances of other classes are stored as their own properties,
- * with a warning if they have getters.
+ * method and not the object. Instances of other classes are stored as their own properties.
+ * If they have getters, an input is rejected, and other values get a warning.
  */
 export type Json =
   | string
@@ -95,12 +98,12 @@ export class UnencodableError extends Error {
  * Returns the JSON text of `value`, which parses back to the same value. `undefined` becomes `null`:
  * it means "no input". Throws `UnencodableError`. If the value has a schema, the error for a `Date` suggests `jsonOf`.
  */
-export function encodeJson(value: unknown, hasSchema = false, report?: LossReport): string {
+export function encodeJson(value: unknown, hasSchema = false, report?: Losses): string {
   if (value === undefined) return 'null'
   let problem: Problem | undefined
   try {
     problem = problemIn(value, undefined, report)
-    if (problem === undefined) return JSON.stringify(value)
+    if (problem === undefined) return stringifyWithBigints(value)
   } catch (error) {
     // A getter or a proxy threw, or the text is longer than a string can be.
     throw new UnencodableError([], UNREADABLE, { cause: error })
@@ -108,49 +111,116 @@ export function encodeJson(value: unknown, hasSchema = false, report?: LossRepor
   if (value instanceof JsonText) return checkedText(value)
   const advice =
     hasSchema && problem.hasToJson === true ? ', or declare the type with jsonOf<T>()' : ''
-  throw new UnencodableError(problem.segments.toReversed(), problem.reason + advice)
+  const error = new UnencodableError(problem.segments.toReversed(), problem.reason + advice)
+  throw problem.isRefusal === true ? asRefusal('unstorable-value', error) : error
 }
+
+/** Where to warn about the getters of a class, or `'refuse'`. */
+type Losses = LossReport | 'refuse'
 
 /**
  * Returns the text of `JSON.stringify`, also if it parses back to another value. Throws `UnencodableError` if there is no
- * such text, or the server could not read it.
+ * such text, if the server could not read it, or if `check` throws it. Throws `PayloadTooLargeError` for a large file.
  */
-export function stringifyJson(value: unknown): string {
+export function stringifyJson(value: unknown, check?: PartCheck): string {
   if (value instanceof JsonText) return checkedText(value)
-  let text: string | undefined
   try {
-    text = JSON.stringify(value)
+    const text = isOrdinary(value, 1) ? JSON.stringify(value) : undefined
+    return text ?? stringifyParts(value, check)
   } catch (cause) {
-    throw stringifyFailure(value, cause)
+    if (cause instanceof UnencodableError || cause instanceof PayloadTooLargeError) throw cause
+    const reason = cause instanceof RangeError ? `it is too large (${cause.message})` : UNREADABLE
+    throw new UnencodableError([], reason, { cause })
   }
-  if (text === undefined) return typeof value === 'object' ? 'null' : encodeJson(value)
-  if (text.length > 2 * MAX_DEPTH && depthOf(text) > MAX_DEPTH)
-    throw new UnencodableError([], TOO_DEEP)
-  return text
 }
 
-/** The error of `JSON.stringify` has no path. A second pass fails at the same value, and notes where that is. */
-function stringifyFailure(root: unknown, cause: unknown): UnencodableError {
-  if (cause instanceof RangeError)
-    return new UnencodableError([], `it is too large or too deep (${cause.message})`, { cause })
-  const paths = new Map<unknown, UnencodableError['segments']>()
-  let last: { path: UnencodableError['segments']; value: unknown } = { path: [], value: null }
-  let reason: string | undefined
-  try {
-    JSON.stringify(root, function visit(this: unknown, key, value: unknown) {
-      const parent = paths.get(this)
-      const path = parent === undefined ? [] : [...parent, Array.isArray(this) ? Number(key) : key]
-      last = { path, value }
-      if (typeof value === 'object' && value !== null) paths.set(value, path)
-      return value
-    })
-  } catch {
-    if (typeof last.value === 'bigint') reason = NO_BIGINT
-    else if (cause instanceof TypeError && /circular|cyclic/i.test(cause.message)) reason = CYCLE
+type Path = UnencodableError['segments']
+
+/** Gets each part of a value after its `toJSON`, and returns what to store. */
+export type PartCheck = (part: unknown, path: () => Path, holder: unknown) => unknown
+
+export const refuseCollections: PartCheck = (part, path) => {
+  if (!isObject(part) || !['Map', 'Set'].includes(tagOf(part))) return part
+  throw asRefusal('unstorable-value', new UnencodableError(path(), reasonFor(part)))
+}
+
+/** Whether the value needs none of the checks of `stringifyParts`, which is several times slower. */
+function isOrdinary(value: unknown, depth: number): boolean {
+  if (!isObject(value)) return typeof value !== 'bigint'
+  if (depth > MAX_DEPTH) return false
+  if (Array.isArray(value)) return value.every((item) => isOrdinary(item, depth + 1))
+  if (value['toJSON'] !== undefined) return value['toJSON'] === Date.prototype.toJSON
+  if (Object.getPrototypeOf(value) !== Object.prototype && tagOf(value) !== 'Object') return false
+  for (const key in value) if (!isOrdinary(value[key], depth + 1)) return false
+  return true
+}
+
+/** Like `stringifyJson`, but always visits each part, and passes on what a getter or `toJSON` throws. */
+export function stringifyParts(root: unknown, check?: PartCheck): string {
+  // The objects that are being written, outermost first, and their keys.
+  const ancestors: unknown[] = []
+  const keys: (string | number)[] = []
+  const countBytes = createByteCounter()
+  // In advance, because `JSON.stringify` calls the `toJSON` of a Buffer before `visit`.
+  function countBuffers(parts: readonly unknown[]): void {
+    for (const part of parts)
+      if (ArrayBuffer.isView(part) && hasToJson(part)) countBytes(part, MAX_BUFFER_BYTES)
   }
-  return reason === undefined
-    ? new UnencodableError([], UNREADABLE, { cause })
-    : new UnencodableError(last.path, reason, { cause })
+  function visit(this: unknown, key: string, value: unknown): unknown {
+    while (ancestors.length > 0 && ancestors.at(-1) !== this) ancestors.pop()
+    keys[ancestors.length] = Array.isArray(this) ? Number(key) : key
+    const path = (): Path => keys.slice(1, ancestors.length + 1)
+    const part = check === undefined ? value : check(value, path, this)
+    if (typeof part === 'bigint' && !isRounded(String(part)))
+      throw new UnencodableError(path(), NO_BIGINT)
+    if (!isObject(part)) return withPlaceholder(key, part)
+    if (ancestors.includes(part)) throw new UnencodableError(path(), CYCLE)
+    if (ancestors.push(part) > MAX_DEPTH) throw new UnencodableError([], TOO_DEEP)
+    if (ArrayBuffer.isView(part)) countBytes(part, MAX_TYPED_ARRAY_ITEMS)
+    else countBuffers(Object.values(part))
+    return part
+  }
+  countBuffers([root])
+  const text: string | undefined = JSON.stringify(root, visit)
+  if (text !== undefined) return withoutPlaceholders(text)
+  return typeof root === 'object' ? 'null' : encodeJson(root)
+}
+
+// JSON has a number for each byte of a Buffer, and a key too for other typed arrays. More would block the event loop.
+const MAX_BUFFER_BYTES = 4_000_000
+const MAX_TYPED_ARRAY_ITEMS = 1_000_000
+
+function createByteCounter(): (view: ArrayBufferView, maxItems: number) => void {
+  let bytes = 0
+  let share = 0
+  return (view, maxItems) => {
+    bytes += view.byteLength
+    share += ('length' in view ? Number(view.length) : 0) / maxItems
+    if (share > 1)
+      throw new PayloadTooLargeError('the binary data in a value', bytes, Math.round(bytes / share))
+  }
+}
+
+/** Like `JSON.stringify`, but writes the digits of a `bigint`, as in a value that `decodeJson` has returned. */
+export function stringifyWithBigints(value: unknown): string {
+  try {
+    return JSON.stringify(value)
+  } catch (error) {
+    if (!(error instanceof TypeError)) throw error
+    return withoutPlaceholders(JSON.stringify(value, withPlaceholder))
+  }
+}
+
+// Node 20 has no `JSON.rawJSON`. So a bigint is written as a string that no value contains, and then loses its quotes.
+let placeholder: string | undefined
+
+function withPlaceholder(_key: string, part: unknown): unknown {
+  return typeof part === 'bigint' ? `${(placeholder ??= crypto.randomUUID())}${part}` : part
+}
+
+function withoutPlaceholders(text: string): string {
+  if (placeholder === undefined) return text
+  return text.replaceAll(new RegExp(`"${placeholder}(-?\\d+)"`, 'g'), '$1')
 }
 
 /** Returns the text, after a check that it is JSON and that the server can read it. */
@@ -167,9 +237,9 @@ function checkedText(json: JsonText): string {
   return text.replaceAll(/\p{Surrogate}/gu, (half) => `\\u${half.charCodeAt(0).toString(16)}`)
 }
 
-/** Parses JSON from outside. The caller declares the type of the result, and checks it. */
+/** Parses JSON from outside. An integer that a number would round becomes a `bigint`. The caller checks the type. */
 export function decodeJson(text: string): unknown {
-  return JSON.parse(text)
+  return parseExactly(text)
 }
 
 type NotJson =
@@ -192,6 +262,7 @@ interface Problem {
   readonly segments: (string | number)[]
   readonly reason: string
   readonly hasToJson?: boolean
+  readonly isRefusal?: true
 }
 
 // PostgreSQL's parser fails near 6 000 levels with its default stack. Real payloads have fewer than
@@ -215,7 +286,7 @@ interface Ancestors {
 function problemIn(
   value: unknown,
   parent: Ancestors | undefined,
-  report?: LossReport,
+  report?: Losses,
 ): Problem | undefined {
   switch (typeof value) {
     case 'string':
@@ -228,7 +299,8 @@ function problemIn(
     case 'undefined':
       return problem('undefined in an array would be stored as null. Pass null, or leave it out')
     case 'bigint':
-      return problem(NO_BIGINT)
+      // Only if it comes back as a bigint. A handler can then pass its input on.
+      return isRounded(String(value)) ? undefined : problem(NO_BIGINT)
     default:
       return problem(`JSON has no ${typeof value}. Leave it out`)
   }
@@ -237,7 +309,7 @@ function problemIn(
 function problemInside(
   value: object,
   parent: Ancestors | undefined,
-  report?: LossReport,
+  report?: Losses,
 ): Problem | undefined {
   const depth = (parent?.depth ?? 0) + 1
   for (let outer = parent; outer !== undefined; outer = outer.parent) {
@@ -253,9 +325,9 @@ function problemInside(
 function problemInItems(
   items: readonly unknown[],
   parent: Ancestors,
-  report?: LossReport,
+  report?: Losses,
 ): Problem | undefined {
-  if (report !== undefined) reportCount(items, report)
+  if (typeof report === 'object') reportCount(items, report)
   for (let index = 0; index < items.length; index += 1) {
     const found = problemIn(items[index], parent, report)
     if (found !== undefined) return prependSegment(index, found)
@@ -266,9 +338,12 @@ function problemInItems(
 function problemInProperties(
   value: object,
   parent: Ancestors,
-  report?: LossReport,
+  report?: Losses,
 ): Problem | undefined {
   if (!isPlain(value, report)) return { ...problem(reasonFor(value)), hasToJson: hasToJson(value) }
+  const lost = report === 'refuse' ? lostGetters(value) : undefined
+  if (lost !== undefined)
+    return { ...problem(`it is ${lost}, or declare the type with jsonOf<T>()`), isRefusal: true }
   for (const key of Object.keys(value)) {
     const property = value[key]
     const found = property === undefined ? undefined : problemIn(property, parent, report)
@@ -278,11 +353,11 @@ function problemInProperties(
 }
 
 /** Whether the object is stored as its own properties. Reports the getters that this omits. */
-function isPlain(value: object, report?: LossReport): value is Readonly<Record<string, unknown>> {
+function isPlain(value: object, report?: Losses): value is Readonly<Record<string, unknown>> {
   const prototype: unknown = Object.getPrototypeOf(value)
   if (prototype === Object.prototype || prototype === null) return true
   if (tagOf(value) !== 'Object' || hasToJson(value)) return false
-  if (report !== undefined) reportGetters(value, report)
+  if (typeof report === 'object') reportGetters(value, report)
   return true
 }
 

@@ -1,24 +1,53 @@
-import type { Warn } from './warn.ts'
+// An integer arrives as a `bigint` if JavaScript would print its number with other digits. JSON that JavaScript wrote from
+// numbers never has such an integer, so a number always comes back as a number, even 2 ** 60 or 1e21.
 
 // A separator or sign, and 16 digits, since shorter integers are always exact.
 // V8 skips through text faster with repeated classes than with `{16}`.
 const LONG_INTEGER = new RegExp(`[\\t-!,:[-]${'\\d'.repeat(16)}`)
+const STRING_OR_NUMBER = /"[^"]*"|-?\d[\d.e+-]*/gi
+const NONE: readonly RegExpExecArray[] = []
 
-/** Whether JSON text has an integer that JavaScript would print with other digits. Its own JSON never has one. */
-export function hasRoundedInteger(json: string): boolean {
-  if (!LONG_INTEGER.test(json) && !/^\d{16}/.test(json)) return false
-  const withoutStrings = json.replaceAll(/\\./g, '').replaceAll(/"[^"]*"/g, '')
-  const integers = withoutStrings.match(/(?<![\d.])\d{16,}(?![\d.e])/gi) ?? []
-  return integers.some((digits) => {
-    const scientific = Number(digits).toExponential()
-    return scientific.replaceAll(/\.|e.*/g, '').padEnd(digits.length, '0') !== digits
-  })
+/** Whether the token is an integer that a number would round. */
+export function isRounded(token: string): boolean {
+  const digits = /^-?(\d{16,})$/.exec(token)?.[1]
+  if (digits === undefined) return false
+  const scientific = Number(digits).toExponential()
+  return scientific.replaceAll(/\.|e.*/g, '').padEnd(digits.length, '0') !== digits
 }
 
-/** The warning omits the integer, because payloads may be confidential. */
-export function warnOfRounding(warn: Warn, part: string, job: { kind: string; id: string }): void {
-  warn(
-    `${part} of a job of kind "${job.kind}" has an integer that loses digits in JavaScript. Pass it as a string, in SQL with id::text.`,
-    { code: 'lost-data', ...job },
-  )
+/** The integers in JSON text that a number would round, with their positions. */
+export function findRoundedIntegers(json: string): readonly RegExpExecArray[] {
+  if (!LONG_INTEGER.test(json) && !/^\d{16}/.test(json)) return NONE
+  const found: RegExpExecArray[] = []
+  for (const match of json.replaceAll(/\\./g, '__').matchAll(STRING_OR_NUMBER))
+    if (isRounded(match[0])) found.push(match)
+  return found
+}
+
+/** Like `JSON.parse`, but returns a `bigint` for each such integer. */
+export function parseExactly(json: string): unknown {
+  const value: unknown = JSON.parse(json)
+  const integers = findRoundedIntegers(json)
+  if (integers.length === 0) return value
+  // A reviver gets no source text on Node 20. So the text is parsed again, with these integers in quotes.
+  let quoted = ''
+  let end = 0
+  for (const { 0: digits, index } of integers) {
+    quoted += `${json.slice(end, index)}"${digits}"`
+    end = index + digits.length
+  }
+  return withBigints(value, JSON.parse(quoted + json.slice(end)))
+}
+
+function withBigints(value: unknown, quoted: unknown): unknown {
+  if (typeof value === 'number' && typeof quoted === 'string') return BigInt(quoted)
+  if (typeof value !== 'object' || value === null) return value
+  for (const [key, part] of Object.entries(value))
+    Reflect.set(value, key, withBigints(part, Reflect.get(Object(quoted), key)))
+  return value
+}
+
+/** Explains a `bigint` in an error, for code that expected a number. */
+export function bigintAdvice(integer: bigint | string): string {
+  return `the integer ${String(integer).slice(0, 40)} is a bigint, because a number would round it. Accept a bigint, or pass it as a string, in SQL with id::text`
 }

@@ -1,9 +1,18 @@
 import { InvalidInputError, InvalidOptionError } from '../errors.ts'
-import { decodeJson, encodeJson, stringifyJson, UnencodableError } from './json.ts'
+import type { InputIssue } from '../errors.ts'
+import {
+  decodeJson,
+  encodeJson,
+  refuseCollections,
+  stringifyJson,
+  UnencodableError,
+} from './json.ts'
 import type { MustBeJson } from './json.ts'
 import type { JsonOf } from './json-of.ts'
 import { reportLosses } from './lost-data.ts'
 import type { LossReport } from './lost-data.ts'
+import { asRefusal, isRefusal } from './refusal.ts'
+import { bigintAdvice } from './rounded-integers.ts'
 
 /**
  * A schema that implements Standard Schema v1, as those of zod, valibot and arktype do. `In` is the
@@ -117,47 +126,43 @@ export function isJsonOf(schema: Schema | null | undefined): boolean {
   return schema !== null && schema !== undefined && '~stringifies' in schema
 }
 
-/** The JSON text to store for a value of the schema. Throws `UnencodableError`. */
+/** The JSON text of a value of the schema. With `jsonOf`, it only warns about a `Map` or `Set`. Throws `UnencodableError`. */
 export function encodeFor(
   schema: Schema | null | undefined,
   value: unknown,
   report?: LossReport,
 ): string {
-  if (schema === null || schema === undefined) return encodeJson(value, false, report)
-  if (!isJsonOf(schema)) return encodeJson(value, true, report)
+  if (!isJsonOf(schema)) return encodeJson(value, schema !== null && schema !== undefined, report)
   const text = stringifyJson(value)
-  if (report !== undefined && (isSampled(schema) || text.includes(BYTES_START)))
-    reportLosses(value, report, true)
+  if (report !== undefined) reportLosses(value, report, true)
   return text
 }
 
-/** The same for what a caller passed. Throws `InvalidInputError` with the path of the bad value. */
+/** The JSON text of a value that is declared with `jsonOf`. Throws `UnencodableError`, also for a `Map` or `Set`. */
+export function encodeJsonOf(value: unknown, report: LossReport | undefined): string {
+  const text = stringifyJson(value, refuseCollections)
+  if (report !== undefined && text.includes(BYTES_START)) reportLosses(value, report, true)
+  return text
+}
+
+// How `JSON.stringify` writes a `Uint8Array`.
+const BYTES_START = '{"0":'
+
+/** The JSON text of what a caller passed. Throws `InvalidInputError` with the path of the bad value. */
 export function encodeOrThrow(
   target: { readonly name: string; readonly input?: Schema | null },
   value: unknown,
   report: LossReport | undefined,
 ): string {
   try {
-    return encodeFor(target.input, value, report)
-  } catch (error) {
-    if (!(error instanceof UnencodableError)) throw error
-    const issue = { message: error.reason, path: error.segments }
-    throw new InvalidInputError(target.name, [issue], { cause: error })
+    if (isJsonOf(target.input)) return encodeJsonOf(value, report)
+    return target.input ? encodeJson(value, true, 'refuse') : encodeJson(value, false, report)
+  } catch (cause) {
+    if (!(cause instanceof UnencodableError)) throw cause
+    const issue = { message: cause.reason, path: cause.segments }
+    const error = new InvalidInputError(target.name, [issue], { cause })
+    throw isRefusal(cause) ? asRefusal('unstorable-value', error) : error
   }
-}
-
-// How `JSON.stringify` writes a `Uint8Array`. Files may be too rare for a sample.
-const BYTES_START = '{"0":'
-// A prime, so that values that alternate in a pattern are all sampled.
-const SAMPLE_INTERVAL = 101
-const encodedCounts = new WeakMap<Schema, { count: number }>()
-
-/** With `jsonOf`, nothing else visits the parts of a value. So only the first values are searched, and then a sample. */
-function isSampled(schema: Schema): boolean {
-  let encoded = encodedCounts.get(schema)
-  if (encoded === undefined) encodedCounts.set(schema, (encoded = { count: 0 }))
-  encoded.count += 1
-  return encoded.count < SAMPLE_INTERVAL || encoded.count % SAMPLE_INTERVAL === 0
 }
 
 export function checkSchema(option: string, schema: unknown): Schema {
@@ -191,9 +196,9 @@ export function validate(schema: Schema, kind: string, value: unknown): unknown 
   } catch (error) {
     throw schemaFailure(kind, error)
   }
-  if (!('then' in result)) return output(kind, result)
+  if (!('then' in result)) return output(kind, value, result)
   return result.then(
-    (settled) => output(kind, settled),
+    (settled) => output(kind, value, settled),
     (error: unknown) => {
       throw schemaFailure(kind, error)
     },
@@ -205,7 +210,7 @@ function isTrusted<T>(_value: unknown): _value is T {
   return true
 }
 
-function output(kind: string, result: SchemaResult<unknown>): unknown {
+function output(kind: string, value: unknown, result: SchemaResult<unknown>): unknown {
   if (result.issues === undefined) return result.value
   const issues = result.issues.map((issue) => ({
     message: issue.message,
@@ -214,7 +219,16 @@ function output(kind: string, result: SchemaResult<unknown>): unknown {
       typeof segment === 'object' ? segment.key : segment,
     ),
   }))
-  throw new InvalidInputError(kind, issues)
+  throw new InvalidInputError(
+    kind,
+    issues.map((issue) => explainBigint(issue, value)),
+  )
+}
+
+function explainBigint(issue: InputIssue, value: unknown): InputIssue {
+  const part = issue.path.reduce<unknown>((holder, key) => Reflect.get(Object(holder), key), value)
+  if (typeof part !== 'bigint') return issue
+  return { ...issue, message: `${issue.message} (${bigintAdvice(part)})` }
 }
 
 function schemaFailure(kind: string, error: unknown): InvalidInputError {

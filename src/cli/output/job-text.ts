@@ -150,7 +150,10 @@ function stateDetails(job: JobRecord): readonly Detail[] {
         ...errorDetails('last error', job.lastError?.message),
       ]
     case 'completed':
-      return [...endDetails(job), ['result', storedText(job.result)]]
+      // The note says why a result is not stored.
+      return job.resultNotStored === undefined
+        ? [...endDetails(job), ['result', storedText(job.result)]]
+        : endDetails(job)
     case 'dead':
       return [
         ...endDetails(job),

@@ -3,6 +3,7 @@ import type { ErrorKey, RecordedError } from '../../index.ts'
 import type { DocumentResponse, JobErrorResponse } from '../api-types/jobs.ts'
 import { hideInJson } from './hide-in-json.ts'
 import { hideSecrets } from './hide-secrets.ts'
+import { stringifyWithBigints } from '../../core/json.ts'
 
 /** Describes the value that is passed to the `redact` option. */
 export interface RedactAbout {
@@ -82,5 +83,5 @@ function textOf(stored: unknown): string | undefined {
   if (typeof stored === 'object' && stored !== null && 'text' in stored && 'toJSON' in stored) {
     return String(stored.text)
   }
-  return stored === null ? undefined : JSON.stringify(stored)
+  return stored === null ? undefined : stringifyWithBigints(stored)
 }

@@ -20,6 +20,7 @@ import type { JobSummary } from './list/list-options.ts'
 import type { JournalRow } from '../../journal/statements.ts'
 import { queueFields } from '../../core/stored-queue.ts'
 import { JsonText } from '../../core/json-text.ts'
+import { guardResult } from '../../core/unstored-result.ts'
 
 /** Turns rows into records. The documents get the types that the kind declares, without a check. */
 export function recordOf<K extends JobKind>(row: JobRow): JobRecord<K> {
@@ -47,13 +48,10 @@ export function recordOf<K extends JobKind>(row: JobRow): JobRecord<K> {
         progress: progressOf(row),
         ...lastErrorOf(row),
       }
-    case 'completed':
-      return {
-        ...facts,
-        ...endOf(row),
-        state: 'completed',
-        result: documentOf<StoredResultOf<K>>(row.result),
-      }
+    case 'completed': {
+      const result = documentOf<StoredResultOf<K>>(row.result)
+      return guarded({ ...facts, ...endOf(row), state: 'completed', result }, row)
+    }
     case 'dead':
       return {
         ...facts,
@@ -74,6 +72,10 @@ export function recordOf<K extends JobKind>(row: JobRow): JobRecord<K> {
         ...(row.superseded_by !== null && { supersededBy: row.superseded_by }),
       }
   }
+}
+
+function guarded<const Job extends object>(record: Job, { result, id }: JobRow): Job {
+  return guardResult(record, result, `job ${id}`)
 }
 
 const BODIES = new Set(['input', 'carry', 'attachment', 'result'])
@@ -321,13 +323,14 @@ export function textRecordOf<K extends JobKind>(row: JobRow): JobRecord<K> {
   if (record.state === 'pending' || record.state === 'running') return { ...record, ...facts }
   const ended = { ...facts, attachment: attachmentOf(row) }
   return record.state === 'completed'
-    ? { ...record, ...ended, result: textOf<StoredResultOf<K>>(row.result) }
+    ? guarded({ ...record, ...ended, result: textOf<StoredResultOf<K>>(row.result) }, row)
     : { ...record, ...ended }
 }
 
 export function jobTextsOf(row: JobRow): JobTexts {
   const record = textRecordOf(row)
-  const result = row.result === null ? null : new JsonText(row.result)
+  const result =
+    row.result === null || 'resultNotStored' in record ? null : new JsonText(row.result)
   const texts = record.state === 'completed' ? { ...record, result } : record
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the types of records describe parsed documents
   return texts as JobTexts

@@ -1,4 +1,3 @@
-import { documentOf } from '../inspect/records.ts'
 import type { FollowData, FollowReset, FollowTruncated } from './follow-events.ts'
 
 /** The output of a job accepts chunks until they have this size. Discarded ones count too. */
@@ -24,7 +23,9 @@ export type OutputEvent =
 
 /** The events of a batch that this job has written. */
 export function decodeBatch(jobId: string, content: string): readonly OutputEvent[] {
-  return documentOf<readonly OutputEntry[]>(content).flatMap((entry): readonly OutputEvent[] => {
+  // No bigints, because servers pass these events to `JSON.stringify`.
+  const entries: readonly OutputEntry[] = JSON.parse(content)
+  return entries.flatMap((entry): readonly OutputEvent[] => {
     if (entry[0] === 'truncated') return [{ type: 'truncated', maxBytes: MAX_OUTPUT_BYTES }]
     if (entry[0] === 'reset') return [{ type: 'reset', segment: entry[1], from: entry[2] }]
     const [type, segment, step, first, chunks] = entry

@@ -7,6 +7,7 @@ import { errorOf } from '../../jobs/inspect/records.ts'
 import type { ClaimedRow } from '../../worker/claimed-row.ts'
 import type { RunReport } from '../reports.ts'
 import { queueFields } from '../../core/stored-queue.ts'
+import { guardResult } from '../../core/unstored-result.ts'
 
 interface RecordRow extends Pick<RunReport, 'outcome' | 'note'> {
   readonly at: number
@@ -42,7 +43,7 @@ export async function readReport(
   const { job_id: id, kind, queue, run } = claimed
   const [row] = await runner.run(recordOfRun, { id, run })
   if (row === undefined) return undefined
-  return {
+  const report = {
     id,
     kind,
     ...queueFields(queue),
@@ -56,4 +57,5 @@ export async function readReport(
     note: row.note,
     attachment: decodeJson(row.attachment ?? 'null'),
   }
+  return guardResult(report, row.result, `job ${id}`)
 }

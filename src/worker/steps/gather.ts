@@ -11,6 +11,7 @@ import { stepSection } from './misuse-detector.ts'
 import type { StepRow } from './step-statements.ts'
 import type { CallCounts, ChildOutcome } from './workflow-run.ts'
 import type { StepCall, Workflow } from './workflow.ts'
+import { childResultOf } from './child-result.ts'
 
 const PAGE_ROWS = { first: 50, max: 500 }
 
@@ -65,7 +66,7 @@ async function* readOutcomes(workflow: Workflow, row: StepRow): AsyncGenerator<C
     for (const { child_id: id, position, state, value } of page) {
       if (position !== index + 1 || (state === 'completed' && value === null))
         throw missingResultError(row, index)
-      const [copy] = documentOf<readonly [RecordedError?]>(value ?? '[]')
+      const [copy] = childResultOf<readonly [RecordedError?]>(host, row.name, value ?? '[]')
       yield state === 'completed'
         ? { index, id, state, result: copy }
         : { index, id, state, error: copy ?? null }

@@ -1,5 +1,4 @@
 import { createHash } from 'node:crypto'
-import { decodeJson } from '../../core/json.ts'
 
 /** A retry with `from` puts this before the hash of a call that it discards. New inputs are then no mismatch. */
 export const DISCARDED_PREFIX = '-'
@@ -21,7 +20,8 @@ export class InputHash {
   /** Takes the next input as JSON. Undefined: it cannot be stored, so it equals no recorded input. */
   add(payload: string | undefined): this {
     this.count += 1
-    this.#hash.update(`\n${payload === undefined ? '' : canonicalJson(decodeJson(payload))}`)
+    // Large integers are rounded here, as in the hashes of 0.7.0.
+    this.#hash.update(`\n${payload === undefined ? '' : canonicalJson(JSON.parse(payload))}`)
     return this
   }
 

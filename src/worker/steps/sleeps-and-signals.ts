@@ -1,4 +1,3 @@
-import { hasRoundedInteger, warnOfRounding } from '../../core/rounded-integers.ts'
 import ms from 'ms'
 import { checkOptions } from '../../core/options.ts'
 import { checkInstant } from '../../core/time/instant.ts'
@@ -55,8 +54,6 @@ export function prepareWaitFor(
     timeout === undefined ? null : checkWaitDuration('timeout', timeout),
   )
   function parse({ value }: Outcome): unknown {
-    if (hasRoundedInteger(value ?? ''))
-      warnOfRounding(host.services.warn, `the signal "${name}"`, { kind: kind.name, id: host.id })
     return validate(schema, signalLabel(kind.name, name), documentOf(value))
   }
 

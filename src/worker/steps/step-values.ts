@@ -1,7 +1,9 @@
-import { decodeJson, encodeJson, UnencodableError } from '../../core/json.ts'
+import { encodeJson, stringifyParts, UnencodableError } from '../../core/json.ts'
+import type { PartCheck } from '../../core/json.ts'
 import { reportLosses } from '../../core/lost-data.ts'
 import type { LossReport } from '../../core/lost-data.ts'
-import { isObject } from '../../core/objects.ts'
+import { isObject, tagOf } from '../../core/objects.ts'
+import { isRounded } from '../../core/rounded-integers.ts'
 import { encodeFor, isJsonOf, validate } from '../../core/schema.ts'
 import type { Schema } from '../../core/schema.ts'
 import { byteLength } from '../../core/text.ts'
@@ -74,35 +76,24 @@ export function encodeValue(
   try {
     return encodeJson(value, false, report)
   } catch {
-    // The decoded string has only JSON values, but may be nested too deeply for the server.
-    const text = encodeJson(decodeJson(stringifyStrict(value)))
+    const text = stringifyParts(value, rejectSilentLoss)
     reportLosses(value, report)
     return text
   }
 }
 
-type Path = UnencodableError['segments']
-
-/** Like `JSON.stringify`, but throws where that would lose data silently, as for a `Map`. */
-function stringifyStrict(root: unknown): string {
-  const paths = new Map<unknown, Path>()
-  return JSON.stringify(root, function check(this: unknown, key, value: unknown) {
-    if (isPgResult(this) && PG_INTERNALS.test(key)) return undefined
-    const parentPath = paths.get(this)
-    const path =
-      parentPath === undefined ? [] : [...parentPath, Array.isArray(this) ? Number(key) : key]
-    const type = Object.prototype.toString.call(value).slice('[object '.length, -1)
-    if (type === 'Object' || type === 'Array') paths.set(value, path)
-    else if (!SCALARS.has(type) && !Number.isFinite(value)) {
-      const what = type === 'Number' ? String(value) : `a value of type ${type}`
-      const hint = type === 'BigInt' ? ': convert it with Number() or String()' : ''
-      throw new UnencodableError(path, `JSON cannot hold ${what}. Return plain data${hint}`)
-    }
-    return value
-  })
+/** Throws where `JSON.stringify` would lose data silently, as for a `Map`. */
+const rejectSilentLoss: PartCheck = (part, path, holder) => {
+  if (isPgResult(holder) && PG_INTERNALS.test(String(path().at(-1)))) return undefined
+  if (Number.isFinite(part)) return part
+  const type = part === null || part === undefined ? 'Object' : tagOf(Object(part))
+  if (STORABLE_TYPES.has(type) || (typeof part === 'bigint' && isRounded(String(part)))) return part
+  const what = typeof part === 'number' ? String(part) : `a value of type ${type}`
+  const hint = type === 'BigInt' ? ': convert it with Number() or String()' : ''
+  throw new UnencodableError(path(), `JSON cannot hold ${what}. Return plain data${hint}`)
 }
 
-const SCALARS: ReadonlySet<string> = new Set(['String', 'Boolean', 'Null', 'Undefined'])
+const STORABLE_TYPES: ReadonlySet<string> = new Set(['Object', 'Array', 'String', 'Boolean'])
 
 // The fields of a result of node-postgres that its type does not declare. Some contain functions.
 const PG_INTERNALS = /^(?:_parsers|_prebuiltEmptyResultObject|_types|parseRow|rowAsArray|RowCtor)$/

@@ -57,6 +57,8 @@ const nested = (depth: number): unknown => JSON.parse('['.repeat(depth) + ']'.re
 
 test.each<readonly [string, unknown]>([
   ['items.1.id: JSON has no bigint', { items: [at, { id: 1n }] }],
+  ['prices: a Map would be stored empty', { at, prices: new Map([['tea', 300]]) }],
+  ['0.tags: a Set would be stored empty', [{ toJSON: () => ({ tags: new Set() }) }]],
   ['self.0: it contains itself', cycle],
   ['nested deeper than 1000', nested(1_001)],
   ['JSON has no function', () => 1],
@@ -69,6 +71,19 @@ test.each<readonly [string, unknown]>([
 test('typed rejects a Date, and names jsonOf', async () => {
   const strict = defineJob('anything', { input: typed<unknown>() })
   await expect(prepare({ at }, strict)).rejects.toThrow(/at: a Date.*jsonOf<T>\(\)/)
+})
+
+test('typed rejects a class with getters, which jsonOf accepts', async () => {
+  class Customer {
+    readonly id = 7
+    get email(): string {
+      return `${this.id}@example.com`
+    }
+  }
+  const strict = defineJob('anything', { input: typed<unknown>() })
+  const input = { to: new Customer() }
+  await expect(prepare(input, strict)).rejects.toThrow(/to: .*Customer.*email.*jsonOf<T>\(\)/)
+  expect((await prepare(input)).payload).toBe('{"to":{"id":7}}')
 })
 
 test('as a Standard Schema it returns the JSON of its input', () => {

@@ -222,7 +222,7 @@ test('a pause with a carry that JSON cannot hold settles nothing, a result that 
   expect(await handle.complete({ receipt: 1n })).toBe(true)
   expect(await mill.jobs.get(id)).toMatchObject({
     state: 'completed',
-    result: undefined,
+    resultNotStored: expect.stringContaining('receipt: '),
     note: expect.stringMatching(/^the result is not stored: receipt: /),
   })
 })

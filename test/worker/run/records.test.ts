@@ -141,6 +141,7 @@ test.each<[string, () => unknown, unknown]>([
 test.each<[string, () => unknown, string]>([
   ['a bigint', () => ({ total: 1n }), 'total: JSON has no bigint'],
   ['a circular reference', circularObject, 'me: it contains itself'],
+  ['a Map', () => ({ prices: new Map() }), 'prices: a Map'],
   ['a function', () => () => 1, 'JSON has no function'],
   ['more levels than the server reads', () => nested(1_500), 'nested deeper'],
   ['more than the server takes', () => 'x'.repeat(100_000_001), 'Store it elsewhere'],
@@ -151,8 +152,9 @@ test.each<[string, () => unknown, string]>([
       run.note('mine')
       return create()
     })
-    expect(job).toMatchObject({ state: 'completed', run: 1, failures: 0, result: undefined })
+    expect(job).toMatchObject({ state: 'completed', run: 1, failures: 0 })
     if (job.state !== 'completed') throw new Error('it is not completed')
+    expect(() => job.result).toThrow(why)
     expect(job.note).toMatch(/^mine\nthe result is not stored: /)
     expect(job.note).toContain(why)
   },

@@ -42,7 +42,7 @@ test(
     expect(await mill.jobs.get(enqueued[313]?.id ?? '')).toMatchObject({
       state: 'completed',
       run: 1,
-      result: undefined,
+      resultNotStored: 'the database rejected it',
       note: expect.stringMatching(/^the data of this run could not be stored: .*refused/),
     })
     // The batch is bisected, not written row by row.
@@ -127,7 +127,7 @@ test('a follow-up is written with its run, also when the result of the run is re
   })
   const { id } = await mill.enqueue(visit, 313)
   await worker.start()
-  expect(await mill.jobs.wait(id)).toMatchObject({ state: 'completed', result: undefined })
+  expect(await mill.jobs.wait(id)).toMatchObject({ state: 'completed', resultNotStored: 'the database rejected it' })
   await until(async () => (await sql.query('select from finished')).rowCount === 2)
 })
 
@@ -142,7 +142,7 @@ test(
       const { id } = await mill.enqueue(visit, 1)
       const [handle] = await mill.claim({ kinds: [visit], strict })
       expect(await handle?.complete(313)).toBe(true)
-      expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed', result: undefined })
+      expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed', resultNotStored: 'the database rejected it' })
     }
   },
 )

@@ -142,7 +142,7 @@ test('a run is settled by its transaction or by a pause, not by both', async () 
 test.each<[unknown, object]>([
   [41, { result: 41, note: null }],
   [new Date(0), { result: '1970-01-01T00:00:00.000Z' }],
-  [1n, { result: undefined, note: expect.stringContaining('the result is not stored') }],
+  [1n, { resultNotStored: expect.stringContaining('JSON has no bigint') }],
 ])(
   'for kinds with a result the return value of the callback is stored; %s never rolls back',
   async (result, expected) => {

@@ -2,6 +2,8 @@ import { isId } from '../../../core/id.ts'
 import { JsonText } from '../../../core/json-text.ts'
 import type { Documents } from '../../../core/json-text.ts'
 import { checkBoolean } from '../../../core/options.ts'
+import { recordError } from '../../../core/recorded-error.ts'
+import { ResultNotStoredError, unstoredReason } from '../../../core/unstored-result.ts'
 import type { RecordedError } from '../../../core/recorded-error.ts'
 import type { Runner } from '../../../database/connections/executor.ts'
 import { checkListOptions } from '../inspect.ts'
@@ -36,7 +38,10 @@ export interface JobStep {
   readonly until: Date | null
   /** The result, the data of the signal, or the counts of `callMany`. Undefined unless it has completed. */
   readonly value: unknown
-  /** Why the step, its last attempt or the child failed. Also null for a child that was cancelled or has expired. */
+  /**
+   * Why the step, its last attempt or the child failed, or why the result of the child is not stored. Also null for a child
+   * that was cancelled or has expired.
+   */
   readonly error: RecordedError | null
   /** For `run.call`: the id of the child. */
   readonly child: string | null
@@ -104,7 +109,8 @@ export function listJobSteps(
 
 function stepOf(row: ListedStepRow, isText: boolean): JobStep {
   const { entry, name, type, outcome, run, child } = row
-  const value = outcome === 'completed' ? row.value : null
+  const value =
+    outcome === 'completed' && unstoredReason(row.value) === undefined ? row.value : null
   const unfinished = { value: row.unfinished, exact: !row.has_more }
   return {
     entry,
@@ -134,6 +140,9 @@ function attemptsOf(text: string): readonly FailedAttempt[] {
 }
 
 function failureOf({ outcome, type, value }: ListedStepRow): RecordedError | null {
+  const reason = unstoredReason(value)
+  if (reason !== undefined)
+    return { ...recordError(new ResultNotStoredError('the child', reason)), stack: null }
   if (outcome === 'completed' || value === null) return null
   return type === 'call' ? documentOf<Pick<JobStep, 'error'>>(value).error : errorOf(value)
 }

@@ -10,6 +10,7 @@ import type { AwaitedStep, WaitContext, WaitOptions } from './wait.ts'
 import { documentOf } from '../records.ts'
 import { StepNotReachedError } from './wait-errors.ts'
 import type { AwaitedStepRow } from './wait-statements.ts'
+import { ResultNotStoredError, unstoredReason } from '../../../core/unstored-result.ts'
 
 /** Options for `mill.jobs.waitForStep`. */
 export interface WaitForStepOptions extends WaitOptions {
@@ -57,6 +58,8 @@ export function createWaitForStep(
     const row = await waitUntil({ id, step, read: () => read(step) }, options, context)
     if (!row.has_job) throw new UnknownJobError(id)
     if (row.outcome === 'completed') {
+      const reason = unstoredReason(row.value)
+      if (reason !== undefined) throw new ResultNotStoredError(`the call "${name}"`, reason)
       const isText = context.documents === 'text'
       return isText && row.value !== null ? new JsonText(row.value) : documentOf(row.value)
     }

@@ -1,5 +1,5 @@
-import { decodeJson, RECORD_SEPARATOR } from '../../../core/json.ts'
-import { hasRoundedInteger } from '../../../core/rounded-integers.ts'
+import { RECORD_SEPARATOR } from '../../../core/json.ts'
+import { findRoundedIntegers } from '../../../core/rounded-integers.ts'
 import { OMITTED, SAME_IDS } from './claim-statements.ts'
 import { PLAIN_OPTIONS } from '../../../jobs/define/policy.ts'
 import type { PackedJobs, ClaimDefaultParams, Stamp, UnusualJob } from './claim-statements.ts'
@@ -243,13 +243,12 @@ const MAX_BATCH_DECODE_LENGTH = 250_000
 
 /**
  * Decodes short payloads in one call, which takes a third of the time of one call for each. Returns
- * null if they are too long, or if one is not valid JSON. Then each run decodes its own, and only
- * that one job fails.
+ * null if they are too long, or if one needs a bigint or is not valid JSON. Then each run decodes its
+ * own, and only that one job fails.
  */
 function decodeBatch(payloads: string | null): readonly unknown[] | null {
   if (payloads === null || payloads.length > MAX_BATCH_DECODE_LENGTH) return null
-  // The run needs the text to warn about it.
-  if (hasRoundedInteger(payloads)) return null
+  if (findRoundedIntegers(payloads).length > 0) return null
   try {
     return parseArray<unknown>(inBrackets(payloads.replaceAll(RECORD_SEPARATOR, ',')))
   } catch {
@@ -268,5 +267,5 @@ function inBrackets(items: string | null): string | null {
 /** The only cast: here the JSON of our own statement comes in. */
 function parseArray<Row>(text: string | null): readonly Row[] {
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- produced by our own statement
-  return text === null ? [] : (decodeJson(text) as readonly Row[])
+  return text === null ? [] : (JSON.parse(text) as readonly Row[])
 }

@@ -1,6 +1,8 @@
 import { messageOf } from '../../../core/error-message.ts'
 import { decodeJson, encodeJson } from '../../../core/json.ts'
 import type { LossReport } from '../../../core/lost-data.ts'
+import { checkLength } from '../../../core/payload-limits.ts'
+import { asRefusal } from '../../../core/refusal.ts'
 import type { Warn } from '../../../core/warn.ts'
 import { initialCarry } from '../../../jobs/define/definition.ts'
 import type { Definition } from '../../../jobs/define/definition.ts'
@@ -125,9 +127,10 @@ export class UnstorableCarryError extends TypeError {}
 
 function carryText(carry: unknown, report: LossReport | undefined): string {
   try {
-    return encodeJson(carry, false, report)
+    return checkLength(encodeJson(carry, false, report))
   } catch (cause) {
     const reason = messageOf(cause)
-    throw asFinal(new UnstorableCarryError(`the carry cannot be stored: ${reason}`, { cause }))
+    const error = new UnstorableCarryError(`the carry cannot be stored: ${reason}`, { cause })
+    throw cause instanceof RangeError ? asRefusal('unstorable-value', error) : asFinal(error)
   }
 }

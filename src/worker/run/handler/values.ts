@@ -1,9 +1,12 @@
-import { hasRoundedInteger, warnOfRounding } from '../../../core/rounded-integers.ts'
-import type { Warn } from '../../../core/warn.ts'
+import { recordError } from '../../../core/recorded-error.ts'
+import { bigintAdvice, findRoundedIntegers } from '../../../core/rounded-integers.ts'
 import { definitionOf } from '../../../jobs/define/definition.ts'
 import { inputFrom, readInput } from '../../../jobs/define/input.ts'
 import type { JobKind } from '../../../jobs/define/kind.ts'
 import type { ClaimedRow } from '../../claimed-row.ts'
+import { isInstance } from '../../is-instance.ts'
+import { appendNote } from '../services/stored-values.ts'
+import type { Remarked } from '../services/stored-values.ts'
 
 /**
  * Values of the application: the input of a handler, and what the handler returns or throws. They
@@ -11,15 +14,21 @@ import type { ClaimedRow } from '../../claimed-row.ts'
  */
 
 /** The input for the handler. Throws, or returns a promise that rejects, if it cannot be read. */
-export function inputOf(row: ClaimedRow, kind: JobKind, warn: Warn): unknown {
+export function inputOf(row: ClaimedRow, kind: JobKind): unknown {
   const definition = definitionOf(kind)
   if (row.decoded !== undefined) return inputFrom(definition, row.decoded)
   if (row.payload === null) {
     throw new SyntaxError(`the payload of job ${row.job_id} is missing from the table jobs`)
   }
-  if (hasRoundedInteger(row.payload))
-    warnOfRounding(warn, 'the input', { kind: row.kind, id: row.job_id })
   return readInput(definition, row.payload)
+}
+
+/** The errors of the runtime, such as "Cannot mix BigInt and other types", do not say where the bigint comes from. */
+export function noteBigint(run: Remarked & { readonly row: ClaimedRow }, error: unknown): void {
+  if (!isInstance(error, TypeError) || !/bigint/i.test(recordError(error).message)) return
+  const [found] = findRoundedIntegers(run.row.payload ?? '')
+  if (found !== undefined)
+    run.remarks = appendNote(run.remarks, `in the input, ${bigintAdvice(found[0])}`)
 }
 
 /** Whether `await` would wait for it. */

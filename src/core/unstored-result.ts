@@ -1,0 +1,58 @@
+import { recogniseInAllCopies } from './copies.ts'
+import { MillraceError } from '../errors.ts'
+
+// A result that cannot be stored is marked by whitespace before its JSON, which spells the cause (docs/adr/0080). Every
+// statement that copies a result to a parent keeps the whitespace, and a reader that does not know it parses the JSON alone.
+
+const MARKER = '\r\t\r\t'
+// The copy for `run.gather` is in brackets.
+const MARKED = new RegExp(`^\\[?${MARKER}(\\s+)`)
+// The digits of base 4.
+const WHITESPACE = ' \t\n\r'
+
+/** A job has completed, but its result could not be stored. Reading the result throws this error. */
+export class ResultNotStoredError extends MillraceError {
+  readonly code = 'RESULT_NOT_STORED'
+  /** Why the result could not be stored, with the path of the value. */
+  readonly reason: string
+
+  constructor(
+    subject: string,
+    reason: string,
+    cure = 'The job has completed. Correct what its handler returns.',
+  ) {
+    super(`the result of ${subject} is not stored: ${reason}. ${cure}`)
+    this.reason = reason
+  }
+}
+
+recogniseInAllCopies({ ResultNotStoredError })
+
+/** The text to store in place of a result. `json` is what a process of 0.7.0 reads. */
+export function markUnstored(reason: string, json = 'null'): string {
+  const digits = Array.from(Buffer.from(reason), (byte) => byte.toString(4).padStart(4, '0'))
+  return MARKER + digits.join('').replaceAll(/./g, (digit) => WHITESPACE.charAt(+digit)) + json
+}
+
+/** Why the result with this text is not stored. Undefined: it is stored. */
+export function unstoredReason(text: string | null | undefined): string | undefined {
+  const spelled = MARKED.exec(text ?? '')?.[1]
+  if (spelled === undefined) return undefined
+  const digits = spelled.replaceAll(/\s/g, (space) => String(WHITESPACE.indexOf(space)))
+  return Buffer.from(
+    digits.match(/.{4}/g)?.map((byte) => Number.parseInt(byte, 4)) ?? [],
+  ).toString()
+}
+
+/** Makes `result` throw if it is not stored. It is then not enumerable, so that the record can be logged and copied. */
+export function guardResult<T extends object>(record: T, text: string | null, subject: string): T {
+  const reason = unstoredReason(text)
+  if (reason === undefined) return record
+  const get = (): never => {
+    throw new ResultNotStoredError(subject, reason)
+  }
+  return Object.defineProperty(Object.assign(record, { resultNotStored: reason }), 'result', {
+    get,
+    enumerable: false,
+  })
+}
