@@ -127,7 +127,10 @@ test('a follow-up is written with its run, also when the result of the run is re
   })
   const { id } = await mill.enqueue(visit, 313)
   await worker.start()
-  expect(await mill.jobs.wait(id)).toMatchObject({ state: 'completed', resultNotStored: 'the database rejected it' })
+  expect(await mill.jobs.wait(id)).toMatchObject({
+    state: 'completed',
+    resultNotStored: 'the database rejected it',
+  })
   await until(async () => (await sql.query('select from finished')).rowCount === 2)
 })
 
@@ -142,7 +145,10 @@ test(
       const { id } = await mill.enqueue(visit, 1)
       const [handle] = await mill.claim({ kinds: [visit], strict })
       expect(await handle?.complete(313)).toBe(true)
-      expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed', resultNotStored: 'the database rejected it' })
+      expect(await mill.jobs.get(id)).toMatchObject({
+        state: 'completed',
+        resultNotStored: 'the database rejected it',
+      })
     }
   },
 )
