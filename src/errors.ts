@@ -85,8 +85,8 @@ export class InvalidOptionError extends MillraceError {
 }
 
 /**
- * A payload exceeds `maxPayload`, or a notification exceeds PostgreSQL's limit. Nothing was
- * written.
+ * A payload exceeds `maxPayload` or the limit for binary data, or a notification exceeds PostgreSQL's
+ * limit. Nothing was written.
  */
 export class PayloadTooLargeError extends MillraceError {
   readonly code = 'PAYLOAD_TOO_LARGE'
@@ -95,12 +95,31 @@ export class PayloadTooLargeError extends MillraceError {
   /** The maximum size, in bytes. */
   readonly limit: number
 
-  constructor(what: string, bytes: number, limit: number) {
-    super(
-      `${what} is ${bytes} bytes, the limit is ${limit}. Store it elsewhere and pass a reference; for jobs the limit is maxPayload in open().`,
-    )
+  constructor(
+    what: string,
+    bytes: number,
+    limit: number,
+    cure = 'Store it elsewhere and pass a reference; for jobs the limit is maxPayload in open().',
+  ) {
+    super(`${what} is ${bytes} bytes, the limit is ${limit}. ${cure}`)
     this.bytes = bytes
     this.limit = limit
+  }
+}
+
+/** A job has completed, but its result could not be stored. Reading the result throws this error. */
+export class ResultNotStoredError extends MillraceError {
+  readonly code = 'RESULT_NOT_STORED'
+  /** Why the result could not be stored, with the path of the value. */
+  readonly reason: string
+
+  constructor(
+    subject: string,
+    reason: string,
+    cure = 'The job has completed. Correct what its handler returns.',
+  ) {
+    super(`the result of ${subject} is not stored: ${reason}. ${cure}`)
+    this.reason = reason
   }
 }
 
@@ -318,6 +337,7 @@ recogniseInAllCopies({
   MillraceError,
   NotMigratedError,
   PayloadTooLargeError,
+  ResultNotStoredError,
   RunTimeoutError,
   ShutdownError,
   UnknownJobError,

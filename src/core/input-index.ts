@@ -1,9 +1,12 @@
 import { InvalidInputError } from '../errors.ts'
+import { asRefusal, refusalCodeOf } from './refusal.ts'
 
 /** Puts the index of the input in front of the path of each issue. */
 export function atIndex(error: InvalidInputError, index: number): InvalidInputError {
   const issues = error.issues.map((issue) => ({ ...issue, path: [index, ...issue.path] }))
-  return new InvalidInputError(error.kind, issues, { cause: error.cause })
+  const indexed = new InvalidInputError(error.kind, issues, { cause: error.cause })
+  const code = refusalCodeOf(error)
+  return code === undefined ? indexed : asRefusal(code, indexed)
 }
 
 /** Names the index in the message of an invalid input. The `issues` keep their paths, on which programs rely. */

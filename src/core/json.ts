@@ -136,7 +136,7 @@ export function stringifyJson(value: unknown, check?: PartCheck): string {
 
 type Path = UnencodableError['segments']
 
-/** Gets each part of a value after its `toJSON`, and returns what to store. */
+/** Gets each part of a value after its `toJSON`, except finite numbers, and returns what to store. */
 export type PartCheck = (part: unknown, path: () => Path, holder: unknown) => unknown
 
 export const refuseCollections: PartCheck = (part, path) => {
@@ -167,6 +167,7 @@ export function stringifyParts(root: unknown, check?: PartCheck): string {
       if (ArrayBuffer.isView(part) && hasToJson(part)) countBytes(part, MAX_BUFFER_BYTES)
   }
   function visit(this: unknown, key: string, value: unknown): unknown {
+    if (Number.isFinite(value)) return value
     while (ancestors.length > 0 && ancestors.at(-1) !== this) ancestors.pop()
     keys[ancestors.length] = Array.isArray(this) ? Number(key) : key
     const path = (): Path => keys.slice(1, ancestors.length + 1)
@@ -177,7 +178,7 @@ export function stringifyParts(root: unknown, check?: PartCheck): string {
     if (ancestors.includes(part)) throw new UnencodableError(path(), CYCLE)
     if (ancestors.push(part) > MAX_DEPTH) throw new UnencodableError([], TOO_DEEP)
     if (ArrayBuffer.isView(part)) countBytes(part, MAX_TYPED_ARRAY_ITEMS)
-    else countBuffers(Object.values(part))
+    else countBuffers(Array.isArray(part) ? part : Object.values(part))
     return part
   }
   countBuffers([root])
@@ -196,8 +197,9 @@ function createByteCounter(): (view: ArrayBufferView, maxItems: number) => void 
   return (view, maxItems) => {
     bytes += view.byteLength
     share += ('length' in view ? Number(view.length) : 0) / maxItems
-    if (share > 1)
-      throw new PayloadTooLargeError('the binary data in a value', bytes, Math.round(bytes / share))
+    if (share <= 1) return
+    const cure = 'Store it elsewhere, and pass a reference.'
+    throw new PayloadTooLargeError('the binary data', bytes, Math.round(bytes / share), cure)
   }
 }
 

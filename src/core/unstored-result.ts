@@ -1,5 +1,4 @@
-import { recogniseInAllCopies } from './copies.ts'
-import { MillraceError } from '../errors.ts'
+import { ResultNotStoredError } from '../errors.ts'
 
 // A result that cannot be stored is marked by whitespace before its JSON, which spells the cause (docs/adr/0080). Every
 // statement that copies a result to a parent keeps the whitespace, and a reader that does not know it parses the JSON alone.
@@ -9,24 +8,6 @@ const MARKER = '\r\t\r\t'
 const MARKED = new RegExp(`^\\[?${MARKER}(\\s+)`)
 // The digits of base 4.
 const WHITESPACE = ' \t\n\r'
-
-/** A job has completed, but its result could not be stored. Reading the result throws this error. */
-export class ResultNotStoredError extends MillraceError {
-  readonly code = 'RESULT_NOT_STORED'
-  /** Why the result could not be stored, with the path of the value. */
-  readonly reason: string
-
-  constructor(
-    subject: string,
-    reason: string,
-    cure = 'The job has completed. Correct what its handler returns.',
-  ) {
-    super(`the result of ${subject} is not stored: ${reason}. ${cure}`)
-    this.reason = reason
-  }
-}
-
-recogniseInAllCopies({ ResultNotStoredError })
 
 /** The text to store in place of a result. `json` is what a process of 0.7.0 reads. */
 export function markUnstored(reason: string, json = 'null'): string {

@@ -1,4 +1,5 @@
 import { UnencodableError } from '../core/json.ts'
+import { isRefusal } from '../core/refusal.ts'
 import {
   InvalidInputError,
   InvalidNameError,
@@ -25,7 +26,7 @@ export function isFinal(error: unknown): boolean {
 
 /**
  * The error of `run.enqueue`. It is final if the call itself is wrong. An error of the schema or of
- * the database may be transient.
+ * the database may be transient, and a refusal lets the job wait.
  */
 export function enqueueError(error: unknown): unknown {
   const isWrong =
@@ -34,5 +35,5 @@ export function enqueueError(error: unknown): unknown {
     error instanceof InvalidOptionError ||
     error instanceof InvalidNameError ||
     error instanceof PayloadTooLargeError
-  return isWrong ? asFinal(error) : error
+  return isWrong && !isRefusal(error) ? asFinal(error) : error
 }

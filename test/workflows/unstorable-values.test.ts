@@ -140,10 +140,17 @@ test('the keys of a Buffer that is the cause of an error are not listed', async 
   expect(error?.causes?.[0]?.message).toContain('(2000)')
 })
 
-test('a carry that is too large refuses the run', { tags: ['slow'] }, async () => {
-  const running = report(async (run) => {
+test.each<[string, (run: Run<typeof upload>) => unknown]>([
+  ['a pause', (run) => run.pause({ for: 1 })],
+  ['a checkpoint', (run) => run.checkpoint()],
+  ['a sleep', (run) => run.sleep('rest', '1h')],
+])('a carry that is too large refuses the run at %s', { tags: ['slow'] }, async (_when, save) => {
+  await using mill = await testMill({ database: await poolOfFile() })
+  const { id } = await mill.enqueue(upload)
+  const handlers = defineHandlers().handle(upload, (_input, run) => {
     run.carry = 'x'.repeat(100_000_001)
-    return run.pause({ for: 1 })
+    return save(run)
   })
-  await expect(running).rejects.toThrow(/the carry cannot be stored: .*Store it elsewhere/)
+  await expect(mill.drain(handlers)).rejects.toThrow(/the carry cannot be stored: .*elsewhere/)
+  expect(await mill.jobs.get(id)).toMatchObject({ state: 'pending', failures: 0 })
 })

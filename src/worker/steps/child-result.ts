@@ -1,6 +1,6 @@
 import { asRefusal } from '../../core/refusal.ts'
-import { ResultNotStoredError, unstoredReason } from '../../core/unstored-result.ts'
-import { describeValue } from '../../errors.ts'
+import { unstoredReason } from '../../core/unstored-result.ts'
+import { ResultNotStoredError, describeValue } from '../../errors.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'
 import type { JobKind } from '../../jobs/define/kind.ts'
 import { documentOf } from '../../jobs/inspect/records.ts'

@@ -85,7 +85,6 @@ export function encodeValue(
 /** Throws where `JSON.stringify` would lose data silently, as for a `Map`. */
 const rejectSilentLoss: PartCheck = (part, path, holder) => {
   if (isPgResult(holder) && PG_INTERNALS.test(String(path().at(-1)))) return undefined
-  if (Number.isFinite(part)) return part
   const type = part === null || part === undefined ? 'Object' : tagOf(Object(part))
   if (STORABLE_TYPES.has(type) || (typeof part === 'bigint' && isRounded(String(part)))) return part
   const what = typeof part === 'number' ? String(part) : `a value of type ${type}`

@@ -3,7 +3,7 @@ import { JsonText } from '../../../core/json-text.ts'
 import type { Documents } from '../../../core/json-text.ts'
 import { checkBoolean } from '../../../core/options.ts'
 import { recordError } from '../../../core/recorded-error.ts'
-import { ResultNotStoredError, unstoredReason } from '../../../core/unstored-result.ts'
+import { unstoredReason } from '../../../core/unstored-result.ts'
 import type { RecordedError } from '../../../core/recorded-error.ts'
 import type { Runner } from '../../../database/connections/executor.ts'
 import { checkListOptions } from '../inspect.ts'
@@ -13,6 +13,7 @@ import { dateOf, dateOrNull, documentOf, errorOf } from '../records.ts'
 import type { Count } from '../../stats/stats.ts'
 import { listSteps } from './steps-statements.ts'
 import type { ListedStepRow } from './steps-statements.ts'
+import { ResultNotStoredError } from '../../../errors.ts'
 
 /** The record of a workflow step, sleep, signal wait or child call. */
 export interface JobStep {

@@ -4,13 +4,13 @@ import { checkName } from '../../../core/names.ts'
 import { checkOptions } from '../../../core/options.ts'
 import { createBatcher } from '../../../database/connections/batcher.ts'
 import type { Runner } from '../../../database/connections/executor.ts'
-import { UnknownJobError } from '../../../errors.ts'
+import { ResultNotStoredError, UnknownJobError } from '../../../errors.ts'
 import { readAwaitedSteps, waitUntil } from './wait.ts'
 import type { AwaitedStep, WaitContext, WaitOptions } from './wait.ts'
 import { documentOf } from '../records.ts'
 import { StepNotReachedError } from './wait-errors.ts'
 import type { AwaitedStepRow } from './wait-statements.ts'
-import { ResultNotStoredError, unstoredReason } from '../../../core/unstored-result.ts'
+import { unstoredReason } from '../../../core/unstored-result.ts'
 
 /** Options for `mill.jobs.waitForStep`. */
 export interface WaitForStepOptions extends WaitOptions {
