@@ -95,6 +95,7 @@ export class PayloadTooLargeError extends MillraceError {
   /** The maximum size, in bytes. */
   readonly limit: number
 
+  // oxlint-disable-next-line eslint/max-params -- the first three are public
   constructor(
     what: string,
     bytes: number,

@@ -48,6 +48,6 @@ function withBigints(value: unknown, quoted: unknown): unknown {
 }
 
 /** Explains a `bigint` in an error, for code that expected a number. */
-export function bigintAdvice(integer: bigint | string): string {
+export function bigintAdvice(integer: bigint): string {
   return `the integer ${String(integer).slice(0, 40)} is a bigint, because a number would round it. Accept a bigint, or pass it as a string, in SQL with id::text`
 }

@@ -1,10 +1,10 @@
+import { decodeJson } from '../../../core/json.ts'
 import { recordError } from '../../../core/recorded-error.ts'
 import { bigintAdvice, findRoundedIntegers } from '../../../core/rounded-integers.ts'
 import { definitionOf } from '../../../jobs/define/definition.ts'
-import { inputFrom, readInput } from '../../../jobs/define/input.ts'
+import { inputFrom } from '../../../jobs/define/input.ts'
 import type { JobKind } from '../../../jobs/define/kind.ts'
 import type { ClaimedRow } from '../../claimed-row.ts'
-import { isInstance } from '../../is-instance.ts'
 import { appendNote } from '../services/stored-values.ts'
 import type { Remarked } from '../services/stored-values.ts'
 
@@ -16,19 +16,28 @@ import type { Remarked } from '../services/stored-values.ts'
 /** The input for the handler. Throws, or returns a promise that rejects, if it cannot be read. */
 export function inputOf(row: ClaimedRow, kind: JobKind): unknown {
   const definition = definitionOf(kind)
-  if (row.decoded !== undefined) return inputFrom(definition, row.decoded)
+  const stored = row.decoded === undefined ? decodePayload(row) : row.decoded
+  return inputFrom(definition, stored)
+}
+
+function decodePayload(row: ClaimedRow): unknown {
   if (row.payload === null) {
     throw new SyntaxError(`the payload of job ${row.job_id} is missing from the table jobs`)
   }
-  return readInput(definition, row.payload)
+  const [integer] = findRoundedIntegers(row.payload)
+  if (integer === undefined) return JSON.parse(row.payload)
+  firstBigints.set(row, BigInt(integer[0]))
+  return decodeJson(row.payload)
 }
 
+// The run does not keep its payload.
+const firstBigints = new WeakMap<object, bigint>()
+
 /** The errors of the runtime, such as "Cannot mix BigInt and other types", do not say where the bigint comes from. */
-export function noteBigint(run: Remarked & { readonly row: ClaimedRow }, error: unknown): void {
-  if (!isInstance(error, TypeError) || !/bigint/i.test(recordError(error).message)) return
-  const [found] = findRoundedIntegers(run.row.payload ?? '')
-  if (found !== undefined)
-    run.remarks = appendNote(run.remarks, `in the input, ${bigintAdvice(found[0])}`)
+export function noteBigint(run: Remarked & { readonly row: object }, error: unknown): void {
+  const integer = firstBigints.get(run.row)
+  if (integer !== undefined && /bigint/i.test(recordError(error).message))
+    run.remarks = appendNote(run.remarks, `in the input, ${bigintAdvice(integer)}`)
 }
 
 /** Whether `await` would wait for it. */
