@@ -150,7 +150,7 @@ function isOrdinary(value: unknown, depth: number): boolean {
   if (depth > MAX_DEPTH) return false
   if (Array.isArray(value)) return value.every((item) => isOrdinary(item, depth + 1))
   if (value['toJSON'] !== undefined) return value['toJSON'] === Date.prototype.toJSON
-  if (Object.getPrototypeOf(value) !== Object.prototype && tagOf(value) !== 'Object') return false
+  if (!isPlain(value) && tagOf(value) !== 'Object') return false
   for (const key in value) if (!isOrdinary(value[key], depth + 1)) return false
   return true
 }
@@ -297,7 +297,7 @@ function problemIn(
     case 'number':
       return Number.isFinite(value) ? undefined : problem(`${value} would be stored as null`)
     case 'object':
-      return value === null ? undefined : problemInside(value, parent, report)
+      return isObject(value) ? problemInside(value, parent, report) : undefined
     case 'undefined':
       return problem('undefined in an array would be stored as null. Pass null, or leave it out')
     case 'bigint':
@@ -309,7 +309,7 @@ function problemIn(
 }
 
 function problemInside(
-  value: object,
+  value: Readonly<Record<string, unknown>>,
   parent: Ancestors | undefined,
   report?: Losses,
 ): Problem | undefined {
@@ -338,14 +338,14 @@ function problemInItems(
 }
 
 function problemInProperties(
-  value: object,
+  value: Readonly<Record<string, unknown>>,
   parent: Ancestors,
   report?: Losses,
 ): Problem | undefined {
-  if (!isPlain(value, report)) return { ...problem(reasonFor(value)), hasToJson: hasToJson(value) }
-  const lost = report === 'refuse' ? lostGetters(value) : undefined
-  if (lost !== undefined)
-    return { ...problem(`it is ${lost}, or declare the type with jsonOf<T>()`), isRefusal: true }
+  if (!isPlain(value)) {
+    const found = problemOfInstance(value, report)
+    if (found !== undefined) return found
+  }
   for (const key of Object.keys(value)) {
     const property = value[key]
     const found = property === undefined ? undefined : problemIn(property, parent, report)
@@ -354,13 +354,19 @@ function problemInProperties(
   return undefined
 }
 
-/** Whether the object is stored as its own properties. Reports the getters that this omits. */
-function isPlain(value: object, report?: Losses): value is Readonly<Record<string, unknown>> {
+function isPlain(value: object): boolean {
   const prototype: unknown = Object.getPrototypeOf(value)
-  if (prototype === Object.prototype || prototype === null) return true
-  if (tagOf(value) !== 'Object' || hasToJson(value)) return false
+  return prototype === Object.prototype || prototype === null
+}
+
+/** Undefined: the object is stored as its own properties. Reports the getters that this omits. */
+function problemOfInstance(value: object, report?: Losses): Problem | undefined {
+  if (tagOf(value) !== 'Object' || hasToJson(value))
+    return { ...problem(reasonFor(value)), hasToJson: hasToJson(value) }
   if (typeof report === 'object') reportGetters(value, report)
-  return true
+  const lost = report === 'refuse' ? lostGetters(value) : undefined
+  if (lost === undefined) return undefined
+  return { ...problem(`it is ${lost}, or declare the type with jsonOf<T>()`), isRefusal: true }
 }
 
 function hasToJson(value: object): boolean {
