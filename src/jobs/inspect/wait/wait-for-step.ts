@@ -4,12 +4,13 @@ import { checkName } from '../../../core/names.ts'
 import { checkOptions } from '../../../core/options.ts'
 import { createBatcher } from '../../../database/connections/batcher.ts'
 import type { Runner } from '../../../database/connections/executor.ts'
-import { UnknownJobError } from '../../../errors.ts'
+import { ResultNotStoredError, UnknownJobError } from '../../../errors.ts'
 import { readAwaitedSteps, waitUntil } from './wait.ts'
 import type { AwaitedStep, WaitContext, WaitOptions } from './wait.ts'
 import { documentOf } from '../records.ts'
 import { StepNotReachedError } from './wait-errors.ts'
 import type { AwaitedStepRow } from './wait-statements.ts'
+import { unstoredReason } from '../../../core/unstored-result.ts'
 
 /** Options for `mill.jobs.waitForStep`. */
 export interface WaitForStepOptions extends WaitOptions {
@@ -57,6 +58,8 @@ export function createWaitForStep(
     const row = await waitUntil({ id, step, read: () => read(step) }, options, context)
     if (!row.has_job) throw new UnknownJobError(id)
     if (row.outcome === 'completed') {
+      const reason = unstoredReason(row.value)
+      if (reason !== undefined) throw new ResultNotStoredError(`the call "${name}"`, reason)
       const isText = context.documents === 'text'
       return isText && row.value !== null ? new JsonText(row.value) : documentOf(row.value)
     }
