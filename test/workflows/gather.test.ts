@@ -1,3 +1,4 @@
+import { AsyncLocalStorage } from 'node:async_hooks'
 import { describe, expect, test } from 'vitest'
 import { defineHandlers, defineJob, GiveUp, typed } from 'millrace'
 import type { Run } from 'millrace'
@@ -56,6 +57,10 @@ async function start(
     pageIds,
     [Symbol.asyncDispose]: () => mill.close(),
   }
+}
+
+async function lastErrorOf({ mill, id }: Awaited<ReturnType<typeof start>>): Promise<unknown> {
+  return (await collect(mill.jobs.journal(id))).at(-1)?.error?.message
 }
 
 interface Children {
@@ -172,13 +177,34 @@ describe('results', () => {
     },
   )
 
-  test.each<[string, (run: BookRun, pages: AsyncIterable<unknown>) => Promise<unknown>]>([
-    ['outside a step', (_run, pages) => collect(pages)],
-    ['in a transaction', (run, pages) => run.transaction('read', () => collect(pages))],
-  ])('cannot be read %s', async (_title, read) => {
-    await using t = await start(async (run) => read(run, await run.gather(page, [1], NAMED)))
+  test('cannot be read outside a step', async () => {
+    await using t = await start(async (run) => collect(await run.gather(page, [1], NAMED)))
 
     expect(await t.drain()).toContain('can be read only inside run.step()')
+  })
+
+  // As a shared limiter does, it calls a task in an async context that is not that of its step.
+  const inOtherContext = AsyncLocalStorage.snapshot()
+
+  test.each<[string, (run: BookRun, read: () => Promise<string>) => Promise<unknown>]>([
+    ['behind a shared limiter', (run, read) => run.step('read', () => inOtherContext(read))],
+    ['in a transaction', (run, read) => run.transaction('read', read)],
+    [
+      'in a transaction behind a shared limiter',
+      (run, read) => run.transaction('read', () => inOtherContext(read)),
+    ],
+  ])('can be read %s, with a single connection', async (_title, inStep) => {
+    await using mill = await testMill()
+    const handlers = defineHandlers()
+      .handle(page, (number) => `p${number}`)
+      .handle(book, async (_input, run) => {
+        const pages = await run.gather(page, [2, 1])
+        return inStep(run, async () => (await collect(pages)).join())
+      })
+    const { id } = await mill.enqueue(book)
+    await mill.drain(handlers)
+
+    expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed', result: 'p2,p1' })
   })
 })
 
@@ -199,6 +225,58 @@ describe('a child that did not complete', () => {
     expect(await t.mill.jobs.retry({ kind: 'book' })).toMatchObject({ applied: 1 })
     expect(await t.drain()).toBe('["p3","p2","p1"]')
     expect(t.calls).toEqual([3])
+  })
+
+  test('is repeated by a retry, although steps ran before the handler awaited the failure', async () => {
+    await using t = await start(
+      async (run) => {
+        const pages = run.gather(page, [3, 2, 1], NAMED)
+        await run.sleep('render', '10s')
+        await run.step('archive', () => undefined)
+        return join(run, await pages)
+      },
+      { broken: [2] },
+    )
+    expect(await t.drain()).toContain('1 dead')
+    t.state.broken = []
+    t.calls.length = 0
+
+    expect(await t.mill.jobs.retry({ kind: 'book' })).toMatchObject({ applied: 1 })
+    expect(await t.drain()).toBe('["p3","p2","p1"]')
+    expect(t.calls).toEqual([2])
+  })
+
+  test('is not repeated if the handler awaited the failure late, and refunded', async () => {
+    await using t = await start(
+      async (run) => {
+        const pages = run.gather(page, [2], NAMED)
+        await run.sleep('render', '10s')
+        await run.step('archive', () => undefined)
+        await pages.catch((error: unknown) => refund(run).then(() => Promise.reject(error)))
+      },
+      { broken: [2] },
+    )
+    await t.drain()
+    await t.mill.jobs.retry(t.id)
+    await t.drain()
+
+    expect(t.calls).toEqual([2])
+  })
+
+  test('does not hide an input that a later run adds', async () => {
+    const inputs = [2]
+    await using t = await start(
+      async (run) => {
+        await run.gather(page, inputs, SETTLED)
+        await run.waitFor('go', { timeout: '1d' })
+      },
+      { broken: [2] },
+    )
+    await t.drain()
+    inputs.push(1)
+
+    expect(await t.resume()).toBe('pending')
+    expect(await lastErrorOf(t)).toContain('another kind or input')
   })
 
   test('may be retried by a filter and deleted before its dead parent is retried', async () => {
@@ -352,15 +430,27 @@ test('a caught gather is marked like a discarded call, and a caught call is not'
   ])
 })
 
-test('inputs in another order fail the run, instead of getting the results of others', async () => {
-  await using t = await start(async (run) =>
-    join(run, await run.gather(page, run.number === 1 ? [1, 2] : [2, 1], NAMED)),
-  )
-  expect(await t.drain()).toBe('pending')
-  expect((await collect(t.mill.jobs.journal(t.id))).at(-1)).toMatchObject({
-    error: { message: expect.stringContaining('another kind or input') },
-  })
-})
+test.each<[string, (numbers: number[]) => Iterable<number>]>([
+  ['an array', (numbers) => numbers],
+  ['map.values()', (numbers) => new Map(numbers.entries()).values()],
+  // Node 20 has no iterator helpers.
+  [
+    'an iterator helper',
+    (numbers) => ({
+      [Symbol.toStringTag]: 'Iterator Helper',
+      [Symbol.iterator]: () => numbers.values(),
+    }),
+  ],
+])(
+  '%s in another order fails the run, instead of getting the results of others',
+  async (_title, from) => {
+    await using t = await start(async (run) =>
+      join(run, await run.gather(page, from(run.number === 1 ? [1, 2] : [2, 1]), NAMED)),
+    )
+    expect(await t.drain()).toBe('pending')
+    expect(await lastErrorOf(t)).toContain('another kind or input')
+  },
+)
 
 test('the iterable is not stored as an empty object', async () => {
   await using t = await start(async (run) => {

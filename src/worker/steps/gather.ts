@@ -1,13 +1,13 @@
 import { checkBoolean } from '../../core/options.ts'
 import type { RecordedError } from '../../core/recorded-error.ts'
-import { isInOpenTransaction, sectionOf } from '../../core/run-scope.ts'
+import { sectionOf } from '../../core/run-scope.ts'
+import type { Runner } from '../../database/connections/executor.ts'
 import { InvalidOptionError, describeValue } from '../../errors.ts'
 import type { JobKind } from '../../jobs/define/kind.ts'
 import { documentOf } from '../../jobs/inspect/records.ts'
 import { asFinal } from '../final-errors.ts'
 import { GiveUp } from '../settle/control-errors.ts'
 import { prepareCallMany } from './calls.ts'
-import { stepSection } from './misuse-detector.ts'
 import type { StepRow } from './step-statements.ts'
 import type { CallCounts, ChildOutcome } from './workflow-run.ts'
 import type { StepCall, Workflow } from './workflow.ts'
@@ -56,11 +56,17 @@ async function* readResults(workflow: Workflow, row: StepRow): AsyncGenerator<un
 
 async function* readOutcomes(workflow: Workflow, row: StepRow): AsyncGenerator<ChildOutcome, void> {
   const { host } = workflow
-  assertInStep(workflow, row)
+  // Every replay would repeat a read outside a step. The async context cannot tell: a shared limiter calls a task in
+  // the context of another.
+  if (workflow.recorder.attempts.size === 0) throw outsideStepError(row)
   let index = 0
   let max = PAGE_ROWS.first
   while (index < (row.children ?? 0)) {
-    const page = await host.services.steps.readOutcomes(host, { name: row.name, after: index, max })
+    const page = await host.services.steps.readOutcomes(
+      host,
+      { name: row.name, after: index, max },
+      transactionOf(workflow),
+    )
     if (page.length === 0) throw missingResultError(row, index)
     for (const { child_id: id, position, state, value } of page) {
       if (position !== index + 1 || (state === 'completed' && value === null))
@@ -76,16 +82,18 @@ async function* readOutcomes(workflow: Workflow, row: StepRow): AsyncGenerator<C
   }
 }
 
-/** Every replay would repeat a read outside a step. In a transaction, the read could wait for that transaction's connection. */
-function assertInStep({ scope, recorder }: Workflow, row: StepRow): void {
+/**
+ * The transaction in which to read, because a wait for a second connection could block it. If a limiter hides the
+ * step, any open transaction of the run may be waiting for the read.
+ */
+function transactionOf({ scope, runners }: Workflow): Runner | undefined {
   const section = sectionOf(scope)
-  const isInStep = [...recorder.attempts.keys()].some((step) => stepSection(step) === section)
-  if (!isInStep || isInOpenTransaction()) throw outsideStepError(row)
+  return section === null ? [...runners.values()][0] : runners.get(section)
 }
 
 function outsideStepError({ name }: StepRow): Error {
   const rule =
-    'the results of run.gather() can be read only inside run.step(), and not in a transaction. Move the loop into a step.'
+    'the results of run.gather() can be read only inside run.step() or run.transaction(name, fn). Move the loop into a step.'
   return asFinal(new InvalidOptionError('gather', name, rule))
 }
 

@@ -7,6 +7,8 @@ export interface DeliveredFailure {
   readonly isGather: boolean
   /** What the handler got, if the failure was thrown. */
   readonly error?: Error | undefined
+  /** Whether the handler has used the promise of the call, and so can have seen the failure. Default: it has. */
+  readonly isReceived?: (() => boolean) | undefined
 }
 
 /**
@@ -30,11 +32,11 @@ export class HandledFailures {
     if (!isMarked) this.#unmarked.push(failure)
   }
 
-  /** Marks all that were delivered until now. Undefined: nothing has to be awaited. */
+  /** Marks all that were received until now. Undefined: nothing has to be awaited. */
   mark(): Promise<void> | undefined {
-    if (this.#unmarked.length === 0) return this.#marking
-    const failures = this.#unmarked
-    this.#unmarked = []
+    if (!this.#unmarked.some(isReceived)) return this.#marking
+    const failures = this.#unmarked.filter(isReceived)
+    this.#unmarked = this.#unmarked.filter((failure) => !isReceived(failure))
     this.#marking = (this.#marking ?? Promise.resolve()).then(() => this.#write(failures))
     return this.#marking
   }
@@ -44,11 +46,15 @@ export class HandledFailures {
    * `run.gather` throws a `GiveUp` too, and a retry cannot tell the two apart. So failed gathers are marked here.
    */
   markIfGivenUp(thrown: unknown): Promise<void> | undefined {
-    const gathers = this.#unmarked.filter(({ isGather }) => isGather)
+    const gathers = this.#unmarked.filter((failure) => failure.isGather && isReceived(failure))
     const giveUp = controlErrorOf(thrown)
     const isOwn = giveUp instanceof GiveUp && gathers.every(({ error }) => error !== giveUp)
     return isOwn && gathers.length > 0 ? this.#write(gathers) : undefined
   }
+}
+
+function isReceived(failure: DeliveredFailure): boolean {
+  return failure.isReceived?.() !== false
 }
 
 // It returns no row if the lease is gone. A call of `run.gather` is also marked like a discarded call (`isDiscarded`).
