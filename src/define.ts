@@ -13,6 +13,7 @@ export { duration } from './core/time/duration.ts'
 export { InvalidNameError, InvalidOptionError, MillraceError } from './errors.ts'
 
 export type {
+  CalledResultOf,
   InputOf,
   JobKind,
   JobOptions,

@@ -4,6 +4,7 @@ export type RefusalCode =
   | 'follow-up-before-wait'
   | 'isolation-lowered'
   | 'missing-result'
+  | 'missing-settled'
   | 'timestamp-as-duration'
   | 'transformed-twice'
   | 'unnamed-follow-up'

@@ -82,7 +82,9 @@ test('deadFirst lists dead children before the newest ones', async () => {
   const { id } = await t.mill.enqueue(parent)
   await t.mill
     .worker()
-    .handle(parent, (_input, run) => run.callMany(item, [...Array(12).keys()], { name: 'items' }))
+    .handle(parent, (_input, run) =>
+      run.callMany(item, [...Array(12).keys()], { name: 'items', settled: true }),
+    )
     .handle(item, (index) => {
       if (index === 0 || index === 11) throw new GiveUp('bad')
     })

@@ -163,7 +163,7 @@ describe.each([
     await using mill = await newMill()
     const { id } = await mill.enqueue(order)
     const counting = children.handle(order, async (_input, run) => {
-      await run.callMany(called, [undefined])
+      await run.callMany(called, [undefined], { settled: true })
       await run.step('report', () => undefined)
     })
     await mill.drain(counting)
@@ -243,7 +243,9 @@ describe.each<[string, (run: OrderRun) => Promise<unknown>]>([
       .handle(order, async (_input, run) => {
         await attempt(run).catch((error: unknown) => reaction(run, error))
       })
-      .handle(checkout, (_input, run) => run.callMany(order, [undefined]).then(giveUp))
+      .handle(checkout, (_input, run) =>
+        run.callMany(order, [undefined], { settled: true }).then(giveUp),
+      )
     await mill.drain(handlers, { for: '2m' })
 
     const { matched, applied, blocked = [] } = await mill.jobs.retry({ state: 'dead' })

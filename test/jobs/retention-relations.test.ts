@@ -152,7 +152,7 @@ test.each([
   ['leftovers', 'deleted'],
   ['restart', 'pending'],
 ] as const)(
-  'a failure is caught after call and gather, but not after callMany (%s)',
+  'a failure is caught after call and gather, and after callMany only if it threw (%s)',
   async (deletion, state) => {
     await using t = await manualSetup()
     const call = { type: 'call-many', outcome: 'completed', is_handled: true }
@@ -163,6 +163,7 @@ test.each([
       counted: ofMany,
       deleted: { state: 'deleted', parent: 'parent', link: { outcome: 'dead' } },
       gathered: { ...ofMany, isGathered: true },
+      thrown: { ...ofMany, call: { ...call, value: '{"throws":true}' } },
       unreceived: { parent: 'parent', call: { outcome: 'waiting' } },
     }
     await prune(t, jobs, deletion)
@@ -172,6 +173,7 @@ test.each([
         called: true,
         counted: false,
         gathered: true,
+        thrown: true,
         unreceived: deletion === 'restart',
       }).flat(),
     )

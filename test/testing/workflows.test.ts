@@ -26,7 +26,8 @@ const handlers = defineHandlers()
       run.call(invoice),
       run.call(invoice, undefined, { name: 'late', delay: '1h' }),
     ])
-    return (await run.callMany(invoice, [undefined, undefined], { name: 'all' })).completed
+    return (await run.callMany(invoice, [undefined, undefined], { name: 'all', settled: true }))
+      .completed
   })
 const stubs = defineHandlers().handle(invoice, () => 'a.pdf')
 

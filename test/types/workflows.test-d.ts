@@ -113,7 +113,8 @@ test('a sender passes what the schema of the signal takes', async () => {
 
 test('a call takes the input of its kind and returns its result', async () => {
   expectTypeOf(await run.call(invoice, { order: 'a' })).toEqualTypeOf<{ pdf: string }>()
-  expectTypeOf(await run.callMany(invoice, orders)).toEqualTypeOf<CallCounts>()
+  expectTypeOf(run.callMany(invoice, orders)).toEqualTypeOf<Promise<void>>()
+  expectTypeOf(await run.callMany(invoice, orders, { settled: true })).toEqualTypeOf<CallCounts>()
   await run.call(ping)
   await run.call(ping, undefined, { name: 'the second', delay: '1h' })
   // @ts-expect-error -- a child has no id of your own
@@ -141,13 +142,15 @@ test('gather yields the results of its kind, or their outcomes', async () => {
   }
   // @ts-expect-error -- inputs of another type
   await run.gather(invoice, [{ ordr: 'a' }])
-  // @ts-expect-error -- only gather has this option
-  await run.callMany(invoice, orders, { settled: true })
+  // @ts-expect-error -- run.call has no such option
+  await run.call(invoice, { order: 'a' }, { settled: true })
 })
 
-test('a mock of callMany returns only counts', () => {
-  const counts = { completed: 1, dead: 0, cancelled: 0 }
-  expectTypeOf(async () => counts).toExtend<Run['callMany']>()
+test('a call of a kind without a result has the type void', async () => {
+  const [silent, open] = [defineJob('silent'), defineJob('open', { result: typed<unknown>() })]
+  expectTypeOf(run.call(silent)).toEqualTypeOf<Promise<void>>()
+  expectTypeOf(await run.gather(silent, [undefined])).toEqualTypeOf<AsyncIterable<void>>()
+  expectTypeOf(await run.call(open)).toBeUnknown()
 })
 
 test('the run of a kind with signals is a run', () => {

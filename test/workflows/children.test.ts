@@ -49,8 +49,8 @@ test(
     }
     await workOnChildren(t.mill, (number) => number % 1_000 > 0 || fail(new GiveUp('no')))
     const id = await startFlow(t.mill, async (run) => [
-      await run.callMany(child, [], { name: 'none' }),
-      await run.callMany(child, inputs()),
+      await run.callMany(child, [], { name: 'none', settled: true }),
+      await run.callMany(child, inputs(), { settled: true }),
     ])
 
     expect(await endOf(t, id)).toEqual([

@@ -60,7 +60,8 @@ async function start(
 }
 
 async function lastErrorOf({ mill, id }: Awaited<ReturnType<typeof start>>): Promise<unknown> {
-  return (await collect(mill.jobs.journal(id))).at(-1)?.error?.message
+  const entry = (await collect(mill.jobs.journal(id))).at(-1)
+  return entry !== undefined && 'error' in entry ? entry.error?.message : undefined
 }
 
 interface Children {
@@ -102,25 +103,53 @@ describe('results', () => {
     expect(seen).toStrictEqual([[], values, values])
   })
 
-  test('are undefined for a kind without a result, also after its jobs are deleted', async () => {
+  test('are refused if the children ran without a declared result, until a retry runs them again', async () => {
+    const undeclared = defineJob('page', { input: typed<number>() })
+    await using mill = await testMill({ database: await poolOfFile() })
+    const release = (kind: typeof undeclared | typeof page) =>
+      defineHandlers()
+        .handle(kind, (number) => `p${number}`)
+        .handle(book, async (_input, run) => {
+          const pages = await run.gather(kind, [1], NAMED)
+          return run.step('read', () => collect<unknown>(pages).catch(() => 'caught'))
+        })
+    const { id } = await mill.enqueue(book)
+
+    for (const kind of [undeclared, page]) {
+      await expect(mill.drain(release(kind))).rejects.toThrow("Refused 'missing-result'")
+      expect(await mill.jobs.get(id)).toMatchObject({ state: 'pending', failures: 0 })
+      await mill.jobs.reschedule(id, { delay: 0 })
+    }
+    await mill.jobs.cancel(id)
+    await mill.jobs.retry(id, { from: 'pages' })
+    await mill.drain(release(page))
+    expect(await mill.jobs.get(id)).toMatchObject({ result: ['p1'] })
+  })
+
+  test('are not needed to read the outcomes of a kind without a result, also after its jobs are deleted', async () => {
     const silent = defineJob('silent')
-    const seen: unknown[] = []
     await using mill = await testMill({ database: await poolOfFile() })
     const handlers = defineHandlers()
       .handle(silent, () => 'not stored')
       .handle(book, async (_input, run) => {
-        const results = await run.gather(silent, [undefined])
-        await run.step('read', async () => {
+        const outcomes = await run.gather(silent, [undefined], SETTLED)
+        return run.step('read', async () => {
           await mill.jobs.remove(
             (await collect(mill.jobs.list({ parent: run.id }))).map(({ id }) => id),
           )
-          seen.push(...(await collect(results)))
+          return JSON.stringify(await collect(outcomes), ['index', 'state'])
         })
       })
-    await mill.enqueue(book)
+    const { id } = await mill.enqueue(book)
     await mill.drain(handlers)
 
-    expect(seen).toStrictEqual([undefined])
+    expect(await mill.jobs.get(id)).toMatchObject({ result: '[{"index":0,"state":"completed"}]' })
+  })
+
+  test('are null if a child with a declared result returns nothing', async () => {
+    await using t = await start(gatherAndJoin, { onPage: () => undefined })
+
+    expect(await t.drain()).toBe('[null,null,null]')
   })
 
   test('are read on demand, about 2 MB at a time', async () => {
@@ -367,7 +396,7 @@ test.each([
 test.each([
   ['gather', { settled: 'yes' }, 'settled'],
   ['gather', { setled: true }, 'run.gather()'],
-  ['callMany', { settled: true }, 'run.callMany()'],
+  ['callMany', { settled: 'yes' }, 'settled'],
 ] as const)('%s rejects %j before it starts a child', async (method, options, text) => {
   await using t = await start((run) => Reflect.apply(run[method], run, [page, [1], options]))
 

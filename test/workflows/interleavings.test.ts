@@ -34,7 +34,7 @@ async function holdFirstLinks(t: Setup) {
 test('the report of the last child is committed before that of the one before it', async () => {
   await using t = await manualSetup()
   await using other = await manualSetup({ schema: t.schema })
-  const id = await startFlow(t.mill, (run) => run.callMany(child, [1, 2]))
+  const id = await startFlow(t.mill, (run) => run.callMany(child, [1, 2], { settled: true }))
   const [first = '', last = ''] = await childrenOf(t.sql, id, 2)
   await untilSuspended(t.sql, id)
   const held = await holdFirstLinks(t)

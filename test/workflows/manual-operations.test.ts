@@ -82,7 +82,9 @@ test(
       (number, run) => ++runs && (number % 2 === 0 || run.number > 1 || giveUp()),
     )
     const id = await startFlow(t.mill, async (run) => {
-      const counts = await run.callMany(child, Array.from({ length: 1_200 }).keys())
+      const counts = await run.callMany(child, Array.from({ length: 1_200 }).keys(), {
+        settled: true,
+      })
       return counts.dead === 0 ? counts : giveUp()
     })
     await endOf(t, id)
@@ -123,7 +125,7 @@ test(
     await workOnChildren(t.mill, (number, run) =>
       number === 1 && run.number === 1 ? giveUp() : slow.enter(''),
     )
-    const id = await startFlow(t.mill, (run) => run.callMany(child, [1, 2]))
+    const id = await startFlow(t.mill, (run) => run.callMany(child, [1, 2], { settled: true }))
     await until(
       async () => (await t.sql.query(`select from children where outcome = 'dead'`)).rowCount,
     )

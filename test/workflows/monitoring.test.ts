@@ -107,7 +107,7 @@ test(
       await run.step('ship', () => fail(new GiveUp('no van'))).catch(() => null)
       await run.waitFor('go', { timeout: 0 }).catch(() => null)
       await run.call(child, 0).catch(() => null)
-      await run.callMany(child, [0, 1], { name: 'many' })
+      await run.callMany(child, [0, 1], { name: 'many', settled: true })
     })
     await endOf(t, id)
     const [called] = await childrenOf(t.sql, id)

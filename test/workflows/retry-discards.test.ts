@@ -39,7 +39,7 @@ test.each(['call', 'callMany'])(
     await workOnChildren(t.mill, () => giveUp())
     const id = await startFlow(t.mill, async (run) => {
       if ((await run.step('draft', () => (drafts += 1))) === 1)
-        await (method === 'call' ? run.call(child, 1) : run.callMany(child, [1]))
+        await (method === 'call' ? run.call(child, 1) : run.callMany(child, [1], { settled: true }))
       giveUp()
     })
     await endOf(t, id)

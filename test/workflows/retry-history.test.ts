@@ -56,7 +56,9 @@ test('a discarded call recognises a restarted child by its first input', async (
   await using t = await setup()
   await workOnChildren(t.mill, (round, run) => (round < 2 ? run.restart(round + 1) : giveUp()))
   const id = await startFlow(t.mill, async (run) => {
-    await run.callMany(child, [0, await run.step('draft', () => 10 + run.number)])
+    await run.callMany(child, [0, await run.step('draft', () => 10 + run.number)], {
+      settled: true,
+    })
     giveUp()
   })
   await endOf(t, id)

@@ -29,7 +29,10 @@ async function afterFirstRound(
         })
         .handle(flow, async (_, run) => {
           if (!Array.isArray(inputs)) return run.call(child, inputs, options)
-          const { completed, dead } = await run.callMany(child, inputs, options)
+          const { completed, dead } = await run.callMany(child, inputs, {
+            ...options,
+            settled: true,
+          })
           return dead > 0 ? fail(new GiveUp('incomplete')) : completed
         }),
     )
@@ -128,7 +131,11 @@ test('children are matched across chunks and runs', async () => {
 
 test.each<[string, FlowHandler]>([
   ['call', (run) => run.call(child, 1)],
-  ['callMany', (run) => run.callMany(child, [1]).then(() => fail(new GiveUp('incomplete')))],
+  ['callMany', (run) => run.callMany(child, [1])],
+  [
+    'a settled callMany',
+    (run) => run.callMany(child, [1], { settled: true }).then(() => fail(new GiveUp('incomplete'))),
+  ],
 ])(
   'a filter repeats a failed at-most-once step only with force, also through %s',
   async (_, call) => {

@@ -40,7 +40,7 @@ const anyPart = fc.record<Part>({
     'refund and give up',
   ),
 })
-// callMany throws nothing that could be thrown again.
+// With `settled`, callMany throws nothing that could be thrown again.
 const possiblePart = anyPart.filter(
   ({ type, onFailure }) => type !== 'call-many' || onFailure !== 'notify and rethrow',
 )
@@ -64,7 +64,10 @@ test('a retry repeats what the model says', { tags: ['slow'] }, async () => {
       if (type === 'step') await run.step(name, () => effect(name, fails))
       if (type === 'call') await run.call(task, { name, fails }, { name })
       if (type === 'wait') await run.waitFor(`go:${name}`, { timeout: '1s' })
-      if (type === 'call-many' && (await run.callMany(task, [{ name, fails }], { name })).dead > 0)
+      if (
+        type === 'call-many' &&
+        (await run.callMany(task, [{ name, fails }], { name, settled: true })).dead > 0
+      )
         fail()
     }
     const handlers = defineHandlers()

@@ -21,7 +21,7 @@ export interface StepFacts {
   readonly child_hook: HookState
   /** It has `atMostOnce` and has failed. Even a function that throws may have taken effect. */
   readonly is_in_doubt: boolean
-  /** It is a `run.gather` after whose failure the handler has continued. */
+  /** It is a `run.gather`, or a `run.callMany` that threw, after whose failure the handler has continued. */
   readonly is_caught_gather?: boolean
   /** Of a `callMany`: the children that did not complete, and have failures or calls of their own. */
   readonly children_to_check: readonly string[] | null
@@ -75,7 +75,7 @@ export function planRetry(workflow: EndedWorkflow, from?: string): RetryPlan | n
   const renewsKeys = isCleanedUp && from !== undefined
   const getsNewKey = ({ type }: StepFacts): boolean => renewsKeys && type === 'step'
   const hasGivenUp = error?.name === 'GiveUp' && error.failedSteps?.length === 0
-  // `callMany` throws no failures, and a timeout that `from` discards is ordinary control flow.
+  // A failure that `callMany` only counted was not caught, and a timeout that `from` discards is ordinary control flow.
   const repeatsCaught = [
     ...failures,
     ...later.filter((step) => step.is_failure && !isWait(step)),

@@ -116,7 +116,7 @@ replaced as (
 unlinked as (
   delete from millrace.children
   where parent_id between $id::text and $id::text
-  returning child_id, parent_id, position, outcome
+  returning child_id, parent_id, name, position, outcome
 ),
 ${keepFormerChildren('unlinked', { isCaught: isUnfulfilled('unlinked') })}
 select child_id from unlinked where outcome is null order by child_id`,

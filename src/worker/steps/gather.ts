@@ -1,5 +1,6 @@
 import { checkBoolean } from '../../core/options.ts'
 import type { RecordedError } from '../../core/recorded-error.ts'
+import { asRefusal } from '../../core/refusal.ts'
 import { sectionOf } from '../../core/run-scope.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { InvalidOptionError, describeValue } from '../../errors.ts'
@@ -9,7 +10,7 @@ import { asFinal } from '../final-errors.ts'
 import { GiveUp } from '../settle/control-errors.ts'
 import { prepareCallMany } from './calls.ts'
 import type { StepRow } from './step-statements.ts'
-import type { CallCounts, ChildOutcome } from './workflow-run.ts'
+import type { ChildOutcome } from './workflow-run.ts'
 import type { StepCall, Workflow } from './workflow.ts'
 
 const PAGE_ROWS = { first: 50, max: 500 }
@@ -26,7 +27,6 @@ export function prepareGather(
   const read = isSettled ? readOutcomes : readResults
   return {
     ...call,
-    gather: isSettled ? 'settled' : 'throwing',
     resultOf: (row) => ({
       [Symbol.asyncIterator]: () => read(workflow, row),
       // Otherwise a handler or step that returns it would store an empty object.
@@ -34,16 +34,6 @@ export function prepareGather(
         throw outsideStepError(row)
       },
     }),
-    errorOf({ name, value, children }) {
-      const { dead, cancelled } = documentOf<CallCounts>(value)
-      const lines = [
-        `not all ${children} child jobs of ${describeValue(name)} have completed: ${dead} dead, ${cancelled} cancelled.`,
-        `To see them, run mill.jobs.list({ parent: '${workflow.host.id}', state: ['dead', 'cancelled'] }).`,
-        'A retry of this job repeats only those children, and none if its handler has continued after this error.',
-        `A retry with { from: ${describeValue(name)} } repeats all children, even completed ones. First check that the handler has not undone their work.`,
-      ]
-      return new GiveUp(lines.join('\n'))
-    },
   }
 }
 
@@ -72,9 +62,10 @@ async function* readOutcomes(workflow: Workflow, row: StepRow): AsyncGenerator<C
       if (position !== index + 1 || (state === 'completed' && value === null))
         throw missingResultError(row, index)
       const [copy] = documentOf<readonly [RecordedError?]>(value ?? '[]')
-      yield state === 'completed'
-        ? { index, id, state, result: copy }
-        : { index, id, state, error: copy ?? null }
+      if (state !== 'completed') yield { index, id, state, error: copy ?? null }
+      else if (copy === undefined)
+        yield withoutResult(workflow, row, { index, id, state, result: copy })
+      else yield { index, id, state, result: copy }
       index += 1
     }
     // The server reads `max` results even if it returns only a few large ones.
@@ -89,6 +80,22 @@ async function* readOutcomes(workflow: Workflow, row: StepRow): AsyncGenerator<C
 function transactionOf({ scope, runners }: Workflow): Runner | undefined {
   const section = sectionOf(scope)
   return section === null ? [...runners.values()][0] : runners.get(section)
+}
+
+/**
+ * A kind with a `result` stores at least null. So the child decides, not its kind: declaring `result` later gives it
+ * none. Only reading `result` is refused, because a handler may need just the states and errors.
+ */
+function withoutResult({ host }: Workflow, { name }: StepRow, child: ChildOutcome): ChildOutcome {
+  return Object.defineProperty(child, 'result', {
+    enumerable: false,
+    get() {
+      const rule = `the child at index ${child.index} has no result, because its kind declared none when it ran. If you only wait for the children, do not read their results. Otherwise declare result in the kind, cancel this job, and retry it with { from: ${describeValue(name)} }, which runs all children again.`
+      const error = asRefusal('missing-result', new InvalidOptionError('gather', name, rule))
+      void host.refuse(error)
+      throw error
+    },
+  })
 }
 
 function outsideStepError({ name }: StepRow): Error {

@@ -4,6 +4,7 @@ import { controlErrorOf, GiveUp } from '../settle/control-errors.ts'
 
 export interface DeliveredFailure {
   readonly name: string
+  /** Of `run.gather`, or of a `run.callMany` that threw. */
   readonly isGather: boolean
   /** What the handler got, if the failure was thrown. */
   readonly error?: Error | undefined

@@ -92,6 +92,7 @@ describe('a workflow', () => {
         return run.callMany(
           child,
           Array.from({ length: 12 }, (_none, index) => index + 1),
+          { settled: true },
         )
       return number > 1 || fail(new GiveUp('out of stock'))
     })

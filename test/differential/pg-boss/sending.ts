@@ -189,7 +189,7 @@ export const sending: readonly Scenario<PgBossSide>[] = [
     same: ['part', 'part', 'sum'],
   },
   {
-    title: 'a failed job blocks its flow, whereas callMany counts it and goes on',
+    title: 'a failed job blocks its flow, whereas callMany with settled counts it and goes on',
     rows: ['flows'],
     async peer({ start }) {
       const boss = await start({ retryLimit: 0 })
@@ -206,7 +206,7 @@ export const sending: readonly Scenario<PgBossSide>[] = [
       await mill.enqueue(job, { name: 'sum' })
       await work(other, () => new Error('broken'))
       await work(job, async (_, run) => {
-        log(await run.callMany(other, named('part'), { retry: { failures: 1 } }))
+        log(await run.callMany(other, named('part'), { retry: { failures: 1 }, settled: true }))
       })
       return logged(1)
     },

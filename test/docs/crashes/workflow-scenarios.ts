@@ -193,9 +193,9 @@ export const WORKFLOW_SCENARIOS: readonly Scenario[] = [
         defineHandlers().handle(code.get(name), child),
       )
       const { id } = await mill.enqueue(fragment)
-      await finish(mill, [asHandler(code, '[pdf, completed]'), ...children])
+      await finish(mill, [asHandler(code, 'pdf'), ...children])
       expect(started.size).toBe(3)
-      expect(await mill.jobs.get(id)).toMatchObject({ result: ['A.pdf', 2] })
+      expect(await mill.jobs.get(id)).toMatchObject({ result: 'A.pdf' })
     },
   },
   {

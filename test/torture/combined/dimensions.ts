@@ -79,7 +79,7 @@ export const DIMENSIONS = {
   followUps: ['none', 'per-item', 'per-attempt', 'named', 'named-later'],
   /** The handler's option `followUps`. */
   followUpRule: ['saved', 'per-run'],
-  /** The last three use `run.gather`. See `gather.ts`. */
+  /** `counted` and `thrown`: `run.callMany` with and without `settled`. The last three use `run.gather`. See `gather.ts`. */
   workflow: [
     'none',
     'steps',
@@ -87,6 +87,7 @@ export const DIMENSIONS = {
     'child',
     'caught-child',
     'counted-children',
+    'thrown-children',
     'signals',
     'gathered-children',
     'settled-children',

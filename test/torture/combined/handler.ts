@@ -1,6 +1,6 @@
 import { AsyncResource } from 'node:async_hooks'
 import { setTimeout as pause } from 'node:timers/promises'
-import { CallFailedError, StepFailedError } from 'millrace'
+import { CallFailedError, GiveUp, StepFailedError } from 'millrace'
 import type { Lock, StepContext } from 'millrace'
 import type { Attempt, Query, RunningApplication, Work } from './attempt.ts'
 import { EVENTS } from './events.ts'
@@ -270,7 +270,12 @@ async function waitInWorkflow(attempt: Attempt): Promise<void> {
   else if (trial.workflow === 'signals') await receiveVotes(run)
   else if (gathers(trial)) await gatherChildren(attempt, options)
   else if (trial.workflow === 'counted-children') {
-    await run.callMany(child, [inputOf(true), inputOf(false)], options)
+    await run.callMany(child, [inputOf(true), inputOf(false)], { ...options, settled: true })
+  } else if (trial.workflow === 'thrown-children') {
+    await run.callMany(child, [inputOf(true), inputOf(false)], options).catch((error: unknown) => {
+      if (!(error instanceof GiveUp)) throw error
+      emit({ what: 'caught' })
+    })
   } else {
     try {
       await run.call(child, inputOf(trial.workflow === 'caught-child'), options)

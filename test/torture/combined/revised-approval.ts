@@ -67,8 +67,8 @@ function handlersOf(effects: Effects, renamedFrom?: string) {
       void run.sleep('deadline', '30d')
       run.emit('title')
       await run.step('body', () => run.emit('body'))
-      if (draft === 1) await run.callMany(review, [undefined])
-      await run.callMany(sign, ['owner', `author ${draft}`])
+      if (draft === 1) await run.callMany(review, [undefined], { settled: true })
+      await run.callMany(sign, ['owner', `author ${draft}`], { settled: true })
       const by = await run.waitFor('approved')
       function publish(key: string): void {
         effects.published.push({ key, by })

@@ -75,7 +75,7 @@ async function perform(part: Part, branch: Branch): Promise<unknown> {
         .call(planned, part.plan, { name })
         .catch((error: unknown) => (isPlannedDeath(error) ? 'dead' : Promise.reject(error)))
     case 'call-many':
-      return run.callMany(planned, part.plans, { name })
+      return run.callMany(planned, part.plans, { name, settled: true })
     case 'all':
       return Promise.all(part.plans.map((plan) => follow(plan, { ...branch, seen: [...seen] })))
   }

@@ -77,9 +77,9 @@ export const WORKFLOW_SCENARIOS: Scenarios = {
         await run.transaction('write', async () => 1)
         await run.waitFor('approved', { timeout: '5s' }).catch(() => 'too late')
         await run.callMany(plain, [1, 2, 3])
-        const results = await run.gather(plain, [4, 5], { name: 'gather' })
+        const results = await run.gather(plain, [4, 5], { name: 'gather', settled: true })
         await run.step('read', async () => {
-          for await (const result of results) void result
+          for await (const { state } of results) void state
         })
       })
       .start()

@@ -9,9 +9,13 @@ const EXPECTED: Readonly<Record<string, string>> = {
   'caught-children': 'an error',
 }
 
-/** What `run.gather` gives its handler, and when. */
+/** What `run.gather` and a throwing `run.callMany` give their handler, and when. */
 export const GATHER_RULES: Readonly<Record<string, Rule>> = {
   *'gather-is-complete'({ trial, facts, runs, children }) {
+    if (trial.workflow === 'thrown-children') {
+      for (const run of runs.filter((each) => has(each, 'waited') && !has(each, 'caught')))
+        yield `${run.name} continued past a dead child of callMany`
+    }
     if (!gathers(trial)) return
     for (const run of runs.filter((each) => has(each, 'gathered', 'caught'))) {
       // A child that died in a crash has an outcome that its handler did not choose.
