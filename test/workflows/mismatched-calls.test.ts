@@ -69,6 +69,69 @@ test.each<[string, Release, Release]>([
   },
 )
 
+const later = { delay: '1h' } as const
+const open =
+  (inputs: Iterable<number>): Release =>
+  (run) =>
+    Promise.race([run.callMany(child, inputs, later), run.waitFor('go')])
+
+test.each<[string, string, Release, Release]>([
+  [
+    'a call gains a name',
+    'dead',
+    thenWait((run) => run.call(child, 1)),
+    (run) => run.call(child, 1, { name: 'new' }),
+  ],
+  ['an open callMany has more inputs', 'dead', open([1]), open([1, 2])],
+  ['an open callMany has other inputs, but no more', 'completed', open([1]), open([2])],
+  [
+    'a finished callMany has more inputs',
+    'completed',
+    thenWait((run) => run.callMany(child, [1])),
+    (run) => run.callMany(child, [1, 2]),
+  ],
+])('by default, if %s, the job ends as %s', async (_, state, old, changed) => {
+  await using t = await deploys()
+  await t.run(old)
+  await t.run(changed, 'go')
+
+  expect(await t.mill.jobs.get(t.id)).toMatchObject({ state })
+  expect((await t.mill.jobs.count({ kind: child })).value).toBe(1)
+})
+
+test.each<[string, () => Iterable<number>]>([
+  ['an array', () => [2, 3]],
+  [
+    'a generator',
+    function* () {
+      yield* [2, 3]
+    },
+  ],
+])(
+  'by default, a callMany does not continue to start children from %s with other inputs',
+  async (_, inputs) => {
+    await using t = await deploys()
+    await t.run(open([1]))
+    await t.mill.jobs.cancel(t.id)
+    await t.mill.jobs.retry(t.id)
+
+    expect(await t.run((run) => run.callMany(child, inputs()))).toBe('dead')
+    expect((await t.mill.jobs.count({ kind: child })).value).toBe(1)
+  },
+)
+
+test('by default, a retry resumes the children of a callMany although a deploy has changed their inputs', async () => {
+  await using t = await deploys()
+  await t.run(open([1]))
+  await t.mill.jobs.cancel(t.id)
+  await t.mill.jobs.retry(t.id)
+
+  expect(await t.run((run) => run.callMany(child, [2], { settled: true }))).toMatchObject({
+    completed: 1,
+  })
+  expect(t.effects).toEqual([1])
+})
+
 test('a kind sets onMismatch for its calls', { tags: ['slow'] }, async () => {
   await using t = await deploys()
   await t.run(thenWait(one))

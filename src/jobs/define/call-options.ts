@@ -5,7 +5,8 @@ export interface CallCheckOptions {
   /**
    * What happens if a recorded call had another kind or input. `'warn'` logs a warning and returns
    * the recorded result. `'fail'` fails the run, with an error that the handler cannot catch.
-   * `'ignore'` compares nothing. Default: `'warn'`, and `'fail'` for `run.gather`.
+   * `'ignore'` compares nothing. Default: `'fail'` for `run.gather`, and if the call would skip
+   * an input or start a child twice. Otherwise `'warn'`.
    */
   onMismatch?: 'warn' | 'fail' | 'ignore' | undefined
 }
