@@ -1,16 +1,14 @@
 import { expect, test } from 'vitest'
 import { defineHandlers, defineJob, GiveUp, typed } from 'millrace'
-import type { HookInput, Run } from 'millrace'
+import type { Run } from 'millrace'
 import { testMill } from 'millrace/testing'
 import { poolOfFile } from '../support/file-database.ts'
 import { fail } from './flows.ts'
 
-const undo = defineJob('undo', { input: typed<HookInput>() })
 const copy = defineJob('copy', { input: typed<string>() })
 const move = defineJob('move', {
   result: typed<unknown>(),
   signals: { go: typed<null>() },
-  whenDead: undo,
 })
 
 type Parent = (run: Run<typeof move>) => Promise<unknown>
@@ -20,15 +18,13 @@ const COUNTS = { completed: 1, dead: 1, cancelled: 0 }
 const CHILDREN = { kind: 'copy' } as const
 
 /** Each child takes ten seconds, and the copy of `b` fails until it is repaired. */
-async function start({ hasHook = false } = {}) {
+async function start() {
   const mill = await testMill({ database: await poolOfFile() })
   const effects: string[] = []
   let isBroken = true
-  const withoutHook = defineJob('move')
-  const { id } = await mill.enqueue(hasHook ? move : withoutHook)
+  const { id } = await mill.enqueue(move)
   async function drain(parent: Parent, duration: '1s' | '1m' = '1m') {
     const handlers = defineHandlers()
-      .handle(undo, () => void effects.push('undo'))
       .handle(move, (_input, run) => parent(run))
       .handle(copy, async (file, run) => {
         await run.sleep('copy', '10s')
@@ -111,7 +107,7 @@ test.each([
   [true, { state: 'completed', result: COUNTS }],
   [false, { state: 'dead' }],
 ])('an open call that expected counts is refused until it has settled: %s', async (choice, end) => {
-  await using t = await start({ hasHook: true })
+  await using t = await start()
   await t.drain(settled, '1s')
 
   await expect(t.drain(thenWait(throwing))).rejects.toThrow("Refused 'missing-settled'")

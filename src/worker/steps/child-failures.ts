@@ -4,7 +4,6 @@ import { documentOf } from '../../jobs/inspect/records.ts'
 import { GiveUp } from '../settle/control-errors.ts'
 import type { Outcome } from './recorder.ts'
 import type { StepRow } from './step-statements.ts'
-import type { WorkflowHost } from './workflow-host.ts'
 import type { CallCounts } from './workflow-run.ts'
 
 // `callMany` and `gather` are recorded as completed, with their counts. Without `settled`, they throw if a child did not
@@ -28,7 +27,6 @@ export function hasFailedChild(row: Pick<StepRow, 'value' | 'children'>): boolea
 
 /** The outcome to record when the children have ended. `settled` is undefined if a `callMany` does not pass it. */
 export async function outcomeOfChildren(
-  host: WorkflowHost,
   { row, settled }: { readonly row: StepRow; readonly settled: boolean | undefined },
   arrived: Outcome,
 ): Promise<Outcome> {
@@ -38,9 +36,7 @@ export async function outcomeOfChildren(
   // The handler may still read the counts, or may rely on the error. A wrong guess would end the job or skip its check.
   const rule =
     'a child did not complete, and this run.callMany() began under code that expected the counts instead of an error. Pass { settled: true } to get the counts, or { settled: false } to throw.'
-  const error = asRefusal('missing-settled', new InvalidOptionError('callMany', row.name, rule))
-  void host.refuse(error)
-  throw error
+  throw asRefusal('missing-settled', new InvalidOptionError('callMany', row.name, rule))
 }
 
 export function failedChildrenError(parent: string, row: StepRow): GiveUp {
