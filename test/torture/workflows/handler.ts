@@ -1,5 +1,11 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import { CallFailedError, GiveUp, StepFailedError, WaitTimeoutError } from 'millrace'
+import {
+  CallFailedError,
+  GiveUp,
+  InvalidOptionError,
+  StepFailedError,
+  WaitTimeoutError,
+} from 'millrace'
 import type { Handler, Run } from 'millrace'
 import type { Pool } from 'pg'
 import { OUTAGE, planned, REQUEST } from './application.ts'
@@ -75,7 +81,11 @@ async function perform(part: Part, branch: Branch): Promise<unknown> {
         .call(planned, part.plan, { name })
         .catch((error: unknown) => (isPlannedDeath(error) ? 'dead' : Promise.reject(error)))
     case 'call-many':
-      return run.callMany(planned, part.plans, { name, settled: true })
+      // `rollout` runs this on 0.7.0 and earlier too, which reject `settled` and return the counts without it.
+      return run.callMany(planned, part.plans, { name, settled: true }).catch((error: unknown) => {
+        if (!(error instanceof InvalidOptionError) || error.option !== 'settled') throw error
+        return run.callMany(planned, part.plans, { name })
+      })
     case 'all':
       return Promise.all(part.plans.map((plan) => follow(plan, { ...branch, seen: [...seen] })))
   }
