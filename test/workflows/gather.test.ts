@@ -58,6 +58,11 @@ async function start(
   }
 }
 
+async function lastErrorOf({ mill, id }: Awaited<ReturnType<typeof start>>): Promise<unknown> {
+  const entry = (await collect(mill.jobs.journal(id))).at(-1)
+  return entry !== undefined && 'error' in entry ? entry.error?.message : undefined
+}
+
 interface Children {
   readonly broken?: readonly number[]
   readonly onPage?: (number: number, run: Run<typeof page>) => unknown
@@ -97,25 +102,10 @@ describe('results', () => {
     expect(seen).toStrictEqual([[], values, values])
   })
 
-  test('are undefined for a kind without a result, also after its jobs are deleted', async () => {
-    const silent = defineJob('silent')
-    const seen: unknown[] = []
-    await using mill = await testMill({ database: await poolOfFile() })
-    const handlers = defineHandlers()
-      .handle(silent, () => 'not stored')
-      .handle(book, async (_input, run) => {
-        const results = await run.gather(silent, [undefined])
-        await run.step('read', async () => {
-          await mill.jobs.remove(
-            (await collect(mill.jobs.list({ parent: run.id }))).map(({ id }) => id),
-          )
-          seen.push(...(await collect(results)))
-        })
-      })
-    await mill.enqueue(book)
-    await mill.drain(handlers)
+  test('are null if a child with a declared result returns nothing', async () => {
+    await using t = await start(gatherAndJoin, { onPage: () => undefined })
 
-    expect(seen).toStrictEqual([undefined])
+    expect(await t.drain()).toBe('[null,null,null]')
   })
 
   test('are read on demand, about 2 MB at a time', async () => {
@@ -172,11 +162,8 @@ describe('results', () => {
     },
   )
 
-  test.each<[string, (run: BookRun, pages: AsyncIterable<unknown>) => Promise<unknown>]>([
-    ['outside a step', (_run, pages) => collect(pages)],
-    ['in a transaction', (run, pages) => run.transaction('read', () => collect(pages))],
-  ])('cannot be read %s', async (_title, read) => {
-    await using t = await start(async (run) => read(run, await run.gather(page, [1], NAMED)))
+  test('cannot be read outside a step', async () => {
+    await using t = await start(async (run) => collect(await run.gather(page, [1], NAMED)))
 
     expect(await t.drain()).toContain('can be read only inside run.step()')
   })
@@ -199,6 +186,58 @@ describe('a child that did not complete', () => {
     expect(await t.mill.jobs.retry({ kind: 'book' })).toMatchObject({ applied: 1 })
     expect(await t.drain()).toBe('["p3","p2","p1"]')
     expect(t.calls).toEqual([3])
+  })
+
+  test('is repeated by a retry, although steps ran before the handler awaited the failure', async () => {
+    await using t = await start(
+      async (run) => {
+        const pages = run.gather(page, [3, 2, 1], NAMED)
+        await run.sleep('render', '10s')
+        await run.step('archive', () => undefined)
+        return join(run, await pages)
+      },
+      { broken: [2] },
+    )
+    expect(await t.drain()).toContain('1 dead')
+    t.state.broken = []
+    t.calls.length = 0
+
+    expect(await t.mill.jobs.retry({ kind: 'book' })).toMatchObject({ applied: 1 })
+    expect(await t.drain()).toBe('["p3","p2","p1"]')
+    expect(t.calls).toEqual([2])
+  })
+
+  test('is not repeated if the handler awaited the failure late, and refunded', async () => {
+    await using t = await start(
+      async (run) => {
+        const pages = run.gather(page, [2], NAMED)
+        await run.sleep('render', '10s')
+        await run.step('archive', () => undefined)
+        await pages.catch((error: unknown) => refund(run).then(() => Promise.reject(error)))
+      },
+      { broken: [2] },
+    )
+    await t.drain()
+    await t.mill.jobs.retry(t.id)
+    await t.drain()
+
+    expect(t.calls).toEqual([2])
+  })
+
+  test('does not hide an input that a later run adds', async () => {
+    const inputs = [2]
+    await using t = await start(
+      async (run) => {
+        await run.gather(page, inputs, SETTLED)
+        await run.waitFor('go', { timeout: '1d' })
+      },
+      { broken: [2] },
+    )
+    await t.drain()
+    inputs.push(1)
+
+    expect(await t.resume()).toBe('pending')
+    expect(await lastErrorOf(t)).toContain('another kind or input')
   })
 
   test('may be retried by a filter and deleted before its dead parent is retried', async () => {
@@ -289,7 +328,7 @@ test.each([
 test.each([
   ['gather', { settled: 'yes' }, 'settled'],
   ['gather', { setled: true }, 'run.gather()'],
-  ['callMany', { settled: true }, 'run.callMany()'],
+  ['callMany', { settled: 'yes' }, 'settled'],
 ] as const)('%s rejects %j before it starts a child', async (method, options, text) => {
   await using t = await start((run) => Reflect.apply(run[method], run, [page, [1], options]))
 
@@ -352,15 +391,27 @@ test('a caught gather is marked like a discarded call, and a caught call is not'
   ])
 })
 
-test('inputs in another order fail the run, instead of getting the results of others', async () => {
-  await using t = await start(async (run) =>
-    join(run, await run.gather(page, run.number === 1 ? [1, 2] : [2, 1], NAMED)),
-  )
-  expect(await t.drain()).toBe('pending')
-  expect((await collect(t.mill.jobs.journal(t.id))).at(-1)).toMatchObject({
-    error: { message: expect.stringContaining('another kind or input') },
-  })
-})
+test.each<[string, (numbers: number[]) => Iterable<number>]>([
+  ['an array', (numbers) => numbers],
+  ['map.values()', (numbers) => new Map(numbers.entries()).values()],
+  // Node 20 has no iterator helpers.
+  [
+    'an iterator helper',
+    (numbers) => ({
+      [Symbol.toStringTag]: 'Iterator Helper',
+      [Symbol.iterator]: () => numbers.values(),
+    }),
+  ],
+])(
+  '%s in another order fails the run, instead of getting the results of others',
+  async (_title, from) => {
+    await using t = await start(async (run) =>
+      join(run, await run.gather(page, from(run.number === 1 ? [1, 2] : [2, 1]), NAMED)),
+    )
+    expect(await t.drain()).toBe('pending')
+    expect(await lastErrorOf(t)).toContain('another kind or input')
+  },
+)
 
 test('the iterable is not stored as an empty object', async () => {
   await using t = await start(async (run) => {

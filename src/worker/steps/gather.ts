@@ -1,15 +1,15 @@
 import { checkBoolean } from '../../core/options.ts'
 import type { RecordedError } from '../../core/recorded-error.ts'
-import { isInOpenTransaction, sectionOf } from '../../core/run-scope.ts'
+import { asRefusal } from '../../core/refusal.ts'
+import { sectionOf } from '../../core/run-scope.ts'
+import type { Runner } from '../../database/connections/executor.ts'
 import { InvalidOptionError, describeValue } from '../../errors.ts'
 import type { JobKind } from '../../jobs/define/kind.ts'
-import { documentOf } from '../../jobs/inspect/records.ts'
 import { asFinal } from '../final-errors.ts'
 import { GiveUp } from '../settle/control-errors.ts'
 import { prepareCallMany } from './calls.ts'
-import { stepSection } from './misuse-detector.ts'
 import type { StepRow } from './step-statements.ts'
-import type { CallCounts, ChildOutcome } from './workflow-run.ts'
+import type { ChildOutcome } from './workflow-run.ts'
 import type { StepCall, Workflow } from './workflow.ts'
 import { childResultOf } from './child-result.ts'
 
@@ -27,7 +27,6 @@ export function prepareGather(
   const read = isSettled ? readOutcomes : readResults
   return {
     ...call,
-    gather: isSettled ? 'settled' : 'throwing',
     resultOf: (row) => ({
       [Symbol.asyncIterator]: () => read(workflow, row),
       // Otherwise a handler or step that returns it would store an empty object.
@@ -35,16 +34,6 @@ export function prepareGather(
         throw outsideStepError(row)
       },
     }),
-    errorOf({ name, value, children }) {
-      const { dead, cancelled } = documentOf<CallCounts>(value)
-      const lines = [
-        `not all ${children} child jobs of ${describeValue(name)} have completed: ${dead} dead, ${cancelled} cancelled.`,
-        `To see them, run mill.jobs.list({ parent: '${workflow.host.id}', state: ['dead', 'cancelled'] }).`,
-        'A retry of this job repeats only those children, and none if its handler has continued after this error.',
-        `A retry with { from: ${describeValue(name)} } repeats all children, even completed ones. First check that the handler has not undone their work.`,
-      ]
-      return new GiveUp(lines.join('\n'))
-    },
   }
 }
 
@@ -57,19 +46,26 @@ async function* readResults(workflow: Workflow, row: StepRow): AsyncGenerator<un
 
 async function* readOutcomes(workflow: Workflow, row: StepRow): AsyncGenerator<ChildOutcome, void> {
   const { host } = workflow
-  assertInStep(workflow, row)
+  // Every replay would repeat a read outside a step. The async context cannot tell: a shared limiter calls a task in
+  // the context of another.
+  if (workflow.recorder.attempts.size === 0) throw outsideStepError(row)
   let index = 0
   let max = PAGE_ROWS.first
   while (index < (row.children ?? 0)) {
-    const page = await host.services.steps.readOutcomes(host, { name: row.name, after: index, max })
+    const page = await host.services.steps.readOutcomes(
+      host,
+      { name: row.name, after: index, max },
+      transactionOf(workflow),
+    )
     if (page.length === 0) throw missingResultError(row, index)
     for (const { child_id: id, position, state, value } of page) {
       if (position !== index + 1 || (state === 'completed' && value === null))
         throw missingResultError(row, index)
       const [copy] = childResultOf<readonly [RecordedError?]>(host, row.name, value ?? '[]')
-      yield state === 'completed'
-        ? { index, id, state, result: copy }
-        : { index, id, state, error: copy ?? null }
+      if (state !== 'completed') yield { index, id, state, error: copy ?? null }
+      else if (copy === undefined)
+        yield withoutResult(workflow, row, { index, id, state, result: copy })
+      else yield { index, id, state, result: copy }
       index += 1
     }
     // The server reads `max` results even if it returns only a few large ones.
@@ -77,16 +73,34 @@ async function* readOutcomes(workflow: Workflow, row: StepRow): AsyncGenerator<C
   }
 }
 
-/** Every replay would repeat a read outside a step. In a transaction, the read could wait for that transaction's connection. */
-function assertInStep({ scope, recorder }: Workflow, row: StepRow): void {
+/**
+ * The transaction in which to read, because a wait for a second connection could block it. If a limiter hides the
+ * step, any open transaction of the run may be waiting for the read.
+ */
+function transactionOf({ scope, runners }: Workflow): Runner | undefined {
   const section = sectionOf(scope)
-  const isInStep = [...recorder.attempts.keys()].some((step) => stepSection(step) === section)
-  if (!isInStep || isInOpenTransaction()) throw outsideStepError(row)
+  return section === null ? [...runners.values()][0] : runners.get(section)
+}
+
+/**
+ * A kind with a `result` stores at least null. So the child decides, not its kind: declaring `result` later gives it
+ * none. Only reading `result` is refused, because a handler may need just the states and errors.
+ */
+function withoutResult({ host }: Workflow, { name }: StepRow, child: ChildOutcome): ChildOutcome {
+  return Object.defineProperty(child, 'result', {
+    enumerable: false,
+    get() {
+      const rule = `the child at index ${child.index} has no result, because its kind declared none when it ran. If you only wait for the children, do not read their results. Otherwise declare result in the kind, cancel this job, and retry it with { from: ${describeValue(name)} }, which runs all children again.`
+      const error = asRefusal('missing-result', new InvalidOptionError('gather', name, rule))
+      void host.refuse(error)
+      throw error
+    },
+  })
 }
 
 function outsideStepError({ name }: StepRow): Error {
   const rule =
-    'the results of run.gather() can be read only inside run.step(), and not in a transaction. Move the loop into a step.'
+    'the results of run.gather() can be read only inside run.step() or run.transaction(name, fn). Move the loop into a step.'
   return asFinal(new InvalidOptionError('gather', name, rule))
 }
 
