@@ -9,6 +9,7 @@ import { plainValue } from '../core/json-text.ts'
 import { checkKey } from '../core/names.ts'
 import { checkOptions } from '../core/options.ts'
 import { encodeOrThrow, validate } from '../core/schema.ts'
+import { withDefaults } from '../core/schema-defaults.ts'
 import { byteLength, fits } from '../core/text.ts'
 import type { Warn } from '../core/warn.ts'
 import { InvalidOptionError, PayloadTooLargeError } from '../errors.ts'
@@ -44,7 +45,7 @@ export interface EventContext {
 /**
  * Checks a call of `publish` and creates its row, before anything is written. Returns a promise
  * only if the schema is asynchronous, so that events of the same tick stay in order and are batched
- * together. The data is stored as passed; readers parse it again.
+ * together. The data is stored as passed, with its defaults; readers parse it again.
  */
 export function prepareEvent(
   stream: StreamDefinition,
@@ -63,7 +64,9 @@ export function prepareEvent(
     data,
   }
   const checked = validate(schema, name, plainValue(event.data))
-  return checked instanceof Promise ? checked.then(() => row) : row
+  const filled = withDefaults(schema, data, checked)
+  if (filled instanceof Promise) return filled.then((text) => ({ ...row, data: text }))
+  return filled === data ? row : { ...row, data: filled }
 }
 
 /** Checks the options of `publish`, and joins them with the data. */

@@ -6,7 +6,7 @@ import type { Warn } from '../../core/warn.ts'
 import { InvalidInputError, PayloadTooLargeError } from '../../errors.ts'
 import type { Definition } from './definition.ts'
 
-// The input is stored as the caller passed it. The worker parses it again, with the schema of its own
+// The input is stored as the caller passed it, with its defaults. The worker parses it again, with the schema of its own
 // release, before it calls the handler. No input (undefined) is stored as JSON null.
 
 type Target = Pick<Definition, 'name'> & Partial<Pick<Definition, 'input'>>

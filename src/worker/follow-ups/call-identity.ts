@@ -28,7 +28,7 @@ const MAX_EPOCH_SECONDS = 1e10
 const MAX_EXPIRY_MS = 400 * 86_400_000
 
 export function hashesOf(job: NewJob, time: CallTime): Pick<CallIdentity, 'exact' | 'timeless'> {
-  const { kind, stamp, keyed, hasCustomId, id, payload } = job
+  const { kind, stamp, keyed, hasCustomId, id, passedPayload: payload = job.payload } = job
   // A delay with milliseconds is computed or random, so it differs between runs.
   const delayMs = (stamp.delayMs ?? 0) % 1_000 === 0 ? stamp.delayMs : null
   const text =

@@ -2,7 +2,7 @@ import { wait } from '../../core/async/wait.ts'
 import { CHUNK_SIZE } from '../../jobs/change/bulk-chunks.ts'
 import { MAX_CHILDREN } from './child-jobs.ts'
 import type { ChildChunk } from './child-jobs.ts'
-import { DISCARDED_PREFIX, InputHash } from './input-hash.ts'
+import { DISCARDED_PREFIX, hashOfInput } from './input-hash.ts'
 import { CHILD_POLL_INTERVAL_MS } from './retry-children.ts'
 import type { ChildMove } from './retry-children.ts'
 import type { StepRow } from './step-statements.ts'
@@ -55,13 +55,16 @@ export class DiscardedCall {
         after,
         max: PAGE_SIZE,
       })
-      for (const { child_id: id, position, run, kind, payload } of page) {
+      for (const { child_id: id, position, run, kind, payload, input_hash } of page) {
         if (run > retriedAfter) call.#started.add(position)
         else
           call.#add({
             id,
             position,
-            hash: kind === null || payload === null ? undefined : hashOf({ kind, payload }),
+            hash:
+              kind === null || payload === null
+                ? undefined
+                : (input_hash ?? hashOfInput({ kind, payload })),
           })
       }
       after = page[PAGE_SIZE - 1]?.position
@@ -77,7 +80,7 @@ export class DiscardedCall {
     const changed = children.filter((child) => !this.#keepInPlace(child, isUnchanged))
     const displaced = changed.flatMap(({ position }) => this.#unmatched.get(position) ?? [])
     const moves = changed.flatMap(({ position, job }) => {
-      const [old] = this.#byHash.get(hashOf(job)) ?? []
+      const [old] = this.#byHash.get(hashOfInput(job)) ?? []
       if (old === undefined) return []
       this.#remove(old)
       return { id: old.id, position }
@@ -95,7 +98,7 @@ export class DiscardedCall {
     const isKept =
       old.hash === undefined
         ? isUnchanged !== false
-        : isUnchanged === true || old.hash === hashOf(job)
+        : isUnchanged === true || old.hash === hashOfInput(job)
     if (isKept) this.#remove(old)
     return isKept
   }
@@ -135,8 +138,4 @@ export class DiscardedCall {
     }
     if (ids.length > 0) await host.output?.discardReplacedChildren()
   }
-}
-
-function hashOf({ kind, payload }: { readonly kind: string; readonly payload: string }): string {
-  return new InputHash(kind).add(payload).text
 }

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto'
 import { decodeJson } from '../../core/json.ts'
+import type { NewJob } from '../../jobs/enqueue/new-job.ts'
 
 /** A retry with `from` puts this before the hash of a call that it discards. New inputs are then no mismatch. */
 export const DISCARDED_PREFIX = '-'
@@ -29,6 +30,11 @@ export class InputHash {
   get text(): string {
     return `${this.count}:${this.#hash.copy().digest('base64url').slice(0, 22)}`
   }
+}
+
+/** Identifies a child by the input that its parent passed, which has no generated defaults. */
+export function hashOfInput(job: Pick<NewJob, 'kind' | 'payload' | 'passedPayload'>): string {
+  return new InputHash(job.kind).add(job.passedPayload ?? job.payload).text
 }
 
 /** How many inputs a stored hash covers. */

@@ -1,7 +1,9 @@
+import { decodeJson } from '../../../core/json.ts'
 import { hasRoundedInteger, warnOfRounding } from '../../../core/rounded-integers.ts'
+import { mayChangeValues } from '../../../core/schema-changes.ts'
 import type { Warn } from '../../../core/warn.ts'
 import { definitionOf } from '../../../jobs/define/definition.ts'
-import { inputFrom, readInput } from '../../../jobs/define/input.ts'
+import { inputFrom } from '../../../jobs/define/input.ts'
 import type { JobKind } from '../../../jobs/define/kind.ts'
 import type { ClaimedRow } from '../../claimed-row.ts'
 
@@ -13,13 +15,19 @@ import type { ClaimedRow } from '../../claimed-row.ts'
 /** The input for the handler. Throws, or returns a promise that rejects, if it cannot be read. */
 export function inputOf(row: ClaimedRow, kind: JobKind, warn: Warn): unknown {
   const definition = definitionOf(kind)
-  if (row.decoded !== undefined) return inputFrom(definition, row.decoded)
+  const stored = row.decoded === undefined ? decodePayload(row, warn) : row.decoded
+  const parsed = inputFrom(definition, stored)
+  if (mayChangeValues(definition.input)) row.input = { stored, parsed }
+  return parsed
+}
+
+function decodePayload(row: ClaimedRow, warn: Warn): unknown {
   if (row.payload === null) {
     throw new SyntaxError(`the payload of job ${row.job_id} is missing from the table jobs`)
   }
   if (hasRoundedInteger(row.payload))
     warnOfRounding(warn, 'the input', { kind: row.kind, id: row.job_id })
-  return readInput(definition, row.payload)
+  return decodeJson(row.payload)
 }
 
 /** Whether `await` would wait for it. */

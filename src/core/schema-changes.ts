@@ -1,0 +1,104 @@
+import { isDeepStrictEqual } from 'node:util'
+import { stringifyJson } from './json.ts'
+import { isObject, isRecord, tagOf } from './objects.ts'
+import type { Schema, SchemaResult } from './schema.ts'
+
+// Standard Schema describes neither defaults nor transforms. Both show only in what a schema returns.
+
+export type Path = readonly (string | number)[]
+
+/** A field whose value in a schema's output differs from that in its input. */
+export interface Change {
+  readonly path: Path
+  readonly before: unknown
+  readonly after: unknown
+}
+
+/** False for `typed` and `jsonOf`. */
+export function mayChangeValues(schema: Schema | null | undefined): schema is Schema {
+  return schema !== null && schema !== undefined && schema['~standard'].vendor !== 'millrace'
+}
+
+/** The fields of `output` that `input` lacks, or has with another value. `input` is JSON, so the search ends. */
+export function findChanges(input: unknown, output: unknown): readonly Change[] {
+  const changes: Change[] = []
+  const path: (string | number)[] = []
+  function visit(before: unknown, after: unknown): void {
+    if (Array.isArray(before) && Array.isArray(after) && before.length === after.length)
+      for (const index of after.keys()) visitField(index, before[index], after[index])
+    else if (isRecord(before) && isRecord(after) && tagOf(after) === 'Object')
+      for (const key of Object.keys(after))
+        visitField(key, Object.hasOwn(before, key) ? before[key] : undefined, after[key])
+    else if (after !== undefined) changes.push({ path: [...path], before, after })
+  }
+  function visitField(key: string | number, before: unknown, after: unknown): void {
+    if (before === after) return
+    path.push(key)
+    visit(before, after)
+    path.pop()
+  }
+  if (input !== output) visit(input, output)
+  return changes
+}
+
+export function valueAt(root: unknown, path: Path): unknown {
+  return path.reduce((value, key) => (isObject(value) ? value[key] : undefined), root)
+}
+
+export function hasValueAt(root: unknown, path: Path, value: unknown): boolean {
+  return isDeepStrictEqual(valueAt(root, path), value)
+}
+
+/** Parses the JSON text, and sets these fields. Undefined removes a field. */
+export function withValues(text: string, values: readonly (readonly [Path, unknown])[]): unknown {
+  return values.reduce<unknown>((root, [path, value]) => setAt(root, path, value), JSON.parse(text))
+}
+
+function setAt(root: unknown, [key, ...rest]: Path, value: unknown): unknown {
+  if (key === undefined) return value
+  const parent = isObject(root) ? root : {}
+  const field = setAt(Object.hasOwn(parent, key) ? parent[key] : undefined, rest, value)
+  if (field === undefined) Reflect.deleteProperty(parent, key)
+  else if (key !== '__proto__') Reflect.set(parent, key, field)
+  return parent
+}
+
+/** Undefined: the value has no JSON form. */
+export function tryStringify(value: unknown): string | undefined {
+  try {
+    return stringifyJson(value)
+  } catch {
+    return undefined
+  }
+}
+
+/** Undefined: the schema threw. */
+export type Trial = SchemaResult<unknown> | undefined
+
+/** Yields the values to validate, and receives each result. So the same code serves asynchronous schemas. */
+export type Trials<T> = Generator<unknown, T, Trial>
+
+/** Returns a promise only if the schema is asynchronous. */
+export function runTrials<T>(schema: Schema, trials: Trials<T>): T | Promise<T> {
+  function resume(last?: SchemaResult<unknown>): T | Promise<T> {
+    for (let next = trials.next(last); ;) {
+      if (next.done === true) return next.value
+      const result = tryValidate(schema, next.value)
+      if (result !== undefined && 'then' in result) return result.then(resume, () => resume())
+      next = trials.next(result)
+    }
+  }
+  return resume()
+}
+
+/** Undefined: the schema threw. */
+export function tryValidate(
+  schema: Schema,
+  value: unknown,
+): ReturnType<Schema['~standard']['validate']> | undefined {
+  try {
+    return schema['~standard'].validate(value)
+  } catch {
+    return undefined
+  }
+}

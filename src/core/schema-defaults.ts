@@ -1,0 +1,181 @@
+import { decodeJson } from './json.ts'
+import { isRecord } from './objects.ts'
+import {
+  findChanges,
+  hasValueAt,
+  mayChangeValues,
+  runTrials,
+  tryStringify,
+  tryValidate,
+  valueAt,
+  withValues,
+} from './schema-changes.ts'
+import type { Change, Trial, Trials } from './schema-changes.ts'
+import type { Schema } from './schema.ts'
+
+// Each reader parses a stored value again, so a default such as a UUID or the current time would change in every run.
+// Defaults are therefore stored with the value (ADR 80).
+
+// A transform may add any number of fields, and each group can cost two validations.
+const MAX_GROUPS = 50
+
+interface Parsed {
+  readonly text: string
+  readonly output: unknown
+  readonly changes: readonly Change[]
+}
+
+/**
+ * The text to store: `text` with the defaults that the schema has applied in `output`. Null stands for no value.
+ * If the schema is asynchronous, `output` and the result are promises. It fails only if `output` rejects.
+ */
+export function withDefaults<Text extends string | null>(
+  schema: Schema | null | undefined,
+  text: Text,
+  output: unknown,
+): Text | string | Promise<Text | string> {
+  if (output instanceof Promise) return output.then((value) => withDefaults(schema, text, value))
+  if (!mayChangeValues(schema)) return text
+  const json = text ?? 'null'
+  const changes = findChanges(decodeJson(json), output)
+  if (!changes.some(isAdded)) return text
+  // Encoding a `JsonText` again could change its numbers.
+  if (JSON.stringify(JSON.parse(json)) !== json) return text
+  function* choose(): Trials<Text | string> {
+    return (yield* fill({ text: json, output, changes })) ?? text
+  }
+  return runTrials(schema, choose())
+}
+
+/**
+ * `withDefaults` for the result of a step. The step has had its effect, so neither an invalid result nor an
+ * asynchronous schema may hold up its record.
+ */
+export function withDefaultsAtOnce(schema: Schema | undefined, text: string | null): string | null {
+  if (!mayChangeValues(schema)) return text
+  const result = tryValidate(schema, text === null ? undefined : decodeJson(text))
+  if (result !== undefined && 'then' in result) result.catch(() => undefined)
+  if (result === undefined || 'then' in result || result.issues !== undefined) return text
+  const filled = withDefaults(schema, text, result.value)
+  return filled instanceof Promise ? text : filled
+}
+
+// Some defaults also replace null.
+function isAdded({ before }: Change): boolean {
+  return before === undefined || before === null
+}
+
+function* fill(parsed: Parsed): Trials<string | undefined> {
+  const added = parsed.changes.filter(isAdded).map((field) => ({ field, leaves: leavesOf(field) }))
+  const read = new Set(
+    yield* findRead(
+      parsed.text,
+      added.flatMap(({ leaves }) => leaves),
+    ),
+  )
+  const defaults = added.flatMap(({ field, leaves }) =>
+    leaves.every((leaf) => read.has(leaf)) ? [field] : [],
+  )
+  if (defaults.length === 0) return undefined
+  let filled = yield* readBack(parsed, defaults)
+  if (filled !== undefined) return filled
+  // One of them cannot be stored. The others still are.
+  let stored: readonly Change[] = []
+  for (const group of groupsOf(defaults)) {
+    const text = yield* readBack(parsed, [...stored, ...group])
+    if (text !== undefined) [filled, stored] = [text, [...stored, ...group]]
+  }
+  return filled
+}
+
+function leavesOf(field: Change): readonly Change[] {
+  const { path, after } = field
+  // An object with a cycle has no JSON form.
+  const isNested = isRecord(after) && !('toJSON' in after) && tryStringify(after) !== undefined
+  const entries = isNested ? Object.entries(after).filter(([, value]) => value !== undefined) : []
+  if (entries.length === 0) return [field]
+  return entries.flatMap(([key, value]) =>
+    leavesOf({ ...field, path: [...path, key], after: value }),
+  )
+}
+
+/**
+ * The added fields that the schema reads from its input. It computes the others anyway, and they may be secret, such
+ * as a decrypted token. A value of the wrong type tells them apart: the schema rejects it, or returns something else.
+ */
+function* findRead(text: string, added: readonly Change[]): Trials<readonly Change[]> {
+  const result = yield withWrongTypes(text, added)
+  if (result !== undefined && result.issues === undefined) return affected(added, result)
+  const rejected = rejectedPaths(result)
+  if (added.every(({ path }) => rejected.has(path.join('.')))) return added
+  const read: (readonly Change[])[] = []
+  for (const group of groupsOf(added)) read.push(affected(group, yield withWrongTypes(text, group)))
+  return read.flat()
+}
+
+function withWrongTypes(text: string, fields: readonly Change[]): unknown {
+  return withValues(
+    text,
+    fields.map(({ path, after }) => [path, typeof after === 'object' ? true : []]),
+  )
+}
+
+function affected(fields: readonly Change[], result: Trial): readonly Change[] {
+  if (result !== undefined && result.issues === undefined)
+    return fields.filter(({ path, after }) => !hasValueAt(result.value, path, after))
+  const rejected = rejectedPaths(result)
+  // A union reports the issue for the whole object.
+  return fields.filter(({ path }) =>
+    [0, ...path].some((_, end) => rejected.has(path.slice(0, end).join('.'))),
+  )
+}
+
+function rejectedPaths(result: Trial): ReadonlySet<string> {
+  return new Set(
+    result?.issues?.map(({ path = [] }) =>
+      Array.from(path, (part) => String(typeof part === 'object' ? part.key : part)).join('.'),
+    ),
+  )
+}
+
+/** The same field of all items of an array or record is one group. */
+function groupsOf(fields: readonly Change[]): readonly (readonly Change[])[] {
+  const groups = new Map<string, Change[]>()
+  for (const field of fields) {
+    const name = `${field.path.length}:${field.path.at(-1)}`
+    const group = groups.get(name)
+    if (group === undefined) groups.set(name, [field])
+    else group.push(field)
+  }
+  return [...groups.values()].slice(0, MAX_GROUPS)
+}
+
+/** The text with these fields. Undefined: a reader would get another output, as after `.default(5).transform(double)`. */
+function* readBack(
+  { text, output, changes }: Parsed,
+  fields: readonly Change[],
+): Trials<string | undefined> {
+  const filled = tryStringify(
+    withValues(
+      text,
+      fields.map(({ path, after }) => [path, after]),
+    ),
+  )
+  if (filled === undefined) return undefined
+  const result = yield decodeJson(filled)
+  if (result === undefined || result.issues !== undefined) return undefined
+  const differs = (value: unknown, { path }: Change): boolean =>
+    !hasValueAt(value, path, valueAt(output, path))
+  if (fields.some((field) => differs(result.value, field))) return undefined
+  const others = [...changes, ...findChanges(decodeJson(filled), result.value)].filter((field) =>
+    differs(result.value, field),
+  )
+  if (others.length === 0) return filled
+  // They may differ in every read anyway, like a `Date` that cannot be stored.
+  const again = yield decodeJson(text) ?? undefined
+  const isVolatile =
+    again?.issues === undefined &&
+    again !== undefined &&
+    others.every((field) => differs(again.value, field))
+  return isVolatile ? filled : undefined
+}

@@ -1,0 +1,144 @@
+import { randomUUID } from 'node:crypto'
+import * as v from 'valibot'
+import { expect, test } from 'vitest'
+import { z } from 'zod'
+import { withDefaults } from '../../src/core/schema-defaults.ts'
+import { validate } from '../../src/core/schema.ts'
+import type { Schema } from '../../src/core/schema.ts'
+
+const key = z.string().default(randomUUID)
+const KEY = expect.stringMatching(/^[\da-f-]{36}$/)
+const cents = z
+  .number()
+  .default(5)
+  .transform((euros) => euros * 100)
+const withSecret = <T extends object>(value: T) => ({ ...value, token: 'secret' })
+let ticks = 1_000
+const now = () => new Date((ticks += 1))
+
+async function store(schema: Schema, input: unknown) {
+  const output = await validate(schema, 'kind', input)
+  const text = await withDefaults(schema, JSON.stringify(input ?? null), output)
+  const stored: unknown = JSON.parse(text) ?? undefined
+  return { output, stored, read: await validate(schema, 'kind', stored) }
+}
+
+test.each<[string, Schema, unknown, unknown]>([
+  ['a generated default', z.object({ n: z.number(), key }), { n: 1 }, { n: 1, key: KEY }],
+  ['a constant default', z.object({ n: z.number().default(7) }), {}, { n: 7 }],
+  [
+    'a default of valibot',
+    v.object({ key: v.optional(v.string(), () => randomUUID()) }),
+    {},
+    { key: KEY },
+  ],
+  [
+    'a default for null',
+    v.object({ key: v.nullish(v.string(), () => randomUUID()) }),
+    { key: null },
+    { key: KEY },
+  ],
+  [
+    'a default in each item',
+    z.array(z.object({ key })),
+    [{}, { key: 'a' }],
+    [{ key: KEY }, { key: 'a' }],
+  ],
+  ['a default for no input', key, undefined, KEY],
+  [
+    'a default object',
+    z.object({ meta: z.object({ key }).prefault({}) }),
+    {},
+    { meta: { key: KEY } },
+  ],
+  [
+    'a default array',
+    z.object({ keys: z.array(z.string()).default(() => [randomUUID()]) }),
+    {},
+    { keys: [KEY] },
+  ],
+  [
+    'a default in a union',
+    z.union([z.object({ a: z.number() }), z.object({ b: z.number(), key })]),
+    { b: 1 },
+    { b: 1, key: KEY },
+  ],
+  [
+    'a default of an asynchronous schema',
+    z.object({ key }).refine(async () => true),
+    {},
+    { key: KEY },
+  ],
+  [
+    'a Date that is read from a string',
+    z.object({ at: z.coerce.date().default(now) }),
+    {},
+    { at: expect.any(String) },
+  ],
+  ['no default that a transform follows', z.object({ key, cents }), {}, { key: KEY }],
+  [
+    'no default that a pipe changes',
+    v.object({
+      n: v.pipe(
+        v.optional(v.number(), 5),
+        v.transform((n) => n * 2),
+      ),
+    }),
+    {},
+    {},
+  ],
+  ['no bigint', z.object({ key, n: z.bigint().default(1n) }), {}, { key: KEY }],
+  ['no Map', z.object({ key, map: z.any().default(new Map([[1, 2]])) }), {}, { key: KEY }],
+  ['no transformed value', z.object({ key, cents }), { cents: 2 }, { key: KEY, cents: 2 }],
+  ['no computed field', z.object({ key }).transform(withSecret), {}, { key: KEY }],
+  [
+    'no computed field of a strict object',
+    z.strictObject({ key }).transform(withSecret),
+    {},
+    { key: KEY },
+  ],
+  [
+    'no computed field of a loose object',
+    z.looseObject({ key }).transform(withSecret),
+    {},
+    { key: KEY },
+  ],
+  ['no computed field of valibot', v.pipe(v.object({}), v.transform(withSecret)), {}, {}],
+  [
+    'no default object with a computed field',
+    z.object({ n: z.number() }).default({ n: 1 }).transform(withSecret),
+    undefined,
+    undefined,
+  ],
+  [
+    'no default whose absence the schema reports',
+    z
+      .object({ n: z.number().optional() })
+      .transform(({ n }) => ({ n: n ?? 1, isSet: n !== undefined })),
+    {},
+    {},
+  ],
+])('the stored text has %s, and reads back unchanged', async (_title, schema, input, expected) => {
+  const { output, stored, read } = await store(schema, input)
+  expect(stored).toEqual(expected)
+  expect(read).toEqual(output)
+})
+
+test('a generated Date that cannot be stored does not keep another default from being stored', async () => {
+  const { stored } = await store(z.object({ at: z.date().default(now), key }), {})
+  expect(stored).toEqual({ key: KEY })
+})
+
+test('text that encoding would change stays as it is', () => {
+  const text = '{"price":1.0}'
+  expect(withDefaults(z.object({ price: z.number(), key }), text, { price: 1, key: 'a' })).toBe(
+    text,
+  )
+})
+
+test('a schema that adds nothing is not called again', () => {
+  let calls = 0
+  const schema = z.object({ name: z.string().trim() }).refine(() => (calls += 1))
+  expect(withDefaults(schema, '{"name":" a"}', { name: 'a' })).toBe('{"name":" a"}')
+  expect(calls).toBe(0)
+})
