@@ -50,8 +50,15 @@ export function hasValueAt(root: unknown, path: Path, value: unknown): boolean {
 }
 
 /** Parses the JSON text, and sets these fields. Undefined removes a field. */
-export function withValues(text: string, values: readonly (readonly [Path, unknown])[]): unknown {
-  return values.reduce<unknown>((root, [path, value]) => setAt(root, path, value), JSON.parse(text))
+export function withValues(
+  text: string,
+  fields: readonly Change[],
+  valueOf: (field: Change) => unknown,
+): unknown {
+  return fields.reduce<unknown>(
+    (root, field) => setAt(root, field.path, valueOf(field)),
+    JSON.parse(text),
+  )
 }
 
 function setAt(root: unknown, [key, ...rest]: Path, value: unknown): unknown {

@@ -41,10 +41,7 @@ export function withDefaults<Text extends string | null>(
   if (!changes.some(isAdded)) return text
   // Encoding a `JsonText` again could change its numbers.
   if (JSON.stringify(JSON.parse(json)) !== json) return text
-  function* choose(): Trials<Text | string> {
-    return (yield* fill({ text: json, output, changes })) ?? text
-  }
-  return runTrials(schema, choose())
+  return runTrials(schema, fill({ text: json, output, changes }, text))
 }
 
 /**
@@ -65,18 +62,14 @@ function isAdded({ before }: Change): boolean {
   return before === undefined || before === null
 }
 
-function* fill(parsed: Parsed): Trials<string | undefined> {
+function* fill<Text>(parsed: Parsed, unchanged: Text): Trials<Text | string> {
   const added = parsed.changes.filter(isAdded).map((field) => ({ field, leaves: leavesOf(field) }))
-  const read = new Set(
-    yield* findRead(
-      parsed.text,
-      added.flatMap(({ leaves }) => leaves),
-    ),
-  )
+  const allLeaves = added.flatMap(({ leaves }) => leaves)
+  const read = new Set(yield* findRead(parsed.text, allLeaves))
   const defaults = added.flatMap(({ field, leaves }) =>
     leaves.every((leaf) => read.has(leaf)) ? [field] : [],
   )
-  if (defaults.length === 0) return undefined
+  if (defaults.length === 0) return unchanged
   let filled = yield* readBack(parsed, defaults)
   if (filled !== undefined) return filled
   // One of them cannot be stored. The others still are.
@@ -85,7 +78,7 @@ function* fill(parsed: Parsed): Trials<string | undefined> {
     const text = yield* readBack(parsed, [...stored, ...group])
     if (text !== undefined) [filled, stored] = [text, [...stored, ...group]]
   }
-  return filled
+  return filled ?? unchanged
 }
 
 function leavesOf(field: Change): readonly Change[] {
@@ -114,10 +107,7 @@ function* findRead(text: string, added: readonly Change[]): Trials<readonly Chan
 }
 
 function withWrongTypes(text: string, fields: readonly Change[]): unknown {
-  return withValues(
-    text,
-    fields.map(({ path, after }) => [path, typeof after === 'object' ? true : []]),
-  )
+  return withValues(text, fields, ({ after }) => (typeof after === 'object' ? true : []))
 }
 
 function affected(fields: readonly Change[], result: Trial): readonly Change[] {
@@ -155,12 +145,7 @@ function* readBack(
   { text, output, changes }: Parsed,
   fields: readonly Change[],
 ): Trials<string | undefined> {
-  const filled = tryStringify(
-    withValues(
-      text,
-      fields.map(({ path, after }) => [path, after]),
-    ),
-  )
+  const filled = tryStringify(withValues(text, fields, ({ after }) => after))
   if (filled === undefined) return undefined
   const result = yield decodeJson(filled)
   if (result === undefined || result.issues !== undefined) return undefined
@@ -173,9 +158,6 @@ function* readBack(
   if (others.length === 0) return filled
   // They may differ in every read anyway, like a `Date` that cannot be stored.
   const again = yield decodeJson(text) ?? undefined
-  const isVolatile =
-    again?.issues === undefined &&
-    again !== undefined &&
-    others.every((field) => differs(again.value, field))
-  return isVolatile ? filled : undefined
+  if (again === undefined || again.issues !== undefined) return undefined
+  return others.every((field) => differs(again.value, field)) ? filled : undefined
 }

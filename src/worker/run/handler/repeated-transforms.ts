@@ -79,9 +79,8 @@ function* findRepeated(payload: string, originals: Originals): Trials<Change | u
     ({ path, before }) => before !== undefined && originals.has(keyOf(path, before)),
   )
   if (suspects.length === 0) return undefined
-  const restored = yield withValues(
-    payload,
-    suspects.map(({ path, before }) => [path, originals.get(keyOf(path, before))]),
+  const restored = yield withValues(payload, suspects, ({ path, before }) =>
+    originals.get(keyOf(path, before)),
   )
   if (restored === undefined || restored.issues !== undefined) return undefined
   return suspects.find(({ path, before }) => hasValueAt(restored.value, path, before))
