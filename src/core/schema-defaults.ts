@@ -14,7 +14,7 @@ import type { Change, Trial, Trials } from './schema-changes.ts'
 import type { Schema } from './schema.ts'
 
 // Each reader parses a stored value again, so a default such as a UUID or the current time would change in every run.
-// Defaults are therefore stored with the value (ADR 80).
+// Defaults are therefore stored with the value (ADR 82).
 
 // A transform may add any number of fields, and each group can cost two validations.
 const MAX_GROUPS = 50

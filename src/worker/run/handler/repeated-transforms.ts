@@ -16,7 +16,7 @@ import type { NewJob } from '../../../jobs/enqueue/new-job.ts'
 import type { RunInternals } from './internals.ts'
 
 // A handler gets the output of its schema, but passes inputs. If the schema turns euros into cents,
-// `run.restart({ ...input })` would multiply the price by 100 in each round (ADR 80).
+// `run.restart({ ...input })` would multiply the price by 100 in each round (ADR 82).
 
 /** The stored value of each field that the schema has changed, by `keyOf` its new value. */
 type Originals = ReadonlyMap<string, unknown>
