@@ -13,7 +13,7 @@ export interface StreamOptions<S extends Schema> {
 
 /**
  * Defines a stream of events. Export it, and use it both to publish and to read. The data of an
- * event is validated when it is published, stored as passed, and parsed again by the reader's
+ * event is validated when it is published, stored with its defaults, and parsed again by the reader's
  * schema.
  *
  * Throws `InvalidNameError` for a name that is blank, longer than 200 bytes or begins with
