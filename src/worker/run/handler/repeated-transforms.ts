@@ -21,14 +21,14 @@ import type { RunInternals } from './internals.ts'
 /** The stored value of each field that the schema has changed, by `keyOf` its new value. */
 type Originals = ReadonlyMap<string, unknown>
 
-/** `services.prepareJob` for a follow-up or a child. */
-export function prepareJobOfRun(
+/** `refuseRepeatedTransform` for a follow-up or a child. */
+export function unlessTransformedTwice<Prepared extends NewJob | Promise<NewJob>>(
   run: RunInternals,
-  [kind, input, options]: readonly [JobKind, unknown, object],
-): NewJob | Promise<NewJob> {
-  const prepared = run.services.prepareJob(kind, input, options)
+  kind: JobKind,
+  prepared: Prepared,
+): Prepared | Promise<NewJob> {
   if (run.row.input === undefined || run.row.input.originals?.size === 0) return prepared
-  return Promise.resolve(prepared).then(async (job) => {
+  return Promise.resolve<NewJob>(prepared).then(async (job) => {
     await refuseRepeatedTransform(run, kind, job.passedPayload ?? job.payload)
     return job
   })
@@ -53,6 +53,7 @@ export async function refuseRepeatedTransform(
     repeated.path.length === 0 ? 'the parsed input' : `the parsed field ${repeated.path.join('.')}`
   const rule = `the schema of "${run.row.kind}" has already transformed this value, and that of "${kind.name}" would do so again. Pass the value as it was enqueued, or move the conversion from the schema to the handler.`
   const error = asRefusal('transformed-twice', new InvalidOptionError('input', field, rule))
+  // A call would otherwise pass the error to the handler, like that of an invalid input.
   void run.refuse(error)
   throw error
 }
