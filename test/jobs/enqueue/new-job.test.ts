@@ -38,13 +38,13 @@ test('a job with an asynchronous schema is prepared as a promise', async () => {
   await expect(prepareJob(kind, { n: 'no' }, context)).rejects.toBeInstanceOf(InvalidInputError)
 })
 
-test('the input is stored as passed; option functions get the parsed one', () => {
+test('the input is stored as passed, with its defaults; option functions get the parsed one', () => {
   const kind = defineJob('resize', {
     input: z.object({ size: z.string().transform(Number), unit: z.string().default('px') }),
     queue: ({ size, unit }) => `${unit}-${size + 1}`,
   })
   const job = atOnce(prepareJob(kind, { size: '41' }, context))
-  expect(job.payload).toBe('{"size":"41"}')
+  expect(job.payload).toBe('{"size":"41","unit":"px"}')
   expect(job.stamp.queue).toBe('px-42')
 })
 
