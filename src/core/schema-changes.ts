@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import { stringifyJson } from './json.ts'
+import { decodeJson, stringifyJson } from './json.ts'
 import { isObject, isRecord, tagOf } from './objects.ts'
 import type { Schema, SchemaResult } from './schema.ts'
 
@@ -57,7 +57,7 @@ export function withValues(
 ): unknown {
   return fields.reduce<unknown>(
     (root, field) => setAt(root, field.path, valueOf(field)),
-    JSON.parse(text),
+    decodeJson(text),
   )
 }
 

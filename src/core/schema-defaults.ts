@@ -37,10 +37,11 @@ export function withDefaults<Text extends string | null>(
   if (output instanceof Promise) return output.then((value) => withDefaults(schema, text, value))
   if (!mayChangeValues(schema)) return text
   const json = text ?? 'null'
-  const changes = findChanges(decodeJson(json), output)
+  const input = decodeJson(json)
+  const changes = findChanges(input, output)
   if (!changes.some(isAdded)) return text
   // Encoding a `JsonText` again could change its numbers.
-  if (JSON.stringify(JSON.parse(json)) !== json) return text
+  if (tryStringify(input) !== json) return text
   return runTrials(schema, fill({ text: json, output, changes }, text))
 }
 

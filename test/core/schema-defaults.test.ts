@@ -136,6 +136,15 @@ test('text that encoding would change stays as it is', () => {
   )
 })
 
+test('a large integer beside a default keeps its digits', () => {
+  const schema = z.object({ id: z.bigint(), key })
+  const filled = withDefaults(schema, '{"id":9007199254740993}', {
+    id: 9007199254740993n,
+    key: 'a',
+  })
+  expect(filled).toBe('{"id":9007199254740993,"key":"a"}')
+})
+
 test('a schema that adds nothing is not called again', () => {
   let calls = 0
   const schema = z.object({ name: z.string().trim() }).refine(() => (calls += 1))

@@ -86,6 +86,7 @@ test('a call that is already recorded replays unchanged', async () => {
 function passOn(
   [own, next = own]: readonly [Schema, Schema?],
   input: unknown,
+  // oxlint-disable-next-line typescript/no-explicit-any -- each row of a table has another schema
   pick = (parsed: any): unknown => parsed,
 ) {
   const [first, second] = [defineJob('first', { input: own }), defineJob('second', { input: next })]

@@ -3,6 +3,7 @@ import * as v from 'valibot'
 import { expect, test } from 'vitest'
 import { z } from 'zod'
 import { defineHandlers, defineJob, defineOutbox, defineStream, GiveUp } from 'millrace'
+import type { Schema } from 'millrace'
 import { testMill } from 'millrace/testing'
 import { poolOfFile } from '../../support/file-database.ts'
 
@@ -22,7 +23,7 @@ function failingOnce(keys: string[]) {
   }
 }
 
-test.each([
+test.each<[string, Schema<{ to: string }, { key: string }>]>([
   ['zod', keyed],
   ['valibot', ofValibot],
   ['an asynchronous schema', keyed.refine(async () => true)],
