@@ -34,7 +34,7 @@ export function unlessTransformedTwice<Prepared extends NewJob | Promise<NewJob>
   })
 }
 
-/** Refuses the run if `payload` has a field of its parsed input, to which `kind` would apply the same transform again. */
+/** Throws a refusal if `payload` has a field of its parsed input, to which `kind` would apply the same transform again. */
 export async function refuseRepeatedTransform(
   run: RunInternals,
   kind: JobKind,
@@ -52,10 +52,7 @@ export async function refuseRepeatedTransform(
   const field =
     repeated.path.length === 0 ? 'the parsed input' : `the parsed field ${repeated.path.join('.')}`
   const rule = `the schema of "${run.row.kind}" has already transformed this value, and that of "${kind.name}" would do so again. Pass the value as it was enqueued, or move the conversion from the schema to the handler.`
-  const error = asRefusal('transformed-twice', new InvalidOptionError('input', field, rule))
-  // A call would otherwise pass the error to the handler, like that of an invalid input.
-  void run.refuse(error)
-  throw error
+  throw asRefusal('transformed-twice', new InvalidOptionError('input', field, rule))
 }
 
 function findOriginals(stored: unknown, parsed: unknown): Originals {
