@@ -1,6 +1,7 @@
 import { decodeJson } from '../../../core/json.ts'
 import { recordError } from '../../../core/recorded-error.ts'
 import { bigintAdvice, findRoundedIntegers } from '../../../core/rounded-integers.ts'
+import { mayChangeValues } from '../../../core/schema-changes.ts'
 import { definitionOf } from '../../../jobs/define/definition.ts'
 import { inputFrom } from '../../../jobs/define/input.ts'
 import type { JobKind } from '../../../jobs/define/kind.ts'
@@ -17,7 +18,9 @@ import type { Remarked } from '../services/stored-values.ts'
 export function inputOf(row: ClaimedRow, kind: JobKind): unknown {
   const definition = definitionOf(kind)
   const stored = row.decoded === undefined ? decodePayload(row) : row.decoded
-  return inputFrom(definition, stored)
+  const parsed = inputFrom(definition, stored)
+  if (mayChangeValues(definition.input)) row.input = { stored, parsed }
+  return parsed
 }
 
 function decodePayload(row: ClaimedRow): unknown {
