@@ -84,6 +84,25 @@ test('a shutdown between the mark and the call leaves the call to the next worke
   expect(await endOf(t, id)).toBe('paid')
 })
 
+test.each([ONCE, { retry: { failures: 1 } }])(
+  'a step with %o is still called if an outage has delayed its mark beyond the lease',
+  async (options) => {
+    await using t = await manualSetup()
+    const { pay, handlerWith } = createPayment(() => 'paid')
+    const other = await t.session()
+    await other.query('begin; lock table steps in exclusive mode')
+    let signal: AbortSignal | undefined
+    const id = await startFlow(t.mill, (run) => ((signal = run.signal), handlerWith(options)(run)))
+    await untilBlocked(t.sql)
+    await other.query('lock table leases in share mode')
+    t.clock.advance(61_000)
+    await until(() => signal?.aborted)
+    await other.query('commit')
+    expect(await endOf(t, id)).toBe('paid')
+    expect(pay).toHaveBeenCalledOnce()
+  },
+)
+
 test.each([{ failures: 1 }, { crashes: 5, backoff: { type: 'fixed', base: 1 } }] as const)(
   'after a lost lease the handler can compensate, with the retry %o',
   async (retry) => {
