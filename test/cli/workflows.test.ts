@@ -5,6 +5,7 @@ import { setup } from '../support/mill.ts'
 import {
   startFlow,
   child,
+  carryingWorkflow,
   childrenOf,
   endOf,
   fail,
@@ -153,6 +154,27 @@ test(
     expect(await run('jobs', 'retry', id, '--force', '--yes')).toMatchObject({ code: 0 })
   },
 )
+
+test('jobs retry --from says that a carry needs --force', { tags: ['slow'] }, async () => {
+  await using at = await setup()
+  const id = await carryingWorkflow(at.mill)
+  const retry = (...args: string[]) =>
+    millrace([
+      'jobs',
+      'retry',
+      id,
+      '--from',
+      'draft',
+      '--yes',
+      ...args,
+      '-d',
+      at.url,
+      '-s',
+      at.schema,
+    ])
+  expect(await retry()).toMatchObject({ code: 1, err: expect.stringContaining('keep their carry') })
+  expect(await retry('--force')).toMatchObject({ code: 0 })
+})
 
 test(
   'jobs signal stores a signal for a dead workflow, and warns of a misspelled name',

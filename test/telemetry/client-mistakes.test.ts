@@ -216,39 +216,6 @@ describe('progress-erased', () => {
   })
 })
 
-describe('retry-from-keeps-carry', () => {
-  const code = 'retry-from-keeps-carry'
-  test.each([
-    ['a changed carry', 1, true, 'write'],
-    ['only steps', 2, false, 'write'],
-    ['a new job', 2, false, undefined],
-    ['no completed step to repeat', 1, false, 'review'],
-    ['no from', 1, false, undefined],
-    ['allow', 1, false, 'write'],
-  ])('with %s, the step runs %i times; warns: %s', async (variant, expected, warns, from) => {
-    const { mistakes, logger } = recordMistakes()
-    await using mill = await testMill({
-      database: await poolOfFile(),
-      logger,
-      allow: allowIf(variant, code),
-    })
-    const book = defineJob('book', { carry: { isWritten: false } })
-    let writes = 0
-    const handlers = defineHandlers().handle(book, async (_, run) => {
-      if (!run.carry.isWritten) await run.step('write', () => (writes += 1))
-      run.carry.isWritten = variant !== 'only steps'
-      await run.checkpoint()
-      await run.step('review', () => Promise.reject(new GiveUp('rejected')))
-    })
-    const { id } = await mill.enqueue(book)
-    await mill.drain(handlers)
-    await (variant === 'a new job' ? mill.enqueue(book) : mill.jobs.retry(id, { from }))
-    await mill.drain(handlers)
-    expect(writes).toBe(expected)
-    expect(mistakes).toMatchObject(warns ? [{ code, kind: 'book', id }] : [])
-  })
-})
-
 describe('lock-after-timeout', () => {
   const code = 'lock-after-timeout'
   test.each([

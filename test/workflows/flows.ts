@@ -144,3 +144,18 @@ export async function hookedWorkflow(
   await worker.stop()
   return id
 }
+
+/** Returns the id of a dead workflow with the completed step `draft`, and a stored carry. */
+export async function carryingWorkflow(mill: Mill): Promise<string> {
+  const report = defineJob('report', { carry: 0, retry: { failures: 1 } })
+  const worker = mill.worker().handle(report, async (_input, run) => {
+    run.carry = await run.step('draft', () => 1)
+    await run.checkpoint()
+    fail()
+  })
+  await worker.start()
+  const { id } = await mill.enqueue(report)
+  await mill.jobs.wait(id)
+  await worker.stop()
+  return id
+}

@@ -313,7 +313,7 @@ export interface ChangeResponse {
   /** For a retry: jobs that are skipped, up to 100. */
   readonly blocked?: readonly {
     readonly id: string
-    readonly reason: 'hook-unfinished' | 'hook-has-run' | 'hook-obsolete'
+    readonly reason: 'hook-unfinished' | 'hook-has-run' | 'hook-obsolete' | 'keeps-carry'
     /** For a child job: the workflow to which the reason applies. */
     readonly workflow?: string
     /** No hook is involved: that workflow has caught the failure. */

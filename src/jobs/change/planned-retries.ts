@@ -6,7 +6,7 @@ import { CHUNK_SIZE, idsText } from './bulk-chunks.ts'
 import { retryJobs, retriableJobs } from './retry-statements.ts'
 import type { Caller, EndedAncestor, EndedRow, RetryParams } from './retry-statements.ts'
 
-/** A job that `retry` has skipped because its failure may have been compensated, or a step may have taken effect. */
+/** A job that `retry` has skipped because its failure may have been compensated, or the retry may repeat or skip a step. */
 export interface BlockedJob {
   readonly id: string
   /**
@@ -17,8 +17,10 @@ export interface BlockedJob {
    *   steps. Also the reason of a job with `isCaught` or `isInDoubt`. Requires `force`.
    * - `hook-obsolete`: it is itself a hook and its job was retried, or it is a child of a deleted
    *   workflow that had a hook. Requires `force`.
+   * - `keeps-carry`: `from` would repeat steps, but the job keeps its stored carry, with which its
+   *   handler may skip them. Requires `force`.
    */
-  readonly reason: NonNullable<HookState> | 'hook-obsolete'
+  readonly reason: NonNullable<HookState> | 'hook-obsolete' | 'keeps-carry'
   /**
    * Set if it is a child job, and the reason applies to a workflow that called it, directly or
    * through other children. This is the id of that workflow.
@@ -74,7 +76,9 @@ export async function planJobs(
     const forgotten = new Set(plan?.forget)
     const calls = steps.filter(({ name }) => forgotten.has(name))
     const states = new Set([row.hook_state, ...calls.map(({ child_hook }) => child_hook)])
-    const reason = blockReasonOf(states, row.is_obsolete, force)
+    const maySkipSteps = row.has_carry && !force && plan !== null && plan.repeat.length > 0
+    const reason =
+      blockReasonOf(states, row.is_obsolete, force) ?? (maySkipSteps ? 'keeps-carry' : null)
     return { row, steps, plan, blockedBy: reason === null ? null : { reason } }
   })
   const allowed = jobs.filter((job) => isRetriable(job) && !blockOfAncestors(job.row, force))

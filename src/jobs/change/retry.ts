@@ -20,7 +20,8 @@ export interface RetryOptions extends StepOptions {
   /**
    * The name of the step from which to repeat a workflow. The records of this step and of all steps
    * that began after it are discarded. Those that had completed run again with new idempotency
-   * keys. Jobs without this step do not change. Default: completed steps are kept.
+   * keys. Jobs without this step do not change, and one with a stored carry needs `force`.
+   * Default: completed steps are kept.
    */
   from?: string | undefined
   /**
@@ -33,7 +34,8 @@ export interface RetryOptions extends StepOptions {
    * Also retries a workflow whose `whenDead` or `whenCancelled` job has run, or a child of such a
    * workflow. Steps that the hook has undone stay recorded, so repeat them with `from`. After a
    * completed hook, failed steps then get new idempotency keys too. With a filter, it also retries
-   * failures that a workflow has caught, and failed `atMostOnce` steps. Default: `false`.
+   * failures that a workflow has caught, and failed `atMostOnce` steps. With `from`, it also
+   * retries a job with a stored carry, which it keeps. Default: `false`.
    */
   force?: boolean | undefined
 }
@@ -56,7 +58,7 @@ export interface RetryResult extends ChangedStep {
    * undone. Check that none of them is a compensation, such as a refund.
    */
   readonly afterFailure?: readonly KindStep[]
-  /** Jobs whose retry is blocked by a hook, a workflow that has caught their failure, or a failed `atMostOnce` step. */
+  /** Jobs whose retry is blocked by a hook, a workflow that has caught their failure, a failed `atMostOnce` step or a carry. */
   readonly blocked?: readonly BlockedJob[]
   /** How many of the matched jobs are blocked, or have no step named `from`. */
   readonly skipped?: number
@@ -148,7 +150,7 @@ function createSummary(from: string | undefined, isById: boolean, { warn }: Bulk
   const blocked: BlockedJob[] = []
   let [planned, skipped] = [0, 0]
   return {
-    add({ row: { job_id: id, kind, has_carry, is_older_workflow }, steps, plan, blockedBy }) {
+    add({ row: { job_id: id, kind, is_older_workflow }, steps, plan, blockedBy }) {
       if (plan === null) {
         skipped += 1
         for (const { name } of steps) if (otherNames.size <= MAX_NAMED) otherNames.add(name)
@@ -166,9 +168,6 @@ function createSummary(from: string | undefined, isById: boolean, { warn }: Bulk
         const detail = `a bulk retry includes a workflow of kind "${kind}" whose key has a newer job, so it may overwrite or repeat that job's work.`
         warn(detail, { code: 'retry-of-older-workflow', kind, id })
       }
-      if (!has_carry || plan.repeat.length === 0) return
-      const detail = `retry({ from }) keeps the changed carry of a job of kind "${kind}", so its handler may skip the steps to repeat.`
-      warn(detail, { code: 'retry-from-keeps-carry', kind, id })
     },
     resultOf(changed, isComplete) {
       if (isComplete && skipped > 0 && planned === 0) throw unknownStepError(from, [...otherNames])

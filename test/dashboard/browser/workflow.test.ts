@@ -4,6 +4,7 @@ import { describe, expect, test } from 'vitest'
 import { until } from '../../support/until.ts'
 import {
   startFlow,
+  carryingWorkflow,
   child,
   endOf,
   fail,
@@ -134,6 +135,18 @@ describe('a workflow', () => {
     await page.getByRole('button', { name: 'Retry', exact: true }).click()
     await page.getByText('a hook may have undone their steps').waitFor()
     expect(await page.locator('.why').textContent()).toContain('Its hook is completed.')
+    await page.getByRole('checkbox', { name: 'Retry anyway' }).check()
+    await page.getByRole('button', { name: 'Retry 1 job' }).click()
+    await until(async () => (await mill.jobs.get(id))?.state === 'pending')
+    expect(await mill.jobs.get(id)).toMatchObject({ run: 1, failures: 0 })
+  })
+
+  test('with a carry is retried from a step only after a confirmation', async () => {
+    const { mill, page, go } = await show()
+    const id = await carryingWorkflow(mill)
+    await go(`/jobs/${id}`)
+    await page.getByRole('button', { name: 'Retry from here' }).click()
+    await page.getByText('because they keep their carry').waitFor()
     await page.getByRole('checkbox', { name: 'Retry anyway' }).check()
     await page.getByRole('button', { name: 'Retry 1 job' }).click()
     await until(async () => (await mill.jobs.get(id))?.state === 'pending')

@@ -28,7 +28,7 @@ export function addRetryCommand(group: Command): void {
       'workflows: also repeat this step and all later ones, even completed ones',
     )
     .option('--discard-signals', 'delete the signals that repeated waits had read')
-    .option('--force', 'also retry workflows whose hook ran, caught failures and atMostOnce steps')
+    .option('--force', 'also retry despite a hook, caught failure, atMostOnce step or carry')
     .option('--yes', 'with --from or --force: do not ask for confirmation')
     .action((ids: readonly string[], flags: RetryJobsFlags, command: Command) =>
       runChange(command, ids, { flags, ...retryAfterPreview(flags) }),
@@ -71,6 +71,8 @@ const BLOCKED: Readonly<Record<BlockedJob['reason'], string>> = {
     'Skipped, because a hook may have undone their steps. Check what it did. To repeat the steps, add --force --from <step>, and in a script --yes. If the hook of a child has run, retry the child first:',
   'hook-obsolete':
     'Skipped, because they are hooks of jobs that were retried, or children of deleted workflows that a hook has compensated. To run them anyway, add --force:',
+  'keeps-carry':
+    'Skipped, because they keep their carry, with which their handler may skip the steps to repeat. Enqueue new jobs, or add --force:',
 }
 
 const BLOCKED_BY_PARENT =

@@ -44,6 +44,8 @@ const BLOCKED = {
     'These jobs are skipped, because a hook may have undone their steps, or those of their parents',
   'hook-obsolete':
     'These jobs are skipped. They are hooks of jobs that were retried, or children of deleted workflows that a hook has compensated',
+  'keeps-carry':
+    'These jobs are skipped, because they keep their carry, with which their handler may skip the steps to repeat',
   caught:
     'These jobs are skipped, because a workflow has continued after a failure, and may have compensated for it',
   'in-doubt':
