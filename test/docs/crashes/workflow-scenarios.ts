@@ -3,6 +3,7 @@ import type { Handlers, Run } from 'millrace'
 import { expect } from 'vitest'
 import { collect } from '../../support/collect.ts'
 import { fakeService } from '../../support/fake-service.ts'
+import { mailerOf } from '../mailer.ts'
 import { APPROVE, CREATE_REVIEWS } from '../reviews.ts'
 import type { LoadedCode } from './load.ts'
 import { abortable, assertAtLeastOnce, fakeConsole, finish } from './scenario.ts'
@@ -265,10 +266,31 @@ export const WORKFLOW_SCENARIOS: readonly Scenario[] = [
     },
   },
   {
+    title: 'the label gets the address that a step has returned',
+    at: ['docs/guide/workflows.md', 'sendLabel(address'],
+    async run(mill, load) {
+      const sendLabel = fakeService('label')
+      const code = load({ orderId: 'A-17', findAddress: () => 'Elm Street', sendLabel })
+      await mill.enqueue(fragment)
+      await finish(mill, [asHandler(code)])
+      expect(sendLabel.applied).toEqual(['Elm Street'])
+    },
+  },
+  {
+    title: 'an SDK that returns its errors sends the mail once',
+    at: ['docs/guide/workflows.md', 'mailer.send('],
+    async run(mill, load) {
+      const mail = fakeService('mail')
+      await mill.enqueue(fragment)
+      await finish(mill, [asHandler(load({ orderId: 'A-17', mailer: mailerOf(mail) }))])
+      expect(mail.applied).toEqual(['A-17'])
+    },
+  },
+  {
     title: 'each month until the cancellation is charged once',
     at: ['docs/guide/workflow-recipes.md', '.handle(subscription'],
     async run(mill, load) {
-      const charge = fakeService('charge')
+      const charge = fakeService('charge', (_month: number) => 'paid')
       const code = load({ charge: (_id: string, month: number, key: string) => charge(month, key) })
       const { id } = await mill.enqueue(code.get('subscription'), {
         subscriptionId: 'ada',
@@ -282,14 +304,14 @@ export const WORKFLOW_SCENARIOS: readonly Scenario[] = [
     },
   },
   {
-    title: 'a declined charge is voided, and the account is locked',
+    title: 'a declined card is tried three times, and the account is locked',
     at: ['docs/guide/workflow-recipes.md', '.handle(subscription'],
     async run(mill, load) {
       const output = fakeConsole()
-      const undo = fakeService('undo')
+      const charge = fakeService('charge', (_month: number) => 'declined')
       const code = load({
         console: output,
-        voidCharge: (_id: string, month: number, key: string) => undo(month, key),
+        charge: (_id: string, month: number, key: string) => charge(month, key),
       })
       await mill.enqueue(code.get('subscription'), {
         subscriptionId: 'bob',
@@ -297,7 +319,7 @@ export const WORKFLOW_SCENARIOS: readonly Scenario[] = [
         month: 1,
       })
       await finish(mill, code.handlers())
-      expect(undo.applied).toEqual([1])
+      expect(charge.applied).toEqual([1, 1, 1])
       assertAtLeastOnce(output.lines, ['bob is locked'])
     },
   },

@@ -18,6 +18,7 @@ const EXEMPTIONS: Readonly<Record<string, readonly Location[]>> = {
     ['docs/guide/workers.md', '.handle(primes'],
     ['docs/guide/workflows.md', '// crash.mts'],
   ],
+  'It is wrong on purpose.': [['docs/guide/workflows.md', '// Wrong: after']],
   'A consumer has no attempts to use up: its events stay until a batch commits.': [
     ['docs/guide/streams-and-projections.md', 'search.example.com'],
   ],

@@ -6,6 +6,7 @@ import { loadCode } from '../crashes/load.ts'
 import type { LoadedCode } from '../crashes/load.ts'
 import { fakeConsole } from '../crashes/scenario.ts'
 import type { Workflow } from '../crashes/scenario.ts'
+import { mailerOf } from '../mailer.ts'
 import { APPROVE, CREATE_REVIEWS } from '../reviews.ts'
 import { FIRST_WORKFLOW } from './first-workflow.ts'
 import { withOptions } from './provider.ts'
@@ -53,6 +54,26 @@ export const WORKFLOW_SCENARIOS: readonly OutageScenario[] = [
       await play({ ...traffic, dead: SUBJECTS.length })
       assertOnceEach(services.cancelShipment.applied)
       assertOnceEach(services.refund.applied)
+    },
+  },
+  {
+    title: 'each label is sent once, to the address that a step has returned',
+    at: ['docs/guide/workflows.md', 'sendLabel(address'],
+    async run({ mill, provider, play }, load) {
+      const find = provider.service((orderId: string) => orderId)
+      const findAddress = (orderId: string, signal: AbortSignal) => find(orderId, undefined, signal)
+      const sendLabel = provider.service()
+      await play(orderTraffic(mill, (orderId) => load({ orderId, findAddress, sendLabel })))
+      assertOnceEach(sendLabel.applied)
+    },
+  },
+  {
+    title: 'an SDK that returns its errors sends each mail once',
+    at: ['docs/guide/workflows.md', 'mailer.send('],
+    async run({ mill, provider, play }, load) {
+      const mail = provider.service()
+      await play(orderTraffic(mill, (orderId) => load({ orderId, mailer: mailerOf(mail) })))
+      assertOnceEach(mail.applied)
     },
   },
   pickupScenario('alertSupport(parcel'),
@@ -144,10 +165,17 @@ export const WORKFLOW_SCENARIOS: readonly OutageScenario[] = [
     },
   },
   {
-    title: 'each subscription is charged once, and none is locked',
+    title: 'each subscription is paid once, also after a decline, and none is locked',
     at: [RECIPES, '.handle(subscription'],
     async run({ mill, clock, provider, play }, load) {
-      const charge = provider.service()
+      // The provider stores each response under its key. It declines the first charge of every other card.
+      const declining = new Set(SUBJECTS.filter((_id, index) => index % 2 === 0))
+      const paid: string[] = []
+      const charge = provider.service((id: string) => {
+        if (declining.delete(id)) return 'declined'
+        paid.push(id)
+        return 'paid'
+      })
       const output = fakeConsole()
       const code = load({
         console: output,
@@ -162,7 +190,8 @@ export const WORKFLOW_SCENARIOS: readonly OutageScenario[] = [
         repeat: (id, round) =>
           round < LAST_ROUND ? start(id) : subscriptions.signal(id, 'cancel'),
       })
-      assertOnceEach(charge.applied)
+      assertOnceEach(paid)
+      expect(declining.size).toBe(0)
       expect(output.lines).toEqual([])
     },
   },
