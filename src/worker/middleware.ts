@@ -67,15 +67,25 @@ export function compose({ handler, middleware }: Chain): AnyHandler {
 /** The method by which a run learns that its middleware calls the handler. Registered, like `onAbandoned`. */
 export const onHandlerStart: unique symbol = Symbol.for('millrace.onHandlerStart')
 
+/** The method by which a run learns that its handler has returned. The handler's work ends when its result settles. */
+export const onHandlerReturn: unique symbol = Symbol.for('millrace.onHandlerReturn')
+
 /** The innermost `next()`: the only place where a chain calls its handler. */
 async function callHandler(
   handler: AnyHandler,
   { input, run }: MiddlewareContext,
 ): Promise<unknown> {
   if (onHandlerStart in run && typeof run[onHandlerStart] === 'function') run[onHandlerStart]()
-  const returned = await raceWithAbandonment(run, handler(input, run))
+  return await raceWithAbandonment(run, finishHandler(run, handler(input, run)))
+}
+
+async function finishHandler(run: Run, result: unknown): Promise<unknown> {
+  const returned = await result
   // The worker counts a returned error as a failure, so middleware must see one too.
   if (isInstance(returned, Error)) throw returned
+  // Before the middleware continues: a branch that has lost a race may start another step meanwhile.
+  if (onHandlerReturn in run && typeof run[onHandlerReturn] === 'function')
+    await run[onHandlerReturn]()
   return returned
 }
 

@@ -15,8 +15,9 @@ test.each([1, 10_000])(
     await using t = await manualSetup()
     const others = Array.from({ length: open - 1 }, () => undefined)
     const handler: FlowHandler = (run) => {
-      void run.callMany(unhandled, others)
-      return run.call(child, 21)
+      // The other children never end, and lose the race even if there are none.
+      const losers = run.callMany(unhandled, others).then(() => new Promise(() => undefined))
+      return Promise.race([losers, run.call(child, 21)])
     }
     const first = await workOn(t.mill, handler)
     const { id } = await t.mill.enqueue(flow)

@@ -44,14 +44,18 @@ const OVER_LIMITS: Record<string, (run: Run<Flow>) => Promise<unknown>> = {
 }
 
 for (const [limit, work] of Object.entries(OVER_LIMITS)) {
+  const state = limit === 'depth' ? 'completed' : 'dead'
   test(
-    `a handler that swallows the limit of ${limit} gets a warning`,
+    `if a handler swallows the limit of ${limit}, its job is ${state}`,
     { tags: ['slow'] },
     async () => {
       const handlers = defineHandlers().handle(flow, async (_, run) => {
         await work(run).catch(() => undefined)
       })
-      expect(await warningsOf(flow, handlers)).toEqual(['limit-error-caught'])
+      await using mill = await testMill({ database: await poolOfFile() })
+      const { id } = await mill.enqueue(flow)
+      await mill.drain(handlers)
+      expect(await mill.jobs.get(id)).toMatchObject({ state })
     },
   )
 }

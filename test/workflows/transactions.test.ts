@@ -78,13 +78,15 @@ test('a commit that the server rejects is a failure of the step', { tags: ['slow
   await sql.end()
 })
 
-test('a transaction that is open when the handler returns is rolled back', async () => {
+test('a transaction that has lost a race is rolled back when the handler returns', async () => {
   await using t = await setup()
   const { insert, all } = await bookings(t)
   using inside = gate()
   const id = await startFlow(t.mill, async (run) => {
-    void run.transaction('book', (tx) => tx.query(insert, ['undone']).then(() => inside.enter('')))
-    return until(() => inside.now)
+    const booking = run.transaction('book', (tx) =>
+      tx.query(insert, ['undone']).then(() => inside.enter('')),
+    )
+    return Promise.race([booking, until(() => inside.now)])
   })
   expect(await endOf(t, id)).toBe(1)
   expect([await all(), await stepsOf(t.sql, id)]).toEqual([[], []])

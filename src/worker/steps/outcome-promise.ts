@@ -66,9 +66,18 @@ export class OutcomePromise<T> extends Promise<T> {
     )
   }
 
+  get isUsed(): boolean {
+    return this.#uses > 0 || this.hasCallbacks
+  }
+
+  /** False if it was only passed to `await`, if at all. */
+  get hasCallbacks(): boolean {
+    return this.#subscriptions.length > 0
+  }
+
   /** Whether it was used, but only in races that are decided. */
   get hasLost(): boolean {
-    return this.#uses + this.#subscriptions.length > 0 && !this.isAwaited
+    return this.isUsed && !this.isAwaited
   }
 
   /** Whether nothing would happen if it settled: it is not awaited, and has no callback of the handler. */

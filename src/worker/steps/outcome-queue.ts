@@ -40,6 +40,10 @@ export class OutcomeQueue {
     return this.#entries.length === 0 && !this.#hasTurn
   }
 
+  get isClosed(): boolean {
+    return this.#isClosed
+  }
+
   /** Takes the positions of the outcomes that earlier runs have recorded. */
   expect(orders: readonly number[]): void {
     this.#unrequested = orders.toSorted((a, b) => b - a)

@@ -1,11 +1,10 @@
-import { defineHandlers, defineJob, PayloadTooLargeError, typed } from '../../../src/index.ts'
+import { defineHandlers, defineJob, typed } from '../../../src/index.ts'
 import { onTestMill } from './case.ts'
 import type { Case, Program } from './case.ts'
 
 const limits = { perGroup: { rate: { limit: 1, per: '1h' } } } as const
 const document = defineJob('document', { queue: 'documents', group: 'acme', limits })
 const page = defineJob('page', { input: typed<unknown>(), queue: 'documents' })
-const batch = defineJob('batch')
 
 /** Returns how many pages start within the hour in which the parent has used up the rate of its group. */
 function pagesInFirstHour(start: 'children' | 'follow-ups'): Program {
@@ -56,47 +55,4 @@ export const FAN_OUT_CASES: readonly Case[] = [
     }),
     right: 'completed',
   })),
-  {
-    code: 'limit-error-caught',
-    title: 'allSettled over calls of which one is too large',
-    advice: 'Stay within the limit',
-    program: onTestMill(async (mill, isRewritten) => {
-      let started = 0
-      const inputs = ['a', isRewritten ? 'a file name' : 'x'.repeat(300_000)]
-      const handlers = defineHandlers()
-        .handle(page, () => void (started += 1))
-        .handle(batch, async (_, run) => {
-          await Promise.allSettled(inputs.map((text, i) => run.call(page, text, { name: `${i}` })))
-        })
-      await mill.enqueue(batch)
-      await mill.drain(handlers)
-      return started
-    }),
-    wrong: 1,
-    right: 2,
-  },
-  {
-    code: 'limit-error-caught',
-    title: 'a handler that sends a large input in another way',
-    advice: 'allow this warning',
-    program: onTestMill(async (mill, isRewritten) => {
-      const received: unknown[] = []
-      const handlers = defineHandlers()
-        .handle(page, (input) => void received.push(input))
-        .handle(
-          batch,
-          async (_, run) => {
-            await run.call(page, 'x'.repeat(300_000)).catch(async (error: unknown) => {
-              if (!(error instanceof PayloadTooLargeError)) throw error
-              await run.call(page, 'a file name', { name: 'as a file' })
-            })
-          },
-          { allow: isRewritten ? ['limit-error-caught'] : [] },
-        )
-      await mill.enqueue(batch)
-      await mill.drain(handlers)
-      return received
-    }),
-    right: ['a file name'],
-  },
 ]

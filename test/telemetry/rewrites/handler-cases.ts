@@ -150,18 +150,6 @@ export const HANDLER_CASES: readonly Case[] = [
     right: ['on time'],
   },
   {
-    code: 'duplicate-step-name',
-    title: 'a loop that catches errors',
-    advice: 'name',
-    program: mailsOf(async (run, isRewritten, sent) => {
-      for (const to of [0, 1])
-        await run.step(isRewritten ? `send ${to}` : 'send', () => sent.push(to)).catch(() => null)
-      failIf(run.number === 1)
-    }),
-    wrong: [0],
-    right: [0, 1],
-  },
-  {
     code: 'call-mismatch',
     title: 'a call that gets a name in a deploy',
     advice: 'renamedFrom',
