@@ -33,7 +33,8 @@ async function play(handler: (run: Run<Flow>, log: Log) => unknown, middleware: 
   await mill.signal(flow, id, 'go', null)
   await mill.drain(handlers, { for: '1d' })
   const job = await mill.jobs.get(id)
-  return { state: job?.state, error: job?.error?.message, effects: effects.toSorted(), warnings }
+  const error = job?.state === 'dead' ? job.error?.message : undefined
+  return { state: job?.state, error, effects: effects.toSorted(), warnings }
 }
 
 const passThrough: Middleware = (_context, next) => next()
@@ -110,7 +111,7 @@ test('an unused call ends first, although later steps were awaited', async () =>
 
 test.each<[string, (run: Run<Flow>) => unknown]>([
   ['has given up', (run) => run.step('mail', () => fail(new GiveUp('no')))],
-  ['was rejected', (run) => run.call(child, 1, { priority: Number.NaN })],
+  ['was rejected', (run) => run.call(child, 1, { name: '' })],
 ])('the job is dead if an unused call %s before the handler returns', async (_how, start) => {
   const result = await play(async (run) => {
     void start(run)
@@ -139,7 +140,7 @@ test.each<[string, (run: Run<Flow>) => unknown]>([
 })
 
 test('a branch that begins with a sleep gets a warning', async () => {
-  const result = await play((run) => forget(async (item) => void (await run.sleep(item, '1h'))))
+  const result = await play((run) => forget(async (item) => [await run.sleep(item, '1h')]))
   expect(result).toMatchObject({ state: 'completed', warnings: ['missing-await'] })
 })
 
