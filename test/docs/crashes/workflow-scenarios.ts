@@ -270,7 +270,9 @@ export const WORKFLOW_SCENARIOS: readonly Scenario[] = [
     at: ['docs/guide/workflows.md', 'sendLabel(address'],
     async run(mill, load) {
       const sendLabel = fakeService('label')
-      const code = load({ orderId: 'A-17', findAddress: () => 'Elm Street', sendLabel })
+      const findAddress = (_orderId: string, signal: AbortSignal) =>
+        abortable(signal, async () => 'Elm Street')
+      const code = load({ orderId: 'A-17', findAddress, sendLabel })
       await mill.enqueue(fragment)
       await finish(mill, [asHandler(code)])
       expect(sendLabel.applied).toEqual(['Elm Street'])
