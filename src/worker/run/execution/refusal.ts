@@ -1,4 +1,3 @@
-import { runsAtMostOnce } from '../../../jobs/define/policy.ts'
 import { afterRefusal } from '../../settle/outcome.ts'
 import type { HandlerState } from '../handler/handler-state.ts'
 import type { HandlerEnd, RunInternals } from '../handler/internals.ts'
@@ -11,6 +10,7 @@ export async function stopRefusedRun(
   error: Error,
 ): Promise<HandlerEnd> {
   const { workflow } = state
+  run.scope.rejectCallingSection(error)
   if (workflow === undefined) {
     run.scope.end()
     run.scope.abandon()
@@ -23,6 +23,7 @@ export async function stopRefusedRun(
 }
 
 export function endOfRefusal(run: RunInternals, state: HandlerState, error: Error): HandlerEnd {
-  const isRepeatable = state.workflow !== undefined || !runsAtMostOnce(run.policy)
+  const { failures, crashes } = run.policy
+  const isRepeatable = state.workflow !== undefined || Math.max(failures, crashes ?? 1) > 1
   return ended(afterRefusal(run, error, isRepeatable))
 }
