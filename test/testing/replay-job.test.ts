@@ -165,7 +165,6 @@ test(
       run.emit('a chunk')
       await run.patched('p')
       run.carry += 1
-      await run.enqueue(child, 1)
       await run.checkpoint()
       await run.waitFor('go')
     })

@@ -4,7 +4,7 @@ import type { PGlite } from '@electric-sql/pglite'
 import type { Sql, TransactionSql } from 'postgres'
 import { describe, expectTypeOf, test } from 'vitest'
 import { defineHandlers, defineJob, typed } from '../../src/index.ts'
-import type { CarryOf, JobRecord, Paused, Run, Transaction } from '../../src/index.ts'
+import type { CarryOf, JobKind, JobRecord, Paused, Run, Transaction } from '../../src/index.ts'
 
 const plain = defineJob('plain')
 const walk = defineJob('walk', { input: typed<{ from: number }>(), carry: { page: 0 } })
@@ -14,6 +14,7 @@ const derived = defineJob('derived', {
   result: typed<{ url: string }>(),
 })
 declare const run: Run<typeof derived>
+declare const plainRun: Run<typeof plain>
 declare const sql: Sql
 declare const pglite: PGlite
 
@@ -74,10 +75,31 @@ describe('handlers', () => {
   })
 
   test('enqueue like a client, but do not get the outcome', () => {
-    expectTypeOf(run.enqueue(walk, { from: 1 }, { delay: '1h' })).toEqualTypeOf<Promise<void>>()
-    void run.enqueue(plain)
+    const enqueued = plainRun.enqueue(walk, { from: 1 }, { delay: '1h' })
+    expectTypeOf(enqueued).toEqualTypeOf<Promise<void>>()
+    void plainRun.enqueue(plain)
     // @ts-expect-error the input is missing
-    void run.enqueue(walk)
+    void plainRun.enqueue(walk)
+    // @ts-expect-error the input has another type
+    void plainRun.enqueue(walk, { from: '1' }, { name: 'walk' })
+  })
+
+  test('must name their follow-ups if the kind has a carry', () => {
+    void run.enqueue(plain, undefined, { name: 'plain' })
+    // @ts-expect-error the name is missing
+    void run.enqueue(plain)
+    // @ts-expect-error the name is missing
+    void run.enqueue(walk, { from: 1 }, { delay: '1h' })
+    // @ts-expect-error the name is missing
+    void run.enqueue(plain, undefined, { name: undefined })
+  })
+
+  test('can pass their run to a function for any kind, which enqueues', () => {
+    const anyRun: Run = run
+    void anyRun.enqueue(plain)
+    const generic = <K extends JobKind>(each: Run<K>) =>
+      each.enqueue(plain, undefined, { name: run.id })
+    void generic(run)
   })
 })
 

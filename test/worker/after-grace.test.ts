@@ -46,7 +46,10 @@ test.each<[string, (run: Run<typeof copy>) => unknown]>([
 
 test.each<[string, Work]>([
   ['a result', (_run, aborted) => aborted()],
-  ['a follow-up', (run, aborted) => aborted().then(() => run.enqueue(mail))],
+  [
+    'a follow-up',
+    (run, aborted) => aborted().then(() => run.enqueue(mail, undefined, { name: 'mail' })),
+  ],
   ['a restart', (run, aborted) => aborted().then(() => run.restart())],
   ['GiveUp', (_run, aborted) => aborted().then(() => Promise.reject(new GiveUp('cut short')))],
   [

@@ -28,7 +28,7 @@ test('a restart has the new input, new keys and the initial carry, and keeps id 
       await run.checkpoint()
       await run.step('work', (key) => void keys.push(key))
       const { data } = await run.receive('next', ['item'])
-      await run.enqueue(notice, items.length)
+      await run.enqueue(notice, items.length, { name: 'notice' })
       return run.restart([...items, data])
     })
   const { id } = await mill.enqueue(loop, [])

@@ -165,15 +165,15 @@ test(
   },
 )
 
-test('run.enqueue before a wait enqueues once, and the carry is kept', async () => {
+test('the carry is kept at a wait', async () => {
   await using t = await manualSetup()
   const counting = defineJob('counting', { carry: 0 })
   await t.mill
     .worker()
     .handle(counting, async (_input, run) => {
       run.carry += 1
-      await run.enqueue(child, run.carry)
       await run.sleep('a day', '1d')
+      await run.enqueue(child, run.carry, { name: 'count' })
     })
     .start()
   const { id } = await t.mill.enqueue(counting)

@@ -76,11 +76,19 @@ export const markFollowUps: Statement<{ id: string; calls: string }, { job_id: s
     `
 insert into millrace.follow_ups (job_id, run, first_call, calls)
 values ($id::text, ${WRITTEN_RUN}, 0, $calls::text::json)
+on conflict (job_id, run, first_call) do update set calls = excluded.calls
 returning job_id`,
   )
 
 /** Only reads, so it needs no transaction. */
-export const writtenFollowUps: Statement<{ id: string }, { calls: string }> = statement(
-  'written_follow_ups',
-  `select calls::text as calls from millrace.follow_ups where job_id = $id::text and run = ${WRITTEN_RUN}`,
+export const readFollowUps: Statement<
+  { id: string; last_run: number },
+  { run: number; calls: string }
+> = statement(
+  'read_follow_ups',
+  `
+select run, calls::text as calls
+from millrace.follow_ups
+where job_id = $id::text and run <= $last_run::int
+order by run, first_call`,
 )

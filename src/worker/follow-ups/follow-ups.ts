@@ -18,7 +18,7 @@ export interface FollowUp extends CallTime {
 }
 
 // In characters. A call encodes the carry to learn its position, which takes quadratic time for a list of the
-// remaining work. A named call needs it only if a deploy changes its naming, so it goes without beyond this budget.
+// remaining work. It is only compared with unnamed calls of 0.7.0, so a call goes without it beyond this budget.
 const ENCODING_BUDGET = { initial: 4_000_000, perCall: 4_000 }
 
 /** The follow-ups of one run. */
@@ -31,16 +31,13 @@ export class FollowUps {
   hasSaved = false
   readonly #names = new Set<string>()
   #budget = ENCODING_BUDGET.initial
-  /** Whether the last call has encoded the carry beyond the budget. */
-  isOverBudget = false
 
-  /** A hash of the current carry. Undefined: there is none, or it is too large to encode for a named call. */
-  position(encodeCarry: () => string | undefined, isNamed: boolean): string | undefined {
+  /** A hash of the current carry. Undefined: there is none, or it is too large to encode. */
+  position(encodeCarry: () => string | undefined): string | undefined {
     this.#budget += ENCODING_BUDGET.perCall
-    this.isOverBudget = this.#budget <= 0 && !isNamed
-    const text = this.#budget > 0 || !isNamed ? encodeCarry() : undefined
+    const text = this.#budget > 0 ? encodeCarry() : undefined
     if (text === undefined) return undefined
-    if (!this.isOverBudget) this.#budget -= text.length
+    this.#budget -= text.length
     return hash(text)
   }
 

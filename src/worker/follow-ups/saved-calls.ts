@@ -6,20 +6,18 @@ import type { DedupSettings, NewJob } from '../../jobs/enqueue/new-job.ts'
 import { mergingOf } from '../../schedules/fire/fired-job.ts'
 import { identityOf } from './call-identity.ts'
 import type { CallIdentity } from './call-identity.ts'
-import { takeFollowUps, WRITTEN_RUN, writtenFollowUps } from './follow-up-statements.ts'
+import { markFollowUps, readFollowUps, takeFollowUps, WRITTEN_RUN } from './follow-up-statements.ts'
 import type { Call } from './repeated-calls.ts'
 
 // The format of `follow_ups.calls`. Later releases must be able to read it.
 
 /** The calls of one save. */
 export interface Chunk<Job = NewJob> {
-  /** A hash of the saved carry. */
-  readonly position: string
-  readonly isProgress: boolean
   /** The run had used a workflow method. 0.3.0 did not store this. */
   readonly isWorkflow?: boolean | undefined
+  /** The wait at which the run was suspended. Only releases up to 0.7.0 saved calls there. */
   readonly wait?: string | undefined
-  readonly calls: readonly (Omit<Call, 'job' | 'isLast' | 'isProgress'> & { readonly job: Job })[]
+  readonly calls: readonly (Omit<Call, 'job'> & { readonly job: Job })[]
 }
 
 interface StoredJob extends Omit<NewJob, 'keyed' | 'stamp'> {
@@ -56,13 +54,10 @@ export async function takeSavedCalls(
     .map(({ run, calls }): [number, Chunk<StoredJob>] => [run, JSON.parse(calls)])
   const lastChunks = new Map(chunks)
   const runs = new Map<number, Call[]>()
-  for (const [run, { calls, isProgress, wait }] of chunks) {
+  for (const [run, { calls }] of chunks) {
     const ofRun = runs.get(run) ?? []
     runs.set(run, ofRun)
-    for (const call of calls) {
-      const isLast = call.position === lastChunks.get(run)?.position
-      ofRun.push({ ...call, isLast, isProgress, wait, job: await restoreJob(call.job, findKind) })
-    }
+    for (const call of calls) ofRun.push({ ...call, job: await restoreJob(call.job, findKind) })
   }
   const ofWorkflow = [...runs].flatMap(([run, calls]) =>
     lastChunks.get(run)?.isWorkflow ? calls : [],
@@ -76,8 +71,27 @@ export async function readWrittenCalls(
   runner: Runner,
   id: string,
 ): Promise<readonly CallIdentity[]> {
-  const [row] = await runner.run(writtenFollowUps, { id })
+  const [row] = await runner.run(readFollowUps, { id, last_run: WRITTEN_RUN })
   return JSON.parse(row?.calls ?? '[]')
+}
+
+/** Records the saved calls that `select` returns as written. `run`: the current one. */
+export async function markSavedCalls(
+  runner: Runner,
+  { id, run }: { readonly id: string; readonly run: number },
+  select: (chunks: readonly Chunk<unknown>[]) => readonly CallIdentity[],
+): Promise<void> {
+  const rows = await runner.run(readFollowUps, { id, last_run: run - 1 })
+  const calls = select(
+    rows.flatMap((row): Chunk<unknown>[] =>
+      row.run === WRITTEN_RUN ? [] : [JSON.parse(row.calls)],
+    ),
+  )
+  if (calls.length === 0) return
+  const written: CallIdentity[] = JSON.parse(
+    rows.find((row) => row.run === WRITTEN_RUN)?.calls ?? '[]',
+  )
+  await runner.run(markFollowUps, { id, calls: JSON.stringify([...written, ...calls]) })
 }
 
 /** What a workflow has written after a run without steps: only the saved calls will be replayed for certain. */

@@ -85,18 +85,18 @@ test('a scenario reports a mistake that crashTest only prints', async () => {
   onTestFinished(() => write.mockRestore())
   const approval = defineJob('approval')
   const handlers = defineHandlers().handle(approval, async (_input, run) => {
-    await run.enqueue(defineJob('request'))
-    await run.sleep('wait', '1h')
+    await run.transaction(async () => {})
+    await run.transaction(async () => {}).catch(() => {})
   })
   const mistakes = await runScenario({
-    title: 'a follow-up precedes a sleep',
+    title: 'a second transaction follows the final one',
     at: ['examples/hello.ts'],
     async run(mill) {
       await mill.enqueue(approval)
       await mill.drain(handlers)
     },
   })
-  expect(mistakes).toContain('follow-up-before-wait (undisturbed)')
+  expect(mistakes).toContain('second-transaction (undisturbed)')
 })
 
 test.each(['open', 'testMill'])(

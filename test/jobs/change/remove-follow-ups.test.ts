@@ -11,7 +11,7 @@ const news = defineJob('news', { carry: { sent: 0 }, retry: { failures: 1 } })
 const READERS = [...Array.from({ length: 200 }, (_, index) => `reader-${index}`), 'ada']
 const handlers = defineHandlers().handle(news, async (_input, run) => {
   for (const to of READERS) {
-    await run.enqueue(mail, { to }, { group: to })
+    await run.enqueue(mail, { to }, { name: to, group: to })
     run.carry.sent += 1
     await run.checkpoint()
   }

@@ -27,7 +27,7 @@ async function followUp(mill: Mill, options: StampedOptions, isSaved: boolean): 
     .handle(push, () => undefined)
     .handle(parent, async (_, run) => {
       if (run.carry === 1) return
-      await run.enqueue(push, 1, options)
+      await run.enqueue(push, 1, { ...options, name: 'push' })
       run.carry = 1
       if (isSaved) throw new Error('the next run writes the follow-up')
     })

@@ -25,8 +25,6 @@ function mailsOf(handler: Handler): Program {
   })
 }
 
-const nameIf = (isNamed: boolean, to: number) => (isNamed ? { name: `to ${to}` } : {})
-
 /** Returns the versions that a receiver applies, when its first response is lost. */
 function syncedVersions(isEdited: boolean): Program {
   const save = defineJob('save')
@@ -68,74 +66,15 @@ export const HANDLER_CASES: readonly Case[] = [
     right: [1],
   },
   {
-    code: 'ambiguous-follow-up',
-    title: 'a loop with a carry and varying inputs',
-    advice: 'Pass a name',
-    program: mailsOf(async (run, isRewritten) => {
-      while (run.carry.next < 4) {
-        const to = run.carry.next
-        await run.enqueue(mail, { to, token: run.number }, nameIf(isRewritten, to))
-        failIf(run.number === 1 && to === 2)
-        run.carry.next += 1
-        await run.checkpoint()
-      }
-    }),
-    right: [0, 1, 2, 3],
-  },
-  {
-    code: 'follow-up-of-failed-run',
-    title: 'a loop that advances its carry first',
-    advice: 'pass a name',
-    program: mailsOf(async (run, isRewritten) => {
-      while (run.carry.next < 4) {
-        const to = run.carry.next++
-        await run.enqueue(mail, { to }, nameIf(isRewritten, to))
-        failIf(run.number === 1 && to === 2)
-      }
-    }),
-    right: [0, 1, 2, 3],
-  },
-  {
-    code: 'follow-up-of-failed-run',
-    title: 'a receipt for work that fails and is skipped',
-    advice: 'move the call after the work',
-    program: mailsOf(async (run, isRewritten) => {
-      while (run.carry.next < 4) {
-        const to = run.carry.next++
-        if (!isRewritten) await run.enqueue(mail, { to })
-        failIf(to === 2)
-        if (isRewritten) await run.enqueue(mail, { to })
-      }
-    }),
-    wrong: [0, 1, 2, 3],
-    right: [0, 1, 3],
-  },
-  ...['Pass a name', 'Keep the carry small'].map((advice): Case => ({
     code: 'large-carry',
-    title: 'a loop that fails near its end',
-    advice,
+    title: 'a loop that emits',
+    advice: 'Keep the carry small',
     program: mailsOf(async (run, isRewritten) => {
-      const isNamed = isRewritten && advice === 'Pass a name'
-      if (!isRewritten || isNamed) run.carry.text = 'x'.repeat(500_000)
-      for (; run.carry.next < 12; run.carry.next += 1) {
-        const to = run.carry.next
-        failIf(run.number === 1 && to === 11)
-        await run.enqueue(mail, { to }, nameIf(isNamed, to))
-      }
+      if (!isRewritten) run.carry.text = 'x'.repeat(200_000)
+      for (; run.carry.next < 260; run.carry.next += 1) run.emit(run.carry.next)
+      await run.enqueue(mail, { to: run.carry.next }, { name: 'report' })
     }),
-    right: Array.from({ length: 12 }, (_, to) => to),
-  })),
-  {
-    code: 'follow-up-before-wait',
-    title: 'a mail that may wait, in a workflow that fails once',
-    advice: 'tx.enqueue() in run.transaction(name, fn)',
-    program: mailsOf(async (run, isRewritten) => {
-      if (isRewritten) await run.transaction('mail', (tx) => tx.enqueue(mail, { to: 0 }))
-      else await run.enqueue(mail, { to: 0 })
-      await run.sleep('wait', '1m')
-      failIf(run.number === 2)
-    }),
-    right: [0],
+    right: [260],
   },
   {
     code: 'missing-await',

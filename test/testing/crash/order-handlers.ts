@@ -60,7 +60,7 @@ export function createOrderHandlers({ table, call, reach }: Services): Handlers<
         await run.transaction('book', (tx) => insert(tx, 'named'))
       }
       if (!run.carry.isMailed) {
-        await run.enqueue(mail, run.number)
+        await run.enqueue(mail, run.number, { name: 'mail' })
         run.carry.isMailed = true
         reach?.('before a checkpoint')
         await run.checkpoint()

@@ -75,10 +75,8 @@ export const DIMENSIONS = {
   /** With `one-failure`, a job survives crashes, but no failure that is counted by mistake. */
   retry: ['failures', 'crashes', 'one-failure', 'at-most-once'],
   carry: ['none', 'position', 'checkpoint'],
-  /** `named-later`: like `per-item`, with names from the second run on. */
-  followUps: ['none', 'per-item', 'per-attempt', 'named', 'named-later'],
-  /** The handler's option `followUps`. */
-  followUpRule: ['saved', 'per-run'],
+  /** `per-item` has random inputs, and starts after the wait, if there is one. */
+  followUps: ['none', 'per-item', 'per-attempt'],
   /** The last three use `run.gather`. See `gather.ts`. */
   workflow: [
     'none',
@@ -183,7 +181,8 @@ export const CONSTRAINTS: readonly (readonly [Values, Values])[] = [
   // Without a limit of crashes, a job that shares its process survives ten more kills.
   [{ event: ['always-kill'] }, { retry: ['crashes', 'at-most-once'] }],
   [{ firstRun: ['error'] }, { retry: ['failures', 'crashes'] }],
-  [{ followUpRule: ['per-run'] }, { followUps: ['per-item', 'per-attempt', 'named'] }],
+  // A wait after a follow-up is refused.
+  [{ followUps: ['per-attempt'] }, { workflow: ['none', 'steps'] }],
   [except('output', 'none'), { handler: ['single', 'batch'] }],
   [{ output: ['own'] }, except('workflow', 'none')],
   [except('steps', 'plain'), except('workflow', 'none')],
@@ -226,17 +225,6 @@ export const CONSTRAINTS: readonly (readonly [Values, Values])[] = [
   [{ change: ['adds-limit', 'tightens-limit'] }, except('limit', 'none', 'group', 'cap-1')],
   // A replacement would move the job out of the group whose hold the operator ends.
   [{ limit: ['tenant'] }, except('event', 'long-429', 'header-429', 'unreadable-429')],
-  // Only the way in which the first run saves or writes its calls matters.
-  [
-    { followUps: ['named-later'] },
-    {
-      ...DEFAULTS,
-      followUps: ['named-later'],
-      event: ['error', '429', 'pause'],
-      carry: ['none', 'position'],
-      workflow: ['none', 'steps', 'sleep'],
-    },
-  ],
   // These are slow, so they meet only the features that they depend on.
   [
     { event: ['deadlock'] },
@@ -296,10 +284,9 @@ export const PINNED: readonly string[] = [
   `event=error,firstRun=error,carry=position,followUps=per-item,${ANY_HANDLER}`,
   'event=error,firstRun=error,carry=position,followUps=per-attempt',
   'event=error|timeout,timeout=set,firstRun=pause,calls=after,dedup=merge,carry=position,followUps=per-attempt',
-  'event=error,carry=position,followUps=named-later',
-  'event=error,firstRun=pause,carry=checkpoint,followUps=per-item,followUpRule=per-run',
+  'event=error,firstRun=pause,carry=checkpoint,followUps=per-item',
   'hit=first,workflow=sleep,steps=lacks-patch',
-  'event=429,carry=position,followUps=per-item,workflow=sleep',
+  'event=429,carry=position,followUps=per-item,workflow=steps|sleep',
   'event=kill|deploy,carry=checkpoint,followUps=per-item',
   'event=pause,firstRun=pause,followUps=per-item,workflow=none|steps',
   'event=error|429|pause|deploy|kill|retry|bulk-retry,dedup=replace|debounce|rerun|merging-rerun,hook=set',

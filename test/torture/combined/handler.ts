@@ -10,6 +10,7 @@ import {
   child,
   eventItem,
   followUp,
+  followUpItems,
   gathers,
   groupOf,
   hasAtMostOnceStep,
@@ -77,9 +78,8 @@ async function workThroughItems(attempt: Attempt): Promise<Outcome> {
       if (trial.event === 'restart') emit({ what: 'restarting' })
       return trial.event
     }
-    if (trial.followUps === 'per-item' || trial.followUps === 'named-later')
-      await enqueueFollowUp(attempt, `item ${item}`)
-    if (trial.followUps === 'named') await enqueueFollowUp(attempt, `item ${item}`, Math.random())
+    if (followUpItems(trial).includes(item))
+      await enqueueFollowUp(attempt, `item ${item}`, Math.random())
     if (item === LAST_ITEM) await delayLaterJob(attempt)
     if (item === eventItem(trial)) await doEventItem(attempt, item, isHit)
     else await commitItem(attempt, item, () => doItem(attempt, item, () => pause(5)))
@@ -174,12 +174,10 @@ function advance({ trial, state }: Attempt, item: number): void {
   if (trial.carry !== 'none') state.carry.item = item + 1
 }
 
-async function enqueueFollowUp(attempt: Attempt, label: string, at = 0): Promise<void> {
+async function enqueueFollowUp(attempt: Attempt, label: string, at: number): Promise<void> {
   const revision = Math.max(...attempt.input.revisions)
-  const { name: trial, followUps } = attempt.trial
-  const isNamed = followUps === 'named' || (followUps === 'named-later' && attempt.number > 1)
-  const options = isNamed ? { name: label } : {}
-  await attempt.run?.enqueue(followUp, { trial, job: attempt.id, revision, label, at }, options)
+  const input = { trial: attempt.trial.name, job: attempt.id, revision, label, at }
+  await attempt.run?.enqueue(followUp, input, { name: label })
   attempt.emit({ what: 'followed-up', label })
 }
 

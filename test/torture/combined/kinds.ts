@@ -232,6 +232,12 @@ export function eventItem({ hit }: Combination): number {
   return hit === 'first' ? 0 : LAST_ITEM
 }
 
+/** The items that have a follow-up. A workflow waits before item 2, and must enqueue none before that. */
+export function followUpItems({ followUps, workflow }: Combination): readonly number[] {
+  if (followUps !== 'per-item') return []
+  return workflow === 'none' || workflow === 'steps' ? ITEMS : ITEMS.slice(2)
+}
+
 /** A transaction that is not a step completes the job, so it comes last. */
 export function transactionItem(trial: Combination): number {
   return trial.workflow === 'none' ? LAST_ITEM : eventItem(trial)

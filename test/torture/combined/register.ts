@@ -33,7 +33,7 @@ export function register(shared: Application, shutdown: AbortSignal): void {
   // In these events, the transaction waits for another job, so that job must commit by itself.
   const enqueuesOutside = trial.event === 'deadlock' || trial.event === 'ended-session'
   const allow = enqueuesOutside ? (['enqueue-outside-transaction'] as const) : undefined
-  const options = { timeout, followUps: trial.followUpRule, allow }
+  const options = { timeout, allow }
   switch (trial.handler) {
     case 'single':
       worker.handle(kindOf(trial), (input, run) => handleRun(input, run), options)

@@ -1,10 +1,9 @@
 import { expect } from 'vitest'
 import { defineJob, typed } from '../../../src/index.ts'
-import type { HandlerOptions, JobKind, Run } from '../../../src/index.ts'
+import type { JobKind, Run } from '../../../src/index.ts'
 import { collect } from '../../support/collect.ts'
 import { manualSetup } from '../../support/mill.ts'
 import type { ManualSetup } from '../../support/mill.ts'
-import { notices } from '../../support/notices.ts'
 import { until } from '../../support/until.ts'
 
 export const mail: JobKind<{
@@ -34,10 +33,9 @@ export async function runToEnd(
   bench: ManualSetup,
   id: string,
   handler: Handler,
-  options?: HandlerOptions,
 ): Promise<string | undefined> {
   for (;;) {
-    const state = await runOnce(bench, id, handler, options)
+    const state = await runOnce(bench, id, handler)
     if (state !== 'pending') return state
     bench.clock.advance(1_000)
   }
@@ -47,19 +45,14 @@ export async function runOnce(
   bench: ManualSetup,
   id: string,
   handler: Handler,
-  options?: HandlerOptions,
 ): Promise<string | undefined> {
   const { mill } = bench
   let isStarted = false
-  const worker = mill.worker().handle(
-    campaign,
-    (_input, run) => {
-      isStarted = true
-      void worker.pause()
-      return handler(run, bench)
-    },
-    options,
-  )
+  const worker = mill.worker().handle(campaign, (_input, run) => {
+    isStarted = true
+    void worker.pause()
+    return handler(run, bench)
+  })
   await worker.start()
   await until(async () => isStarted && (await mill.jobs.get(id))?.state !== 'running')
   await worker.stop()
@@ -71,15 +64,10 @@ export async function mailsOf({ mill }: ManualSetup): Promise<unknown[]> {
   return jobs.map(({ input }) => input)
 }
 
-/** The follow-ups of a job that completes, and whether a worker warned about them. */
-export async function complete(
-  handler: Handler,
-  options?: HandlerOptions,
-): Promise<{ mails: unknown[]; isWarned: boolean }> {
+/** The follow-ups of a job that completes. */
+export async function complete(handler: Handler): Promise<{ mails: unknown[] }> {
   await using bench = await manualSetup()
-  using noticed = notices(bench.schema)
   const { id } = await bench.mill.enqueue(campaign)
-  expect(await runToEnd(bench, id, handler, options)).toBe('completed')
-  const isWarned = noticed.messages.some((text) => text.includes('repeats an earlier call'))
-  return { mails: await mailsOf(bench), isWarned }
+  expect(await runToEnd(bench, id, handler)).toBe('completed')
+  return { mails: await mailsOf(bench) }
 }

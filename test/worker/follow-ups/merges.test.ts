@@ -5,7 +5,7 @@ import { mail, mailsOf, runOnce, runToEnd } from './campaign.ts'
 import type { Campaign } from './campaign.ts'
 
 async function enqueueAndFailOnce(run: Campaign): Promise<void> {
-  await run.enqueue(mail, `run ${run.number}`)
+  await run.enqueue(mail, `run ${run.number}`, { name: `mail ${run.number}` })
   run.carry.next += 1
   if (run.number === 1) throw new Error('try again')
 }

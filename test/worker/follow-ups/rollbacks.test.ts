@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { gate } from '../../support/gate.ts'
 import { complete, mail } from './campaign.ts'
+import type { Campaign } from './campaign.ts'
 
 const ONE_ATTEMPT = { retry: { failures: 1 } }
 
@@ -26,7 +27,7 @@ test.each(['an error', 'a checkpoint and an error', 'a timeout'])(
 test('a rollback undoes only what happened inside the transaction', async () => {
   const { mails } = await complete(async (run) => {
     const { carry } = run
-    await run.enqueue(mail, 'before')
+    await run.enqueue(mail, 'before', { name: 'before' })
     carry.next = 1
     const rolledBack = run.transaction(async () => {
       await run.enqueue(mail, 'inside', { name: 'result' })
@@ -62,7 +63,7 @@ test('a rollback keeps the changes of parallel code', async () => {
     await begun.enter('')
     run.carry.next = 1
     changed.open()
-    await failing.catch(() => run.enqueue(mail, run.carry.next))
+    await failing.catch(() => run.enqueue(mail, run.carry.next, { name: 'mail' }))
   })
   expect(mails).toEqual([1])
 })
@@ -79,14 +80,16 @@ test('a function that outlives its transaction cannot advance the carry', async 
     }
     await run.transaction('hangs', hang, { ...ONE_ATTEMPT, timeout: '1s' }).catch(timedOut.open)
     await changed.enter('')
-    await run.enqueue(mail, run.carry.next)
+    await run.enqueue(mail, run.carry.next, { name: 'mail' })
   })
   expect(mails).toEqual([0])
 })
 
+const send = (run: Campaign) => run.enqueue(mail, 'sent', { name: 'mail' })
+
 test('a synchronous function that returns nothing commits', async () => {
   // @ts-expect-error -- as JavaScript callers do
-  const { mails } = await complete((run) => run.transaction(() => void run.enqueue(mail, 'sent')))
+  const { mails } = await complete((run) => run.transaction(() => void send(run)))
   expect(mails).toEqual(['sent'])
 })
 
@@ -103,7 +106,7 @@ test('a rollback undoes changes through a variable, although other code has read
     await begun.enter('')
     run.progress(run.carry.next)
     read.open()
-    await failing.catch(() => run.enqueue(mail, run.carry.next))
+    await failing.catch(() => run.enqueue(mail, run.carry.next, { name: 'mail' }))
   })
   expect(mails).toEqual([0])
 })

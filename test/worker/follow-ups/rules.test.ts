@@ -5,7 +5,6 @@ import { testMill } from 'millrace/testing'
 import { poolOfFile } from '../../support/file-database.ts'
 
 const SLOW = { tags: ['slow'] }
-const PER_RUN = { followUps: 'per-run' } as const
 const mail = defineJob('mail', { input: typed<unknown>() })
 const order = defineJob('order', {
   carry: { next: 0, data: '' },
@@ -16,20 +15,19 @@ type Body = (run: Run<typeof order>) => unknown
 const release = (body: Body, options?: HandlerOptions) =>
   defineHandlers().handle(order, (_, run) => body(run), options)
 
-/** The follow-ups of one job. `later` takes over after its first run. */
-async function mailsOf(first: Handlers<string>, later = first): Promise<unknown[]> {
+/** The follow-ups of one job. */
+async function mailsOf(handlers: Handlers<string>): Promise<unknown[]> {
   await using mill = await testMill({ database: await poolOfFile(), logger: false })
   const mails: unknown[] = []
   const sender = defineHandlers().handle(mail, (input) => void mails.push(input))
   const { id } = await mill.enqueue(order)
-  await mill.drain([first, sender], { for: '1m' })
-  await mill.drain([later, sender], { for: '1d' })
+  await mill.drain([handlers, sender], { for: '1d' })
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed' })
   return mails
 }
 
 const failsOnce: Body = async (run) => {
-  await run.enqueue(mail, run.number)
+  await run.enqueue(mail, run.number, { name: `mail ${run.number}` })
   run.carry.next += 1
   await run.checkpoint()
   if (run.carry.next === 1) throw new Error('declined')
@@ -43,39 +41,31 @@ const reminds: Body = async (run) => {
 
 const rollsBack: Body = (run) =>
   run
-    .transaction(() => run.enqueue(mail, 1).then(() => Promise.reject(new Error('no'))))
+    .transaction(() =>
+      run.enqueue(mail, 1, { name: 'mail' }).then(() => Promise.reject(new Error('no'))),
+    )
     .catch(String)
 
-describe.each([
-  ['a failed run', failsOnce, [1, 2], [2]],
-  ['a workflow that pauses', reminds, ['pay'], ['pay', 'pay', 'pay']],
-  ['a rolled-back transaction', rollsBack, [], [1]],
-])('the calls of %s', (_, body, saved, perRun) => {
-  test('keep their default rule', SLOW, async () => {
-    expect(await mailsOf(release(body))).toEqual(saved)
-  })
-
-  test('depend only on the end of the run under per-run', async () => {
-    expect(await mailsOf(release(body, PER_RUN))).toEqual(perRun)
-  })
+test.each([
+  ['a failed run are saved with its carry', failsOnce, [1, 2]],
+  ['a workflow that pauses are written once', reminds, ['pay']],
+  ['a rolled-back transaction are dropped', rollsBack, []],
+])('the calls of %s', SLOW, async (_, body, mails) => {
+  expect(await mailsOf(release(body))).toEqual(mails)
 })
 
-test('a batch handler accepts per-run', SLOW, async () => {
+test('a batch handler saves its calls too', SLOW, async () => {
   const handlers = defineHandlers().handleMany(
     order,
     (jobs) => jobs.map(({ run }) => failsOnce(run)),
-    { size: 2, ...PER_RUN },
+    { size: 2 },
   )
-  expect(await mailsOf(handlers)).toEqual([2])
+  expect(await mailsOf(handlers)).toEqual([1, 2])
 })
 
-test('a deploy of per-run loses no saved call', SLOW, async () => {
-  expect(await mailsOf(release(failsOnce), release(failsOnce, PER_RUN))).toEqual([1, 2])
-})
-
-test('an unknown rule is rejected', () => {
+test('the option followUps is rejected', () => {
   // @ts-expect-error -- a JavaScript caller
-  expect(() => release(failsOnce, { followUps: 'perRun' })).toThrow(/perRun.*'per-run'/)
+  expect(() => release(failsOnce, { followUps: 'per-run' })).toThrow(/followUps/)
 })
 
 test.each([0, 200_000])(
@@ -85,7 +75,7 @@ test.each([0, 200_000])(
       carry.data = 'x'.repeat(size)
       for (; carry.next < 60; carry.next += 1) {
         if (carry.next === 30 && number === 1) throw new Error('timeout')
-        await enqueue(mail, carry.next === 55 ? 25 : carry.next)
+        await enqueue(mail, carry.next === 55 ? 25 : carry.next, { name: `mail ${carry.next}` })
       }
     })
     expect(await mailsOf(handlers)).toHaveLength(60)

@@ -1,7 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import { describe, expect, test } from 'vitest'
 import { defineJob, GiveUp, LeaseLostError, RateLimited, typed } from '../../../src/index.ts'
-import type { HandlerOptions } from '../../../src/index.ts'
 import { manualSetup } from '../../support/mill.ts'
 import type { ManualSetup } from '../../support/mill.ts'
 import { slowUnless } from '../../support/tags.ts'
@@ -16,7 +15,6 @@ const INTERRUPTIONS: Record<string, (run: Campaign, bench: ManualSetup) => Promi
   'an error': () => Promise.reject(new Error('try again')),
   'a checkpoint and an error': (run) => run.checkpoint().then(() => failUntil(run, Infinity)),
   'a rate limit': () => Promise.reject(new RateLimited('1s')),
-  'a wait': (run) => run.sleep(`sleep ${run.number}`, '1s'),
   'a timeout': (_run, { clock }) => new Promise(() => clock.advance(5_000)),
 }
 
@@ -28,45 +26,20 @@ describe.each(Object.entries(INTERRUPTIONS))('after %s', (name, interrupt) => {
         while (run.carry.next < 5) {
           const row = run.carry.next
           for (const action of order.split(' ')) {
-            if (action === 'enqueue') await run.enqueue(mail, row)
+            if (action === 'enqueue') await run.enqueue(mail, row, { name: `mail ${row}` })
             else if (action === 'advance') run.carry.next += 1
             else if (row === [0, 3][run.number - 1]) await interrupt(run, bench)
           }
         }
       })
-      expect(result).toEqual({ mails: [0, 1, 2, 3, 4], isWarned: false })
+      expect(result).toEqual({ mails: [0, 1, 2, 3, 4] })
     })
   }
 })
 
-describe('a handler that counts its attempts gets one job', () => {
-  test.each(['before', 'after'])(
-    'with timestamps, if it counts %s the call',
-    { tags: ['slow'] },
-    async (when) => {
-      const result = await complete(async (run, { clock }) => {
-        if (when === 'before') run.carry.next += 1
-        await run.enqueue(mail, [Date.now(), new Date().toISOString(), clock.now() / 1_000])
-        if (when === 'after') run.carry.next += 1
-        failUntil(run, 3)
-      })
-      expect(result).toEqual({ mails: [expect.anything()], isWarned: false })
-    },
-  )
-
-  test('with the counter in its input, and a warning', async () => {
-    const result = await complete(async (run) => {
-      await run.enqueue(mail, (run.carry.next += 1))
-      failUntil(run, 3)
-    })
-    expect(result).toEqual({ mails: [3], isWarned: true })
-  })
-})
-
 test.each([
-  ['no name', () => undefined, { mails: [0, 1, 2], isWarned: true }],
-  ['one name', () => 'mail', { mails: [2], isWarned: false }],
-  ['a name each', (row: number) => `mail ${row}`, { mails: [0, 1, 2], isWarned: false }],
+  ['one name', () => 'mail', { mails: [2] }],
+  ['a name each', (row: number) => `mail ${row}`, { mails: [0, 1, 2] }],
 ])(
   'one different call in each run, with %s',
   { tags: ['slow'] },
@@ -83,7 +56,7 @@ test.each([
 test('a partner that allows one page per run loses no page', async () => {
   const { mails } = await complete(async (run) => {
     const page = (run.carry.next += 1)
-    for (const row of 'ab') await run.enqueue(mail, `${page}${row}`)
+    for (const row of 'ab') await run.enqueue(mail, `${page}${row}`, { name: `${page}${row}` })
     if (page < 2) throw new RateLimited('1s')
   })
   expect(mails).toEqual(['1a', '1b', '2a', '2b'])
@@ -92,161 +65,46 @@ test('a partner that allows one page per run loses no page', async () => {
 test.each([
   ['identical', () => 'tick'],
   ['random', () => randomUUID()],
-])('a loop with %s inputs has one job per iteration, and a warning', async (_title, input) => {
-  const { mails, isWarned } = await complete(async (run) => {
+])('a loop with %s inputs has one job per iteration', async (_title, input) => {
+  const { mails } = await complete(async (run) => {
     for (; run.carry.next < 5; run.carry.next += 1) {
-      await run.enqueue(mail, input())
+      await run.enqueue(mail, input(), { name: `mail ${run.carry.next}` })
       await run.checkpoint()
       if (run.carry.next === 2) failUntil(run, 2)
     }
   })
-  expect([mails.length, isWarned]).toEqual([5, true])
+  expect(mails).toHaveLength(5)
 })
 
 test.each(['returns', 'commits'])('a last run that only %s writes the saved calls', async (end) => {
   const { mails } = await complete((run) => {
     if (run.carry.next === 1) return end === 'commits' ? run.transaction(async () => {}) : null
-    void run.enqueue(mail, 'saved')
+    void run.enqueue(mail, 'saved', { name: 'saved' })
     run.carry.next = 1
     throw new Error('try again')
   })
   expect(mails).toEqual(['saved'])
 })
 
-test('an item that occurs twice in a list gets two jobs', async () => {
-  const list = ['ann', 'bob', 'cy', 'bob', 'di']
-  const result = await complete(async (run) => {
-    for (; run.carry.next < list.length; run.carry.next += 1) {
-      if (run.carry.next === 3) failUntil(run, 2)
-      await run.enqueue(mail, list[run.carry.next])
-    }
-  })
-  expect(result).toEqual({ mails: list, isWarned: true })
-})
-
-test('a loop may enqueue before and after it advances', async () => {
-  const { mails } = await complete(async (run) => {
-    for (let row = run.carry.next; row < 2; row += 1) {
-      await run.enqueue(mail, `start ${row}`)
-      run.carry.next += 1
-      await run.enqueue(mail, `end ${row}`)
-      failUntil(run, 2)
-    }
-  })
-  expect(mails).toEqual(['start 0', 'end 0', 'start 1', 'end 1'])
-})
-
 test('a repeated call does not replace the input of a call that followed it', async () => {
   const { mails } = await complete(async (run) => {
-    await run.enqueue(mail, 'started', { dedup: 'status' })
-    if (run.carry.next === 0) await run.enqueue(mail, 'paid', { dedup: 'status' })
+    await run.enqueue(mail, 'started', { name: 'started', dedup: 'status' })
+    if (run.carry.next === 0) await run.enqueue(mail, 'paid', { name: 'paid', dedup: 'status' })
     run.carry.next += 1
     failUntil(run, 3)
   })
   expect(mails).toEqual(['paid'])
 })
 
-test('identical calls between steps that change the carry are not doubled', async () => {
+test('a repeated page with random inputs is written once', async () => {
   const { mails } = await complete(async (run) => {
-    for (const name of 'abc') {
-      await run.enqueue(mail, 'tick')
-      await run.step(name, () => (run.carry.next += 1))
-    }
-    failUntil(run, 2)
-  })
-  expect(mails).toHaveLength(3)
-})
-
-test(
-  'calls with different keys or delays are different follow-ups',
-  { tags: ['slow'] },
-  async () => {
-    const keyed = await complete(async (run) => {
-      await run.enqueue(mail, 'same', { dedup: String((run.carry.next += 1)) })
-      failUntil(run, 2)
-    })
-    const delayed = await complete(async (run) => {
-      await run.enqueue(mail, 'same', { delay: run.carry.next === 0 ? '1d' : '7d' })
-      run.carry.next += 1
-      failUntil(run, 2)
-    })
-    expect([keyed.mails.length, delayed.mails.length]).toEqual([2, 2])
-  },
-)
-
-test.each(['a wait', 'a rate limit'])(
-  'one item per run loses none after %s',
-  { tags: ['slow'] },
-  async (name) => {
-    const { mails } = await complete(async (run, bench) => {
-      while (run.carry.next < 3) {
-        await run.enqueue(mail, (run.carry.next += 1))
-        await INTERRUPTIONS[name]?.(run, bench)
-      }
-    })
-    expect(mails).toEqual([1, 2, 3])
-  },
-)
-
-/** The first run fails before the last of three items, and the second repeats the whole page. */
-function repeatPage(
-  enqueue: (run: Campaign, id: number, now: number) => Promise<void>,
-  options?: HandlerOptions,
-) {
-  return complete(async (run, { clock }) => {
     for (const id of [1, 2, 3]) {
       if (id === 3) failUntil(run, 2)
-      await enqueue(run, id, clock.now())
+      await run.enqueue(mail, randomUUID(), { name: `mail ${id}` })
       run.carry.next += 1
     }
-  }, options)
-}
-
-test(
-  'a repeated page with an expiry in each input is written once',
-  { tags: ['slow'] },
-  async () => {
-    const { mails, isWarned } = await repeatPage((run, id, now) =>
-      run.enqueue(mail, { id, extra: now + 86_400_001 }),
-    )
-    expect([mails.length, isWarned]).toEqual([3, false])
-  },
-)
-
-describe.each([
-  ['a random value in each input', (id: number) => ({ id, extra: randomUUID() })],
-  ['random inputs', () => randomUUID()],
-])('a repeated page with %s', (_title, inputOf) => {
-  const enqueueUnnamed = (run: Campaign, id: number) => run.enqueue(mail, inputOf(id))
-
-  test('is written once if its calls have names', { tags: ['slow'] }, async () => {
-    const { mails, isWarned } = await repeatPage((run, id) =>
-      run.enqueue(mail, inputOf(id), { name: `mail ${id}` }),
-    )
-    expect([mails.length, isWarned]).toEqual([3, false])
   })
-
-  test('loses no job without names, and causes a warning', { tags: ['slow'] }, async () => {
-    const { mails, isWarned } = await repeatPage(enqueueUnnamed)
-    expect(mails.length).toBeGreaterThanOrEqual(3)
-    expect(isWarned).toBe(true)
-  })
-
-  test('is written once without names under per-run', async () => {
-    expect((await repeatPage(enqueueUnnamed, { followUps: 'per-run' })).mails).toHaveLength(3)
-  })
-})
-
-test.each([
-  ['planned times', (next: number) => Date.UTC(2040, next), 2],
-  ['times that follow the clock', (_next: number, now: number) => now + 3_600_001, 1],
-])('calls that differ only in at: %s', { tags: ['slow'] }, async (_title, at, count) => {
-  const { mails } = await complete(async (run, { clock }) => {
-    await run.enqueue(mail, 'same', { at: new Date(at(run.carry.next, clock.now())) })
-    run.carry.next += 1
-    failUntil(run, 2)
-  })
-  expect(mails).toHaveLength(count)
+  expect(mails).toHaveLength(3)
 })
 
 test('saved calls keep their keys and merge functions', async () => {
@@ -259,7 +117,7 @@ test('saved calls keep their keys and merge functions', async () => {
   const { mails } = await complete(async (run) => {
     for (; run.carry.next < 4; run.carry.next += 1) {
       if (run.carry.next === 2) failUntil(run, 2)
-      await run.enqueue(sum, 10 ** run.carry.next)
+      await run.enqueue(sum, 10 ** run.carry.next, { name: `digit ${run.carry.next}` })
     }
   })
   expect(mails).toEqual([1111])
@@ -267,7 +125,7 @@ test('saved calls keep their keys and merge functions', async () => {
 
 async function saveOne(run: Campaign): Promise<void> {
   if (run.carry.next > 0) return
-  await run.enqueue(mail, `run ${run.number}`)
+  await run.enqueue(mail, `run ${run.number}`, { name: `mail ${run.number}` })
   run.carry.next = 1
   await run.checkpoint()
 }

@@ -85,7 +85,7 @@ export const WORKER_SCENARIOS: Scenarios = {
         await run.checkpoint()
         if (run.number === 1) throw new Error('the first run fails')
         if (run.number === 2) return run.pause({ for: '1s' })
-        return run.enqueue(plain, 1)
+        return run.enqueue(plain, 1, { name: 'last' })
       })
       .handle(plain, async (_input, run) => {
         await run.transaction((tx) => tx.query('select 1'))
@@ -102,9 +102,9 @@ export const WORKER_SCENARIOS: Scenarios = {
       .handle(fanOut, async (_input, run) => {
         await run.step('start', noop)
         if (run.number === 3) await run.patched('after the pause')
-        await run.enqueue(plain, (run.carry += 1))
+        await run.enqueue(plain, (run.carry += 1), { name: `job ${run.carry}` })
         await run.checkpoint()
-        await run.enqueue(plain, (run.carry += 1))
+        await run.enqueue(plain, (run.carry += 1), { name: `job ${run.carry}` })
         if (run.number === 1) throw new Error('the first run fails')
         return run.number === 2 ? run.pause({ for: '1s' }) : undefined
       })

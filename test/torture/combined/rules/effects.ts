@@ -12,7 +12,7 @@ import {
   wasDiscarded,
 } from '../history.ts'
 import type { History, ObservedJob, ObservedRun, Rule } from '../history.ts'
-import { eventItem, ITEMS, LAST_ITEM } from '../kinds.ts'
+import { eventItem, followUpItems, ITEMS, LAST_ITEM } from '../kinds.ts'
 import type { Trial } from '../kinds.ts'
 import { only } from '../log.ts'
 
@@ -92,9 +92,11 @@ export const EFFECT_RULES: Readonly<Record<string, Rule>> = {
           : runs.filter((run) => !wasDiscarded(history, [run, final], item))
         if (!kept.some((run) => hasWorked(run, item))) yield `${job.id} skipped item ${item}`
       }
-      if (trial.followUps === 'none' || trial.followUpRule === 'per-run') continue
+      if (trial.followUps === 'none') continue
       const labels =
-        trial.followUps === 'per-attempt' ? ['attempt'] : ITEMS.map((item) => `item ${item}`)
+        trial.followUps === 'per-attempt'
+          ? ['attempt']
+          : followUpItems(trial).map((item) => `item ${item}`)
       for (const label of labels) {
         if (!written.some((each) => each.label === label))
           yield `${job.id} lost follow-up "${label}"`
@@ -109,17 +111,6 @@ export const EFFECT_RULES: Readonly<Record<string, Rule>> = {
       if (!runs.some(isWriter) && job.followUps.length > 0) {
         yield `${job.id} wrote follow-ups, but never paused or completed`
       }
-      if (trial.followUpRule === 'per-run') {
-        const calls = runs.filter(isWriter).flatMap((run) => only(run.facts, 'followed-up'))
-        const [actual, expected] = [job.followUps, calls].map((all) =>
-          all
-            .map(({ label }) => label)
-            .toSorted()
-            .join(),
-        )
-        if (actual !== expected) yield `${job.id} wrote [${actual}] instead of [${expected}]`
-        continue
-      }
       for (const { label, revision } of job.followUps) {
         const { length } = job.followUps.filter(
           (each) => each.label === label && each.revision === revision,
@@ -129,7 +120,6 @@ export const EFFECT_RULES: Readonly<Record<string, Rule>> = {
           Math.min(expectedWrites(job, part, label), maxWrites(trial, part)),
         )
         const expected = Math.max(1, before + after)
-        if (length === expected + 1 && followsSkippedStep(trial, own, label)) continue
         if (length !== expected)
           yield `${job.id} wrote "${label}" ${length} times instead of ${expected}`
       }
@@ -186,23 +176,6 @@ function maxWrites({ workflow, hit }: Trial, runs: readonly ObservedRun[]): numb
   if (hit === 'last') return 1
   return (
     1 + runs.filter((run) => isWriter(run) && has(run, 'pausing') && !has(run, 'patched')).length
-  )
-}
-
-/** A documented exception: code without the patch skips the step that identifies this written, unnamed call. */
-function followsSkippedStep(
-  { followUps }: Trial,
-  runs: readonly ObservedRun[],
-  label: string,
-): boolean {
-  const pause = runs.findIndex(
-    (run) =>
-      has(run, 'patched') &&
-      has(run, 'pausing') &&
-      only(run.facts, 'followed-up')[0]?.label === label,
-  )
-  return (
-    followUps !== 'named' && pause >= 0 && runs.slice(pause).some((run) => has(run, 'unpatched'))
   )
 }
 
