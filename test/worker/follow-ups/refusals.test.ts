@@ -34,6 +34,7 @@ async function start() {
       await expect(mill.drain(handlers, { for: '1d' })).rejects.toThrow(message)
       expect(await mill.jobs.get(id)).toMatchObject({ state: 'pending' })
       expect(await mails()).toEqual([])
+      await mill.jobs.reschedule(id, { delay: 0 })
     },
     async finish(body: Body): Promise<unknown[]> {
       await mill.drain(release(body), { for: '1d' })
@@ -114,7 +115,7 @@ const WAITS: Record<string, Body> = {
 
 describe('a follow-up before a wait', () => {
   for (const [title, wait] of Object.entries(WAITS)) {
-    test(`is refused before ${title} begins`, slowUnless(!title.includes('Many')), async () => {
+    test(`is refused before ${title} begins`, slowUnless(/once|arrived|^call$/.test(title)), async () => {
       await using t = await start()
       await t.mill.signal(order, t.id, 'go', null)
       await t.refuse(release(inOrder(ask, wait)), BEFORE_WAIT)

@@ -58,7 +58,10 @@ async function halfDone(title: string, program: (tools: Tools) => Promise<void>)
   await sql.end()
   expect(rows).toEqual([{ carry: SAVED.get(title)?.carry }])
   return {
-    drain,
+    async refuse(body: Body): Promise<void> {
+      await expect(drain(body)).rejects.toThrow("Refused 'unnamed-follow-up'")
+      await mill.jobs.reschedule(id, { delay: '1h' })
+    },
     async finish(body: Body): Promise<number> {
       await drain(body)
       expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed' })
@@ -78,8 +81,7 @@ describe.each(Object.entries(PROGRAMS))(
 
     test('is written once if names are added after a refusal', { tags: ['slow'] }, async () => {
       await using t = await halfDone(title, program)
-      const refused = t.drain((run) => program(toolsOf(run, false)))
-      await expect(refused).rejects.toThrow("Refused 'unnamed-follow-up'")
+      await t.refuse((run) => program(toolsOf(run, false)))
       expect(await t.finish((run) => program(toolsOf(run)))).toBe(count)
     })
   },
