@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { defineHandlers, defineJob, typed } from 'millrace'
 import type { Handlers, Run } from 'millrace'
 import { replayJob, runHandler, testMill } from 'millrace/testing'
+import { collect } from '../../support/collect.ts'
 import { poolOfFile } from '../../support/file-database.ts'
 import { slowUnless } from '../../support/tags.ts'
 
@@ -119,7 +120,7 @@ describe('a follow-up before a wait', () => {
       await using t = await start()
       await t.mill.signal(order, t.id, 'go', null)
       await t.refuse(release(inOrder(ask, wait)), BEFORE_WAIT)
-      expect(await t.mill.jobs.steps(t.id)).toEqual([])
+      expect(await collect(t.mill.jobs.steps(t.id))).toEqual([])
       expect(await t.finish(inOrder(wait, ask))).toEqual(['ask'])
     })
   }
