@@ -1,16 +1,16 @@
 import { asRefusal } from '../../core/refusal.ts'
 import { InvalidOptionError, describeValue } from '../../errors.ts'
-import type { StepLog } from '../steps/step-log.ts'
-import type { WorkflowHost } from '../steps/workflow-host.ts'
-import type { CallIdentity } from './call-identity.ts'
-import { identify } from './follow-ups.ts'
-import { withoutWritten } from './repeated-calls.ts'
+import type { StepLog } from './step-log.ts'
+import type { WorkflowHost } from './workflow-host.ts'
+import type { CallIdentity } from '../follow-ups/call-identity.ts'
+import { identify } from '../follow-ups/follow-ups.ts'
+import { withoutWritten } from '../follow-ups/repeated-calls.ts'
 
 /**
  * Refuses a run that waits while a follow-up is unwritten. Its job would start after the wait, and only the handler's
  * author knows whether that is meant (ADR 43).
  */
-export class UnwrittenCalls {
+export class UnwrittenFollowUps {
   readonly #host: WorkflowHost
   readonly #log: StepLog
   #written: Promise<readonly CallIdentity[]> | undefined
