@@ -83,20 +83,17 @@ function linesOf(sources: readonly Source[]): readonly string[] {
 test('a scenario reports a mistake that crashTest only prints', async () => {
   const write = vi.spyOn(process.stderr, 'write').mockReturnValue(true)
   onTestFinished(() => write.mockRestore())
-  const approval = defineJob('approval')
-  const handlers = defineHandlers().handle(approval, async (_input, run) => {
-    await run.transaction(async () => {})
-    await run.transaction(async () => {}).catch(() => {})
-  })
+  const approval = defineJob('approval', { dedup: 'a', merge: 'keep' })
+  const handlers = defineHandlers().handle(approval, (_input, run) => run.log(run.inputId))
   const mistakes = await runScenario({
-    title: 'a second transaction follows the final one',
+    title: 'a handler reads the id of an input that is kept',
     at: ['examples/hello.ts'],
     async run(mill) {
       await mill.enqueue(approval)
       await mill.drain(handlers)
     },
   })
-  expect(mistakes).toContain('second-transaction (undisturbed)')
+  expect(mistakes).toContain('input-id-with-keep (undisturbed)')
 })
 
 test.each(['open', 'testMill'])(

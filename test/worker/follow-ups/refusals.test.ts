@@ -1,9 +1,10 @@
-import { describe, expect, test } from 'vitest'
+import postgres from 'postgres'
+import { describe, expect, onTestFinished, test } from 'vitest'
 import { defineHandlers, defineJob, typed } from 'millrace'
 import type { Handlers, Run } from 'millrace'
 import { replayJob, runHandler, testMill } from 'millrace/testing'
 import { collect } from '../../support/collect.ts'
-import { poolOfFile } from '../../support/file-database.ts'
+import { databaseOfFile, poolOfFile } from '../../support/file-database.ts'
 import { slowUnless } from '../../support/tags.ts'
 
 const UNNAMED = /Refused 'unnamed-follow-up'.*put the item or the page in the name/
@@ -31,7 +32,7 @@ async function start() {
   return {
     mill,
     id,
-    async refuse(handlers: Handlers<string>, message: RegExp): Promise<void> {
+    async assertRefused(handlers: Handlers<string>, message: RegExp): Promise<void> {
       await expect(mill.drain(handlers, { for: '1d' })).rejects.toThrow(message)
       expect(await mill.jobs.get(id)).toMatchObject({ state: 'pending' })
       expect(await mails()).toEqual([])
@@ -53,6 +54,20 @@ const sleep = (run: Run): Promise<void> => run.sleep('sleep', '1h')
 const askNow = (run: Run): Promise<void> =>
   run.transaction('ask', async (tx) => void (await tx.enqueue(mail, 'ask')))
 
+const both: Body = (run) => Promise.all([sleep(run), run.waitFor('go')])
+
+function save(run: Run<typeof order>): Promise<void> {
+  run.carry.next += 1
+  return run.checkpoint()
+}
+
+function once(enqueue: Body): Body {
+  return (run) => {
+    if (run.carry.next === 0) void enqueue(run)
+    return save(run)
+  }
+}
+
 function inOrder(...parts: Body[]): Body {
   return async (run) => {
     for (const each of parts) await each(run)
@@ -72,21 +87,24 @@ describe('an unnamed follow-up in a kind with a carry', () => {
     ['in the final transaction', (run) => run.transaction(() => enqueueUnnamed(run))],
   ])('is refused %s, and a name continues the job', async (_, body) => {
     await using t = await start()
-    await t.refuse(release(body), UNNAMED)
+    await t.assertRefused(release(body), UNNAMED)
     expect(await t.finish(ask)).toEqual(['ask'])
   })
 
   test('is not skipped by a checkpoint, if the handler does not await it', async () => {
     await using t = await start()
-    const once =
-      (enqueue: Body): Body =>
-      async (run) => {
-        if (run.carry.next === 0) void enqueue(run)
-        run.carry.next = 1
-        await run.checkpoint()
-      }
-    await t.refuse(release(once(enqueueUnnamed)), UNNAMED)
+    await t.assertRefused(release(once(enqueueUnnamed)), UNNAMED)
     expect(await t.finish(once(ask))).toEqual(['ask'])
+  })
+
+  test('rolls back the transaction of a library', async () => {
+    await using t = await start()
+    const sql = postgres(await databaseOfFile(), { max: 1 })
+    onTestFinished(() => sql.end())
+    const body: Body = (run) =>
+      run.transaction(sql, () => enqueueUnnamed(run).catch(() => ask(run)))
+    await t.assertRefused(release(body), UNNAMED)
+    expect(await t.finish(ask)).toEqual(['ask'])
   })
 
   test('is refused in a batch', async () => {
@@ -96,7 +114,7 @@ describe('an unnamed follow-up in a kind with a carry', () => {
       (jobs) => jobs.map(({ run }) => enqueueUnnamed(run)),
       { size: 2 },
     )
-    await t.refuse(batch, UNNAMED)
+    await t.assertRefused(batch, UNNAMED)
   })
 
   test('is refused in runHandler', async () => {
@@ -116,13 +134,17 @@ const WAITS: Record<string, Body> = {
 
 describe('a follow-up before a wait', () => {
   for (const [title, wait] of Object.entries(WAITS)) {
-    test(`is refused before ${title} begins`, slowUnless(/once|arrived|^call$/.test(title)), async () => {
-      await using t = await start()
-      await t.mill.signal(order, t.id, 'go', null)
-      await t.refuse(release(inOrder(ask, wait)), BEFORE_WAIT)
-      expect(await collect(t.mill.jobs.steps(t.id))).toEqual([])
-      expect(await t.finish(inOrder(wait, ask))).toEqual(['ask'])
-    })
+    test(
+      `is refused before ${title} begins`,
+      slowUnless(/once|arrived|^call$/.test(title)),
+      async () => {
+        await using t = await start()
+        await t.mill.signal(order, t.id, 'go', null)
+        await t.assertRefused(release(inOrder(ask, wait)), BEFORE_WAIT)
+        expect(await collect(t.mill.jobs.steps(t.id))).toEqual([])
+        expect(await t.finish(inOrder(wait, ask))).toEqual(['ask'])
+      },
+    )
   }
 
   test.each<[string, Body]>([
@@ -142,10 +164,8 @@ describe('a follow-up before a wait', () => {
     ],
   ])('is refused if it is enqueued %s', async (_, body) => {
     await using t = await start()
-    await t.refuse(release(body), BEFORE_WAIT)
+    await t.assertRefused(release(body), BEFORE_WAIT)
   })
-
-  const save: Body = (run) => ((run.carry.next += 1), run.checkpoint())
 
   describe.each<[string, Body]>([
     ['was dropped', inOrder(ask, sleep)],
@@ -156,7 +176,7 @@ describe('a follow-up before a wait', () => {
       ['a call after the wait', inOrder(save, sleep, ask)],
     ])('is written once by %s', async (_cure, cured) => {
       await using t = await start()
-      await t.refuse(release(wrong), BEFORE_WAIT)
+      await t.assertRefused(release(wrong), BEFORE_WAIT)
       expect(await t.finish(cured)).toEqual(['ask'])
     })
   })
@@ -167,14 +187,13 @@ describe('a follow-up before a wait', () => {
       if (run.carry.next === 0) await run.enqueue(mail, 'other', { name: 'ask' })
       await inOrder(save, failOnce, askNow)(run)
     })
-    expect(mails.toSorted()).toEqual(['ask', 'other'])
+    expect(mails.map(String).toSorted()).toEqual(['ask', 'other'])
   })
 
   test('is refused if a wait of an earlier run would suspend the job again', async () => {
     await using t = await start()
-    await t.mill.drain(release((run) => Promise.all([sleep(run), run.waitFor('go')])))
-    const both: Body = (run) => Promise.all([sleep(run), run.waitFor('go')])
-    await t.refuse(release(inOrder(ask, both)), BEFORE_WAIT)
+    await t.mill.drain(release(both))
+    await t.assertRefused(release(inOrder(ask, both)), BEFORE_WAIT)
   })
 })
 
