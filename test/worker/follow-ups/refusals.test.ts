@@ -1,3 +1,4 @@
+// oxlint-disable vitest/expect-expect -- `assertRefused` asserts
 import postgres from 'postgres'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { defineHandlers, defineJob, typed } from 'millrace'
