@@ -58,6 +58,10 @@ export function withDefaultsAtOnce(schema: Schema | undefined, text: string | nu
   return filled instanceof Promise ? text : filled
 }
 
+export function hasAddedFields(input: unknown, output: unknown): boolean {
+  return findChanges(input, output).some(isAdded)
+}
+
 // Some defaults also replace null.
 function isAdded({ before }: Change): boolean {
   return before === undefined || before === null

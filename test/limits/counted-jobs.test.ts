@@ -247,7 +247,7 @@ test('children of a parent without a group take the slots of their groups', asyn
   await t.mill.enqueue(dispatch)
   await t.mill
     .worker()
-    .handle(dispatch, async (_input, run) => void (await run.callMany(order, ['a', 'b'])))
+    .handle(dispatch, (_input, run) => run.callMany(order, ['a', 'b']))
     .handle(order, (name, run) => {
       log.push(name)
       return run.number === 1 ? run.pause({ for: '20ms' }) : undefined

@@ -74,7 +74,7 @@ test.each([
   const parent = defineJob('parent', ofParent)
   const page = defineJob('page', ofChild)
   const handlers = defineHandlers()
-    .handle(parent, async (_input, run) => void (await run.call(page, undefined)))
+    .handle(parent, (_input, run) => run.call(page, undefined))
     .handle(page, () => undefined)
     .handle(defineJob('third', { queue: 'third', limits: { perGroup } }), () => undefined)
   expect(await warningsOf(parent, handlers)).toEqual(codes)

@@ -55,6 +55,10 @@ export class PendingCalls {
     return this.#finishing !== undefined
   }
 
+  isOpen(call: PendingCall): boolean {
+    return this.#open.has(call)
+  }
+
   add<R extends StepRef>(request: R): R & PendingCall {
     let settle!: Pick<PendingCall, 'resolve' | 'reject'>
     const promise = new OutcomePromise<unknown>((resolve, reject) => {

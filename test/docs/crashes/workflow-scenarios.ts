@@ -270,8 +270,6 @@ export const WORKFLOW_SCENARIOS: readonly Scenario[] = [
     at: ['docs/guide/workflows.md', 'sendLabel(address'],
     async run(mill, load) {
       const sendLabel = fakeService('label')
-      const findAddress = (_orderId: string, signal: AbortSignal) =>
-        abortable(signal, async () => 'Elm Street')
       const code = load({ orderId: 'A-17', findAddress, sendLabel })
       await mill.enqueue(fragment)
       await finish(mill, [asHandler(code)])
@@ -362,6 +360,10 @@ export const WORKFLOW_SCENARIOS: readonly Scenario[] = [
 /** Makes a handler of a snippet that assumes `run`. It returns the expression `result`. */
 function asHandler(code: LoadedCode, result?: string): Handlers<string> {
   return defineHandlers().handle(fragment, (_input, run) => code.execute(run, result))
+}
+
+function findAddress(_orderId: string, signal: AbortSignal) {
+  return abortable(signal, async () => 'Elm Street')
 }
 
 function fakePayments() {

@@ -2,7 +2,15 @@ import { randomUUID } from 'node:crypto'
 import * as v from 'valibot'
 import { expect, test } from 'vitest'
 import { z } from 'zod'
-import { defineHandlers, defineJob, defineOutbox, defineStream, GiveUp } from 'millrace'
+import {
+  defineHandlers,
+  defineJob,
+  defineOutbox,
+  defineStream,
+  GiveUp,
+  JsonText,
+  typed,
+} from 'millrace'
 import type { Schema } from 'millrace'
 import { testMill } from 'millrace/testing'
 import { poolOfFile } from '../../support/file-database.ts'
@@ -160,6 +168,19 @@ test('the jobs of a schedule do not share a default', async () => {
 
   expect(keys.length).toBeGreaterThan(1)
   expect(new Set(keys).size).toBe(keys.length)
+})
+
+test('a job from a schedule or from SQL keeps its default in a retry', async () => {
+  await using mill = await open()
+  const keys: string[] = []
+  const handlers = defineHandlers().handle(pay, failingOnce(keys))
+  await mill.enqueue(defineJob('pay', { input: typed<unknown>() }), new JsonText('{ "to": "ada" }'))
+  await mill.drain(handlers, DAY)
+  await mill.schedule('pay', { every: '1d', kind: pay, input: ADA })
+  await mill.drain(handlers, { for: '25h' })
+
+  expect(keys).toEqual([keys[0], keys[0], keys[2], keys[2]])
+  expect(keys[2]).not.toBe(keys[0])
 })
 
 test('a merge function gets only the fields that the callers passed', async () => {

@@ -107,7 +107,7 @@ test('a child stores its trace, and then its depth', async () => {
   await t.mill.enqueue(plain)
   await t.mill
     .worker()
-    .handle(plain, async (_, run) => void (await run.call(alert, 1)))
+    .handle(plain, (_, run) => run.call(alert, 1))
     .start()
   const text = await until(async () => (await textsOf(t, 'alert'))[0])
   expect(text).toMatch(/^\{"crashes":3,"traceparent":"[\da-f-]{55}","depth":1\}$/)

@@ -62,7 +62,7 @@ test('a job that an old worker refuses during a rolling deploy continues too', a
   const { id } = await t.mill.enqueue(report)
   await untilRefused(t, id)
   await old.stop()
-  await fresh.resume()
+  fresh.resume()
   await untilCompleted(t, id, MINUTE)
   expect(await t.mill.jobs.get(id)).toMatchObject({ run: 2 })
 })

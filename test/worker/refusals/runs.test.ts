@@ -135,8 +135,8 @@ test('the final transaction of a refused run rolls back, even if its function ca
 
 test('the error of a call on the client refuses the run if it leaves a step', async () => {
   await using mill = await open()
+  const remind = () => mill.enqueue(mail, undefined, { delay: TIMESTAMP })
   const handlers = defineHandlers().handle(order, async (_, run) => {
-    const remind = () => mill.enqueue(mail, undefined, { delay: TIMESTAMP })
     await run.step('remind', remind, { retry: { failures: 1 } }).catch(() => undefined)
   })
   const { id } = await mill.enqueue(order)
