@@ -3,12 +3,15 @@ export type RefusalCode =
   | 'enqueue-outside-transaction'
   | 'follow-up-before-wait'
   | 'isolation-lowered'
+  | 'missing-await'
   | 'missing-result'
   | 'missing-settled'
   | 'timestamp-as-duration'
   | 'transformed-twice'
   | 'unnamed-follow-up'
   | 'unstorable-value'
+
+const MAX_CAUSES = 5
 
 const codes = new WeakMap<object, RefusalCode>()
 
@@ -24,4 +27,15 @@ export function refusalCodeOf(error: unknown): RefusalCode | undefined {
 
 export function isRefusal(error: unknown): error is Error {
   return refusalCodeOf(error) !== undefined
+}
+
+/** The refusal that is this error or one of its causes. A handler or library may have wrapped it. */
+export function findRefusal(error: unknown, depth: number = MAX_CAUSES): Error | undefined {
+  if (isRefusal(error)) return error
+  try {
+    return depth > 0 && error instanceof Error ? findRefusal(error.cause, depth - 1) : undefined
+  } catch {
+    // A proxy or getter has thrown.
+    return undefined
+  }
 }

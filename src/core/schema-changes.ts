@@ -85,26 +85,40 @@ export type Trial = SchemaResult<unknown> | undefined
 /** Yields the values to validate, and receives each result. So the same code serves asynchronous schemas. */
 export type Trials<T> = Generator<unknown, T, Trial>
 
-/** Returns a promise only if the schema is asynchronous. */
-export function runTrials<T>(schema: Schema, trials: Trials<T>): T | Promise<T> {
-  function resume(last?: SchemaResult<unknown>): T | Promise<T> {
-    for (let next = trials.next(last); ;) {
-      if (next.done === true) return next.value
-      const result = tryValidate(schema, next.value)
-      if (result !== undefined && 'then' in result) return result.then(resume, () => resume())
-      next = trials.next(result)
-    }
+/** For a schema that has parsed the real value at once. The order of calls depends on the result being synchronous too. */
+export function runTrials<T>(schema: Schema, trials: Trials<T>): T {
+  for (let next = trials.next(); ;) {
+    if (next.done === true) return next.value
+    next = trials.next(tryValidate(schema, next.value))
   }
-  return resume()
 }
 
-/** Undefined: the schema threw. */
-export function tryValidate(
-  schema: Schema,
-  value: unknown,
-): ReturnType<Schema['~standard']['validate']> | undefined {
+export async function runTrialsAsync<T>(schema: Schema, trials: Trials<T>): Promise<T> {
+  for (let next = trials.next(); ;) {
+    if (next.done === true) return next.value
+    next = trials.next(await validateAsync(schema, next.value).catch(() => undefined))
+  }
+}
+
+interface ZodSchema {
+  safeParseAsync(value: unknown): Promise<{ data: unknown; error?: SchemaResult<never> }>
+}
+
+// The standard method of zod first tries to parse synchronously, and drops the promise of a transform. If that rejects
+// a value of a trial, the process ends.
+async function validateAsync(schema: Schema | ZodSchema, value: unknown): Promise<Trial> {
+  if (!('safeParseAsync' in schema)) return schema['~standard'].validate(value)
+  const { data, error } = await schema.safeParseAsync(value)
+  return error ?? { value: data }
+}
+
+/** Undefined: the schema threw, or returned a promise, as zod does if a transform throws. */
+export function tryValidate(schema: Schema, value: unknown): Trial {
   try {
-    return schema['~standard'].validate(value)
+    const result = schema['~standard'].validate(value)
+    if (!('then' in result)) return result
+    result.catch(() => undefined)
+    return undefined
   } catch {
     return undefined
   }

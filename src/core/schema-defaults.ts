@@ -5,6 +5,7 @@ import {
   hasValueAt,
   mayChangeValues,
   runTrials,
+  runTrialsAsync,
   tryStringify,
   tryValidate,
   valueAt,
@@ -34,15 +35,23 @@ export function withDefaults<Text extends string | null>(
   text: Text,
   output: unknown,
 ): Text | string | Promise<Text | string> {
-  if (output instanceof Promise) return output.then((value) => withDefaults(schema, text, value))
-  if (!mayChangeValues(schema)) return text
+  if (!mayChangeValues(schema)) return output instanceof Promise ? output.then(() => text) : text
+  return output instanceof Promise
+    ? output.then((value) => runTrialsAsync(schema, findDefaults(text, value)))
+    : runTrials(schema, findDefaults(text, output))
+}
+
+function* findDefaults<Text extends string | null>(
+  text: Text,
+  output: unknown,
+): Trials<Text | string> {
   const json = text ?? 'null'
   const input = decodeJson(json)
   const changes = findChanges(input, output)
   if (!changes.some(isAdded)) return text
   // Encoding a `JsonText` again could change its numbers.
   if (tryStringify(input) !== json) return text
-  return runTrials(schema, fill({ text: json, output, changes }, text))
+  return yield* fill({ text: json, output, changes }, text)
 }
 
 /**
@@ -52,10 +61,8 @@ export function withDefaults<Text extends string | null>(
 export function withDefaultsAtOnce(schema: Schema | undefined, text: string | null): string | null {
   if (!mayChangeValues(schema)) return text
   const result = tryValidate(schema, text === null ? undefined : decodeJson(text))
-  if (result !== undefined && 'then' in result) result.catch(() => undefined)
-  if (result === undefined || 'then' in result || result.issues !== undefined) return text
-  const filled = withDefaults(schema, text, result.value)
-  return filled instanceof Promise ? text : filled
+  if (result === undefined || result.issues !== undefined) return text
+  return runTrials(schema, findDefaults(text, result.value))
 }
 
 export function hasAddedFields(input: unknown, output: unknown): boolean {
@@ -157,9 +164,12 @@ function* readBack(
   const differs = (value: unknown, { path }: Change): boolean =>
     !hasValueAt(value, path, valueAt(output, path))
   if (fields.some((field) => differs(result.value, field))) return undefined
-  const others = [...changes, ...findChanges(decodeJson(filled), result.value)].filter((field) =>
-    differs(result.value, field),
-  )
+  // The last are fields that have disappeared, because the default has selected another member of a union.
+  const others = [
+    ...changes,
+    ...findChanges(decodeJson(filled), result.value),
+    ...findChanges(result.value, output),
+  ].filter((field) => differs(result.value, field))
   if (others.length === 0) return filled
   // They may differ in every read anyway, like a `Date` that cannot be stored.
   const again = yield decodeJson(text) ?? undefined

@@ -82,7 +82,10 @@ export async function planWork(
     if (typeof found === 'string') return stay(found)
     const isMessage = found.halts !== undefined
     const { priority, note } = priorityOf(old, rules)
-    const due = isMessage ? { delay: Math.ceil(dueAt - rules.now) } : { at: new Date(dueAt) }
+    // With a unit, because a bare number of this size could be taken for a timestamp.
+    const due = isMessage
+      ? { delay: `${Math.ceil(dueAt - rules.now)}ms` as const }
+      : { at: new Date(dueAt) }
     const options = { ...old.options, ...due, id, priority }
     const { prepared, inputNote } = await prepareInput(found.kind, old, { ...rules, options })
     const { stamp, ...declared } = await reconcileWithKind(prepared, found.kind, rules)

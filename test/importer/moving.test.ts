@@ -64,7 +64,7 @@ No live Millrace worker claims mail from queue post.
 )
 
 test('inputs keep their text, and one that is rejected holds back no other', async () => {
-  const text = String.raw`{ "n":1.0, "n":9007199254740993, "s":"\u0000é" }`
+  const text = String.raw`{ "n":2, "n":1.0, "id":9007199254740993, "s":"\u0000é" }`
   await add(
     `(task_id, payload) values (1, '{"n":"x"}'), (1, '${text}'), (2, '{}'), (2, '{"a":1}'), (4, to_json(repeat('x', 200)))`,
   )

@@ -39,6 +39,7 @@ export function endOfRun(
         clock,
         reportStart: () => undefined,
         findKind: none,
+        refuseUnlessAllowed: none,
         onDeferFailure: none,
         lateHandlers: { suspendDelayFor: none, onLateResume: none },
         maxPayload: 1_000,

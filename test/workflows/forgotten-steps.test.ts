@@ -2,7 +2,7 @@ import { setImmediate } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
 import { defineHandlers, defineJob, GiveUp, typed } from 'millrace'
 import type { Middleware, Run } from 'millrace'
-import { crashTest, testMill } from 'millrace/testing'
+import { crashTest, runHandler, testMill } from 'millrace/testing'
 import { fakeService } from '../support/fake-service.ts'
 import { poolOfFile } from '../support/file-database.ts'
 import { setup } from '../support/mill.ts'
@@ -35,6 +35,11 @@ async function play(handler: (run: Run<Flow>, log: Log) => unknown, middleware: 
   const job = await mill.jobs.get(id)
   const error = job?.state === 'dead' ? job.error?.message : undefined
   return { state: job?.state, error, effects: effects.toSorted(), warnings }
+}
+
+async function fulfil(run: Run<Flow>, log: Log): Promise<void> {
+  await run.step('charge', () => log('charge'))
+  await run.step('ship', () => log('ship'))
 }
 
 const passThrough: Middleware = (_context, next) => next()
@@ -137,6 +142,63 @@ test.each<[string, (run: Run<Flow>) => unknown]>([
   ['is raced against no work', (run) => Promise.race([Promise.resolve(), run.waitFor('other')])],
 ])('a wait that %s does not hold the job', async (_how, handler) => {
   expect(await play(handler)).toMatchObject({ state: 'completed', warnings: [] })
+})
+
+describe.each([
+  ['without middleware', []],
+  ['with middleware', [passThrough]],
+])('%s, a race that is decided at once', (_, middleware) => {
+  test('does not continue its loser', async () => {
+    const result = await play(async (run, log) => {
+      const cancelled = run.sleep('deadline', '1m').then(() => 'too late')
+      await run.sleep('cooling off', '1h')
+      await Promise.race([cancelled, fulfil(run, log)])
+    }, middleware)
+    expect(result.state).toBe('completed')
+    expect(result.effects).not.toContain('ship')
+  })
+
+  test('does not wait for a child', async () => {
+    const result = await play(
+      (run) => Promise.race([run.call(child, 1, { delay: '30d' }), Promise.resolve()]),
+      middleware,
+    )
+    expect(result).toMatchObject({ state: 'completed', effects: [] })
+  })
+
+  test('is refused if it looks like a forgotten branch', async () => {
+    const racing = play(
+      (run, log) => Promise.race([Promise.resolve(), fulfil(run, log)]),
+      middleware,
+    )
+    await expect(racing).rejects.toThrow(/Refused 'missing-await'.+allow.+Promise\.all/)
+  })
+})
+
+test('a race that the handler allows completes without its loser', async () => {
+  const steps: string[] = []
+  const handlers = defineHandlers().handle(
+    flow,
+    (_input, run) =>
+      Promise.race([Promise.resolve(), fulfil(run, (name) => void steps.push(name))]),
+    { allow: ['missing-await'] },
+  )
+  expect(await runHandler(handlers, flow)).toMatchObject({ outcome: 'completed' })
+  expect(steps).not.toContain('ship')
+})
+
+test('a handler that catches the error of one step need not await the other', async () => {
+  const result = await play(async (run, log) => {
+    const hotel = run.step('hotel', () => fail(new GiveUp('full')))
+    const car = run.step('car', () => fail(new GiveUp('none left')))
+    try {
+      await hotel
+      await car
+    } catch {
+      await run.step('refund', () => log('refund'))
+    }
+  })
+  expect(result).toMatchObject({ state: 'completed', effects: ['refund'] })
 })
 
 test('a branch that begins with a sleep gets a warning', async () => {

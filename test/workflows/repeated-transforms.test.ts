@@ -35,11 +35,7 @@ test.each<[string, (input: Priced, run: Run<typeof order>) => unknown]>([
         .handle(charge, ({ price }) => void charged.push(price))
         .handle(order, async (input, run) => {
           if (run.inputId !== run.id) return void charged.push(input.price)
-          try {
-            await pass(convert(input), run)
-          } catch {
-            charged.push(-1)
-          }
+          await Promise.allSettled([pass(convert(input), run)])
           return undefined
         })
     const { id } = await mill.enqueue(order, { price: 9.99 })

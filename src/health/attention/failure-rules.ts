@@ -86,7 +86,7 @@ export function refusedRuns({ command, refusedKinds }: Facts): readonly Finding[
       job,
       message: `${jobs < MAX_REFUSED_JOBS ? '' : 'at least '}${formatCount(jobs, 'job')} cannot continue, because a run was refused (${code}).`,
       error: message,
-      cure: `Correct the code as the error says, and deploy it. ${is_repeatable ? 'If a job still waits afterwards' : 'Then, because the job may run only once, check that it can start again'}, make it due: ${resume}`,
+      cure: `Correct the code as the error says, and deploy it. ${is_repeatable ? 'If a job still waits afterwards' : 'Then, because the job or one of its steps may run only once, check that it can start again'}, make it due: ${resume}`,
       since: new Date(at),
     }
   })

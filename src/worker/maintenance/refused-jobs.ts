@@ -27,20 +27,23 @@ type DeployParams = {
   readonly hint_until: string
 }
 
+// The order keeps the planner on the index.
+export const kindsWithRefusals: Statement<{ kinds: string }, { kind: string }> = statement(
+  'kinds_with_refusals',
+  `
+select k.kind
+from unnest($kinds::text::text[]) k (kind)
+where (select r.kind from millrace.ready r where r.kind >= k.kind and ${isRefused('r')} order by r.kind limit 1) = k.kind`,
+)
+
 // Only the oldest live worker of a kind looks at its jobs, so its start is that of the deploy. During a rolling deploy,
 // an old worker can refuse a job after that. Such a job is due once the rollout has had ten minutes to end.
-export const continueRefused: Statement<DeployParams, { freed: number; has_jobs: boolean }> =
-  statement(
-    'continue_refused',
-    `
-with kinds as materialized (
-  select k.kind
-  from unnest($kinds::text::text[]) k (kind)
-  where (select true from millrace.ready r where r.kind = k.kind and ${isRefused('r')} limit 1)
-),
-refused as materialized (
+export const continueRefused: Statement<DeployParams, { freed: number }> = statement(
+  'continue_refused',
+  `
+with refused as materialized (
   select r.tid
-  from kinds k
+  from unnest($kinds::text::text[]) k (kind)
   cross join lateral (
     select r.ctid as tid, r.job_id from millrace.ready r where r.kind = k.kind and ${isRefused('r')} offset 0
   ) r
@@ -73,15 +76,18 @@ changed as (
   returning queue, due_at
 ),
 ${hintsOf('changed')}
-select (select count(*) from changed)::int4 as freed, exists (select from kinds) as has_jobs
+select (select count(*) from changed)::int4 as freed
 from hints`,
-  )
+)
 
 /** Makes the refused jobs due that a deploy may have corrected. Returns whether any were refused. */
 export async function continueRefusedJobs(runner: Runner, params: DeployParams): Promise<boolean> {
+  const found = await runner.run(kindsWithRefusals, { kinds: params.kinds })
+  if (found.length === 0) return false
+  const kinds = toArrayLiteral(found.map(({ kind }) => kind))
   for (;;) {
-    const [row] = await runner.run(continueRefused, params)
-    if (row?.freed !== MAX_FREED) return row?.has_jobs === true
+    const [row] = await runner.run(continueRefused, { ...params, kinds })
+    if (row?.freed !== MAX_FREED) return true
   }
 }
 

@@ -13,11 +13,14 @@ import type { WorkflowHost } from './workflow-host.ts'
 export function childResultOf<T>(host: WorkflowHost, name: string, text: string | null): T {
   const reason = unstoredReason(text)
   if (reason === undefined) return documentOf(text)
-  const call = describeValue(name)
-  const cure = `The child has completed. If this job does not need its result, remove the option result from the child's kind. Otherwise correct the child's handler, cancel this job, and retry it with { from: ${call} }, which runs the children of that call again.`
-  const error = new ResultNotStoredError(`a child of ${call}`, reason, cure)
+  const cure = `The child has completed. If this job does not need its result, remove the option result from the child's kind. Otherwise correct the child's handler. ${repeatChildrenAdvice(name)}`
+  const error = new ResultNotStoredError(`a child of ${describeValue(name)}`, reason, cure)
   void host.refuse(asRefusal('unstorable-value', error))
   throw error
+}
+
+export function repeatChildrenAdvice(name: string): string {
+  return `To run the children again, give the call a new name, which also repeats it in other jobs in progress. Or, unless this job has a whenCancelled hook, cancel it and retry it with { from: ${describeValue(name)} }.`
 }
 
 /** Whether the result is not stored, and the kind no longer declares one. The parent then continues without it. */

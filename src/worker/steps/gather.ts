@@ -11,7 +11,7 @@ import { prepareCallMany } from './calls.ts'
 import type { StepRow } from './step-statements.ts'
 import type { ChildOutcome } from './workflow-run.ts'
 import type { StepCall, Workflow } from './workflow.ts'
-import { childResultOf } from './child-result.ts'
+import { childResultOf, repeatChildrenAdvice } from './child-result.ts'
 
 const PAGE_ROWS = { first: 50, max: 500 }
 
@@ -90,7 +90,7 @@ function withoutResult({ host }: Workflow, { name }: StepRow, child: ChildOutcom
   return Object.defineProperty(child, 'result', {
     enumerable: false,
     get() {
-      const rule = `the child at index ${child.index} has no result, because its kind declared none when it ran. If you only wait for the children, do not read their results. Otherwise declare result in the kind, cancel this job, and retry it with { from: ${describeValue(name)} }, which runs all children again.`
+      const rule = `the child at index ${child.index} has no result, because its kind declared none when it ran. If you only wait for the children, do not read their results. Otherwise declare result in the kind. ${repeatChildrenAdvice(name)}`
       const error = asRefusal('missing-result', new InvalidOptionError('gather', name, rule))
       void host.refuse(error)
       throw error

@@ -35,6 +35,8 @@ const calledCallbacks = new WeakSet<object>()
 export class OutcomePromise<T> extends Promise<T> {
   /** Called when the handler uses this promise, or one that is derived from it. If it throws, so does the use. */
   onAwaited: (() => void) | undefined
+  /** Called when this promise, or one that is derived from it, reports to a `Promise.race` or a similar function. */
+  onReported: (() => void) | undefined
   readonly #subscriptions: Subscription[] = []
   // How often it was passed to `await`, or to a race.
   #uses = 0
@@ -75,6 +77,11 @@ export class OutcomePromise<T> extends Promise<T> {
     return this.#subscriptions.length > 0
   }
 
+  /** Whether it was passed to `Promise.race` or a similar function. */
+  get isCombined(): boolean {
+    return this.#subscriptions.some(({ callbacks }) => callbacks.length === 2)
+  }
+
   /** Whether it was used, but only in races that are decided. */
   get hasLost(): boolean {
     return this.isUsed && !this.isAwaited
@@ -93,13 +100,16 @@ export class OutcomePromise<T> extends Promise<T> {
     this.onAwaited?.()
     const hasBoth = typeof onValue === 'function' && typeof onError === 'function'
     const derived = this.#derive(() =>
-      hasBoth ? super.then(trackCall(onValue), trackCall(onError)) : super.then(onValue, onError),
+      hasBoth
+        ? super.then(this.#track(onValue), this.#track(onError))
+        : super.then(onValue, onError),
     )
     // A function with a name is the application's own, and says nothing about a race.
     const callbacks = hasBoth ? [onValue, onError].filter(({ name }) => name === '') : []
     this.#subscriptions.push({ callbacks, derived })
     if (derived instanceof OutcomePromise) {
       derived.onAwaited = this.onAwaited
+      derived.onReported = this.onReported
       derived.#isDerived = true
     }
     return derived
@@ -114,6 +124,14 @@ export class OutcomePromise<T> extends Promise<T> {
     return this.#derive(() => super.finally(onEnd))
   }
 
+  #track<In, Out>(callback: (value: In) => Out): (value: In) => Out {
+    return (value) => {
+      calledCallbacks.add(callback)
+      this.onReported?.()
+      return callback(value)
+    }
+  }
+
   /** `then` and `finally` read `constructor` too, to create their promise. */
   #derive<R>(create: () => R): R {
     this.#isDeriving = true
@@ -122,12 +140,5 @@ export class OutcomePromise<T> extends Promise<T> {
     } finally {
       this.#isDeriving = false
     }
-  }
-}
-
-function trackCall<In, Out>(callback: (value: In) => Out): (value: In) => Out {
-  return (value) => {
-    calledCallbacks.add(callback)
-    return callback(value)
   }
 }

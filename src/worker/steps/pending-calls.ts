@@ -8,7 +8,30 @@ import type { StepFailure } from './workflow-host.ts'
 /** One callback of the event loop, with the microtasks that follow it. */
 interface Turn {
   readonly calls: Set<PendingCall>
+  /** How many calls the run had made when a race last got an outcome in this turn. */
+  racedAt: number
   readonly ended: Promise<void>
+}
+
+interface CallFacts {
+  /** How many calls the run had made before. */
+  readonly index: number
+  /** How many outcomes were delivered before. */
+  readonly delivered: number
+}
+
+interface Rejection {
+  readonly error: unknown
+  readonly index: number
+  /** How many calls the run had made by then. */
+  readonly calls: number
+  readonly isOfWait?: boolean
+}
+
+interface Listeners {
+  readonly onFailure: (failure: StepFailure) => void
+  /** Nothing shows whether this call was forgotten, or has lost a race. May throw. */
+  readonly onAmbiguous: (call: PendingCall) => void
 }
 
 /** The state of a run whose handler has returned before its forgotten calls. */
@@ -27,23 +50,25 @@ interface Finishing {
  *
  * A step or child call that is open when the handler returns has either lost a race or was forgotten, as in
  * `items.forEach(async …)`. The promises of async functions cannot be observed, so it counts as forgotten only if no
- * race can have passed it: its promise was never used, or it was made in the turn in which the handler returned. Every
- * replay delivers outcomes in turns of their own, and therefore finds the same calls (ADR 27).
+ * race can have passed it: its promise was never used, or the handler awaited nothing between the call and its return.
+ * Every replay delivers outcomes in turns of their own, and therefore finds the same calls (ADR 27).
  */
 export class PendingCalls {
   /** The handler has returned before some of its steps or calls. */
   hadForgotten = false
   readonly #recorder: Recorder
-  readonly #onFailure: (failure: StepFailure) => void
-  /** Each with the number of outcomes that were delivered before it. */
-  readonly #open = new Map<PendingCall, number>()
-  readonly #rejected = new Map<OutcomePromise<unknown>, unknown>()
+  readonly #listeners: Listeners
+  readonly #open = new Map<PendingCall, CallFacts>()
+  readonly #rejected = new Map<OutcomePromise<unknown>, Rejection>()
+  /** The calls that are at most one microtask old. A race needs at least two to let the handler return. */
+  readonly #latest = new Set<PendingCall>()
+  #count = 0
   #turn: Turn | undefined
   #finishing: Finishing | undefined
 
-  constructor(recorder: Recorder, onFailure: (failure: StepFailure) => void) {
+  constructor(recorder: Recorder, listeners: Listeners) {
     this.#recorder = recorder
-    this.#onFailure = onFailure
+    this.#listeners = listeners
   }
 
   get isAnyAwaited(): boolean {
@@ -64,6 +89,9 @@ export class PendingCalls {
     const promise = new OutcomePromise<unknown>((resolve, reject) => {
       settle = { resolve, reject }
     })
+    promise.onReported = () => (this.#currentTurn().racedAt = this.#count)
+    const index = this.#count
+    this.#count += 1
     const call: R & PendingCall = {
       ...request,
       isAfterLog: this.#recorder.position === 'after-log',
@@ -74,14 +102,16 @@ export class PendingCalls {
           // Nothing awaits a forgotten branch, so the rejection could end the process.
           if (this.isFinishing && promise.isAwaited) {
             const note = `at the step ${describeValue(call.name)}, which was not awaited`
-            return this.#onFailure({ type: 'failed', error, note })
+            return this.#listeners.onFailure({ type: 'failed', error, note })
           }
-          if (!isWait(call) && !promise.isUsed) this.#rejected.set(promise, error)
+          this.#rejected.set(promise, { error, index, calls: this.#count, isOfWait: isWait(call) })
           promise.ignoreRejection()
           settle.reject(error)
         }),
     }
-    this.#open.set(call, this.#recorder.queue.delivered)
+    this.#open.set(call, { index, delivered: this.#recorder.queue.delivered })
+    this.#latest.add(call)
+    queueMicrotask(() => queueMicrotask(() => this.#latest.delete(call)))
     this.#currentTurn().calls.add(call)
     this.#finishing?.required.add(call)
     return call
@@ -91,7 +121,7 @@ export class PendingCalls {
   rejection(error: unknown): Promise<never> {
     const promise = new OutcomePromise<never>((_resolve, reject) => reject(error))
     promise.ignoreRejection()
-    this.#rejected.set(promise, error)
+    this.#rejected.set(promise, { error, index: this.#count, calls: this.#count })
     return promise
   }
 
@@ -114,28 +144,48 @@ export class PendingCalls {
   }
 
   /**
-   * To be called in the turn in which the handler returns. Resolves when the forgotten calls have ended, with those that
+   * To be called in the first microtask after the handler returns. Resolves when the forgotten calls have ended, with those that
    * follow from them, and never if the run is suspended or fails meanwhile. Rejects with the error of a call that has
    * failed unnoticed. Returns an open call that may have been forgotten too, but looks like the loser of a race.
    */
   async finish(): Promise<PendingCall | undefined> {
-    const { calls: recent, ended } = this.#currentTurn()
+    const turn = this.#currentTurn()
     const { delivered } = this.#recorder.queue
-    await ended
-    const open = [...this.#open]
-    const isCandidate = (call: PendingCall): boolean => recent.has(call) || !call.promise.isUsed
-    const calls = open.map(([call]) => call)
     // A wait does not count: `Promise.race([work(), deadline()])` leaves one if there is no work.
-    const forgotten = calls.filter((call) => isCandidate(call) && !isWait(call))
-    const earlier = calls.filter((call) => !isCandidate(call))
+    const hasNoAwait = [...this.#latest].some((call) => !isWait(call))
+    await turn.ended
+    const open = [...this.#open]
+    // A handler that catches an error skips the `await` of other calls that it had started.
+    const skipped = [...this.#rejected].reduce(
+      (max, [promise, { calls }]) => (promise.isUsed ? Math.max(max, calls) : max),
+      0,
+    )
+    const candidates = new Set<PendingCall>()
+    for (const [call, { index }] of open) {
+      const { isUsed, isCombined } = call.promise
+      if (isUsed ? hasNoAwait && turn.calls.has(call) : index >= skipped) candidates.add(call)
+      else if (
+        isUsed &&
+        turn.calls.has(call) &&
+        !isWait(call) &&
+        !isCombined &&
+        index >= turn.racedAt
+      )
+        this.#listeners.onAmbiguous(call)
+    }
+    const forgotten = [...candidates].filter((call) => !isWait(call))
+    const earlier = open.map(([call]) => call).filter((call) => !candidates.has(call))
     if (forgotten.length > 0) await this.#awaitForgotten(forgotten, earlier)
-    for (const [promise, error] of this.#rejected) if (!promise.isUsed) throw error
+    for (const [promise, { error, index, isOfWait }] of this.#rejected)
+      if (!promise.isUsed && isOfWait !== true && index >= skipped) throw error
     return open.find(
-      ([call, after]) =>
-        after === delivered &&
+      ([call, facts]) =>
         this.#open.has(call) &&
-        call.promise.isAwaited &&
-        !(isWait(call) && call.promise.hasCallbacks),
+        (call.promise.isUsed
+          ? facts.delivered === delivered &&
+            call.promise.isAwaited &&
+            !(isWait(call) && call.promise.hasCallbacks)
+          : !isWait(call)),
     )?.[0]
   }
 
@@ -188,6 +238,7 @@ export class PendingCalls {
     // A tick that a microtask has queued runs after all other microtasks, and before any timer or I/O.
     return (this.#turn ??= {
       calls: new Set(),
+      racedAt: 0,
       ended: Promise.resolve()
         .then(() => new Promise((resolve) => nextTick(resolve)))
         .then(() => (this.#turn = undefined)),

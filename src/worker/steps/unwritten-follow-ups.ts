@@ -40,6 +40,6 @@ export class UnwrittenFollowUps {
 }
 
 function beforeWaitError({ kind, name = kind }: CallIdentity, wait: string): Error {
-  const rule = `the workflow waits for ${describeValue(wait)} after a run.enqueue() of this kind, whose job is not written until the workflow ends. To start it now, replace the call with run.transaction(${describeValue(name)}, (tx) => tx.enqueue(…)), using this name. To start it at the end, move run.enqueue() after the last wait, sleep or call.`
+  const rule = `the workflow waits for ${describeValue(wait)} after a run.enqueue() of this kind, whose job is not written until the workflow ends. To start it now, replace the call with run.transaction(${describeValue(name)}, (tx) => tx.enqueue(…)), using this name. To start it at the end, make run.enqueue() the last call of the handler.`
   return asRefusal('follow-up-before-wait', new InvalidOptionError('follow-up', kind, rule))
 }

@@ -17,6 +17,7 @@ const EXEMPTIONS: Readonly<Record<string, readonly Location[]>> = {
     ['docs/guide/pause-and-carry.md', '.handle(importPages'],
     ['docs/guide/workers.md', '.handle(primes'],
     ['docs/guide/workflows.md', '// crash.mts'],
+    ['docs/reference/job-options.md', '.handle(bill'],
   ],
   'It is wrong on purpose.': [['docs/guide/workflows.md', '// Wrong: after']],
   'A consumer has no attempts to use up: its events stay until a batch commits.': [

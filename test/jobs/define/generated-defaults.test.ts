@@ -183,6 +183,48 @@ test('a job from a schedule or from SQL keeps its default in a retry', async () 
   expect(keys[2]).not.toBe(keys[0])
 })
 
+test('a default does not select another member of a union', async () => {
+  await using mill = await open()
+  const toUser = z.object({ user: z.string(), channel: z.string().default('dm') })
+  const post = defineJob('post', { input: z.union([z.object({ channel: z.string() }), toUser]) })
+  const inputs: unknown[] = []
+  await mill.enqueue(post, { user: 'ada' })
+  await mill.drain(defineHandlers().handle(post, (input) => void inputs.push(input)))
+  expect(inputs).toEqual([{ user: 'ada', channel: 'dm' }])
+})
+
+function priceOf(plan: string): number {
+  if (plan !== 'free') throw new Error(`no plan ${plan}`)
+  return 0
+}
+
+test('a transform that throws for other values leaves the calls in order', async () => {
+  await using mill = await open()
+  const plan = z
+    .string()
+    .default('free')
+    .transform((name) => `${priceOf(name)}`)
+  const kind = defineJob('sync', { input: z.object({ n: z.number(), plan }), dedup: 'all' })
+  const [{ id }] = await Promise.all([
+    mill.enqueue(kind, { n: 1 }),
+    mill.enqueue(kind, { n: 2, plan: 'free' }),
+  ])
+  expect(await mill.jobs.get(id)).toMatchObject({ input: { n: 2 } })
+})
+
+test('an asynchronous transform that rejects other values causes no unhandled rejection', async () => {
+  await using mill = await open()
+  const plan = z
+    .string()
+    .default('free')
+    .transform(async (name) => `${priceOf(name)}`)
+  const kind = defineJob('sync', { input: z.object({ plan }) })
+  await mill.enqueue(kind, {})
+  expect(await mill.drain(defineHandlers().handle(kind, () => {}))).toMatchObject([
+    { outcome: 'completed' },
+  ])
+})
+
 test('a merge function gets only the fields that the callers passed', async () => {
   await using mill = await open()
   const update = defineJob('update', {

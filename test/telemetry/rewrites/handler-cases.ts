@@ -90,17 +90,6 @@ export const HANDLER_CASES: readonly Case[] = [
   },
   {
     code: 'call-mismatch',
-    title: 'a call that gets a name in a deploy',
-    advice: 'renamedFrom',
-    program: mailsOf((run, isRewritten) => {
-      const named = { name: 'welcome', renamedFrom: isRewritten ? 'mail' : undefined }
-      return run.call(mail, { to: 0 }, run.number === 1 ? {} : named)
-    }),
-    wrong: [0, 0],
-    right: [0],
-  },
-  {
-    code: 'call-mismatch',
     title: 'an input that varies between runs',
     advice: "onMismatch: 'ignore'",
     program: mailsOf((run, isRewritten) =>

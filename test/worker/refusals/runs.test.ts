@@ -62,7 +62,7 @@ test('what follows a refused synchronous method is ignored, and the job keeps it
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'pending', carry: { page: 1 } })
 })
 
-test('a refused run.enqueue never settles, releases the locks of the handler, and ends its middleware', async () => {
+test('in a workflow, a refused run.enqueue never settles, releases the locks of the handler, and ends its middleware', async () => {
   await using mill = await open()
   const reached: string[] = []
   const middleware: Middleware = async (_context, next) => {
@@ -72,21 +72,49 @@ test('a refused run.enqueue never settles, releases the locks of the handler, an
       reached.push('middleware')
     }
   }
-  const handlers = defineHandlers().handle(order, (_, run) =>
-    mill
+  const handlers = defineHandlers().handle(order, async (_, run) => {
+    await run.step('charge', () => {})
+    await mill
       .withLock('stock', { ttl: '1m' }, async () => {
         await run.enqueue(mail)
         await run
           .enqueue(mail, undefined, { delay: TIMESTAMP })
           .finally(() => reached.push('finally'))
       })
-      .catch(() => reached.push('catch')),
-  )
+      .catch(() => reached.push('catch'))
+  })
   await mill.enqueue(order)
   await expect(mill.drain(handlers, { middleware: [middleware] })).rejects.toThrow(REFUSED)
   expect(reached).toEqual(['middleware'])
   expect(await mill.withLock('stock', { ttl: '1m' }, () => 'free')).toBe('free')
   expect(await mill.jobs.count({ kind: mail })).toMatchObject({ value: 0 })
+})
+
+test('another handler gets the error, so that it frees what it holds, but cannot complete', async () => {
+  await using mill = await open()
+  const reached: unknown[] = []
+  const handlers = defineHandlers().handle(order, async (_, run) => {
+    await run.enqueue(mail, undefined, { delay: TIMESTAMP }).catch(() => reached.push('rollback'))
+  })
+  const { id } = await mill.enqueue(order)
+  await expect(mill.drain(handlers)).rejects.toThrow(REFUSED)
+  expect(reached).toEqual(['rollback'])
+  expect(await mill.jobs.get(id)).toMatchObject({ state: 'pending', failures: 0 })
+})
+
+test('a wrapped refusal counts too, and no deploy continues the at-most-once step that it has ended', async () => {
+  await using mill = await open()
+  const remind = () =>
+    mill.enqueue(mail, undefined, { delay: TIMESTAMP }).catch((cause: unknown) => {
+      throw new Error('the reminder failed', { cause })
+    })
+  const handlers = defineHandlers().handle(order, (_, run) =>
+    run.step('charge', remind, { atMostOnce: true }),
+  )
+  const { id } = await mill.enqueue(order)
+  await expect(mill.drain(handlers)).rejects.toThrow(REFUSED)
+  expect(await mill.drain(handlers)).toEqual([])
+  expect((await mill.jobs.explain(id)).reasons[0]).toMatchObject({ isRepeatable: false })
 })
 
 test('a step that causes the refusal is rolled back without a failed attempt, and a step beside it is recorded', async () => {
@@ -118,19 +146,17 @@ test('a step that causes the refusal is rolled back without a failed attempt, an
 
 test('the final transaction of a refused run rolls back, even if its function catches the error', async () => {
   await using mill = await open()
-  const reached: string[] = []
   const handlers = defineHandlers().handle(order, async (_, run) => {
     const transaction = run.transaction(async (tx) => {
       await tx.enqueue(mail)
       await mill.enqueue(mail).catch(() => undefined)
     })
-    await transaction.catch(() => reached.push('catch'))
+    await transaction.catch(() => undefined)
   })
   const { id } = await mill.enqueue(order)
   await expect(mill.drain(handlers)).rejects.toThrow("'enqueue-outside-transaction'")
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'pending', failures: 0 })
   expect(await mill.jobs.count({ kind: mail })).toMatchObject({ value: 0 })
-  expect(reached).toEqual([])
 })
 
 test('the error of a call on the client refuses the run if it leaves a step', async () => {

@@ -3,27 +3,30 @@ import type { HandlerState } from '../handler/handler-state.ts'
 import type { HandlerEnd, RunInternals } from '../handler/internals.ts'
 import { ended, SETTLED } from './handler-end.ts'
 
-/** Ends a refused run without its handler, as a suspension does (ADR 77). Never rejects. */
+/** Ends a refused run without waiting for its handler (ADR 77). Never rejects. */
 export async function stopRefusedRun(
   run: RunInternals,
   state: HandlerState,
   error: Error,
 ): Promise<HandlerEnd> {
   const { workflow } = state
-  run.scope.rejectCallingSection(error)
-  if (workflow === undefined) {
-    run.scope.end()
-    run.scope.abandon()
-  } else await workflow.refuse(error)
+  if (workflow !== undefined) {
+    run.scope.rejectCallingSection(error)
+    await workflow.refuse(error)
+    state.onAbandoned?.({ type: 'suspended', until: null, note: '' })
+  }
   // A transaction whose commit was already running has completed the job.
   const isSettled = await run.settlement.end(() => error)
-  state.onAbandoned?.({ type: 'suspended', until: null, note: '' })
+  // Such a handler gets the error, and may catch it and continue.
+  if (workflow === undefined) run.stop.abort(error)
   await state.lastSave?.catch(() => undefined)
   return isSettled === true ? SETTLED : endOfRefusal(run, state, error)
 }
 
 export function endOfRefusal(run: RunInternals, state: HandlerState, error: Error): HandlerEnd {
   const { failures, crashes } = run.policy
-  const isRepeatable = state.workflow !== undefined || Math.max(failures, crashes ?? 1) > 1
+  const { workflow } = state
+  const isRepeatable =
+    workflow === undefined ? Math.max(failures, crashes ?? 1) > 1 : !workflow.hasRefusedAtMostOnce
   return ended(afterRefusal(run, error, isRepeatable))
 }

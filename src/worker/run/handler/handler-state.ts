@@ -55,8 +55,6 @@ export class HandlerState {
   declare hasPassedMiddleware: true | undefined
   /** Why the run is refused. Whatever the handler does afterwards is ignored. */
   declare refusal: Error | undefined
-  /** The run is refused, and its calls never settle. Not in a batch, whose other jobs need the handler to end. */
-  declare isAbandoned: boolean | undefined
   declare hasCheckpointAfterAbort: true | undefined
   #hasCheckpoint = false
   /** The stored carry, as JSON. Null: the kind has no carry. */

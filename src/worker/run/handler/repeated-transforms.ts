@@ -4,7 +4,7 @@ import {
   findChanges,
   hasValueAt,
   mayChangeValues,
-  runTrials,
+  runTrialsAsync,
   tryStringify,
   withValues,
 } from '../../../core/schema-changes.ts'
@@ -46,7 +46,7 @@ export async function refuseRepeatedTransform(
   const parsed: unknown = await input.parsed
   const originals = (input.originals ??= findOriginals(input.stored, parsed))
   if (originals.size === 0) return
-  const repeated = await runTrials(schema, findRepeated(payload, originals))
+  const repeated = await runTrialsAsync(schema, findRepeated(payload, originals))
   if (repeated === undefined) return
   // Without its value, because those who may not see inputs can read errors.
   const field =

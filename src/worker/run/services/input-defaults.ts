@@ -63,17 +63,17 @@ export function createDefaultsWriter({ worker, executor, clock }: WorkerEnv): Sa
     bytes: ({ before, after }) => before.length + after.length,
   })
 
-  async function save(row: ClaimedRow, kind: JobKind, parsed: unknown): Promise<unknown> {
+  async function save(row: ClaimedRow, kind: JobKind, parsing: unknown): Promise<unknown> {
     const { job_id: id, run } = row
     const before = stringifyJson(row.input?.stored)
-    const after = await withDefaults(definitionOf(kind).input, before, parsed)
+    const after = await withDefaults(definitionOf(kind).input, before, parsing)
     if (after !== before && !(await inputs.add({ id, run, before, after })))
       throw new LeaseLostError(id, run)
-    return parsed
+    return parsing
   }
 
-  return function saveDefaults(row, kind, parsed): unknown {
-    if (parsed instanceof Promise) return parsed.then((value) => saveDefaults(row, kind, value))
-    return hasAddedFields(row.input?.stored, parsed) ? save(row, kind, parsed) : parsed
-  }
+  return (row, kind, parsed) =>
+    parsed instanceof Promise || hasAddedFields(row.input?.stored, parsed)
+      ? save(row, kind, parsed)
+      : parsed
 }

@@ -41,6 +41,19 @@ export const WORKER_SCENARIOS: Scenarios = {
     await advance(30_000)
   },
 
+  async 'a job that lacks a default, is refused, and continues after a deploy'(context) {
+    const { mill, until, advance, drained } = context
+    const withDefault = defineJob('plain', { input: z.object({ n: z.number().default(1) }) })
+    const { id } = await mill.enqueue(defineJob('plain', { input: typed<object>() }), {})
+    const old = mill.worker().handle(withDefault, (_, run) => run.pause({ for: Date.UTC(2030, 0) }))
+    await old.start()
+    await until(async () => (await mill.jobs.explain(id)).reasons[0]?.code === 'refused')
+    await old.stop()
+    await advance(1_000)
+    await mill.worker().handle(withDefault, noop).start()
+    await drained()
+  },
+
   async 'a worker behind a backlog'({ mill, until, advance, drained }) {
     using running = gate()
     await mill.enqueueMany(bulk, BATCH)
