@@ -47,7 +47,7 @@ export const WORKER_SCENARIOS: Scenarios = {
     const { id } = await mill.enqueue(defineJob('plain', { input: typed<object>() }), {})
     const old = mill.worker().handle(withDefault, (_, run) => run.pause({ for: Date.UTC(2030, 0) }))
     await old.start()
-    await until(async () => (await mill.jobs.explain(id)).reasons[0]?.code === 'refused')
+    await until(async () => (await mill.jobs.count({ id, waiting: 'retrying' })).value === 1)
     await old.stop()
     await advance(1_000)
     await mill.worker().handle(withDefault, noop).start()
