@@ -102,10 +102,19 @@ test('another handler gets the error, so that it frees what it holds, but cannot
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'pending', failures: 0 })
 })
 
+test('a handler cannot ignore a refused call on the client', async () => {
+  await using mill = await open()
+  const handlers = defineHandlers().handle(order, () =>
+    Promise.allSettled([mill.enqueue(mail, undefined, { delay: TIMESTAMP })]),
+  )
+  await mill.enqueue(order)
+  await expect(mill.drain(handlers)).rejects.toThrow(REFUSED)
+})
+
 test('a wrapped refusal counts too, and no deploy continues the at-most-once step that it has ended', async () => {
   await using mill = await open()
   const remind = () =>
-    mill.enqueue(mail, undefined, { delay: TIMESTAMP }).catch((cause: unknown) => {
+    mill.jobs.reschedule([], { delay: TIMESTAMP }).catch((cause: unknown) => {
       throw new Error('the reminder failed', { cause })
     })
   const handlers = defineHandlers().handle(order, (_, run) =>
