@@ -140,7 +140,7 @@ test(
     await using t = await setup()
     const { jobs } = t.mill
     const parent = await startFlow(t.mill, (run) =>
-      Promise.all([run.callMany(child, numbers(2_100)), run.waitFor('go')]),
+      Promise.all([run.callMany(child, numbers(2_100), { settled: true }), run.waitFor('go')]),
     )
     const other = await t.mill.enqueue(flow)
     const ids = (await childrenOf(t.sql, parent, 2_100)).toSorted()

@@ -47,7 +47,12 @@ test('a worker stops also after a batch in which one record is rejected, one is 
   const jobs = await Promise.all(enqueued.map(({ id }) => mill.jobs.get(id)))
   expect(jobs).toMatchObject([
     { state: 'completed', run: 1, result: 1 },
-    { state: 'completed', run: 1, result: undefined, note: expect.stringContaining('refused') },
+    {
+      state: 'completed',
+      run: 1,
+      resultNotStored: 'the database rejected it',
+      note: expect.stringContaining('refused'),
+    },
     { state: 'running', run: 1 },
   ])
   await assertRunsRecordedOnce(sql, schema)
