@@ -20,7 +20,7 @@ describe.runIf(hasRedis).each(variants('5.1', '5', '6'))('jobs of BullMQ %s', (r
     const worker = create('Worker', ['post', () => Promise.reject(new Error('busy'))])
     await until(() => job.isDelayed())
     await worker.close()
-    const payload = String.raw`{"n": 9007199254740993, "s": "é/😀\u0000\""}`
+    const payload = String.raw`{"n": 1, "id": 9007199254740993, "s": "é/😀\u0000\""}`
     await redis.hset('bull:post:order-7', 'data', payload)
     const score = await redis.zscore('bull:post:delayed', 'order-7')
 
