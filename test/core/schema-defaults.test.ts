@@ -17,10 +17,10 @@ let ticks = 1_000
 const now = () => new Date((ticks += 1))
 
 async function store(schema: Schema, input: unknown) {
-  const output = await validate(schema, 'kind', input)
-  const text = await withDefaults(schema, JSON.stringify(input ?? null), output)
+  const parsing = validate(schema, 'kind', input)
+  const text = await withDefaults(schema, JSON.stringify(input ?? null), parsing)
   const stored: unknown = JSON.parse(text) ?? undefined
-  return { output, stored, read: await validate(schema, 'kind', stored) }
+  return { output: await parsing, stored, read: await validate(schema, 'kind', stored) }
 }
 
 test.each<[string, Schema, unknown, unknown]>([
