@@ -183,6 +183,18 @@ test('a job from a schedule or from SQL keeps its default in a retry', async () 
   expect(keys[2]).not.toBe(keys[0])
 })
 
+test('the worker stores no default beside a decimal that JavaScript would change', async () => {
+  await using mill = await open()
+  const text = '{ "to": "ada", "rate": 0.123456789012345678901234567890 }'
+  const { id } = await mill.enqueue(
+    defineJob('pay', { input: typed<unknown>() }),
+    new JsonText(text),
+  )
+  await mill.drain(defineHandlers().handle(pay, () => {}))
+  const job = await mill.jobs.get(id, { text: true })
+  expect([job?.state, job?.input.text]).toEqual(['completed', text])
+})
+
 test('a default does not select another member of a union', async () => {
   await using mill = await open()
   const toUser = z.object({ user: z.string(), channel: z.string().default('dm') })

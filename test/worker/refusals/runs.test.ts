@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { defineHandlers, defineJob, typed } from '../../../src/index.ts'
-import type { Middleware } from '../../../src/index.ts'
+import type { JobKind, Middleware } from '../../../src/index.ts'
 import { crashTest, replayJob, runHandler, testMill } from '../../../src/testing/index.ts'
 import { poolOfFile } from '../../support/file-database.ts'
 import { gate } from '../../support/gate.ts'
@@ -225,6 +225,25 @@ test('the parent of a refused job keeps waiting, and the job can still be cancel
   const expiring = await refuse(mill.enqueue(mail, undefined, { expires: '1h' }))
   await mill.drain(parents, { for: '2h' })
   expect(await mill.jobs.get(expiring.id)).toMatchObject({ state: 'dead', reason: 'expired' })
+})
+
+test('a new name for a gather without results runs its children again, and nothing else', async () => {
+  await using mill = await open()
+  const effects: unknown[] = []
+  const release = (part: JobKind, name: string) =>
+    defineHandlers()
+      .handle(order, async (_, run) => {
+        await run.step('charge', () => void effects.push('charge'))
+        const results = await run.gather(part, [undefined], { name })
+        await run.step('read', async () => {
+          for await (const result of results) effects.push(result)
+        })
+      })
+      .handle(part, () => 7)
+  await mill.enqueue(order)
+  await expect(mill.drain(release(defineJob('part'), 'parts'))).rejects.toThrow('a new name')
+  await mill.drain(release(defineJob('part', { result: typed<number>() }), 'parts with results'))
+  expect(effects).toEqual(['charge', 7])
 })
 
 test('runHandler and crashTest throw a refusal, and replayJob reports it', async () => {
