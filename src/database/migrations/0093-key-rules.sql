@@ -1,0 +1,389 @@
+-- compatible-from: 86
+
+create or replace function millrace.add_job(
+  kind text,
+  payload anycompatible default 'null'::json,
+  queue text default null,
+  due_at timestamptz default null,
+  priority integer default null,
+  group_name text default null,
+  cost integer default null,
+  failures integer default null,
+  dedup_key text default null,
+  dedup_scope text default null,
+  on_duplicate text default null,
+  dedup_due text default null,
+  expires_at timestamptz default null,
+  options jsonb default null,
+  id text default null
+) returns text
+language plpgsql
+set enable_seqscan = off
+set enable_bitmapscan = off
+set enable_sort = off
+set plan_cache_mode = force_generic_plan
+as $body$
+declare
+  called_at constant timestamptz := clock_timestamp();
+  job millrace.jobs;
+  pending millrace.ready;
+  declared jsonb;
+  settings jsonb;
+  passed jsonb := '{}';
+  of_call record;
+  omitted jsonb;
+  missing record;
+  mode jsonb;
+  fields text;
+  chosen_field text;
+  key_fields text;
+begin
+  job.kind := kind;
+  job.dedup_key := dedup_key;
+  job.created_at := date_trunc('milliseconds', called_at);
+  job.id := coalesce(id, millrace.new_job_id(called_at));
+  pending.queue := queue;
+  if payload is null then
+    raise null_value_not_allowed using message = 'millrace: payload is NULL', hint = 'Pass the JSON value ''null'' for none.';
+  elsif pg_typeof(payload) <> all ('{json,jsonb,text,varchar}'::regtype[]) then
+    perform millrace.reject_argument('type of payload', pg_typeof(payload)::text, 'Pass json or jsonb, for example with to_json().');
+  end if;
+  job.payload := payload::json;
+
+  select k.declaration, (
+    select millrace.read_defaults(q.defaults) from millrace.queues q
+    where q.queue = coalesce(pending.queue, k.declaration -> 'settings' ->> 'queue', 'default')
+  )
+  into declared, settings
+  from millrace.kinds k
+  where k.kind = job.kind;
+  if not found then
+    job.kind := millrace.checked_name('kind', job.kind);
+    if queue is null then
+      raise undefined_object using
+        message = format('millrace: no worker has published the kind %L', kind),
+        hint = 'Check the name with `millrace kinds`, or start a worker that handles it and is newer than 0.2.0. To enqueue without its options, pass queue.';
+    end if;
+    -- The call had to pass the queue, so it does not count as chosen.
+    declared := '{"settings":{},"computed":["queue"],"merge":"replace"}';
+    select millrace.read_defaults(q.defaults) into settings from millrace.queues q where q.queue = pending.queue;
+  end if;
+  if declared -> 'hasInput' = 'false' and json_typeof(job.payload) <> 'null' then
+    perform millrace.reject_argument('payload', job.payload::text, format('Kind %L takes no input. Pass none, or declare an input in defineJob().', kind));
+  end if;
+
+  -- The options of the call win over those of the kind, and those over the defaults of the queue.
+  settings := coalesce(settings, '{}') || (declared -> 'settings');
+  if num_nonnulls(queue, group_name, cost, priority, failures, options) > 0 then
+    if options is not null then
+      if (case jsonb_typeof(options) when 'object' then options - '{retry,lease,timeout,expires,keep}'::text[] <> '{}' else true end) then
+        perform millrace.reject_argument('options', options::text, 'Pass an object with retry, lease, timeout, expires or keep. Other options are arguments.');
+      end if;
+      passed := options;
+    end if;
+    if failures is not null then
+      passed := jsonb_set(passed, '{retry}', coalesce(nullif(passed -> 'retry', 'null'), '{}') || jsonb_build_object('failures', failures));
+    end if;
+    passed := passed || jsonb_strip_nulls(jsonb_build_object('queue', queue, 'group', group_name, 'cost', cost, 'priority', priority));
+    of_call := millrace.read_call(passed, declared -> 'computed');
+    settings := settings || of_call.settings;
+    chosen_field := of_call.chosen_field;
+    -- `failures` does not replace a retry function, which may also limit crashes.
+    if options -> 'retry' is null then
+      passed := passed - 'retry';
+    end if;
+    if priority = 5 and declared #> '{settings,priority}' <> '5' then
+      chosen_field := coalesce(rtrim(chosen_field, ']') || ',', '"chosen":[') || '"priority"]';
+    end if;
+  end if;
+  if num_nonnulls(id, due_at, expires_at) > 0 then
+    if job.id !~ '^[0-7][0-9A-HJKMNP-TV-Z]{25}$' then
+      perform millrace.reject_argument('id', id, 'Pass a ULID: 26 characters, in upper case. Omit it to get a new one.');
+    elsif due_at > '275760-09-13 00:00Z' then
+      perform millrace.reject_argument('due_at', due_at::text, 'Pass a finite time that a JavaScript Date can hold.');
+    elsif expires_at > '275760-09-13 00:00Z' or not isfinite(expires_at) then
+      perform millrace.reject_argument('expires_at', expires_at::text, 'Pass a finite time that a JavaScript Date can hold.');
+    elsif expires_at is not null then
+      passed := passed || '{"expires":null}';
+      pending.expires_at := date_trunc('milliseconds', expires_at);
+    end if;
+    pending.due_at := date_trunc('milliseconds', due_at);
+  end if;
+
+  omitted := (declared -> 'computed') - case when dedup_key is null then '' else 'dedup' end;
+  while omitted <> '[]' loop
+    if jsonb_exists(passed, omitted ->> 0) then
+      omitted := omitted - 0;
+      continue;
+    end if;
+    select string_agg(name, ', ') as names, string_agg(case
+      when name = 'dedup' then 'dedup_key ('''' for no key)'
+      when name = 'group' then 'group_name ('''' for no group)'
+      when name in ('queue', 'cost', 'priority') then name
+      when name = 'retry' then 'options => ''{"retry": ...}'' with all that the function returns (failures alone is not enough)'
+      else format('options => ''{"%s": ...}'' (null for the default)', name)
+    end, ', ') as arguments
+    into missing
+    from jsonb_array_elements_text(omitted) name
+    where passed -> name is null;
+    raise invalid_parameter_value using
+      message = format('millrace: kind %L computes %s from its input, and the call passes no value', kind, missing.names),
+      hint = format('SQL cannot call the function. Pass %s.', missing.arguments);
+  end loop;
+
+  job.dedup_key := coalesce(nullif(job.dedup_key, ''), declared #>> '{dedup,key}');
+  if octet_length(job.dedup_key) > 1000 then
+    perform millrace.reject_argument('dedup_key', dedup_key, 'Pass at most 1000 bytes.');
+  end if;
+  mode := jsonb_set(coalesce(declared #> '{dedup,mode}', '{"type":"pending"}'), '{merge}', declared -> 'merge');
+  if num_nonnulls(dedup_scope, on_duplicate, dedup_due) > 0 then
+    if declared -> 'outbox' is not null then
+      perform millrace.reject_argument('kind', kind, 'The messages of an outbox are never merged. Remove dedup_scope, on_duplicate and dedup_due.');
+    elsif num_nonnulls(dedup_key, job.dedup_key) = 0 then
+      perform millrace.reject_argument('dedup_key', null, 'The kind has no key either. Pass one, or remove dedup_scope, on_duplicate and dedup_due.');
+    elsif mode ->> 'type' = 'throttle' then
+      -- Scope record writes the same row of `throttles`, which must not throttle the kind for longer than its window.
+      mode := jsonb_set(mode, '{throttleMs}', mode -> 'windowMs');
+    end if;
+    mode := millrace.read_dedup(mode, dedup_scope collate "C", on_duplicate, dedup_due);
+  end if;
+  if job.dedup_key is null then
+    mode := null;
+  elsif declared -> 'outbox' is not null then
+    mode := declared -> 'outbox' || '{"type":"outbox"}';
+    key_fields := '"key":' || to_json(job.dedup_key)::text;
+  elsif mode ->> 'type' = 'debounce' then
+    mode := mode || '{"merge":"replace"}';
+    key_fields := '"isReplacing":true';
+  elsif mode ->> 'type' in ('pending', 'live') then
+    if mode ->> 'merge' = 'replace' then
+      key_fields := '"isReplacing":true';
+    elsif mode ->> 'merge' = 'function' then
+      raise feature_not_supported using
+        message = format('millrace: kind %L has a merge function, which SQL cannot call', kind),
+        hint = 'Enqueue it from TypeScript, or pass on_duplicate => ''independent'' to run both jobs. ''replace'' and ''keep'' drop one input.';
+    end if;
+    if mode ->> 'type' = 'live' then
+      key_fields := concat_ws(',', key_fields, '"isExclusive":true');
+    end if;
+  end if;
+
+  if settings - '{queue,group,priority}'::text[] <> '{}' then
+    fields := millrace.policy_fields(settings);
+    if expires_at is null and settings ->> 'expiresAfterMs' is not null then
+      mode := mode || '{"hasRelativeExpiry":true}';
+    end if;
+    pending.expires_at := coalesce(
+      pending.expires_at,
+      to_timestamp((settings ->> 'expiresAt')::float8 / 1000),
+      job.created_at + (settings ->> 'expiresAfterMs')::float8 * interval '1 millisecond'
+    );
+  else
+    -- What policy_fields would return, without the cost of the call.
+    fields := '"failures":50,"backoff":{"capMs":600000}';
+  end if;
+  if declared -> 'hooks' <> '[]' then
+    fields := concat_ws(',', fields, millrace.hook_fields(declared));
+  end if;
+  job.options := nullif('{' || concat_ws(',', fields, chosen_field, key_fields) || '}', '{}')::json;
+  pending.queue := coalesce(settings ->> 'queue', 'default');
+  if settings -> 'group' is not null then
+    if strpos(pending.queue, E'\x1F') > 0 then
+      perform millrace.reject_argument('queue', pending.queue, 'A queue with groups cannot contain U+001F. Rename it.');
+    end if;
+    pending.queue := pending.queue || E'\x1F' || (settings ->> 'group');
+  end if;
+  pending.priority := coalesce(settings -> 'priority', '5')::smallint;
+  pending.lease_ms := coalesce(settings -> 'leaseMs', '60000')::bigint;
+  pending.sibling := '';
+  return millrace.write_job(job, pending, mode, id is not null);
+end
+$body$;
+
+create or replace function millrace.write_job(job record, pending record, mode jsonb, has_custom_id boolean) returns text
+language plpgsql
+as $body$
+declare
+  mode_type constant text := mode ->> 'type';
+  client_now constant timestamptz := (mode ->> 'now')::timestamptz;
+  waited interval;
+  at timestamptz;
+  existing record;
+  written record;
+  other_id text;
+  backoff_reason text;
+  ignored text;
+begin
+  if mode_type in ('live', 'record') then
+    ignored := millrace.lock_keys(json_build_array(
+      json_build_object('name', array_to_json(array[job.kind])::text, 'is_shared', true),
+      json_build_object('name', array_to_json(array[job.kind, job.dedup_key])::text, 'is_shared', false)
+    ));
+  end if;
+
+  -- Each further attempt means that another call or a worker has changed a job of the key.
+  for attempt in 1 .. 1000 loop
+    -- After a long wait for the key, the client's time is outdated. A second wait must get its own statement_timeout, and
+    -- the client's error for too many attempts does not abort the transaction.
+    if client_now is not null then
+      waited := clock_timestamp() - statement_timestamp();
+      if waited > interval '1 second' or attempt > 1 and waited > interval '50 milliseconds' or attempt > 10 then
+        return null;
+      end if;
+    end if;
+    at := coalesce(client_now, date_trunc('milliseconds', clock_timestamp()));
+    written := pending;
+    if has_custom_id then
+      other_id := millrace.job_of_id(job.id);
+      if other_id is not null then
+        return other_id;
+      end if;
+    end if;
+
+    if mode_type in ('pending', 'live', 'debounce') then
+      existing := millrace.find_key(job, at, mode_type = 'live');
+      if client_now is not null and (existing.running_id is null or mode -> 'rerun' = 'true')
+        and millrace.needs_client(job, pending, existing, mode, at)
+      then
+        return null;
+      end if;
+      if existing.run > 0 and mode @> '{"type":"live","rerun":true,"merge":"keep"}' then
+        if exists (select from millrace.carries c where c.job_id = existing.job_id) then
+          perform millrace.expire_key(job, at);
+          existing.running_id := existing.job_id;
+          existing.job_id := null;
+        end if;
+      end if;
+      if existing.running_id is not null and mode -> 'rerun' is distinct from 'true' then
+        return existing.running_id;
+      elsif existing.job_id is null then
+        if existing.running_id is not null then
+          written.due_at := 'infinity';
+          written.reason := 'rerun';
+        elsif mode_type = 'debounce' then
+          written.due_at := greatest(
+            pending.due_at, job.created_at + least((mode ->> 'windowMs')::float8, (mode ->> 'atMostMs')::float8) * interval '1 millisecond'
+          );
+        end if;
+      elsif existing.expires_at <= at then
+        perform millrace.expire_key(job, at);
+        continue;
+      elsif mode ->> 'merge' = 'independent' then
+        written.sibling := job.id;
+      else
+        if current_setting('{{channel}}.has_cancels', true) = 'on' then
+          continue when millrace.cancel_if_deferred(existing.job_id);
+        end if;
+        backoff_reason := null;
+        if existing.reason in ('retry', 'recover') and mode -> 'keepBackoff' = 'true' and mode ->> 'due' is distinct from 'new' then
+          if (select e.note from millrace.journal e where e.job_id between existing.job_id and existing.job_id order by e.job_id desc, e.id desc limit 1)
+            is distinct from 'the handler was not called: this worker cannot read the job'
+          then
+            written.due_at := existing.due_at;
+            -- merge_job clears the reason. If it sees none, repeated calls of a transaction write no further row versions.
+            backoff_reason := existing.reason;
+            existing.reason := null;
+          end if;
+        end if;
+        continue when not millrace.merge_job(job, written, existing, mode, at, has_custom_id);
+        if backoff_reason is not null then
+          update millrace.ready r set reason = backoff_reason
+          where r.kind = job.kind and r.dedup_key = job.dedup_key and r.sibling = existing.sibling and r.reason is null;
+        end if;
+        return existing.job_id;
+      end if;
+    elsif mode_type = 'record' then
+      other_id := millrace.newest_job_of_key(job);
+      if other_id is not null then
+        return other_id;
+      end if;
+    elsif mode_type = 'throttle' then
+      other_id := millrace.take_throttle(job, (mode ->> 'windowMs')::float8);
+      continue when other_id is null and client_now is null;
+      if other_id is distinct from job.id then
+        return other_id;
+      end if;
+      written.sibling := job.id;
+    elsif mode_type = 'outbox' then
+      written.due_at := 'infinity';
+      written.reason := 'line';
+      written.sibling := job.id;
+    end if;
+    written.due_at := greatest(coalesce(client_now, job.created_at), written.due_at);
+
+    -- The unique index on `ready` decides between concurrent calls. Not every caller takes the key lock, so the key is
+    -- read again in the snapshot of this statement, which the trigger check_key relies on.
+    with inserted as (
+      insert into millrace.ready (job_id, queue, kind, priority, due_at, expires_at, lease_ms, run, failures, reason, dedup_key, sibling)
+      select
+        job.id, written.queue, job.kind, written.priority, written.due_at, written.expires_at, written.lease_ms, 0, 0,
+        written.reason, job.dedup_key, written.sibling
+      where case mode_type
+        when 'live' then written.reason = 'rerun' or written.sibling <> '' or to_json(millrace.find_key(job, at, true)) ->> 'running_id' is null
+        when 'record' then millrace.newest_job_of_key(job) is null
+        else true
+      end
+      on conflict do nothing
+      returning job_id
+    )
+    insert into millrace.jobs (id, kind, queue, payload, priority, created_at, options, dedup_key, input_at)
+    select inserted.job_id, job.kind, written.queue, job.payload, written.priority, job.created_at, job.options, job.dedup_key,
+      case when mode_type <> 'record' and written.sibling = '' then greatest(at, (
+        select n.input_at + interval '1 microsecond' from millrace.jobs n
+        where n.kind = job.kind and n.dedup_key = job.dedup_key and n.input_at is not null
+        order by n.input_at desc
+        limit 1
+      )) end
+    from inserted;
+    continue when not found;
+
+    if mode_type = 'record' then
+      -- Under REPEATABLE READ this fails if the snapshot has missed a job of the key.
+      insert into millrace.throttles (kind, dedup_key, until, job_id)
+      values (job.kind, job.dedup_key, job.created_at + coalesce((mode ->> 'throttleMs')::float8, 3600000) * interval '1 millisecond', job.id)
+      on conflict (kind, dedup_key) do update set until = excluded.until, job_id = excluded.job_id;
+    elsif mode_type = 'outbox' then
+      insert into millrace.outbox_inbox (job_id, kind, key, due_at, halts)
+      values (job.id, job.kind, job.dedup_key, greatest(job.created_at, pending.due_at), mode -> 'halts' = 'true');
+    end if;
+    if client_now is not null then
+      ignored := millrace.announce_for_client(
+        written.queue, written.due_at, written.reason, (mode -> 'mayDefer')::boolean, (mode ->> 'hintUntil')::timestamptz
+      );
+      return job.id;
+    end if;
+    if written.expires_at <= written.due_at and written.reason is null then
+      raise warning 'millrace: a job of kind % expires before it is due, so it will not run', quote_literal(job.kind);
+    end if;
+    ignored := millrace.announce_job(written.queue, written.due_at, written.reason);
+    return job.id;
+  end loop;
+
+  raise serialization_failure using
+    message = format('millrace: jobs of kind %L with key %L changed 1000 times during one call', job.kind, job.dedup_key),
+    hint = 'Try again.';
+end
+$body$;
+
+create or replace function millrace.read_dedup(mode jsonb, scope text, on_duplicate text, due text) returns jsonb
+language plpgsql
+as $body$
+declare
+  mode_type constant text := coalesce(scope, mode ->> 'type');
+  fixed_rule constant text := case mode_type when 'debounce' then 'replace' when 'throttle' then 'keep' when 'record' then 'keep' end;
+begin
+  if scope not in ('pending', 'live', 'record') then
+    perform millrace.reject_argument('dedup_scope', scope, 'Pass ''pending'', ''live'' or ''record''.');
+  elsif on_duplicate not in ('replace', 'keep', 'independent') then
+    perform millrace.reject_argument('on_duplicate', on_duplicate, 'Pass ''replace'', ''keep'' or ''independent''.');
+  elsif due not in ('earlier', 'new') then
+    perform millrace.reject_argument('dedup_due', due, 'Pass ''earlier'' or ''new''. The time itself is the argument due_at.');
+  elsif on_duplicate <> fixed_rule or due is not null and fixed_rule is not null then
+    perform millrace.reject_argument(
+      case when due is null then 'on_duplicate' else 'dedup_due' end, coalesce(due, on_duplicate),
+      format('It has no effect with %s. Remove it, or pass dedup_scope => ''pending'' or ''live''.', mode_type)
+    );
+  end if;
+  return mode || jsonb_strip_nulls(jsonb_build_object('type', scope, 'merge', on_duplicate, 'due', due));
+end
+$body$;
