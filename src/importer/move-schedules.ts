@@ -1,6 +1,5 @@
-import { instantText } from '../core/time/instant-text.ts'
 import type { Runner } from '../database/connections/executor.ts'
-import { prepareSchedule } from '../schedules/register.ts'
+import { prepareSchedule, timeParams } from '../schedules/register.ts'
 import type { Registration } from '../schedules/register.ts'
 import { listSchedules, registerSchedule } from '../schedules/statements.ts'
 import { boundaryAfter, boundaryUntil } from '../schedules/time/timing.ts'
@@ -115,15 +114,7 @@ const LATE_FIRE_WINDOW_MS = 60_000
 
 async function writeSchedule(runner: Runner, plan: ScheduleMove, now: number): Promise<void> {
   const { settings: _settings, ...columns } = plan.registration
-  const next = instantText(plan.next)
-  await runner.run(registerSchedule, {
-    ...columns,
-    next_fire_at: next,
-    first_fire_at: next,
-    start_at: null,
-    moved_revision: null,
-    moved_start_at: null,
-    moved_fire_at: null,
-  })
+  const times = timeParams({ startAt: null, localStart: null, next: plan.next })
+  await runner.run(registerSchedule, { ...columns, ...times })
   if (plan.owesJob) await writeJobs(runner, [plan], now)
 }

@@ -23,6 +23,20 @@ export function createChangeRunner({ lane, clock }: Executor): Runner {
   }
 }
 
+/** Runs the client's changes of one schedule in the order of the calls, so that the last one applies. */
+export function createTurns(): <R>(schedule: string, change: () => Promise<R>) => Promise<R> {
+  const lastChanges = new Map<string, Promise<unknown>>()
+  return async (schedule, change) => {
+    const own = lastChanges.get(schedule)?.then(change, change) ?? change()
+    lastChanges.set(schedule, own)
+    try {
+      return await own
+    } finally {
+      if (lastChanges.get(schedule) === own) lastChanges.delete(schedule)
+    }
+  }
+}
+
 type SoonestParams = { kinds: string; most: number; are_plain: boolean }
 
 export const unlockedSchedules: Statement<SoonestParams, ScheduleRow> = statement(

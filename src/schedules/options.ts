@@ -3,6 +3,7 @@ import type { RawOptions } from '../core/options.ts'
 import type { Duration } from '../core/time/duration.ts'
 import { checkInstant } from '../core/time/instant.ts'
 import type { OneOf } from '../core/one-of.ts'
+import { MAX_INT4 } from '../database/statement.ts'
 import { InvalidOptionError } from '../errors.ts'
 import type { EnqueueDedup } from '../jobs/define/dedup-options.ts'
 import type { InputOf, JobKind } from '../jobs/define/kind.ts'
@@ -21,21 +22,31 @@ import type { Timing } from './time/timing.ts'
  *   lists, ranges, steps, names, `L`, `W` and `#`. Or one of `@hourly`, `@daily`, `@weekly`,
  *   `@monthly`, `@yearly`. `timezone` is an IANA name, by default UTC.
  * - `every`: a duration of at least 100 ms, counted from `startAt` or the registration.
- *   `cron: '@every 5m'` means the same.
+ *   `cron: '@every 5m'` means the same. Months, such as `'1mo'`, keep the day and local time of the
+ *   start in `timezone`: 31 January, 28 February, 31 March.
  */
 export type ScheduleOptions<K extends JobKind> = OneOf<
-  { cron: string; timezone?: string | undefined } | { every: Duration }
+  | { cron: string; timezone?: string | undefined }
+  | { every: Duration }
+  | { every: `${number}mo`; timezone?: string | undefined }
 > &
   Omit<StampedOptions, 'expires'> & {
     /** The kind of job to enqueue. */
     kind: K
     /**
      * When a new schedule starts. With `every`, it fires at this time, and the interval counts from
-     * it. With `cron`, it fires at the first match at or after it. A past date gives at most one
-     * job. Later registrations can postpone the start until the first job is due, but never move it
-     * earlier. Default: the first regular time after the registration.
+     * it. With `cron`, it fires at the first match at or after it. A date more than a minute ago
+     * only anchors the times, and gets no job. Later registrations can move the start until the
+     * schedule has fired. Default: the first regular time after the registration.
      */
     startAt?: Date | undefined
+    /** The last time that may get a job. The schedule stays listed after its end. Default: none. */
+    endAt?: Date | undefined
+    /**
+     * The schedule ends when it has created this many jobs. Skipped times, retries and `runNow` do
+     * not count, and registering it again keeps the count. Default: no limit.
+     */
+    maxJobs?: number | undefined
     /**
      * How long after the schedule fires a job may stay pending before it is dead. Default: no
      * limit.
@@ -66,6 +77,8 @@ export type ScheduleOptions<K extends JobKind> = OneOf<
 export interface ScheduleSettings {
   readonly timing: Timing
   readonly startAt: number | null
+  readonly endAt: number | null
+  readonly maxJobs: number | null
   /** Checked later, when the job is prepared. */
   readonly input: unknown
   readonly stamped: EnqueueOptions
@@ -81,7 +94,9 @@ export function readScheduleOptions(options: object): ScheduleSettings {
   const checked = checkOptions('schedule()', options, KNOWN_OPTIONS)
   return {
     timing: readTiming(checked),
-    startAt: readStartAt(checked['startAt']),
+    startAt: readDate('startAt', checked['startAt']),
+    endAt: readEndAt(checked['endAt']),
+    maxJobs: readMaxJobs(checked['maxJobs']),
     input: checked['input'],
     stamped: stampedIn(checked),
     catchUp: readCatchUp(checked['catchUp']),
@@ -95,6 +110,8 @@ const KNOWN_OPTIONS: readonly string[] = [
   'every',
   'timezone',
   'startAt',
+  'endAt',
+  'maxJobs',
   'kind',
   'input',
   'catchUp',
@@ -102,17 +119,29 @@ const KNOWN_OPTIONS: readonly string[] = [
   ...JOB_OPTIONS,
 ]
 const MAX_CATCH_UP = 1_000
-const MAX_START_MS = Date.UTC(10_000, 0) - 1
+const MAX_DATE_MS = Date.UTC(10_000, 0) - 1
+const MIN_END_MS = Date.UTC(2_000, 0)
 
-function readStartAt(value: unknown): number | null {
+function readDate(option: string, value: unknown): number | null {
   if (value === undefined) return null
-  const startAt = checkInstant('startAt', value)
-  if (startAt <= MAX_START_MS) return startAt
-  throw new InvalidOptionError(
-    'startAt',
-    value,
-    'it is after the year 9999. A Date is created from milliseconds.',
-  )
+  const time = checkInstant(option, value)
+  if (time <= MAX_DATE_MS) return time
+  const advice = 'it is after the year 9999. A Date is created from milliseconds.'
+  throw new InvalidOptionError(option, value, advice)
+}
+
+// A past end is accepted, because the application registers it at each start. One in 1970 would hide a wrong unit.
+function readEndAt(value: unknown): number | null {
+  const endAt = readDate('endAt', value)
+  if (endAt === null || endAt >= MIN_END_MS) return endAt
+  const advice = 'it is before the year 2000. A Date is created from milliseconds, not seconds.'
+  throw new InvalidOptionError('endAt', value, advice)
+}
+
+function readMaxJobs(value: unknown): number | null {
+  if (value === undefined) return null
+  const advice = 'expected a positive integer. Leave it out for no limit.'
+  return checkInteger('maxJobs', value, { min: 1, max: MAX_INT4, advice })
 }
 
 function stampedIn(checked: RawOptions): EnqueueOptions {

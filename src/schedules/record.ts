@@ -1,5 +1,7 @@
+import { monthsIn } from '../core/time/duration.ts'
 import { dateOrNull } from '../jobs/inspect/records.ts'
 import type { ScheduleRow } from './statements.ts'
+import { intervalIn } from './time/cron-names.ts'
 import { UTC } from './time/timing.ts'
 import type { Timing } from './time/timing.ts'
 import { queueFields } from '../core/stored-queue.ts'
@@ -17,14 +19,18 @@ export interface ScheduleRecord {
   readonly queue: string
   /** The group of its jobs. Absent if they have none. */
   readonly group?: string
-  /** The pattern, as passed. Null for a schedule with `every`. */
+  /** The pattern, as passed. For `every`, it is null, but an interval in months appears as `'@every 1mo'`. */
   readonly cron: string | null
-  /** The interval in milliseconds. Null for a schedule with `cron`. */
+  /** The interval in milliseconds. Null for a pattern, and for months. */
   readonly everyMs: number | null
   readonly timezone: string
   readonly catchUp: CatchUp
   readonly overlap: 'allow' | 'skip'
-  /** When it fires next. Null while it is paused, or if it never fires again. */
+  readonly endAt: Date | null
+  readonly maxJobs: number | null
+  /** How many jobs it has created that count towards `maxJobs`. */
+  readonly jobCount: number
+  /** When it fires next. Null while it is paused, and after its end. */
   readonly nextFireAt: Date | null
   /**
    * The last time at which it enqueued a job, on schedule or through `runNow`. Null if it never
@@ -34,6 +40,8 @@ export interface ScheduleRecord {
   /** The last job that it enqueued, or the job into which that one was merged. */
   readonly lastJobId: string | null
   readonly paused: boolean
+  /** It has no more times before `endAt`, or has created `maxJobs` jobs. */
+  readonly ended: boolean
 }
 
 export function recordOf(row: ScheduleRow): ScheduleRecord {
@@ -46,21 +54,26 @@ export function recordOf(row: ScheduleRow): ScheduleRecord {
     timezone: row.timezone ?? UTC,
     catchUp: catchUpOf(row.catch_up),
     overlap: row.skips_overlap ? 'skip' : 'allow',
+    endAt: dateOrNull(row.end_at),
+    maxJobs: row.max_jobs,
+    jobCount: row.job_count,
     nextFireAt: row.paused_at === null ? dateOrNull(row.next_fire_at) : null,
     lastFireAt: dateOrNull(row.last_fire_at),
     lastJobId: row.last_job_id,
     paused: row.paused_at !== null,
+    ended: row.next_fire_at === null,
   }
 }
 
-export function timingOf({
-  cron,
-  timezone,
-  every_ms: everyMs,
-}: Pick<ScheduleRow, 'cron' | 'timezone' | 'every_ms'>): Timing {
-  return cron === null
-    ? { type: 'every', everyMs: everyMs ?? 1 }
-    : { type: 'cron', cron, timezone: timezone ?? UTC }
+export type TimingColumns = Pick<ScheduleRow, 'cron' | 'timezone' | 'every_ms' | 'local_start'>
+
+export function timingOf(row: TimingColumns): Timing {
+  const { cron, every_ms: everyMs, local_start: localStart } = row
+  if (cron === null) return { type: 'every', everyMs: everyMs ?? 1 }
+  const timezone = row.timezone ?? UTC
+  const months = monthsIn(intervalIn(cron))
+  if (months === undefined) return { type: 'cron', cron, timezone }
+  return { type: 'months', cron, timezone, months, localStart }
 }
 
 function catchUpOf(count: number): CatchUp {

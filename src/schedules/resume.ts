@@ -22,7 +22,7 @@ export async function resume(
     const resumed = await runner().run(resumeSchedule, {
       schedule: row.schedule,
       revision: row.revision,
-      next_fire_at: next === null ? null : instantText(next),
+      next_boundary: next === null ? null : instantText(next),
       ...decision,
     })
     if (resumed.length > 0) return

@@ -1,62 +1,96 @@
-// The rules of `startAt`. Only registrations and resumes apply them. Workers follow `next_fire_at`.
+// Where a schedule starts, and where it continues after a change. Only registrations and resumes apply these rules. Workers
+// follow `next_fire_at`.
 import { timingOf } from './record.ts'
 import type { ScheduleSettings } from './options.ts'
 import type { ScheduleRow } from './statements.ts'
-import { boundaryAfter, boundaryUntil } from './time/timing.ts'
+import { boundaryAfter, boundaryInZone, boundaryUntil, localStartOf } from './time/timing.ts'
 import type { Timing } from './time/timing.ts'
 
-/**
- * The first fire time of a schedule with a start. For a past start it is the latest boundary since
- * then, so that `catchUp` finds no earlier ones.
- */
-export function firstFireAt(timing: Timing, startAt: number, now: number): number | null {
+/** The times that a registration stores. */
+export interface Times {
+  readonly startAt: number | null
+  readonly localStart: number | null
+  /** The next boundary, even if it is after the end. Null: the pattern has no more matches. */
+  readonly next: number | null
+}
+
+// A start this close to the registration means "now": `new Date()` is evaluated earlier, and on another clock.
+const START_TOLERANCE_MS = 60_000
+
+/** The times of a new schedule. */
+export function firstTimes(timing: Timing, startAt: number | null, now: number): Times {
+  const phase = startAt ?? now
+  const isAnchor = startAt === null || startAt < now - START_TOLERANCE_MS
+  const next = isAnchor ? boundaryAfter(timing, now, phase) : firstSince(timing, startAt, now)
+  return { startAt, localStart: localStartOf(timing, phase), next }
+}
+
+/** If several boundaries have passed since the start, it is the latest, so that `catchUp` finds no earlier ones. */
+function firstSince(timing: Timing, startAt: number, now: number): number | null {
   const latest = boundaryUntil(timing, now, startAt)
-  return latest !== null && latest >= startAt ? latest : boundaryAfter(timing, startAt - 1, startAt)
+  if (latest !== null && latest >= startAt) return latest
+  return timing.type === 'cron' ? boundaryAfter(timing, startAt - 1, startAt) : startAt
 }
 
-/** The next fire time of a paused schedule, if it is resumed now. */
+/** The next boundary of a schedule that has been paused or has ended. Those that passed meanwhile are not caught up. */
 export function resumedFireAt(row: ScheduleRow, now: number): number | null {
-  const after = row.start_at === null ? now : Math.max(now, row.start_at - 1)
-  return boundaryAfter(timingOf(row), after, row.next_fire_at ?? now)
+  const next = row.next_boundary ?? now
+  return next > now ? next : boundaryAfter(timingOf(row), now, next)
 }
 
-/** New times for a schedule that has not fired yet. */
-export interface StartMove {
-  readonly revision: number
-  readonly startAt: number
-  readonly nextFireAt: number | null
-}
-
-/** Decides how a registration changes the start of an existing schedule. Null if it does not. */
-export function planStartMove(
+/** The times of an existing schedule after this registration. Null if its timing, start and end are unchanged. */
+export function changedTimes(
   settings: ScheduleSettings,
   row: ScheduleRow,
   now: number,
-): StartMove | null {
-  const { timing } = settings
-  const startAt = Math.max(settings.startAt ?? -Infinity, row.start_at ?? -Infinity)
-  if (startAt === -Infinity || hasFired(row)) return null
-  const current = row.next_fire_at ?? Infinity
-  const isDue = row.paused_at === null && current <= now
-  const first = firstFireAt(timing, startAt, now)
-  const move = { revision: row.revision, startAt, nextFireAt: first }
-  if (!hasTiming(row, timing)) {
-    if (startAt > now || isDue) return move
-    return { ...move, nextFireAt: boundaryAfter(timing, now, startAt) }
+): Times | null {
+  const { timing, startAt, endAt, maxJobs } = settings
+  if (movesStart(startAt, row, now)) return firstTimes(timing, startAt, now)
+  const stored = timingOf(row)
+  if (patternOf(stored) !== patternOf(timing)) return afterNewPattern(settings, row, now)
+  const zone = zoneOf(timing)
+  if (zone === zoneOf(stored) && endAt === row.end_at && maxJobs === row.max_jobs) return null
+  const next = row.next_fire_at ?? resumedFireAt(row, now)
+  return {
+    startAt: row.start_at,
+    localStart: row.local_start,
+    next: next === null ? null : boundaryInZone(stored, next, { zone, now }),
   }
-  // A due time stays, or a restart with `startAt: new Date()` could drop its job.
-  if (isDue || startAt <= now || first === null) return null
-  return first > current || (first === current && startAt !== row.start_at) ? move : null
 }
 
-export function hasTiming(row: ScheduleRow, timing: Timing): boolean {
-  // The driver of the application's transaction may return numbers as text.
-  return timing.type === 'every'
-    ? Number(row.every_ms) === timing.everyMs
-    : row.cron === timing.cron && row.timezone === timing.timezone
+function movesStart(startAt: number | null, row: ScheduleRow, now: number): boolean {
+  if (startAt === null || startAt === row.start_at || hasFired(row)) return false
+  // A restart with `startAt: new Date()` must not drop a time that is due.
+  return !isDue(row, now) || startAt > now + START_TOLERANCE_MS
 }
 
-/** A manual run before the start does not count. `HAS_FIRED` is the same rule in SQL. */
-function hasFired({ last_fire_at: last, start_at: startAt }: ScheduleRow): boolean {
-  return last !== null && last >= (startAt ?? last)
+function afterNewPattern(
+  { timing, startAt: passed }: ScheduleSettings,
+  row: ScheduleRow,
+  now: number,
+): Times {
+  const { start_at: startAt } = row
+  const isStarting = startAt !== null && !hasFired(row)
+  if (isStarting && (startAt > now || isDue(row, now))) {
+    const next = firstSince(timing, startAt, now)
+    return { startAt, localStart: localStartOf(timing, startAt), next }
+  }
+  // Months keep the day of the start. A new fixed interval counts from now, once the schedule has fired.
+  const phase = isStarting || timing.type === 'months' ? (passed ?? startAt ?? now) : now
+  const next = boundaryAfter(timing, now, phase)
+  return { startAt, localStart: localStartOf(timing, phase), next }
+}
+
+const patternOf = (timing: Timing): string | number =>
+  timing.type === 'every' ? timing.everyMs : timing.cron
+
+const zoneOf = (timing: Timing): string | null => (timing.type === 'every' ? null : timing.timezone)
+
+function isDue({ paused_at: pausedAt, next_fire_at: next }: ScheduleRow, now: number): boolean {
+  return pausedAt === null && next !== null && next <= now
+}
+
+/** A manual run before the start does not count. */
+function hasFired({ job_count: count, last_fire_at: last, start_at: start }: ScheduleRow): boolean {
+  return count > 0 || (last !== null && last >= (start ?? last))
 }

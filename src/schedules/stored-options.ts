@@ -86,12 +86,13 @@ export function createStoredOptions(
       const [row] = await runner().run(getSchedule, { schedule })
       const [job] = await runner().run(scheduleOptions, { schedule })
       if (row === undefined || job === undefined) return null
-      const { catchUp, overlap, timezone } = recordOf(row)
+      const { catchUp, overlap, timezone, endAt, maxJobs } = recordOf(row)
       const { dedup_key: key, dedup: mode, merge } = row
       const dedup =
         key === null || mode === null ? null : dedupFrom({ key, mode: JSON.parse(mode) })
       const expires = job.expires_after_ms
-      return textsOf({ ...row, ...job }, { expires, dedup, merge, catchUp, overlap, timezone })
+      const others = { expires, dedup, merge, catchUp, overlap, timezone, endAt, maxJobs }
+      return textsOf({ ...row, ...job }, others)
     },
   }
 }

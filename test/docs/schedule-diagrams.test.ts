@@ -1,6 +1,6 @@
 // @module-tag slow
 import { expect, test } from 'vitest'
-import { defineJob } from '../../src/index.ts'
+import { defineJob, typed } from '../../src/index.ts'
 import { boundariesOf, nextOf, startUnrelatedWorker } from '../schedules/fire/fired.ts'
 import { manualSetup } from '../support/mill.ts'
 import { until } from '../support/until.ts'
@@ -9,20 +9,18 @@ import { loadCode } from './crashes/load.ts'
 const PAGE = 'docs/guide/schedules-and-time-zones.md'
 const MINUTE_MS = 60_000
 
-test('each hour of an outage gets a job, which can look up its hour', async () => {
+test('each hour of an outage gets a job, which can read its hour', async () => {
   await using t = await manualSetup()
   const { mill, clock } = t
   const start = clock.now()
   await loadCode([PAGE, 'const billHour'], { mill, defineJob }).execute()
   clock.advance(200 * MINUTE_MS)
-  await startUnrelatedWorker(mill)
-  await until(async () => (await nextOf(mill, 'billing/hourly')) === start + 240 * MINUTE_MS)
-
-  const code = loadCode([PAGE, 'function scheduledTime'], { mill, defineJob })
-  const scheduledTime = code.get<(id: string) => Promise<Date>>('scheduledTime')
-  const runs = await mill.claim({ kinds: [code.get('billHour')], limit: 10 })
-  const times = await Promise.all(runs.map(({ id }) => scheduledTime(id)))
-  const minutes = times.map((time) => (time.getTime() - start) / MINUTE_MS)
+  const minutes: number[] = []
+  const worker = mill.worker().handle(defineJob('bill-hour'), (_input, run) => {
+    minutes.push((Number(run.scheduledAt) - start) / MINUTE_MS)
+  })
+  await worker.start()
+  await until(() => minutes.length === 3)
   expect(minutes.toSorted((a, b) => a - b)).toEqual([60, 120, 180])
 })
 
@@ -44,27 +42,11 @@ test('the times that overlap an unfinished copy get no job, not even later', asy
   expect(await jobsAtNextTime()).toBe(2)
 })
 
-test('a schedule that starts now works until its end date, and is then removed', async () => {
+test('the subscription is billed on the last day of twelve months', async () => {
   await using t = await manualSetup()
-  const { mill, clock } = t
-  const day = 1_440 * MINUTE_MS
-  const startAt = new Date('2029-12-30T00:00Z')
-  const kind = defineJob('remind')
-  const code = loadCode([PAGE, 'function hasEnded'], { mill })
-  const hasEnded = code.get<(id: string) => Promise<boolean>>('hasEnded')
-  clock.leap(startAt.getTime() - clock.now())
-  const ended: boolean[] = []
-  for (let days = 0; days < 3; days += 1) {
-    await mill.schedule('campaign/remind', { every: '1d', startAt, kind })
-    const worker = await startUnrelatedWorker(mill)
-    await until(async () => (await nextOf(mill, 'campaign/remind')) === clock.now() + day)
-    await worker.stop()
-    for (const job of await mill.claim({ kinds: [kind], limit: 10 })) {
-      ended.push(await hasEnded(job.id))
-      await job.complete()
-    }
-    clock.leap(day)
-  }
-  expect(ended).toEqual([false, false, true])
-  expect(await mill.schedules.list()).toEqual([])
+  const { mill } = t
+  await loadCode([PAGE, 'const renew'], { mill, defineJob, typed }).execute()
+  const times = await mill.schedules.next('renew/ada', 20)
+  const days = times.map((time) => time.getUTCDate())
+  expect(days).toEqual([31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31])
 })

@@ -60,7 +60,7 @@ test('a late resume does not change a new schedule with the same name and revisi
   await using executor = await executorOn(t)
   await t.mill.schedule('s', hourly)
   await t.mill.schedule('s', { ...hourly, every: '5h' })
-  const late = { schedule: 's', revision: 2, next_fire_at: null, by: null, why: null }
+  const late = { schedule: 's', revision: 2, next_boundary: null, by: null, why: null }
   await executor.lane('schedules').run(resumeSchedule, late)
   expect(await nextOf(t.mill, 's')).toBe(NOON + 5 * HOUR)
 })

@@ -57,15 +57,36 @@ test.each([undefined, 'key'])(
   },
 )
 
-test('a later registration postpones the start, but never moves it earlier', async () => {
+test('until a schedule has fired, the registered start applies, earlier or later', async () => {
   await using t = await manualSetup()
   await t.mill.schedule('s', { kind, every: '1d' })
   const next = async (hours: number) => (await t.mill.schedule('s', daily(hours))).nextFireAt
-  expect([await next(0), await next(5), await next(50)]).toEqual([at(24), at(24), at(50)])
-  expect([await next(-5), await next(0), await next(49)]).toEqual([at(50), at(50), at(50)])
-  await Promise.all([70, 90, 60, 80].map(next))
+  expect([await next(5), await next(50), await next(49)]).toEqual([at(5), at(50), at(49)])
+  expect([await next(-5), await next(0), await next(30)]).toEqual([at(19), at(0), at(30)])
   await t.mill.schedule('s', { kind, every: '1d' })
-  expect(await nextOf(t.mill, 's')).toBe(NOON + 90 * HOUR)
+  expect(await nextOf(t.mill, 's')).toBe(NOON + 30 * HOUR)
+})
+
+test('of many registrations at once, all succeed and the last one applies', async () => {
+  await using t = await manualSetup()
+  const hours = Array.from({ length: 200 }, (_, index) => 1 + ((index * 37) % 200))
+  const records = await Promise.all(hours.map((each) => t.mill.schedule('s', daily(each))))
+  expect(records.map(({ nextFireAt }) => nextFireAt)).toEqual(hours.map(at))
+  expect(await t.mill.schedules.next('s', 1)).toEqual([records.at(-1)?.nextFireAt])
+})
+
+test('registrations on many connections all succeed, and one applies whole', async () => {
+  await using t = await manualSetup()
+  const sessions = await Promise.all(Array.from({ length: 14 }, () => t.session()))
+  await Promise.all(
+    sessions.map(async (tx, index) => {
+      await tx.query('begin')
+      await t.mill.in(tx).schedule('s', { ...daily(index + 1), maxJobs: index + 1 })
+      await tx.query('commit')
+    }),
+  )
+  const [schedule] = await t.mill.schedules.list()
+  expect(schedule?.nextFireAt).toEqual(at(schedule?.maxJobs ?? 0))
 })
 
 test('an unchanged registration writes nothing', async () => {
@@ -75,14 +96,16 @@ test('an unchanged registration writes nothing', async () => {
   expect((await t.sql.query('select revision from schedules')).rows).toEqual([{ revision: 1 }])
 })
 
-test('a start is ignored once the first job is due or has been created', async () => {
+test('a past or present start keeps a due time, and none applies after the first job', async () => {
   await using t = await manualSetup()
   await t.mill.schedule('s', daily(0))
-  await t.mill.schedule('s', daily(50))
+  t.clock.leap(HOUR)
+  await t.mill.schedule('s', daily(1))
+  await t.mill.schedule('s', daily(-5))
   expect(await fire(t)).toEqual([0])
   expect(await t.mill.schedule('s', daily(50))).toMatchObject({ nextFireAt: at(24) })
   const changed = await t.mill.schedule('s', { ...daily(50), every: '2h' })
-  expect(changed.nextFireAt).toEqual(at(2))
+  expect(changed.nextFireAt).toEqual(at(3))
 })
 
 test('a pause, a resume and a manual run keep the start', async () => {
@@ -107,18 +130,27 @@ test('a start that passes during a pause is not caught up', async () => {
 })
 
 test.each([
-  [{ every: '1d', catchUp: 'last' }, [-4], 20],
-  [{ every: '1d', catchUp: 'skip' }, [], 20],
-  [{ every: '1d', catchUp: { all: 100 } }, [-4], 20],
-  [{ cron: '0 9 * * *', catchUp: { all: 100 } }, [-3], 21],
-  [{ cron: '0 9 16 * *', catchUp: { all: 100 } }, [], 21],
-] as const)('a past start gives at most one job: %j', async (options, jobs, next) => {
+  [{ every: '1d', catchUp: 'last' }, 20],
+  [{ every: '1d', catchUp: { all: 100 } }, 20],
+  [{ cron: '0 9 * * *', catchUp: { all: 100 } }, 21],
+] as const)('a past start only anchors the times: %j', async (options, next) => {
   await using t = await manualSetup()
   for (let boot = 0; boot < 2; boot += 1) {
     await t.mill.schedule('s', { ...options, kind, startAt: at(-100) })
-    expect(await fire(t)).toEqual(jobs)
+    expect(await fire(t)).toEqual([])
   }
   expect(await t.mill.schedules.next('s', 1)).toEqual([at(next)])
+})
+
+test.each([
+  ['1d', 60_000, -60_000],
+  ['1d', 60_001, DAY - 60_001],
+  ['1mo', 60_000, -60_000],
+  ['1s', 30_500, -500],
+] as const)('with every: %s, a start %i ms ago first fires at %i ms', async (every, ago, first) => {
+  await using t = await manualSetup()
+  await t.mill.schedule('s', { kind, every, startAt: new Date(NOON - ago) })
+  expect(await nextOf(t.mill, 's')).toBe(NOON + first)
 })
 
 test.each([
@@ -133,7 +165,7 @@ test.each([
   expect(await t.mill.schedules.next('s', 2)).toEqual(times.map((time) => new Date(time)))
 })
 
-test.each([undefined, at(0), at(50)])(
+test.each([undefined, at(50)])(
   'a new timing counts from the stored start (startAt: %s)',
   async (startAt) => {
     await using t = await manualSetup()
@@ -150,25 +182,26 @@ test('a new timing after the start keeps a due job, and otherwise adds none', as
   const startAt = at(-5)
   await t.mill.schedule('s', { kind, cron: '@yearly', startAt })
   await t.mill.schedule('due', daily(-5))
+  t.clock.leap(20 * HOUR)
   const change = (name: string) => t.mill.schedule(name, { kind, every: '2h', startAt })
-  expect(await change('s')).toMatchObject({ nextFireAt: at(1) })
-  expect(await change('due')).toMatchObject({ nextFireAt: at(-1) })
+  expect(await change('s')).toMatchObject({ nextFireAt: at(21) })
+  expect(await change('due')).toMatchObject({ nextFireAt: at(19) })
 })
 
-test.each([
-  ['commit', 70],
-  ['rollback', 60],
-])('a registration that waits for a transaction respects its %s', async (end, hours) => {
-  await using t = await manualSetup()
-  const tx = await t.session()
-  await tx.query('begin')
-  await t.mill.in(tx).schedule('s', daily(50))
-  expect(await t.mill.in(tx).schedule('s', daily(70))).toMatchObject({ nextFireAt: at(70) })
-  const waiting = t.mill.schedule('s', { ...daily(60), every: '1h' })
-  await untilBlocked(t.sql)
-  await tx.query(end)
-  expect(await waiting).toMatchObject({ everyMs: HOUR, nextFireAt: at(hours) })
-})
+test.each(['commit', 'rollback'])(
+  'a registration applies after the %s that it waited for',
+  async (end) => {
+    await using t = await manualSetup()
+    const tx = await t.session()
+    await tx.query('begin')
+    await t.mill.in(tx).schedule('s', daily(50))
+    expect(await t.mill.in(tx).schedule('s', daily(70))).toMatchObject({ nextFireAt: at(70) })
+    const waiting = t.mill.schedule('s', { ...daily(60), every: '1h' })
+    await untilBlocked(t.sql)
+    await tx.query(end)
+    expect(await waiting).toMatchObject({ everyMs: HOUR, nextFireAt: at(60) })
+  },
+)
 
 const REGISTRATION = {
   schedule: 's',
@@ -187,29 +220,30 @@ const REGISTRATION = {
   priority: 5,
   catch_up: 1,
   skips_overlap: false,
-  next_fire_at: at(24).toISOString(),
+  end_at: null,
+  max_jobs: null,
   start_at: at(1).toISOString(),
-  first_fire_at: at(1).toISOString(),
-  moved_revision: null,
-  moved_start_at: null,
-  moved_fire_at: null,
+  local_start: null,
+  next_boundary: at(1).toISOString(),
+  read_revision: null,
+  read_fire_at: null,
 }
 
 test.each([
-  ['has fired', 'last_fire_at = start_at'],
+  ['has fired', "next_fire_at = next_fire_at + interval '1 day'"],
   ['has changed', 'revision = revision + 1'],
-])('a start is not postponed if the schedule %s since it was read', async (_title, change) => {
+])('a start is not moved if the schedule %s since it was read', async (_title, change) => {
   await using t = await statementSetup()
   await t.run(registerSchedule, REGISTRATION)
   await t.sql.query(`update schedules set ${change}`)
-  const later = at(50).toISOString()
-  const move = { ...REGISTRATION, moved_revision: 1, moved_start_at: later, moved_fire_at: later }
+  const later = { start_at: at(50).toISOString(), next_boundary: at(50).toISOString() }
+  const read = { read_revision: 1, read_fire_at: REGISTRATION.next_boundary }
 
-  expect(await t.run(registerSchedule, move)).toEqual([])
-  await t.run(registerSchedule, { ...move, priority: 1 })
-  expect(
-    (await t.sql.query('select priority, start_at, next_fire_at from schedules')).rows,
-  ).toEqual([{ priority: 1, start_at: at(1), next_fire_at: at(1) }])
+  expect(await t.run(registerSchedule, { ...REGISTRATION, ...later, ...read })).toEqual([])
+  await t.run(registerSchedule, { ...REGISTRATION, ...later, priority: 1 })
+  expect((await t.sql.query('select priority, start_at from schedules')).rows).toEqual([
+    { priority: 1, start_at: at(1) },
+  ])
 })
 
 test.each([
@@ -236,7 +270,10 @@ test('a schedule can be registered again in a transaction that returns numbers a
   }
   const tx = { query: (text: string, values: unknown[]) => t.sql.query({ text, values, types }) }
   await t.sql.query('begin')
-  for (let boot = 0; boot < 2; boot += 1) await t.mill.in(tx).schedule('s', { kind, every: '1h' })
+  for (const hours of [2, 2, 1]) {
+    const record = await t.mill.in(tx).schedule('s', { ...daily(hours), endAt: at(99) })
+    expect(record).toMatchObject({ everyMs: DAY, endAt: at(99), jobCount: 0 })
+  }
   await t.sql.query('commit')
   expect(await t.mill.schedules.next('s', 1)).toEqual([at(1)])
 })

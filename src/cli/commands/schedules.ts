@@ -93,7 +93,7 @@ function scheduleTable(schedules: readonly ScheduleRecord[]): string {
     each.kind,
     groupCell(each.group),
     timingText(each),
-    each.paused ? 'paused' : each.nextFireAt,
+    each.nextFireAt ?? (each.ended ? 'ended' : 'paused'),
     each.lastFireAt,
     each.lastJobId,
   ])

@@ -1,13 +1,20 @@
 import { Option } from 'commander'
 import type { Command } from 'commander'
 import { storedOptionsOf } from '../../core/contracts/stored-options.ts'
+import { monthsIn } from '../../core/time/duration.ts'
 import { ifPermitted } from '../../dashboard/published-kind.ts'
 import type { CatchUp, ScheduleRecord } from '../../index.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { DECLARED_HELP, resolveKind, warnAboutDropped } from '../input/declared.ts'
 import { printWarning } from '../input/option-warnings.ts'
 import { runWithJson } from '../run-command.ts'
-import { addGroupOptions, addRetryOptions, countOption, durationOption } from '../input/values.ts'
+import {
+  addGroupOptions,
+  addRetryOptions,
+  countOption,
+  durationOption,
+  instantOption,
+} from '../input/values.ts'
 import { enqueueOptions } from './enqueue.ts'
 import type { EnqueueFlags } from './enqueue.ts'
 
@@ -18,10 +25,13 @@ export function addSetCommand(group: Command): void {
     .argument('<kind>', 'the kind of its jobs')
     .argument('[json]', 'the input of its jobs; - reads it from standard input')
     .option('--cron <pattern>', "the cron pattern: '30 2 * * MON-FRI', or @daily")
-    .option('--timezone <zone>', 'the time zone of the pattern: Europe/Berlin (default: UTC)')
-    .addOption(
-      new Option('--every <duration>', 'the interval: 10m').conflicts(['cron', 'timezone']),
+    .option(
+      '--timezone <zone>',
+      'the time zone of the pattern or months: Europe/Berlin (default: UTC)',
     )
+    .addOption(new Option('--every <duration>', 'the interval: 10m, or 1mo').conflicts('cron'))
+    .option('--end-at <time>', 'the last time that may get a job: 2030-12-31T23:59Z')
+    .option('--max-jobs <number>', 'end the schedule after it has created this many jobs')
     .option('--catch-up <number>', 'how many missed fire times get a job, 0 for none (default: 1)')
     .option('--skip-overlap', 'skip a fire time while the previous job has not ended')
     .option('--declared', DECLARED_HELP)
@@ -46,7 +56,7 @@ export function addSetCommand(group: Command): void {
         const passed = {
           ...settings,
           catchUp: flags.catchUp,
-          timezone: flags.timezone ?? flags.every,
+          timezone: flags.timezone ?? record.everyMs,
         }
         warnAboutDropped({ ...call, record: resolved.record }, { name, before, after, passed })
         output.line(record, () => nextText(record))
@@ -55,7 +65,8 @@ export function addSetCommand(group: Command): void {
 }
 
 /** Describes when the schedule fires next. */
-export function nextText({ name, nextFireAt }: ScheduleRecord): string {
+export function nextText({ name, nextFireAt, ended }: ScheduleRecord): string {
+  if (ended) return `${name} has ended`
   return `${name} ${nextFireAt === null ? 'is paused' : `fires next at ${nextFireAt.toISOString()}`}`
 }
 
@@ -71,18 +82,30 @@ interface ScheduleFlags extends EnqueueFlags {
   readonly cron?: string
   readonly timezone?: string
   readonly every?: string
+  readonly endAt?: string
+  readonly maxJobs?: string
   readonly catchUp?: string
   readonly skipOverlap?: boolean
 }
 
 function timingOf({ cron, timezone, every }: ScheduleFlags) {
-  if (every !== undefined) return { every: durationOption('--every', every) }
+  if (monthsIn(every) !== undefined) return { cron: `@every ${every}`, timezone }
+  if (every !== undefined) {
+    if (timezone === undefined) return { every: durationOption('--every', every) }
+    throw new InvalidOptionError(
+      '--timezone',
+      timezone,
+      'it applies only to --cron and to months. Leave it out.',
+    )
+  }
   if (cron !== undefined) return { cron, timezone }
   throw new InvalidOptionError('--cron', cron, "pass --cron, like '0 6 * * *', or --every 10m.")
 }
 
-function settingsOf({ catchUp, skipOverlap }: ScheduleFlags) {
+function settingsOf({ endAt, maxJobs, catchUp, skipOverlap }: ScheduleFlags) {
   return {
+    endAt: endAt === undefined ? undefined : instantOption('--end-at', endAt),
+    maxJobs: maxJobs === undefined ? undefined : countOption('--max-jobs', maxJobs, 1),
     catchUp: catchUp === undefined ? undefined : catchUpOf(catchUp),
     overlap: skipOverlap === true ? ('skip' as const) : undefined,
   }

@@ -117,6 +117,12 @@ export function parseDurationText(text: string): number | undefined {
   return Math.abs(exact - rounded) <= Math.abs(exact) * 2 * Number.EPSILON ? rounded : exact
 }
 
+/** The number in `'3mo'`, or undefined for any other value. Months are no `Duration`, because their length varies. */
+export function monthsIn(interval: unknown): number | undefined {
+  if (typeof interval !== 'string' || !/^-?[\d.]{1,16}mo$/.test(interval)) return undefined
+  return Number(interval.slice(0, -2))
+}
+
 function problemOf(found: number, limits: DurationLimits): string | undefined {
   if (found < 0) return 'a duration cannot be negative. Pass a positive one.'
   if (found === 0) return limits.zero === true ? undefined : 'it must be more than 0.'

@@ -8,7 +8,7 @@ import { blockerOf, jobOf } from '../../jobs/dedup/key-rules.ts'
 import { DEFAULT_POLICY } from '../../jobs/define/policy.ts'
 import { countsJobs, hasSlotInQueue } from '../../jobs/inspect/explain/capacity-statements.ts'
 import { isLive } from '../../jobs/workflow/signal-statements.ts'
-import type { ScheduleRow } from '../../schedules/statements.ts'
+import type { TimingColumns } from '../../schedules/record.ts'
 import { MAX_RESET_FAILURES } from './failure-statements.ts'
 
 export const MAX_FAILING_JOBS = 100
@@ -189,10 +189,8 @@ export interface BlockedRow {
   readonly schedule: string | null
 }
 
-export interface BlockedSchedule extends Pick<
-  ScheduleRow,
-  'schedule' | 'cron' | 'timezone' | 'every_ms'
-> {
+export interface BlockedSchedule extends TimingColumns {
+  readonly schedule: string
   readonly next_fire_at: number
 }
 
@@ -203,7 +201,8 @@ export const blockedWork: Statement<{ ids: string; max_waiting: number }, Blocke
   `
 with ids as materialized (select json_array_elements_text($ids::text::json) as id),
 skipping as materialized (
-  select e.id, s.schedule, s.cron, s.timezone, s.every_ms, s.last_fire_at, extract(epoch from s.next_fire_at) * 1000 as next_fire_at
+  select e.id, s.schedule, s.cron, s.timezone, s.every_ms, s.last_fire_at,
+    extract(epoch from s.local_start) * 1000 as local_start, extract(epoch from s.next_fire_at) * 1000 as next_fire_at
   from millrace.schedules s
   cross join unnest(s.earlier_job_ids || s.last_job_id) e (id)
   where s.skips_overlap and s.paused_at is null and s.next_fire_at is not null and (e.id in (select id from ids)) is true

@@ -57,7 +57,7 @@ export function dueFire(row: ScheduleRow, now: number): FireRow {
   const nextFireAt = row.next_fire_at ?? now
   const { catch_up: catchUp, skips_overlap: skipsOverlap } = row
   const { boundaries, next, skipped } = planFire(
-    { timing: timingOf(row), nextFireAt, catchUp, skipsOverlap },
+    { timing: timingOf(row), nextFireAt, endAt: row.end_at, catchUp, skipsOverlap },
     now,
   )
   return {

@@ -5,7 +5,7 @@ import type { Timing } from '../time/timing.ts'
 export interface FirePlan {
   /** The times that get a job, the oldest first. */
   readonly boundaries: readonly number[]
-  /** Null: it never fires again. */
+  /** It may be after the end. Null: the pattern has no more matches. */
   readonly next: number | null
   /** The latest time, if it gets no job because it is late. */
   readonly skipped?: number
@@ -15,6 +15,7 @@ export interface DueSchedule {
   readonly timing: Timing
   /** The time that is due. */
   readonly nextFireAt: number
+  readonly endAt: number | null
   /**
    * How many missed times get a job, the latest ones. 0: none, except one that is at most
    * `MAX_LATENESS_MS` late.
@@ -31,10 +32,10 @@ export interface DueSchedule {
  * month.
  */
 export function planFire(due: DueSchedule, now: number): FirePlan {
-  const { timing, nextFireAt, catchUp, skipsOverlap } = due
+  const { timing, nextFireAt, endAt, catchUp, skipsOverlap } = due
   const next = boundaryAfter(timing, now, nextFireAt)
   const limit = skipsOverlap ? Math.min(1, catchUp) : catchUp
-  const latest = latestBoundaries(due, now, Math.max(1, limit))
+  const latest = latestBoundaries(due, Math.min(now, endAt ?? now), Math.max(1, limit))
   const last = latest.at(-1) ?? now
   if (catchUp === 0 && now - last > MAX_LATENESS_MS) return { boundaries: [], next, skipped: last }
   return { boundaries: latest, next }
@@ -45,11 +46,11 @@ export const MAX_LATENESS_MS = 10_000
 
 function latestBoundaries(
   { timing, nextFireAt }: DueSchedule,
-  now: number,
+  until: number,
   limit: number,
 ): readonly number[] {
   const found: number[] = []
-  let at = boundaryUntil(timing, now, nextFireAt)
+  let at = boundaryUntil(timing, until, nextFireAt)
   while (at !== null && at >= nextFireAt && found.length < limit) {
     found.push(at)
     at = boundaryUntil(timing, at - 1, nextFireAt)

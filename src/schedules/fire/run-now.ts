@@ -66,6 +66,6 @@ async function fire(
 function nextNonBoundary(row: ScheduleRow, from: number): number {
   const timing = timingOf(row)
   let at = from
-  while (boundaryUntil(timing, at, row.next_fire_at ?? from - 1) === at) at += 1
+  while (boundaryUntil(timing, at, row.next_boundary ?? from - 1) === at) at += 1
   return at
 }

@@ -1,10 +1,18 @@
 import type { RawOptions } from '../../core/options.ts'
-import { checkDuration, duration, toDuration } from '../../core/time/duration.ts'
+import {
+  checkDuration,
+  duration,
+  monthsIn,
+  parseDurationText,
+  toDuration,
+} from '../../core/time/duration.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { checkCron, cronPattern } from './cron.ts'
 import { intervalIn } from './cron-names.ts'
-import { firstAfter, lastUntil } from './wall-clock.ts'
-import { isZone } from './zone.ts'
+import { monthlyPattern } from './months.ts'
+import { firstAfter, lastUntil, sameLocalTime } from './wall-clock.ts'
+import type { ZonedPattern } from './wall-clock.ts'
+import { isZone, offsetAt } from './zone.ts'
 
 /**
  * When a schedule fires. Each such time is called a boundary. Those of `every` are counted from any
@@ -13,6 +21,17 @@ import { isZone } from './zone.ts'
 export type Timing =
   | { readonly type: 'cron'; readonly cron: string; readonly timezone: string }
   | { readonly type: 'every'; readonly everyMs: number }
+  | MonthlyTiming
+
+/** It is stored as the pattern `@every 1mo`, which earlier releases cannot parse, and therefore do not fire. */
+interface MonthlyTiming {
+  readonly type: 'months'
+  readonly cron: string
+  readonly timezone: string
+  readonly months: number
+  /** The wall time from which the months count. Null until the schedule is stored: they count from the phase. */
+  readonly localStart: number | null
+}
 
 /**
  * Checks `cron`, `every` and `timezone`. Throws `InvalidOptionError`. Bad input cannot make it
@@ -22,14 +41,25 @@ export function readTiming({ cron, every, timezone }: RawOptions): Timing {
   if (cron !== undefined && every !== undefined) {
     throw new InvalidOptionError('every', every, '`cron` is set too. Pass only one of them.')
   }
+  const interval = intervalIn(cron)
+  const months = monthsIn(every ?? interval)
+  if (months !== undefined) {
+    if (!Number.isInteger(months) || months < 1 || months > MAX_MONTHS) {
+      const advice = `expected a whole number of months from 1 to ${MAX_MONTHS}, like '1mo'.`
+      throw new InvalidOptionError(cron === undefined ? 'every' : 'cron', every ?? cron, advice)
+    }
+    const pattern = `@every ${months}mo`
+    return { type: 'months', cron: pattern, timezone: readZone(timezone), months, localStart: null }
+  }
   if (every !== undefined) {
-    if (timezone === undefined) return { type: 'every', everyMs: readEvery(every) }
-    throw new InvalidOptionError('timezone', timezone, 'it applies only to `cron`. Leave it out.')
+    const everyMs = readEvery(every)
+    if (timezone === undefined) return { type: 'every', everyMs }
+    const advice = "it applies only to `cron`, and to months like every: '1mo'. Leave it out."
+    throw new InvalidOptionError('timezone', timezone, advice)
   }
   if (cron === undefined) {
     throw new InvalidOptionError('cron', cron, "pass `cron`, like '0 6 * * *', or `every`.")
   }
-  const interval = intervalIn(cron)
   if (interval === undefined) {
     return { type: 'cron', cron: checkCron(cron), timezone: readZone(timezone) }
   }
@@ -46,7 +76,7 @@ export function boundaryAfter(timing: Timing, at: number, phase: number): number
   if (timing.type === 'every') {
     return phase + (Math.floor((at - phase) / timing.everyMs) + 1) * timing.everyMs
   }
-  return firstAfter({ pattern: cronPattern(timing.cron), zone: timing.timezone }, at)
+  return firstAfter(zonedPattern(timing, phase), at)
 }
 
 /** The last boundary at or before `at`. */
@@ -54,19 +84,46 @@ export function boundaryUntil(timing: Timing, at: number, phase: number): number
   if (timing.type === 'every') {
     return phase + Math.floor((at - phase) / timing.everyMs) * timing.everyMs
   }
-  return lastUntil({ pattern: cronPattern(timing.cron), zone: timing.timezone }, at)
+  return lastUntil(zonedPattern(timing, phase), at)
 }
 
-/** The first boundary of a schedule that is registered now. */
-export function firstBoundary(timing: Timing, now: number): number | null {
-  return boundaryAfter(timing, now, now)
+/**
+ * What becomes of the boundary `next` if the schedule moves to another zone. It keeps its local time, so that none is repeated
+ * or skipped. A pattern with all hours follows real time instead, as it does where clocks change.
+ */
+export function boundaryInZone(
+  timing: Timing,
+  next: number,
+  { zone, now }: { readonly zone: string | null; readonly now: number },
+): number | null {
+  if (timing.type === 'every' || zone === null || zone === timing.timezone) return next
+  const zoned = zonedPattern(timing, next)
+  if (!zoned.pattern.isHourly) return sameLocalTime(zoned, next, zone)
+  return next <= now ? next : firstAfter({ ...zoned, zone }, now)
+}
+
+/** The wall time from which months count, if they start at this instant. Null for other timings. */
+export function localStartOf(timing: Timing, at: number): number | null {
+  return timing.type === 'months' ? at + offsetAt(timing.timezone, at) : null
+}
+
+function zonedPattern(timing: Exclude<Timing, { type: 'every' }>, phase: number): ZonedPattern {
+  const zone = timing.timezone
+  if (timing.type === 'cron') return { pattern: cronPattern(timing.cron), zone }
+  const start = timing.localStart ?? phase + offsetAt(zone, phase)
+  return { pattern: monthlyPattern(start, timing.months), zone }
 }
 
 // Work that must run more often belongs in a loop in a handler.
 const MIN_INTERVAL_MS = 100
+const MAX_MONTHS = 1_200
 export const UTC = 'UTC'
 
 function readEvery(every: unknown): number {
+  if (typeof every === 'string' && parseDurationText(every) === undefined) {
+    const advice = "expected a number and a unit of ms s m h d w mo, like '30s'. A year is '12mo'."
+    throw new InvalidOptionError('every', every, advice)
+  }
   const everyMs = checkDuration('every', every)
   if (everyMs >= MIN_INTERVAL_MS) return everyMs
   throw new InvalidOptionError(

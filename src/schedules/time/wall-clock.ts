@@ -27,6 +27,17 @@ export function lastUntil(zoned: ZonedPattern, at: number): number | null {
   return zoned.pattern.isHourly ? lastRealUntil(zoned, at) : lastTimeUntil(zoned, at)
 }
 
+/** The instant at which another zone shows the local time of the match `at`. The pattern has certain hours. */
+export function sameLocalTime(
+  { pattern, zone }: ZonedPattern,
+  at: number,
+  otherZone: string,
+): number | null {
+  // After a gap, the clock shows a later time than the one that matched.
+  const wall = pattern.after(wallReached(zone, at - 1))
+  return wall === null ? null : firstInstantOf(otherZone, wall)
+}
+
 // Samoa once skipped a whole day. No zone is more than 14 hours from UTC.
 const MAX_CLOCK_CHANGE_MS = 26 * 3_600_000
 const MAX_OFFSET_MS = 40 * 3_600_000

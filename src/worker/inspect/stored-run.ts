@@ -46,6 +46,7 @@ type NextRunRow = Pick<
   | 'payload'
   | 'options'
   | 'input_version'
+  | 'scheduled_at'
   | 'carry'
 > & { readonly is_suspended: boolean }
 
@@ -56,6 +57,7 @@ select
   j.id as job_id, s.run + 1 as run, j.kind, j.queue, j.priority::int4 as priority, s.failures, s.is_suspended,
   (extract(epoch from s.due_at) * 1000)::float8 as due_at, (extract(epoch from j.created_at) * 1000)::float8 as created_at,
   j.dedup_key, j.payload::text as payload, j.options::text as options, j.input_version::float8 as input_version,
+  (extract(epoch from j.boundary) * 1000)::float8 as scheduled_at,
   (select c.carry::text from millrace.carries c where c.job_id = j.id) as carry
 from millrace.jobs j
 cross join (

@@ -176,6 +176,9 @@ const VIOLATIONS: Record<string, Example> = {
     jobs: [{}],
   },
   'one-job-per-fire': { facts: [{ what: 'fired', startAt: 1_000, times: [1_000, 2_000, 2_000] }] },
+  'ends-once': {
+    facts: [{ what: 'schedule-ended', maxJobs: 1, endAt: null, times: [1_000, 2_000] }],
+  },
   'starts-once': { facts: [{ what: 'fired', startAt: 2_000, times: [1_000, 2_000] }] },
   'stream-order': { facts: [{ what: 'consumed', published: 2, events: [2, 1] }] },
   'outlives-producer': { facts: [{ what: 'producer-lost', signal: 'SIGKILL', hasStarted: false }] },

@@ -114,6 +114,7 @@ export const DIMENSIONS = {
   beside: [
     'none',
     'schedule',
+    'ending-schedules',
     'stream',
     'many-keys',
     'racing-claims',
@@ -214,7 +215,7 @@ export const CONSTRAINTS: readonly (readonly [Values, Values])[] = [
   [{ quota: ['rates'] }, { limit: ['rate', 'cost'] }],
   [{ quota: ['counts-jobs'] }, { limit: ['group-1', 'queue-1', 'queue-2', 'tenant', 'rate'] }],
   // Only workers fire schedules.
-  [{ beside: ['schedule'] }, { handler: ['single', 'batch', 'outbox'] }],
+  [{ beside: ['schedule', 'ending-schedules'] }, { handler: ['single', 'batch', 'outbox'] }],
   [{ handler: ['outbox'] }, { origin: ['call', 'sql'] }],
   // Only the application's code can call a merge function.
   [{ dedup: ['merge', 'merging-rerun'] }, { origin: ['call', 'bulk'] }],

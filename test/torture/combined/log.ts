@@ -75,6 +75,12 @@ export type OperatorFact =
   | { readonly what: 'process-hit'; readonly target: string }
   | { readonly what: 'child-ending'; readonly parent: string; readonly index: number }
   | { readonly what: 'children-retried'; readonly skipped: number }
+  | {
+      readonly what: 'schedule-ended'
+      readonly maxJobs: number | null
+      readonly endAt: number | null
+      readonly times: readonly number[]
+    }
   | { readonly what: 'fired'; readonly startAt: number; readonly times: readonly number[] }
   | { readonly what: 'consumed'; readonly published: number; readonly events: readonly number[] }
   | { readonly what: 'delivered'; readonly messages: readonly number[] }

@@ -11,6 +11,7 @@ import { kindOf, LEASE_MS, RETRIES } from './kinds.ts'
 import type { Trial } from './kinds.ts'
 import { now } from './log.ts'
 import type { Member } from './members.ts'
+import { endSchedules } from './ending-schedules.ts'
 import { sendMixedMessages } from './messages.ts'
 import type { Operator } from './operator.ts'
 import { bookOrders } from './orders.ts'
@@ -27,7 +28,8 @@ export function runSideWork(operator: Operator): Promise<void> {
   const work = (): Promise<void> => SIDE_WORK[trial.beside]({ ...operator, until })
   // The others measure one session or one worker, so they cannot continue after a crash.
   const survives =
-    member.loses === 'nothing' || ['none', 'schedule', 'stream'].includes(trial.beside)
+    member.loses === 'nothing' ||
+    ['none', 'schedule', 'ending-schedules', 'stream'].includes(trial.beside)
   return survives ? work() : outages.whileUp(work)
 }
 
@@ -52,14 +54,17 @@ const SIDE_WORK: Record<Combination['beside'], (operator: Operator) => Promise<v
     const startAt = new Date(Date.now() + 1_500)
     await register(startAt)
     await until(async () => {
-      // A replica that boots with an earlier start must change nothing.
-      await register(new Date(startAt.getTime() - 60_300))
-      return log.has('drained') && (await read()).length > 1
+      const { length } = await read()
+      // After the first job, a replica that boots with another start must change nothing.
+      await register(new Date(startAt.getTime() + (length === 0 ? 0 : (length + 3) * 1_000)))
+      return log.has('drained') && length > 1
     }, 300)
     await calls.retry(() => mill.schedules.pause(trial.name))
     const times = (await read()).map((job) => Number(job.schedule?.boundary))
     log.emit({ what: 'fired', startAt: startAt.getTime(), times })
   },
+
+  'ending-schedules': endSchedules,
 
   async stream({ mill, pool, member, trial, log, until, calls, effectCalls }) {
     let published = 0

@@ -35,5 +35,5 @@ export function splitByTime(
 }
 
 function isScripted({ beside }: Combination): boolean {
-  return !['none', 'schedule', 'stream'].includes(beside)
+  return !['none', 'schedule', 'ending-schedules', 'stream'].includes(beside)
 }

@@ -92,6 +92,7 @@ export function claimedRows(
       decoded: payloads.values[payload],
       options: stamp === undefined ? defaults.options : stamp[1],
       input_version: stamp?.[2] ?? null,
+      scheduled_at: stamp?.[3] ?? null,
     })
   })
 }
@@ -104,6 +105,7 @@ class Claimed implements ClaimedRow {
   decoded: unknown
   readonly options: string | null
   readonly input_version: number | null
+  readonly scheduled_at: number | null
   carry: string | null
   readonly #shared: Shared
   readonly #bodyIndex: number
@@ -115,6 +117,7 @@ class Claimed implements ClaimedRow {
     this.decoded = own.decoded
     this.options = own.options
     this.input_version = own.input_version
+    this.scheduled_at = own.scheduled_at
     this.carry = shared.carry
     this.#shared = shared
     this.#bodyIndex = own.bodyIndex
@@ -167,6 +170,7 @@ class Claimed implements ClaimedRow {
 
 type OwnValues = Pick<ClaimedRow, 'job_id' | 'due_at' | 'payload' | 'decoded' | 'options'> & {
   readonly input_version: number | null
+  readonly scheduled_at: number | null
   readonly bodyIndex: number
 }
 

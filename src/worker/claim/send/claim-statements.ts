@@ -30,7 +30,7 @@ export interface ClaimResponse {
   readonly created: string | null
   /** Separated by `RECORD_SEPARATOR`. A long payload is `OMITTED`. */
   readonly payloads: string | null
-  /** A JSON array of `Stamp`: the jobs whose options differ from the defaults, or whose input has changed. */
+  /** A JSON array of `Stamp`: the jobs whose options differ from the defaults, whose input has changed, or that a schedule has created. */
   readonly stamps: string | null
   /** The claim ended before a job that must not be prefetched. */
   readonly is_truncated: boolean
@@ -51,7 +51,12 @@ export type UnusualJob = readonly [
   dedupKey: string | null,
 ]
 
-export type Stamp = readonly [id: string, options: string | null, inputVersion: number | null]
+export type Stamp = readonly [
+  id: string,
+  options: string | null,
+  inputVersion: number | null,
+  scheduledAt: number | null,
+]
 
 /** Placeholder for a value that is read later, with `claimed_texts`. It is not valid JSON. */
 export const OMITTED = '*'
@@ -135,7 +140,7 @@ leased as (
 
 const LEASED = `
 from leased l
-left join lateral (select payload, options, created_at, input_version from millrace.jobs j where j.id = l.job_id limit 1) j on true`
+left join lateral (select payload, options, created_at, input_version, boundary from millrace.jobs j where j.id = l.job_id limit 1) j on true`
 
 // Only runs and merges leave a carry, so for most first runs the statement skips the lookup.
 const carryOf = (text: string): string => `
@@ -157,7 +162,7 @@ const CARRY_TEXT = `case when c.follow_ups_from is null then '' else '${WITH_FOL
 
 export const bodiesOf = (jobs: string): string => `
 bodies as materialized (
-  select j.id, j.payload, j.options::text as options, j.created_at, j.input_version
+  select j.id, j.payload, j.options::text as options, j.created_at, j.input_version, j.boundary
   from millrace.jobs j
   where j.id = any (array(select job_id from ${jobs}))
 )`
@@ -195,8 +200,8 @@ cross join (
     string_agg(j.id, ',') as body_ids,
     string_agg((date_part('epoch', greatest(least(j.created_at, '9999-12-31Z'), 'epoch')) * 1000)::int8::text, ',') as created,
     string_agg(${unlessLong('j.payload')}, E'\\x1E') as payloads,
-    json_agg(json_build_array(j.id, j.options, j.input_version))
-      filter (where j.options is distinct from $usual_options::text or j.input_version is not null)::text as stamps
+    json_agg(json_build_array(j.id, j.options, j.input_version, ${milliseconds('j.boundary')}))
+      filter (where j.options is distinct from $usual_options::text or j.input_version is not null or j.boundary is not null)::text as stamps
   from bodies j
   where ${bodyFilter}
 ) texts`
@@ -215,7 +220,7 @@ select
   coalesce(${milliseconds('j.created_at')}, 0) as created_at, l.dedup_key,
   l.lease_ms::float8 as lease_ms,
   ${milliseconds('l.lease_ends_at')} as lease_ends_at,
-  j.payload::text as payload, j.input_version::float8 as input_version,
+  j.payload::text as payload, j.input_version::float8 as input_version, ${milliseconds('j.boundary')} as scheduled_at,
   j.options::text as options,${carryOf(CARRY_TEXT)} as carry${LEASED}`
 
 export const claimJobs: Statement<ClaimParams, ClaimResponse> = statement(

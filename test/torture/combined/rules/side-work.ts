@@ -21,6 +21,16 @@ export const SIDE_WORK_RULES: Readonly<Record<string, Rule>> = {
     }
   },
 
+  // A registration that is slower than the end leaves no time to fire.
+  *'ends-once'({ facts }) {
+    for (const { maxJobs, endAt, times } of only(facts, 'schedule-ended')) {
+      if (maxJobs !== null && times.length !== maxJobs)
+        yield `a schedule for ${maxJobs} jobs fired at ${times.join()}`
+      if (endAt !== null && times.length > 0 && Math.max(...times) !== endAt)
+        yield `a schedule that ends at ${endAt} fired at ${times.join()}`
+    }
+  },
+
   *'stream-order'({ facts }) {
     for (const { published, events } of only(facts, 'consumed')) {
       if (events.length !== published || events.some((event, index) => event !== index + 1)) {

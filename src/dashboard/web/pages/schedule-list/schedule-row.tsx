@@ -46,7 +46,7 @@ export function ScheduleRow({ schedule, isOpen, toggle }: ScheduleRowProps): VNo
               <Glyph name="paused" /> paused
             </>
           ) : first === undefined ? (
-            'never'
+            'ended'
           ) : (
             <RelativeTime at={first} />
           )}

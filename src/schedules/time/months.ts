@@ -1,0 +1,34 @@
+import type { CronPattern } from './cron.ts'
+
+/**
+ * The wall times that are a multiple of `months` away from the wall time `start`. Each is computed from the start, so the
+ * 31st returns after a shorter month.
+ */
+export function monthlyPattern(start: number, months: number): CronPattern {
+  const timeOf = (step: number): number => addMonths(start, step * months)
+  const stepOf = (wall: number): number => Math.floor((monthOf(wall) - monthOf(start)) / months)
+  return {
+    isHourly: false,
+    after(wall) {
+      const step = stepOf(wall)
+      return timeOf(timeOf(step) > wall ? step : step + 1)
+    },
+    before(wall) {
+      const step = stepOf(wall)
+      return timeOf(timeOf(step) < wall ? step : step - 1)
+    },
+  }
+}
+
+function monthOf(wall: number): number {
+  const date = new Date(wall)
+  return date.getUTCFullYear() * 12 + date.getUTCMonth()
+}
+
+function addMonths(wall: number, months: number): number {
+  const date = new Date(wall)
+  const day = date.getUTCDate()
+  // Day 0 is the last day of the month before.
+  date.setUTCMonth(date.getUTCMonth() + months + 1, 0)
+  return date.setUTCDate(Math.min(day, date.getUTCDate()))
+}

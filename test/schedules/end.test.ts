@@ -1,0 +1,165 @@
+import { describe, expect, test } from 'vitest'
+import { defineHandlers, defineJob, InvalidOptionError } from '../../src/index.ts'
+import { testMill } from '../../src/testing/index.ts'
+import { databaseOfFile } from '../support/file-database.ts'
+import { manualSetup, NOON } from '../support/mill.ts'
+
+const HOUR = 3_600_000
+const kind = defineJob('sweep')
+const at = (hours: number): Date => new Date(NOON + hours * HOUR)
+
+async function setup() {
+  const mill = await testMill({ now: at(0), database: await databaseOfFile() })
+  const hours: number[] = []
+  const handlers = defineHandlers().handle(kind, (_input, run) => {
+    hours.push((Number(run.scheduledAt) - NOON) / HOUR)
+  })
+  return {
+    mill,
+    /** Works for this long, and returns the times of all jobs so far, in hours after noon. */
+    async work(duration: `${number}h` = '24h') {
+      await mill.drain(handlers, { for: duration })
+      return hours.toSorted((a, b) => a - b)
+    },
+    [Symbol.asyncDispose]: () => mill.close(),
+  }
+}
+
+describe.each([
+  ['an interval', { kind, every: '1h' }],
+  ['a pattern', { kind, cron: '0 * * * *' }],
+  ['a dedup key', { kind, every: '1h', dedup: { key: 'key', scope: 'live' } }],
+] as const)('a schedule with %s', (_title, hourly) => {
+  describe.each([
+    ['endAt', (last: number) => ({ endAt: at(last) })],
+    ['maxJobs', (last: number) => ({ maxJobs: last })],
+  ])('and %s', (_option, until) => {
+    test('fires its last time, stays listed, and is not restarted by a registration', async () => {
+      await using t = await setup()
+      const register = () => t.mill.schedule('s', { ...hourly, ...until(3) })
+      expect(await register()).toMatchObject({ ...until(3), ended: false, jobCount: 0 })
+      expect(await t.mill.schedules.next('s')).toEqual([1, 2, 3].map(at))
+      await t.work('1.5h')
+      await register()
+      expect(await t.mill.schedules.next('s')).toEqual([2, 3].map(at))
+      expect(await t.work()).toEqual([1, 2, 3])
+
+      const ended = { ended: true, nextFireAt: null, jobCount: 3, lastFireAt: at(3) }
+      expect(await register()).toMatchObject(ended)
+      await t.mill.schedule('s', { ...hourly, ...until(3), startAt: t.mill.now, priority: 1 })
+      await t.mill.schedules.pause('s')
+      expect(await t.mill.schedules.next('s')).toEqual([])
+      await t.mill.schedules.resume('s')
+      expect(await t.work()).toEqual([1, 2, 3])
+      expect(await t.mill.schedules.overview(['s'])).toMatchObject([{ ...ended, next: [] }])
+      expect(await t.mill.health.attention()).toEqual([])
+    })
+
+    test('ends earlier or continues at its old times if the end moves', async () => {
+      await using t = await setup()
+      await t.mill.schedule('s', { ...hourly, ...until(9) })
+      await t.work('2.5h')
+      expect(await t.mill.schedule('s', { ...hourly, ...until(1) })).toMatchObject({ ended: true })
+      expect(await t.work('2h')).toEqual([1, 2])
+      await t.mill.schedule('s', { ...hourly, ...until(6) })
+      expect((await t.work()).slice(0, 4)).toEqual([1, 2, 5, 6])
+    })
+
+    test('can be run manually, which neither counts nor restarts it', async () => {
+      await using t = await setup()
+      await t.mill.schedule('s', { ...hourly, ...until(2) })
+      await t.work('0.5h')
+      await t.mill.schedules.runNow('s')
+      await t.work('3h')
+      await t.mill.schedules.runNow('s')
+      expect(await t.work()).toEqual([0.5, 1, 2, 3.5])
+      expect(await t.mill.schedules.list()).toMatchObject([{ ended: true, jobCount: 2 }])
+    })
+  })
+})
+
+test.each([
+  [{ endAt: at(3), catchUp: 'last' }, [3]],
+  [{ endAt: at(3), catchUp: 'skip' }, []],
+  [{ endAt: at(3.5), catchUp: { all: 2 } }, [2, 3]],
+  [{ maxJobs: 3, catchUp: { all: 24 } }, [1, 2, 3]],
+  [{ maxJobs: 3, catchUp: 'last' }, [10, 11, 12]],
+  [{ maxJobs: 3, catchUp: 'skip' }, [11, 12, 13]],
+] as const)('after an outage of ten hours, %j fires at %j', async (options, times) => {
+  await using t = await setup()
+  await t.mill.schedule('s', { kind, every: '1h', ...options })
+  await t.mill.advance('10.5h')
+  expect(await t.work()).toEqual(times)
+  expect(await t.mill.schedules.list()).toMatchObject([{ ended: true, jobCount: times.length }])
+})
+
+test.each([
+  ['skipped for an overlap', { overlap: 'skip' }],
+  ['merged into a waiting job', { overlap: 'allow', dedup: 'key' }],
+  ['dropped as a duplicate', { dedup: { key: 'key', scope: 'live' } }],
+] as const)('a time that is %s does not count', async (_title, options) => {
+  await using t = await setup()
+  await t.mill.queues.pause('default')
+  await t.mill.schedule('s', { kind, every: '1h', maxJobs: 2, ...options })
+  await t.work('5.5h')
+  expect(await t.mill.schedules.list()).toMatchObject([{ ended: false, jobCount: 1 }])
+  await t.mill.queues.resume('default')
+  expect(await t.work()).toEqual([1, 6])
+})
+
+test('the jobs before a limit was set count, and removing the limit continues', async () => {
+  await using t = await setup()
+  await t.mill.schedule('s', { kind, every: '1h' })
+  await t.work('2.5h')
+  await t.mill.schedule('s', { kind, every: '1h', maxJobs: 3 })
+  expect(await t.work('3h')).toEqual([1, 2, 3])
+  await t.mill.schedule('s', { kind, every: '1h' })
+  expect(await t.work('1h')).toEqual([1, 2, 3, 6])
+})
+
+test('the earlier of the two ends applies', async () => {
+  await using t = await setup()
+  await t.mill.schedule('count', { kind, every: '1h', maxJobs: 1, endAt: at(5) })
+  await t.mill.schedule('date', { kind, every: '2h', maxJobs: 5, endAt: at(4) })
+  expect(await t.work()).toEqual([1, 2, 4])
+})
+
+test.each([undefined, at(-48), at(0), at(5)])(
+  'a new schedule whose end has passed is listed as ended (startAt: %s)',
+  async (startAt) => {
+    await using t = await setup()
+    const options = { kind, every: '1h', startAt, endAt: at(-1) } as const
+    expect(await t.mill.schedule('s', options)).toMatchObject({ ended: true })
+    expect(await t.work()).toEqual([])
+  },
+)
+
+test.each([
+  [{ startAt: at(2), endAt: at(1) }, /endAt.*before startAt/],
+  [{ endAt: new Date(NOON / 1_000) }, /endAt.*milliseconds, not seconds/],
+  [{ endAt: new Date(NOON * 1_000) }, /endAt.*after the year 9999/],
+  [{ endAt: '2030-01-01' }, /endAt.*it must be a Date/],
+  [{ maxJobs: 0 }, /maxJobs.*positive integer/],
+  [{ maxJobs: 1.5 }, /maxJobs.*positive integer/],
+  [{ maxJobs: '12' }, /maxJobs.*positive integer/],
+])('%j is rejected', async (options: object, message) => {
+  await using t = await setup()
+  const call = t.mill.schedule('s', { kind, every: '1h', ...options })
+  await expect(call).rejects.toThrow(InvalidOptionError)
+  await expect(call).rejects.toThrow(message)
+  expect(await t.mill.schedules.list()).toEqual([])
+})
+
+test('the update of a worker that knows no ends fails where it would pass one', async () => {
+  await using t = await manualSetup()
+  await t.mill.schedule('count', { kind, every: '1h', maxJobs: 5 })
+  await t.mill.schedule('date', { kind, every: '1h', endAt: at(2) })
+  const fire = (name: string) =>
+    t.sql.query(
+      "update schedules set next_fire_at = next_fire_at + interval '1 hour' where schedule = $1",
+      [name],
+    )
+  await expect(fire('count')).rejects.toThrow('schedules_end')
+  await fire('date')
+  await expect(fire('date')).rejects.toThrow('schedules_end')
+})
