@@ -88,7 +88,7 @@ test.each([
 ] as const)('after an outage of ten hours, %j fires at %j', async (options, times) => {
   await using t = await setup()
   await t.mill.schedule('s', { kind, every: '1h', ...options })
-  await t.mill.advance('10.5h')
+  t.mill.advance('10.5h')
   expect(await t.work()).toEqual(times)
   expect(await t.mill.schedules.list()).toMatchObject([{ ended: true, jobCount: times.length }])
 })

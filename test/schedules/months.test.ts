@@ -92,7 +92,7 @@ test('without a start, months count from the first registration, in UTC', async 
   await using mill = await millAt('2027-01-31T12:00Z')
   const record = await mill.schedule('s', { kind, every: '1mo' })
   expect(record).toMatchObject({ cron: '@every 1mo', everyMs: null, timezone: 'UTC' })
-  await mill.advance('3d')
+  mill.advance('3d')
   await mill.schedule('s', { kind, cron: '@every 1mo' })
   expect(await nextTimes(mill, 'UTC', 2)).toEqual(['2027-02-28 12:00', '2027-03-31 12:00'])
 })
@@ -101,7 +101,7 @@ test('each month of an outage can get its job, and a pause or new interval keeps
   await using mill = await millAt('2027-01-05T12:00Z')
   const options = { kind, startAt: new Date('2027-01-31T09:00Z'), catchUp: { all: 12 } }
   await mill.schedule('s', { ...options, every: '1mo' })
-  await mill.advance('100d')
+  mill.advance('100d')
   const days: number[] = []
   const handlers = defineHandlers().handle(kind, (_input, run) => {
     days.push(run.scheduledAt?.getUTCDate() ?? 0)
@@ -109,7 +109,7 @@ test('each month of an outage can get its job, and a pause or new interval keeps
   await mill.drain(handlers)
   expect(days.toSorted((a, b) => a - b)).toEqual([28, 31, 31])
   await mill.schedules.pause('s')
-  await mill.advance('30d')
+  mill.advance('30d')
   await mill.schedules.resume('s')
   expect(await nextTimes(mill, 'UTC', 1)).toEqual(['2027-05-31 09:00'])
   await mill.schedule('s', { ...options, every: '3mo' })
