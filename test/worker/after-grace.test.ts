@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { expect, test } from 'vitest'
-import { defineJob, GiveUp } from '../../src/index.ts'
+import { defineJob, GiveUp, typed } from '../../src/index.ts'
 import type { Run } from '../../src/index.ts'
 import { gate } from '../support/gate.ts'
 import { manualSetup } from '../support/mill.ts'
@@ -43,6 +43,32 @@ test.each<[string, (run: Run<typeof copy>) => unknown]>([
   })
   expect(job).toMatchObject({ state: 'pending', failures: 0, carry: { row: 7 } })
 })
+
+test.each([
+  [false, 3, ['before']],
+  [true, 7, ['before', 'after']],
+])(
+  'a result after the grace period keeps what preceded the abort, or a later checkpoint: %s',
+  async (hasCheckpoint, row, names) => {
+    await using bench = await manualSetup()
+    const note = defineJob('note', { input: typed<string>() })
+    const job = await outlastGrace(bench, async (run, aborted) => {
+      await run.enqueue(note, 'before', { name: 'before' })
+      run.carry.row = 3
+      await aborted()
+      await run.enqueue(note, 'after', { name: 'after' })
+      run.carry.row = 7
+      if (hasCheckpoint) await run.checkpoint()
+    })
+    expect(job).toMatchObject({ state: 'pending', failures: 0, carry: { row } })
+
+    const next = bench.mill.worker().handle(copy, () => undefined)
+    await next.start()
+    await until(async () => (await bench.mill.jobs.get(job?.id ?? ''))?.state === 'completed')
+    const { items } = await bench.mill.jobs.list({ kind: note }).page()
+    expect(new Set(items.map(({ input }) => input))).toEqual(new Set(names))
+  },
+)
 
 test.each<[string, Work]>([
   ['a result', (_run, aborted) => aborted()],
