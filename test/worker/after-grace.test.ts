@@ -44,11 +44,21 @@ test.each<[string, (run: Run<typeof copy>) => unknown]>([
   expect(job).toMatchObject({ state: 'pending', failures: 0, carry: { row: 7 } })
 })
 
+test('a result after the grace period keeps the carry of the abort', async () => {
+  await using bench = await manualSetup()
+  const job = await outlastGrace(bench, async (run, aborted) => {
+    run.carry.row = 3
+    await aborted()
+    run.carry.row = 7
+  })
+  expect(job).toMatchObject({ state: 'pending', failures: 0, carry: { row: 3 } })
+})
+
 test.each([
   [false, 3, ['before']],
   [true, 7, ['before', 'after']],
 ])(
-  'a result after the grace period keeps what preceded the abort, or a later checkpoint: %s',
+  'a result after the grace period keeps the follow-ups before the abort, or before a later checkpoint: %s',
   async (hasCheckpoint, row, names) => {
     await using bench = await manualSetup()
     const note = defineJob('note', { input: typed<string>() })
