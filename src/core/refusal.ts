@@ -1,9 +1,12 @@
 /** The mistakes for which a run is refused, so that its job waits for corrected code (ADR 77). */
 export type RefusalCode =
+  | 'ambiguous-cron'
+  | 'ambiguous-timezone'
   | 'enqueue-outside-transaction'
   | 'follow-up-before-wait'
   | 'isolation-lowered'
   | 'missing-await'
+  | 'missing-prefix'
   | 'missing-result'
   | 'missing-settled'
   | 'timestamp-as-duration'

@@ -49,13 +49,14 @@ export type ScheduleOptions<K extends JobKind> = OneOf<
      * What to do about fire times that were missed while no worker was running.
      *
      * - `'last'` (the default): enqueue a job for the latest one.
-     * - `'skip'`: enqueue none, unless one is at most 10 seconds late.
+     * - `'skip'`: enqueue none, unless one is at most 60 seconds late.
      * - `{ all: n }`: enqueue a job for each of the latest `n`, from 1 to 1 000.
      */
     catchUp?: CatchUp | undefined
     /**
      * Whether jobs of this schedule may overlap. With `'skip'`, the schedule does not fire while
-     * its last job is pending or running. Default: `'allow'`.
+     * its last job is pending or running. Default: `'allow'`, but `'skip'` if the jobs have a
+     * dedup key with no `scope`, `throttle` or `debounce`, and `merge` is `'replace'`.
      */
     overlap?: 'allow' | 'skip' | undefined
   } & (undefined extends InputOf<K>
@@ -70,7 +71,7 @@ export interface ScheduleSettings {
   readonly input: unknown
   readonly stamped: EnqueueOptions
   readonly catchUp: number
-  readonly skipsOverlap: boolean
+  readonly skipsOverlap: boolean | undefined
 }
 
 /**
@@ -144,8 +145,8 @@ function readAll(all: unknown): number {
   return checkInteger('catchUp.all', all, { min: 1, max: MAX_CATCH_UP, advice })
 }
 
-function readOverlap(overlap: unknown): boolean {
-  if (overlap === undefined || overlap === 'allow') return false
-  if (overlap === 'skip') return true
+function readOverlap(overlap: unknown): boolean | undefined {
+  if (overlap === undefined) return undefined
+  if (overlap === 'allow' || overlap === 'skip') return overlap === 'skip'
   throw new InvalidOptionError('overlap', overlap, "expected 'allow' or 'skip'")
 }

@@ -46,7 +46,7 @@ const VALUE_FLAGS: Readonly<Record<string, string>> = {
   'queues limit': `--rate, --burst, --rates, --counts, --group-concurrency, --group-rate,
     --group-burst, --group-rates, --group-counts, --priority-first, --turns-by`,
   'queues set': '--failures, --crashes, --timeout, --expires, --lease',
-  'schedules set': `--cron, --timezone, --catch-up, --skip-overlap, --queue, --group, --cost,
+  'schedules set': `--cron, --timezone, --catch-up, --skip-overlap, --no-skip-overlap, --queue, --group, --cost,
     --declared, --expires, --timeout, --dedup-key, --priority, --failures, --crashes`,
 }
 const VALUE_PARAMETERS = list(

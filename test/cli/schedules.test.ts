@@ -78,6 +78,11 @@ test(
     })
     await run([...args, ...more])
     expect(await mill.schedules.list()).toMatchObject([{ lastJobId: id }])
+    const keyed = ['set', 'yearly', 'visit', '--every', '1d', '--dedup-key', 'k', '--json']
+    expect(JSON.parse((await run(keyed)).out)).toMatchObject({ overlap: 'skip' })
+    expect(JSON.parse((await run([...keyed, '--no-skip-overlap'])).out)).toMatchObject({
+      overlap: 'allow',
+    })
     const often = ['set', 'often', 'visit', '--every', '10m', '--catch-up', '3', '--failures', '2']
     expect(JSON.parse((await run([...often, '--json'])).out)).toMatchObject({
       everyMs: 600_000,

@@ -54,7 +54,6 @@ test.each<[string, string, Call]>([
   ['jobs.cleanup', 'state', ({ jobs }, fields) => jobs.cleanup({ finishedBefore: 0, ...fields })],
   ['queues.next', 'group', ({ queues }, fields) => queues.next('default', fields)],
   ['streams.read', 'key', ({ streams }, fields) => streams.read(orders, fields)],
-  ['schedules.prune', 'prefix', ({ schedules }, fields) => schedules.prune([], fields)],
   ['locks.release', 'token', ({ locks }, fields) => locks.release('import', fields)],
 ])('%s rejects an undefined %s, and works without it', async (_, field, call) => {
   await using t = await setup()

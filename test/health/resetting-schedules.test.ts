@@ -8,14 +8,14 @@ import { fail } from '../workflows/flows.ts'
 import { openScene } from './scene.ts'
 
 const sync = defineJob('sync', { retry: { failures: 3 } })
-const HOURLY = { every: '1h', kind: sync, dedup: 'all' } as const
+const HOURLY = { every: '1h', kind: sync, dedup: 'all', overlap: 'allow' } as const
 const failing = defineHandlers().handle(sync, () => fail(new RetryIn('50m')))
 const MESSAGE = 'resets its failures'
 
 const findingsOf = async (mill: Mill) =>
   (await mill.health.attention()).filter(({ message }) => message.includes(MESSAGE))
 
-describe('a schedule with a dedup key', () => {
+describe("a schedule with a dedup key and overlap: 'allow'", () => {
   test('is reported from when its job would have died until it completes', async () => {
     await using t = await openScene(5 * 60)
     const { mill } = t

@@ -81,7 +81,7 @@ async function hintsOfChanges({
   await mill.schedules.resume('a')
   await mill.schedules.remove('a')
   await mill.schedules.runNow('b')
-  await mill.schedules.prune([])
+  await mill.schedules.prune([], { prefix: 'b' })
   await sql.query(`notify ${channel}, 'end'`)
   await until(() => hints.includes('end'))
   return hints.slice(0, -1).toSorted()

@@ -128,7 +128,7 @@ test('a removed schedule does not fire again, and its jobs stay', async () => {
   expect(await boundariesOf(t.mill, 's')).toEqual([NOON + 1])
 })
 
-test('prune removes all schedules that are not listed, or only those with a prefix', async () => {
+test('prune removes the schedules of its prefix that are not listed, and needs a prefix', async () => {
   await using t = await setup()
   const { schedules } = t.mill
   const names = ['a/old', 'a/new', 'b/old', 'B%_\\"{},']
@@ -136,9 +136,15 @@ test('prune removes all schedules that are not listed, or only those with a pref
   expect(await schedules.prune(['a/new'], { prefix: 'a/', dryRun: true })).toEqual(['a/old'])
   expect(await schedules.list()).toHaveLength(4)
   expect(await schedules.prune(['a/new'], { prefix: 'a/' })).toEqual(['a/old'])
-  expect(await schedules.prune(new Set(['B%_\\"{},', 'a/new', 'b/old']))).toEqual([])
-  expect(await schedules.prune([])).toEqual(['B%_\\"{},', 'a/new', 'b/old'])
-  await expect(schedules.prune('a/new')).rejects.toThrow('expected an array of all names')
+  const odd = 'B%_\\"{},'
+  expect(await schedules.prune(new Set([odd]), { prefix: 'B%_' })).toEqual([])
+  expect(await schedules.prune([], { prefix: 'B%_' })).toEqual([odd])
+  await expect(schedules.prune('a/new', { prefix: 'a' })).rejects.toThrow('an array of all names')
+  for (const options of [undefined, {}, { prefix: undefined }, { dryRun: true }]) {
+    // @ts-expect-error: no prefix
+    await expect(schedules.prune([], options)).rejects.toThrow(/missing.*{ prefix: 'shop\/' }/)
+  }
+  expect(await schedules.list()).toMatchObject([{ name: 'a/new' }, { name: 'b/old' }])
   // @ts-expect-error: no such option
   await expect(schedules.prune([], { prefx: 'a' })).rejects.toThrow('Did you mean prefix?')
 })

@@ -36,7 +36,7 @@ test('schedules fire on an embedded database, with and without a dedup key', asy
   await mill.schedules.pause('a')
   const { id } = await mill.schedules.runNow('a')
   expect(await mill.jobs.wait(id)).toMatchObject({ state: 'completed' })
-  expect(await mill.schedules.prune([])).toEqual(['a', 'b'])
+  expect(await mill.schedules.prune([], { prefix: 'a' })).toEqual(['a'])
   const fired = await boundariesOf(mill, 'a')
   expect(new Set(fired).size).toBe(fired.length)
 })

@@ -89,7 +89,7 @@ test('a drain reports a schedule that erases a carry, unless the handler allows 
     run.carry += 1
     return run.pause({ for: '1d' })
   }
-  await mill.schedule('hourly', { every: '1h', kind: sync })
+  await mill.schedule('hourly', { every: '1h', kind: sync, overlap: 'allow' })
   await mill.drain(defineHandlers({ allow: ['progress-erased'] }).handle(sync, page), { for: '3h' })
   expect(warnings).toEqual([])
   await mill.drain(defineHandlers().handle(sync, page), { for: '3h' })

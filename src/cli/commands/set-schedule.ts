@@ -24,6 +24,7 @@ export function addSetCommand(group: Command): void {
     )
     .option('--catch-up <number>', 'how many missed fire times get a job, 0 for none (default: 1)')
     .option('--skip-overlap', 'skip a fire time while the previous job has not ended')
+    .option('--no-skip-overlap', 'do not skip it (default, unless the jobs have a plain dedup key)')
     .option('--declared', DECLARED_HELP)
     .option('-q, --queue <name>', 'the queue of its jobs (default: default)')
     .option('--priority <0-9>', '0 runs first; or high, normal, low (default: normal)')
@@ -84,7 +85,8 @@ function timingOf({ cron, timezone, every }: ScheduleFlags) {
 function settingsOf({ catchUp, skipOverlap }: ScheduleFlags) {
   return {
     catchUp: catchUp === undefined ? undefined : catchUpOf(catchUp),
-    overlap: skipOverlap === true ? ('skip' as const) : undefined,
+    overlap:
+      skipOverlap === undefined ? undefined : skipOverlap ? ('skip' as const) : ('allow' as const),
   }
 }
 

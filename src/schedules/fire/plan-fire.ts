@@ -40,8 +40,8 @@ export function planFire(due: DueSchedule, now: number): FirePlan {
   return { boundaries: latest, next }
 }
 
-// Without notifications a schedule fires up to a second late, and later on a busy machine.
-export const MAX_LATENESS_MS = 10_000
+// Without notifications a schedule fires up to a second late, and later on a busy machine or in a deploy.
+export const MAX_LATENESS_MS = 60_000
 
 function latestBoundaries(
   { timing, nextFireAt }: DueSchedule,

@@ -15,6 +15,21 @@ export function differsFromCrontab(pattern: string): boolean {
   return day.startsWith('*') || weekday.startsWith('*')
 }
 
+/** The pattern with the days that it has in crontab. */
+export function withBothDays(pattern: string): string {
+  const fields = fieldsOf(pattern)
+  return fields.with(-1, `+${fields.at(-1)}`).join(' ')
+}
+
+/** The pattern with the same days, written so that crontab agrees: a range takes the place of each leading `*`. */
+export function withEitherDay(pattern: string): string {
+  if (!differsFromCrontab(pattern)) return pattern
+  const fields = fieldsOf(pattern)
+  const [day = '', month, weekday = ''] = fields.slice(-3)
+  const days = [day.replace(/^\*/, '1-31'), month, weekday.replace(/^\*/, '0-6')]
+  return [...fields.slice(0, -3), ...days].join(' ')
+}
+
 /** Keeps the days that a pattern has in cron-parser 4, where a field that allows every value is not set. */
 export function fromCronParser4(pattern: string): string {
   const fields = fieldsOf(pattern)

@@ -1,6 +1,7 @@
 import type { RawOptions } from '../../core/options.ts'
 import { checkDuration, duration, toDuration } from '../../core/time/duration.ts'
 import { InvalidOptionError } from '../../errors.ts'
+import { refuseAmbiguousZone } from './ambiguous.ts'
 import { checkCron, cronPattern } from './cron.ts'
 import { intervalIn } from './cron-names.ts'
 import { firstAfter, lastUntil } from './wall-clock.ts'
@@ -96,7 +97,7 @@ function readInterval(cron: unknown, interval: string): number {
 function readZone(timezone: unknown): string {
   if (timezone === undefined) return UTC
   if (typeof timezone === 'string' && timezone.length <= MAX_ZONE_LENGTH && isZone(timezone)) {
-    return timezone
+    return refuseAmbiguousZone(timezone)
   }
   throw new InvalidOptionError(
     'timezone',

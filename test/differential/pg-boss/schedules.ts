@@ -78,10 +78,10 @@ export const schedules: readonly Scenario<PgBossSide>[] = [
     same: 1,
   },
   {
-    title: 'a time that is half a minute old still gets its job, whereas Millrace skips it',
+    title: 'a time that is half a minute old still gets its job',
     rows: ["`missed: 'skip'` (default), `'once'`"],
     peer: (side) => bossAfterOutage(side, {}, 15.5 * 60_000),
     millrace: (side) => millAfterOutage(side, 'skip', 15.5 * 60_000),
-    differs: { stated: 'missed after 10 seconds, not 60', peer: 1, millrace: 0 },
+    same: 1,
   },
 ]

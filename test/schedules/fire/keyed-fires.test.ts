@@ -44,7 +44,7 @@ test('fires with a dedup key are merged into the waiting job, and its journal sa
   await using t = await manualSetup()
   const sum = defineJob('sum', { input, dedup: 'k' })
   const { id } = await t.mill.enqueue(sum, { n: 1 })
-  await t.mill.schedule('s', { every: '1m', kind: sum, input: { n: 2 } })
+  await t.mill.schedule('s', { every: '1m', kind: sum, input: { n: 2 }, overlap: 'allow' })
   await startUnrelatedWorker(t.mill)
   await advanceTo(t, 1)
   await advanceTo(t, 2)

@@ -7,10 +7,11 @@ import type { Notices } from '../../support/notices.ts'
 import { until } from '../../support/until.ts'
 import { boundariesOf, nextOf, startUnrelatedWorker } from './fired.ts'
 
-const minutely = { every: '1m', kind: defineJob('digest') } as const
-const skipping = { ...minutely, catchUp: 'skip' } as const
+const hourly = { every: '1h', kind: defineJob('digest') } as const
+const skipping = { ...hourly, catchUp: 'skip' } as const
 const MINUTE = 60_000
-const LATE = MINUTE + 11_000
+const HOUR = 60 * MINUTE
+const LATE = HOUR + 61_000
 const SLOW = { tags: ['slow'] }
 
 const warningsOf = ({ facts }: Notices) =>
@@ -21,7 +22,7 @@ test('a late worker counts the times that it skips, and skips none without catch
   using log = notices(t.schema)
   await t.mill.schedule('skip/plain', skipping)
   for (const dedup of ['a', 'b']) await t.mill.schedule(`skip/${dedup}`, { ...skipping, dedup })
-  await t.mill.schedule('rewritten', minutely)
+  await t.mill.schedule('rewritten', hourly)
   await startUnrelatedWorker(t.mill)
   t.clock.advance(LATE)
   await until(() => warningsOf(log).length > 0)
@@ -29,7 +30,7 @@ test('a late worker counts the times that it skips, and skips none without catch
     { kind: 'digest', count: 3, schedule: expect.stringContaining('skip/') },
   ])
   expect(await boundariesOf(t.mill, 'skip/plain')).toEqual([])
-  expect(await boundariesOf(t.mill, 'rewritten')).toEqual([NOON + MINUTE])
+  expect(await boundariesOf(t.mill, 'rewritten')).toEqual([NOON + HOUR])
 })
 
 test('a time before the start of the worker is skipped silently', async () => {
@@ -38,7 +39,7 @@ test('a time before the start of the worker is skipped silently', async () => {
   await t.mill.schedule('a', skipping)
   t.clock.advance(LATE)
   const worker = await startUnrelatedWorker(t.mill)
-  await until(async () => (await nextOf(t.mill, 'a')) === NOON + 2 * MINUTE)
+  await until(async () => (await nextOf(t.mill, 'a')) === NOON + 2 * HOUR)
   await worker.stop()
   expect(warningsOf(log)).toEqual([])
 })

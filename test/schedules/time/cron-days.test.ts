@@ -1,8 +1,5 @@
 import { expect, test } from 'vitest'
-import { defineJob } from '../../../src/index.ts'
 import { differsFromCrontab, fromCronParser4 } from '../../../src/schedules/time/cron-days.ts'
-import { setup } from '../../support/mill.ts'
-import { warningsInto } from '../../support/warnings.ts'
 
 test.each([
   ['0 9 */1 * 1-5', true, '0 9 * * 1-5'],
@@ -16,16 +13,4 @@ test.each([
 ])('%s differs from crontab: %s, and is imported from Bull as %s', (pattern, differs, imported) => {
   expect(differsFromCrontab(pattern)).toBe(differs)
   expect(fromCronParser4(pattern)).toBe(imported)
-})
-
-test.each([
-  ['0 9 */1 * 1-5', 7, 1],
-  ['0 9 */1 * +1-5', 5, 0],
-])('%s fires on %i days of the week, with %i warnings', async (cron, days, count) => {
-  const warnings: string[] = []
-  await using t = await setup({ logger: warningsInto(warnings) })
-  await t.mill.schedule('remind', { cron, timezone: 'UTC', kind: defineJob('remind') })
-  const times = await t.mill.schedules.next('remind', 7)
-  expect(new Set(times.map((at) => at.getUTCDay())).size).toBe(days)
-  expect(warnings.filter((text) => text.includes('crontab'))).toHaveLength(count)
 })

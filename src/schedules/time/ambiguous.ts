@@ -1,0 +1,100 @@
+import { asRefusal } from '../../core/refusal.ts'
+import { InvalidOptionError } from '../../errors.ts'
+import { differsFromCrontab, withBothDays, withEitherDay } from './cron-days.ts'
+import { fieldsOf } from './cron-names.ts'
+
+// Patterns and zones that mean something else in other systems. Only a registration refuses them, so a stored
+// schedule keeps its times.
+
+/** Throws `InvalidOptionError` with a pattern for each meaning. */
+export function refuseAmbiguousCron(pattern: string, canParse: (text: string) => boolean): void {
+  const fields = fieldsOf(pattern)
+  const own = unambiguousCron(pattern)
+  const refuse = (text: string): never => {
+    throw asRefusal('ambiguous-cron', new InvalidOptionError('cron', pattern, text))
+  }
+  if (fields.some(hasStrayQuestionMark)) {
+    const isOfAws = fields.length === 6 && (fields[2] === '?' || fields[4] === '?')
+    const aws = ` Six fields start with the second, but in AWS they end with the year. For the times of AWS, write '${fromAws(fields)}'.`
+    const any = ` To let "?" match every value, write '${own}'.`
+    refuse(
+      `"?" is only for the day or the weekday.${isOfAws ? aws : ''}${canParse(own) ? any : ''}`,
+    )
+  }
+  if (differsFromCrontab(pattern) && canParse(pattern)) {
+    refuse(
+      `it can mean that both the day and the weekday match, or that either does. For both, as in crontab, write '${withBothDays(pattern)}'. For either, write '${own}'.`,
+    )
+  }
+}
+
+/** A pattern with the same times that a registration accepts. */
+export function unambiguousCron(pattern: string): string {
+  const fields = fieldsOf(pattern)
+  if (!fields.some(hasStrayQuestionMark)) return withEitherDay(pattern)
+  const replaced = fields.map((field, index) =>
+    hasStrayQuestionMark(field, index, fields) ? field.replaceAll('?', '*') : field,
+  )
+  return withEitherDay(replaced.join(' '))
+}
+
+function hasStrayQuestionMark(
+  field: string,
+  index: number,
+  { length }: readonly string[],
+): boolean {
+  return field.includes('?') && index !== length - 3 && index !== length - 1
+}
+
+const WEEKDAYS = ['SUN', 'MON', 'TUE', 'WED', 'THU', 'FRI', 'SAT']
+
+// AWS counts Sunday as 1, and a lone L is its last weekday. A number after # or / is no weekday.
+function fromAws(fields: readonly string[]): string {
+  const weekday = (fields[4] ?? '')
+    .replace(/^L$/i, '7')
+    .replace(/(?<![#/])\d/g, (digit) => WEEKDAYS[Number(digit) - 1] ?? digit)
+    .replace(/^([a-z]{3})\//i, '$1-SAT/')
+  return [...fields.slice(0, 4), weekday].join(' ').replaceAll('?', '*')
+}
+
+/** Returns the zone. Throws `InvalidOptionError` for an abbreviation that is no IANA name. */
+export function refuseAmbiguousZone(zone: string): string {
+  const [own, other] = ABBREVIATIONS.get(zone.toUpperCase()) ?? []
+  if (own === undefined) return zone
+  const text = `it is no IANA name, and systems disagree on such abbreviations. Write ${other === undefined ? '' : `'${other}' if you mean that zone, or `}'${own}', which is what JavaScript takes it for.`
+  throw asRefusal('ambiguous-timezone', new InvalidOptionError('timezone', zone, text))
+}
+
+/** A name of the same zone that a registration accepts. */
+export function unambiguousZone(zone: string): string {
+  return ABBREVIATIONS.get(zone.toUpperCase())?.[0] ?? zone
+}
+
+// `Intl` accepts these names from Java. Each has the zone that `Intl` takes it for, and any other common meaning.
+const ABBREVIATIONS: ReadonlyMap<string, readonly [own: string, other?: string]> = new Map([
+  ['ACT', ['Australia/Darwin', 'America/Rio_Branco']],
+  ['AET', ['Australia/Sydney']],
+  ['AGT', ['America/Argentina/Buenos_Aires']],
+  ['ART', ['Africa/Cairo', 'America/Argentina/Buenos_Aires']],
+  ['AST', ['America/Anchorage', 'America/Halifax']],
+  ['BET', ['America/Sao_Paulo']],
+  ['BST', ['Asia/Dhaka', 'Europe/London']],
+  ['CAT', ['Africa/Maputo']],
+  ['CNT', ['America/St_Johns']],
+  ['CST', ['America/Chicago', 'Asia/Shanghai']],
+  ['CTT', ['Asia/Shanghai']],
+  ['EAT', ['Africa/Nairobi']],
+  ['ECT', ['Europe/Paris', 'America/Guayaquil']],
+  ['IET', ['America/Indiana/Indianapolis']],
+  ['IST', ['Asia/Kolkata', 'Asia/Jerusalem']],
+  ['JST', ['Asia/Tokyo']],
+  ['MIT', ['Pacific/Apia']],
+  ['NET', ['Asia/Yerevan']],
+  ['NST', ['Pacific/Auckland', 'America/St_Johns']],
+  ['PLT', ['Asia/Karachi']],
+  ['PNT', ['America/Phoenix']],
+  ['PRT', ['America/Puerto_Rico']],
+  ['PST', ['America/Los_Angeles']],
+  ['SST', ['Pacific/Guadalcanal', 'Pacific/Pago_Pago']],
+  ['VST', ['Asia/Ho_Chi_Minh']],
+])
