@@ -1,6 +1,7 @@
 import type { OutboxDefinition } from '../core/contracts/message-producer.ts'
 import { typed } from '../core/schema.ts'
 import { InvalidOptionError } from '../errors.ts'
+import type { Declaration } from '../jobs/define/declaration.ts'
 import { definition } from '../jobs/define/definition.ts'
 import { defineJob } from '../jobs/define/kind.ts'
 import type { JobKind } from '../jobs/define/kind.ts'
@@ -51,18 +52,26 @@ export function handledKinds(handlers: readonly object[]): Kinds {
 }
 
 export interface Naming {
-  /** Undefined: every name is a kind that takes any input. */
+  /** Undefined: every name is a kind that takes any input, unless workers have published that it takes none. */
   readonly kinds: Kinds | undefined
+  /** The declarations that workers have published, by kind. */
+  readonly published?: ReadonlyMap<string, Declaration>
   /** Names of kinds by old name. */
   readonly renamed: ReadonlyMap<string, string>
 }
 
 /** Returns the kind of a job or a schedule, or why there is none. Throws `InvalidNameError`. */
-export function findKind({ from, jobName }: OldWork, { kinds, renamed }: Naming): NewKind | string {
+export function findKind(
+  { from, jobName }: OldWork,
+  { kinds, published, renamed }: Naming,
+): NewKind | string {
   const ofJob = jobName === undefined ? undefined : renamed.get(`${from}/${jobName}`)
   const mapped = ofJob ?? renamed.get(from)
   const name = mapped ?? (jobName === UNNAMED ? undefined : jobName) ?? from
-  if (kinds === undefined) return { kind: defineJob(name, { input: typed<unknown>() }) }
+  if (kinds === undefined) {
+    const hasInput = published?.get(name)?.hasInput ?? true
+    return { kind: hasInput ? defineJob(name, { input: typed<unknown>() }) : defineJob(name) }
+  }
   return (
     kinds.get(name) ??
     kinds.get(mapped ?? from) ??

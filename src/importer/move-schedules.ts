@@ -1,8 +1,10 @@
 import { instantText } from '../core/time/instant-text.ts'
 import type { Runner } from '../database/connections/executor.ts'
+import { MAX_LATENESS_MS } from '../schedules/fire/plan-fire.ts'
 import { prepareSchedule } from '../schedules/register.ts'
 import type { Registration } from '../schedules/register.ts'
 import { listSchedules, registerSchedule } from '../schedules/statements.ts'
+import { unambiguousCron, unambiguousZone } from '../schedules/time/ambiguous.ts'
 import { boundaryAfter, boundaryUntil } from '../schedules/time/timing.ts'
 import type { ImportContext } from './move-jobs.ts'
 import { isSelected, planWork, stayOnError, stay } from './plan.ts'
@@ -10,7 +12,7 @@ import type { Move, Rules, Stay } from './plan.ts'
 import type { ScheduleReport } from './report.ts'
 import type { ScheduleRow } from '../schedules/statements.ts'
 import { IN_USE } from './source.ts'
-import type { OldSchedule } from './source.ts'
+import type { OldSchedule, OldTiming } from './source.ts'
 import { writeJobs } from './write-jobs.ts'
 import { queueOf } from '../core/stored-queue.ts'
 
@@ -93,7 +95,8 @@ export async function planSchedule(old: OldSchedule, rules: Rules): Promise<Sche
   if (plan.type === 'stay') return plan
   if (plan.halts !== undefined) return stay('a schedule cannot send to an outbox')
   try {
-    const options = { ...old.timing, kind: plan.kind, catchUp: old.catchUp }
+    const { own, notes } = ownTiming(old.timing)
+    const options = { ...own, kind: plan.kind, catchUp: old.catchUp, overlap: old.overlap }
     const registration = await prepareSchedule(old.name, options, { prepareJob: () => plan.job })
     const { timing } = registration.settings
     const { now } = rules
@@ -102,16 +105,23 @@ export async function planSchedule(old: OldSchedule, rules: Rules): Promise<Sche
     const skips = first !== null && first <= now && old.catchUp === 'skip'
     const next = skips ? boundaryAfter(timing, now, first) : first
     if (next === null) return stay('it never fires again')
-    const owesJob =
-      skips && now - (boundaryUntil(timing, now, first) ?? first) < LATE_FIRE_WINDOW_MS
-    return { ...plan, registration, next, owesJob }
+    // The old queue would still serve such a time, and a worker of ours may come too late for it.
+    const owesJob = skips && now - (boundaryUntil(timing, now, first) ?? first) < MAX_LATENESS_MS
+    return { ...plan, notes: [...plan.notes, ...notes], registration, next, owesJob }
   } catch (error) {
     return stayOnError(error)
   }
 }
 
-// The old queues serve a time up to a minute late. With `catchUp: 'skip'` our workers would skip it.
-const LATE_FIRE_WINDOW_MS = 60_000
+// Where a registration refuses a pattern or zone, all old queues read it as our stored schedules do.
+function ownTiming(old: OldTiming): { readonly own: OldTiming; readonly notes: readonly string[] } {
+  if ('every' in old) return { own: old, notes: [] }
+  const own = { cron: unambiguousCron(old.cron), timezone: unambiguousZone(old.timezone) }
+  const notes = (['cron', 'timezone'] as const)
+    .filter((option) => own[option] !== old[option])
+    .map((option) => `${option} '${old[option]}' becomes '${own[option]}', with the same times`)
+  return { own, notes }
+}
 
 async function writeSchedule(runner: Runner, plan: ScheduleMove, now: number): Promise<void> {
   const { settings: _settings, ...columns } = plan.registration

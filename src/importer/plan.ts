@@ -10,7 +10,6 @@ import type { Priority } from '../jobs/define/stamped-options.ts'
 import { prepareJob } from '../jobs/enqueue/new-job.ts'
 import type { NewJob, NewJobContext } from '../jobs/enqueue/new-job.ts'
 import { declaredSettings } from '../jobs/define/computed-options.ts'
-import type { Declaration } from '../jobs/define/declaration.ts'
 import { readInput } from '../jobs/define/input.ts'
 import { reconcile, reconcilePublished } from './declared-options.ts'
 import type { Reconciled } from './declared-options.ts'
@@ -31,8 +30,6 @@ import { idPrefixAt } from '../core/id.ts'
 
 export interface Rules extends Naming, SourceOptions, Omit<NewJobContext, 'options'> {
   readonly fromSchema: string
-  /** The declarations that workers have published, by kind. */
-  readonly published?: ReadonlyMap<string, Declaration>
   readonly isLargestFirst: boolean
   /** Priorities by old priority. */
   readonly priorities: ReadonlyMap<number, Priority>
@@ -81,7 +78,7 @@ export async function planWork(
     const found = findKind(old, rules)
     if (typeof found === 'string') return stay(found)
     const isMessage = found.halts !== undefined
-    const { priority, note } = priorityOf(old, rules)
+    const { priority, note, losses } = priorityOf(old, rules)
     // With a unit, because a bare number of this size could be taken for a timestamp.
     const due = isMessage
       ? { delay: `${Math.ceil(dueAt - rules.now)}ms` as const }
@@ -101,6 +98,7 @@ export async function planWork(
     const holdsBack = isLater && isMessage && (prepared.keyed !== null || key !== undefined)
     const lost = [
       ...lostFeatures(old),
+      ...losses,
       ...placed.losses,
       ...(declared.hasKindsAttempts && old.hasRun === true ? [RUNS_AGAIN] : []),
       ...(holdsBack && old.serial?.isOrdered !== true ? [HOLDS_BACK] : []),
@@ -192,15 +190,24 @@ const LEVELS: readonly Priority[] = [0, 1, 2, 3, 4, 5, 6, 7, 8, 9]
 function priorityOf(
   { priority: old, isDefaultPriorityLast }: OldWork,
   { priorities, isLargestFirst }: Rules,
-): { readonly priority: Priority | undefined; readonly note: string | false } {
+): {
+  readonly priority?: Priority | undefined
+  readonly note: string | false
+  readonly losses: readonly Loss[]
+} {
   // The old default leaves the priority to the kind.
-  if (old === 0 && !priorities.has(0)) return { priority: undefined, note: false }
+  if (old === 0 && !priorities.has(0)) return { note: false, losses: [] }
   const level =
-    isDefaultPriorityLast === true
-      ? Math.min(Math.round(old) - 1, 4)
-      : 5 + (isLargestFirst ? -old : old)
-  const priority = priorities.get(old) ?? LEVELS[Math.min(Math.max(0, level), 9)]
-  return { priority, note: `priority ${old} becomes ${priority}` }
+    isDefaultPriorityLast === true ? Math.round(old) - 1 : 5 + (isLargestFirst ? -old : old)
+  const nearest = Math.min(Math.max(0, level), isDefaultPriorityLast === true ? 4 : 9)
+  const priority = priorities.get(old) ?? LEVELS[nearest]
+  const loss = {
+    feature: 'priority',
+    text: `priority ${old} is out of range, and would become ${priority} like others`,
+    hint: `Choose one from 0 (first) to 9: --priority ${old}=${priority}`,
+  }
+  const losses = nearest === level || priorities.has(old) ? [] : [loss]
+  return { priority, note: `priority ${old} becomes ${priority}`, losses }
 }
 
 async function prepareInput(

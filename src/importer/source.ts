@@ -57,6 +57,8 @@ export type Feature =
   | 'dead-letters'
   | 'held'
   | 'attempts'
+  | 'retention'
+  | 'priority'
 
 /** What jobs and schedules have in common. */
 export interface OldWork {
@@ -113,12 +115,17 @@ export interface OldJob extends OldWork {
   readonly dueAt: number
 }
 
+export type OldTiming =
+  | { readonly cron: string; readonly timezone: string }
+  | { readonly every: number }
+
 export interface OldSchedule extends OldWork {
   readonly name: string
   /** The importer has made up the name, so a schedule with that name may be another one. */
   readonly isUnnamed?: boolean
-  readonly timing: { readonly cron: string; readonly timezone: string } | { readonly every: number }
+  readonly timing: OldTiming
   readonly catchUp: CatchUp
+  readonly overlap?: 'skip' | undefined
   /** The first time for which the old queue will run no job: at an instant, or the first one after it. */
   readonly resumes: { readonly at: number } | { readonly after: number }
   /** Stops it in the old queue, in the transaction that has read it. */

@@ -2,6 +2,7 @@ import { writeFile } from 'node:fs/promises'
 import { defineJob, typed } from 'millrace'
 import { expect, test } from 'vitest'
 import { parseCrontab } from '../../src/importer/graphile-worker/crontab.ts'
+import { unambiguousCron } from '../../src/schedules/time/ambiguous.ts'
 import { boundaryAfter, readTiming } from '../../src/schedules/time/timing.ts'
 import { isShortRun } from '../support/short-run.ts'
 import { until } from '../support/until.ts'
@@ -140,7 +141,7 @@ test.each([
 ])('the days "%s" are the same for both', (days) => {
   const line = `0 0 ${days} task`
   const [{ match }] = graphile.parseCrontab(line)
-  const timing = readTiming({ cron: parseCrontab(line)[0]?.cron })
+  const timing = readTiming({ cron: unambiguousCron(parseCrontab(line)[0]?.cron ?? '') })
   const year = Array.from({ length: 365 }, (_, day) => new Date(Date.UTC(2030, 0, day + 1)))
   expect(year.filter((at) => boundaryAfter(timing, at.getTime() - 1, 0) === at.getTime())).toEqual(
     year.filter((at) =>

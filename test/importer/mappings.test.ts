@@ -1,5 +1,7 @@
 import { expect, test } from 'vitest'
 import { defineJob } from '../../src/index.ts'
+import { declarationOf } from '../../src/jobs/define/declaration.ts'
+import { definitionOf } from '../../src/jobs/define/definition.ts'
 import { findKinds } from '../../src/importer/kinds.ts'
 import * as bullmq from '../../src/importer/bullmq/mapping.ts'
 import { parseCrontab } from '../../src/importer/graphile-worker/crontab.ts'
@@ -23,7 +25,7 @@ const rules: Rules = {
   maxPayload: 100,
 }
 
-function planBossJob(columns: object, kinds?: Rules['kinds']) {
+function planBossJob(columns: object, more?: Partial<Rules>, renewsRetention = false) {
   const row = {
     id: '1',
     name: 'mail',
@@ -42,9 +44,10 @@ function planBossJob(columns: object, kinds?: Rules['kinds']) {
     queue: { name: 'mail' },
     isDeadLetter: false,
     sharesKey: false,
+    renewsRetention,
     now,
   }
-  return planJob(pgBoss.jobOf(columnsOf(JSON.stringify(row)), context), { ...rules, kinds })
+  return planJob(pgBoss.jobOf(columnsOf(JSON.stringify(row)), context), { ...rules, ...more })
 }
 
 test.each<readonly [object, object]>([
@@ -56,7 +59,7 @@ test.each<readonly [object, object]>([
       policy: { failures: 3, timeoutMs: null, backoff: { baseMs: 1 } },
     },
   ],
-  [{ priority: 50 }, { priority: 0 }],
+  [{ priority: 5 }, { priority: 0 }],
   [{ priority: -3 }, { priority: 8 }],
   [{ state: 'retry', retry_count: 1 }, { policy: { failures: 1 } }],
   [{ retry_limit: 2 ** 31 - 1 }, { policy: { failures: 1_000_000 } }],
@@ -108,7 +111,7 @@ test('a schedule of pg-boss has its own options before those of its queue', () =
 })
 
 test.each<readonly [object, object]>([
-  [{ attempts: 0 }, { options: { retry: { failures: 1 } } }],
+  [{ attempts: 0 }, { overlap: 'skip', options: { retry: { failures: 1 } } }],
   [{ backoff: 500 }, { options: { retry: { backoff: { type: 'fixed', base: 500 } } } }],
   [
     { backoff: { type: 'exponential', delay: 9, jitter: 0.2 } },
@@ -120,7 +123,7 @@ test.each<readonly [object, object]>([
   ],
   [
     { backoff: { type: 'mine' }, lifo: true, removeOnFail: 9 },
-    { notes: ['custom', 'lifo', 'count'].map((word) => expect.stringContaining(word)) },
+    { notes: ['overlap', 'custom', 'lifo', 'count'].map((word) => expect.stringContaining(word)) },
   ],
 ])('the options %j of BullMQ are mapped or named', (opts, expected) => {
   const row = {
@@ -155,7 +158,7 @@ test.each([
   async (expires, due, type) => {
     const columns = { start_after: new Date(today(due)), keep_until: 'infinity' }
     const mail = defineJob('mail', { expires: () => expires })
-    expect(await planBossJob(columns, findKinds('m', { mail }))).toMatchObject({ type })
+    expect(await planBossJob(columns, { kinds: findKinds('m', { mail }) })).toMatchObject({ type })
   },
 )
 
@@ -177,6 +180,7 @@ test.each<readonly [string, string, object]>([
     '01:00',
     { next: today('04:00'), owesJob: false, registration: { catch_up: 3 } },
   ],
+  ['0 * */2 * 2 a ?fill=3h', '01:00', { registration: { cron: '0 * 1-31/2 * 2', catch_up: 3 } }],
   ['0 25 * * * a ?fill=3h', '01:00', { type: 'stay' }],
 ])(
   'at 06:00:30 "%s", last served at %s, repeats no time and loses none',
@@ -190,3 +194,63 @@ test.each<readonly [string, string, object]>([
     expect(await Promise.all(plans)).toMatchObject([plan])
   },
 )
+
+test('a priority that is out of range stays until it is chosen or ignored', async () => {
+  const columns = { priority: 10 }
+  expect(await planBossJob(columns)).toMatchObject({
+    why: expect.stringContaining('--priority 10=0'),
+  })
+  expect(await planBossJob(columns, { priorities: new Map([[10, 1]]) })).toMatchObject({
+    job: { stamp: { priority: 1 } },
+  })
+  expect(await planBossJob(columns, { ignored: ['priority'] })).toMatchObject({
+    job: { stamp: { priority: 0 } },
+  })
+})
+
+test('without a module, {} becomes no input if the published kind takes none', async () => {
+  const published = new Map([['mail', declarationOf(definitionOf(defineJob('mail')))]])
+  expect(await planBossJob({}, { published })).toMatchObject({ job: { payload: 'null' } })
+})
+
+const LOSES_RETRIES = { type: 'stay', why: expect.stringContaining('--ignore retention') }
+const EXPIRES = { job: { stamp: { expiresAt: today('07:00') } } }
+
+test.each<readonly [object, boolean, object]>([
+  [{ retry_delay: 2_400 }, true, LOSES_RETRIES],
+  [
+    { retry_limit: 9, retry_delay: 60, retry_backoff: true, expire_seconds: 1 },
+    true,
+    LOSES_RETRIES,
+  ],
+  [{ expire_seconds: 1_800 }, true, LOSES_RETRIES],
+  [{ retry_delay: 60 }, true, { ...EXPIRES, notes: [expect.stringContaining('retention')] }],
+  [{ retry_delay: 2_400, state: 'retry', retry_count: 1 }, true, EXPIRES],
+  [{ retry_delay: 2_400, keep_until: '2030-01-16' }, true, { job: { stamp: { expiresAt: null } } }],
+  [{ retry_delay: 2_400 }, false, EXPIRES],
+])(
+  'a short retention costs no retry that pg-boss would make: %j, renewed: %s',
+  async (own, renews, plan) => {
+    const columns = { start_after: '2030-01-01T06:00Z', keep_until: '2030-01-01T07:00Z', ...own }
+    expect(await planBossJob(columns, {}, renews)).toMatchObject(plan)
+  },
+)
+
+test.each<readonly [object, object]>([
+  [{ options: { retentionSeconds: 3_600, retryDelay: 2_400 } }, LOSES_RETRIES],
+  [{ options: { retentionSeconds: 3_600 } }, { registration: { expires_after_ms: 3_600_000 } }],
+  [{ options: { startAfter: 30 } }, { why: expect.stringContaining('startAfter') }],
+  [{ options: { policy: 'exclusive' } }, { registration: { skips_overlap: true } }],
+  [{ cron: '*/5 * * * * *', options: { precision: 'second' } }, { next: now + 5_000 }],
+  [{ cron: '0 12 * * ? *' }, { registration: { cron: '0 12 * * * *' }, next: today('06:12') }],
+  [{ cron: '0 9 */2 * 1' }, { registration: { cron: '0 9 1-31/2 * 1', skips_overlap: false } }],
+  [
+    { timezone: 'BST' },
+    { registration: { timezone: 'Asia/Dhaka' }, notes: [expect.stringContaining('BST')] },
+  ],
+])('a schedule of pg-boss keeps its meaning, or stays: %j', async (own, plan) => {
+  const columns = JSON.stringify({ name: 'mail', cron: '0 9 * * *', ...own })
+  const old = pgBoss.scheduleOf(columnsOf(columns), { name: 'mail' }, true)
+  const rest = { payload: '{}', resumes: { after: now }, remove: () => Promise.resolve([]) }
+  expect(await planSchedule({ ...old, ...rest }, rules)).toMatchObject(plan)
+})

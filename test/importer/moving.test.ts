@@ -39,7 +39,7 @@ test(
   { tags: ['slow'] },
   async () => {
     await add(
-      `(task_id, priority, run_at) values (1, 50, '2100-01-01'), (1, 0, '-infinity'), (1, 0, 'infinity'), (5, 0, now())`,
+      `(task_id, priority, run_at) values (1, 4, '2100-01-01'), (1, 0, '-infinity'), (1, 0, 'infinity'), (5, 0, now())`,
     )
     expect(await millrace([...fixture.args, module, '--dry-run'])).toEqual({
       code: 1,
@@ -48,7 +48,7 @@ test(
 
 mail: 2 would move to kind mail, queue post
       1  due later
-      1  priority 50 becomes 9
+      1  priority 4 becomes 9
 mail: 1 left
       1  it is never due (id 3)
 other: 1 left
@@ -70,6 +70,14 @@ test('inputs keep their text, and one that is rejected holds back no other', asy
   )
   expect(await run(module, '--max-payload', '100')).toMatchObject({ moved: 2, left: 3 })
   expect(await payloads()).toEqual([text, 'null'])
+})
+
+test('a kind without input runs a job with {} that was imported without a module', async () => {
+  await add(`(task_id, payload) values (5, '{}')`)
+  expect(await run()).toMatchObject({ moved: 1 })
+  const [job] = await mill.claim({ kinds: [defineJob('other')] })
+  expect(job).toMatchObject({ input: undefined })
+  await job?.complete()
 })
 
 test('options choose the jobs, their kind and their priority', { tags: ['slow'] }, async () => {
@@ -193,8 +201,10 @@ test(
     await add('(id, task_id, job_queue_id) values (99, 5, 1)')
     expect(await run(module)).toMatchObject({ moved: 0, left: 21 })
     await sql('delete from graphile_worker.jobs where id = 99')
-    const report = await run(module)
-    expect(report.jobs[0]?.notes.at(-1)).toMatchObject({ text: 'priority … (others)', count: 8 })
+    const report = await run(module, '--ignore', 'priority')
+    expect(report.jobs[0]?.notes).toContainEqual(
+      expect.objectContaining({ text: 'priority … (others)', count: 8 }),
+    )
     const seen: number[] = []
     await using worker = mill
       .worker()

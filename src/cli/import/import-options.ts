@@ -114,6 +114,8 @@ const FEATURES: readonly Feature[] = [
   'dead-letters',
   'held',
   'attempts',
+  'retention',
+  'priority',
 ]
 
 function parseFeature(text: string): Feature {

@@ -69,6 +69,8 @@ export function scheduleOf(
     payload: row.payload,
     timing: cron === null ? { every: every ?? 0 } : { cron, timezone: zone ?? 'UTC' },
     catchUp: 'last',
+    // A scheduler adds its next job when a worker takes the current one, and a worker has one slot by default.
+    overlap: 'skip',
     resumes: { at: row.next_run },
     priority: jobOptions.priority ?? 0,
     isDefaultPriorityLast: row.is_bull,
@@ -80,7 +82,10 @@ export function scheduleOf(
       ...featuresOf(queue),
       ends: row.has_end && 'has a limit or an endDate, and would never end in Millrace',
     },
-    notes: notesOf(jobOptions),
+    notes: [
+      "has overlap: 'skip', so it waits until its last job has ended",
+      ...notesOf(jobOptions),
+    ],
   }
 }
 

@@ -1,5 +1,6 @@
 import { InvalidOptionError } from '../../errors.ts'
 import type { CatchUp } from '../../schedules/record.ts'
+import { unambiguousCron } from '../../schedules/time/ambiguous.ts'
 import { boundaryUntil, readTiming } from '../../schedules/time/timing.ts'
 import { remainingRetry } from '../remaining-retry.ts'
 import type { OldCurve } from '../remaining-retry.ts'
@@ -77,7 +78,7 @@ const MAX_CATCH_UP = 1_000
 function catchUpOf({ cron, fillMs }: CronItem, now: number): CatchUp {
   if (fillMs === 0) return 'skip'
   try {
-    const timing = readTiming({ cron })
+    const timing = readTiming({ cron: unambiguousCron(cron) })
     const last = boundaryUntil(timing, now, now) ?? now
     let all = 0
     for (

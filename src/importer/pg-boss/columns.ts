@@ -48,6 +48,7 @@ export interface ScheduleColumns {
   readonly timezone?: string
   readonly options?: Settings & {
     readonly missed?: string
+    readonly precision?: string
     readonly expireinseconds?: number
     readonly expireinminutes?: number
     readonly expireinhours?: number

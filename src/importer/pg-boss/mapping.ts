@@ -12,15 +12,21 @@ export interface JobContext {
   readonly isDeadLetter: boolean
   /** Another job of a stately queue has its key. */
   readonly sharesKey: boolean
+  /** Each retry gets the whole retention again. */
+  readonly renewsRetention?: boolean
   readonly now: number
 }
 
 export function jobOf(job: JobColumns, context: JobContext): OldJob {
-  const { payload, queue, isDeadLetter } = context
+  const { payload, queue, isDeadLetter, renewsRetention = false, now } = context
   const hasRun = job.state === 'retry' || job.startedon !== undefined
   const keepUntil = timeOf(job.keepuntil)
   // A retry moves `start_after`, from which the retention was counted.
-  const retention = keepUntil - timeOf(hasRun ? job.createdon : job.startafter)
+  const retention = keepUntil - timeOf(hasRun && !renewsRetention ? job.createdon : job.startafter)
+  // pg-boss counts a retry when it starts.
+  const failed = job.retrycount + (hasRun ? 1 : 0)
+  const left = keepUntil - Math.max(now, timeOf(job.startafter))
+  const renewal = renewsRetention && isShort(retention) ? lostRenewal(job, failed, left) : NO_LOSS
   return {
     from: job.name,
     id: job.id,
@@ -35,8 +41,7 @@ export function jobOf(job: JobColumns, context: JobContext): OldJob {
     serial: serialOf(job.name, job),
     group: job.groupid,
     options: {
-      // pg-boss counts a retry when it starts.
-      ...optionsOf(job, job.retrycount + (hasRun ? 1 : 0)),
+      ...optionsOf(job, failed),
       expires: isShort(retention) ? new Date(keepUntil) : undefined,
     },
     hasRun,
@@ -44,9 +49,11 @@ export function jobOf(job: JobColumns, context: JobContext): OldJob {
     features: {
       pause: queue?.pausedon !== undefined && PAUSED,
       'dead-letters': isDeadLetter && 'in a dead letter queue',
+      retention: renewal.loss,
     },
     notes: [
       hasRun && 'has failed, and keeps the retries that it had left',
+      renewal.note,
       job.singletonon !== undefined && THROTTLE,
       job.deadletter !== undefined && DEAD_LETTER,
       tierNote(job.grouptier),
@@ -56,9 +63,11 @@ export function jobOf(job: JobColumns, context: JobContext): OldJob {
 }
 
 export function scheduleOf(
-  { name, key, kind, cron, timezone, options = {} }: ScheduleColumns,
+  schedule: ScheduleColumns,
   queue: QueueColumns | undefined,
+  renewsRetention = false,
 ): Omit<OldSchedule, 'payload' | 'resumes' | 'remove'> {
+  const { name, key, cron, timezone, options = {} } = schedule
   const minutes = options.expireinminutes ?? multiply(options.expireinhours, 60)
   const settings: Settings = {
     // Release 9 has no queues, and does not retry by default.
@@ -72,23 +81,27 @@ export function scheduleOf(
     settings.retentionseconds ?? multiply(settings.retentionminutes, 60),
     1_000,
   )
+  const renewal =
+    renewsRetention && isShort(retention) ? lostRenewal(settings, 0, retention) : NO_LOSS
   return {
     from: name,
     name: key ? `${name}/${key}` : name,
     timing: { cron, timezone: timezone ?? 'UTC' },
     catchUp: options.missed === 'once' ? 'last' : 'skip',
+    overlap: settings.policy === 'exclusive' ? 'skip' : undefined,
     priority: settings.priority ?? 0,
     dedupKey: dedupKeyOf(name, settings, queue),
     serial: serialOf(name, settings),
     group: options.group?.id,
     options: { ...optionsOf(settings, 0), expires: isShort(retention) ? retention : undefined },
-    obstacle: patternObstacle(kind, cron),
+    obstacle: scheduleObstacle(schedule),
     features: {
       pause: queue?.pausedon !== undefined && PAUSED,
       limits: options.singletonseconds !== undefined && THROTTLE,
+      retention: renewal.loss,
     },
     notes: [
-      options.startafter !== undefined && 'startAfter is left out',
+      renewal.note,
       settings.deadletter !== undefined && DEAD_LETTER,
       tierNote(options.group?.tier),
     ],
@@ -109,8 +122,11 @@ function obstacleOf(job: JobColumns, { sharesKey, now }: JobContext): string | u
     : undefined
 }
 
-function patternObstacle(kind: string | undefined, cron: string): string | undefined {
+function scheduleObstacle({ kind, cron, options = {} }: ScheduleColumns): string | undefined {
   if (kind === 'rrule') return `${cron} is a recurrence rule, and Millrace takes cron patterns`
+  if (options.startafter)
+    return 'startAfter delays its jobs, which a schedule cannot do in Millrace. Register one with a later pattern, and unschedule this one'
+  if (options.precision === 'second') return undefined
   const fields = cron.trim().split(/\s+/)
   return fields.length === 6 && !/^\d+$/.test(fields[0] ?? '')
     ? `pg-boss fires ${cron} once a minute at most, and Millrace would fire it more often`
@@ -149,8 +165,30 @@ const DEFAULT_DELETION_SECONDS = 7 * 86_400
 // The default is 14 days, of which one may have 23 hours.
 const SHORT_RETENTION_MS = (14 * 24 - 2) * 3_600_000
 
-function isShort(retentionMs: number | undefined): boolean {
+function isShort(retentionMs: number | undefined): retentionMs is number {
   return retentionMs !== undefined && retentionMs < SHORT_RETENTION_MS
+}
+
+interface Renewal {
+  readonly loss: string | false
+  readonly note: string | false
+}
+
+const NO_LOSS: Renewal = { loss: false, note: false }
+
+// `expires` is one deadline for all runs. A job keeps its retries if they fit before it, also when each run
+// times out and each delay is as long as the last.
+function lostRenewal(settings: Settings, failed: number, leftMs: number): Renewal {
+  const { retrylimit = 0, expireseconds = DEFAULT_TIMEOUT_SECONDS } = settings
+  if (failed >= retrylimit) return NO_LOSS
+  const { base, factor, cap = base } = curveOf(settings)
+  const delay = Math.min(base * factor ** (retrylimit - 1), cap)
+  return (retrylimit - failed) * (expireseconds * 1_000 + delay) < leftMs
+    ? { loss: false, note: 'a retry no longer extends its retention' }
+    : {
+        loss: 'its retries could outlast its retention, which only pg-boss extends for them',
+        note: false,
+      }
 }
 
 function optionsOf(settings: Settings, failed: number): StampedOptions {

@@ -14,6 +14,8 @@ const MIN_SCHEMA_VERSION = 20
 const MAX_SCHEMA_VERSION = 48
 // pg-boss 9 and 10 use cron-parser 4. So do the first patches of 11.0, but their tables do not tell them apart.
 const RELEASE_10_SCHEMA_VERSION = 24
+// Up to this one, a retry does not move the end of the retention.
+const RELEASE_12_38_SCHEMA_VERSION = 46
 
 export async function openPgBoss(
   first: OldTables,
@@ -27,6 +29,7 @@ export async function openPgBoss(
   if (row === undefined || row.version < MIN_SCHEMA_VERSION)
     throw missingTablesError(first, 'pg-boss 9 or later')
   const hasQueues = row.version > MIN_SCHEMA_VERSION
+  const renewsRetention = row.version > RELEASE_12_38_SCHEMA_VERSION
   const patternOf = (cron: string): string =>
     row.version > RELEASE_10_SCHEMA_VERSION ? cron : fromCronParser4(cron)
   const queueRows = hasQueues ? await first.query(queries.readQueues) : []
@@ -54,6 +57,7 @@ export async function openPgBoss(
       const context = {
         queue: queues.get(queue),
         isDeadLetter: deadLetters.has(queue),
+        renewsRetention,
         now: clock.now(),
       }
       return jobs.map((job) =>
@@ -70,7 +74,11 @@ export async function openPgBoss(
       return (await tables.query(queries.readSchedules)).map((each) => {
         const schedule = columnsOf<ScheduleColumns>(each.columns)
         return {
-          ...scheduleOf({ ...schedule, cron: patternOf(schedule.cron) }, queues.get(schedule.name)),
+          ...scheduleOf(
+            { ...schedule, cron: patternOf(schedule.cron) },
+            queues.get(schedule.name),
+            renewsRetention,
+          ),
           payload: each.payload,
           resumes: { after: each.served_until },
           remove: () => tables.query(queries.removeSchedule, schedule.name, schedule.key ?? ''),

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util'
 import { decodeJson } from '../../core/json.ts'
 import { plainValue } from '../../core/json-text.ts'
 import { encodeOrThrow, isJsonOf, validate } from '../../core/schema.ts'
@@ -55,8 +56,10 @@ export function readInput(definition: Definition, payload: string): unknown {
  * means "no input" if the schema accepts that, else null.
  */
 export function inputFrom(definition: Definition, stored: unknown): unknown {
+  // Other queues store {} for no input, and an import that does not know the kind has to keep it.
+  if (definition.input === null && (stored === null || isDeepStrictEqual(stored, {})))
+    return undefined
   if (stored !== null) return parseInput(definition, stored)
-  if (definition.input === null) return undefined
   return firstOf(
     () => parseInput(definition, undefined),
     () => parseInput(definition, null),

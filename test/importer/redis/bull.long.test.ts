@@ -23,7 +23,7 @@ describe.runIf(hasRedis)('jobs of Bull', () => {
     await using fixture = await createRedisFixture(peers, '4')
     const { queue, create, sql, redis } = fixture
     await queue.add('mail', { n: 1 })
-    await queue.add('sweep', undefined, { priority: 100 })
+    await queue.add('sweep', undefined, { priority: 5 })
     await queue.add({ n: 2 }, { priority: 2 })
     const delayed = await create('Queue', ['brief']).add({}, { priority: 1, delay: HOUR_MS })
     expect(reasons(await fixture.run('--dry-run'))).toContain('no kind "post"')
