@@ -1,7 +1,6 @@
-import { instantText } from '../core/time/instant-text.ts'
 import type { Runner } from '../database/connections/executor.ts'
 import { MAX_LATENESS_MS } from '../schedules/fire/plan-fire.ts'
-import { prepareSchedule } from '../schedules/register.ts'
+import { prepareSchedule, timeParams } from '../schedules/register.ts'
 import type { Registration } from '../schedules/register.ts'
 import { listSchedules, registerSchedule } from '../schedules/statements.ts'
 import { unambiguousCron, unambiguousZone } from '../schedules/time/ambiguous.ts'
@@ -125,15 +124,7 @@ function ownTiming(old: OldTiming): { readonly own: OldTiming; readonly notes: r
 
 async function writeSchedule(runner: Runner, plan: ScheduleMove, now: number): Promise<void> {
   const { settings: _settings, ...columns } = plan.registration
-  const next = instantText(plan.next)
-  await runner.run(registerSchedule, {
-    ...columns,
-    next_fire_at: next,
-    first_fire_at: next,
-    start_at: null,
-    moved_revision: null,
-    moved_start_at: null,
-    moved_fire_at: null,
-  })
+  const times = timeParams({ startAt: null, localStart: null, next: plan.next })
+  await runner.run(registerSchedule, { ...columns, ...times })
   if (plan.owesJob) await writeJobs(runner, [plan], now)
 }
