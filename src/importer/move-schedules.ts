@@ -95,7 +95,8 @@ export async function planSchedule(old: OldSchedule, rules: Rules): Promise<Sche
   if (plan.halts !== undefined) return stay('a schedule cannot send to an outbox')
   try {
     const { own, notes } = ownTiming(old.timing)
-    const options = { ...own, kind: plan.kind, catchUp: old.catchUp, overlap: old.overlap }
+    const { catchUp, overlap, endAt, maxJobs } = old
+    const options = { ...own, kind: plan.kind, catchUp, overlap, endAt, maxJobs }
     const registration = await prepareSchedule(old.name, options, { prepareJob: () => plan.job })
     const { timing } = registration.settings
     const { now } = rules

@@ -52,7 +52,6 @@ export type Feature =
   | 'order'
   | 'pause'
   | 'limits'
-  | 'ends'
   | 'flags'
   | 'dead-letters'
   | 'held'
@@ -126,6 +125,9 @@ export interface OldSchedule extends OldWork {
   readonly timing: OldTiming
   readonly catchUp: CatchUp
   readonly overlap?: 'skip' | undefined
+  readonly endAt?: Date | undefined
+  /** The jobs that are left. */
+  readonly maxJobs?: number | undefined
   /** The first time for which the old queue will run no job: at an instant, or the first one after it. */
   readonly resumes: { readonly at: number } | { readonly after: number }
   /** Stops it in the old queue, in the transaction that has read it. */

@@ -138,8 +138,8 @@ test('a scheduler continues at its next time, and its next job is not moved as w
   await queue.upsertJobScheduler('d', { every: 3_600_000, limit: 3 }, template)
   const old = await fixture.sql('select next_run_ms from bullmq.scheduler order by scheduler_id')
   const { schedules } = await fixture.run()
-  expect(schedules.map(({ outcome }) => outcome)).toEqual(['moves', 'moves', 'stays', 'stays'])
-  expect(await fixture.run('--timezone', 'UTC', '--ignore', 'ends')).toMatchObject({ code: 0 })
+  expect(schedules.map(({ outcome }) => outcome)).toEqual(['moves', 'moves', 'stays', 'moves'])
+  expect(await fixture.run('--timezone', 'UTC')).toMatchObject({ code: 0 })
   expect((await fixture.mill.schedules.list()).map(({ nextFireAt }) => Number(nextFireAt))).toEqual(
     old.map((row) => Number(row['next_run_ms'])),
   )
@@ -147,4 +147,25 @@ test('a scheduler continues at its next time, and its next job is not moved as w
     [],
   )
   expect(await queue.getJobSchedulers()).toEqual([])
+})
+
+test('a scheduler with an end gets the jobs that it had left', async () => {
+  await using fixture = await createFixture('bullmq')
+  const { queue } = await startBullmq(fixture)
+  const [every, endDate] = [3_600_000, new Date('2100-01-01')]
+  const first = await queue.upsertJobScheduler('a', { every, limit: 3 }, { name: 'sweep' })
+  const worker = new bullmq.Worker(
+    queue.name,
+    () => Promise.resolve(),
+    { connection: { connectionString: fixture.url } },
+    bullmq.createPostgresBackend,
+  )
+  await until(() => first.isCompleted()).finally(() => worker.close())
+  await queue.upsertJobScheduler('b', { every, endDate }, { name: 'sweep' })
+  expect(await fixture.run()).toMatchObject({ code: 0 })
+  expect(await fixture.mill.schedules.list()).toMatchObject([
+    { maxJobs: 2, overlap: 'skip' },
+    { endAt: endDate },
+  ])
+  expect(await fixture.mill.schedules.next(`${queue.name}/a`)).toHaveLength(2)
 })

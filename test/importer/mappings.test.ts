@@ -112,6 +112,9 @@ test('a schedule of pg-boss has its own options before those of its queue', () =
 
 test.each<readonly [object, object]>([
   [{ attempts: 0 }, { overlap: 'skip', options: { retry: { failures: 1 } } }],
+  [{ repeat: { limit: 12, count: 10 } }, { maxJobs: 3, endAt: undefined }],
+  [{ repeat: { endDate: '2031-01-01' } }, { maxJobs: undefined, endAt: new Date('2031-01-01') }],
+  [{ repeat: { endDate: now - 1 } }, { endAt: new Date(now) }],
   [{ backoff: 500 }, { options: { retry: { backoff: { type: 'fixed', base: 500 } } } }],
   [
     { backoff: { type: 'exponential', delay: 9, jitter: 0.2 } },
@@ -134,7 +137,6 @@ test.each<readonly [object, object]>([
     every: 1_000,
     tz: null,
     next_run: now,
-    has_end: false,
     is_waiting: true,
     payload: '{}',
     opts: JSON.stringify(opts),

@@ -109,7 +109,6 @@ const FEATURES: readonly Feature[] = [
   'order',
   'pause',
   'limits',
-  'ends',
   'flags',
   'dead-letters',
   'held',

@@ -13,7 +13,13 @@ interface JobOptions {
   readonly lifo?: boolean
   /** Only in Bull. */
   readonly timeout?: number | null
-  readonly repeat?: { readonly utc?: boolean }
+  readonly repeat?: {
+    readonly utc?: boolean
+    readonly endDate?: number | string | null
+    readonly limit?: number | null
+    /** The number of this job, from 1. */
+    readonly count?: number
+  }
   readonly backoff?:
     | number
     | null
@@ -61,6 +67,10 @@ export function scheduleOf(
 ): Omit<OldSchedule, 'remove'> {
   const jobOptions: JobOptions = JSON.parse(row.opts)
   const { pattern: cron, every } = row
+  const { endDate, limit, count = 1 } = jobOptions.repeat ?? {}
+  // With an interval, the next job may be after the end, and the old workers would still run it.
+  const endAt = endDate ? new Date(Math.max(new Date(endDate).getTime(), row.next_run)) : undefined
+  const maxJobs = limit ? limit - count + 1 : undefined
   const zone = row.tz ?? (jobOptions.repeat?.utc === true ? 'UTC' : defaultZone)
   return {
     from: row.queue,
@@ -71,6 +81,8 @@ export function scheduleOf(
     catchUp: 'last',
     // A scheduler adds its next job when a worker takes the current one, and a worker has one slot by default.
     overlap: 'skip',
+    endAt,
+    maxJobs,
     resumes: { at: row.next_run },
     priority: jobOptions.priority ?? 0,
     isDefaultPriorityLast: row.is_bull,
@@ -78,12 +90,11 @@ export function scheduleOf(
     options: optionsOf(jobOptions, 0, row.is_bull),
     obstacle: schedulerObstacle(row, zone),
     queueLimits: limitsOf(queue),
-    features: {
-      ...featuresOf(queue),
-      ends: row.has_end && 'has a limit or an endDate, and would never end in Millrace',
-    },
+    features: featuresOf(queue),
     notes: [
       "has overlap: 'skip', so it waits until its last job has ended",
+      endAt !== undefined && `has endAt: ${endAt.toJSON()}`,
+      maxJobs !== undefined && `has maxJobs: ${maxJobs}, the rest of its limit`,
       ...notesOf(jobOptions),
     ],
   }

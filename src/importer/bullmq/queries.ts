@@ -143,7 +143,6 @@ export interface SchedulerRow {
   readonly every: number | null
   readonly tz: string | null
   readonly next_run: number
-  readonly has_end: boolean
   readonly is_waiting: boolean
   readonly is_bull?: boolean
   readonly payload: string
@@ -156,7 +155,6 @@ export const readSchedulers: OldQuery<SchedulerRow> = {
 select
   s.queue, s.scheduler_id as id, s.name, s.pattern, s.every_ms::float8 as every, s.tz,
   coalesce(s.next_run_ms, 0)::float8 as next_run,
-  s.end_date_ms is not null or s.limit_count is not null as has_end,
   ${IS_UNSTARTED} as is_waiting,
   coalesce(s.template_data, j.data, '{}')::text as payload,
   coalesce(j.opts, s.template_opts, '{}')::text as opts

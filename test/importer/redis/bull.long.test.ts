@@ -117,7 +117,7 @@ describe.runIf(hasRedis)('jobs of Bull', () => {
 })
 
 describe.runIf(hasRedis)('repeatable jobs of Bull', () => {
-  test('each continues at its next time and in its zone, unless it ends or has no zone', async () => {
+  test('each continues at its next time and in its zone, with its end, unless it has no zone', async () => {
     await using fixture = await createRedisFixture(peers, '4')
     const { queue, mill } = fixture
     const repeats = {
@@ -134,12 +134,13 @@ describe.runIf(hasRedis)('repeatable jobs of Bull', () => {
       times.push((await queue.add({}, { repeat, jobId })).opts.prevMillis)
     const run = (...args: string[]) => fixture.run('--kind', 'post=sweep', ...args)
     const staying = (await run()).schedules.filter(({ outcome }) => outcome === 'stays')
-    expect(staying.map(({ name }) => name)).toEqual(
-      ['end', 'limit', 'local'].map((id) => `post/default/${id}`),
-    )
-    expect(await queue.getDelayedCount()).toBe(3)
-    expect(await run('--ignore', 'ends', '--timezone', 'Asia/Tokyo')).toMatchObject({ code: 0 })
+    expect(staying.map(({ name }) => name)).toEqual(['post/default/local'])
+    expect(await queue.getDelayedCount()).toBe(1)
+    expect(await run('--timezone', 'Asia/Tokyo')).toMatchObject({ code: 0 })
     expect((await mill.schedules.list()).map(({ nextFireAt }) => Number(nextFireAt))).toEqual(times)
+    expect(await mill.schedules.overview(['post/default/end', 'post/default/limit'])).toMatchObject(
+      [{ endAt: new Date('2100-01-01') }, { maxJobs: 3 }],
+    )
     const hours = ['cron', 'local', 'utc'].map(async (id) =>
       (await mill.schedules.next(`post/default/${id}`, 2))[1]?.getUTCHours(),
     )

@@ -90,12 +90,9 @@ describe.runIf(hasRedis).each(variants('5.1', '5'))('repeat in BullMQ %s', (rele
     await queue.add('brief', {}, { repeat: { ...NEW_YEAR, endDate: new Date('2100-01-01') } })
     const times = (await queue.getRepeatableJobs()).map(({ next }: { next: number }) => next)
 
-    expect((await fixture.run()).schedules[0]).toMatchObject({
-      name: 'post/brief',
-      outcome: 'stays',
-    })
-    expect(await fixture.run('--ignore', 'ends')).toMatchObject({ code: 0, moved: 0 })
+    expect(await fixture.run()).toMatchObject({ code: 0, moved: 0 })
     const schedules = await mill.schedules.list()
+    expect(schedules[0]).toMatchObject({ endAt: new Date('2100-01-01') })
     expect(schedules.map(({ name }) => name)).toEqual([
       'post/brief',
       'post/mail',
@@ -137,9 +134,10 @@ describe.runIf(hasRedis).each(variants('5', '6'))(
       const old: { key: string; next: number }[] = await queue.getJobSchedulers()
       expect(await fixture.run('--no-schedules')).toMatchObject({ code: 0, moved: 0 })
       const outcomes = (await fixture.run()).schedules.map(({ outcome }) => outcome)
-      expect(outcomes).toEqual(['moves', 'moves', 'stays', 'stays', 'moves'])
-      expect(await fixture.run('--timezone', 'UTC', '--ignore', 'ends')).toMatchObject({ code: 0 })
+      expect(outcomes).toEqual(['moves', 'moves', 'stays', 'moves', 'moves'])
+      expect(await fixture.run('--timezone', 'UTC')).toMatchObject({ code: 0 })
       const moved = await mill.schedules.list()
+      expect(moved[3]).toMatchObject({ name: 'post/d', maxJobs: 3, overlap: 'skip' })
       expect(new Map(moved.map(({ name, nextFireAt }) => [name, Number(nextFireAt)]))).toEqual(
         new Map(old.map(({ key, next }) => [`post/${key}`, next])),
       )

@@ -22,7 +22,6 @@ interface Repeat {
   readonly every?: number | string
   readonly tz?: string
   readonly utc?: boolean
-  readonly limit?: number
   readonly endDate?: number | string
   readonly jobId?: string
 }
@@ -64,7 +63,6 @@ function schedulerOf(queue: OldQueue, key: string, nextJob: StoredJob | undefine
     every: repeat.every === undefined ? null : Number(repeat.every),
     tz: zoneOf(repeat, queue),
     next_run: dueAt ?? Number(nextJob?.next_run ?? 0),
-    has_end: Boolean(repeat.limit) || Boolean(repeat.endDate),
     is_waiting: nextJob !== undefined && isNextJob(nextJob),
     payload: data,
     opts,
