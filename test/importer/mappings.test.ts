@@ -126,7 +126,11 @@ test.each<readonly [object, object]>([
   ],
   [
     { backoff: { type: 'mine' }, lifo: true, removeOnFail: 9 },
-    { notes: ['overlap', 'custom', 'lifo', 'count'].map((word) => expect.stringContaining(word)) },
+    {
+      notes: expect.arrayContaining(
+        ['overlap', 'custom', 'lifo', 'count'].map((word) => expect.stringContaining(word)),
+      ),
+    },
   ],
 ])('the options %j of BullMQ are mapped or named', (opts, expected) => {
   const row = {

@@ -18,7 +18,7 @@ export function differsFromCrontab(pattern: string): boolean {
 /** The pattern with the days that it has in crontab. */
 export function withBothDays(pattern: string): string {
   const fields = fieldsOf(pattern)
-  return fields.with(-1, `+${fields.at(-1)}`).join(' ')
+  return fields.toSpliced(-1, 1, `+${fields.at(-1)}`).join(' ')
 }
 
 /** The pattern with the same days, written so that crontab agrees: a range takes the place of each leading `*`. */
