@@ -109,11 +109,12 @@ const FEATURES: readonly Feature[] = [
   'order',
   'pause',
   'limits',
-  'ends',
   'flags',
   'dead-letters',
   'held',
   'attempts',
+  'retention',
+  'priority',
 ]
 
 function parseFeature(text: string): Feature {
