@@ -3,6 +3,7 @@ export type RefusalCode =
   | 'enqueue-outside-transaction'
   | 'follow-up-before-wait'
   | 'isolation-lowered'
+  | 'key-of-other-group'
   | 'missing-await'
   | 'missing-result'
   | 'missing-settled'

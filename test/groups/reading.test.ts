@@ -203,8 +203,9 @@ describe('the group of a new job', { tags: ['slow'] }, () => {
 
   test('a merge that replaces the input takes the new group, and a key is per kind', async () => {
     await using t = await manualSetup()
+    const dedup = { key: 'one', acrossGroups: true }
     const enqueue = (group: string, merge: 'keep' | 'replace') =>
-      t.mill.enqueue(defineJob('keyed', { input: typed<string>(), dedup: 'one', merge }), group, {
+      t.mill.enqueue(defineJob('keyed', { input: typed<string>(), dedup, merge }), group, {
         group,
       })
     const { id } = await enqueue('acme', 'keep')

@@ -18,6 +18,7 @@ const child = defineJob('child', { queue: 'sync' })
 const bulk = defineJob('bulk', { queue: 'sync', group: 'bulk' })
 const outbox = defineOutbox('mail', { message: typed<string>(), key: (key) => key, group: 'mail' })
 const sync = defineJob('sync', {
+  dedup: { key: () => undefined, acrossGroups: true },
   input: typed<string>(),
   queue: 'sync',
   group: (input) => input,

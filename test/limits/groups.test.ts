@@ -61,12 +61,12 @@ test('a recovered job keeps its group', SLOW, async () => {
   expect(groups).toEqual([['acme', 2]])
 })
 
-test('a merge that replaces the input takes the new group, and a dedup key holds across groups', async () => {
+test('a merge that replaces the input takes the new group, with acrossGroups', async () => {
   await using t = await manualReplicas()
   const save = defineJob('save', {
     input,
     group: (tenant) => tenant,
-    dedup: { key: 'k', debounce: '10s' },
+    dedup: { key: 'k', debounce: '10s', acrossGroups: true },
   })
   const first = await t.mill.enqueue(save, 'acme')
   const second = await t.mill.enqueue(save, 'globex')

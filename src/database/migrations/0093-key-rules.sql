@@ -168,6 +168,11 @@ begin
     end if;
   end if;
 
+  -- A `dedup` that 0.7.0 has published has no acrossGroups, and applies across groups.
+  if settings -> 'group' is not null and mode ->> 'type' <> 'outbox' and (declared -> 'dedup' is null or mode -> 'acrossGroups' = 'false') then
+    key_fields := concat_ws(',', '"isWithinGroup":true', key_fields);
+  end if;
+
   if settings - '{queue,group,priority}'::text[] <> '{}' then
     fields := millrace.policy_fields(settings);
     if expires_at is null and settings ->> 'expiresAfterMs' is not null then
@@ -200,12 +205,48 @@ begin
 end
 $body$;
 
+-- Volatile, so that it sees a job that a function earlier in the same statement has found with a newer snapshot.
+create or replace function millrace.group_of_job(of_id text) returns text
+language plpgsql strict
+set enable_seqscan = off
+as $body$
+begin
+  return (select substring(j.queue from E'\x1F(.*)') from millrace.jobs j where j.id = of_id);
+end
+$body$;
+
+comment on function millrace.group_of_job is 'Internal. The group of a job, or null.';
+
+create or replace function millrace.check_group(job record, queue text, other_id text, mode jsonb) returns boolean
+language plpgsql
+as $body$
+begin
+  if (millrace.group_of_job(other_id) <> substring(queue from E'\x1F(.*)')) is not true then
+    return true;
+  end if;
+  -- A client throws its own error, which leaves the transaction usable.
+  if mode -> 'now' is null then
+    perform millrace.reject_argument('dedup_key', job.dedup_key, format(
+      'A job of kind %L in another group has this key. Add the group to the key. If groups share a key, or a job can change its group, set dedup.acrossGroups in defineJob().',
+      job.kind
+    ));
+  end if;
+  return false;
+end
+$body$;
+
+comment on function millrace.check_group is 'Internal. True unless the job that has a dedup key is in another group. Then it fails for add_job, and is false for a client.';
+
+-- As in migration 75. The functions run with the privileges of the caller, so this grants no access to any table.
+grant execute on function millrace.group_of_job, millrace.check_group to public;
+
 create or replace function millrace.write_job(job record, pending record, mode jsonb, has_custom_id boolean) returns text
 language plpgsql
 as $body$
 declare
   mode_type constant text := mode ->> 'type';
   client_now constant timestamptz := (mode ->> 'now')::timestamptz;
+  is_within_group constant boolean := (job.options::text like '%"isWithinGroup":%') is true;
   waited interval;
   at timestamptz;
   existing record;
@@ -241,7 +282,21 @@ begin
     end if;
 
     if mode_type in ('pending', 'live', 'debounce') then
-      existing := millrace.find_key(job, at, mode_type = 'live');
+      existing := millrace.find_key(job, at, mode_type = 'live' or is_within_group);
+      if is_within_group then
+        -- An independent job is mixed up with another only if that is running, and stands in for it.
+        if mode ->> 'merge' <> 'independent' or mode_type = 'live' and mode -> 'rerun' is distinct from 'true' then
+          if not millrace.check_group(job, pending.queue, existing.running_id, mode) then
+            return null;
+          end if;
+        end if;
+        if mode ->> 'merge' <> 'independent' and (existing.expires_at <= at) is not true then
+          if not millrace.check_group(job, pending.queue, existing.job_id, mode) then
+            return null;
+          end if;
+        end if;
+        existing.running_id := case when mode_type = 'live' then existing.running_id end;
+      end if;
       if client_now is not null and (existing.running_id is null or mode -> 'rerun' = 'true')
         and millrace.needs_client(job, pending, existing, mode, at)
       then
@@ -295,13 +350,13 @@ begin
     elsif mode_type = 'record' then
       other_id := millrace.newest_job_of_key(job);
       if other_id is not null then
-        return other_id;
+        return case when not is_within_group or millrace.check_group(job, pending.queue, other_id, mode) then other_id end;
       end if;
     elsif mode_type = 'throttle' then
       other_id := millrace.take_throttle(job, (mode ->> 'windowMs')::float8);
       continue when other_id is null and client_now is null;
       if other_id is distinct from job.id then
-        return other_id;
+        return case when not is_within_group or millrace.check_group(job, pending.queue, other_id, mode) then other_id end;
       end if;
       written.sibling := job.id;
     elsif mode_type = 'outbox' then
@@ -385,5 +440,117 @@ begin
     );
   end if;
   return mode || jsonb_strip_nulls(jsonb_build_object('type', scope, 'merge', on_duplicate, 'due', due));
+end
+$body$;
+
+create or replace function millrace.insert_keyed_jobs(
+  p_asks json, p_now timestamptz, p_asked_at timestamptz, p_may_defer boolean, p_hint_until timestamptz, p_skips_workflows boolean
+) returns setof text
+language plpgsql
+set enable_seqscan = off
+set enable_bitmapscan = off
+set jit = off
+set plan_cache_mode = force_generic_plan
+as $body$
+declare
+  expired_tids tid[];
+  inserted record;
+  hinted_queue text;
+  hint text;
+  ignored text;
+begin
+  -- An expired job keeps its key until a worker cleans up, so an enqueue that finds one ends it first. That is a separate
+  -- statement, because the executor initialises unused parts too. The limit prevents a hash join over all keyed jobs.
+  expired_tids := array(
+    select r.tid
+    from json_to_recordset(p_asks) as x(kind text, dedup_key text)
+    cross join lateral (
+      select r.ctid as tid
+      from millrace.ready r
+      where r.kind = x.kind and r.dedup_key = x.dedup_key and r.sibling = '' and (r.expires_at <= p_now) is true
+      limit 1
+      for update
+    ) r
+  );
+  if cardinality(expired_tids) > 0 then
+    with expired as (
+      delete from millrace.ready where ctid = any (expired_tids) returning job_id, kind, queue, run, failures
+    )
+    insert into millrace.finished (job_id, state, reason, kind, queue, run, failures, finished_at, prune_at)
+    select e.job_id, 'dead', 'expired', e.kind, e.queue, e.run, e.failures, p_now, case when k.keep is distinct from 'null' then
+      p_now + greatest(60000, coalesce(substring(k.keep from '^[0-9]{1,13}$')::float8, 2592000000)) * interval '1 millisecond'
+    end
+    from expired e
+    left join lateral (
+      select (regexp_replace(j.options::text, E'\\\\u(0000|d[89a-f][0-9a-f]{2})', E'\\\\ufffd', 'gi')::json -> 'keep' -> 'dead')::text
+      from millrace.jobs j
+      where j.id = e.job_id
+      limit 1
+    ) k (keep) on true
+    on conflict (job_id) do nothing;
+  end if;
+
+  for inserted in
+  with x as materialized (
+    select *
+    from json_to_recordset(p_asks) as a(dedup_key text, is_rerun boolean, is_live boolean, is_within_group boolean,
+      id text, kind text, queue text, payload text, priority smallint, options text, lease_ms bigint,
+      delay_ms float8, due_at timestamptz, expires_after_ms float8, expires_at timestamptz
+    )
+  ),
+  queued as (
+    insert into millrace.ready (job_id, queue, kind, priority, due_at, expires_at, lease_ms, run, failures, reason, dedup_key, sibling)
+    select
+      x.id, x.queue, x.kind, x.priority,
+      case when x.is_rerun then 'infinity'::timestamptz
+        else greatest(p_now, x.due_at, p_asked_at + x.delay_ms * interval '1 millisecond')
+      end,
+      coalesce(x.expires_at, p_asked_at + x.expires_after_ms * interval '1 millisecond'),
+      x.lease_ms, 0, 0, case when x.is_rerun then 'rerun' end, x.dedup_key, ''
+    from x
+    where (
+        select true from millrace.ready r
+        where r.kind = x.kind and r.dedup_key = x.dedup_key
+          and (r.expires_at is null or r.expires_at > p_now)
+          and (not p_skips_workflows or x.is_live or not (r.run > 0 and millrace.has_recorded_step(r.job_id)))
+        limit 1
+      ) is null
+      and (
+        (x.is_live or x.is_within_group) is not true
+        or (
+          select true from millrace.leases l
+          where l.kind = x.kind and l.dedup_key = x.dedup_key and l.cancel_requested_at is null
+            and (x.is_live or substring(l.queue from E'\x1F(.*)') <> substring(x.queue from E'\x1F(.*)'))
+          limit 1
+        ) is null
+      )
+      and (select true from millrace.jobs j where j.id = x.id limit 1) is null
+      and (select true from millrace.journal e where e.asked_id = x.id limit 1) is null
+    order by x.kind collate "C", x.dedup_key collate "C", x.id collate "C"
+    on conflict (kind, dedup_key, sibling) where dedup_key is not null do nothing
+    returning job_id, queue, due_at
+  ),
+  body as (
+    insert into millrace.jobs (id, kind, queue, payload, priority, created_at, options, dedup_key, input_at)
+    select x.id, x.kind, x.queue, x.payload::json, x.priority, p_asked_at, x.options::json, x.dedup_key,
+      greatest(p_now, (
+        select n.input_at from millrace.jobs n
+        where n.kind = x.kind and n.dedup_key = x.dedup_key and n.input_at is not null
+        order by n.input_at desc, n.id desc
+        limit 1
+      ) + interval '1 microsecond')
+    from queued
+    join x on x.id = queued.job_id
+  )
+  select job_id, queue, due_at from queued order by queue, due_at
+  loop
+    return next inserted.job_id;
+    -- One notification for each queue, with its earliest job.
+    if inserted.queue is distinct from hinted_queue and inserted.due_at <= p_hint_until and pg_notification_queue_usage() < 0.5 then
+      hinted_queue := inserted.queue;
+      hint := 'due ' || floor(extract(epoch from inserted.due_at) * 1000)::bigint || ' ' || inserted.queue;
+      ignored := case when p_may_defer then millrace.send_hint(hint) else pg_notify('{{channel}}', hint) end;
+    end if;
+  end loop;
 end
 $body$;

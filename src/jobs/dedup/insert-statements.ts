@@ -17,6 +17,8 @@ export interface KeyedRow extends NewJobRow {
   readonly dedup_key: string
   readonly is_rerun?: boolean
   readonly is_live?: boolean
+  /** It is not inserted while a job of another group is running with its key. */
+  readonly is_within_group?: boolean
   /** Only if the kind has `throttle`. */
   readonly window_ms?: number
 }

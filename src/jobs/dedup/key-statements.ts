@@ -1,5 +1,6 @@
 import { pruneOldRows, statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
+import { groupOfJob } from './dedup-statements.ts'
 import { TIMING_ARGUMENTS } from './insert-statements.ts'
 import type { KeyedInsertParams } from './insert-statements.ts'
 
@@ -24,18 +25,22 @@ export interface ThrottleRow {
   readonly is_new: boolean
   /** If a job with the same id exists: when it was enqueued. */
   readonly created_at: number | null
+  /** The group of `job_id`. Read only `with_groups`. */
+  readonly job_group: string | null
 }
 
+type ThrottleParams = KeyedInsertParams & { readonly with_groups: boolean }
+
 // For different keys with `throttle`.
-export const insertThrottled: Statement<KeyedInsertParams, ThrottleRow> = statement(
+export const insertThrottled: Statement<ThrottleParams, ThrottleRow> = statement(
   'throttle_ask',
-  `select * from millrace.insert_throttled($asks::text::json, ${TIMING_ARGUMENTS})`,
+  `select *, ${groupOfJob('job_id')} as job_group from millrace.insert_throttled($asks::text::json, ${TIMING_ARGUMENTS})`,
 )
 
 // For different keys with scope `record`, after `lock_keys`.
-export const insertUnlessRecorded: Statement<KeyedInsertParams, ThrottleRow> = statement(
+export const insertUnlessRecorded: Statement<ThrottleParams, ThrottleRow> = statement(
   'place_unless_recorded',
-  `select * from millrace.insert_unless_recorded($asks::text::json, ${TIMING_ARGUMENTS})`,
+  `select *, ${groupOfJob('job_id')} as job_group from millrace.insert_unless_recorded($asks::text::json, ${TIMING_ARGUMENTS})`,
 )
 
 // Deletes windows a minute after their end, so that a client whose clock is a little late still

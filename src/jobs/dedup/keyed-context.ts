@@ -19,7 +19,7 @@ export interface KeyedContext extends Pick<StampContext, 'queues'> {
   readonly areKeysTaken?: boolean | undefined
 }
 
-/** By the id of each new job: its result, or what its merge function threw. */
+/** By the id of each new job: its result, its refusal, or what its merge function threw. */
 export type Outcomes = Map<string, EnqueueResult | { readonly error: unknown }>
 
 /** What the statements of one enqueue share. An outcome is set as soon as it is written. */

@@ -3,6 +3,7 @@ import { newJobRow } from '../enqueue/new-job.ts'
 import type { EnqueueResult } from '../job.ts'
 import type { KeyedRow } from './insert-statements.ts'
 import { withKeyRules } from './key-rules.ts'
+import { isWithinGroup, withGroupRule } from './other-groups.ts'
 
 /** A new job with a dedup key. */
 export type KeyedJob = NewJob & { readonly keyed: DedupSettings }
@@ -37,6 +38,7 @@ export function keyedRows(jobs: readonly KeyedJob[], isBesideRunning = false): s
       ...newJobRow(withDebounce(withRules(job))),
       dedup_key: job.keyed.key,
       ...throttleWindowOf(job),
+      ...(!isBesideRunning && isWithinGroup(job) && { is_within_group: true }),
       ...(isBesideRunning && isRerun(job)
         ? { is_rerun: true }
         : job.keyed.mode.type === 'live'
@@ -72,7 +74,7 @@ export function byKey(a: KeyedJob, b: KeyedJob): number {
 }
 
 export function withRules(job: KeyedJob): KeyedJob {
-  const policyText = withKeyRules(job.stamp.policyText, job.keyed)
+  const policyText = withKeyRules(withGroupRule(job), job.keyed)
   return { ...job, stamp: { ...job.stamp, policyText } }
 }
 

@@ -24,6 +24,7 @@ export interface KindDeclaration {
     readonly throttle?: number
     readonly debounce?: number
     readonly atMost?: number
+    readonly acrossGroups?: true
   } | null
   readonly merge: 'keep' | 'replace' | 'independent' | 'function'
   /** The limits that it declares for its queue. `queues.list` has those in effect. */
@@ -114,9 +115,10 @@ function backoffFrom({ type, baseMs: base, factor, capMs: cap, jitter }: Curve):
 }
 
 export function dedupFrom({
-  mode,
-  ...key
+  mode: { acrossGroups, ...mode },
+  ...declared
 }: NonNullable<Declaration['dedup']>): KindDeclaration['dedup'] {
+  const key = { ...declared, ...(acrossGroups === true && { acrossGroups }) }
   if (mode.type === 'throttle') return { ...key, throttle: mode.windowMs }
   if (mode.type === 'debounce') {
     const { windowMs: debounce, atMostMs: atMost } = mode

@@ -3,7 +3,7 @@ import { createId } from '../../core/id.ts'
 import type { Warn } from '../../core/warn.ts'
 import type { Executor, Lane, Runner } from '../../database/connections/executor.ts'
 import { withLockTimeout } from '../../database/connections/lock-timeout.ts'
-import { DatabaseError } from '../../errors.ts'
+import { writeSeparately } from '../../jobs/dedup/separate-job.ts'
 import type { NewJob } from '../../jobs/enqueue/new-job.ts'
 import type { EnqueueResult } from '../../jobs/job.ts'
 import { firedJob } from './fired-job.ts'
@@ -32,7 +32,7 @@ export interface FireContext {
   /** Default: the client warns. */
   readonly warnOnce?: Warn
   /**
-   * Called when a merge function threw; the job is then enqueued without a merge. Without this
+   * Called when a merge function threw, or another group has the key; the job is then enqueued without a merge. Without this
    * callback, the caller gets the error.
    */
   readonly onMergeError?: ((error: unknown) => void) | undefined
@@ -179,21 +179,23 @@ function marksOf(jobs: readonly FiredJobRow[], results: readonly EnqueueResult[]
   return JSON.stringify(marks)
 }
 
-// If the merge function throws, there is no caller who could handle it. The job is enqueued without
-// a merge, so that none is lost.
 async function writeJob(
   row: FiredJobRow,
   runner: Runner,
   context: FireContext,
 ): Promise<EnqueueResult> {
   const { write, onMergeError } = context
-  try {
-    return await write(runner, await firedJob(row, context))
-  } catch (error) {
-    if (error instanceof DatabaseError || onMergeError === undefined) throw error
+  const job = await firedJob(row, context)
+  return write(runner, job).catch(async (error: unknown) => {
+    if (onMergeError === undefined) throw error
+    const result = await writeSeparately(
+      { job, error },
+      (each) => write(runner, each),
+      context.executor.clock.now(),
+    )
     onMergeError(error)
-    return write(runner, await firedJob({ ...row, merge: 'independent' }, context))
-  }
+    return result
+  })
 }
 
 type FiredJobRow = BeginFireRow & { readonly id: string; readonly boundary: number }

@@ -25,14 +25,15 @@ export async function firedJob(
 ): Promise<NewJob> {
   const policy = decodePolicy(row.options)
   const { definition, parsed } = await mergingOf(row, kinds.get(row.kind))
-  const { passed }: Pick<DedupSettings, 'passed'> = JSON.parse(row.dedup)
+  const { passed, acrossGroups }: Pick<DedupSettings, 'passed'> & DedupMode = JSON.parse(row.dedup)
+  const mode = { ...modeFrom(row.dedup), acrossGroups }
   const fire = { warn: warnOnce }
   return {
     id: row.id,
     hasCustomId: false,
     kind: row.kind,
     payload: row.payload,
-    keyed: { key: row.dedup_key, mode: modeFrom(row.dedup), definition, parsed, passed, fire },
+    keyed: { key: row.dedup_key, mode, definition, parsed, passed, fire },
     stamp: {
       queue: row.queue,
       priority: row.priority,

@@ -7,6 +7,7 @@ import type { RetryOptions } from '../../database/connections/with-retries.ts'
 import type { CancelledRow } from '../../jobs/change/cancel-statements.ts'
 import type { NewJob } from '../../jobs/enqueue/new-job.ts'
 import { emitCancelled } from '../../jobs/workflow/relatives.ts'
+import { writeFollowUps } from '../follow-ups/write-follow-ups.ts'
 import { createLockWait, findSkipped } from '../lease/locked-leases.ts'
 import { createTransientCheck } from './batch-settler.ts'
 import { restart } from './restart.ts'
@@ -75,7 +76,7 @@ export async function settleKeyed(
       if (row?.outcome !== update.outcome) return row
       const jobs = (await update.resolveFollowUps?.(runner)) ?? followUps
       if (update.restart !== undefined) children = await restart(runner, settlement, update.restart)
-      if (jobs.length > 0) await writeJobs(runner, jobs)
+      await writeFollowUps(jobs, { runner, parent: id, executor, writeJobs })
       return row
     })
     if (settled === undefined || settled === SKIPPED) return settled ?? false

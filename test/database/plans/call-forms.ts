@@ -35,7 +35,11 @@ const DEDUPS = {
   rerun: { key, scope: 'live', rerun: true },
   due: { key, due: 'new' },
   keepBackoff: { key, keepBackoff: true },
-} satisfies Record<DedupMode['type'] | 'rerun' | 'due' | 'keepBackoff', Dedup<string>>
+  acrossGroups: { key, acrossGroups: true },
+} satisfies Record<
+  DedupMode['type'] | 'rerun' | 'due' | 'keepBackoff' | 'acrossGroups',
+  Dedup<string>
+>
 
 type StringMerge = Merge<string, undefined>
 const MERGES: Record<Extract<StringMerge, string> | 'function', StringMerge | undefined> = {

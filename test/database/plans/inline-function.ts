@@ -20,7 +20,8 @@ export async function inlineFunction<T extends { readonly text: string }>(
   if (main === undefined) throw new Error(`found no main statement in ${name}`)
   const args = list.split(',')
   const text = main.replaceAll(/\bp_\w+/g, (parameter) => String(args[names.indexOf(parameter)]))
+  const parameters = query.text.match(/\$\d+(?:::\w+)+/g)?.join() ?? list
   // The first CTE gives a type to the parameters that the statement does not use. Without the limit, the plan would
   // list the CTEs below a final sort, as if that sorted their tables.
-  return { ...query, text: `with arguments as (select ${list}), ${text} limit 1000000` }
+  return { ...query, text: `with arguments as (select ${parameters}), ${text} limit 1000000` }
 }

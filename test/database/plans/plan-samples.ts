@@ -267,7 +267,11 @@ export const SAMPLES: readonly PlanSample[] = [
     'journal_asked',
   ]),
   hot(insertIndependentJobs, { asks: keyedRequests, ...requestTimes }, []),
-  hot(lookUpKeys, { asks: keyed(100), now }, [...KEY_LOOKUP, 'jobs_inputs', 'journal_job']),
+  hot(lookUpKeys, { asks: keyed(100), with_groups: true, now }, [
+    ...KEY_LOOKUP,
+    'jobs_inputs',
+    'journal_job',
+  ]),
   {
     // The row itself is found by its physical location.
     ...hot(mergeIntoKeys, { merges, ...requestTimes }, [
@@ -278,13 +282,16 @@ export const SAMPLES: readonly PlanSample[] = [
     mayRead: ['ready_pkey', 'carries_pkey'],
   },
   {
-    ...hot(insertThrottled, { asks: keyedRequests, ...requestTimes }, [
+    ...hot(insertThrottled, { asks: keyedRequests, with_groups: true, ...requestTimes }, [
       'jobs_pkey',
       'throttles_pkey',
     ]),
     mayRead: ['finished_pkey', 'leases_pkey', 'ready_key'],
   },
-  hot(insertUnlessRecorded, { asks: keyedRequests, ...requestTimes }, ['jobs_pkey', 'jobs_key']),
+  hot(insertUnlessRecorded, { asks: keyedRequests, with_groups: true, ...requestTimes }, [
+    'jobs_pkey',
+    'jobs_key',
+  ]),
   hot(checkKeys, { ids: ids('H'), now }, [...SUCCESSOR, 'jobs_key', 'leases_key', 'ready_key']),
   hot(overlappingJobs, { ids: ids('H') }, ['jobs_pkey', 'leases_key']),
   hot(supersedeJobs, { ids: ids('R'), now }, [...SUCCESSOR, 'carries_pkey']),

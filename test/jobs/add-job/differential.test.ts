@@ -8,7 +8,14 @@ import { claimWithSql } from '../../support/transitions.ts'
 import { until } from '../../support/until.ts'
 import { seededRandom } from '../../torture/random.ts'
 import { addJob, publish } from './calls.ts'
-import { oneOf, QUEUES, randomDefaults, randomSubject, RULES } from './random-calls.ts'
+import {
+  ifOtherGroup,
+  oneOf,
+  QUEUES,
+  randomDefaults,
+  randomSubject,
+  RULES,
+} from './random-calls.ts'
 import type { Input, Rule } from './random-calls.ts'
 import { createChanges } from './random-changes.ts'
 
@@ -71,11 +78,16 @@ describe.each(CASES)('$name', ({ name, rule, index }) => {
         ids.push(id)
         const { input, options, named } = subject.call(id)
         await t.sql.query('begin; lock table ready in exclusive mode; savepoint before')
-        const expected = await t.mill.in(t.sql).enqueue(kind, input, options)
+        const expected = await t.mill.in(t.sql).enqueue(kind, input, options).catch(ifOtherGroup)
         const expectedTables = await readTables(t.sql, ids)
         await t.sql.query('rollback to before')
         const call = JSON.stringify(named)
-        expect(await addJob(t.sql, kind.name, named), `call ${n}: ${call}`).toBe(expected.id)
+        const added = await addJob(t.sql, kind.name, named).catch(ifOtherGroup)
+        expect(added, `call ${n}: ${call}`).toBe(expected?.id)
+        if (expected === undefined) {
+          await t.sql.query('rollback')
+          continue
+        }
         expect(await readTables(t.sql, ids), `call ${n}: ${call}`).toEqual(expectedTables)
         await t.sql.query('commit')
         jobIds.push(expected.id)

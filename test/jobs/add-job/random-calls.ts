@@ -37,6 +37,8 @@ export const RULES: Readonly<Record<string, Rule>> = {
   'live, independent': { dedup: { key, scope: 'live' }, merge: 'independent' },
   rerun: { dedup: { key, scope: 'live', rerun: true } },
   'rerun, keep': { dedup: { key, scope: 'live', rerun: true }, merge: 'keep' },
+  'pending, acrossGroups': { dedup: { key, acrossGroups: true } },
+  'rerun, acrossGroups': { dedup: { key, scope: 'live', rerun: true, acrossGroups: true } },
   record: { dedup: { key, scope: 'record' } },
   throttle: { dedup: { key, throttle: '90m' } },
   debounce: { dedup: { key, debounce: '1h' } },
@@ -82,6 +84,11 @@ function randomOptions(random: Random): StampedOptions {
     group: sometimes(random, ['acme', 'a\\b\n']),
     cost: sometimes(random, [1, 7]),
   }
+}
+
+/** Random calls have random groups, so some are refused. Throws any other error. */
+export function ifOtherGroup(error: Error & { hint?: string }): undefined {
+  if (!(error.hint ?? error.message).includes('in another group has this key')) throw error
 }
 
 export interface Subject {

@@ -1,12 +1,13 @@
 import { describe, expect, test } from 'vitest'
 import { defineJob, typed } from 'millrace'
+import { createId } from '../../../src/core/id.ts'
 import { untilBlocked } from '../../support/blocked.ts'
 import { manualSetup } from '../../support/mill.ts'
 import { watchStatements } from '../../support/statements.ts'
 import { slowUnless } from '../../support/tags.ts'
 import { warningsInto } from '../../support/warnings.ts'
 import { seededRandom } from '../../torture/random.ts'
-import { oneOf, randomSubject, RULES } from '../add-job/random-calls.ts'
+import { ifOtherGroup, oneOf, randomSubject, RULES } from '../add-job/random-calls.ts'
 import type { Input, Rule } from '../add-job/random-calls.ts'
 import { createChanges } from '../add-job/random-changes.ts'
 
@@ -63,15 +64,19 @@ describe.each(CASES)('$name', ({ name, rule, index }) => {
         const repeated = { ...input, n: Math.round(input.n) }
         const call = async ({ mill }: typeof t, id?: string) => {
           warnings.length = 0
-          const result = await mill.in(t.sql).enqueue(subject.kind, repeated, { ...timed, id })
+          const result = await mill
+            .in(t.sql)
+            .enqueue(subject.kind, repeated, { ...timed, id })
+            .catch(ifOtherGroup)
           return { result, state: (await t.sql.query(STATE)).rows, warnings: [...warnings] }
         }
         await t.sql.query('begin; lock table ready in exclusive mode; savepoint before')
         const byServer = await call(t)
         await t.sql.query('rollback to before')
-        const byClient = await call(other, byServer.result.asked)
+        const byClient = await call(other, byServer.result?.asked ?? createId(t.clock.now()))
         await t.sql.query('commit')
         expect(byServer, `call ${n}`).toEqual(byClient)
+        if (byClient.result === undefined) continue
         jobIds.push(byClient.result.id)
         while (random() < 0.5) {
           await change(oneOf(random, jobIds.slice(-5)))

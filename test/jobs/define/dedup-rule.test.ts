@@ -26,7 +26,7 @@ test.each<readonly [what: string, given: unknown, mode: object]>([
     { type: 'debounce', windowMs: 1_000, atMostMs: 60_000 },
   ],
 ])('%s sets the dedup mode', (_what, value, mode) => {
-  expect(readDedup(value).mode).toEqual(mode)
+  expect(readDedup(value).mode).toEqual({ ...mode, acrossGroups: false })
 })
 
 test.each<readonly [what: string, given: unknown, option: string]>([
@@ -94,7 +94,10 @@ test.each<readonly [ofKind: object, call: unknown, mode: object]>([
   [{ due: 'new' }, { scope: 'record' }, { type: 'record' }],
   [{ debounce: 5 }, { scope: 'pending', due: 'new' }, { type: 'pending', due: 'new' }],
 ])('a kind with %j and a call with %j have the mode %j', (ofKind, call, mode) => {
-  expect(ruleOf(readDedup({ key, ...ofKind }), call)?.mode).toStrictEqual(mode)
+  expect(ruleOf(readDedup({ key, ...ofKind }), call)?.mode).toStrictEqual({
+    ...mode,
+    acrossGroups: false,
+  })
 })
 
 test.each<readonly [call: unknown, ofKind: object | null, message: RegExp]>([

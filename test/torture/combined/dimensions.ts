@@ -67,6 +67,8 @@ export const DIMENSIONS = {
     'record',
   ],
   keepBackoff: ['none', 'set'],
+  /** With `limit=tenant`, the calls of a key then come from several groups. */
+  acrossGroups: ['none', 'set'],
   /** A number is a concurrency. A cap applies to one worker. The last two depend on the input. */
   limit: ['none', 'group', 'group-1', 'queue-1', 'queue-2', 'cap-1', 'rate', 'tenant', 'cost'],
   /** How the limit is declared, and what it counts. */
@@ -219,6 +221,7 @@ export const CONSTRAINTS: readonly (readonly [Values, Values])[] = [
   // Only the application's code can call a merge function.
   [{ dedup: ['merge', 'merging-rerun'] }, { origin: ['call', 'bulk'] }],
   [{ keepBackoff: ['set'] }, { dedup: ['replace', 'merge', 'live', 'rerun', 'merging-rerun'] }],
+  [{ acrossGroups: ['set'] }, except('dedup', 'none')],
   // A copy has no key, and a follow-up does not report what it merged with.
   [{ origin: ['copy', 'follow-up'] }, { dedup: NONE, enqueue: ['direct'], event: BASIC_EVENTS }],
   // These start workers, which would recover the leases that claims must recover.
@@ -315,5 +318,6 @@ export const PINNED: readonly string[] = [
   'steps=checked,workflow=child,change=adds-options',
   'event=kill,hit=first,workflow=steps,steps=adds-patch',
   'quota=counts-jobs,limit=group-1|queue-1,workflow=sleep|child,event=error',
-  'dedup=merging-rerun,limit=tenant|cost,origin=call|bulk',
+  'dedup=merging-rerun,limit=tenant|cost,origin=call|bulk,acrossGroups=set',
+  'event=error,dedup=replace|rerun,limit=tenant,origin=call|sql,acrossGroups=none|set',
 ]

@@ -1,5 +1,6 @@
 import { defineJob, defineOutbox, typed } from 'millrace'
 import type { HookInput, JobKind, QueueLimits, OutboxDefinition, Schema } from 'millrace'
+import type { Dedup } from '../../../src/jobs/define/dedup-options.ts'
 import { z } from 'zod'
 import type { Combination } from './dimensions.ts'
 
@@ -135,6 +136,20 @@ function dedupWithBackoff({ dedup }: Trial) {
 
 /** Revision 3 alone has another tenant than revisions 2 and 3 after a merge. */
 const tenantOf = ({ revisions }: Input): string => `tenant-${Math.ceil(Math.min(...revisions) / 2)}`
+
+/** Without `acrossGroups`, a second tenant of a key would be refused. */
+function tenantFunction({ dedup, acrossGroups }: Trial): (input: Input) => string {
+  return dedup === 'none' || acrossGroups === 'set'
+    ? tenantOf
+    : ({ key }) => `tenant-${key.length % 2}`
+}
+
+function dedupAcrossGroups(trial: Trial) {
+  const { dedup = key }: { dedup?: Dedup<Input> } =
+    trial.keepBackoff === 'set' ? { dedup: dedupWithBackoff(trial) } : DEDUP[trial.dedup]
+  return { ...(typeof dedup === 'object' ? dedup : { key: dedup }), acrossGroups: true }
+}
+
 const costOf = ({ key, revisions }: Input): number =>
   key === SUBJECT && revisions.length > 1 ? MERGED_COST : 1
 
@@ -174,7 +189,8 @@ export function concurrencyOf({ limit }: Trial): number {
   return limit === 'tenant' ? 1 : Number(limit.split('-')[1] ?? Infinity)
 }
 
-function basicLimitOptions({ limit, change, isOld }: Trial): LimitOptions {
+function basicLimitOptions(trial: Trial): LimitOptions {
+  const { limit, change, isOld } = trial
   const max = isOld && change === 'tightens-limit' ? 10 : 1
   const rate = { limit: max, per: RATE_INTERVAL_MS }
   const perGroup = { concurrency: max }
@@ -186,7 +202,7 @@ function basicLimitOptions({ limit, change, isOld }: Trial): LimitOptions {
     'queue-2': { limits: { concurrency: 2 * max } },
     'cap-1': {},
     rate: { limits: { rate } },
-    tenant: { group: tenantOf, limits: { perGroup } },
+    tenant: { group: tenantFunction(trial), limits: { perGroup } },
     cost: { cost: costOf, limits: { rate } },
   }[limit]
 }
@@ -201,6 +217,7 @@ export function kindOf(trial: Trial): TrialKind {
     ...sharedOptions(trial),
     ...DEDUP[trial.dedup],
     ...(trial.keepBackoff === 'set' && { dedup: dedupWithBackoff(trial) }),
+    ...(trial.acrossGroups === 'set' && { dedup: dedupAcrossGroups(trial) }),
     ...(trial.output !== 'none' && { output: typed<Chunk>() }),
     ...(trial.workflow === 'signals' && { signals: { vote: typed<number>() } }),
     ...(trial.steps === 'checked' && { calls: { onMismatch: 'fail' } as const }),
