@@ -5,6 +5,7 @@ export type RefusalCode =
   | 'enqueue-outside-transaction'
   | 'follow-up-before-wait'
   | 'isolation-lowered'
+  | 'key-of-other-group'
   | 'missing-await'
   | 'missing-prefix'
   | 'missing-result'
