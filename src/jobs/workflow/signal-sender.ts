@@ -44,10 +44,10 @@ export interface SignalResult extends Changed {
 }
 
 /** The method of a producer that sends signals to workflows. */
-export interface SignalSender<Which = Ids> {
+export interface SignalSender<Which = Ids | { dedupKey: string }> {
   /**
    * Sends a signal to jobs that have not ended. The handler receives it even if it starts to wait
-   * later.
+   * later. Pass their ids, or `{ dedupKey }`. Other filters work only outside of a transaction.
    *
    * `run.waitFor` returns the first signal with a name. `run.receive` returns every one, so pass an
    * `id` if you may repeat the call. `matched` counts the jobs of this kind that were found,

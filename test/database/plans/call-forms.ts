@@ -135,6 +135,7 @@ export const PRODUCER_FORMS: readonly CallForm<TransactionProducer>[] = [
   ...formsOf<TransactionProducer>(order, EXISTING, {
     'signal by id': (caller, { id }) => caller.signal(order, id, 'paid', ''),
     'signal once': (caller, { id, key }) => caller.signal(order, id, 'paid', '', { id: key }),
+    'signal by key': (caller, { key }) => caller.signal(order, { dedupKey: key }, 'paid', ''),
     'cancel by id': (caller, { id }) => caller.jobs.cancel(id),
     'cancel by key': (caller, { key }) => caller.jobs.cancel({ kind: order, dedupKey: key }),
   }),
@@ -143,7 +144,6 @@ export const PRODUCER_FORMS: readonly CallForm<TransactionProducer>[] = [
 /** The calls that work only outside a transaction. */
 export const CLIENT_FORMS: readonly CallForm<Mill>[] = [
   ...formsOf<Mill>(order, EXISTING, {
-    'signal by key': (mill, { key }) => mill.signal(order, { dedupKey: key }, 'paid', ''),
     'cancel by force': (mill, { id }) => mill.jobs.cancel(id, { force: true }),
     reschedule: (mill, { id }) => mill.jobs.reschedule(id, { delay: '1h' }),
     get: (mill, { id }) => mill.jobs.get(id),

@@ -38,6 +38,7 @@ const REASONS: Record<Place, Readonly<Record<string, string>>> = {
     enqueue_job: 'its plan is small, and a busy client sends enqueue_job_cached instead',
     cancel_in_transaction: 'one lookup; the function cancel_job does the work',
     jobs_of_key: SMALL,
+    receivers_of_key: SMALL,
   },
   outside: {
     ...IN_BOTH_PLACES,

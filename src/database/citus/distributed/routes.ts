@@ -31,6 +31,7 @@ const ADDRESSES_JOBS: Readonly<Record<string, 'read' | 'change' | 'filter'>> = {
   matching_keyed: 'filter',
   matching_key_only: 'filter',
   matching_receivers: 'filter',
+  receivers_of_key: 'filter',
 }
 
 const ADDRESSES_SCHEDULE = new Set(['get_schedule', 'pause_schedule', 'remove_schedule'])

@@ -48,8 +48,11 @@ export const WORKFLOW_SCENARIOS: Scenarios = {
     await worker.stop()
   },
 
-  async 'changes by key'({ mill }) {
+  async 'changes by key'({ mill, recorder, application }) {
     await mill.enqueue(loop, 1)
+    await application.query('begin')
+    await mill.in(recorder.borrow(application)).signal(loop, { dedupKey: 'loop' }, 'next', 2)
+    await application.query('commit')
     await mill.signal(loop, { dedupKey: 'loop', queue: 'default' }, 'next', 2)
     await mill.jobs.reschedule({ kind: loop, dedupKey: 'loop' }, { delay: '1h', priority: 1 })
     await mill.jobs.cancel({ kind: loop, dedupKey: 'loop' })
