@@ -1,11 +1,15 @@
 /** The mistakes for which a run is refused, so that its job waits for corrected code (ADR 77). */
 export type RefusalCode =
   | 'enqueue-outside-transaction'
+  | 'expires-before-due'
   | 'follow-up-before-wait'
+  | 'id-of-other-kind'
   | 'isolation-lowered'
   | 'missing-await'
+  | 'missing-due'
   | 'missing-result'
   | 'missing-settled'
+  | 'same-id'
   | 'timestamp-as-duration'
   | 'transformed-twice'
   | 'unnamed-follow-up'

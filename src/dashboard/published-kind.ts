@@ -2,7 +2,7 @@ import { contextOf } from '../core/contracts/client-context.ts'
 import { JOB_OPTIONS } from '../core/contracts/stored-options.ts'
 import { optionTexts } from '../core/format/option-texts.ts'
 import type { OptionTexts } from '../core/format/option-texts.ts'
-import { DatabaseError } from '../errors.ts'
+import { DatabaseError, InvalidOptionError } from '../errors.ts'
 import { defineOutbox, typed } from '../index.ts'
 import type { EnqueueOptions, EnqueueResult, KindDeclaration, KindRecord, Mill } from '../index.ts'
 
@@ -57,8 +57,12 @@ export async function sendMessage(
   { kind, options: declared, outbox }: KindRecord,
   { input, options }: { readonly input: unknown; readonly options: EnqueueOptions },
 ): Promise<EnqueueResult> {
-  if (options.id !== undefined && (await mill.jobs.get(options.id, { text: true })) !== null)
-    return { id: options.id, outcome: 'kept', asked: options.id }
+  const known = options.id === undefined ? null : await mill.jobs.get(options.id, { text: true })
+  if (known !== null && known.kind !== kind) {
+    const fix = `a job of kind "${known.kind}" was enqueued with this id. Give the message its own id.`
+    throw new InvalidOptionError('id', known.id, fix)
+  }
+  if (known !== null) return { id: known.id, outcome: 'kept', asked: known.id }
   const { dedup, delay, group, cost } = options
   const key = typeof dedup === 'object' ? dedup.key : dedup
   const sendOptions = { key, delay, group, cost, [JOB_OPTIONS]: options }

@@ -1,5 +1,7 @@
 // @module-tag slow
 import { expect, test } from 'vitest'
+import { defineJob } from 'millrace'
+import { publish } from '../jobs/add-job/calls.ts'
 import { millrace } from '../support/command-line.ts'
 import { setup } from '../support/mill.ts'
 
@@ -16,6 +18,16 @@ test('enqueue takes a dedup key with its rule', async () => {
   expect(await t.mill.jobs.get(id)).toMatchObject({ input: 2, dueAt: new Date(at) })
   await t.mill.jobs.cancel(id)
   expect(await enqueue('4', '--dedup-scope', 'record')).toBe(`${id} kept\n`)
+})
+
+test('enqueue with --at and a key needs --dedup-due, also if the kind declares the key', async () => {
+  await using t = await setup()
+  await publish(t, [defineJob('remind', { dedup: 'k' })])
+  const command = ['enqueue', 'remind', '--at', '2999-01-01', '-d', t.url, '--schema', t.schema]
+  for (const flags of [['--dedup-key', 'k'], ['--declared']]) {
+    expect((await millrace([...command, ...flags])).err).toContain('--dedup-due')
+    expect((await millrace([...command, ...flags, '--dedup-due', 'new'])).out).toMatch(/ed\n$/)
+  }
 })
 
 test.each([

@@ -50,6 +50,8 @@ test('a message without its key causes a warning, and a repeated request sends i
   })
   expect((await send({ dedupKey: 'a' })).json).toEqual({ id, outcome: 'inserted' })
   expect((await send({ dedupKey: 'a' })).json).toEqual({ id, outcome: 'kept' })
+  const other = await t.mill.enqueue(defineJob('other'))
+  expect(await send({ dedupKey: 'a', id: other.id })).toMatchObject({ status: 400 })
   expect((await t.sql.query('select key from outbox_inbox')).rows).toEqual([{ key: 'a' }])
 })
 

@@ -209,7 +209,7 @@ test('the functions that run as their owner give a role no access', slow, async 
   )
   const names = ['finish_cancels', 'line_up_message']
   expect(definers).toEqual(
-    [...names, 'published_policy', 'send_hint'].map((proname) => ({
+    ['check_id_kind', ...names, 'published_policy', 'send_hint'].map((proname) => ({
       proname,
       setting: 'search_path=pg_catalog, pg_temp',
     })),

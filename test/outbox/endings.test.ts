@@ -238,7 +238,9 @@ test(
     await using t = await manualSetup()
     const names: string[] = []
     await t.mill.queues.set('default', { expires: '90s' })
-    await t.mill.send(mails, 'head', { delay: '2m' })
+    await t.mill.send(mails, 'head', { delay: '1m' })
+    // A call cannot make it due after its expiry.
+    await t.sql.query(`update outbox_line set due_at = due_at + interval '1 minute'`)
     await t.mill.send(mails, 'waits')
     await t.mill.queues.set('default', { expires: '1h' })
     await t.mill.send(mails, 'last')

@@ -21,7 +21,10 @@ const tenantOf = ({ tenant }: Order): string => tenant
 function defineAll(schema: Schema<Order, Order>) {
   return {
     job: defineJob('job', { input: schema, group: tenantOf, result: typed<null>() }),
-    keyed: defineJob('keyed', { input: schema, dedup: { key: tenantOf, scope: 'pending' } }),
+    keyed: defineJob('keyed', {
+      input: schema,
+      dedup: { key: tenantOf, scope: 'pending', due: 'earlier' },
+    }),
     merged: defineJob('merged', {
       input: schema,
       dedup: { key: 'k', scope: 'pending' },

@@ -4,6 +4,7 @@ import type { Runs } from './lifecycle-apply.ts'
 import { emptyModel, jobsOf, keyText } from './lifecycle-model.ts'
 import type { Job, Model } from './lifecycle-model.ts'
 import { isContested } from './lifecycle-keys.ts'
+import { WINDOW_MS } from './lifecycle-kinds.ts'
 
 /** The state of a sequence: the model, the workers' runs, and the jobs enqueued so far. */
 export interface SequenceState {
@@ -102,7 +103,14 @@ const PLAIN: Omit<NewJob, 'id'> = {
 function createJob({ newJobs }: SequenceState, generated: Omit<NewJob, 'id'>, nth: number): NewJob {
   const number = newJobs.length * 2 + 1 + nth
   const id = `01${(number * 7) % 10}${String(number).padStart(23, '0')}`
-  return { ...generated, id }
+  const { kind, delay, expires } = generated
+  // An expiry before the due time is refused.
+  const waitMs = Math.max(delay ?? 0, kind === 'debounced' ? WINDOW_MS : 0)
+  return {
+    ...generated,
+    id,
+    expires: expires === null || expires > waitMs ? expires : waitMs + expires,
+  }
 }
 
 function changeOf(

@@ -116,7 +116,7 @@ test("a fleet's allow covers its members", async () => {
   await using fleet = await openFleet({ members, allow: ['ineffective-filter'] })
   const mill = await fleet.get('a')
   mill.jobs.list({ queue: '*' })
-  await mill.enqueue(ship, undefined, { delay: '2h', expires: '1h' })
+  await mill.enqueue(ship, undefined, { delay: '2h', expires: new Date(0) })
   expect(warnings).toMatchObject([{ code: 'expires-before-due', member: 'a' }])
 })
 
@@ -147,9 +147,11 @@ test('allow ignores the code of a removed warning, and still applies the others'
 test("a handler's allow covers the merge of a job that it enqueues", async () => {
   const warnings = printed()
   await using mill = await testMill({ database: await poolOfFile() })
-  const enqueueAt = (year: string) =>
-    mill.enqueue(bill, undefined, { dedup: 'ada', at: new Date(year) })
-  await enqueueAt('2100')
+  const sync = defineJob('sync', { dedup: { key: 'ada', scope: 'live', rerun: true, due: 'new' } })
+  const enqueueAt = (year: string) => mill.enqueue(sync, undefined, { at: new Date(year) })
+  await mill.enqueue(sync)
+  await mill.claim({ kinds: [sync] })
+  await mill.enqueue(sync)
   await mill.enqueue(ship)
   const runs = await mill.drain(
     defineHandlers({ allow: ['ineffective-option'] }).handle(
@@ -160,5 +162,5 @@ test("a handler's allow covers the merge of a job that it enqueues", async () =>
   expect(runs).toMatchObject([{ outcome: 'completed' }])
   expect(warnings).toEqual([])
   await enqueueAt('2102')
-  expect(warnings).toMatchObject([{ code: 'ineffective-option', kind: 'bill' }])
+  expect(warnings).toMatchObject([{ code: 'ineffective-option', kind: 'sync' }])
 })

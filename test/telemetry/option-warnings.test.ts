@@ -23,11 +23,7 @@ test.each<readonly [string, (mill: Mill) => unknown]>([
   ['wildcard in queues.pause', (mill) => mill.queues.pause('a*b')],
   [
     'expires before it is due',
-    (mill) => mill.enqueue(kind, undefined, { at: later, expires: '1m' }),
-  ],
-  [
-    'only the first',
-    (mill) => mill.enqueueMany(kind, [undefined, undefined], { id: '0'.repeat(26) }),
+    (mill) => mill.enqueue(kind, undefined, { at: later, expires: new Date(NOON + 60_000) }),
   ],
   [
     'with dedup.debounce',
@@ -51,13 +47,6 @@ test.each<readonly [string, (mill: Mill) => unknown]>([
     (mill) => mill.send(defineOutbox('a', { message: typed<number>(), onDead: 'halt' }), 1),
   ],
   [
-    'keeps its earlier time',
-    async (mill) => {
-      await mill.enqueue(kind, undefined, { dedup: key })
-      await mill.enqueue(kind, undefined, { dedup: key, at: later })
-    },
-  ],
-  [
     'dedup.due has no effect',
     (mill) =>
       mill.enqueue(defineJob('a', { merge: 'keep' }), undefined, { dedup: { key, due: 'new' } }),
@@ -75,7 +64,7 @@ test.each<readonly [string, (mill: Mill) => unknown]>([
   [
     'on a rerun',
     async (mill) => {
-      const sync = defineJob('sync', { dedup: { key, scope: 'live', rerun: true } })
+      const sync = defineJob('sync', { dedup: { key, scope: 'live', rerun: true, due: 'earlier' } })
       await mill.enqueue(sync)
       await mill.claim({ kinds: [sync] })
       await mill.enqueue(sync, undefined, { at: later })
@@ -110,8 +99,8 @@ test.each<readonly [string, (mill: Mill) => unknown]>([
 test('options that work together get no warning', async () => {
   await using t = await manualSetup()
   using seen = notices(t.schema)
-  await t.mill.enqueue(kind, undefined, { dedup: key, at: later, expires: '2h' })
-  await t.mill.enqueue(kind, undefined, { dedup: key, at: later })
+  await t.mill.enqueue(kind, undefined, { dedup: key, delay: '1h', expires: '2h' })
+  await t.mill.enqueue(kind, undefined, { dedup: key, delay: '1h' })
   await t.mill.enqueue(defineJob('a', { dedup: { key, throttle: '1s' }, merge: 'keep' }))
   const latest = new Date(NOON + 7_200_000)
   await t.mill.enqueue(kind, undefined, { dedup: { key, due: 'earlier' }, at: latest })

@@ -10,6 +10,7 @@ import type {
   JobKind,
   Mill,
 } from '../../index.ts'
+import { refusalCodeOf } from '../../core/refusal.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { DECLARED_HELP, resolveKind, warnAboutDropped } from '../input/declared.ts'
 import { printWarning } from '../input/option-warnings.ts'
@@ -50,7 +51,7 @@ export function addEnqueueCommand(program: Command): void {
     .addOption(
       new Option(
         '--dedup-due <due>',
-        'which due time a replaced job gets (default: earlier)',
+        'which due time a replaced job gets; required with --at (default: earlier)',
       ).choices(['earlier', 'new']),
     )
     .addOption(
@@ -113,7 +114,7 @@ async function enqueue(mill: Mill, job: NewJob, flags: EnqueueFlags): Promise<En
   const key = stored.ofCall(kind, job.options)['dedup.key']
   const waiting = key === undefined ? null : await ifPermitted(findWaitingJob(mill, job.kind, key))
   const before = waiting === null ? null : await ifPermitted(stored.ofJob(waiting))
-  const result = await mill.enqueue(kind, job.input, job.options)
+  const result = await mill.enqueue(kind, job.input, job.options).catch(nameDueFlag)
   for (const warning of warnings) printWarning(warning)
   if (result.outcome === 'replaced' && result.id === waiting) {
     // The job is replaced, so the command must not fail any more.
@@ -121,6 +122,13 @@ async function enqueue(mill: Mill, job: NewJob, flags: EnqueueFlags): Promise<En
     warnAboutDropped({ ...job, record }, { name: waiting, before, after, passed: job.options })
   }
   return result
+}
+
+function nameDueFlag(error: unknown): never {
+  if (refusalCodeOf(error) !== 'missing-due') throw error
+  const fix =
+    'a waiting job with the same key would get this input, so --at needs it. With earlier, the job keeps the earlier of the two times, and this input may run before --at. With new, it moves to --at, even if it is due now.'
+  throw new InvalidOptionError('--dedup-due', undefined, fix)
 }
 
 async function findWaitingJob(mill: Mill, kind: string, dedupKey: string): Promise<string | null> {
@@ -162,6 +170,8 @@ function dedupOption(flags: EnqueueFlags): EnqueueOptions['dedup'] {
   const { dedupKey: key, dedupScope: scope, dedupDue: due, merge } = flags
   if (key === undefined) {
     if ((scope ?? due ?? merge) === undefined) return undefined
+    // The kind may declare the key.
+    if (flags.declared === true && (scope ?? merge) === undefined) return { due }
     const fix = '--dedup-scope, --dedup-due and --merge need a key. Pass one.'
     throw new InvalidOptionError('--dedup-key', key, fix)
   }

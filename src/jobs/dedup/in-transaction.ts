@@ -1,5 +1,4 @@
 import type { Runner } from '../../database/connections/executor.ts'
-import { dueOf } from '../define/dedup-options.ts'
 import { newJobRow } from '../enqueue/new-job.ts'
 import type { EnqueueResult } from '../job.ts'
 import { writeKeyedJob } from './insert-statements.ts'
@@ -45,5 +44,5 @@ function modeOf(job: KeyedJob): object {
   if (neverMerges(job)) return { ...mode, throttleMs: throttleWindowOf(job)?.window_ms }
   if (mode.type === 'debounce') return { ...mode, merge: 'replace' }
   const merge = typeof definition.merge === 'string' ? definition.merge : 'function'
-  return { ...mode, merge, warnsIfEarly: job.stamp.at !== null && dueOf(mode) === undefined }
+  return { ...mode, merge }
 }

@@ -20,6 +20,7 @@ import type { EnqueueResult } from '../job.ts'
 import { batchesOf, prepend, readAhead, readFully } from './bulk-input.ts'
 import type { Batch, Batches, NewJobChunks } from './bulk-input.ts'
 import { enqueuedJobs } from './enqueue-statements.ts'
+import { keptCallOf, refuseIdClashes } from './id-clashes.ts'
 import { insertFor, resultsOf, transientForKeyed } from './insert.ts'
 import type { Insert } from './insert.ts'
 import type { NewJob } from './new-job.ts'
@@ -141,10 +142,12 @@ export function createBulkEnqueue(options: BulkOptions): BulkEnqueue {
     const keyed: IndexedJob[] = []
     const late: NewJob[] = []
     const lateIndexes: number[] = []
+    const kindsWithId = new Map<number, string>()
     let index = 0
     for await (const batch of batches) {
       const indexes: number[] = []
       for (const job of batch.jobs) {
+        if (job.hasCustomId) kindsWithId.set(index, job.kind)
         if (isKeyed(job)) keyed.push({ job, index })
         else if (batch.late.has(job)) {
           late.push(job)
@@ -160,6 +163,11 @@ export function createBulkEnqueue(options: BulkOptions): BulkEnqueue {
     const last = { plain: late, insert: insertFor(late, false) }
     const written = await writePlain(runner, last, attemptInfo)
     for (const [at, each] of lateIndexes.entries()) put(results, each, written[at])
+    const kept = [...kindsWithId].flatMap(([at, kind]) => {
+      const result = results[at]
+      return (result && keptCallOf({ hasCustomId: true, kind }, result)) ?? []
+    })
+    await refuseIdClashes(runner, kept)
     return results
   }
 

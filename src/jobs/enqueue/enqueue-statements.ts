@@ -263,6 +263,14 @@ where id = any ($ids::text::text[])
   and created_at = $asked_at::text::timestamptz`,
 )
 
+export const kindsOfJobs: Statement<{ ids: string }, { id: string; kind: string }> = statement(
+  'kinds_of_jobs',
+  `
+select j.id, j.kind
+from unnest((select $ids::text::text[])) x (id)
+cross join lateral (select id, kind from millrace.jobs where id = x.id limit 1) j`,
+)
+
 export type StartingParams = Omit<CommonParams, 'due_at' | 'expires_at' | 'hint'> & {
   readonly id: string
   readonly payload: string

@@ -4,7 +4,7 @@ import { createPendingWork } from '../../core/async/pending-work.ts'
 import { createWarn } from '../../core/warn.ts'
 import { createBatcher } from '../../database/connections/batcher.ts'
 import type { Batcher } from '../../database/connections/batcher.ts'
-import type { Executor } from '../../database/connections/executor.ts'
+import type { Executor, Runner } from '../../database/connections/executor.ts'
 import { createLanePool } from '../../database/connections/lane-pool.ts'
 import { LARGE_RECORD_LENGTH, createLargeLane } from '../../database/connections/large-lane.ts'
 import type { WritingLane } from '../../database/connections/large-lane.ts'
@@ -18,6 +18,8 @@ import type { DatabaseError } from '../../errors.ts'
 import type { NewJob } from './new-job.ts'
 import { createBulkEnqueue } from './bulk-enqueue.ts'
 import { enqueuedJobs } from './enqueue-statements.ts'
+import { findIdClashes, keptCallOf, refuseIdClashes } from './id-clashes.ts'
+import type { KeptCall } from './id-clashes.ts'
 import { bytesOf, insertFor, resultsOf, transientForKeyed } from './insert.ts'
 import type { EnqueueResult } from '../job.ts'
 import { isKeyed } from '../dedup/keyed-job.ts'
@@ -78,6 +80,10 @@ export function createEnqueuer(options: EnqueuerOptions): Enqueuer {
   const batches = batchesOn(executor.lane('enqueue'), { offer: starters.offer })
   const largeBatches = batchesOn(createLargeLane(executor, 'enqueue'), { offer: starters.offer })
   const byIdBatches = batchesOn(executor.lane('enqueue by id'), BY_ID)
+  const idClashes = createBatcher<KeptCall, Error | undefined>({
+    flush: (calls) => withRetries({ clock }, () => findIdClashes(executor.lane('enqueue'), calls)),
+    bytes: ({ id }) => id.length,
+  })
   const lastOfId = new Map<string, Promise<void>>()
   const pending = createPendingWork()
 
@@ -148,7 +154,15 @@ export function createEnqueuer(options: EnqueuerOptions): Enqueuer {
     return resultsOf(jobs, areAllNew ? 'all' : inserted)
   }
 
-  async function enqueueById(job: NewJob): Promise<EnqueueResult> {
+  async function enqueueWithId(job: NewJob): Promise<EnqueueResult> {
+    const result = await (isKeyed(job) ? keyedBatches.add(job) : insertById(job))
+    const kept = keptCallOf(job, result)
+    const clash = kept && (await idClashes.add(kept))
+    if (clash !== undefined) throw clash
+    return result
+  }
+
+  async function insertById(job: NewJob): Promise<EnqueueResult> {
     const isTransient = transientForKeyed(clock)
     try {
       return await byIdBatches.add(job)
@@ -178,23 +192,30 @@ export function createEnqueuer(options: EnqueuerOptions): Enqueuer {
     return { maxPayload, queues, now: clock.now, hintUntil, warn, ...attemptInfo }
   }
 
+  async function writeOn(runner: Runner, job: NewJob): Promise<EnqueueResult> {
+    const requestedAt = instantText(clock.now())
+    if (isKeyed(job)) {
+      const context = contextFor({ requestedAt, isUncertain: false })
+      return enqueueInTransaction(job, runner, context)
+    }
+    const insert = insertFor([job], false, executor.relay.needsLease())
+    const inserted = await insert(runner, { hint_until: hintUntil(), now: requestedAt })
+    const isNew = inserted === 'all' || inserted.has(job.id)
+    return { id: job.id, outcome: isNew ? 'inserted' : 'kept', asked: job.id }
+  }
+
   const writer: JobWriter = {
     enqueue(job) {
+      if (job.hasCustomId) return pending.track(enqueueWithId(job))
       if (isKeyed(job)) return pending.track(keyedBatches.add(job))
-      if (job.hasCustomId) return pending.track(enqueueById(job))
       return (job.payload.length > LARGE_RECORD_LENGTH ? largeBatches : batches).add(job)
     },
     enqueueMany: (chunks) => pending.track(bulk.own(chunks)),
     async enqueueOn(runner, job) {
-      const requestedAt = instantText(clock.now())
-      if (isKeyed(job)) {
-        const context = contextFor({ requestedAt, isUncertain: false })
-        return enqueueInTransaction(job, runner, context)
-      }
-      const insert = insertFor([job], false, executor.relay.needsLease())
-      const inserted = await insert(runner, { hint_until: hintUntil(), now: requestedAt })
-      const isNew = inserted === 'all' || inserted.has(job.id)
-      return { id: job.id, outcome: isNew ? 'inserted' : 'kept', asked: job.id }
+      const result = await writeOn(runner, job)
+      const kept = keptCallOf(job, result)
+      if (kept !== undefined) await refuseIdClashes(runner, [kept])
+      return result
     },
     enqueueManyOn: bulk.on,
   }

@@ -150,7 +150,7 @@ export const keys: readonly Scenario<GraphileSide>[] = [
     title: 'preserve_run_at keeps the first time, and dedup the earliest',
     rows: ["`jobKeyMode: 'preserve_run_at'`"],
     peer: (side) => graphileAdds(side, 'preserve_run_at', [2, 3, 1]),
-    millrace: (side) => millAdds(side, [job, 'key'], [2, 3, 1]),
+    millrace: (side) => millAdds(side, [job, { key: 'key', due: 'earlier' }], [2, 3, 1]),
     differs: {
       stated: 'The earlier time wins',
       peer: [

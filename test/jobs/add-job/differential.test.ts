@@ -8,7 +8,14 @@ import { claimWithSql } from '../../support/transitions.ts'
 import { until } from '../../support/until.ts'
 import { seededRandom } from '../../torture/random.ts'
 import { addJob, publish } from './calls.ts'
-import { oneOf, QUEUES, randomDefaults, randomSubject, RULES } from './random-calls.ts'
+import {
+  oneOf,
+  QUEUES,
+  randomDefaults,
+  randomSubject,
+  unlessRefused,
+  RULES,
+} from './random-calls.ts'
 import type { Input, Rule } from './random-calls.ts'
 import { createChanges } from './random-changes.ts'
 
@@ -67,11 +74,20 @@ describe.each(CASES)('$name', ({ name, rule, index }) => {
       const ids: string[] = []
       const jobIds: string[] = []
       for (let n = 0; n < 60; n += 1) {
-        const id = n > 0 && random() < 0.05 ? oneOf(random, jobIds) : createId(Date.now())
+        const id =
+          jobIds.length > 0 && random() < 0.05 ? oneOf(random, jobIds) : createId(Date.now())
         ids.push(id)
         const { input, options, named } = subject.call(id)
         await t.sql.query('begin; lock table ready in exclusive mode; savepoint before')
-        const expected = await t.mill.in(t.sql).enqueue(kind, input, options)
+        const expected = await unlessRefused(t.mill.in(t.sql).enqueue(kind, input, options))
+        if (expected === undefined) {
+          await expect(addJob(t.sql, kind.name, named)).rejects.toMatchObject({ code: '22023' })
+          await t.sql.query('rollback')
+          continue
+        }
+        // With a repeated id, only the client first ends an expired job of the key. add_job must change nothing.
+        if (expected.outcome === 'kept' && expected.id === id)
+          await t.sql.query('rollback to before')
         const expectedTables = await readTables(t.sql, ids)
         await t.sql.query('rollback to before')
         const call = JSON.stringify(named)

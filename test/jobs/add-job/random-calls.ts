@@ -1,4 +1,4 @@
-import { defineJob, typed } from 'millrace'
+import { defineJob, InvalidOptionError, typed } from 'millrace'
 import type { EnqueueOptions, HookInput, JobKind, QueueDefaults, StampedOptions } from 'millrace'
 import type { Dedup } from '../../../src/jobs/define/dedup-options.ts'
 import { pick } from '../../torture/random.ts'
@@ -106,6 +106,7 @@ export function randomSubject(random: Random, rule: Rule, now: () => number = Da
     ...rule,
   })
   const computesKey = 'dedup' in rule && rule.dedup !== 'a'
+  const kindHasDue = !/throttle|debounce|record/.test(JSON.stringify(rule))
   const inHours = (hours?: number) =>
     hours === undefined ? undefined : new Date(now() + hours * HOUR_MS)
   return {
@@ -129,8 +130,13 @@ export function randomSubject(random: Random, rule: Rule, now: () => number = Da
       const expires = inHours(sometimes(random, [4.5, undefined]))
       const scope =
         input.key === undefined ? undefined : sometimes(random, ['pending', 'live', 'record'])
-      const due =
-        scope === 'pending' || scope === 'live' ? sometimes(random, ['earlier', 'new']) : undefined
+      const hasDue =
+        scope === undefined ? kindHasDue && input.key !== undefined : scope !== 'record'
+      // Most calls with `at` are refused without one.
+      const dues = ['earlier', 'earlier', 'new'] as const
+      const anyDue =
+        at === undefined ? sometimes(random, dues) : oneOf(random, [...dues, undefined])
+      const due = hasDue ? anyDue : undefined
       const dedup = scope === 'record' ? { key: input.key, scope } : { key: input.key, scope, due }
       const shared = { id, queue, cost, priority }
       return {
@@ -159,4 +165,13 @@ export function randomSubject(random: Random, rule: Rule, now: () => number = Da
       }
     },
   }
+}
+
+/** Undefined: the call was refused, because its random options contradict each other. */
+export function unlessRefused<T>(call: Promise<T>): Promise<T | undefined> {
+  return call.catch((error: unknown) => (isRefusal(error) ? undefined : Promise.reject(error)))
+}
+
+function isRefusal(error: unknown): boolean {
+  return error instanceof InvalidOptionError && ['at', 'expires'].includes(error.option)
 }

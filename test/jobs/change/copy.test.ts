@@ -25,7 +25,7 @@ const charge = defineJob('charge', {
 test('a copy has the stored options and no dedup key, and names its original', async () => {
   await using t = await setup()
   const { mill } = t
-  const { id } = await mill.enqueue(charge, { cents: 5 }, { expires: '1h', delay: '1h' })
+  const { id } = await mill.enqueue(charge, { cents: 5 }, { expires: '2h', delay: '1h' })
   const copy = await mill.jobs.copy(id, { by: 'ada', why: 'the card works again' })
   expect(copy.id).not.toBe(id)
   expect(await mill.jobs.get(copy.id)).toMatchObject({

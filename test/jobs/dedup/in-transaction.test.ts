@@ -6,7 +6,7 @@ import { watchStatements } from '../../support/statements.ts'
 import { slowUnless } from '../../support/tags.ts'
 import { warningsInto } from '../../support/warnings.ts'
 import { seededRandom } from '../../torture/random.ts'
-import { oneOf, randomSubject, RULES } from '../add-job/random-calls.ts'
+import { oneOf, randomSubject, unlessRefused, RULES } from '../add-job/random-calls.ts'
 import type { Input, Rule } from '../add-job/random-calls.ts'
 import { createChanges } from '../add-job/random-changes.ts'
 
@@ -67,7 +67,11 @@ describe.each(CASES)('$name', ({ name, rule, index }) => {
           return { result, state: (await t.sql.query(STATE)).rows, warnings: [...warnings] }
         }
         await t.sql.query('begin; lock table ready in exclusive mode; savepoint before')
-        const byServer = await call(t)
+        const byServer = await unlessRefused(call(t))
+        if (byServer === undefined) {
+          await t.sql.query('rollback')
+          continue
+        }
         await t.sql.query('rollback to before')
         const byClient = await call(other, byServer.result.asked)
         await t.sql.query('commit')

@@ -58,7 +58,7 @@ test('an id passed twice in one call, with one key or two, is one job', async ()
     { key: 'a', n: 2 },
     { key: 'b', n: 3 },
   ]
-  const results = await t.mill.enqueueMany(item, inputs, { id })
+  const results = await t.mill.enqueueMany(item, inputs, () => ({ id }))
   expect(results.map(({ outcome }) => outcome)).toEqual(['inserted', 'kept', 'kept'])
   expect(await waiting(t)).toEqual([{ key: 'a', n: 1 }])
 })
@@ -73,7 +73,7 @@ test.each<{ inputs: readonly { key?: string; n: number }[] }>([
   const many = '01JZZZZZZZZZZZZZZZZZZZZZZY'
   for (const each of inputs) await t.mill.enqueue(item, each, { id: one })
   await t.mill.jobs.cancel(one)
-  const results = await t.mill.enqueueMany(item, inputs, { id: many })
+  const results = await t.mill.enqueueMany(item, inputs, () => ({ id: many }))
   expect(results.map(({ outcome }) => outcome)).toEqual([
     'inserted',
     ...inputs.slice(1).map(() => 'kept'),

@@ -130,7 +130,7 @@ test('delay and at together are an error, and nothing is written', async () => {
 })
 
 test.each([
-  ['a duration', { expires: '1h', delay: '2h' }, NOON + HOUR],
+  ['a duration', { expires: '1h', delay: '30m' }, NOON + HOUR],
   ['an instant', { expires: new Date(NOON + 5) }, NOON + 5],
   ['an instant that has passed', { expires: new Date(NOON - HOUR) }, NOON - HOUR],
 ] as const)('%s in expires counts from the enqueue', async (_what, options, expires) => {

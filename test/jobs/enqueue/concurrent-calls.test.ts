@@ -63,7 +63,7 @@ test.each(['in', 'outside of'])(
     await t.sql.query('begin')
     const producer: Producer = where === 'in' ? t.mill.in(t.sql) : t.mill
     const calls: Promise<unknown>[] = []
-    const expiring = { delay: '2h', expires: '1h' } as const
+    const expiring = { delay: '2h', expires: new Date(0) } as const
     await Promise.all([producer.enqueue(plain, 1, expiring), producer.send(outbox, 1)])
     await Promise.all(calls)
     await t.sql.query('commit')

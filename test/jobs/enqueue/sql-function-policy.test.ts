@@ -175,7 +175,11 @@ test('a role of release 0.7.0 that may only insert jobs gets the options without
     shop.url,
     `select millrace.enqueue('charge'), millrace.enqueue_in_group('a', 'charge')`,
   )
+  const repeat = (kind: string) =>
+    runSql(shop.url, `select millrace.enqueue('${kind}', id => '${'0'.repeat(26)}')`)
+  for (const kind of ['charge', 'charge']) await repeat(kind)
+  await expect(repeat('other')).rejects.toThrow('invalid id')
   const rows = await runSql(database.url, 'select options from millrace.jobs')
-  expect(rows).toEqual([rows[0], rows[0], rows[0]])
+  expect(rows).toEqual([rows[0], rows[0], rows[0], rows[0]])
   await expect(runSql(shop.url, 'select from millrace.kinds')).rejects.toThrow('permission denied')
 })

@@ -143,7 +143,9 @@ export function enqueueChecks<Tx>(
       const at = new Date('2100-01-01T00:00:00.123Z')
       const ids: string[] = []
       await produce(async (producer) => {
-        const single = STRINGS.map((text) => producer.enqueue(ship, text, { at, dedup: text }))
+        const single = STRINGS.map((text) =>
+          producer.enqueue(ship, text, { at, dedup: { key: text, due: 'new' } }),
+        )
         const all = await Promise.all([...single, producer.enqueueMany(ship, STRINGS, { at })])
         ids.push(...all.flat().map(({ id }) => id))
       })

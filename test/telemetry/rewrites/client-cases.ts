@@ -4,7 +4,6 @@ import type { Case, Program } from './case.ts'
 
 const RERUN = { key: 'a', scope: 'live', rerun: true } as const
 const mail = defineJob('mail', { input: typed<number>() })
-const optionsOf = (n: number) => ({ id: `01JXQ00000000000000000000${n}` })
 const sendMails = defineHandlers().handle(mail, () => {})
 
 /** Enqueues two inputs during an outage, and one after it. Returns those that were stored. */
@@ -129,24 +128,13 @@ export const CLIENT_CASES: readonly Case[] = [
     right: { a: 2, b: 1 },
   },
   {
-    code: 'same-id',
-    title: 'two inputs',
-    advice: 'Pass a function',
-    program: onTestMill(async (mill, isRewritten) => {
-      await mill.enqueueMany(mail, [1, 2], isRewritten ? optionsOf : optionsOf(1))
-      return (await mill.drain(sendMails)).length
-    }),
-    wrong: 1,
-    right: 2,
-  },
-  {
     code: 'expires-before-due',
     title: 'a delayed job',
-    advice: 'raise it',
+    advice: 'Pass a later Date',
     program: onTestMill(async (mill, isRewritten) => {
       const { id } = await mill.enqueue(mail, 1, {
         delay: '2m',
-        expires: isRewritten ? '3m' : '1m',
+        expires: new Date(mill.now.getTime() + (isRewritten ? 180_000 : 60_000)),
       })
       await mill.drain(sendMails, { for: '5m' })
       return (await mill.jobs.get(id))?.state

@@ -35,6 +35,7 @@ export const ENQUEUE_SCENARIOS: Scenarios = {
   async 'plain enqueues'({ mill }) {
     await mill.enqueue(plain, 1)
     await mill.enqueue(plain, 1, { id: CUSTOM_ID })
+    await mill.enqueue(plain, 1, { id: CUSTOM_ID })
     await mill.enqueueMany(plain, BATCH)
     await mill.enqueueMany(plain, BATCH, (number) => ({ delay: `${number}s` }))
   },
