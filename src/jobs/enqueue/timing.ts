@@ -1,12 +1,21 @@
 import { asRefusal } from '../../core/refusal.ts'
 import { InvalidOptionError } from '../../errors.ts'
-import type { NewJob } from './new-job.ts'
+import type { DedupMode } from '../define/dedup-options.ts'
+import type { Definition } from '../define/definition.ts'
+import type { Stamp } from '../define/options.ts'
+
+/** The options of a job, from the call, the kind and the queue. */
+export interface ResolvedOptions {
+  readonly kind: string
+  readonly stamp: Stamp
+  readonly keyed: { readonly mode: DedupMode; readonly definition: Definition } | null
+}
 
 /**
  * Refuses a job that could run before its `at`, or could never run. It is not part of `prepareJob`, because a child
  * loses its key after that, and the importer never merges a job.
  */
-export function checkTiming(job: NewJob, now: number): NewJob {
+export function checkTiming<Job extends ResolvedOptions>(job: Job, now: number): Job {
   const { at, expiresAfterMs } = job.stamp
   // Also for a time in the past: otherwise a call could pass its tests, and throw with other data.
   if (at !== null && mayTakeEarlierTime(job)) {
@@ -24,7 +33,7 @@ export function checkTiming(job: NewJob, now: number): NewJob {
 }
 
 /** In milliseconds, if no job of its key is waiting. */
-export function timeUntilDue({ stamp, keyed }: NewJob, now: number): number {
+export function timeUntilDue({ stamp, keyed }: ResolvedOptions, now: number): number {
   const mode = keyed?.mode
   const windowMs =
     mode?.type === 'debounce' ? Math.min(mode.windowMs, mode.atMostMs ?? Infinity) : 0
@@ -32,7 +41,7 @@ export function timeUntilDue({ stamp, keyed }: NewJob, now: number): number {
 }
 
 /** A merge function counts, because it may return `'replace'` or a new input. */
-function mayTakeEarlierTime({ keyed }: NewJob): boolean {
+function mayTakeEarlierTime({ keyed }: ResolvedOptions): boolean {
   if (keyed === null) return false
   const { mode, definition } = keyed
   if (mode.type !== 'pending' && mode.type !== 'live') return false

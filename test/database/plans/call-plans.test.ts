@@ -39,6 +39,8 @@ const REASONS: Record<Place, Readonly<Record<string, string>>> = {
     cancel_in_transaction: 'one lookup; the function cancel_job does the work',
     jobs_of_key: SMALL,
     receivers_of_key: SMALL,
+    kinds_of_jobs:
+      'its plan is small, and it is sent only if a call with an id has changed nothing',
   },
   outside: {
     ...IN_BOTH_PLACES,

@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict'
 import type { Client } from 'pg'
 import { describe, expect, test } from 'vitest'
 import { defineJob, typed } from 'millrace'
@@ -81,7 +82,7 @@ describe.each(CASES)('$name', ({ name, rule, index }) => {
         await t.sql.query('begin; lock table ready in exclusive mode; savepoint before')
         const expected = await unlessRefused(t.mill.in(t.sql).enqueue(kind, input, options))
         if (expected === undefined) {
-          await expect(addJob(t.sql, kind.name, named)).rejects.toMatchObject({ code: '22023' })
+          await assert.rejects(addJob(t.sql, kind.name, named), { code: '22023' })
           await t.sql.query('rollback')
           continue
         }
