@@ -145,9 +145,10 @@ export const CLIENT_CASES: readonly Case[] = [
   {
     code: 'ineffective-option',
     title: 'a duplicate that should postpone its job',
-    advice: "dedup.due: 'new'",
+    advice: 'Remove one of the two',
     program: onTestMill(async (mill, isRewritten) => {
-      const remind = defineJob('remind', { dedup: isRewritten ? { key: 'a', due: 'new' } : 'a' })
+      const merge = isRewritten ? undefined : 'keep'
+      const remind = defineJob('remind', { dedup: { key: 'a', due: 'new' }, merge })
       const { id } = await mill.enqueue(remind, undefined, { delay: '1m' })
       await mill.enqueue(remind, undefined, { at: new Date('2100') })
       await mill.drain(
