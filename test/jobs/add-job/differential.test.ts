@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict'
 import type { Client } from 'pg'
 import { describe, expect, test } from 'vitest'
 import { defineJob, typed } from 'millrace'
@@ -14,6 +15,7 @@ import {
   QUEUES,
   randomDefaults,
   randomSubject,
+  unlessRefused,
   RULES,
 } from './random-calls.ts'
 import type { Input, Rule } from './random-calls.ts'
@@ -74,20 +76,24 @@ describe.each(CASES)('$name', ({ name, rule, index }) => {
       const ids: string[] = []
       const jobIds: string[] = []
       for (let n = 0; n < 60; n += 1) {
-        const id = n > 0 && random() < 0.05 ? oneOf(random, jobIds) : createId(Date.now())
+        const id =
+          jobIds.length > 0 && random() < 0.05 ? oneOf(random, jobIds) : createId(Date.now())
         ids.push(id)
         const { input, options, named } = subject.call(id)
         await t.sql.query('begin; lock table ready in exclusive mode; savepoint before')
-        const expected = await t.mill.in(t.sql).enqueue(kind, input, options).catch(ifOtherGroup)
-        const expectedTables = await readTables(t.sql, ids)
-        await t.sql.query('rollback to before')
-        const call = JSON.stringify(named)
-        const added = await addJob(t.sql, kind.name, named).catch(ifOtherGroup)
-        expect(added, `call ${n}: ${call}`).toBe(expected?.id)
+        const expected = await unlessRefused(t.mill.in(t.sql).enqueue(kind, input, options).catch(ifOtherGroup))
         if (expected === undefined) {
+          await assert.rejects(addJob(t.sql, kind.name, named), { code: '22023' })
           await t.sql.query('rollback')
           continue
         }
+        // With a repeated id, only the client first ends an expired job of the key. add_job must change nothing.
+        if (expected.outcome === 'kept' && expected.id === id)
+          await t.sql.query('rollback to before')
+        const expectedTables = await readTables(t.sql, ids)
+        await t.sql.query('rollback to before')
+        const call = JSON.stringify(named)
+        expect(await addJob(t.sql, kind.name, named), `call ${n}: ${call}`).toBe(expected.id)
         expect(await readTables(t.sql, ids), `call ${n}: ${call}`).toEqual(expectedTables)
         await t.sql.query('commit')
         jobIds.push(expected.id)
