@@ -32,6 +32,7 @@ export interface QueueSettings extends KnownDefaults {
   /** Those of them that have `limits.turns`. A new map after a change. */
   readonly turns: ReadonlyMap<string, Turns>
   meteringOf(queue: string): QueueRow['metering']
+  groupLimitsOf(queue: string): QueueRow['group_limits']
   /**
    * Resolves when the settings were read once. Workers claim nothing before, and it rejects if they
    * cannot be read. If the known settings may be out of date, it waits for the new ones, but at most
@@ -90,7 +91,7 @@ export function createQueueSettings(options: QueueSettingsOptions): QueueSetting
   let limited: ReadonlyMap<string, string> = new Map()
   let turns: QueueSettings['turns'] = new Map()
   let defaults: ReadonlyMap<string, Settings> = new Map()
-  let metering: ReadonlyMap<StoredQueue, QueueRow['metering']> = new Map()
+  let byQueue: ReadonlyMap<StoredQueue, QueueRow> = new Map()
   let lastJson: string | undefined
   let readAt = NEVER
   let reading: Promise<void> | undefined
@@ -123,7 +124,7 @@ export function createQueueSettings(options: QueueSettingsOptions): QueueSetting
     paused = new Set(rows.filter((row) => row.paused_at !== null).map(({ queue }) => queue))
     defaults = new Map(rows.flatMap(defaultsIn))
     turns = new Map(rows.flatMap(turnsIn))
-    metering = new Map(rows.map((row) => [row.queue, row.metering]))
+    byQueue = new Map(rows.map((row) => [row.queue, row]))
     limited = new Map(
       rows.flatMap(({ queue, limits_version: version }) =>
         version === null ? [] : [[queueOf(queue), version]],
@@ -245,7 +246,8 @@ export function createQueueSettings(options: QueueSettingsOptions): QueueSetting
       if (lastJson === undefined) await (reading ?? reload(runner))
       else if (readAt === NEVER && reading !== waitedFor) await waitForReading()
     },
-    meteringOf: (queue) => metering.get(queue) ?? null,
+    meteringOf: (queue) => byQueue.get(queue)?.metering ?? null,
+    groupLimitsOf: (queue) => byQueue.get(queue)?.group_limits ?? null,
     defaultsOf: (queue) => defaults.get(queue),
     fresh,
     revalidate() {

@@ -47,7 +47,7 @@ const VALUE_FLAGS: Readonly<Record<string, string>> = {
     --group-burst, --group-rates, --group-counts, --priority-first, --turns-by`,
   'queues set': '--failures, --crashes, --timeout, --expires, --lease',
   'schedules set': `--cron, --timezone, --catch-up, --skip-overlap, --queue, --group, --cost,
-    --declared, --expires, --timeout, --dedup-key, --priority, --failures, --crashes`,
+    --declared, --expires, --timeout, --dedup-key, --dedup-scope, --priority, --failures, --crashes`,
 }
 const VALUE_PARAMETERS = list(
   `why, dryRun, cursor, from, due, discardSignals, at, data, signalId, keepHold`,

@@ -132,7 +132,7 @@ test.each(ORIGINS)('the SQL functions apply stored kinds on the %s', async (name
   const kind = defineJob(`stored ${name}`, {
     ...once,
     priority: 2,
-    dedup: (key) => key,
+    dedup: { key: (key) => key, scope: 'pending' },
     result: typed<string>(),
     signals: { go: typed<string>() },
   })

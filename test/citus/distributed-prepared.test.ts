@@ -23,7 +23,7 @@ const once = { input: typed<string>(), retry: { failures: 1 } }
 const ship = defineJob('ship', once)
 const review = defineJob('review', {
   ...once,
-  dedup: (key) => key,
+  dedup: { key: (key) => key, scope: 'pending' },
   signals: { go: typed<number>() },
 })
 const updates = defineOutbox('updates', { message: typed<string>(), key: (text) => text.charAt(0) })

@@ -103,7 +103,8 @@ const sql =
 const WRITERS: Record<string, (call: Call) => Promise<unknown>> = {
   'a job': ({ mill, tx }) => mill.in(tx).enqueue(ship),
   'many jobs': ({ mill, tx }) => mill.in(tx).enqueueMany(ship, [undefined, undefined]),
-  'a keyed job': ({ mill, tx, id }) => mill.in(tx).enqueue(ship, undefined, { dedup: { key: id } }),
+  'a keyed job': ({ mill, tx, id }) =>
+    mill.in(tx).enqueue(ship, undefined, { dedup: { key: id, scope: 'pending' } }),
   'a signal': ({ mill, tx, id }) => mill.in(tx).signal(ship, id, 'paid', 1),
   'an event': ({ mill, tx }) => mill.in(tx).publish(sales, 1),
   'a message': ({ mill, tx }) => mill.in(tx).send(updates, 1),

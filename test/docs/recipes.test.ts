@@ -183,7 +183,7 @@ test('after the move to a new kind, signals and cancels reach both kinds, and a 
   const code = loadCode(['docs/guide/changing-workflows.md', 'function markPaid'], { mill })
   const call = (name: string, value: string) => code.get<(value: string) => unknown>(name)(value)
   for (const kind of [code.get('orderV1'), code.get('orderV2')]) {
-    const { id } = await mill.enqueue(kind, undefined, { dedup: 'A' })
+    const { id } = await mill.enqueue(kind, undefined, { dedup: { key: 'A', scope: 'pending' } })
     expect(await call('markPaid', id)).toMatchObject({ applied: 1 })
     await call('cancelOrder', 'A')
     expect(await mill.jobs.get(id)).toMatchObject({ state: 'cancelled' })

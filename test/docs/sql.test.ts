@@ -188,7 +188,9 @@ test(
       )
       await runSql(t.outsider.url, 'select wrapped()')
     }
-    const { id } = await t.mill.enqueue(order, undefined, { dedup: { key: 'order 7' } })
+    const { id } = await t.mill.enqueue(order, undefined, {
+      dedup: { key: 'order 7', scope: 'pending' },
+    })
     await runSql(t.app.url, `create table orders as select 7 as id, '${id}' as job_id`)
     await runWrapped(blockWith('send_signal'))
     await until(async () => (await t.jobs()).length === 2)

@@ -219,7 +219,7 @@ describe('the group of a new job', { tags: ['slow'] }, () => {
     const options = { kind: sync, input: '', every: '1m', group: 'acme' } as const
     const fields = { queue: 'sync', group: 'acme' }
     expect(await t.mill.schedule('minutely', options)).toMatchObject(fields)
-    await t.mill.schedule('keyed', { ...options, dedup: 'one' })
+    await t.mill.schedule('keyed', { ...options, dedup: { key: 'one', scope: 'pending' } })
     await t.mill.schedules.runNow('minutely')
     const groups: unknown[] = []
     const worker = t.mill.worker().handle(sync, (_input, run) => void groups.push(run.group))

@@ -119,7 +119,7 @@ test.each(['signal', 'child'])(
       .handle(blocker, runs.hold)
       .handle(child, (name) => runs.hold('child').then(() => name))
       .handle(flow, async (name, run) => {
-        await (cause === 'signal' ? run.waitFor('go') : run.call(child, name))
+        await (cause === 'signal' ? run.waitFor('go') : run.call(child, name, { group: null }))
       })
       .start()
     await until(() => countOf(t.sql, `ready where reason = 'suspend'`))

@@ -8,7 +8,7 @@ import { child, childrenOf, fail, flow, untilSuspended, workOn } from '../workfl
 import type { FlowHandler } from '../workflows/flows.ts'
 
 export const KEY = 'order "7"'
-const dedup = { key: KEY }
+const dedup = { key: KEY, scope: 'pending' } as const
 const refund = defineJob('refund', { input: typed<HookInput>() })
 const updates = defineOutbox('updates', { message: typed<number>(), key: () => KEY })
 

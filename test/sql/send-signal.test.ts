@@ -98,7 +98,7 @@ test(
         for (const n of numbers) received.push((await run.receive(`next ${n}`, ['go'])).data)
         return received
       },
-      { dedup: { key: KEY } },
+      { dedup: { key: KEY, scope: 'pending' } },
     )
     const text = `select send_signal('flow', 'go', $1::text, dedup_key => $2, signal_id => $1)`
     for (const n of numbers) {

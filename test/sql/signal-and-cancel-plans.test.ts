@@ -29,7 +29,8 @@ test.each(['auto', 'force_generic_plan'])(
     await using t = await setup()
     const { mill, sql } = t
     async function measure(key: string) {
-      const enqueue = async () => (await mill.enqueue(flow, undefined, { dedup: { key } })).id
+      const enqueue = async () =>
+        (await mill.enqueue(flow, undefined, { dedup: { key, scope: 'pending' } })).id
       const child = await enqueue()
       await claimWithSql(sql, child)
       const id = await enqueue()

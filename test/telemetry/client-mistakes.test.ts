@@ -62,71 +62,6 @@ describe('enqueue-outside-transaction', () => {
   )
 })
 
-describe('duplicate-workflow', () => {
-  const code = 'duplicate-workflow'
-  test.each([
-    ['no scope', 3, true, undefined, undefined],
-    ['scope live', 1, false, 'live', undefined],
-    ['scope pending on the kind', 3, false, 'pending', 'other key'],
-    ['scope pending in the call', 3, false, undefined, { scope: 'pending' }],
-    ['allow', 3, false, undefined, undefined],
-  ] as const)(
-    'with %s, three calls charge %i times; warns: %s',
-    async (variant, expected, warns, scope, dedup) => {
-      const { mistakes, logger } = recordMistakes()
-      await using mill = await testMill({
-        database: await poolOfFile(),
-        logger,
-        allow: allowIf(variant, code),
-      })
-      const order = defineJob('order', {
-        dedup: scope === undefined ? 'key' : { key: 'key', scope },
-      })
-      let charges = 0
-      const handlers = defineHandlers().handle(order, async (_, run) => {
-        await run.step('charge', () => (charges += 1))
-        await run.sleep('cancellation period', '1h')
-      })
-      for (let call = 0; call < 3; call += 1) {
-        await mill.enqueue(order, undefined, { dedup })
-        await mill.drain(handlers, { for: '1m' })
-      }
-      expect(charges).toBe(expected)
-      expect(mistakes).toMatchObject(warns ? [{ code, kind: 'order' }] : [])
-    },
-  )
-
-  test('a worker reports the duplicate of a running workflow, unless it is intended', async () => {
-    const { mistakes, logger } = recordMistakes()
-    await using t = await setup({ logger })
-    const kinds = [
-      defineJob('explicit', { dedup: { key: 'a', scope: 'pending' } }),
-      defineJob('independent', { dedup: 'a', merge: 'independent' }),
-      defineJob('allow', { dedup: 'a' }),
-      defineJob('two-keys', { dedup: () => crypto.randomUUID() }),
-      defineJob('order', { dedup: 'a' }),
-    ]
-    let charges = 0
-    const worker = t.mill.worker()
-    for (const kind of kinds)
-      worker.handle(
-        kind,
-        async (_, run) => {
-          await run.step('charge', () => (charges += 1))
-          await run.step('ship', () => until(() => mistakes.length))
-        },
-        { allow: allowIf(kind.name, code) },
-      )
-    await worker.start()
-    for (const [index, kind] of kinds.flatMap((each) => [each, each]).entries()) {
-      await t.mill.enqueue(kind)
-      await until(() => charges > index)
-    }
-    await until(() => mistakes.length)
-    expect(mistakes).toMatchObject([{ code, kind: 'order' }])
-  })
-})
-
 describe('retry-of-older-workflow', () => {
   test.each([
     ['a dry run', true],
@@ -136,7 +71,7 @@ describe('retry-of-older-workflow', () => {
   ])('with %s, a retry warns: %s', async (variant, warns) => {
     const { mistakes, logger } = recordMistakes()
     await using mill = await testMill({ database: await poolOfFile(), logger })
-    const index = defineJob('index', { dedup: 'a' })
+    const index = defineJob('index', { dedup: { key: 'a', scope: 'pending' } })
     const handlers = defineHandlers().handle(index, async (_, run) => {
       if (variant !== 'no recorded step') await run.step('embed', () => null)
       throw new GiveUp('rejected')

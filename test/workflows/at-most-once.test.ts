@@ -193,7 +193,10 @@ test('a manual retry repeats the step only after its failure was reported', asyn
 
 test('a new input is not merged into a job whose step is in doubt', async () => {
   await using t = await setup()
-  const order = defineJob('order', { input: typed<number>(), dedup: 'key' })
+  const order = defineJob('order', {
+    input: typed<number>(),
+    dedup: { key: 'key', scope: 'pending' },
+  })
   const pay = vi.fn<typeof hang>(hang)
   const worker = t.mill
     .worker({ grace: 0 })

@@ -195,7 +195,7 @@ test(
     await using t = await setup()
     const sync = defineJob('sync', {
       input: typed<number>(),
-      dedup: 'key',
+      dedup: { key: 'key', scope: 'pending' },
       retry: fixed(3_600_000, 3),
     })
     await t.mill

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { defineHandlers, defineJob } from 'millrace'
-import type { Handlers, JobKind, Run } from 'millrace'
+import { defineHandlers } from 'millrace'
+import type { Run } from 'millrace'
 import { testMill } from 'millrace/testing'
 import { poolOfFile } from '../support/file-database.ts'
 import { setup } from '../support/mill.ts'
@@ -8,16 +8,6 @@ import { child, endOf, flow, startFlow, untilSuspended, workOnChildren } from '.
 import type { Flow } from './flows.ts'
 
 const range = (length: number): number[] => Array.from({ length }, (_, index) => index)
-
-async function warningsOf(kind: JobKind, handlers: Handlers): Promise<readonly unknown[]> {
-  const codes: unknown[] = []
-  const warn = ({ code }: { code?: unknown }): void => void (code && codes.push(code))
-  const logger = { warn, error: warn, info() {}, debug() {} }
-  await using mill = await testMill({ database: await poolOfFile(), logger })
-  await mill.enqueue(kind, undefined)
-  await mill.drain(handlers)
-  return codes
-}
 
 test('a workflow with over 1 000 open calls gets a signal and every result', async () => {
   await using t = await setup()
@@ -59,23 +49,3 @@ for (const [limit, work] of Object.entries(OVER_LIMITS)) {
     },
   )
 }
-
-const perGroup = { concurrency: 3 }
-const tenant = { queue: 'documents', group: 'acme', limits: { perGroup } }
-const sameQueue = { queue: 'documents' }
-
-test.each([
-  ['has another queue without limits', tenant, {}, []],
-  ['has a parent without a group', { ...sameQueue, limits: { perGroup } }, sameQueue, []],
-  ['has a queue with only a total limit', { ...tenant, limits: perGroup }, sameQueue, []],
-  ['escapes its own limits', tenant, { queue: 'ocr', limits: { perGroup } }, ['missing-group']],
-  ['escapes the limits of a third kind', tenant, { queue: 'third' }, ['missing-group']],
-])('warnings about a child without a group that %s', async (_, ofParent, ofChild, codes) => {
-  const parent = defineJob('parent', ofParent)
-  const page = defineJob('page', ofChild)
-  const handlers = defineHandlers()
-    .handle(parent, (_input, run) => run.call(page, undefined))
-    .handle(page, () => undefined)
-    .handle(defineJob('third', { queue: 'third', limits: { perGroup } }), () => undefined)
-  expect(await warningsOf(parent, handlers)).toEqual(codes)
-})

@@ -11,7 +11,7 @@ const loop = defineJob('loop', {
   input: z.array(z.string()),
   result: typed<unknown>(),
   carry: 0,
-  dedup: 'the loop',
+  dedup: { key: 'the loop', scope: 'pending' },
   signals: { item: typed<string>() },
 })
 const notice = defineJob('notice', { input: typed<number>() })

@@ -260,19 +260,19 @@ test(
   { tags: ['slow'] },
   async () => {
     await using t = await setup()
-    const dedup = 'order 7'
+    const dedup = { key: 'order 7', scope: 'pending' } as const
     const id = await startFlow(t.mill, (run) => (run.number === 1 ? giveUp() : run.waitFor('go')), {
       dedup,
     })
     await endOf(t, id)
-    expect(await t.mill.signal(flow, { dedupKey: dedup }, 'go', 'kept')).toEqual({
+    expect(await t.mill.signal(flow, { dedupKey: dedup.key }, 'go', 'kept')).toEqual({
       matched: 0,
       applied: 0,
       stored: 1,
     })
     const newer = await t.mill.enqueue(flow, undefined, { dedup, delay: '1d' })
     await t.mill.jobs.cancel(newer.id)
-    expect(await t.mill.signal(flow, { dedupKey: dedup }, 'other', 1)).toEqual({
+    expect(await t.mill.signal(flow, { dedupKey: dedup.key }, 'other', 1)).toEqual({
       matched: 0,
       applied: 0,
     })

@@ -226,8 +226,8 @@ test('signal counts the jobs that it found and those that have not ended', async
   await using t = await setup()
   const { mill } = t
   const [ended, ofOtherKind] = [await mill.enqueue(flow), await mill.enqueue(child, 1)]
-  await mill.enqueue(flow, undefined, { dedup: 'ada' })
-  await mill.enqueue(flow, undefined, { dedup: 'grace' })
+  await mill.enqueue(flow, undefined, { dedup: { key: 'ada', scope: 'pending' } })
+  await mill.enqueue(flow, undefined, { dedup: { key: 'grace', scope: 'pending' } })
   await mill.jobs.cancel(ended.id)
 
   expect(await mill.signal(flow, ended.id, 'go')).toEqual({ matched: 1, applied: 0 })

@@ -75,7 +75,7 @@ export function addEnqueueCommand(program: Command): void {
     })
 }
 
-const SCOPES = ['pending', 'live', 'record'] as const
+export const SCOPES = ['pending', 'live', 'record'] as const
 
 type Arguments = readonly [
   kind: string,

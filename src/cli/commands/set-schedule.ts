@@ -8,7 +8,7 @@ import { DECLARED_HELP, resolveKind, warnAboutDropped } from '../input/declared.
 import { printWarning } from '../input/option-warnings.ts'
 import { runWithJson } from '../run-command.ts'
 import { addGroupOptions, addRetryOptions, countOption, durationOption } from '../input/values.ts'
-import { enqueueOptions } from './enqueue.ts'
+import { enqueueOptions, SCOPES } from './enqueue.ts'
 import type { EnqueueFlags } from './enqueue.ts'
 
 export function addSetCommand(group: Command): void {
@@ -30,6 +30,9 @@ export function addSetCommand(group: Command): void {
     .option('--expires <duration>', 'expire a job if it has not started within this duration: 1h')
     .option('--timeout <duration>', 'how long a run may take (default: that of the kind)')
     .option('--dedup-key <key>', 'the dedup key of its jobs')
+    .addOption(
+      new Option('--dedup-scope <scope>', 'which jobs count as duplicates').choices(SCOPES),
+    )
     .action(async (...[name, kind, json, flags, command]: Arguments) => {
       const options = jobOptionsOf(flags)
       const settings = { ...timingOf(flags), ...settingsOf(flags), ...options }

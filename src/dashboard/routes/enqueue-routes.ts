@@ -131,7 +131,8 @@ async function planEnqueue(job: NewJob, context: RouteContext): Promise<EnqueueP
     ...(key !== undefined && {
       dedup: {
         key,
-        scope: record.dedup?.scope === 'live' ? 'live' : 'pending',
+        // Otherwise the kind's scope applies, or the rule for a key without one.
+        scope: record.dedup?.debounce === undefined ? undefined : 'pending',
         due: 'earlier',
       } as const,
     }),

@@ -135,7 +135,7 @@ begin
   if octet_length(job.dedup_key) > 1000 then
     perform millrace.reject_argument('dedup_key', dedup_key, 'Pass at most 1000 bytes.');
   end if;
-  mode := jsonb_set(coalesce(declared #> '{dedup,mode}', '{"type":"pending"}'), '{merge}', declared -> 'merge');
+  mode := jsonb_set(coalesce(declared #> '{dedup,mode}', '{"type":"pending","lacksScope":true}'), '{merge}', declared -> 'merge');
   if num_nonnulls(dedup_scope, on_duplicate, dedup_due) > 0 then
     if declared -> 'outbox' is not null then
       perform millrace.reject_argument('kind', kind, 'The messages of an outbox are never merged. Remove dedup_scope, on_duplicate and dedup_due.');
@@ -166,6 +166,14 @@ begin
     if mode ->> 'type' = 'live' then
       key_fields := concat_ws(',', key_fields, '"isExclusive":true');
     end if;
+  end if;
+  if mode -> 'lacksScope' = 'true' and dedup_scope is null and mode ->> 'merge' <> 'independent' then
+    if declared -> 'isWorkflow' = 'true' then
+      perform millrace.reject_argument('dedup_scope', null, format(
+        'Kind %L is a workflow, so its key needs a scope. Name one in defineJob(), or pass ''record'' for work that must happen once, ''live'' to ignore a call while the workflow is open, or ''pending'' to start a second one.', kind
+      ));
+    end if;
+    key_fields := concat_ws(',', '"lacksScope":true', key_fields);
   end if;
 
   if settings - '{queue,group,priority}'::text[] <> '{}' then
@@ -385,5 +393,258 @@ begin
     );
   end if;
   return mode || jsonb_strip_nulls(jsonb_build_object('type', scope, 'merge', on_duplicate, 'due', due));
+end
+$body$;
+
+create or replace function millrace.merge_job(
+  job record, pending record, before record, mode jsonb, at timestamptz, has_custom_id boolean
+) returns boolean
+language plpgsql
+as $body$
+declare
+  decision constant text := mode ->> 'merge';
+  is_client constant boolean := mode -> 'now' is not null;
+  after record := before;
+  old_options text;
+  first_call_at timestamptz;
+  is_rerun boolean;
+  is_repeated boolean;
+  step_ms numeric;
+  rounding interval := '0';
+  ignored text;
+begin
+  if decision = 'keep' and is_client then
+    -- Like merge_into_keys, this writes a new version, which concurrent calls detect.
+    update millrace.ready r set run = r.run where r.ctid = before.ctid and r.xmin = before.xmin;
+    if not found then
+      return false;
+    end if;
+  elsif decision = 'keep' or has_custom_id then
+    perform from millrace.ready r where r.ctid = before.ctid and r.xmin = before.xmin for no key update;
+    -- A call with the same id may have been merged during the wait.
+    if not found or has_custom_id and millrace.job_of_id(job.id) is not null then
+      return false;
+    end if;
+  end if;
+
+  if decision = 'replace' then
+    if before.reason = 'rerun' or mode ->> 'atMostMs' is not null then
+      select j.options::text, j.created_at into old_options, first_call_at from millrace.jobs j where j.id = before.job_id;
+      is_rerun := before.reason = 'rerun'
+        and (old_options like '%"isReplacing":true%' and old_options not like '%"isExclusive":true%') is not true;
+    end if;
+
+    -- The row needs a new version, so that a claim with an older snapshot does not run the old input. One per transaction
+    -- is enough. Further versions cannot be pruned before the commit, and each later call would read them all. So a repeated
+    -- call rounds the clock up, to a step that grows with the age of the transaction.
+    is_repeated := not is_client
+      and (before.xmin = pg_current_xact_id()::xid or age(before.xmin) < 0 and millrace.is_own_write(before.xmin));
+    if is_repeated and (mode ->> 'type' = 'debounce' or mode -> 'hasRelativeExpiry' is not null) then
+      step_ms := least(1000, 10 ^ floor(log(greatest(1, date_part('epoch', at - now()) * 1000))));
+      rounding := (step_ms - 1 - (extract(epoch from job.created_at) * 1000)::bigint % step_ms) * interval '1 millisecond';
+      if mode -> 'hasRelativeExpiry' is not null then
+        pending.expires_at := pending.expires_at + rounding;
+      -- Rounding must not postpone a job past its expiry.
+      elsif pending.expires_at <= job.created_at + rounding + (mode ->> 'windowMs')::float8 * interval '1 millisecond' then
+        rounding := '0';
+      end if;
+    end if;
+
+    after.queue := pending.queue;
+    after.lease_ms := pending.lease_ms;
+    after.priority := least(before.priority, pending.priority);
+    if before.expires_at is not null then
+      after.expires_at := case when pending.expires_at is not null then greatest(before.expires_at, pending.expires_at) end;
+    end if;
+    after.failures := 0;
+    if is_rerun then
+      job.options := replace(job.options::text, '"isReplacing":true}', '"isReplacing":true,"isExclusive":true}')::json;
+    elsif mode ->> 'type' = 'debounce' then
+      after.reason := null;
+      after.due_at := greatest(pending.due_at, least(
+        first_call_at + (mode ->> 'atMostMs')::float8 * interval '1 millisecond',
+        job.created_at + rounding + (mode ->> 'windowMs')::float8 * interval '1 millisecond'
+      ));
+    elsif mode ->> 'due' = 'new' then
+      after.reason := null;
+      after.due_at := greatest(case when is_repeated then least(at, before.due_at) else at end, pending.due_at);
+    -- A job that is held until an older one has started counts as due.
+    elsif before.reason is distinct from 'rerun' then
+      after.reason := null;
+      after.due_at := least(before.due_at, greatest(at, pending.due_at));
+    end if;
+
+    if not is_repeated or after is distinct from before then
+      update millrace.ready r
+      set queue = after.queue, priority = after.priority, lease_ms = after.lease_ms, due_at = after.due_at,
+        expires_at = after.expires_at, failures = 0, reason = after.reason
+      where r.ctid = before.ctid and r.xmin = before.xmin;
+      if not found then
+        return false;
+      end if;
+    end if;
+    -- A merge adds no `lacksScope`, because a workflow that was stored without it must finish.
+    -- If this transaction wrote the newest input, no indexed column has to change. This index has the last version first.
+    if is_repeated then
+      update millrace.jobs j
+      set payload = job.payload, queue = after.queue, priority = after.priority,
+        options = case when j.options::text like '%"lacksScope":true%' then job.options::text else replace(job.options::text, '"lacksScope":true', '"lacksScope":false') end::json,
+        overtaken_by = null, is_retried_by_id = null
+      where (j.id = before.job_id and (j.xmin = before.xmin or millrace.is_own_write(j.xmin))) is true and j.ctid = (
+        select n.ctid from millrace.jobs n
+        where n.kind = job.kind and n.dedup_key = job.dedup_key and n.input_at is not null
+        order by n.input_at desc, n.id desc
+        limit 1
+      );
+    end if;
+    if not (is_repeated and found) then
+      update millrace.jobs j
+      set payload = job.payload, queue = after.queue, priority = after.priority,
+        options = case when j.options::text like '%"lacksScope":true%' then job.options::text else replace(job.options::text, '"lacksScope":true', '"lacksScope":false') end::json,
+        overtaken_by = null, is_retried_by_id = null,
+        input_at = greatest(at, (
+          select n.input_at + interval '1 microsecond' from millrace.jobs n
+          where n.kind = job.kind and n.dedup_key = job.dedup_key and n.input_at is not null
+          order by n.input_at desc
+          limit 1
+        ))
+      where j.id = before.job_id;
+      if not found then
+        raise data_corrupted using
+          message = format('millrace: job %s has this dedup key, but no row in jobs', before.job_id),
+          hint = 'Delete its row in ready.';
+      end if;
+    end if;
+    if before.run > 0 then
+      update millrace.steps s set until = least(s.until, after.due_at), failures = 0
+      where s.job_id = before.job_id and (s.outcome = 'waiting' and s.failures > 0) is true;
+    end if;
+  end if;
+
+  -- Saved follow-ups count only together with the carry.
+  with uncarried as (
+    delete from millrace.carries c where c.job_id = before.job_id and decision = 'replace'
+  )
+  insert into millrace.journal (job_id, at, outcome, run, failures, due_at, decision, asked_id)
+  values (after.job_id, job.created_at, 'merged', after.run, after.failures, after.due_at, decision, job.id);
+  -- Claims have skipped the locked row.
+  if is_client then
+    ignored := millrace.announce_for_client(
+      after.queue, after.due_at, null, (mode -> 'mayDefer')::boolean, (mode ->> 'hintUntil')::timestamptz
+    );
+  else
+    ignored := millrace.announce_job(after.queue, after.due_at, null);
+  end if;
+  return true;
+end
+$body$;
+
+create or replace function millrace.merge_into_keys(
+  p_merges json, p_now timestamptz, p_asked_at timestamptz, p_may_defer boolean, p_hint_until timestamptz
+) returns table (job_id text)
+language plpgsql
+set enable_seqscan = off
+set enable_bitmapscan = off
+set jit = off
+set plan_cache_mode = force_generic_plan
+as $body$
+#variable_conflict use_column
+begin
+return query
+with x as materialized (
+  select *
+  from json_to_recordset(p_merges) as a(
+    job_id text, row_place text, row_version text, payload text, queue text, priority smallint, lease_ms bigint,
+    options text, expires_at timestamptz, due_at timestamptz, carry text, is_replaced boolean, starts_over boolean,
+    clears_reason boolean, entries json
+  )
+  where case current_setting('{{channel}}.has_cancels', true) when 'on' then not millrace.cancel_if_deferred(job_id) else true end
+),
+held as materialized (
+  select x.*, h.tid, h.was_due_at
+  from x
+  cross join lateral (
+    select r.ctid as tid, r.due_at as was_due_at
+    from millrace.ready r
+    where r.job_id = x.job_id
+      and r.ctid = x.row_place::tid
+      and r.xmin = x.row_version::xid
+      and (r.expires_at is null or r.expires_at > p_now)
+    limit 1
+    for no key update
+  ) h
+  where (
+    select true
+    from json_to_recordset(x.entries) as e(asked text)
+    where (select true from millrace.journal j where j.asked_id = e.asked limit 1)
+    limit 1
+  ) is null
+),
+changed as (
+  update millrace.ready r
+  set
+    queue = coalesce(a.queue, r.queue),
+    priority = coalesce(a.priority, r.priority),
+    lease_ms = coalesce(a.lease_ms, r.lease_ms),
+    due_at = coalesce(a.due_at, r.due_at),
+    expires_at = case when a.payload is null then r.expires_at else a.expires_at end,
+    failures = case when a.is_replaced then 0 else r.failures end,
+    reason = case when (case r.reason when 'rerun' then a.due_at is not null else a.clears_reason end) then null else r.reason end
+  from held a
+  where r.ctid = any (array(select tid from held))
+    and (r.job_id = a.job_id) is true
+  returning
+    r.job_id, r.queue, r.due_at, r.run, r.priority, a.payload, a.options, a.carry, a.is_replaced, a.entries, a.was_due_at
+),
+body as (
+  update millrace.jobs j
+  set (payload, queue, priority, options) = (
+    -- A merge adds no `lacksScope`, as in merge_job.
+    select c.payload::json, c.queue, c.priority,
+      case when j.options::text like '%"lacksScope":true%' then c.options else replace(c.options, '"lacksScope":true', '"lacksScope":false') end::json
+    from changed c where c.job_id = j.id
+  ), input_at = greatest(p_now, (
+      select n.input_at from millrace.jobs n
+      where n.kind = j.kind and n.dedup_key = j.dedup_key and n.input_at is not null
+      order by n.input_at desc, n.id desc
+      limit 1
+    ) + interval '1 microsecond'), overtaken_by = null, is_retried_by_id = null
+  where j.id = any (array(select job_id from changed where payload is not null))
+),
+attempts as (
+  update millrace.steps s
+  set (until, failures) = (
+    select least(s.until, c.due_at), case when c.is_replaced then 0 else s.failures end from changed c where c.job_id = s.job_id
+  )
+  where s.job_id = any (array(select job_id from changed where run > 0 and payload is not null))
+    and s.outcome = 'waiting' and s.failures > 0
+),
+uncarried as (
+  delete from millrace.carries
+  where job_id = any (array(select job_id from changed where is_replaced and carry is null))
+),
+carried as (
+  insert into millrace.carries as c (job_id, carry)
+  select job_id, carry::json
+  from changed
+  where carry is not null
+  on conflict (job_id) do update
+  set carry = excluded.carry,
+    follow_ups_from = case when c.job_id not in (select job_id from x where starts_over) then c.follow_ups_from end
+),
+logged as (
+  insert into millrace.journal (job_id, at, outcome, run, failures, due_at, decision, asked_id)
+  select
+    c.job_id, p_asked_at, 'merged', c.run, e.failures, coalesce(e.due_at, c.was_due_at), e.decision, e.asked
+  from changed c
+  cross join lateral json_to_recordset(c.entries) as e(asked text, decision text, failures int, due_at timestamptz)
+),
+hints as (
+  select count(millrace.announce_for_client(h.queue, h.due_at, null, p_may_defer, p_hint_until)) as sent
+  from (select queue, min(due_at) as due_at from changed group by queue) h
+)
+select changed.job_id
+from changed
+where (select sent from hints) is not null;
 end
 $body$;

@@ -134,7 +134,9 @@ function stampOf(settings: Settings, queues: NewInput['queues']): Stamp {
 export function settingsOf(stamp: Stamp): Settings {
   const { priority, expiresAfterMs, expiresAt } = stamp
   const stored = storedSettings(stamp.policyText, stamp.policy)
-  return { ...queueFields(stamp.queue), cost: 1, ...stored, priority, expiresAfterMs, expiresAt }
+  // A call may have chosen to have no group.
+  const { queue, group } = queueFields(stamp.queue)
+  return { queue, group, cost: 1, ...stored, priority, expiresAfterMs, expiresAt }
 }
 
 export function pick(settings: Settings, names: readonly string[]): Settings {

@@ -1,4 +1,5 @@
 import type { DedupMode } from './dedup-options.ts'
+import { declaresWorkflow } from './definition.ts'
 import type { Definition } from './definition.ts'
 import type { HookOption } from './hooks.ts'
 import type { StoredLimits } from './limits.ts'
@@ -30,7 +31,7 @@ export interface DeclaredHook {
 }
 
 export function declarationOf(definition: Definition, outbox?: Declaration['outbox']): Declaration {
-  const { settings, derived, dedup, merge, hooks = [], limits, steps } = definition
+  const { settings, derived, dedup, merge, hooks = [], limits } = definition
   const signals = [...definition.signals.keys()].toSorted()
   const computed = derived.map(({ option }) => option)
   return {
@@ -47,7 +48,7 @@ export function declarationOf(definition: Definition, outbox?: Declaration['outb
     })),
     ...(limits !== undefined && { limits }),
     signals,
-    isWorkflow: signals.length + Object.keys(steps).length > 0,
+    isWorkflow: declaresWorkflow(definition),
     hasInput: definition.input !== null,
     ...(outbox !== undefined && { outbox }),
   }

@@ -122,6 +122,6 @@ export function dedupFrom({
     const { windowMs: debounce, atMostMs: atMost } = mode
     return { ...key, debounce, ...(atMost !== null && { atMost }) }
   }
-  const { type: scope, ...rest } = mode
+  const { type: scope, lacksScope: _lacksScope, ...rest } = { lacksScope: true, ...mode }
   return { ...key, scope, ...rest }
 }

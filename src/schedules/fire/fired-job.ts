@@ -88,5 +88,6 @@ function modeFrom(text: string): DedupMode {
   if (type === 'debounce' && typeof windowMs === 'number') {
     return { type, windowMs, atMostMs: typeof atMostMs === 'number' ? atMostMs : null }
   }
-  return { type: 'pending', ...due, ...backoff }
+  const scope = stored['lacksScope'] === true ? ({ lacksScope: true } as const) : {}
+  return { type: 'pending', ...scope, ...due, ...backoff }
 }

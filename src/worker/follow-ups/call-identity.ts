@@ -1,4 +1,6 @@
 import { createHash } from 'node:crypto'
+import { hasGroup, queueOf } from '../../core/stored-queue.ts'
+import type { StoredQueue } from '../../core/stored-queue.ts'
 import type { NewJob } from '../../jobs/enqueue/new-job.ts'
 
 /** What identifies a call of `run.enqueue` across the runs of a job. */
@@ -10,8 +12,15 @@ export interface CallIdentity {
   readonly exact: string
   /** The same, without the timestamps that the run has created. */
   readonly timeless: string
+  /** For a job with a group: the two hashes that it would have without it. */
+  readonly ungrouped?: Hashes | undefined
   /** The last step that the handler requested before the call. */
   readonly step?: string | undefined
+}
+
+interface Hashes {
+  readonly exact: string
+  readonly timeless: string
 }
 
 /** When a call was made. */
@@ -27,12 +36,32 @@ const TIMESTAMP = /\d{4}-\d\d-\d\dT[\d:.]{8,18}(?:Z|[+-]\d\d:\d\d)|\b\d{10}(?:\d
 const MAX_EPOCH_SECONDS = 1e10
 const MAX_EXPIRY_MS = 400 * 86_400_000
 
-export function hashesOf(job: NewJob, time: CallTime): Pick<CallIdentity, 'exact' | 'timeless'> {
+export function hashesOf(job: NewJob, time: CallTime): Hashes & Pick<CallIdentity, 'ungrouped'> {
+  const { queue } = job.stamp
+  const hashes = hashesIn(queue, job, time)
+  return hasGroup(queue) ? { ...hashes, ungrouped: hashesIn(queueOf(queue), job, time) } : hashes
+}
+
+/** A deploy may add `group` to a call. It then takes the identity of the earlier call without one, so that it repeats that. */
+export function beforeAddedGroup<C extends CallIdentity>(
+  calls: readonly C[],
+  earlier: readonly Hashes[],
+): readonly C[] {
+  if (calls.every(({ ungrouped }) => ungrouped === undefined)) return calls
+  const known = new Set(earlier.flatMap(({ exact, timeless }) => [exact, timeless]))
+  const isKnown = (each?: Hashes): boolean =>
+    each !== undefined && (known.has(each.exact) || known.has(each.timeless))
+  return calls.map((call) =>
+    !isKnown(call) && isKnown(call.ungrouped) ? { ...call, ...call.ungrouped } : call,
+  )
+}
+
+function hashesIn(queue: StoredQueue, job: NewJob, time: CallTime): Hashes {
   const { kind, stamp, keyed, hasCustomId, id, passedPayload: payload = job.payload } = job
   // A delay with milliseconds is computed or random, so it differs between runs.
   const delayMs = (stamp.delayMs ?? 0) % 1_000 === 0 ? stamp.delayMs : null
   const text =
-    JSON.stringify([kind, stamp.queue, keyed?.key, hasCustomId && id, delayMs, stamp.at]) + payload
+    JSON.stringify([kind, queue, keyed?.key, hasCustomId && id, delayMs, stamp.at]) + payload
   const timeless = text.replace(TIMESTAMP, (match) => relativeTime(match, time) ?? match)
   const exact = hash(text)
   return { exact, timeless: timeless === text ? exact : hash(timeless) }

@@ -17,10 +17,12 @@ export function findMovedCalls(
   chunks: readonly Chunk<unknown>[],
   moved: MovedCall,
 ): readonly CallIdentity[] {
-  const { exact, timeless } = hashesOf(moved.job, moved)
+  const hashes = hashesOf(moved.job, moved)
   const matches = chunks.flatMap(({ calls, wait }) =>
     calls.filter((call) => {
-      const isEqual = call.exact === exact || call.timeless === timeless
+      const isEqual = [hashes, hashes.ungrouped].some(
+        (each) => call.exact === each?.exact || call.timeless === each?.timeless,
+      )
       const isBeforeWait = wait !== undefined
       if (call.name === undefined) return isEqual && isBeforeWait
       return call.name === moved.step && call.kind === moved.job.kind && (isEqual || isBeforeWait)

@@ -1,6 +1,6 @@
 import { append } from '../../core/maps.ts'
 import type { NewJob } from '../../jobs/enqueue/new-job.ts'
-import { identityOf } from './call-identity.ts'
+import { beforeAddedGroup, identityOf } from './call-identity.ts'
 import type { CallIdentity } from './call-identity.ts'
 
 // Decides which calls of `run.enqueue` repeat those of an earlier run: those with the same name. A call without a name
@@ -18,8 +18,11 @@ type Rule<C> = (call: C, isLater: boolean) => string | undefined
 const byName: Rule<CallIdentity> = ({ name }) => name
 
 /** The calls of successive runs, in order, without those that a later run has repeated. */
-export function withoutRepeated(runs: readonly (readonly Call[])[]): readonly Call[] {
-  const hasUnnamed = runs.some((calls) => calls.some(isUnnamed))
+export function withoutRepeated(made: readonly (readonly Call[])[]): readonly Call[] {
+  const hasUnnamed = made.some((calls) => calls.some(isUnnamed))
+  const runs = hasUnnamed
+    ? made.map((calls, index) => beforeAddedGroup(calls, made.slice(0, index).flat()))
+    : made
   const rules = hasUnnamed ? [byName, ...rulesForSavedUnnamed(runs)] : [byName]
   const repeats = new Map<Call, Call>()
   let earlier: readonly Call[] = []
@@ -110,10 +113,11 @@ const WRITTEN_RULES: readonly Rule<CallIdentity>[] = [
 
 /** Removes the calls whose jobs an earlier pause of the workflow has written. `written` is for its next run. */
 export function withoutWritten<C extends CallIdentity>(
-  calls: readonly C[],
+  made: readonly C[],
   earlier: readonly CallIdentity[],
   steps?: { hasUsed(name: string): boolean },
 ): { readonly calls: readonly C[]; readonly written: readonly CallIdentity[] } {
+  const calls = beforeAddedGroup(made, earlier)
   const stepsOfCalls = new Set(calls.map(({ step }) => step))
   // After a step that this run has skipped, an identical call belongs to another iteration.
   const isComparable = ({ name, step }: CallIdentity): boolean =>

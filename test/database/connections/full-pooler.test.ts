@@ -47,7 +47,7 @@ const CALLS: Record<
   notify: (tx) => tx.notify('channel'),
   async jobs(tx) {
     const { id } = await tx.enqueue(plain, 1)
-    await tx.enqueue(plain, 2, { dedup: 'k' })
+    await tx.enqueue(plain, 2, { dedup: { key: 'k', scope: 'pending' } })
     for (const which of [id, { kind: plain, dedupKey: 'k' }]) {
       expireCaches()
       await tx.jobs.cancel(which)

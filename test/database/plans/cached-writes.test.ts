@@ -16,7 +16,7 @@ import { createRole } from '../../support/roles.ts'
 
 const order = defineJob('order', {
   input: typed<string>(),
-  dedup: (key) => key,
+  dedup: { key: (key) => key, scope: 'pending' },
   signals: { paid: typed<number>() },
 })
 const mails = defineOutbox('mails', { message: typed<string>(), key: (key) => key })

@@ -104,7 +104,11 @@ const placementForms = Object.entries(PLACEMENTS).flatMap(([queue, placement]) =
 )
 
 const plain = defineJob('plain', { input })
-const order = defineJob('order', { input, dedup: key, signals: { paid: input } })
+const order = defineJob('order', {
+  input,
+  dedup: { key: key, scope: 'pending' },
+  signals: { paid: input },
+})
 const clicks = defineStream('clicks', { data: input })
 const mails = defineOutbox('mails', { message: input })
 const changes = defineOutbox('changes', { message: input, key })

@@ -15,7 +15,6 @@ import {
   checkKeys,
   confirmStarts,
   markOvertaken,
-  overlappingJobs,
   supersedeJobs,
   unmarkOvertaken,
 } from '../../../src/jobs/dedup/admission-statements.ts'
@@ -286,7 +285,6 @@ export const SAMPLES: readonly PlanSample[] = [
   },
   hot(insertUnlessRecorded, { asks: keyedRequests, ...requestTimes }, ['jobs_pkey', 'jobs_key']),
   hot(checkKeys, { ids: ids('H'), now }, [...SUCCESSOR, 'jobs_key', 'leases_key', 'ready_key']),
-  hot(overlappingJobs, { ids: ids('H') }, ['jobs_pkey', 'leases_key']),
   hot(supersedeJobs, { ids: ids('R'), now }, [...SUCCESSOR, 'carries_pkey']),
   hot(unmarkOvertaken, { ids: ids('H'), now }, [
     'jobs_pkey',

@@ -84,6 +84,12 @@ function randomOptions(random: Random): StampedOptions {
   }
 }
 
+/** A workflow with a key alone is refused. */
+function suitsWorkflow({ dedup, merge }: Rule): boolean {
+  if (typeof dedup !== 'object') return merge === 'independent'
+  return (dedup.scope ?? dedup.throttle ?? dedup.debounce) !== undefined
+}
+
 export interface Subject {
   readonly kind: JobKind
   /** The same call for both producers. */
@@ -100,7 +106,7 @@ export function randomSubject(random: Random, rule: Rule, now: () => number = Da
     ...randomOptions(random),
     ...(random() < 0.2 && { expires: new Date(now() + 1_000 * HOUR_MS) }),
     ...(computesGroup && { group: (input: Input) => input.tenant }),
-    signals: sometimes(random, [{ go: typed() }]),
+    signals: sometimes(random, [suitsWorkflow(rule) ? { go: typed() } : undefined]),
     whenDead: sometimes(random, [hook('dead')]),
     whenCancelled: sometimes(random, [hook('cancelled')]),
     ...rule,

@@ -4,7 +4,7 @@ import { manualSetup } from '../../support/mill.ts'
 
 const order = defineJob('order', {
   input: typed<string>(),
-  dedup: (key) => key,
+  dedup: { key: (key) => key, scope: 'pending' },
   merge: 'independent',
   signals: { paid: typed<number>() },
 })

@@ -5,8 +5,8 @@ import type { Setup } from '../../support/mill.ts'
 
 const key = 'doc'
 export const SCOPES = {
-  pending: { dedup: { key: 'doc' } },
-  keep: { dedup: { key: 'doc' }, merge: 'keep' },
+  pending: { dedup: { key: 'doc', scope: 'pending' } },
+  keep: { dedup: { key: 'doc', scope: 'pending' }, merge: 'keep' },
   independent: { dedup: { key: 'doc' }, merge: 'independent' },
   live: { dedup: { key: 'doc', scope: 'live' }, merge: 'keep' },
   rerun: { dedup: { key: 'doc', scope: 'live', rerun: true } },

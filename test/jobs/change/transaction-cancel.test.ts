@@ -111,7 +111,7 @@ test('an open cancel delays no renewal and no other job', async () => {
 
 test('a job that cancels itself completes with its transaction, but is aborted after a step', async () => {
   await using t = await setup()
-  const jobs = await t.mill.enqueueMany(sync, ['whole', 'step'])
+  const jobs = await t.mill.enqueueMany(sync, ['whole', 'step'], { dedup: { scope: 'pending' } })
   await t.mill
     .worker()
     .handle(sync, async (dedupKey, run) => {
@@ -130,7 +130,7 @@ const rivalOf = (user: string) => ({ kind: sync, dedupKey: user === 'ada' ? 'bob
 test('two jobs that cancel each other in steps are both cancelled', async () => {
   await using t = await setup()
   using held = gate()
-  const jobs = await t.mill.enqueueMany(sync, ['ada', 'bob'])
+  const jobs = await t.mill.enqueueMany(sync, ['ada', 'bob'], { dedup: { scope: 'pending' } })
   await t.mill
     .worker()
     .handle(sync, async (user, run) => {

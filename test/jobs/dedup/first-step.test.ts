@@ -8,7 +8,7 @@ import { until } from '../../support/until.ts'
 const SLOW = { tags: ['slow'] }
 const input = typed<number>()
 const rerun = defineJob('build', { input, dedup: { key: 'k', scope: 'live', rerun: true } })
-const replacing = defineJob('build', { input, dedup: 'k' })
+const replacing = defineJob('build', { input, dedup: { key: 'k', scope: 'pending' } })
 
 /** Runs revision 1, whose first step fails once. `finish` returns the revisions that reached the end. */
 async function failFirstStep(kind: typeof rerun, { callsDuringStep = false } = {}) {

@@ -89,7 +89,11 @@ test(
   { tags: ['slow'] },
   async () => {
     await using t = await setup()
-    const pending = defineJob('pending', { input, dedup: String, signals: { paid: input } })
+    const pending = defineJob('pending', {
+      input,
+      dedup: { key: String, scope: 'pending' },
+      signals: { paid: input },
+    })
     const throttled = defineJob('throttled', { input, dedup: { key: String, throttle: '1m' } })
     const outbox = defineOutbox('outbox', { message: input, key: String })
     const session = await begin(t)

@@ -12,9 +12,9 @@ function keyFor(ofKind: DedupRule | null, input: unknown, call: unknown): string
 }
 
 test.each<readonly [what: string, given: unknown, mode: object]>([
-  ['a string', 'k', { type: 'pending' }],
-  ['a function', key, { type: 'pending' }],
-  ['a key alone', { key }, { type: 'pending' }],
+  ['a string', 'k', { type: 'pending', lacksScope: true }],
+  ['a function', key, { type: 'pending', lacksScope: true }],
+  ['a key alone', { key }, { type: 'pending', lacksScope: true }],
   ['scope pending', { key, scope: 'pending' }, { type: 'pending' }],
   ['scope live', { key, scope: 'live' }, { type: 'live', rerun: false }],
   ['rerun', { key, scope: 'live', rerun: true }, { type: 'live', rerun: true }],
@@ -90,7 +90,7 @@ test.each<readonly [ofKind: object, call: unknown, mode: object]>([
   [{ scope: 'live', rerun: true }, { scope: 'live' }, { type: 'live', rerun: true }],
   [{ scope: 'live', rerun: true }, { scope: 'pending' }, { type: 'pending' }],
   [{ due: 'new' }, { scope: 'live' }, { type: 'live', rerun: false, due: 'new' }],
-  [{ due: 'new' }, { due: 'earlier' }, { type: 'pending', due: 'earlier' }],
+  [{ due: 'new' }, { due: 'earlier' }, { type: 'pending', lacksScope: true, due: 'earlier' }],
   [{ due: 'new' }, { scope: 'record' }, { type: 'record' }],
   [{ debounce: 5 }, { scope: 'pending', due: 'new' }, { type: 'pending', due: 'new' }],
 ])('a kind with %j and a call with %j have the mode %j', (ofKind, call, mode) => {

@@ -85,7 +85,7 @@ test.each<[string, (mill: Mill) => Promise<unknown>, string | null]>([
       await mill.enqueue(plain, undefined, { lease: '5s', dedup: 'k' })
       await mill.jobs.applyOptions(defineJob('plain', { retry, timeout: '1s', whenDead: alert }))
     },
-    `{"timeoutMs":1000,"whenDead":${HOOK},"leaseMs":5000,"chosen":["leaseMs"],"isReplacing":true}`,
+    `{"timeoutMs":1000,"whenDead":${HOOK},"leaseMs":5000,"chosen":["leaseMs"],"lacksScope":true,"isReplacing":true}`,
   ],
 ])('the stored options of %s keep their text', async (_title, write, text) => {
   await using t = await setup()

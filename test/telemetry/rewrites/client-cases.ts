@@ -7,35 +7,6 @@ const mail = defineJob('mail', { input: typed<number>() })
 const optionsOf = (n: number) => ({ id: `01JXQ00000000000000000000${n}` })
 const sendMails = defineHandlers().handle(mail, () => {})
 
-/** Enqueues two inputs during an outage, and one after it. Returns those that were stored. */
-function storedInputs(
-  inputs: readonly [number, number, number],
-  dedup: typeof RERUN | { key: string; scope: 'record' | 'pending' },
-): Program {
-  return onTestMill(async (mill, isRewritten) => {
-    const store = defineJob('store', {
-      input: typed<number>(),
-      dedup: isRewritten ? dedup : 'a',
-      retry: { backoff: { type: 'fixed', base: '10m' } },
-    })
-    const stored: number[] = []
-    let isDown = true
-    const handlers = defineHandlers().handle(store, async (input, run) => {
-      await run.step('store', () => stored.push(input))
-      await run.step('confirm', () => failIf(isDown))
-    })
-    for (const input of inputs.slice(0, 2)) {
-      await mill.enqueue(store, input)
-      await mill.drain(handlers, { for: '1m' })
-    }
-    isDown = false
-    await mill.drain(handlers, { for: '1h' })
-    await mill.enqueue(store, inputs[2])
-    await mill.drain(handlers)
-    return stored
-  })
-}
-
 export const CLIENT_CASES: readonly Case[] = [
   {
     code: 'signal-to-other-kind',
@@ -51,28 +22,6 @@ export const CLIENT_CASES: readonly Case[] = [
     }),
     wrong: 0,
     right: 1,
-  },
-  {
-    code: 'duplicate-workflow',
-    title: 'revisions of a document',
-    advice: "scope: 'live' and rerun: true",
-    program: storedInputs([1, 2, 3], RERUN),
-    right: [1, 2, 3],
-  },
-  {
-    code: 'duplicate-workflow',
-    title: 'a payment',
-    advice: "scope: 'record'",
-    program: storedInputs([1, 1, 1], { key: 'a', scope: 'record' }),
-    wrong: [1, 1, 1],
-    right: [1],
-  },
-  {
-    code: 'duplicate-workflow',
-    title: 'jobs that may overlap',
-    advice: "scope: 'pending'",
-    program: storedInputs([1, 2, 3], { key: 'a', scope: 'pending' }),
-    right: [1, 2, 3],
   },
   ...['pause', 'retry'].map((wait): Case => ({
     code: 'progress-erased',
@@ -107,7 +56,11 @@ export const CLIENT_CASES: readonly Case[] = [
     title: 'a document that was updated after an outage',
     advice: 'by id',
     program: onTestMill(async (mill, isRewritten) => {
-      const index = defineJob('index', { input: typed<[string, number]>(), retry: { failures: 1 } })
+      const index = defineJob('index', {
+        input: typed<[string, number]>(),
+        dedup: { key: ([key]) => key, scope: 'pending' },
+        retry: { failures: 1 },
+      })
       const stored: Record<string, number> = {}
       let isDown = true
       const handlers = defineHandlers().handle(index, async ([key, revision], run) => {
@@ -115,11 +68,11 @@ export const CLIENT_CASES: readonly Case[] = [
         failIf(isDown)
         stored[key] = revision
       })
-      await mill.enqueue(index, ['a', 1], { dedup: 'a' })
-      const needed = await mill.enqueue(index, ['b', 1], { dedup: 'b' })
+      await mill.enqueue(index, ['a', 1])
+      const needed = await mill.enqueue(index, ['b', 1])
       await mill.drain(handlers)
       isDown = false
-      await mill.enqueue(index, ['a', 2], { dedup: 'a' })
+      await mill.enqueue(index, ['a', 2])
       await mill.drain(handlers)
       await mill.jobs.retry(isRewritten ? needed.id : { state: 'dead' })
       await mill.drain(handlers)

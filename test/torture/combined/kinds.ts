@@ -133,6 +133,12 @@ function dedupWithBackoff({ dedup }: Trial) {
     : { key, keepBackoff: true, scope: 'live' as const, rerun: dedup !== 'live' }
 }
 
+/** Other handlers keep a key alone, which a workflow must not have. */
+function scopeOfWorkflow({ workflow, dedup, keepBackoff }: Trial) {
+  if (workflow === 'none' || !['replace', 'keep', 'merge'].includes(dedup)) return {}
+  return { dedup: { key, scope: 'pending', keepBackoff: keepBackoff === 'set' } } as const
+}
+
 /** Revision 3 alone has another tenant than revisions 2 and 3 after a merge. */
 const tenantOf = ({ revisions }: Input): string => `tenant-${Math.ceil(Math.min(...revisions) / 2)}`
 const costOf = ({ key, revisions }: Input): number =>
@@ -201,6 +207,7 @@ export function kindOf(trial: Trial): TrialKind {
     ...sharedOptions(trial),
     ...DEDUP[trial.dedup],
     ...(trial.keepBackoff === 'set' && { dedup: dedupWithBackoff(trial) }),
+    ...scopeOfWorkflow(trial),
     ...(trial.output !== 'none' && { output: typed<Chunk>() }),
     ...(trial.workflow === 'signals' && { signals: { vote: typed<number>() } }),
     ...(trial.steps === 'checked' && { calls: { onMismatch: 'fail' } as const }),

@@ -17,7 +17,12 @@ export function orderIfUnordered(
 ): JobUpdate | undefined {
   const { id, row, handled, services } = run
   // The rules of a dedup key would let one message supersede another.
-  const { isReplacing: _replacing, isExclusive: _exclusive, ...stored } = storedFields(row.options)
+  const {
+    lacksScope: _mark,
+    isReplacing: _replacing,
+    isExclusive: _exclusive,
+    ...stored
+  } = storedFields(row.options)
   const stamped = stored.key
   if (stamped !== undefined && row.dedup_key !== null) return undefined
   const isCopy = typeof stamped === 'string'

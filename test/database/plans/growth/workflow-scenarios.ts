@@ -8,7 +8,7 @@ const plain = defineJob('plain', { input: typed<number>() })
 
 const flow = defineJob('flow', {
   input: typed<number>(),
-  dedup: (number) => `key ${number}`,
+  dedup: { key: (number) => `key ${number}`, scope: 'pending' },
   signals: { approved: z.string() },
   retry: { failures: 1 },
 })
@@ -17,7 +17,7 @@ const hook = defineJob('hook', { input: typed<HookInput<number>>() })
 const loop = defineJob('loop', {
   input: typed<number>(),
   signals: { next: z.number() },
-  dedup: 'loop',
+  dedup: { key: 'loop', scope: 'pending' },
   whenCancelled: hook,
 })
 
@@ -53,6 +53,22 @@ export const WORKFLOW_SCENARIOS: Scenarios = {
     await mill.signal(loop, { dedupKey: 'loop', queue: 'default' }, 'next', 2)
     await mill.jobs.reschedule({ kind: loop, dedupKey: 'loop' }, { delay: '1h', priority: 1 })
     await mill.jobs.cancel({ kind: loop, dedupKey: 'loop' })
+  },
+
+  async 'a deploy that adds a scope'({ mill, until, drained }) {
+    const unscoped = defineJob('plain', { input: typed<number>(), dedup: 'order' })
+    const scoped = defineJob('plain', {
+      input: typed<number>(),
+      dedup: { key: 'order', scope: 'record' },
+    })
+    const { id } = await mill.enqueue(unscoped, 1)
+    await mill
+      .worker()
+      .handle(scoped, (_input, run) => run.sleep('packing', '5s'))
+      .start()
+    await until(() => isSuspended(mill, id))
+    await mill.enqueue(unscoped, 1)
+    await drained()
   },
 
   async 'a slow step'({ mill, until, drained }) {
