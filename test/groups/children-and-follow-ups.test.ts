@@ -15,6 +15,19 @@ const page = defineJob('page', { input, queue, result: input })
 
 type Body = (run: Run) => Promise<unknown>
 
+const gatherLater: Body = (run) => run.gather(page, [1, 2], { name: 'pages', delay: '90s' })
+const caught: Body = (run) => run.enqueue(page, 1).catch(() => undefined)
+
+/** Pauses after a follow-up, which writes it, and then replays the call. */
+const withGroup =
+  (group: string | null | undefined): Body =>
+  async (run) => {
+    await run.step('prepare', () => undefined)
+    await run.enqueue(page, 1, { group })
+    if (run.number <= 2) return run.pause({ for: run.number === 1 ? '70s' : '1s' })
+    return run.sleep('rest', '1s')
+  }
+
 async function createBench() {
   const codes: unknown[] = []
   const warn = ({ code }: { code?: unknown }): void => void (code && codes.push(code))
@@ -71,9 +84,8 @@ describe('a child', () => {
   test('that started without a group is neither repeated nor a mismatch', async () => {
     await using bench = await createBench()
     const { id } = await bench.mill.enqueue(unlimited)
-    const body: Body = (run) => run.gather(page, [1, 2], { name: 'pages', delay: '90s' })
-    await bench.drain(unlimited, body)
-    await bench.drain(limited, body)
+    await bench.drain(unlimited, gatherLater)
+    await bench.drain(limited, gatherLater)
     expect([bench.groups, bench.codes]).toEqual([[undefined, undefined], []])
     expect(await bench.mill.jobs.get(id)).toMatchObject({ state: 'completed' })
   })
@@ -86,7 +98,6 @@ describe('a follow-up', () => {
   ])('is refused until it passes the group %s', async (group, expected) => {
     await using bench = await createBench()
     const { id } = await bench.mill.enqueue(limited)
-    const caught: Body = (run) => run.enqueue(page, 1).catch(() => undefined)
     await expect(bench.drain(limited, caught)).rejects.toThrow(REFUSED)
     expect(await bench.mill.jobs.get(id)).toMatchObject({ state: 'pending', failures: 0 })
     await bench.drain(limited, (run) => run.enqueue(page, 1, { group }))
@@ -139,14 +150,6 @@ describe('a follow-up', () => {
   ])('that a pause has written in group %s is not repeated with %s', async (before, after) => {
     await using bench = await createBench()
     const { id } = await bench.mill.enqueue(unlimited)
-    const withGroup =
-      (group: string | null | undefined): Body =>
-      async (run) => {
-        await run.step('prepare', () => undefined)
-        await run.enqueue(page, 1, { group })
-        if (run.number <= 2) return run.pause({ for: run.number === 1 ? '70s' : '1s' })
-        return run.sleep('rest', '1s')
-      }
     await bench.drain(unlimited, withGroup(before))
     await bench.drain(limited, withGroup(after))
     expect(bench.groups).toEqual([before])

@@ -2,9 +2,11 @@ import { describe, expect, test } from 'vitest'
 import { defineHandlers, defineJob, typed } from '../../../src/index.ts'
 import type { EnqueueOptions, HookInput, JobKind, Run } from '../../../src/index.ts'
 import { testMill } from '../../../src/testing/index.ts'
+import { yieldToStarted } from '../../../src/worker/run/services/added-scope.ts'
 import { poolOfFile } from '../../support/file-database.ts'
 import { manualSetup } from '../../support/mill.ts'
 import type { ManualSetup } from '../../support/mill.ts'
+import { statementSetup } from '../../support/statement-setup.ts'
 import { addJob, publish } from '../add-job/calls.ts'
 
 const MINUTE = 60_000
@@ -271,4 +273,18 @@ describe('the deploy that adds a scope', () => {
     await deployUntilDone(t, shop, scoped)
     expect(shop.log.toSorted()).toEqual(['charge 1', 'charge 2', 'ship 1', 'ship 2'])
   })
+})
+
+test('only the run that has the lease changes the rules of its job, and may repeat that', async () => {
+  await using t = await statementSetup()
+  await t.mill.enqueue(recorded, 1)
+  await t.mill.worker().use(createShop().handlersOf(recorded)).run({ until: 'idle' })
+  const { id } = await t.mill.enqueue(plain, 2)
+  await t.mill.claim({ kinds: [plain] })
+  const [worker] = await t.rows('select worker from leases')
+  const own = { id, run: 1, worker: String(worker), scope: 'record', options: null } as const
+  for (const other of [{ run: 2 }, { worker: 'another' }])
+    expect(await t.run(yieldToStarted, { ...own, ...other })).toHaveLength(0)
+  for (const _ of [1, 2]) expect(await t.run(yieldToStarted, own)).toHaveLength(1)
+  expect(await t.rows('select id from jobs where overtaken_by is not null')).toEqual([id])
 })

@@ -1,6 +1,6 @@
 import { defineHandlers, defineJob, typed } from '../../../src/index.ts'
 import { failIf, onTestMill } from './case.ts'
-import type { Case, Program } from './case.ts'
+import type { Case } from './case.ts'
 
 const RERUN = { key: 'a', scope: 'live', rerun: true } as const
 const mail = defineJob('mail', { input: typed<number>() })
