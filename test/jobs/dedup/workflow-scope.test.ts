@@ -96,7 +96,7 @@ test('such a kind is refused as a follow-up, and runs as a child, which has no k
   const parent = defineJob('parent', { input: typed<'child' | 'follow-up'>() })
   const shop = createShop()
   const handlers = defineHandlers()
-    .handle(kind, shop.handler)
+    .handle(kind, (order, run) => shop.handler(order, run))
     .handle(parent, (how, run) => (how === 'child' ? run.call(kind, 1) : run.enqueue(kind, 2)))
   await mill.enqueue(parent, 'child')
   await mill.drain(handlers, { for: '2h' })
