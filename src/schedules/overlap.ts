@@ -1,3 +1,4 @@
+import { lacksScope } from '../jobs/define/missing-scope.ts'
 import type { NewJob } from '../jobs/enqueue/new-job.ts'
 
 /**
@@ -5,5 +6,5 @@ import type { NewJob } from '../jobs/enqueue/new-job.ts'
  * reset its failures and its carry, so a failing job would never die and a long one would never end.
  */
 export function skipsByDefault({ keyed }: NewJob): boolean {
-  return keyed?.hasDefaultScope === true && keyed.definition.merge === 'replace'
+  return keyed?.definition.merge === 'replace' && lacksScope(keyed.mode, 'replace')
 }

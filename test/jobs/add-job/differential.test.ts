@@ -81,7 +81,9 @@ describe.each(CASES)('$name', ({ name, rule, index }) => {
         ids.push(id)
         const { input, options, named } = subject.call(id)
         await t.sql.query('begin; lock table ready in exclusive mode; savepoint before')
-        const expected = await unlessRefused(t.mill.in(t.sql).enqueue(kind, input, options).catch(ifOtherGroup))
+        const expected = await unlessRefused(
+          t.mill.in(t.sql).enqueue(kind, input, options).catch(ifOtherGroup),
+        )
         if (expected === undefined) {
           await assert.rejects(addJob(t.sql, kind.name, named), { code: '22023' })
           await t.sql.query('rollback')

@@ -7,7 +7,13 @@ import { watchStatements } from '../../support/statements.ts'
 import { slowUnless } from '../../support/tags.ts'
 import { warningsInto } from '../../support/warnings.ts'
 import { seededRandom } from '../../torture/random.ts'
-import { ifOtherGroup, oneOf, randomSubject, RULES, unlessRefused } from '../add-job/random-calls.ts'
+import {
+  ifOtherGroup,
+  oneOf,
+  randomSubject,
+  RULES,
+  unlessRefused,
+} from '../add-job/random-calls.ts'
 import type { Input, Rule } from '../add-job/random-calls.ts'
 import { createChanges } from '../add-job/random-changes.ts'
 

@@ -134,6 +134,12 @@ function dedupWithBackoff({ dedup }: Trial) {
     : { key, keepBackoff: true, scope: 'live' as const, rerun: dedup !== 'live' }
 }
 
+/** Other handlers keep a key alone, which a workflow must not have. */
+function scopeOfWorkflow({ workflow, dedup, keepBackoff }: Trial) {
+  if (workflow === 'none' || !['replace', 'keep', 'merge'].includes(dedup)) return {}
+  return { dedup: { key, scope: 'pending', keepBackoff: keepBackoff === 'set' } } as const
+}
+
 /** Revision 3 alone has another tenant than revisions 2 and 3 after a merge. */
 const tenantOf = ({ revisions }: Input): string => `tenant-${Math.ceil(Math.min(...revisions) / 2)}`
 
@@ -145,8 +151,10 @@ function tenantFunction({ dedup, acrossGroups }: Trial): (input: Input) => strin
 }
 
 function dedupAcrossGroups(trial: Trial) {
-  const { dedup = key }: { dedup?: Dedup<Input> } =
-    trial.keepBackoff === 'set' ? { dedup: dedupWithBackoff(trial) } : DEDUP[trial.dedup]
+  const { dedup = key }: { dedup?: Dedup<Input> } = {
+    ...(trial.keepBackoff === 'set' ? { dedup: dedupWithBackoff(trial) } : DEDUP[trial.dedup]),
+    ...scopeOfWorkflow(trial),
+  }
   return { ...(typeof dedup === 'object' ? dedup : { key: dedup }), acrossGroups: true }
 }
 
@@ -217,6 +225,7 @@ export function kindOf(trial: Trial): TrialKind {
     ...sharedOptions(trial),
     ...DEDUP[trial.dedup],
     ...(trial.keepBackoff === 'set' && { dedup: dedupWithBackoff(trial) }),
+    ...scopeOfWorkflow(trial),
     ...(trial.acrossGroups === 'set' && { dedup: dedupAcrossGroups(trial) }),
     ...(trial.output !== 'none' && { output: typed<Chunk>() }),
     ...(trial.workflow === 'signals' && { signals: { vote: typed<number>() } }),
