@@ -36,7 +36,7 @@ groups:
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: '{{ with $labels.member }}{{ . }}: {{ end }}Work in {{ $labels.queue }} has waited for another job for longer than its target'
+          summary: '{{ with $labels.member }}{{ . }}: {{ end }}Work in {{ $labels.queue }} has waited too long for another job'
       - alert: MillraceAlwaysRateLimited
         expr: millrace_findings{rule="always-rate-limited"}
         for: 15m

@@ -53,6 +53,7 @@ function facts(
     refusedKinds: [],
     missingPatches: [],
     failingJobs: [],
+    keyBlockers: [],
     blocked: [],
     outlivedLocks: [],
     commitDelays: [],

@@ -124,9 +124,11 @@ function fold(model: Model, job: PendingJob, newJob: NewJob): void {
   job.queue = newJob.queue
   job.leaseMs = newJob.leaseMs
   job.priority = Math.min(job.priority, newJob.priority)
+  const due = dueTogether(model, job, newJob)
   job.status = {
     ...status,
-    due: dueTogether(model, job, newJob),
+    due,
+    reason: status.reason === 'rerun' && due !== status.due ? null : status.reason,
     expires:
       status.expires === null || incoming === null ? null : Math.max(status.expires, incoming),
   }
@@ -137,11 +139,14 @@ function dueTogether(
   { status, kind, createdAt }: PendingJob,
   newJob: NewJob,
 ): number {
-  if (status.reason === 'rerun') return status.due
-  if (kind !== 'debounced') return Math.min(status.due, model.now + (newJob.delay ?? 0))
+  const isHeld = status.reason === 'rerun'
+  if (kind !== 'debounced')
+    return isHeld ? status.due : Math.min(status.due, model.now + (newJob.delay ?? 0))
   const debounced = Math.min(createdAt + MAX_DEBOUNCE_MS, model.now + WINDOW_MS)
   // The delay of the last call applies even after `atMost`.
-  return newJob.delay === null ? debounced : Math.max(debounced, model.now + newJob.delay)
+  const due = newJob.delay === null ? debounced : Math.max(debounced, model.now + newJob.delay)
+  // A held job counts as due now.
+  return isHeld && due === model.now ? status.due : due
 }
 
 /** Calls merge into the newest job. If that is not pending, or the key has independent jobs, any pending one will do. */

@@ -7,20 +7,17 @@ import type { Row } from './lifecycle-tables.ts'
 // that each choice is allowed, and that no run breaks a promise.
 
 const REPLACING: ReadonlySet<KindName> = new Set(['live', 'rerun', 'debounced'])
-const EXCLUSIVE: ReadonlySet<KindName> = new Set(['live', 'rerun'])
 
 /** The promise that a run of this job would break, or null. */
 export function brokenPromise(model: Model, job: Job): string | null {
   if (isOvertaken(model, job)) return 'a newer input of its key has started'
-  const running = othersOfKey(model, job).find(
-    (other) => isRunning(other) && !other.status.isCancelled,
-  )
-  return EXCLUSIVE.has(job.kind) && running !== undefined ? `it runs beside ${running.id}` : null
+  const running = othersOfKey(model, job).find(isRunning)
+  return job.key !== null && running !== undefined ? `it runs beside ${running.id}` : null
 }
 
 /** Whether the mill may have a choice about this job. */
 export function isContested(model: Model, job: Job): boolean {
-  if (!REPLACING.has(job.kind) || job.status.state === 'completed') return false
+  if (job.key === null || job.status.state === 'completed') return false
   return (
     isOvertaken(model, job) ||
     othersOfKey(model, job).some(({ status }) => status.state !== 'completed')

@@ -126,7 +126,7 @@ export async function workerParts(executor: Executor): Promise<WorkerParts> {
         },
         positions: createScanPositions(),
         lostClaims,
-        admit: createAdmission({ worker, executor, hintUntil, startsAtOnce: true }),
+        admit: createAdmission({ worker, executor, hintUntil, kinds: Object.values(KINDS) }),
         ratio: plan.ratio,
         queues: queueSettings,
         isListening: () => false,

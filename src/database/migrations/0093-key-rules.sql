@@ -387,3 +387,247 @@ begin
   return mode || jsonb_strip_nulls(jsonb_build_object('type', scope, 'merge', on_duplicate, 'due', due));
 end
 $body$;
+
+create or replace function millrace.look_up_keys(p_asks json, p_now timestamptz, p_skips_workflows boolean)
+returns table (
+  asked text, repeated text, repeated_at float8, merged_into text, merged_as text, merged_at float8, running text, is_leased boolean,
+  job_id text, row_place text, row_version text, run integer, failures integer, priority integer, is_rerun boolean,
+  is_in_backoff boolean, due_at float8, expires_at float8, created_at float8, payload text, carry text
+)
+language plpgsql
+set enable_seqscan = off
+set enable_bitmapscan = off
+set jit = off
+set plan_cache_mode = force_generic_plan
+as $body$
+#variable_conflict use_column
+begin
+return query
+with x as materialized (
+  select * from json_to_recordset(p_asks) as a(id text, kind text, dedup_key text, skipped text[])
+)
+select
+  x.id as asked,
+  j.id as repeated,
+  (extract(epoch from j.created_at) * 1000)::float8 as repeated_at,
+  m.job_id as merged_into, m.decision as merged_as,
+  (extract(epoch from m.at) * 1000)::float8 as merged_at,
+  coalesce(leased.id, (
+    select w.job_id
+    from millrace.ready w
+    where p_skips_workflows and w.kind = x.kind and w.dedup_key = x.dedup_key and w.sibling > ''
+      and w.run > 0 and millrace.has_recorded_step(w.job_id)
+      and (w.expires_at is null or w.expires_at > p_now)
+    limit 1
+  )) as running,
+  leased.id is not null as is_leased,
+  c.job_id, c.ctid::text as row_place, c.xmin::text as row_version, c.run, c.failures,
+  c.priority::int4 as priority, c.reason = 'rerun' and rules.is_exclusive as is_rerun,
+  case when c.reason in ('retry', 'recover') then (
+    select e.note from millrace.journal e where e.job_id between c.job_id and c.job_id order by e.job_id desc, e.id desc limit 1
+  ) is distinct from 'the handler was not called: this worker cannot read the job' end as is_in_backoff,
+  case when isfinite(due.at) then (extract(epoch from due.at) * 1000)::float8 end as due_at,
+  case when isfinite(c.expires_at) then (extract(epoch from c.expires_at) * 1000)::float8 end as expires_at,
+  case when isfinite(b.created_at) then (extract(epoch from b.created_at) * 1000)::float8 end as created_at,
+  case when not (b.dedup_key is not null and (b.options::text like '%"key":%') is true) then b.payload::text end as payload,
+  (select s.carry::text from millrace.carries s where s.job_id = c.job_id) as carry
+from x
+left join lateral (
+  select min(job_id) as id
+  from (
+    select l.job_id
+    from millrace.leases l
+    where l.kind = x.kind and l.dedup_key = x.dedup_key and l.cancel_requested_at is null
+    offset 0
+  ) of_key
+) leased on true
+left join lateral (select id, created_at from millrace.jobs where id = x.id limit 1) j on true
+left join lateral (select job_id, decision, at from millrace.journal where asked_id = x.id limit 1) m on true
+left join lateral (
+    (
+      select r.job_id, r.ctid, r.xmin, r.run, r.failures, r.priority, r.reason, r.due_at, r.expires_at
+      from millrace.ready r
+      where r.kind = x.kind and r.dedup_key = x.dedup_key and r.sibling = ''
+        and (r.job_id = any (x.skipped)) is not true
+        and (r.expires_at is null or r.expires_at > p_now)
+      order by r.sibling desc
+      limit 1
+    )
+    union all
+    (
+      select r.job_id, r.ctid, r.xmin, r.run, r.failures, r.priority, r.reason, r.due_at, r.expires_at
+      from millrace.ready r
+      where r.kind = x.kind and r.dedup_key = x.dedup_key and r.sibling = (
+      select n.id from millrace.jobs n
+      where n.kind = x.kind and n.dedup_key = x.dedup_key and n.input_at is not null
+      order by n.input_at desc, n.id desc
+      limit 1
+    )
+        and not (p_skips_workflows and r.run > 0 and millrace.has_recorded_step(r.job_id))
+        and (r.job_id = any (x.skipped)) is not true
+        and (r.expires_at is null or r.expires_at > p_now)
+      order by r.sibling desc
+      limit 1
+    )
+    union all
+    (
+      select r.job_id, r.ctid, r.xmin, r.run, r.failures, r.priority, r.reason, r.due_at, r.expires_at
+      from millrace.ready r
+      where r.kind = x.kind and r.dedup_key = x.dedup_key and r.sibling > ''
+        and not (p_skips_workflows and r.run > 0 and millrace.has_recorded_step(r.job_id))
+        and (r.job_id = any (x.skipped)) is not true
+        and (r.expires_at is null or r.expires_at > p_now)
+      order by r.sibling desc
+      limit 1
+    )
+    limit 1
+) c on true
+left join lateral (select payload, options, created_at, dedup_key from millrace.jobs where id = c.job_id limit 1) b on true
+cross join lateral (
+  select (b.options::text like '%"isExclusive":%') is true as is_exclusive
+) rules
+cross join lateral (select case when c.reason = 'rerun' and not rules.is_exclusive then p_now else c.due_at end as at) due;
+end
+$body$;
+
+create or replace function millrace.merge_job(
+  job record, pending record, before record, mode jsonb, at timestamptz, has_custom_id boolean
+) returns boolean
+language plpgsql
+as $body$
+declare
+  decision constant text := mode ->> 'merge';
+  is_client constant boolean := mode -> 'now' is not null;
+  after record := before;
+  old_options text;
+  first_call_at timestamptz;
+  is_rerun boolean;
+  is_repeated boolean;
+  step_ms numeric;
+  rounding interval := '0';
+  ignored text;
+begin
+  if decision = 'keep' and is_client then
+    -- Like merge_into_keys, this writes a new version, which concurrent calls detect.
+    update millrace.ready r set run = r.run where r.ctid = before.ctid and r.xmin = before.xmin;
+    if not found then
+      return false;
+    end if;
+  elsif decision = 'keep' or has_custom_id then
+    perform from millrace.ready r where r.ctid = before.ctid and r.xmin = before.xmin for no key update;
+    -- A call with the same id may have been merged during the wait.
+    if not found or has_custom_id and millrace.job_of_id(job.id) is not null then
+      return false;
+    end if;
+  end if;
+
+  if decision = 'replace' then
+    if before.reason = 'rerun' or mode ->> 'atMostMs' is not null then
+      select j.options::text, j.created_at into old_options, first_call_at from millrace.jobs j where j.id = before.job_id;
+      is_rerun := before.reason = 'rerun' and old_options like '%"isExclusive":true%';
+    end if;
+
+    -- The row needs a new version, so that a claim with an older snapshot does not run the old input. One per transaction
+    -- is enough. Further versions cannot be pruned before the commit, and each later call would read them all. So a repeated
+    -- call rounds the clock up, to a step that grows with the age of the transaction.
+    is_repeated := not is_client
+      and (before.xmin = pg_current_xact_id()::xid or age(before.xmin) < 0 and millrace.is_own_write(before.xmin));
+    if is_repeated and (mode ->> 'type' = 'debounce' or mode -> 'hasRelativeExpiry' is not null) then
+      step_ms := least(1000, 10 ^ floor(log(greatest(1, date_part('epoch', at - now()) * 1000))));
+      rounding := (step_ms - 1 - (extract(epoch from job.created_at) * 1000)::bigint % step_ms) * interval '1 millisecond';
+      if mode -> 'hasRelativeExpiry' is not null then
+        pending.expires_at := pending.expires_at + rounding;
+      -- Rounding must not postpone a job past its expiry.
+      elsif pending.expires_at <= job.created_at + rounding + (mode ->> 'windowMs')::float8 * interval '1 millisecond' then
+        rounding := '0';
+      end if;
+    end if;
+
+    after.queue := pending.queue;
+    after.lease_ms := pending.lease_ms;
+    after.priority := least(before.priority, pending.priority);
+    if before.expires_at is not null then
+      after.expires_at := case when pending.expires_at is not null then greatest(before.expires_at, pending.expires_at) end;
+    end if;
+    after.failures := 0;
+    if is_rerun then
+      job.options := replace(job.options::text, '"isReplacing":true}', '"isReplacing":true,"isExclusive":true}')::json;
+    elsif mode ->> 'type' = 'debounce' then
+      after.reason := null;
+      after.due_at := greatest(pending.due_at, least(
+        first_call_at + (mode ->> 'atMostMs')::float8 * interval '1 millisecond',
+        job.created_at + rounding + (mode ->> 'windowMs')::float8 * interval '1 millisecond'
+      ));
+    elsif mode ->> 'due' = 'new' then
+      after.reason := null;
+      after.due_at := greatest(case when is_repeated then least(at, before.due_at) else at end, pending.due_at);
+    -- A job that is held until a run of its key has ended counts as due.
+    elsif before.reason is distinct from 'rerun' then
+      after.reason := null;
+      after.due_at := least(before.due_at, greatest(at, pending.due_at));
+    end if;
+
+    if not is_repeated or after is distinct from before then
+      update millrace.ready r
+      set queue = after.queue, priority = after.priority, lease_ms = after.lease_ms, due_at = after.due_at,
+        expires_at = after.expires_at, failures = 0, reason = after.reason
+      where r.ctid = before.ctid and r.xmin = before.xmin;
+      if not found then
+        return false;
+      end if;
+    end if;
+    -- If this transaction wrote the newest input, no indexed column has to change. This index has the last version first.
+    if is_repeated then
+      update millrace.jobs j
+      set payload = job.payload, queue = after.queue, priority = after.priority, options = job.options,
+        overtaken_by = null, is_retried_by_id = null
+      where (j.id = before.job_id and (j.xmin = before.xmin or millrace.is_own_write(j.xmin))) is true and j.ctid = (
+        select n.ctid from millrace.jobs n
+        where n.kind = job.kind and n.dedup_key = job.dedup_key and n.input_at is not null
+        order by n.input_at desc, n.id desc
+        limit 1
+      );
+    end if;
+    if not (is_repeated and found) then
+      update millrace.jobs j
+      set payload = job.payload, queue = after.queue, priority = after.priority, options = job.options,
+        overtaken_by = null, is_retried_by_id = null,
+        input_at = greatest(at, (
+          select n.input_at + interval '1 microsecond' from millrace.jobs n
+          where n.kind = job.kind and n.dedup_key = job.dedup_key and n.input_at is not null
+          order by n.input_at desc
+          limit 1
+        ))
+      where j.id = before.job_id;
+      if not found then
+        raise data_corrupted using
+          message = format('millrace: job %s has this dedup key, but no row in jobs', before.job_id),
+          hint = 'Delete its row in ready.';
+      end if;
+    end if;
+    if before.run > 0 then
+      update millrace.steps s set until = least(s.until, after.due_at), failures = 0
+      where s.job_id = before.job_id and (s.outcome = 'waiting' and s.failures > 0) is true;
+    end if;
+  end if;
+
+  -- Saved follow-ups count only together with the carry.
+  with uncarried as (
+    delete from millrace.carries c where c.job_id = before.job_id and decision = 'replace'
+  )
+  insert into millrace.journal (job_id, at, outcome, run, failures, due_at, decision, asked_id)
+  values (after.job_id, job.created_at, 'merged', after.run, after.failures, after.due_at, decision, job.id);
+  -- Claims have skipped the locked row.
+  if is_client then
+    ignored := millrace.announce_for_client(
+      after.queue, after.due_at, null, (mode -> 'mayDefer')::boolean, (mode ->> 'hintUntil')::timestamptz
+    );
+  else
+    ignored := millrace.announce_job(after.queue, after.due_at, null);
+  end if;
+  return true;
+end
+$body$;
+
+comment on column millrace.jobs.started_run is
+  'Used only by workers of 0.7.0: the last run whose handler is known to have started.';

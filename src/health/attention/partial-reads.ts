@@ -10,6 +10,7 @@ const OPTIONAL_READS: ReadonlyMap<string, string> = new Map([
   ['long_runs', 'the long runs'],
   ['recent_runs', 'the failed runs'],
   ['failing_jobs', 'the jobs that keep failing'],
+  ['hung_key_blockers', 'the blocked keys'],
   ['lost_runs', 'the lost runs'],
   ['dead_kinds', 'the dead jobs'],
   ['stuck_waits', 'the waiting workflows'],

@@ -66,7 +66,34 @@ export function withStalls(
     const message = `${finding.message} The target of this queue is ${formatAge(targetOf(queue) ?? 0)}.`
     findings.push({ ...finding, message })
   }
-  return findings
+  return [...findings, ...blockedKeys(facts, findings)]
+}
+
+/** One finding for each queue that has none about blocked work yet. */
+function blockedKeys({ now, command, keyBlockers }: Facts, others: readonly Finding[]): Finding[] {
+  const byQueue = groupBy(keyBlockers, ({ queue }) => queueOf(queue))
+  return [...byQueue].flatMap(([subject, [first, ...more]]) => {
+    const isReported = others.some(
+      (each) => each.rule === 'blocked-too-long' && each.subject === subject,
+    )
+    if (first === undefined || isReported) return []
+    const { job_id: job, kind, since } = first
+    return {
+      ...ofRule('blocked-too-long'),
+      level: 'warning',
+      subject,
+      kind,
+      job,
+      message: `job ${job} is still running, and has blocked the next job of its dedup key for ${formatAge(now - since)}.${moreBlockers(more.length)}`,
+      cure: `Give the kind a timeout. If the run hangs, free its key: ${command('jobs cancel', [job], '--force')}`,
+      since: new Date(since),
+    }
+  })
+}
+
+function moreBlockers(count: number): string {
+  if (count === 0) return ''
+  return ` At least ${formatCount(count, 'more job blocks', 'more jobs block')} other work.`
 }
 
 interface Stall {
@@ -125,10 +152,6 @@ function keepsFailing({ now, command }: Facts, { job, blocked }: Stall, others: 
 }
 
 function blockedTooLong({ now, command }: Facts, blocked: Blocked, others: number): Finding {
-  const more =
-    others === 0
-      ? ''
-      : ` At least ${formatCount(others, 'more job blocks', 'more jobs block')} other work.`
   const { job_id: job, kind, queue, since } = blocked
   return {
     ...ofRule('blocked-too-long'),
@@ -136,7 +159,7 @@ function blockedTooLong({ now, command }: Facts, blocked: Blocked, others: numbe
     subject: queueOf(queue),
     kind,
     job,
-    message: `job ${job} ${blockedText(blocked, now)}.${more}`,
+    message: `job ${job} ${blockedText(blocked, now)}.${moreBlockers(others)}`,
     cure: `To see why that job has not ended: ${command('jobs show', [job])}`,
     since: new Date(since),
   }

@@ -1,5 +1,7 @@
 import { instantText } from '../../core/time/instant-text.ts'
 import type { Runner } from '../../database/connections/executor.ts'
+import { hungKeyBlockers } from '../../jobs/dedup/rerun-statements.ts'
+import type { KeyBlockerRow } from '../../jobs/dedup/rerun-statements.ts'
 import { timingOf } from '../../schedules/record.ts'
 import { boundaryAfter } from '../../schedules/time/timing.ts'
 import { NO_TARGETS } from '../targets.ts'
@@ -11,6 +13,8 @@ export interface StallFacts {
   readonly failingJobs: readonly FailingJob[]
   /** What waits for those jobs, and for the jobs of queues with a target. The longest wait comes first. */
   readonly blocked: readonly Blocked[]
+  /** These need no target. The longest wait comes first. */
+  readonly keyBlockers: readonly KeyBlockerRow[]
 }
 
 export interface FailingJob extends Omit<FailingJobRow, 'lineage'> {
@@ -35,11 +39,12 @@ export async function readStalls(
   const rows = await runner.run(failingJobs, { before: instantText(now - MIN_FAILING_MS) })
   const failing = rows.map((row): FailingJob => ({ ...row, lineage: JSON.parse(row.lineage) }))
   const others = targetOf === NO_TARGETS ? [] : await runner.run(possibleBlockers, {})
+  const keyBlockers = await runner.run(hungKeyBlockers, {})
   const ids = new Set([
     ...failing.flatMap(({ lineage }) => lineage),
     ...others.filter(({ queue }) => targetOf(queue) !== undefined).map(({ job_id }) => job_id),
   ])
-  if (ids.size === 0) return { failingJobs: [], blocked: [] }
+  if (ids.size === 0) return { failingJobs: [], blocked: [], keyBlockers }
   const share = Math.floor(MAX_WAITING / ids.size)
   const blocked = await runner.run(blockedWork, {
     ids: JSON.stringify([...ids]),
@@ -47,6 +52,7 @@ export async function readStalls(
   })
   return {
     failingJobs: failing,
+    keyBlockers,
     blocked: blocked.flatMap(withSkippedTime).toSorted((one, other) => one.since - other.since),
   }
 }

@@ -1,3 +1,5 @@
+import { sqlOption } from '../../core/job-options.ts'
+import type { StoredQueue } from '../../core/stored-queue.ts'
 import { HINTS_FIT } from '../../database/notifier/notification-queue.ts'
 import { sqlSendHint } from '../../database/notifier/relay-statements.ts'
 import { statement } from '../../database/statement.ts'
@@ -88,3 +90,39 @@ free as materialized (
 ),
 ${RELEASED}`,
   )
+
+/** A run without a timeout for which a job of its key has waited long. It may never end. */
+export interface KeyBlockerRow {
+  readonly job_id: string
+  readonly kind: string
+  readonly queue: StoredQueue
+  readonly worker: string
+  /** When the wait began. */
+  readonly since: number
+}
+
+const MAX_BLOCKED_LEASES = 3
+const MAX_HELD_JOBS = 1_000
+
+// A merge changes `input_at`, so with that time a busy key would never seem to wait.
+export const hungKeyBlockers: Statement<Record<string, never>, KeyBlockerRow> = statement(
+  'hung_key_blockers',
+  `
+select l.job_id, l.kind, l.queue, l.worker, (extract(epoch from l.since) * 1000)::float8 as since
+from (
+  select r.kind, r.dedup_key, min(j.created_at) as created_at
+  from (select job_id, kind, dedup_key from millrace.ready where reason = 'rerun' order by kind, dedup_key limit ${MAX_HELD_JOBS}) r
+  ${jobOf('r', 'j')}
+  group by r.kind, r.dedup_key
+) k
+cross join lateral (
+  select l.job_id, l.kind, l.queue, l.worker, l.lease_ms, greatest(l.started_at, k.created_at) as since
+  from millrace.leases l
+  where l.kind = k.kind and l.dedup_key = k.dedup_key and (l.lease_ends_at > $now::text::timestamptz) is true
+  limit 1
+) l
+${jobOf('l', 'j')}
+where extract(epoch from $now::text::timestamptz - l.since) * 1000 >= ${MAX_BLOCKED_LEASES} * l.lease_ms
+  and ${sqlOption('timeoutMs')} is null
+order by l.since, l.job_id`,
+)

@@ -28,7 +28,7 @@ export type MergeDecision<In, Carry> = 'keep' | 'replace' | 'independent' | Merg
  *
  * - `'replace'` (default): the waiting job gets the new input;
  * - `'keep'`: the waiting job stays as it is;
- * - `'independent'`: both jobs run;
+ * - `'independent'`: both jobs run, possibly at the same time;
  * - a function, which decides and can combine the inputs. It must not be async. Inputs are as they
  *   were passed to `enqueue`, before the schema transformed them. With `jsonOf` they are the stored
  *   JSON.

@@ -122,6 +122,7 @@ export function createDrainActions({
           executor,
           hintUntil,
           warnOnce,
+          kinds: [handled.kind],
           onHeld: () => (hasRefused = true),
         }),
         limits,

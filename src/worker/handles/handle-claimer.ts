@@ -68,7 +68,6 @@ export function createHandleClaimer(options: HandleClaimerOptions): HandleClaime
     events: executor.events,
   })
   const maintenance = createHandleMaintenance({ ...options, lostClaims })
-  const admit = createAdmission({ worker, executor, hintUntil, startsAtOnce: true })
   const publisher = createKindPublisher({ worker, executor, isOneOff: true, warn })
   /** For each combination of kinds, queues and lease, so that its queues and groups take turns from call to call. */
   const claimers = new Map<string, OnDemandClaimer>()
@@ -129,6 +128,7 @@ export function createHandleClaimer(options: HandleClaimerOptions): HandleClaime
     const lane = executor.lane('claim')
     const space = spaceOf(served.names ?? [], kinds.values())
     const waits = createLimitWaits({ clock, random: secureRandom })
+    const admit = createAdmission({ worker, executor, hintUntil, kinds: kinds.values() })
     const claimer: OnDemandClaimer = createOnDemandClaimer({
       ...options,
       lostClaims,

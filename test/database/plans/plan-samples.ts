@@ -13,7 +13,6 @@ import { endedJobs } from '../../../src/jobs/inspect/wait/wait-statements.ts'
 import { cancelledRuns } from '../../../src/worker/lease/cancel-statements.ts'
 import {
   checkKeys,
-  confirmStarts,
   markOvertaken,
   overlappingJobs,
   supersedeJobs,
@@ -298,7 +297,6 @@ export const SAMPLES: readonly PlanSample[] = [
   ]),
   hot(markOvertaken, { ids: ids('H') }, ['jobs_pkey', 'jobs_inputs', 'finished_pkey']),
   rare(movePostponed, { changes: runs, hint_until: now }, ['ready_pkey']),
-  hot(confirmStarts, { runs, worker }, ['jobs_pkey', 'leases_pkey']),
   rare(pruneThrottles, { most: 1_000, now }, ['throttles_until']),
   rare(releaseReruns, { hint_until: now, now }, [
     'journal_job',

@@ -44,9 +44,10 @@ test.each(Object.entries(RETURNS))(
   async (_, end) => {
     await using t = await manualSetup()
     const older = await start(t, save, 1)
-    const newer = await start(t, save, 2)
-    await end(older)
+    const newer = await t.mill.enqueue(save, 2)
     expect(await completeAll(t, save)).toEqual([])
+    await end(older)
+    expect(await completeAll(t, save)).toEqual([[2]])
     expect(await t.mill.jobs.wait(save, older.id)).toMatchObject({
       state: 'cancelled',
       supersededBy: newer.id,
@@ -61,13 +62,15 @@ test('a job does not run again after a crash, even if its successor is deleted',
   await using t = await manualSetup()
   const older = await start(t, save, 1)
   const newer = await t.mill.enqueue(save, 2)
-  expect(await completeAll(t, save)).toEqual([[2]])
-  await t.mill.jobs.remove(newer.id)
-  await until(async () => {
+  const inputs = await until(async () => {
     t.clock.advance(3_600_000)
-    expect(await completeAll(t, save)).toEqual([])
-    return (await t.mill.jobs.get(older.id))?.state === 'cancelled'
+    const claims = await completeAll(t, save)
+    return claims.length > 0 && claims
   })
+  expect(inputs).toEqual([[2]])
+  await t.mill.jobs.remove(newer.id)
+  t.clock.advance(3_600_000)
+  expect(await completeAll(t, save)).toEqual([])
   expect(await t.mill.jobs.get(older.id)).toMatchObject({ supersededBy: newer.id })
 })
 
@@ -144,8 +147,10 @@ test.each(['independent', 'keep'] as const)(
     await using t = await manualSetup()
     const kind = defineJob('save', { input, dedup: 'k', merge })
     const older = await start(t, kind, 1)
-    await start(t, kind, 2)
-    await older.release()
+    await t.mill.enqueue(kind, 2)
+    await older.retry({ delay: '1s' })
+    expect(await completeAll(t, kind)).toEqual([[2]])
+    t.clock.advance(1_000)
     expect(await completeAll(t, kind)).toEqual([[1]])
   },
 )
@@ -169,6 +174,9 @@ test('a newer job waits while another worker has claimed an older one and not st
   expect(await claim()).toEqual([])
   expect(JSON.stringify(await t.mill.jobs.explain(newer.id))).toContain(older.id)
   t.clock.advance(5_000)
+  await until(() => runs.now === 1)
+  expect(await claim()).toEqual([])
+  runs.open()
   expect(await until(async () => (await claim())[0])).toMatchObject({ input: 2, run: 1 })
   expect(runs.names).toEqual(['1'])
 })

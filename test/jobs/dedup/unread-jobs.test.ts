@@ -59,21 +59,23 @@ test.each(EXCLUSIVE)(
   },
 )
 
-/** A valid job is running, and a worker has rejected a newer one of its key. */
+/** A valid job waits for its retry, and a worker has rejected a newer one of its key. */
 async function rejectNewer(t: ManualSetup) {
   await t.mill.enqueue(replacing.strict, 1)
   const older = await claimOnly(t, replacing.strict)
-  const newer = await t.mill.enqueue(replacing.loose, '2')
+  const newer = await t.mill.enqueue(replacing.loose, '2', { delay: '1s' })
+  await older.fail(new Error('no'))
   await reject(t, replacing.strict)
+  await t.mill.jobs.retry({ kind: replacing.strict })
+  await t.mill.jobs.reschedule(older.id, { delay: '25s' })
   return { older, newer }
 }
 
 test('a rejected job supersedes none, even when it is claimed again', async () => {
   await using t = await manualSetup()
-  const { older } = await rejectNewer(t)
-  await older.retry({ delay: '15s' })
+  await rejectNewer(t)
   await reject(t, replacing.strict)
-  t.clock.advance(10_000)
+  t.clock.advance(15_000)
   expect(await completeAll(t, replacing.strict)).toEqual([[1]])
 })
 
@@ -82,11 +84,11 @@ test.each(['cancel', 'remove'] as const)(
   SLOW,
   async (action) => {
     await using t = await manualSetup()
-    const { older, newer } = await rejectNewer(t)
+    const { newer } = await rejectNewer(t)
     await reject(t, replacing.strict)
     expect(await completeAll(t, replacing.strict)).toEqual([])
     await t.mill.jobs[action](newer.id)
-    await older.release()
+    t.clock.advance(15_000)
     expect(await completeAll(t, replacing.strict)).toEqual([[1]])
   },
 )
@@ -96,7 +98,7 @@ test('no older input starts once another release has read the rejected job', SLO
   const { older, newer } = await rejectNewer(t)
   t.clock.advance(10_000)
   const running = await claimOnly(t, replacing.loose)
-  await older.release()
+  t.clock.advance(15_000)
   expect(await completeAll(t, replacing.loose)).toEqual([])
   await running.complete(undefined)
   await t.mill.jobs.remove(newer.id)
@@ -109,9 +111,9 @@ test(
   SLOW,
   async () => {
     await using t = await manualSetup()
-    const { older } = await rejectNewer(t)
+    await rejectNewer(t)
     await t.mill.enqueue(replacing.strict, 3)
-    await older.release()
+    t.clock.advance(25_000)
     expect(await completeAll(t, replacing.strict)).toEqual([[3]])
   },
 )

@@ -1,6 +1,7 @@
 import { once } from 'node:events'
 import { defineJob } from '../../../src/index.ts'
 import { manualSetup, setup } from '../../support/mill.ts'
+import { watchStatements } from '../../support/statements.ts'
 import { until } from '../../support/until.ts'
 import { failIf } from './case.ts'
 import type { Case, Program } from './case.ts'
@@ -89,7 +90,47 @@ function outage(cause: 'backoff' | 'timeout' | 'step timeout'): Program {
   }
 }
 
+/** Returns whether the second job of a key has completed five leases after the first run began. */
+function slowKey(cause: 'hangs' | 'is long'): Program {
+  return async (isRewritten, logger) => {
+    await using t = await manualSetup({ logger })
+    const timeout = cause === 'hangs' ? '20s' : '5m'
+    const clear = defineJob('clear', { dedup: 'a', lease: '5s', ...(isRewritten && { timeout }) })
+    const request = new AbortController()
+    const first = await t.mill.enqueue(clear)
+    let hasStarted = false
+    using statements = watchStatements(t.schema)
+    await t.mill
+      .worker()
+      .handle(clear, async (_, { id, signal }) => {
+        hasStarted = true
+        if (id === first.id) await once(AbortSignal.any([signal, request.signal]), 'abort')
+      })
+      .start()
+    await until(() => hasStarted)
+    const { id } = await t.mill.enqueue(clear)
+    await until(() => statements.count('announce_rerun') > 0)
+    for (let second = 0; second < 25; second += 1) {
+      t.clock.advance(1_000)
+      await statements.quiet(20)
+    }
+    if (cause === 'is long') request.abort()
+    const isCompleted = async () => (await t.mill.jobs.get(id))?.state === 'completed'
+    const result = await (isRewritten || cause === 'is long' ? until(isCompleted) : isCompleted())
+    request.abort()
+    return result
+  }
+}
+
 export const WORKER_CASES: readonly Case[] = [
+  ...(['hangs', 'is long'] as const).map((cause): Case => ({
+    code: 'key-blocked',
+    title: `a run that ${cause}`,
+    advice: 'Give the kind a timeout',
+    program: slowKey(cause),
+    wrong: cause === 'is long',
+    right: true,
+  })),
   {
     code: 'return-after-abort',
     title: 'a request that finishes',

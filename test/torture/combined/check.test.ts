@@ -125,7 +125,11 @@ const VIOLATIONS: Record<string, Example> = {
   'outbox-order': { features: 'handler=outbox', facts: [...overtaken, again.start] },
   'invalid-input-waits': { facts: [invalid], jobs: [{ id: 'x', state: 'dead' }] },
   'one-lease': { facts: [a.start, again.start, a.end] },
-  'live-is-exclusive': { features: 'dedup=rerun', facts: overlap },
+  'one-run-per-key': { features: 'dedup=keep', facts: overlap },
+  'live-is-exclusive': {
+    features: 'dedup=rerun',
+    facts: [a.start, a.end, b.start, b.end, again.start],
+  },
   'outbox-one-at-a-time': { features: 'handler=outbox', facts: overlap },
   'limits-hold': { features: 'limit=group-1', facts: overlap },
   'one-lock-holder': {

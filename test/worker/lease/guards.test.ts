@@ -1,7 +1,6 @@
 import { expect, test } from 'vitest'
 import { instantText } from '../../../src/core/time/instant-text.ts'
 import type { Lane } from '../../../src/database/connections/executor.ts'
-import { confirmStarts } from '../../../src/jobs/dedup/admission-statements.ts'
 import { saveFollowUps } from '../../../src/worker/follow-ups/follow-up-statements.ts'
 import { extendLease, lockLivingLease } from '../../../src/worker/handles/handle-statements.ts'
 import {
@@ -83,7 +82,6 @@ const STATEMENTS: Record<string, (lane: Lane, lease: LeaseParams) => Promise<rea
     extend_lease: (lane, lease) => lane.run(extendLease, { ...lease, extend_ms: 5_000 }),
     lock_lease: (lane, lease) => lane.run(lockLease, lease),
     lock_living_lease: (lane, lease) => lane.run(lockLivingLease, lease),
-    confirm_starts: (lane, lease) => lane.run(confirmStarts, runsOf(lease)),
     save_progress: (lane, lease) => lane.run(saveProgress, runsOf(lease)),
     save_last_progress: (lane, lease) => lane.run(saveLastProgress, runsOf(lease)),
     save_running_steps: (lane, lease) => lane.run(saveRunningSteps, runsOf(lease)),

@@ -61,6 +61,10 @@ const scenarios: Readonly<Record<string, Scenario>> = {
     worker.handle(plain, work)
     return mill.enqueue(plain, undefined, { dedup: { key: 'a', scope: 'live' } })
   },
+  'a handler with a plain key': (mill, worker, work) => {
+    worker.handle(plain, work)
+    return mill.enqueue(plain, undefined, { dedup: 'a' })
+  },
   'a delivery with a key': (mill, worker, work) => {
     worker.deliver(updates, work)
     return mill.send(updates, 'placed')
@@ -137,12 +141,12 @@ test('deferred functions run at the timeout, so they can stop the handler', asyn
   expect(calls.peak).toBe(1)
 })
 
-test('a job without a limit or a live key fails at once', async () => {
+test('a job without a limit or a key fails at once', async () => {
   await using t = await manualSetup()
   using calls = gate()
   const { id } = await timeOut(t, calls, (mill, worker, work) => {
     worker.handle(plain, work)
-    return mill.enqueue(plain, undefined, { dedup: 'a' })
+    return mill.enqueue(plain)
   })
   await until(async () => (await t.mill.jobs.get(id))?.failures === 1)
   expect(calls.now).toBeGreaterThan(0)

@@ -89,7 +89,7 @@ export type ExplainReason =
       readonly ahead: Count
     }
   | {
-      /** It waits until another job of its key has ended: a run with `rerun`, or an earlier message of an outbox. */
+      /** It waits until another job of its key has ended: a job with its dedup key, or an earlier message of an outbox. */
       readonly code: 'key-held'
       readonly dedupKey: string
       readonly by: string

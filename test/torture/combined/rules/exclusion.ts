@@ -45,12 +45,20 @@ export const EXCLUSION_RULES: Readonly<Record<string, Rule>> = {
     }
   },
 
+  *'one-run-per-key'(history) {
+    const { trial, runs } = history
+    if (trial.dedup === 'none' || trial.dedup === 'independent') return
+    for (const [first, second] of pairsOf(runs)) {
+      if (first.key !== second.key || !overlaps(trial, first, second)) continue
+      if (trial.cancel === 'forced' && isCancelling(history, first, second)) continue
+      yield `${second.name} started beside ${first.name}`
+    }
+  },
+
   *'live-is-exclusive'(history) {
     if (!['live', 'rerun', 'merging-rerun', 'keeping-rerun'].includes(history.trial.dedup)) return
     for (const [first, second] of pairsOf(history.runs)) {
       if (first.key !== second.key || isCancelling(history, first, second)) continue
-      if (overlaps(history.trial, first, second))
-        yield `${second.name} started beside ${first.name}`
       if (first.job === second.job || first.isLost || second.isLost) continue
       if (isRetried(history, first) || isRetried(history, second)) continue
       if (isBefore(previousRun(history, second)?.start, first.start)) {
@@ -159,7 +167,6 @@ function sharesCap(first: ObservedRun, second: ObservedRun): boolean {
   return first.start.process === second.start.process && !abortOf(first, 'RunTimeoutError')
 }
 
-/** A run whose cancellation was requested no longer holds its key. */
 function isCancelling({ facts }: History, run: ObservedRun, next: ObservedRun): boolean {
   return only(facts, 'cancelling').some(
     (fact) => fact.job === run.job && isBefore(fact, next.start),
