@@ -33,6 +33,7 @@ const SCANS: Readonly<Record<string, string>> = {
     'once for each worker and limited queue; an index by queue would slow every claim',
   'lost_together on leases': 'only after a worker died; an index by worker would slow every claim',
   'lost_together on journal': 'reads the newest 10 000 entries',
+  hung_key_blockers: 'reads at most 1 000 held jobs, and only while there are any',
   'release_reruns on ready':
     'checks each job that waits for a rerun: at most one for each job in progress',
   'release_reruns on leases': 'one look-up for each of those jobs',

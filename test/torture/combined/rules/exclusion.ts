@@ -49,7 +49,8 @@ export const EXCLUSION_RULES: Readonly<Record<string, Rule>> = {
     const { trial, runs } = history
     if (trial.dedup === 'none' || trial.dedup === 'independent') return
     for (const [first, second] of pairsOf(runs)) {
-      if (first.key !== second.key || !overlaps(trial, first, second)) continue
+      if (first.key !== second.key) continue
+      if (!overlaps(trial, first, second) && !endedBeforeRecovery(first, second)) continue
       if (trial.cancel === 'forced' && isCancelling(history, first, second)) continue
       yield `${second.name} started beside ${first.name}`
     }
@@ -160,6 +161,13 @@ function overlaps(trial: Trial, first: ObservedRun, second: ObservedRun): boolea
   // With this option, or in an at-most-once job, the signal aborts only at the end of the grace period.
   if (trial.abort === 'after-grace') return isBefore(second.start, shutdown)
   return first.entry?.outcome !== 'dead' && second.start.at - shutdown.at < GRACE_MS / 2
+}
+
+/** Whether all of `second` happened while the lost run `first` still had its lease. */
+function endedBeforeRecovery(first: ObservedRun, second: ObservedRun): boolean {
+  if (first.entry === undefined || !isCrash(first.entry)) return false
+  if (second.entry === undefined || second.isLost) return false
+  return isBefore(first.start, second.start) && second.entry.at < first.entry.at - LEASE_MS / 4
 }
 
 /** A cap counts the runs of one worker, until they time out. */
