@@ -37,7 +37,6 @@ export function endOfRun(
           return true
         },
         clock,
-        reportStart: () => undefined,
         findKind: none,
         refuseUnlessAllowed: none,
         onDeferFailure: none,

@@ -81,7 +81,7 @@ export const ENQUEUE_SCENARIOS: Scenarios = {
       .start()
     await until(() => running.now === 1)
     await mill.enqueue(rerun, 1)
-    await advance(6_000)
+    await advance(1_000)
     running.open()
     await drained()
   },
@@ -95,14 +95,14 @@ export const ENQUEUE_SCENARIOS: Scenarios = {
     await mill.enqueue(kept, 1)
   },
 
-  async 'an overtaken job'({ mill, until }) {
+  async 'an overtaken job'({ mill }) {
     const claim = () => mill.claim({ kinds: [keyed], limit: 1 })
     await mill.enqueue(keyed, 1)
     const [older] = await claim()
     await mill.enqueue(keyed, 1)
     await claim()
-    await older?.fail(new Error('no'))
-    await until(async () => (await claim()).length > 0)
+    await older?.release()
+    await claim()
   },
 
   async outboxes({ mill, drained, advance }) {
