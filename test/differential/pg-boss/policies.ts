@@ -81,11 +81,16 @@ const singleton = defineJob('job', {
 
 export const policies: readonly Scenario<PgBossSide>[] = [
   {
-    title: 'short keeps the first waiting job of a key, and lets it run beside a running one',
+    title:
+      'short lets the first waiting job of a key run beside a running one, whereas dedup holds it',
     rows: ['policy `short`'],
     peer: async ({ start }) => bossAroundRun(await start({ policy: 'short' })),
     millrace: async ({ frozen }) => millAroundRun(await frozen(), short),
-    same: { running: 'first', beside: ['third'], after: [] },
+    differs: {
+      stated: 'Runs of a key never overlap',
+      peer: { running: 'first', beside: ['third'], after: [] },
+      millrace: { running: 'first', beside: [], after: ['third'] },
+    },
   },
   {
     title: 'short accepts a job beside one that waits for a retry, whereas dedup drops it',
