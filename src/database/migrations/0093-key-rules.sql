@@ -604,29 +604,6 @@ begin
 end
 $body$;
 
-create or replace function millrace.read_dedup(mode jsonb, scope text, on_duplicate text, due text) returns jsonb
-language plpgsql
-as $body$
-declare
-  mode_type constant text := coalesce(scope, mode ->> 'type');
-  fixed_rule constant text := case mode_type when 'debounce' then 'replace' when 'throttle' then 'keep' when 'record' then 'keep' end;
-begin
-  if scope not in ('pending', 'live', 'record') then
-    perform millrace.reject_argument('dedup_scope', scope, 'Pass ''pending'', ''live'' or ''record''.');
-  elsif on_duplicate not in ('replace', 'keep', 'independent') then
-    perform millrace.reject_argument('on_duplicate', on_duplicate, 'Pass ''replace'', ''keep'' or ''independent''.');
-  elsif due not in ('earlier', 'new') then
-    perform millrace.reject_argument('dedup_due', due, 'Pass ''earlier'' or ''new''. The time itself is the argument due_at.');
-  elsif on_duplicate <> fixed_rule or due is not null and fixed_rule is not null then
-    perform millrace.reject_argument(
-      case when due is null then 'on_duplicate' else 'dedup_due' end, coalesce(due, on_duplicate),
-      format('It has no effect with %s. Remove it, or pass dedup_scope => ''pending'' or ''live''.', mode_type)
-    );
-  end if;
-  return mode || jsonb_strip_nulls(jsonb_build_object('type', scope, 'merge', on_duplicate, 'due', due));
-end
-$body$;
-
 create or replace function millrace.insert_keyed_jobs(
   p_asks json, p_now timestamptz, p_asked_at timestamptz, p_may_defer boolean, p_hint_until timestamptz, p_skips_workflows boolean
 ) returns setof text
@@ -773,8 +750,7 @@ begin
   if decision = 'replace' then
     if before.reason = 'rerun' or mode ->> 'atMostMs' is not null then
       select j.options::text, j.created_at into old_options, first_call_at from millrace.jobs j where j.id = before.job_id;
-      is_rerun := before.reason = 'rerun'
-        and (old_options like '%"isReplacing":true%' and old_options not like '%"isExclusive":true%') is not true;
+      is_rerun := before.reason = 'rerun' and old_options like '%"isExclusive":true%';
     end if;
 
     -- The row needs a new version, so that a claim with an older snapshot does not run the old input. One per transaction
@@ -989,5 +965,107 @@ hints as (
 select changed.job_id
 from changed
 where (select sent from hints) is not null;
+end
+$body$;
+
+create or replace function millrace.look_up_keys(p_asks json, p_now timestamptz, p_skips_workflows boolean)
+returns table (
+  asked text, repeated text, repeated_at float8, merged_into text, merged_as text, merged_at float8, running text, is_leased boolean,
+  job_id text, row_place text, row_version text, run integer, failures integer, priority integer, is_rerun boolean,
+  is_in_backoff boolean, due_at float8, expires_at float8, created_at float8, payload text, carry text
+)
+language plpgsql
+set enable_seqscan = off
+set enable_bitmapscan = off
+set jit = off
+set plan_cache_mode = force_generic_plan
+as $body$
+#variable_conflict use_column
+begin
+return query
+with x as materialized (
+  select * from json_to_recordset(p_asks) as a(id text, kind text, dedup_key text, skipped text[])
+)
+select
+  x.id as asked,
+  j.id as repeated,
+  (extract(epoch from j.created_at) * 1000)::float8 as repeated_at,
+  m.job_id as merged_into, m.decision as merged_as,
+  (extract(epoch from m.at) * 1000)::float8 as merged_at,
+  coalesce(leased.id, (
+    select w.job_id
+    from millrace.ready w
+    where p_skips_workflows and w.kind = x.kind and w.dedup_key = x.dedup_key and w.sibling > ''
+      and w.run > 0 and millrace.has_recorded_step(w.job_id)
+      and (w.expires_at is null or w.expires_at > p_now)
+    limit 1
+  )) as running,
+  leased.id is not null as is_leased,
+  c.job_id, c.ctid::text as row_place, c.xmin::text as row_version, c.run, c.failures,
+  c.priority::int4 as priority, c.reason = 'rerun' and rules.is_exclusive as is_rerun,
+  case when c.reason in ('retry', 'recover') then (
+    select e.note from millrace.journal e where e.job_id between c.job_id and c.job_id order by e.job_id desc, e.id desc limit 1
+  ) is distinct from 'the handler was not called: this worker cannot read the job' end as is_in_backoff,
+  case when isfinite(due.at) then (extract(epoch from due.at) * 1000)::float8 end as due_at,
+  case when isfinite(c.expires_at) then (extract(epoch from c.expires_at) * 1000)::float8 end as expires_at,
+  case when isfinite(b.created_at) then (extract(epoch from b.created_at) * 1000)::float8 end as created_at,
+  case when not (b.dedup_key is not null and (b.options::text like '%"key":%') is true) then b.payload::text end as payload,
+  (select s.carry::text from millrace.carries s where s.job_id = c.job_id) as carry
+from x
+left join lateral (
+  select min(job_id) as id
+  from (
+    select l.job_id
+    from millrace.leases l
+    where l.kind = x.kind and l.dedup_key = x.dedup_key and l.cancel_requested_at is null
+    offset 0
+  ) of_key
+) leased on true
+left join lateral (select id, created_at from millrace.jobs where id = x.id limit 1) j on true
+left join lateral (select job_id, decision, at from millrace.journal where asked_id = x.id limit 1) m on true
+left join lateral (
+    (
+      select r.job_id, r.ctid, r.xmin, r.run, r.failures, r.priority, r.reason, r.due_at, r.expires_at
+      from millrace.ready r
+      where r.kind = x.kind and r.dedup_key = x.dedup_key and r.sibling = ''
+        and (r.job_id = any (x.skipped)) is not true
+        and (r.expires_at is null or r.expires_at > p_now)
+      order by r.sibling desc
+      limit 1
+    )
+    union all
+    (
+      select r.job_id, r.ctid, r.xmin, r.run, r.failures, r.priority, r.reason, r.due_at, r.expires_at
+      from millrace.ready r
+      where r.kind = x.kind and r.dedup_key = x.dedup_key and r.sibling = (
+      select n.id from millrace.jobs n
+      where n.kind = x.kind and n.dedup_key = x.dedup_key and n.input_at is not null
+      order by n.input_at desc, n.id desc
+      limit 1
+    )
+        and not (p_skips_workflows and r.run > 0 and millrace.has_recorded_step(r.job_id))
+        and (r.job_id = any (x.skipped)) is not true
+        and (r.expires_at is null or r.expires_at > p_now)
+      order by r.sibling desc
+      limit 1
+    )
+    union all
+    (
+      select r.job_id, r.ctid, r.xmin, r.run, r.failures, r.priority, r.reason, r.due_at, r.expires_at
+      from millrace.ready r
+      where r.kind = x.kind and r.dedup_key = x.dedup_key and r.sibling > ''
+        and not (p_skips_workflows and r.run > 0 and millrace.has_recorded_step(r.job_id))
+        and (r.job_id = any (x.skipped)) is not true
+        and (r.expires_at is null or r.expires_at > p_now)
+      order by r.sibling desc
+      limit 1
+    )
+    limit 1
+) c on true
+left join lateral (select payload, options, created_at, dedup_key from millrace.jobs where id = c.job_id limit 1) b on true
+cross join lateral (
+  select (b.options::text like '%"isExclusive":%') is true as is_exclusive
+) rules
+cross join lateral (select case when c.reason = 'rerun' and not rules.is_exclusive then p_now else c.due_at end as at) due;
 end
 $body$;
