@@ -1,4 +1,6 @@
 -- compatible-from: 86
+--
+-- The rules for keys: a scope for workflows, no key across groups, `due` with a time, and no id of another kind.
 
 -- Security definer: a role that calls `enqueue` may read only the ids of jobs. So the error does not name the other kind.
 create or replace function millrace.check_id_kind(asked_id text, found_id text, asked_kind text) returns void
@@ -787,7 +789,7 @@ begin
     elsif mode ->> 'due' = 'new' then
       after.reason := null;
       after.due_at := greatest(case when is_repeated then least(at, before.due_at) else at end, pending.due_at);
-    -- A job that is held until an older one has started counts as due.
+    -- A job that is held until a run of its key has ended counts as due.
     elsif before.reason is distinct from 'rerun' then
       after.reason := null;
       after.due_at := least(before.due_at, greatest(at, pending.due_at));
@@ -1069,3 +1071,6 @@ cross join lateral (
 cross join lateral (select case when c.reason = 'rerun' and not rules.is_exclusive then p_now else c.due_at end as at) due;
 end
 $body$;
+
+comment on column millrace.jobs.started_run is
+  'Used only by workers of 0.7.0: the last run whose handler is known to have started.';
