@@ -125,6 +125,8 @@ const MIN_END_MS = Date.UTC(2_000, 0)
 
 function readDate(option: string, value: unknown): number | null {
   if (value === undefined) return null
+  if (value === null)
+    throw new InvalidOptionError(option, value, 'it must be a Date. For none, pass undefined.')
   const time = checkInstant(option, value)
   if (time <= MAX_DATE_MS) return time
   const advice = 'it is after the year 9999. A Date is created from milliseconds.'

@@ -3,7 +3,7 @@
 import { timingOf } from './record.ts'
 import type { ScheduleSettings } from './options.ts'
 import type { ScheduleRow } from './statements.ts'
-import { boundaryAfter, boundaryInZone, boundaryUntil, localStartOf } from './time/timing.ts'
+import { boundaryAfter, boundaryInZone, boundaryUntil, localStartAfter, localStartOf } from './time/timing.ts'
 import type { Timing } from './time/timing.ts'
 
 /** The times that a registration stores. */
@@ -47,14 +47,19 @@ export function changedTimes(
   const { timing, startAt, endAt, maxJobs } = settings
   if (movesStart(startAt, row, now)) return firstTimes(timing, startAt, now)
   const stored = timingOf(row)
-  if (patternOf(stored) !== patternOf(timing)) return afterNewPattern(settings, row, now)
+  const hasSamePattern = patternOf(stored) === patternOf(timing)
+  // The months until the next time may have been paid for, so a new number of months applies after it.
+  const keepsNext = hasSamePattern || (stored.type === 'months' && timing.type === 'months')
+  if (!keepsNext) return afterNewPattern(settings, row, now)
   const zone = zoneOf(timing)
-  if (zone === zoneOf(stored) && endAt === row.end_at && maxJobs === row.max_jobs) return null
+  const hasSameEnd = endAt === row.end_at && maxJobs === row.max_jobs
+  if (hasSamePattern && zone === zoneOf(stored) && hasSameEnd) return null
   const next = row.next_fire_at ?? resumedFireAt(row, now)
+  if (next === null) return { startAt: row.start_at, localStart: null, next }
   return {
     startAt: row.start_at,
-    localStart: row.local_start,
-    next: next === null ? null : boundaryInZone(stored, next, { zone, now }),
+    localStart: localStartAfter(stored, next, timing),
+    next: boundaryInZone(stored, next, { zone, now }),
   }
 }
 

@@ -97,7 +97,7 @@ test('without a start, months count from the first registration, in UTC', async 
   expect(await nextTimes(mill, 'UTC', 2)).toEqual(['2027-02-28 12:00', '2027-03-31 12:00'])
 })
 
-test('each month of an outage can get its job, and a pause or new interval keeps the day', async () => {
+test('each month of an outage can get its job, and a pause keeps the day', async () => {
   await using mill = await millAt('2027-01-05T12:00Z')
   const options = { kind, startAt: new Date('2027-01-31T09:00Z'), catchUp: { all: 12 } }
   await mill.schedule('s', { ...options, every: '1mo' })
@@ -112,8 +112,36 @@ test('each month of an outage can get its job, and a pause or new interval keeps
   mill.advance('30d')
   await mill.schedules.resume('s')
   expect(await nextTimes(mill, 'UTC', 1)).toEqual(['2027-05-31 09:00'])
-  await mill.schedule('s', { ...options, every: '3mo' })
-  expect(await nextTimes(mill, 'UTC', 2)).toEqual(['2027-07-31 09:00', '2027-10-31 09:00'])
+})
+
+test.each([
+  ['1mo', '3mo', '2027-02-10', ['2027-02-28', '2027-05-31', '2027-08-31']],
+  ['3mo', '1mo', '2027-02-10', ['2027-04-30', '2027-05-31', '2027-06-30']],
+  ['1mo', '12mo', '2027-02-10', ['2027-02-28', '2028-02-29', '2029-02-28']],
+  ['1mo', '3mo', '2027-01-10', ['2027-01-31', '2027-04-30', '2027-07-31']],
+] as const)('a change from %s to %s on %s applies after the next time', async (from, to, day, days) => {
+  await using mill = await millAt('2027-01-05T12:00Z')
+  const options = { kind, startAt: new Date('2027-01-31T09:00+01:00') }
+  await mill.schedule('s', { ...options, every: from, timezone: BERLIN })
+  const handlers = defineHandlers().handle(kind, () => undefined)
+  await mill.drain(handlers, { for: Date.parse(day) - mill.now.getTime() })
+  // The start is another local time in this zone.
+  for (const every of [from, to, from, to])
+    await mill.schedule('s', { ...options, every, timezone: 'Asia/Tokyo' })
+  expect(await nextTimes(mill, 'Asia/Tokyo', 3)).toEqual(days.map((each) => `${each} 09:00`))
+})
+
+test('a new number of months keeps a time that is due', async () => {
+  await using mill = await millAt('2027-01-31T12:00Z')
+  await mill.schedule('s', { kind, every: '1mo' })
+  mill.advance('30d')
+  await mill.schedule('s', { kind, every: '3mo' })
+  const times: string[] = []
+  const handlers = defineHandlers().handle(kind, (_input, run) => {
+    times.push(local(run.scheduledAt, 'UTC'))
+  })
+  await mill.drain(handlers, { for: '100d' })
+  expect(times).toEqual(['2027-02-28 12:00', '2027-05-31 12:00'])
 })
 
 const ON_THE_SIXTH = [

@@ -326,7 +326,7 @@ begin
       key_fields := '"isReplacing":true';
       if due_at is not null and mode ->> 'due' is null then
         perform millrace.reject_argument('due_at', due_at::text,
-          'A waiting job with the same key would get this payload, so name its due time. With dedup_due => ''earlier'' it keeps the earlier of the two times, and this payload may run before due_at. With dedup_due => ''new'' it moves to due_at, even if it is due now. To run both jobs, give them different keys.');
+          'A waiting job with the same key would get this payload, so name its due time. With dedup_due => ''earlier'' it keeps the earlier of the two times, and this payload may run before due_at. With dedup_due => ''new'' it moves to due_at, even if it is due now. To run both jobs, pass either value, and give them different keys.');
       end if;
     elsif mode ->> 'merge' = 'function' then
       raise feature_not_supported using

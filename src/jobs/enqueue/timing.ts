@@ -19,7 +19,7 @@ export function checkTiming<Job extends ResolvedOptions>(job: Job, now: number):
   const { at, expiresAfterMs } = job.stamp
   // Also for a time in the past: otherwise a call could pass its tests, and throw with other data.
   if (at !== null && mayTakeEarlierTime(job)) {
-    const rule = `a waiting job of kind "${job.kind}" with the same key would get this input, so name its due time. With dedup: { due: 'earlier' } it keeps the earlier of the two times, and this input may run before at. With dedup: { due: 'new' } it moves to at, even if it is due now. To run both jobs, give them different keys.`
+    const rule = `a waiting job of kind "${job.kind}" with the same key would get this input, so name its due time. With dedup: { due: 'earlier' } it keeps the earlier of the two times, and this input may run before at. With dedup: { due: 'new' } it moves to at, even if it is due now. To run both jobs, pass either value, and give them different keys.`
     throw asRefusal('missing-due', new InvalidOptionError('at', new Date(at), rule))
   }
   if (expiresAfterMs === null) return job

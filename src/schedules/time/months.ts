@@ -20,6 +20,15 @@ export function monthlyPattern(start: number, months: number): CronPattern {
   }
 }
 
+/** A start from which steps of `months` reach the month of `wall`. Of twelve such months it takes a longest, to keep the day. */
+export function startThrough(start: number, wall: number, months: number): number {
+  const distance = monthOf(wall) - monthOf(start)
+  const dayOf = (time: number): number => new Date(time).getUTCDate()
+  return Array.from({ length: 12 }, (_, step) => addMonths(start, distance - step * months)).reduce(
+    (best, each) => (dayOf(each) > dayOf(best) ? each : best),
+  )
+}
+
 function monthOf(wall: number): number {
   const date = new Date(wall)
   return date.getUTCFullYear() * 12 + date.getUTCMonth()

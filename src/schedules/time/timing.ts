@@ -10,7 +10,7 @@ import { InvalidOptionError } from '../../errors.ts'
 import { refuseAmbiguousZone } from './ambiguous.ts'
 import { checkCron, cronPattern } from './cron.ts'
 import { intervalIn } from './cron-names.ts'
-import { monthlyPattern } from './months.ts'
+import { monthlyPattern, startThrough } from './months.ts'
 import { firstAfter, lastUntil, sameLocalTime } from './wall-clock.ts'
 import type { ZonedPattern } from './wall-clock.ts'
 import { isZone, offsetAt } from './zone.ts'
@@ -106,6 +106,14 @@ export function boundaryInZone(
 /** The wall time from which months count, if they start at this instant. Null for other timings. */
 export function localStartOf(timing: Timing, at: number): number | null {
   return timing.type === 'months' ? at + offsetAt(timing.timezone, at) : null
+}
+
+/** The wall time from which months count, if their number changes after the boundary `next`. Null for other timings. */
+export function localStartAfter(stored: Timing, next: number, timing: Timing): number | null {
+  if (stored.type !== 'months' || timing.type !== 'months') return null
+  if (stored.months === timing.months) return stored.localStart
+  const wall = next + offsetAt(stored.timezone, next)
+  return startThrough(stored.localStart ?? wall, wall, timing.months)
 }
 
 function zonedPattern(timing: Exclude<Timing, { type: 'every' }>, phase: number): ZonedPattern {
