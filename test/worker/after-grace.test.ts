@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { expect, test } from 'vitest'
-import { defineJob, GiveUp, typed } from '../../src/index.ts'
+import { defineJob, GiveUp } from '../../src/index.ts'
 import type { Run } from '../../src/index.ts'
 import { gate } from '../support/gate.ts'
 import { manualSetup } from '../support/mill.ts'
@@ -44,41 +44,15 @@ test.each<[string, (run: Run<typeof copy>) => unknown]>([
   expect(job).toMatchObject({ state: 'pending', failures: 0, carry: { row: 7 } })
 })
 
-test('a result after the grace period keeps the carry of the abort', async () => {
+test('a handler that returns at the abort keeps no carry, which may be ahead of a buffered write', async () => {
   await using bench = await manualSetup()
   const job = await outlastGrace(bench, async (run, aborted) => {
     run.carry.row = 3
     await aborted()
-    run.carry.row = 7
   })
-  expect(job).toMatchObject({ state: 'pending', failures: 0, carry: { row: 3 } })
+  expect(job).toMatchObject({ state: 'pending', failures: 0 })
+  expect(job?.carry).not.toEqual({ row: 3 })
 })
-
-test.each([
-  [false, 3, ['before']],
-  [true, 7, ['before', 'after']],
-])(
-  'a result after the grace period keeps the follow-ups before the abort, or before a later checkpoint: %s',
-  async (hasCheckpoint, row, names) => {
-    await using bench = await manualSetup()
-    const note = defineJob('note', { input: typed<string>() })
-    const job = await outlastGrace(bench, async (run, aborted) => {
-      await run.enqueue(note, 'before', { name: 'before' })
-      run.carry.row = 3
-      await aborted()
-      await run.enqueue(note, 'after', { name: 'after' })
-      run.carry.row = 7
-      if (hasCheckpoint) await run.checkpoint()
-    })
-    expect(job).toMatchObject({ state: 'pending', failures: 0, carry: { row } })
-
-    const next = bench.mill.worker().handle(copy, () => undefined)
-    await next.start()
-    await until(async () => (await bench.mill.jobs.get(job?.id ?? ''))?.state === 'completed')
-    const { items } = await bench.mill.jobs.list({ kind: note }).page()
-    expect(new Set(items.map(({ input }) => input))).toEqual(new Set(names))
-  },
-)
 
 test.each<[string, Work]>([
   ['a result', (_run, aborted) => aborted()],

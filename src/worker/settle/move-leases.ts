@@ -101,7 +101,7 @@ carried as (
   insert into millrace.carries (job_id, carry)
   select job_id, carry::json
   from settled
-  where carry is not null and is_requeued and outcome in ('paused', 'retried', 'released')
+  where carry is not null and is_requeued and outcome in ('paused', 'retried')
   on conflict (job_id) do update set carry = excluded.carry
 )`
 

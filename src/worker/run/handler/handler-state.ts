@@ -16,12 +16,6 @@ import type { RunOutput } from '../../output/run-output.ts'
 import type { RunProgress } from '../services/progress-writer.ts'
 import type { CarryTransactions } from './carry-transactions.ts'
 
-/** A carry as JSON, and the number of `run.enqueue` calls before it. */
-export interface Position {
-  readonly carry: string | undefined
-  readonly callCount: number
-}
-
 /**
  * What the handler has done with its run so far: the carry, a pause, a checkpoint, and
  * jobs to enqueue.
@@ -62,8 +56,6 @@ export class HandlerState {
   /** Why the run is refused. Whatever the handler does afterwards is ignored. */
   declare refusal: Error | undefined
   declare hasCheckpointAfterAbort: true | undefined
-  /** How far the handler was when the grace period ended. A later checkpoint replaces it. */
-  declare positionAtAbort: Position | undefined
   #hasCheckpoint = false
   /** The stored carry, as JSON. Null: the kind has no carry. */
   #saved: string | null
@@ -94,19 +86,6 @@ export class HandlerState {
       return this.#saved === null ? undefined : encodeJson(this.carry)
     } catch {
       return undefined
-    }
-  }
-
-  /** Throws if the carry cannot be stored. */
-  position(): Position {
-    return { carry: this.carryText(), callCount: this.followUps?.calls.length ?? 0 }
-  }
-
-  markAbort(): void {
-    try {
-      this.positionAtAbort = this.position()
-    } catch {
-      // The job keeps its last checkpoint.
     }
   }
 
