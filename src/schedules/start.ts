@@ -3,7 +3,13 @@
 import { timingOf } from './record.ts'
 import type { ScheduleSettings } from './options.ts'
 import type { ScheduleRow } from './statements.ts'
-import { boundaryAfter, boundaryInZone, boundaryUntil, localStartAfter, localStartOf } from './time/timing.ts'
+import {
+  boundaryAfter,
+  boundaryInZone,
+  boundaryUntil,
+  localStartAfter,
+  localStartOf,
+} from './time/timing.ts'
 import type { Timing } from './time/timing.ts'
 
 /** The times that a registration stores. */
@@ -17,10 +23,14 @@ export interface Times {
 // A start this close to the registration means "now": `new Date()` is evaluated earlier, and on another clock.
 const START_TOLERANCE_MS = 60_000
 
-/** The times of a new schedule. */
-export function firstTimes(timing: Timing, startAt: number | null, now: number): Times {
+/** The times of a schedule that has not fired. A start before it existed only anchors them. */
+export function firstTimes(
+  { timing, startAt }: ScheduleSettings,
+  now: number,
+  createdAt: number = now,
+): Times {
   const phase = startAt ?? now
-  const isAnchor = startAt === null || startAt < now - START_TOLERANCE_MS
+  const isAnchor = startAt === null || startAt < createdAt - START_TOLERANCE_MS
   const next = isAnchor ? boundaryAfter(timing, now, phase) : firstSince(timing, startAt, now)
   return { startAt, localStart: localStartOf(timing, phase), next }
 }
@@ -45,7 +55,7 @@ export function changedTimes(
   now: number,
 ): Times | null {
   const { timing, startAt, endAt, maxJobs } = settings
-  if (movesStart(startAt, row, now)) return firstTimes(timing, startAt, now)
+  if (movesStart(startAt, row, now)) return firstTimes(settings, now, row.created_at ?? now)
   const stored = timingOf(row)
   const hasSamePattern = patternOf(stored) === patternOf(timing)
   // The months until the next time may have been paid for, so a new number of months applies after it.
@@ -56,17 +66,21 @@ export function changedTimes(
   if (hasSamePattern && zone === zoneOf(stored) && hasSameEnd) return null
   const next = row.next_fire_at ?? resumedFireAt(row, now)
   if (next === null) return { startAt: row.start_at, localStart: null, next }
-  return {
-    startAt: row.start_at,
-    localStart: localStartAfter(stored, next, timing),
-    next: boundaryInZone(stored, next, { zone, now }),
-  }
+  const moved = boundaryInZone(stored, next, {
+    zone,
+    after: Math.max(now, (row.start_at ?? now) - 1),
+  })
+  // A zone further east must not move the time after the end to before it.
+  const staysEnded = row.next_fire_at === null && hasSameEnd && moved !== null && moved < next
+  const localStart = localStartAfter(stored, next, timing)
+  return { startAt: row.start_at, localStart, next: staysEnded ? next : moved }
 }
 
 function movesStart(startAt: number | null, row: ScheduleRow, now: number): boolean {
   if (startAt === null || startAt === row.start_at || hasFired(row)) return false
-  // A restart with `startAt: new Date()` must not drop a time that is due.
-  return !isDue(row, now) || startAt > now + START_TOLERANCE_MS
+  // A boot that computes its start, such as next midnight, must not drop a time that is due. A caller may correct a new one.
+  const isNew = (row.created_at ?? -Infinity) >= now - START_TOLERANCE_MS
+  return !isDue(row, now) || (isNew && startAt > now + START_TOLERANCE_MS)
 }
 
 function afterNewPattern(
@@ -96,6 +110,7 @@ function isDue({ paused_at: pausedAt, next_fire_at: next }: ScheduleRow, now: nu
 }
 
 /** A manual run before the start does not count. */
-function hasFired({ job_count: count, last_fire_at: last, start_at: start }: ScheduleRow): boolean {
+export function hasFired(row: ScheduleRow): boolean {
+  const { job_count: count, last_fire_at: last, start_at: start } = row
   return count > 0 || (last !== null && last >= (start ?? last))
 }

@@ -117,6 +117,15 @@ test('the jobs before a limit was set count, and removing the limit continues', 
   expect(await t.work('1h')).toEqual([1, 2, 3, 6])
 })
 
+test('neither a start after the end nor a new zone disturbs a schedule that has ended', async () => {
+  await using t = await setup()
+  const options = { kind, cron: '0 18 * * *', endAt: at(29) }
+  await t.mill.schedule('s', options)
+  expect(await t.work('10h')).toEqual([6])
+  await t.mill.schedule('s', { ...options, startAt: at(36), timezone: 'Asia/Tokyo' })
+  expect(await t.work()).toEqual([6])
+})
+
 test('the earlier of the two ends applies', async () => {
   await using t = await setup()
   await t.mill.schedule('count', { kind, every: '1h', maxJobs: 1, endAt: at(5) })

@@ -119,17 +119,20 @@ test.each([
   ['3mo', '1mo', '2027-02-10', ['2027-04-30', '2027-05-31', '2027-06-30']],
   ['1mo', '12mo', '2027-02-10', ['2027-02-28', '2028-02-29', '2029-02-28']],
   ['1mo', '3mo', '2027-01-10', ['2027-01-31', '2027-04-30', '2027-07-31']],
-] as const)('a change from %s to %s on %s applies after the next time', async (from, to, day, days) => {
-  await using mill = await millAt('2027-01-05T12:00Z')
-  const options = { kind, startAt: new Date('2027-01-31T09:00+01:00') }
-  await mill.schedule('s', { ...options, every: from, timezone: BERLIN })
-  const handlers = defineHandlers().handle(kind, () => undefined)
-  await mill.drain(handlers, { for: Date.parse(day) - mill.now.getTime() })
-  // The start is another local time in this zone.
-  for (const every of [from, to, from, to])
-    await mill.schedule('s', { ...options, every, timezone: 'Asia/Tokyo' })
-  expect(await nextTimes(mill, 'Asia/Tokyo', 3)).toEqual(days.map((each) => `${each} 09:00`))
-})
+] as const)(
+  'a change from %s to %s on %s applies after the next time',
+  async (from, to, day, days) => {
+    await using mill = await millAt('2027-01-05T12:00Z')
+    const options = { kind, startAt: new Date('2027-01-31T09:00+01:00') }
+    await mill.schedule('s', { ...options, every: from, timezone: BERLIN })
+    const handlers = defineHandlers().handle(kind, () => undefined)
+    await mill.drain(handlers, { for: Date.parse(day) - mill.now.getTime() })
+    // The start is another local time in this zone.
+    for (const every of [from, to, from, to])
+      await mill.schedule('s', { ...options, every, timezone: 'Asia/Tokyo' })
+    expect(await nextTimes(mill, 'Asia/Tokyo', 3)).toEqual(days.map((each) => `${each} 09:00`))
+  },
+)
 
 test('a new number of months keeps a time that is due', async () => {
   await using mill = await millAt('2027-01-31T12:00Z')

@@ -89,6 +89,30 @@ test('registrations on many connections all succeed, and one applies whole', asy
   expect(schedule?.nextFireAt).toEqual(at(schedule?.maxJobs ?? 0))
 })
 
+test.each([
+  ['today', 0, [12]],
+  ['next midnight', 24, [12]],
+])(
+  'a start of %s, computed at a boot each day, does not postpone the first job',
+  async (_title, ahead, jobs) => {
+    await using t = await manualSetup()
+    for (const midnight of [-12, 12, 36]) {
+      await t.mill.schedule('s', { kind, every: '7d', startAt: at(midnight + ahead) })
+      await fire(t)
+      t.clock.leap(DAY)
+    }
+    expect(await fire(t)).toEqual(jobs)
+  },
+)
+
+test('a new zone keeps the start of a pattern with all hours', async () => {
+  await using t = await manualSetup()
+  const options = { kind, cron: '0 * * * *', startAt: at(50) }
+  await t.mill.schedule('s', options)
+  const moved = await t.mill.schedule('s', { ...options, timezone: 'Asia/Kolkata' })
+  expect(moved.nextFireAt).toEqual(at(50.5))
+})
+
 test('an unchanged registration writes nothing', async () => {
   await using t = await manualSetup()
   await t.mill.schedule('s', daily(50))

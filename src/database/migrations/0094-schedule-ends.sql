@@ -7,6 +7,7 @@ alter table millrace.schedules add column if not exists max_jobs integer;
 alter table millrace.schedules add column if not exists job_count bigint not null default 0;
 alter table millrace.schedules add column if not exists next_boundary timestamptz;
 alter table millrace.schedules add column if not exists local_start timestamp;
+alter table millrace.schedules add column if not exists created_at timestamptz;
 
 -- A worker of 0.7.0 ignores the end, and counts no jobs. It does not write next_boundary either, so its fire fails here, and
 -- a newer worker creates the job.
@@ -21,3 +22,4 @@ comment on column millrace.schedules.max_jobs is 'The option maxJobs. Null if it
 comment on column millrace.schedules.job_count is 'How many jobs it has created at its regular times, since migration 94.';
 comment on column millrace.schedules.next_boundary is 'Where the schedule continues if its end is moved. Read only while next_fire_at is null.';
 comment on column millrace.schedules.local_start is 'For an interval in months, the local date and time from which it counts.';
+comment on column millrace.schedules.created_at is 'When it was first registered. Null if a release before migration 94 did that.';

@@ -90,17 +90,18 @@ export function boundaryUntil(timing: Timing, at: number, phase: number): number
 
 /**
  * What becomes of the boundary `next` if the schedule moves to another zone. It keeps its local time, so that none is repeated
- * or skipped. A pattern with all hours follows real time instead, as it does where clocks change.
+ * or skipped. A pattern with all hours follows real time instead, as it does where clocks change, and continues at its first
+ * match after `after`.
  */
 export function boundaryInZone(
   timing: Timing,
   next: number,
-  { zone, now }: { readonly zone: string | null; readonly now: number },
+  { zone, after }: { readonly zone: string | null; readonly after: number },
 ): number | null {
   if (timing.type === 'every' || zone === null || zone === timing.timezone) return next
   const zoned = zonedPattern(timing, next)
   if (!zoned.pattern.isHourly) return sameLocalTime(zoned, next, zone)
-  return next <= now ? next : firstAfter({ ...zoned, zone }, now)
+  return next <= after ? next : firstAfter({ ...zoned, zone }, after)
 }
 
 /** The wall time from which months count, if they start at this instant. Null for other timings. */
