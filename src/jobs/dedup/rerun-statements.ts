@@ -5,7 +5,7 @@ import { sqlSendHint } from '../../database/notifier/relay-statements.ts'
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { hintsOf } from '../enqueue/enqueue-statements.ts'
-import { blockerOf, inputOrder, jobOf } from './key-rules.ts'
+import { blockerOf, inputOrder, isExclusive, jobOf } from './key-rules.ts'
 
 // Notifies workers that a job waits for a rerun, so that they check for it. They receive it when the new
 // job is committed.
@@ -43,13 +43,27 @@ const NEXT_OF_KEY = `cross join lateral (
     limit 1
   ) w`
 
+// A job that was due when it was held goes before the jobs that were enqueued after it. At the end of a busy queue, each job of
+// its key would wait for the whole backlog. It takes their due time, so that its hold does not count as a wait for a worker.
+const RELEASE_TIME = `least($now::text::timestamptz, (
+    select n.due_at
+    from (select * from millrace.jobs where id = r.job_id limit 1) j
+    cross join lateral (
+      select due_at from millrace.ready
+      where queue = r.queue and priority = r.priority and due_at >= j.created_at
+      order by due_at
+      limit 1
+    ) n
+    where not ${isExclusive('j')}
+  ))`
+
 const RELEASED = `
 due as materialized (
   select ctid as tid from millrace.ready where ctid = any (array(select tid from free)) for update skip locked
 ),
 changed as (
-  update millrace.ready
-  set due_at = $now::text::timestamptz, reason = null
+  update millrace.ready r
+  set due_at = ${RELEASE_TIME}, reason = null
   where ctid = any (array(select tid from due))
   returning job_id, queue, due_at
 ),

@@ -66,6 +66,34 @@ test('jobs that a merge function keeps apart take turns, the oldest first', asyn
   expect(await completeAll(t, kind)).toEqual([[1], [2], [3]])
 })
 
+test('a held job starts before a newer one of its key, and before later jobs of its queue', async () => {
+  await using t = await manualSetup()
+  const kind = defineJob('save', { input, dedup: { key: 'k', throttle: '1s' } })
+  const enqueue = (n: number, options = {}) => (
+    t.clock.advance(1_000),
+    t.mill.enqueue(kind, n, options)
+  )
+  await enqueue(1)
+  const running = await claimOnly(t, kind)
+  await enqueue(2)
+  expect(await completeAll(t, kind)).toEqual([])
+  await enqueue(0, { dedup: 'other' })
+  await enqueue(3, { priority: 'high' })
+  t.clock.advance(1_000)
+  await running.complete(undefined)
+
+  const order: number[] = []
+  await until(async () => {
+    for (const job of await t.mill.claim({ kinds: [kind], limit: 1 })) {
+      order.push(job.input)
+      await job.complete(undefined)
+    }
+    return order.length === 3
+  })
+  expect(order.filter((n) => n > 0)).toEqual([2, 3])
+  expect(order[0]).toBe(2)
+})
+
 test.each([
   ['record', 'pending'],
   ['live', 'pending'],

@@ -4,7 +4,7 @@ import { manualSetup } from '../../support/mill.ts'
 import { until } from '../../support/until.ts'
 import { boundariesOf, nextOf, startUnrelatedWorker } from './fired.ts'
 
-const kind = defineJob('report', { queue: 'reports', lease: '1h' })
+const kind = defineJob('report', { queue: 'reports', lease: '1h', merge: 'independent' })
 
 test.each([
   { long: 0, name: 'the scheduled job' },

@@ -135,11 +135,11 @@ test('the response of a claim leaves out values that equal the defaults, and has
   }
   expect(await claim('default', 5)).toEqual([
     [[again.id, 'visit', 'default', 5, 60_000, 4, 2, null, null]],
-    [[stamped.id, '{"failures":2,"chosen":["failures"]}', null]],
+    [[stamped.id, '{"failures":2,"chosen":["failures"]}', null, null]],
   ])
   expect(await claim('calls', 0)).toEqual([
     [[called.id, 'call', 'calls', 0, 5_000, 1, 0, null, null]],
-    [[called.id, '{"failures":50,"leaseMs":5000,"backoff":{"capMs":600000}}', null]],
+    [[called.id, '{"failures":50,"leaseMs":5000,"backoff":{"capMs":600000}}', null, null]],
   ])
   expect(await claim('default', 5)).toEqual([[], []])
 })
