@@ -23,11 +23,12 @@ export function monthlyPattern(start: number, months: number): CronPattern {
 /** A start from which steps of `months` reach the month of `wall`. Of twelve such months it takes a longest, to keep the day. */
 export function startThrough(start: number, wall: number, months: number): number {
   const distance = monthOf(wall) - monthOf(start)
-  const dayOf = (time: number): number => new Date(time).getUTCDate()
   return Array.from({ length: 12 }, (_, step) => addMonths(start, distance - step * months)).reduce(
     (best, each) => (dayOf(each) > dayOf(best) ? each : best),
   )
 }
+
+const dayOf = (wall: number): number => new Date(wall).getUTCDate()
 
 function monthOf(wall: number): number {
   const date = new Date(wall)
@@ -36,7 +37,7 @@ function monthOf(wall: number): number {
 
 function addMonths(wall: number, months: number): number {
   const date = new Date(wall)
-  const day = date.getUTCDate()
+  const day = dayOf(wall)
   // Day 0 is the last day of the month before.
   date.setUTCMonth(date.getUTCMonth() + months + 1, 0)
   return date.setUTCDate(Math.min(day, date.getUTCDate()))

@@ -59,6 +59,10 @@ const VIOLATIONS: Record<string, Example> = {
     features: 'event=long-outage',
     facts: [a.start, down(a, 'RateLimited'), { what: 'event-over' }],
   },
+  'child-inherits-group': {
+    features: 'childGroup=inherited,quota=counts-jobs,limit=group-1,workflow=child',
+    facts: [{ what: 'child-started', group: null }],
+  },
   'gather-is-complete': gathered('page 1', 'page 0'),
   'cancel-is-final': { facts: [a.start, a.abort('CancelledError'), again.start] },
   'budget-wait-is-free': {

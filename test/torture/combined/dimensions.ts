@@ -101,6 +101,8 @@ export const DIMENSIONS = {
   steps: ['plain', 'checked', 'renamed', 'at-most-once', 'adds-patch', 'lacks-patch'],
   /** `own`: steps use the `emit` of their context, outside their async context. */
   output: ['none', 'set', 'own'],
+  /** Whether a call in the parent's queue passes the parent's group, no `group`, or `group: null`. */
+  childGroup: ['passed', 'inherited', 'null'],
   transaction: ['none', 'worker', 'library'],
   hook: ['none', 'set'],
   /** Set on the kind, or passed to `handle`. */
@@ -216,6 +218,16 @@ export const CONSTRAINTS: readonly (readonly [Values, Values])[] = [
   ],
   [{ quota: ['rates'] }, { limit: ['rate', 'cost'] }],
   [{ quota: ['counts-jobs'] }, { limit: ['group-1', 'queue-1', 'queue-2', 'tenant', 'rate'] }],
+  [
+    except('childGroup', 'passed'),
+    {
+      quota: ['counts-jobs'],
+      limit: ['group-1'],
+      workflow: ['child', 'gathered-children'],
+      change: NONE,
+      event: BASIC_EVENTS,
+    },
+  ],
   // Only workers fire schedules.
   [{ beside: ['schedule', 'ending-schedules'] }, { handler: ['single', 'batch', 'outbox'] }],
   [{ handler: ['outbox'] }, { origin: ['call', 'sql'] }],

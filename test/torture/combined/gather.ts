@@ -7,6 +7,7 @@ import type { SharedLog } from './log.ts'
 
 export function handleChildren(worker: Worker, log: SharedLog): void {
   worker.handle(child, async ({ trial, fails, emits, gathered }, run) => {
+    log.of(trial).emit({ what: 'child-started', group: run.group ?? null })
     // The first child ends last, so neither the order of the endings nor an early failure can pass.
     if (gathered?.index === 0) await pause(200)
     if (gathered !== undefined) log.of(trial).emit({ what: 'child-ending', ...gathered })

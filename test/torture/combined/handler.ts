@@ -261,8 +261,10 @@ async function waitInWorkflow(attempt: Attempt): Promise<void> {
   if (run === undefined || trial.workflow === 'none' || trial.workflow === 'steps') return
   const inputOf = (fails: boolean) => ({ trial: trial.name, fails, emits: trial.output !== 'none' })
   // The children compete for the slot that their parent keeps.
-  const options =
-    trial.quota === 'counts-jobs' ? { queue: trial.name, group: groupOf(trial, input) } : {}
+  const group = { passed: groupOf(trial, input), inherited: undefined, null: null }[
+    trial.childGroup
+  ]
+  const options = trial.quota === 'counts-jobs' ? { queue: trial.name, group } : {}
   emit({ what: 'waiting' })
   if (trial.workflow === 'sleep') await run.sleep('sleep', 200)
   else if (trial.workflow === 'signals') await receiveVotes(run)

@@ -73,6 +73,7 @@ export type OperatorFact =
   /** The new release has replaced the old one. */
   | { readonly what: 'deployed' }
   | { readonly what: 'process-hit'; readonly target: string }
+  | { readonly what: 'child-started'; readonly group: string | null }
   | { readonly what: 'child-ending'; readonly parent: string; readonly index: number }
   | { readonly what: 'children-retried'; readonly skipped: number }
   | {

@@ -3,9 +3,6 @@ import { defineHandlers, defineJob, typed } from 'millrace'
 import type { HookInput } from 'millrace'
 import type { Dedup } from '../../../src/jobs/define/dedup-options.ts'
 import { testMill } from 'millrace/testing'
-import { createId } from '../../../src/core/id.ts'
-import { writeSeparately } from '../../../src/jobs/dedup/separate-job.ts'
-import { prepareJob } from '../../../src/jobs/enqueue/new-job.ts'
 import { collect } from '../../support/collect.ts'
 import { poolOfFile } from '../../support/file-database.ts'
 
@@ -100,14 +97,16 @@ test.each([
   expect((await mill.enqueued(kind)).toSorted()).toEqual(expected)
 })
 
-test('a job gives up its id only if nothing else lets it be written', async () => {
-  const options = { id: createId(0) }
-  const job = await prepareJob(mail, 'x', { options, now: 0, maxPayload: 100 })
-  const error = new Error('the id is taken')
-  const written = await writeSeparately(
-    { job, error },
-    (each) => (each.id === job.id ? Promise.reject(error) : Promise.resolve(each)),
-    0,
+test('a follow-up gets a new id if a job of another kind has its own', async () => {
+  const started = await start()
+  await using mill = started.mill
+  const { id } = await mill.enqueue(charge)
+  await mill.drain(
+    defineHandlers().handle(charge, (_, run) => run.enqueue(mail, 'x', { name: 'mail', id })),
   )
-  expect(written).toMatchObject({ payload: job.payload, hasCustomId: false, keyed: null })
+  expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed', run: 1 })
+  expect(await mill.enqueued(mail)).toEqual(['x'])
+  expect(started.errors).toMatchObject([
+    { job: id, error: expect.stringContaining('with this id') },
+  ])
 })

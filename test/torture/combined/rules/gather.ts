@@ -1,6 +1,6 @@
 import { has, isBefore, isCrash } from '../history.ts'
 import type { Rule } from '../history.ts'
-import { GATHERED, gathers } from '../kinds.ts'
+import { GATHERED, gathers, GROUP } from '../kinds.ts'
 import { only } from '../log.ts'
 
 const EXPECTED: Readonly<Record<string, string>> = {
@@ -9,8 +9,15 @@ const EXPECTED: Readonly<Record<string, string>> = {
   'caught-children': 'an error',
 }
 
-/** What `run.gather` and a throwing `run.callMany` give their handler, and when. */
+/** The group of children, and what `run.gather` and a throwing `run.callMany` give their handler. */
 export const GATHER_RULES: Readonly<Record<string, Rule>> = {
+  *'child-inherits-group'({ trial, facts }) {
+    if (trial.childGroup === 'passed') return
+    const expected = trial.childGroup === 'inherited' ? GROUP : null
+    for (const { group } of only(facts, 'child-started'))
+      if (group !== expected) yield `a child ran in the group ${group}`
+  },
+
   *'gather-is-complete'({ trial, facts, runs, children }) {
     if (trial.workflow === 'thrown-children') {
       for (const run of runs.filter((each) => has(each, 'waited') && !has(each, 'caught')))
