@@ -54,14 +54,20 @@ function follow(model: Model, job: Job, row: Row): string | null {
     return isAllowed ? null : `${job.id} lost its input to ${row.successor}`
   }
   if (!isHeld(job) && !isContested(model, job)) return null
-  const isReleased = row.reason === null && row.due === model.now
-  if (isRunning(job) && isReleased) job.status = { ...job.status, due: model.now }
+  const releasedAt = releaseTime(model, job, row)
+  if (isRunning(job) && releasedAt !== null) job.status = { ...job.status, due: releasedAt }
   const isWaiting = isHeld(job) || ('due' in job.status && job.status.due <= model.now)
-  if (isPending(job) && isWaiting && (isReleased || row.reason === 'rerun')) {
-    const due = isReleased ? model.now : Number.POSITIVE_INFINITY
+  if (isPending(job) && isWaiting && (releasedAt !== null || row.reason === 'rerun')) {
+    const due = releasedAt ?? Number.POSITIVE_INFINITY
     job.status = { ...job.status, due, reason: row.reason, isSibling: row.beside === true }
   }
   return null
+}
+
+/** A rerun is due when it is released. Another held job may go before the jobs that were enqueued after it. */
+function releaseTime(model: Model, job: Job, { reason, due }: Row): number | null {
+  const earliest = job.kind === 'live' || job.kind === 'rerun' ? model.now : job.createdAt
+  return reason === null && due !== null && due >= earliest && due <= model.now ? due : null
 }
 
 function isReplaceable({ kind, isRetriedById }: Job): boolean {
