@@ -11,6 +11,7 @@ const input = typed<number>()
 const plain = defineJob('plain', { input })
 const key = 'k'
 const MOVE = { key, due: 'new' } as const
+const PENDING = { dedup: { key, scope: 'pending' } } as const
 const LIVE = { dedup: { key, scope: 'live' } } as const
 const RECORD = { dedup: { key, scope: 'record' } } as const
 
@@ -124,7 +125,7 @@ test.each([
     .worker()
     .handle(flaky, (n, run) => (where === 'step' ? run.step('work', () => work(n)) : work(n)))
     .start()
-  const { id } = await t.mill.enqueue(flaky, 1, { dedup: key })
+  const { id } = await t.mill.enqueue(flaky, 1, PENDING)
   await until(async () => inputs.length === 1 && (await t.mill.jobs.get(id))?.state === 'pending')
   expect(await t.mill.enqueue(flaky, 2, { dedup: MOVE, delay })).toMatchObject({ id })
   expect(await dueOf(t, id)).toBe(due)
@@ -139,7 +140,7 @@ test('a suspended workflow is not moved: the call creates a job beside it', asyn
     .worker()
     .handle(plain, (_n, run) => run.sleep('nap', '1d'))
     .start()
-  const { id } = await t.mill.enqueue(plain, 1, { dedup: key })
+  const { id } = await t.mill.enqueue(plain, 1, PENDING)
   await until(async () => (await t.mill.jobs.list({ waiting: 'suspended' }).page()).items.length)
   expect(await t.mill.enqueue(plain, 2, { dedup: { ...MOVE, scope: 'live' } })).toMatchObject({
     id,
