@@ -257,7 +257,7 @@ test(
       input,
       queue: 'api',
       limits: PER_KEY,
-      dedup: { key: (name: string) => name, scope: 'live' },
+      dedup: { key: (name: string) => name, scope: 'live', due: 'earlier' },
     } as const
     const [bill, refund] = [defineJob('bill', settings), defineJob('refund', settings)]
     const group = 'account 7'
