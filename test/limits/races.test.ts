@@ -293,7 +293,7 @@ test(
     const save = defineJob('save', {
       input,
       queue: 'api',
-      dedup: { key: (key) => key, debounce: 1 },
+      dedup: { key: (key) => key, debounce: 1, acrossGroups: true },
       limits: { rate, perGroup: { rate } },
     })
     for (const round of range(15)) {
@@ -309,11 +309,12 @@ test(
         ...change.map((each) => each()),
       ])
     }
-    expect(await tokens(t.sql)).toBe(100 - (await countOf(t.sql, 'leases')))
-    for (const group of ['a', 'b'])
-      expect((await tokens(t.sql, joinQueue('api', group))) ?? 100).toBe(
-        100 -
-          (await countOf(t.sql, `all_jobs where state = 'running' and group_name = '${group}'`)),
+    // A job that is held behind the run of its key has had a lease too.
+    const claimed = `(select queue from leases union all select queue from ready where reason = 'rerun') c`
+    expect(await tokens(t.sql)).toBe(100 - (await countOf(t.sql, claimed)))
+    for (const queue of ['a', 'b'].map((group) => joinQueue('api', group)))
+      expect((await tokens(t.sql, queue)) ?? 100).toBe(
+        100 - (await countOf(t.sql, `${claimed} where queue = '${queue}'`)),
       )
     await assertEachJobInOneTable(t.sql, t.schema)
   },
