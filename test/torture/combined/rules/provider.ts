@@ -31,7 +31,7 @@ export const PROVIDER_RULES: Readonly<Record<string, Rule>> = {
       if (later.length === 0 && jobs.some((job) => job.id === run.job && job.successor)) continue
       if (!run.entry?.error?.startsWith(PROVIDER_ERROR))
         yield `${run.name} was recorded without its cause: ${run.entry?.error}`
-      if (!isPutBack(run) && !wasMerged(history, run))
+      if (!isPutBack(run) && !wasReset(history, run))
         yield `the outage of ${run.name} used up a failure`
     }
   },
@@ -52,8 +52,12 @@ function isInterrupted(run: ObservedRun): boolean {
   return run.isLost || has(run, 'aborted')
 }
 
-/** A merge resets the failures. */
-function wasMerged({ jobs }: History, { job, entry }: ObservedRun): boolean {
-  const isReset = entry?.outcome === 'retried' && entry.failures === 0
-  return isReset && jobs.some((each) => each.id === job && countEntries(each, 'merged') > 0)
+/** A merge resets the failures, and so does a step that succeeds. */
+function wasReset({ jobs }: History, run: ObservedRun): boolean {
+  const { job, entry } = run
+  if (entry?.outcome !== 'retried' || entry.failures !== 0) return false
+  return (
+    has(run, 'step-recorded') ||
+    jobs.some((each) => each.id === job && countEntries(each, 'merged') > 0)
+  )
 }
