@@ -10,12 +10,12 @@ alter table millrace.schedules add column if not exists local_start timestamp;
 alter table millrace.schedules add column if not exists created_at timestamptz;
 
 -- A worker of 0.7.0 ignores the end, and counts no jobs. It does not write next_boundary either, so its fire fails here, and
--- a newer worker creates the job.
+-- a newer worker creates the job. Existing rows have no end, so `not valid` only saves a scan.
 alter table millrace.schedules add constraint {{schedules_end}} check (
   next_fire_at is null
   or (end_at is null or next_fire_at <= end_at)
   and (max_jobs is null or job_count < max_jobs and next_fire_at = next_boundary)
-);
+) not valid;
 
 comment on column millrace.schedules.end_at is 'The option endAt: no later time gets a job. Null if it has none.';
 comment on column millrace.schedules.max_jobs is 'The option maxJobs. Null if it has none.';

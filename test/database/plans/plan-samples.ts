@@ -305,12 +305,14 @@ export const SAMPLES: readonly PlanSample[] = [
   rare(pruneThrottles, { most: 1_000, now }, ['throttles_until']),
   rare(releaseReruns, { hint_until: now, now }, [
     'journal_job',
+    'ready_claim',
     'ready_rerun',
     'leases_key',
     'jobs_pkey',
   ]),
   rare(releaseRerunsOf, { keys: JSON.stringify([key]), hint_until: now, now }, [
     'journal_job',
+    'ready_claim',
     'ready_rerun',
     'leases_key',
     'jobs_pkey',
