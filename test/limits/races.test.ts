@@ -1,6 +1,6 @@
 import type { Client } from 'pg'
 import { expect, test } from 'vitest'
-import { joinQueue } from '../../src/core/stored-queue.ts'
+import { joinQueue, storedText } from '../../src/core/stored-queue.ts'
 import { defineJob, typed } from '../../src/index.ts'
 import { createLimitWaits } from '../../src/worker/claim/limits/limit-waits.ts'
 import { createLimitedQueues } from '../../src/worker/claim/limits/limited-queues.ts'
@@ -314,7 +314,7 @@ test(
     expect(await tokens(t.sql)).toBe(100 - (await countOf(t.sql, claimed)))
     for (const queue of ['a', 'b'].map((group) => joinQueue('api', group)))
       expect((await tokens(t.sql, queue)) ?? 100).toBe(
-        100 - (await countOf(t.sql, `${claimed} where queue = '${queue}'`)),
+        100 - (await countOf(t.sql, `${claimed} where queue = '${storedText(queue)}'`)),
       )
     await assertEachJobInOneTable(t.sql, t.schema)
   },
