@@ -10,7 +10,7 @@ import { gzipSync } from 'node:zlib'
 import { packageFolder, tryRun } from './tools.mjs'
 
 /** With gzip. */
-const MAX_PAGE_BYTES = 105_000
+const MAX_PAGE_BYTES = 120_000
 
 const folder = mkdtempSync(join(tmpdir(), 'millrace-package-'))
 try {

@@ -1,5 +1,8 @@
 import type { ComponentChildren, VNode } from 'preact'
-import { useId, useLayoutEffect, useRef } from 'preact/hooks'
+import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks'
+import { showFailure } from '../store/notice.ts'
+import { useAction } from '../store/use-action.ts'
+import { ErrorMessage } from './fields.tsx'
 
 interface DialogProps {
   readonly title: string
@@ -27,26 +30,36 @@ export function Dialog({ title, close, children }: DialogProps): VNode {
 }
 
 interface FormDialogProps extends DialogProps {
-  readonly submit: () => void
+  /** The dialog closes when it resolves. If it rejects, the dialog stays, and shows the error. */
+  readonly submit: () => Promise<unknown>
   /** The text of the submit button. Null: there is none. */
   readonly action: string | null
   readonly isDisabled?: boolean
-  /** Marks the button as unavailable, but lets it keep the focus. */
-  readonly isBusy?: boolean
   readonly isDangerous?: boolean
   readonly extraButton?: VNode | null
 }
 
 export function FormDialog(props: FormDialogProps): VNode {
-  const { title, close, action, isDisabled, isBusy, isDangerous = false } = props
+  const { title, close, action, isDisabled, isDangerous = false } = props
+  const form = useRef<HTMLFormElement>(null)
+  const [error, setError] = useState<string | null>(null)
+  // The operator may have closed the dialog while the request was in flight.
+  const { isBusy, run } = useAction((message) =>
+    form.current === null ? showFailure(message) : setError(message),
+  )
   const onSubmit = (event: Event): void => {
     event.preventDefault()
-    props.submit()
+    void run(async () => {
+      setError(null)
+      await props.submit()
+      if (form.current !== null) close()
+    })
   }
   return (
     <Dialog title={title} close={close}>
-      <form onSubmit={onSubmit}>
+      <form ref={form} onSubmit={onSubmit}>
         {props.children}
+        <ErrorMessage>{error}</ErrorMessage>
         <DialogActions close={close}>
           {action === null ? null : (
             <button

@@ -1,7 +1,8 @@
 import type { VNode } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import { clock } from '../clock.ts'
-import { notice } from '../store/notice.ts'
+import { formatError } from '../store/mutate.ts'
+import { notice, showFailure } from '../store/notice.ts'
 import { useValue } from '../store/value.ts'
 
 const TIMEOUT_MS = 8_000
@@ -20,7 +21,7 @@ export function NoticeBar(): VNode {
   }, [current, held])
   const runUndo = (): void => {
     notice.set(null)
-    current?.undo?.run()
+    current?.undo?.run().catch((error: unknown) => showFailure(formatError(error)))
   }
   return (
     // Always rendered: screen readers announce only what is added to an existing live region.

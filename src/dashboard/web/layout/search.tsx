@@ -1,7 +1,7 @@
 import type { VNode } from 'preact'
 import { useRef, useState } from 'preact/hooks'
 import { Glyph } from '../components/glyph.tsx'
-import { queryCache } from '../store/use-query.ts'
+import { queryState } from '../store/use-query.ts'
 import { navigate } from '../store/route.ts'
 import { session } from '../store/session.ts'
 import { useValue } from '../store/value.ts'
@@ -15,7 +15,7 @@ export function Search(): VNode {
   const [isOpen, setOpen] = useState(false)
   const input = useRef<HTMLInputElement>(null)
   const seesPayloads = useValue(session)?.seesPayloads === true
-  const found = isOpen ? suggest(text, queryCache, seesPayloads) : []
+  const found = isOpen ? suggest(text, queryState, seesPayloads) : []
 
   function open(suggestion: Suggestion | undefined): void {
     if (suggestion === undefined) return

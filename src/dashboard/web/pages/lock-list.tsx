@@ -83,11 +83,9 @@ export function LocksPage({ route }: PageProps): VNode {
 function Release({ lock, close }: { lock: LockResponse; close: () => void }): VNode {
   const send = (): void => {
     close()
-    void mutate(
-      'locks/release',
-      { name: lock.name },
-      { text: `The lock ${lock.name} was released.` },
-    )
+    void mutate('locks/release', { name: lock.name }, () => ({
+      text: `The lock ${lock.name} was released.`,
+    }))
   }
   return (
     <Dialog title={`Release ${lock.name}`} close={close}>

@@ -5,7 +5,7 @@ import type { ApiResult } from './api-error.ts'
 import { member } from './member.ts'
 
 interface FetchOptions {
-  readonly etag?: string | null
+  readonly etag?: string | null | undefined
   readonly body?: unknown
   readonly signal?: AbortSignal
 }

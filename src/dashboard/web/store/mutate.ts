@@ -1,48 +1,45 @@
 import type { ChangeResponse } from '../../api-types/jobs.ts'
+import { ApiError } from './api-error.ts'
 import { fetchApi } from './fetch-api.ts'
 import { notice } from './notice.ts'
 import type { Notice } from './notice.ts'
-import { queryCache } from './use-query.ts'
+import { refetchAll } from './use-query.ts'
 
-interface SuccessNotice<T> extends Omit<Notice, 'text'> {
-  /** What happened, in a sentence. */
-  readonly text: string | ((response: T) => string)
-}
-
-/** Sends an action, shows its result as a notice, and refetches the active queries. */
+/**
+ * Sends an action, and shows the notice that `describe` makes of its response. Rejects if the action fails, so
+ * call it from a `FormDialog` or an `ActionButton`. The page is loaded again either way: a refusal or a lost
+ * response also means that it is out of date.
+ */
 export async function mutate<T>(
   path: string,
   body: object,
-  success: SuccessNotice<T>,
-): Promise<T | null> {
+  describe: (response: T) => Notice,
+): Promise<T> {
   try {
     const { data } = await fetchApi<T>(path, { body })
-    const text =
-      typeof success.text === 'string' || data === null ? success.text : success.text(data)
-    notice.set({ ...success, text: String(text) })
+    if (data === null) throw new ApiError('failed', 'NO_ANSWER', 'the response was empty')
+    notice.set(describe(data))
     return data
-  } catch (error) {
-    notice.set({ text: `The action failed: ${formatError(error)}`, isError: true })
-    return null
   } finally {
-    queryCache.refetch()
+    void refetchAll()
   }
 }
 
-/** An action on one job. If its state changed in the meantime, the notice says so. */
+/** An action on one job. If its state changed in the meantime, the notice says so, and offers no undo. */
 export async function mutateJob(
   path: string,
   body: object,
-  success: SuccessNotice<ChangeResponse>,
+  describe: (response: ChangeResponse) => Notice,
 ): Promise<void> {
-  function text(response: ChangeResponse): string {
-    if (response.applied > 0)
-      return typeof success.text === 'string' ? success.text : success.text(response)
-    return response.blocked === undefined
-      ? 'Nothing changed: the job is now in a different state.'
-      : 'Nothing changed: a hook blocks the retry. Select the job in the job list to see the options.'
-  }
-  await mutate<ChangeResponse>(path, body, { ...success, text })
+  await mutate<ChangeResponse>(path, body, (response) => {
+    if (response.applied > 0) return describe(response)
+    return {
+      text:
+        response.blocked === undefined
+          ? 'Nothing changed: the job is now in a different state.'
+          : 'Nothing changed: a hook blocks the retry. Select the job in the job list to see the options.',
+    }
+  })
 }
 
 export function formatError(error: unknown): string {

@@ -4,7 +4,7 @@ import { formatError } from './mutate.ts'
 import { NO_PROGRESS, runBatches } from './run-batches.ts'
 import type { BulkProgress } from './run-batches.ts'
 import { sendBatch } from './use-count.ts'
-import { queryCache } from './use-query.ts'
+import { refetchAll } from './use-query.ts'
 
 export interface BulkRun {
   readonly phase: 'confirming' | 'running' | 'stopped' | 'finished'
@@ -59,7 +59,7 @@ export function useBulkRun(path: string): BulkRun {
     // If no batch has succeeded, the viewer can correct the fields.
     const phase = isFinished ? 'finished' : done === NO_PROGRESS ? 'confirming' : 'stopped'
     setState({ phase, done, error })
-    queryCache.refetch()
+    void refetchAll()
     return { done, isFinished, isClosed: flags.isClosed }
   }
   return { ...state, start, stop: () => void (flags.isStopped = true) }

@@ -11,7 +11,7 @@ import { Select } from '../../components/select.tsx'
 import { EmptyPage, Table } from '../../components/table.tsx'
 import { Moment } from '../../components/time.tsx'
 import { OVERVIEW_PATH } from '../../store/overview-path.ts'
-import { queryCache, useQuery } from '../../store/use-query.ts'
+import { queryState, useQuery } from '../../store/use-query.ts'
 import { navigate } from '../../store/route.ts'
 import { fragmentOf } from '../../format/fragment.ts'
 import { FailureRow } from './failure-row.tsx'
@@ -110,7 +110,7 @@ function set(filter: { last: string; kind: string }): void {
 }
 
 function kindsOf(chosen: string): readonly (readonly [string, string])[] {
-  const kinds = queryCache.state<OverviewResponse>(OVERVIEW_PATH).data?.kinds ?? []
+  const kinds = queryState<OverviewResponse>(OVERVIEW_PATH).data?.kinds ?? []
   const names = new Set(kinds.map(({ kind }) => kind))
   if (chosen !== '') names.add(chosen)
   return [['', 'Any'], ...[...names].toSorted().map((name) => [name, name] as const)]

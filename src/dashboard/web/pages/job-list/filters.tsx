@@ -3,7 +3,7 @@ import { useState } from 'preact/hooks'
 import type { OverviewResponse } from '../../../api-types/overview.ts'
 import { Select } from '../../components/select.tsx'
 import { OVERVIEW_PATH } from '../../store/overview-path.ts'
-import { queryCache } from '../../store/use-query.ts'
+import { queryState } from '../../store/use-query.ts'
 import { session } from '../../store/session.ts'
 import { useValue } from '../../store/value.ts'
 import { JOB_STATUSES, capitalized } from '../../format/states.ts'
@@ -21,7 +21,7 @@ const ANY = ['', 'Any'] as const
 export function Filters({ filters, set }: FiltersProps): VNode {
   const [isOpen, setOpen] = useState(false)
   const seesPayloads = useValue(session)?.seesPayloads === true
-  const kinds = queryCache.state<OverviewResponse>(OVERVIEW_PATH).data?.kinds ?? []
+  const kinds = queryState<OverviewResponse>(OVERVIEW_PATH).data?.kinds ?? []
   const active = activeFilters(filters)
   const change = (part: Partial<JobFilters>): void => set({ ...filters, ...part, cursor: '' })
   const states = [ANY, ...JOB_STATUSES.map((status) => [status, capitalized(status)] as const)]

@@ -29,10 +29,9 @@ export function CopyDialog({ job, close }: { job: JobDetailsResponse; close: () 
       ...(isInPlace && { position: 'original' }),
       ...filledFields({ group, why }),
     }
-    const copied = await mutate<CopyResponse>('jobs/copy', body, {
-      text: ({ warnings = [] }) =>
-        [`A copy of ${job.kind} was enqueued.`, ...warnings].join(' Warning: '),
-    })
+    const copied = await mutate<CopyResponse>('jobs/copy', body, ({ warnings = [] }) => ({
+      text: [`A copy of ${job.kind} was enqueued.`, ...warnings].join(' Warning: '),
+    }))
     if (copied !== null) navigate(fragmentOf('jobs', copied.id))
   }
   return (

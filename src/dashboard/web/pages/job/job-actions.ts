@@ -19,11 +19,11 @@ export async function retry(job: Job & Partial<Pick<JobResponse, 'state'>>): Pro
   if (job.messageOrder === 'skipped') return showBulkDialog({ ...oneJob(job), verb: 'Retry' })
   const undo = {
     label: 'Cancel job',
-    run: () => void cancel({ ...job, state: 'pending', waiting: null }),
+    run: () => cancel({ ...job, state: 'pending', waiting: null }),
   }
   const text =
     job.state === 'cancelled' ? `${job.kind} is due as before.` : `${job.kind} runs again.`
-  return mutateJob('jobs/retry', { ids: [job.id], due: 'as-before' }, { text, undo })
+  return mutateJob('jobs/retry', { ids: [job.id], due: 'as-before' }, () => ({ text, undo }))
 }
 
 /** It asks first if an undo could not restore what is lost: the work of a run, the children of a workflow, or the order of messages. */
@@ -36,13 +36,13 @@ export async function cancel(job: JobWithState): Promise<void> {
 }
 
 function cancelAtOnce(job: Job): Promise<void> {
-  const undo = { label: 'Undo', run: () => void retry({ ...job, state: 'cancelled' }) }
+  const undo = { label: 'Undo', run: () => retry({ ...job, state: 'cancelled' }) }
   // It may have started since the page was loaded.
   const text = ({ running }: ChangeResponse): string =>
     running === undefined
       ? `${job.kind} was cancelled.`
       : `Cancellation was requested for ${job.kind}.`
-  return mutateJob('jobs/cancel', { ids: [job.id] }, { text, undo })
+  return mutateJob('jobs/cancel', { ids: [job.id] }, (response) => ({ text: text(response), undo }))
 }
 
 export async function force(job: Job): Promise<void> {
@@ -73,23 +73,23 @@ export function setTime(job: Job, at: string, why = ''): Promise<void> {
   const undo =
     dueAt === null
       ? undefined
-      : { label: 'Undo', run: () => void setTime({ ...job, dueAt: null }, dueAt) }
+      : { label: 'Undo', run: () => setTime({ ...job, dueAt: null }, dueAt) }
   const body = { ids: [job.id], at, ...(why === '' ? {} : { why }) }
-  return mutateJob('jobs/reschedule', body, { text: `${job.kind} was rescheduled.`, undo })
+  return mutateJob('jobs/reschedule', body, () => ({ text: `${job.kind} was rescheduled.`, undo }))
 }
 
 export function runFirst(job: Job): Promise<void> {
   const body = { ids: [job.id], priority: 0 }
   const where = job.group === undefined ? job.queue : 'its group'
-  return mutateJob('jobs/reschedule', body, { text: `${job.kind} comes first in ${where}.` })
+  return mutateJob('jobs/reschedule', body, () => ({
+    text: `${job.kind} comes first in ${where}.`,
+  }))
 }
 
 export async function skipMessage(outbox: string, id: string): Promise<void> {
-  await mutate(
-    'outboxes/skip',
-    { outbox, id },
-    { text: 'The message was skipped. The next one follows.' },
-  )
+  await mutate('outboxes/skip', { outbox, id }, () => ({
+    text: 'The message was skipped. The next one follows.',
+  }))
 }
 
 /** An action that removes the reason why a job waits. */

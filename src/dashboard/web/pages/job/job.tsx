@@ -15,7 +15,7 @@ import { Sentence, useTimeContext, Moment } from '../../components/time.tsx'
 import { State } from '../../components/labels.tsx'
 import { Link, NameLink } from '../../components/link.tsx'
 import { fetchApi } from '../../store/fetch-api.ts'
-import { queryCache, useQuery } from '../../store/use-query.ts'
+import { refetchAll, useQuery } from '../../store/use-query.ts'
 import { session, useCommand } from '../../store/session.ts'
 import { useValue } from '../../store/value.ts'
 import { statusOf } from '../../format/states.ts'
@@ -85,10 +85,7 @@ function JobContent({
   // The page stops polling a job that has ended, but its last lines may be stored a moment later.
   const hasJustEnded = job.finishedAt !== null && now - Date.parse(job.finishedAt) < LAST_LINES_MS
   useEffect(
-    () =>
-      hasJustEnded
-        ? clock.after(LAST_LINES_MS, () => queryCache.refetch(`jobs/${job.id}?byCause=true`))
-        : undefined,
+    () => (hasJustEnded ? clock.after(LAST_LINES_MS, () => void refetchAll()) : undefined),
     [hasJustEnded, job.id],
   )
   const command = useCommand(`jobs ${isWorkflow ? 'steps' : 'journal'} ${job.id}`)

@@ -50,14 +50,14 @@ function SignalDialog({ job, steps, close }: SignalProps & { close: () => void }
   const send = (): void => {
     close()
     const body: SignalRequest = { id: job.id, name, ...filledFields({ data, why }) }
-    void mutate<ChangeResponse>('jobs/signal', body, {
+    void mutate<ChangeResponse>('jobs/signal', body, () => ({
       text({ applied, stored }) {
         if (applied > 0) return `The signal “${name}” was sent.`
         return stored === undefined
           ? 'Nothing was sent: the job has ended.'
           : 'The job has ended. It receives the signal if it is retried.'
       },
-    })
+    }))
   }
   return (
     <FormDialog

@@ -10,7 +10,7 @@ import { Glyph } from '../../components/glyph.tsx'
 import { Link } from '../../components/link.tsx'
 import { Moment, Sentence, useTimeContext } from '../../components/time.tsx'
 import { durationText } from '../../format/duration.ts'
-import { queryCache, useQuery } from '../../store/use-query.ts'
+import { refetchAll, useQuery } from '../../store/use-query.ts'
 import { createAxis } from './timeline-axis.ts'
 import type { Axis, Span } from './timeline-axis.ts'
 import { timelineRows } from './timeline-rows.ts'
@@ -28,7 +28,7 @@ export function Timeline(
   const { data } = useQuery<TimelineResponse>(path)
   // Polling stops when the job ends, and must resume after a retry.
   useEffect(() => {
-    if (data?.refresh === null) queryCache.refetch(path)
+    if (data?.refresh === null) void refetchAll()
   }, [job.state, job.run])
   const children =
     useQuery<ChildrenResponse>(`jobs/${job.id}/children?deadFirst=true`).data?.items ?? []

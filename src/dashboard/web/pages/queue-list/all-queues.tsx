@@ -13,7 +13,7 @@ import { formatError } from '../../store/mutate.ts'
 import { notice } from '../../store/notice.ts'
 import { useMayOperate } from '../../store/session.ts'
 import { sendAllBatches } from '../../store/use-count.ts'
-import { queryCache } from '../../store/use-query.ts'
+import { refetchAll } from '../../store/use-query.ts'
 
 type Verb = 'Pause' | 'Resume'
 
@@ -145,5 +145,5 @@ async function changeAll(verb: Verb, why = ''): Promise<void> {
       undo: { label: 'Try again', run: () => void changeAll(verb, why) },
     })
   }
-  queryCache.refetch()
+  void refetchAll()
 }

@@ -16,14 +16,10 @@ export function DefaultsDialog({ queue, defaults, close }: DefaultsDialogProps):
   const [text, setText] = useState(JSON.stringify(before, null, 2))
   const error = validateJson(text)
   const save = async (values: object): Promise<void> => {
-    await mutate(
-      'queues/defaults',
-      { queue, defaults: values },
-      {
-        text: `New jobs of ${queue} have these defaults.`,
-        undo: { label: 'Undo', run: () => void save(before) },
-      },
-    )
+    await mutate('queues/defaults', { queue, defaults: values }, () => ({
+      text: `New jobs of ${queue} have these defaults.`,
+      undo: { label: 'Undo', run: () => save(before) },
+    }))
   }
   const send = (): void => {
     close()

@@ -9,7 +9,7 @@ import { sentence } from '../../format/states.ts'
 import { fetchApi } from '../../store/fetch-api.ts'
 import { formatError, mutate } from '../../store/mutate.ts'
 import { notice } from '../../store/notice.ts'
-import { queryCache } from '../../store/use-query.ts'
+import { refetchAll } from '../../store/use-query.ts'
 import { targetText } from './queue-actions.ts'
 import type { QueueTarget } from './queue-actions.ts'
 
@@ -48,13 +48,11 @@ export function LimitsDialog({ target, override, inherited, close }: LimitsDialo
     close()
     const text = `The limits of the ${targetText(target)} were changed.`
     const restore = (): void =>
-      void mutate(
-        'queues/limit',
-        { ...target, limits: override },
-        { text: 'The previous limits apply again.' },
-      )
+      void mutate('queues/limit', { ...target, limits: override }, () => ({
+        text: 'The previous limits apply again.',
+      }))
     notice.set({ text, undo: { label: 'Undo', run: restore } })
-    queryCache.refetch()
+    void refetchAll()
   }
 
   const send = (): void => {

@@ -11,25 +11,24 @@ export function targetText({ queue, group, groupOf }: QueueTarget): string {
 }
 
 export async function resume(target: QueueTarget, keepHold = false): Promise<void> {
-  const undo = { label: 'Pause it again', run: () => void pause(target, '') }
-  await mutate(
-    'queues/resume',
-    { ...target, keepHold },
-    { text: `The ${targetText(target)} was resumed.`, undo },
-  )
+  const undo = { label: 'Pause it again', run: () => pause(target, '') }
+  await mutate('queues/resume', { ...target, keepHold }, () => ({
+    text: `The ${targetText(target)} was resumed.`,
+    undo,
+  }))
 }
 
 export async function pause(target: QueueTarget, why: string): Promise<void> {
-  const undo = { label: 'Resume', run: () => void resume(target, true) }
+  const undo = { label: 'Resume', run: () => resume(target, true) }
   const body = { ...target, ...(why === '' ? {} : { why }) }
-  await mutate('queues/pause', body, {
+  await mutate('queues/pause', body, () => ({
     text: `The ${targetText(target)} was paused. Running jobs continue.`,
     undo,
-  })
+  }))
 }
 
 /** This would also end a pause, so it is offered only while there is none. */
 export async function endHold(target: QueueTarget): Promise<void> {
   const text = `The hold of the ${targetText(target)} has ended.`
-  await mutate('queues/resume', target, { text })
+  await mutate('queues/resume', target, () => ({ text }))
 }

@@ -18,7 +18,7 @@ import { Moment, Since } from '../../components/time.tsx'
 import { Name } from '../../components/labels.tsx'
 import { Link, NameLink } from '../../components/link.tsx'
 import { OVERVIEW_PATH } from '../../store/overview-path.ts'
-import { queryCache, useQuery } from '../../store/use-query.ts'
+import { refetchAll, useQuery } from '../../store/use-query.ts'
 import { session, useMayOperate } from '../../store/session.ts'
 import { useValue } from '../../store/value.ts'
 import { Backlog } from './backlog.tsx'
@@ -54,7 +54,7 @@ export function QueuePage({ queue, group }: { queue: string; group: string }): V
     <Page
       title={`Queue ${queue}`}
       heading={<bdi>{queue}</bdi>}
-      query={{ ...query, refetch: () => queryCache.refetch() }}
+      query={{ ...query, refetch: () => void refetchAll() }}
       parent="Queues"
     >
       {isPaused ? <Pause of={settings} /> : null}

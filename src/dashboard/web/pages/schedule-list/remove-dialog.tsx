@@ -9,7 +9,7 @@ import { fetchApi } from '../../store/fetch-api.ts'
 import { formatError } from '../../store/mutate.ts'
 import { notice } from '../../store/notice.ts'
 import { sendAllBatches, useCount } from '../../store/use-count.ts'
-import { queryCache } from '../../store/use-query.ts'
+import { refetchAll } from '../../store/use-query.ts'
 
 const PATH = 'schedules/remove'
 
@@ -90,5 +90,5 @@ async function remove(name: string, filter: object | null, reason: object): Prom
     const what = text === '' ? 'The action' : 'Cancelling its jobs'
     notice.set({ text: `${text}${what} failed: ${formatError(error)}`, isError: true })
   }
-  queryCache.refetch()
+  void refetchAll()
 }

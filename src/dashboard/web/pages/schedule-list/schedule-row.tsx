@@ -173,19 +173,19 @@ function PauseDialog({ name, close }: { name: string; close: () => void }): VNod
 }
 
 async function runNow(name: string): Promise<void> {
-  await mutate('schedules/run', { name }, { text: `${name} enqueued a job.` })
+  await mutate('schedules/run', { name }, () => ({ text: `${name} enqueued a job.` }))
 }
 
 async function setPaused(name: string, isPaused: boolean, why = ''): Promise<void> {
   await mutate(
     `schedules/${isPaused ? 'pause' : 'resume'}`,
     { name, ...filledFields({ why }) },
-    {
+    () => ({
       text: `${name} was ${isPaused ? 'paused' : 'resumed'}.`,
       undo: {
         label: isPaused ? 'Resume' : 'Pause it again',
-        run: () => void setPaused(name, !isPaused),
+        run: () => setPaused(name, !isPaused),
       },
-    },
+    }),
   )
 }
