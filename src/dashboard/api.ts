@@ -35,6 +35,8 @@ export async function handleApiRequest(
   const parameters =
     method === 'POST' ? bodyParameters(await readBody(request)) : queryParameters(searchParams)
   if (route.names !== null) parameters.only(...route.names)
+  const lastAction = request.headers.get('millrace-last-action')
+  if (lastAction !== null && viewer.level === 'operate') shared.expireCaches(lastAction)
   const seesPayloads = maySeePayloads(viewer, shared.settings)
   const cache = shared.cache.forRights({ level: viewer.level, seesPayloads, hidesServer })
   const redaction = createRedaction(shared.settings.redact, seesPayloads)
@@ -42,15 +44,13 @@ export async function handleApiRequest(
   const call: Call = { viewer, seesPayloads, hidesServer, parameters, id: target.id }
   if (route.type === 'cached')
     return cachedResponse(await route.handle(call, context), request.headers)
-  const result = await route.handle(call, context)
-  // The page refetches immediately, and must see the change.
-  if (route.type === 'change') expireCaches(context)
-  return jsonResponse(JSON.stringify(result))
-}
-
-function expireCaches({ cache, statsCache }: RouteContext): void {
-  cache.expire()
-  for (const query of Object.values(statsCache)) query.expire()
+  const isChange = route.type === 'change' && !parameters.boolean('dryRun')
+  try {
+    return jsonResponse(JSON.stringify(await route.handle(call, context)))
+  } finally {
+    // The page refetches immediately. It must see the change, or the state that caused a refusal.
+    if (isChange) shared.expireCaches()
+  }
 }
 
 /** An unchanged response has no body. Its headers carry the new timestamp. */

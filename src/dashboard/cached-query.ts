@@ -9,7 +9,7 @@ export interface CachedQuery<T> {
   peek(): { readonly value: T; readonly readAt: number } | undefined
   /** When the read of the latest result started, in epoch milliseconds. */
   readonly readAt: number
-  /** Marks the result as stale after a manual change, unless the query is expensive. */
+  /** Discards the result after a manual change, also that of a read in flight. */
   expire(): void
   /** Whether the result is so old that it is unlikely to be requested again. */
   readonly isEvictable: boolean
@@ -28,8 +28,6 @@ export const DEFAULT_MIN_TTL_MS = 2_000
 const MAX_TTL_MS = 60_000
 const TTL_FACTOR = 20
 const INITIAL_MAX_TTL_MS = 5_000
-/** The TTL of a read that took half a second. */
-const CHEAP_QUERY_TTL_MS = 10_000
 /** After this time waiting callers get an error. The read continues, and its result is cached. */
 const QUERY_TIMEOUT_MS = 5_000
 const FALLBACK_TIMEOUT_MS = 2_000
@@ -38,6 +36,7 @@ const FALLBACK_TIMEOUT_MS = 2_000
  * Reads at most once per TTL. The TTL is 20 times the duration of the last read, between `minTtlMs` and
  * 60 s, so the query uses at most 5 % of one connection, however many callers there are. Concurrent calls
  * share one read. After a failure the TTL doubles, and all callers get the same error until it expires.
+ * `expire` ends the TTL early, but there is never more than one read at a time.
  */
 export function createCachedQuery<Raw, T>(options: CachedQueryOptions<Raw, T>): CachedQuery<T> {
   const { clock, minTtlMs, read, finish } = options
@@ -45,10 +44,21 @@ export function createCachedQuery<Raw, T>(options: CachedQueryOptions<Raw, T>): 
   let expiresAt = 0
   let readAt = 0
   let isReading = false
+  let isOutdated = false
   let last: Promise<T> | undefined
   let known: ReturnType<CachedQuery<T>['peek']>
 
+  async function latest(): Promise<T> {
+    // The read in flight may have missed the change.
+    if (isReading && isOutdated) await last?.catch(() => undefined)
+    if (last === undefined || (!isReading && (isOutdated || clock.elapsed() >= expiresAt)))
+      last = reload()
+    return last
+  }
+
   async function reload(): Promise<T> {
+    isReading = true
+    isOutdated = false
     const startedAt = clock.elapsed()
     const now = clock.now()
     try {
@@ -72,18 +82,10 @@ export function createCachedQuery<Raw, T>(options: CachedQueryOptions<Raw, T>): 
   }
 
   return {
-    get() {
-      if (last === undefined || (!isReading && clock.elapsed() >= expiresAt)) {
-        isReading = true
-        last = reload()
-        // Waiting callers get the error, but there may be none left.
-        last.catch(() => undefined)
-      }
-      return withTimeout(last, clock)
-    },
+    get: () => withTimeout(latest(), clock),
     peek: () => known,
     expire() {
-      if (ttlMs <= CHEAP_QUERY_TTL_MS) expiresAt = 0
+      isOutdated = true
     },
     get readAt() {
       return readAt

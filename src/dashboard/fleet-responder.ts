@@ -32,7 +32,8 @@ export function createFleetResponder<Context>(
   access: FleetDashboardOptions<Context>['access'],
 ): Responder<Context> {
   const { clock, origin } = fleetContextOf(fleet)
-  const listMembers = createMemberList(fleet, settings)
+  const changed = new Set<string>()
+  const listMembers = createMemberList(fleet, settings, changed)
   const scrape = createFleetScrape(fleet, { targets: settings.targets })
   // A member that is removed or reopened loses its caches with its client.
   const routeContexts = new WeakMap<Mill, RouteContext>()
@@ -48,7 +49,8 @@ export function createFleetResponder<Context>(
     const mill = await withTimeout(fleet.get(name), clock).catch((error: unknown) => {
       throw unavailable(error)
     })
-    const routeContext = routeContexts.get(mill) ?? createRouteContext(mill, settings)
+    const routeContext =
+      routeContexts.get(mill) ?? createRouteContext(mill, settings, () => changed.add(name))
     routeContexts.set(mill, routeContext)
     return reportErrors(routeContext.clientContext.origin, incoming.target, () =>
       respondToViewer(incoming, viewer, routeContext),

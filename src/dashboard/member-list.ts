@@ -1,5 +1,5 @@
 import { DatabaseError } from '../errors.ts'
-import type { Finding, Fleet, Stats } from '../index.ts'
+import type { Finding, Fleet, Mill, Stats } from '../index.ts'
 import { createMemberReader } from '../metrics/member-reader.ts'
 import type { MemberResult } from '../metrics/member-reader.ts'
 import type { Viewer } from './access.ts'
@@ -26,8 +26,9 @@ const WORST_FIRST = ['down', 'error', 'warning', 'pending', 'ok']
 export function createMemberList(
   fleet: Fleet,
   settings: RouteContext['settings'],
+  changed: Set<string>,
 ): (visible: VisibleMembers) => Promise<MemberList> {
-  const readMembers = createMemberReader(fleet, async (mill): Promise<Summary> => {
+  async function summarize(mill: Mill): Promise<Summary> {
     const { at, total, workers } = await mill.jobs.stats()
     return {
       at,
@@ -35,7 +36,8 @@ export function createMemberList(
       workers,
       findings: await mill.health.attention({ targets: settings.targets }),
     }
-  })
+  }
+  const readMembers = createMemberReader(fleet, summarize, changed)
   const compareNames = new Intl.Collator('en', { numeric: true }).compare
   return async (visible) => {
     const results = await readMembers([...visible.keys()], MAX_WAIT_MS)

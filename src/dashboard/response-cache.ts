@@ -12,7 +12,7 @@ export interface CachedResponse {
   readonly at: Time
   /** When its oldest part was read. */
   readonly readAt: Time
-  readonly refresh: number | null
+  readonly refresh: number
 }
 
 /** The fields of a response, except `refresh`. */
@@ -22,8 +22,6 @@ export interface ResponseData {
   readonly at?: Date
   /** When the oldest part that came from another cache was read, in epoch milliseconds. */
   readonly cachedAt?: number
-  /** Whether only a manual action can change it. If so, `refresh` is null. */
-  readonly isFinal?: boolean
 }
 
 export interface CacheOptions {
@@ -49,10 +47,10 @@ export function createResponseCache(clock: Clock): ResponseCache {
   const entries = new Map<string, CachedQuery<CachedResponse>>()
 
   function serialize(
-    { at, cachedAt = Infinity, isFinal = false, ...fields }: ResponseData,
+    { at, cachedAt = Infinity, ...fields }: ResponseData,
     ttlMs: number,
   ): CachedResponse {
-    const refresh = isFinal ? null : Math.round(ttlMs)
+    const refresh = Math.round(ttlMs)
     const head: PolledResponse = { at: (at ?? new Date(clock.now())).toISOString(), refresh }
     const tag = createHash('sha256').update(JSON.stringify(fields)).digest('base64url')
     const readAt = new Date(Math.min(cachedAt, Date.parse(head.at))).toISOString()

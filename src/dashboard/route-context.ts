@@ -8,15 +8,34 @@ import { createStatsCache } from './stats-cache.ts'
 
 export const USAGE = 'dashboard(await open(database), { access })'
 
-export function createRouteContext(mill: Mill, settings: RouteContext['settings']): RouteContext {
+const MAX_KNOWN_ACTIONS = 1_000
+
+export function createRouteContext(
+  mill: Mill,
+  settings: RouteContext['settings'],
+  onChange?: () => void,
+): RouteContext {
   const clientContext = contextOf(mill, USAGE)
+  const cache = createResponseCache(clientContext.clock)
+  const statsCache = createStatsCache(mill, clientContext.clock, settings)
+  const knownActions = new Set<string>()
   return {
     mill,
     settings,
     clientContext,
-    cache: createResponseCache(clientContext.clock),
-    statsCache: createStatsCache(mill, clientContext.clock, settings),
+    cache,
+    statsCache,
     redaction: createRedaction(settings.redact),
     metrics: createExporter(createScrape(mill, { targets: settings.targets })),
+    expireCaches(action) {
+      if (action !== undefined) {
+        if (knownActions.has(action)) return
+        if (knownActions.size >= MAX_KNOWN_ACTIONS) knownActions.clear()
+        knownActions.add(action)
+      }
+      cache.expire()
+      for (const query of Object.values(statsCache)) query.expire()
+      onChange?.()
+    },
   }
 }

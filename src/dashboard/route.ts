@@ -18,6 +18,8 @@ export interface RouteContext {
   readonly statsCache: StatsCache
   readonly redaction: Redaction
   readonly metrics: Metrics
+  /** Discards what was read before a change. With the id of an action, it does so only once. */
+  expireCaches(action?: string): void
 }
 
 /** A request that has passed the access and origin checks. */

@@ -49,10 +49,14 @@ const FIRST_TIMEOUT_MS = 10_000
 const MIN_TIMEOUT_MS = 3_000
 const MAX_TIMEOUT_MS = 30_000
 
-/** Caches `read` for each member of a fleet. A member has one read at a time, also after a timeout. */
+/**
+ * Caches `read` for each member of a fleet. A member has one read at a time, also after a timeout. A name that is
+ * added to `changed` is read again before its TTL has passed.
+ */
 export function createMemberReader<T>(
   fleet: Fleet,
   read: (mill: Mill, name: string) => Promise<T>,
+  changed: Set<string> = new Set(),
 ): MemberReader<T> {
   const { clock, origin, databaseOf } = fleetContextOf(fleet)
   const queues = new Map<unknown, DatabaseQueue<T>>()
@@ -90,7 +94,8 @@ export function createMemberReader<T>(
   function refresh(entry: Entry<T>): void {
     const ageMs = clock.elapsed() - entry.readAt
     const ttlMs = Math.max(MIN_TTL_MS, TTL_PER_MEMBER_MS * entry.queue.entries.size)
-    if (entry.reading !== undefined || ageMs < ttlMs) return
+    if (entry.reading !== undefined) return
+    if (!changed.delete(entry.name) && ageMs < ttlMs) return
     if (ageMs > ttlMs + MAX_AGE_MS) entry.result = { status: 'pending' }
     entry.reading = new Promise((resolve) => (entry.resolve = resolve))
     entry.queue.waiting.push(entry)

@@ -91,7 +91,6 @@ test(
   async () => {
     const { json } = await board.get(`api/jobs/${dead}`)
     expect(json).toMatchObject({
-      refresh: null,
       job: { id: dead, input: { text: '{"card":"hidden","cents":5}' }, dedupKey: '4111' },
       explain: { summary: expect.stringContaining('dead') },
       journal: {

@@ -165,3 +165,12 @@ test('the list of members says when its cached figures were read', async () => {
   clock.advance(5_000)
   expect((await call('api/members')).headers).toContainEqual(['millrace-read-at', readAt])
 })
+
+test('the list of members shows an action on one of them at once', SLOW, async () => {
+  const { fleet } = await setupIncident()
+  const send = boardOf(fleet, () => 'operate')
+  const dueJobs = async () => (await send('api/members')).text.match(/"due":\{"value":1/g) ?? []
+  await until(async () => (await dueJobs()).length === 1)
+  await send('api/jobs/cancel?member=globex', { filter: { kind: ['ship'] } })
+  expect(await dueJobs()).toEqual([])
+})

@@ -13,11 +13,8 @@ export interface CountResponse {
 /** The common fields of responses that clients poll. */
 export interface PolledResponse {
   readonly at: Time
-  /**
-   * Poll again after this many milliseconds. Null if only a manual action can change it, as for a finished
-   * job.
-   */
-  readonly refresh: number | null
+  /** Poll again after this many milliseconds. */
+  readonly refresh: number
 }
 
 /** A page of a list. An empty page with `next` ran out of time. Pass `next` as `cursor`. */

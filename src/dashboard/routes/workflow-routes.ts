@@ -2,7 +2,7 @@ import type { JobSummary, Mill } from '../../index.ts'
 import type { ChildrenResponse } from '../api-types/jobs.ts'
 import type { PolledResponse } from '../api-types/values.ts'
 import type { RouteContext, Call, Routes } from '../route.ts'
-import { kindOf, requireJob } from './job-kind.ts'
+import { kindOf } from './job-kind.ts'
 import { toJobResponse } from './job-response.ts'
 import { readSteps } from './step-response.ts'
 import { cachedRoute, readRoute } from '../route.ts'
@@ -23,7 +23,7 @@ export const workflowRoutes: Routes = {
   }),
   'GET jobs/<id>/timeline': cachedRoute([], async (call, context) =>
     context.cache.get({ key: `timeline ${call.id}`, minTtlMs: 5_000 }, async () => {
-      const { kind, state } = await requireJob(context.mill, call.id)
+      const kind = await kindOf(context.mill, call.id)
       const withoutValues = { ...call, seesPayloads: false }
       const items = []
       let cursor: string | undefined
@@ -32,8 +32,7 @@ export const workflowRoutes: Routes = {
         items.push(...page.items)
         cursor = page.next ?? undefined
       } while (cursor !== undefined && items.length < MAX_TIMELINE_STEPS)
-      const isFinal = state !== 'pending' && state !== 'running'
-      return { items, hasMore: cursor !== undefined, isFinal }
+      return { items, hasMore: cursor !== undefined }
     }),
   ),
   'GET jobs/<id>/children': cachedRoute(['deadFirst'], async (call, context) => {

@@ -5,10 +5,13 @@ import { Glyph } from '../components/glyph.tsx'
 import { Moment } from '../components/time.tsx'
 import { member } from '../store/member.ts'
 import { sentence } from '../format/states.ts'
+import { useFailedQuery } from '../store/use-query.ts'
 import type { Query } from '../store/use-query.ts'
 
-/** Shown when the page could not be updated. The last data stays visible. */
-export function ErrorBanner({ query }: { query: Query<unknown> }): VNode | null {
+/** Shown when the page, or a part that loads separately, could not be updated. The last data stays visible. */
+export function ErrorBanner({ query: main }: { query: Query<unknown> }): VNode | null {
+  const part = useFailedQuery()
+  const query = main.error === null && part !== null ? part : main
   const { error, data, retryAt, refetch } = query
   if (error === null) return null
   if (error.kind === 'signed-out') return <SignedOut />
@@ -26,10 +29,15 @@ export function ErrorBanner({ query }: { query: Query<unknown> }): VNode | null 
       <Glyph name="warn" tone="dead" />
       <span>
         {data === null ? (
-          sentence(error.message)
+          sentence(
+            query === main
+              ? error.message
+              : `A part of this page could not be loaded: ${error.message}`,
+          )
         ) : (
           <>
-            Not updated since <Moment at={query.readAt ?? query.at} />: {error.message}.
+            {query === main ? 'Not updated' : 'A part of this page was not updated'} since{' '}
+            <Moment at={query.readAt ?? query.at} />: {error.message}.
           </>
         )}{' '}
         {retryAt === null ? null : <Countdown key={retryAt} until={retryAt} />}

@@ -8,10 +8,23 @@ interface FetchOptions {
   readonly etag?: string | null | undefined
   readonly body?: unknown
   readonly signal?: AbortSignal
+  readonly timeoutMs?: number
 }
+
+/** The server reports a slow database after 5 s. */
+const TIMEOUT_MS = 10_000
+/** For actions, whose outcome is unknown after a timeout, and for large documents. */
+export const LONG_TIMEOUT_MS = 60_000
 
 // The script is in `assets`, next to `api`, so the dashboard works under any path.
 const API = new URL(/* @vite-ignore */ '../api/', import.meta.url)
+
+let lastAction: string | null = null
+
+/** Behind a load balancer, the next request may reach a process that has not seen the action. */
+export function expireServerCaches(): void {
+  lastAction = Math.random().toString(36)
+}
 
 /** Calls the API, with POST if there is a body. Rejects with an `ApiError`. */
 export async function fetchApi<T>(path: string, options: FetchOptions = {}): Promise<ApiResult<T>> {
@@ -28,10 +41,13 @@ export async function fetchApi<T>(path: string, options: FetchOptions = {}): Pro
   return { data, etag: response.headers.get('etag'), at, readAt }
 }
 
-async function send(path: string, { etag, body, signal }: FetchOptions): Promise<Response> {
+async function send(path: string, options: FetchOptions): Promise<Response> {
+  const { etag, body, signal, timeoutMs = TIMEOUT_MS } = options
+  const timeout = AbortSignal.timeout(timeoutMs)
   const headers: Record<string, string> = { accept: 'application/json' }
   if (typeof etag === 'string') headers['if-none-match'] = etag
   if (body !== undefined) headers['content-type'] = 'application/json'
+  if (lastAction !== null) headers['millrace-last-action'] = lastAction
   const url = new URL(path, API)
   if (member !== null) url.searchParams.set('member', member)
   try {
@@ -42,7 +58,7 @@ async function send(path: string, { etag, body, signal }: FetchOptions): Promise
       // A redirect leads to a login page: the viewer is signed out.
       redirect: 'manual',
       ...(body === undefined ? {} : { body: JSON.stringify(body) }),
-      ...(signal === undefined ? {} : { signal }),
+      signal: signal === undefined ? timeout : AbortSignal.any([signal, timeout]),
     })
   } catch (error) {
     if (signal?.aborted === true) throw error

@@ -1,9 +1,12 @@
 import type { ChangeResponse } from '../../api-types/jobs.ts'
 import { ApiError } from './api-error.ts'
-import { fetchApi } from './fetch-api.ts'
+import { fetchApi, LONG_TIMEOUT_MS } from './fetch-api.ts'
 import { notice } from './notice.ts'
 import type { Notice } from './notice.ts'
 import { refetchAll } from './use-query.ts'
+
+/** No response, a lost connection to the database, or the status of a proxy. */
+const UNKNOWN_OUTCOME = /^(NO_ANSWER|DATABASE|5\d\d)$/
 
 /**
  * Sends an action, and shows the notice that `describe` makes of its response. Rejects if the action fails, so
@@ -16,10 +19,14 @@ export async function mutate<T>(
   describe: (response: T) => Notice,
 ): Promise<T> {
   try {
-    const { data } = await fetchApi<T>(path, { body })
+    const { data } = await fetchApi<T>(path, { body, timeoutMs: LONG_TIMEOUT_MS })
     if (data === null) throw new ApiError('failed', 'NO_ANSWER', 'the response was empty')
     notice.set(describe(data))
     return data
+  } catch (error) {
+    if (!(error instanceof ApiError && UNKNOWN_OUTCOME.test(error.code))) throw error
+    const message = `${formatError(error)} The change may still have been made.`
+    throw new ApiError(error.kind, error.code, message)
   } finally {
     void refetchAll()
   }

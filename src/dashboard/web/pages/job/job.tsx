@@ -1,5 +1,4 @@
 import type { VNode } from 'preact'
-import { useEffect } from 'preact/hooks'
 import { shortMessage } from '../../format/errors.ts'
 import { formatNumber } from '../../../../core/numbers.ts'
 import type {
@@ -7,7 +6,6 @@ import type {
   JobDetailsResponse,
   JobPageResponse,
 } from '../../../api-types/jobs.ts'
-import { clock } from '../../clock.ts'
 import { Page } from '../../layout/page.tsx'
 import { CopyButton } from '../../components/copy-button.tsx'
 import { Document } from '../../components/document.tsx'
@@ -15,7 +13,7 @@ import { Sentence, useTimeContext, Moment } from '../../components/time.tsx'
 import { State } from '../../components/labels.tsx'
 import { Link, NameLink } from '../../components/link.tsx'
 import { fetchApi } from '../../store/fetch-api.ts'
-import { refetchAll, useQuery } from '../../store/use-query.ts'
+import { queryState, useQuery } from '../../store/use-query.ts'
 import { session, useCommand } from '../../store/session.ts'
 import { useValue } from '../../store/value.ts'
 import { statusOf } from '../../format/states.ts'
@@ -34,10 +32,14 @@ import { Timeline } from './timeline.tsx'
 import { Causes, ErrorFields } from '../../components/error-text.tsx'
 import { Glyph } from '../../components/glyph.tsx'
 
+/** A job that has ended can still be retried, acknowledged or deleted. */
+const ENDED_POLL_INTERVAL_MS = 4_000
+
 /** The details, history and actions of one job. */
 export function JobPage({ id }: { id: string }): VNode {
   const path = `jobs/${encodeURIComponent(id)}?byCause=true`
-  const query = useQuery<JobPageResponse>(path)
+  const hasEnded = Boolean(queryState<JobPageResponse>(path).data?.job.finishedAt)
+  const query = useQuery<JobPageResponse>(path, hasEnded ? ENDED_POLL_INTERVAL_MS : 0)
   const { data, error } = query
   if (error?.code === 'UNKNOWN_JOB') return <NoRecord id={id} />
   const job = data?.job
@@ -64,8 +66,6 @@ export function JobPage({ id }: { id: string }): VNode {
   )
 }
 
-const LAST_LINES_MS = 2_000
-
 function JobContent({
   job,
   explain,
@@ -82,12 +82,6 @@ function JobContent({
   // The error of an earlier run says nothing about a job that runs or has completed.
   const isFailing = job.state === 'dead' || job.waiting === 'retrying'
   const isWorkflow = steps.items.length > 0 || explain.runningSteps !== undefined
-  // The page stops polling a job that has ended, but its last lines may be stored a moment later.
-  const hasJustEnded = job.finishedAt !== null && now - Date.parse(job.finishedAt) < LAST_LINES_MS
-  useEffect(
-    () => (hasJustEnded ? clock.after(LAST_LINES_MS, () => void refetchAll()) : undefined),
-    [hasJustEnded, job.id],
-  )
   const command = useCommand(`jobs ${isWorkflow ? 'steps' : 'journal'} ${job.id}`)
   return (
     <>

@@ -1,5 +1,5 @@
 import type { VNode } from 'preact'
-import { useEffect, useState } from 'preact/hooks'
+import { useState } from 'preact/hooks'
 import type {
   ChildrenResponse,
   JobPageResponse,
@@ -10,7 +10,7 @@ import { Glyph } from '../../components/glyph.tsx'
 import { Link } from '../../components/link.tsx'
 import { Moment, Sentence, useTimeContext } from '../../components/time.tsx'
 import { durationText } from '../../format/duration.ts'
-import { refetchAll, useQuery } from '../../store/use-query.ts'
+import { useQuery } from '../../store/use-query.ts'
 import { createAxis } from './timeline-axis.ts'
 import type { Axis, Span } from './timeline-axis.ts'
 import { timelineRows } from './timeline-rows.ts'
@@ -26,10 +26,6 @@ export function Timeline(
   const { job, steps: newest } = page
   const path = `jobs/${job.id}/timeline`
   const { data } = useQuery<TimelineResponse>(path)
-  // Polling stops when the job ends, and must resume after a retry.
-  useEffect(() => {
-    if (data?.refresh === null) void refetchAll()
-  }, [job.state, job.run])
   const children =
     useQuery<ChildrenResponse>(`jobs/${job.id}/children?deadFirst=true`).data?.items ?? []
   const [filter, setFilter] = useState('')
