@@ -132,6 +132,14 @@ test('a failed fetch keeps the first five addresses that it tried', () => {
   expect(stack).not.toContain('198.51.100.5')
 })
 
+test('of the errors of a cause, only those with a message are listed', () => {
+  const errors = [{ path: 'card', value: '4242' }, 'card 4242', new Error('no route')]
+  const cause = Object.assign(new Error('invalid'), { errors })
+  const { stack } = recordError(new Error('rejected', { cause }))
+  expect(stack).toContain('[3 of 3] Error: no route')
+  expect(stack).not.toMatch(/'4242'|card 4242/)
+})
+
 test('the aggregated errors of causes count towards the size limit', () => {
   const errors = Array.from({ length: 5 }, () => new Error('x'.repeat(10_000)))
   let error = new Error('first')
