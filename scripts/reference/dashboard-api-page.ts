@@ -84,7 +84,7 @@ codes that come from the library.
 | 403 | \`NO_ACCESS\` | The viewer has no access |
 | 403 | \`READ_ONLY\` | The viewer's level is \`view\` |
 | 403 | \`DELETE_DISABLED\` | \`allowDelete\` is not set |
-| 403 | \`NO_PAYLOADS\` | A viewer who may not see payloads requested a log, the list of groups, or a search in inputs, keys or groups |
+| 403 | \`NO_PAYLOADS\` | A viewer who may not see payloads requested a log, the list of groups, or a search in inputs, keys, groups or the messages of errors |
 | 403 | \`CROSS_SITE\` | The request comes from a page on another site |
 | 404 | \`UNKNOWN_JOB\`, \`UNKNOWN_SCHEDULE\`, \`EVENTS_TRIMMED\`, \`UNKNOWN_ROUTE\` | The object or route does not exist |
 | 413 | \`PAYLOAD_TOO_LARGE\` | The body or the payload is too large |

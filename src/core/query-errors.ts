@@ -1,4 +1,4 @@
-// Drizzle and Prisma print the values of a failed query in their messages. Other errors quote those messages, and a
+// Drizzle, Prisma and PostgreSQL print the values of a failed query in their messages. Other errors quote those messages, and a
 // stored one may be truncated anywhere. So values reach to the end of the text unless their own end is certain.
 
 const COLOUR = String.raw`(?:\x1b\[\d+m){0,4}`
@@ -19,9 +19,14 @@ const DRIZZLE_VALUES = new RegExp(
   'dg',
 )
 
+// PostgreSQL quotes a parameter that it cannot convert, and does not escape the quotes in it.
+const REJECTED_VALUE =
+  /(?:invalid input (?:syntax|value) for |malformed \w{1,20} literal|field value out of range)[\w .]{0,100}: (\\?"(?:.*"|[^]*))/dg
+
 /** Where `text` has the values of queries, in order. Ranges may overlap. */
 export function findQueryValues(text: string): readonly { start: number; end: number }[] {
-  return [...text.matchAll(DRIZZLE_VALUES), ...text.matchAll(PRISMA_VALUES)]
+  return [DRIZZLE_VALUES, PRISMA_VALUES, REJECTED_VALUE]
+    .flatMap((pattern) => [...text.matchAll(pattern)])
     .map(({ indices }) => indices?.[1])
     .filter((range) => range !== undefined)
     .map(([start, end]) => ({ start, end }))
@@ -75,7 +80,9 @@ export function hideQueryValuesInStack(
   const quoted = new Set(messages.flatMap((message) => message.split('\n')))
   const visible = new Set(messages.flatMap((message) => hideQueryValues(message).split('\n')))
   const [, ...lines] = stack.slice(first.start).split('\n')
-  const kept = lines.filter((line) => visible.has(line) || (FRAME.test(line) && !quoted.has(line)))
+  const kept = lines
+    .map(hideQueryValues)
+    .filter((line) => visible.has(line) || (FRAME.test(line) && !quoted.has(line)))
   return [`${stack.slice(0, first.start)}hidden`, ...kept].join('\n')
 }
 

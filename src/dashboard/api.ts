@@ -2,7 +2,7 @@ import type { Viewer } from './access.ts'
 import { readBody } from './body.ts'
 import { checkSameSite } from './cross-site.ts'
 import type { CachedResponse } from './response-cache.ts'
-import { trackReadTimes } from './stats-cache.ts'
+import { statsForViewer, trackReadTimes } from './stats-cache.ts'
 import { bodyParameters, queryParameters } from './parameters.ts'
 import { HttpError } from './http-error.ts'
 import { jsonResponse } from './responses.ts'
@@ -38,7 +38,8 @@ export async function handleApiRequest(
   const seesPayloads = maySeePayloads(viewer, shared.settings)
   const cache = shared.cache.forRights({ level: viewer.level, seesPayloads, hidesServer })
   const redaction = createRedaction(shared.settings.redact, seesPayloads)
-  const context = { ...shared, ...trackReadTimes(cache, shared.statsCache), redaction }
+  const stats = statsForViewer(shared.statsCache, seesPayloads)
+  const context = { ...shared, ...trackReadTimes(cache, stats), redaction }
   const call: Call = { viewer, seesPayloads, hidesServer, parameters, id: target.id }
   if (route.type === 'cached')
     return cachedResponse(await route.handle(call, context), request.headers)

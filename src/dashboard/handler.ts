@@ -122,7 +122,7 @@ export async function reportErrors(
 /** Logs an error with the name of the route, but never with its parameters. */
 function report(origin: Origin, route: string, error: unknown): void {
   const { name, message, stack } = error instanceof Error ? error : new Error(messageOf(error))
-  const facts = { route, error: `${name}: ${message}`, stack }
+  const facts = { route, error: { name, message: String(message), stack } }
   notice({ origin, level: 'error', message: 'a dashboard request failed', facts })
 }
 

@@ -49,8 +49,9 @@ export interface DashboardOptions<Context> {
    */
   kinds?: readonly JobKind[] | undefined
   /**
-   * Who sees inputs, results, carries, attachments, notes, keys and groups: users with `'view'`
-   * access, only users with `'operate'` access, or no one (`'never'`). Default: `'operate'`.
+   * Who sees inputs, results, carries, attachments, notes, keys, groups and the messages of errors:
+   * users with `'view'` access, only users with `'operate'` access, or no one (`'never'`).
+   * Default: `'operate'`.
    */
   payloads?: 'view' | 'operate' | 'never' | undefined
   /**

@@ -1,3 +1,4 @@
+import { WITHOUT_MESSAGE } from '../core/contracts/without-message.ts'
 import type { Clock } from '../core/time/clock.ts'
 import type { Failures, Finding, Mill, Rates, Stats, WorkerRecord } from '../index.ts'
 import type { DashboardSettings } from './options.ts'
@@ -14,6 +15,9 @@ export interface StatsCache {
   /** For the last hour. */
   readonly failures: CachedQuery<Failures>
   readonly failuresByCause: CachedQuery<Failures>
+  /** Use `statsForViewer` instead of these two. */
+  readonly failuresWithoutMessage: CachedQuery<Failures>
+  readonly causesWithoutMessage: CachedQuery<Failures>
   readonly attention: CachedQuery<readonly Finding[]>
 }
 
@@ -26,14 +30,27 @@ export function createStatsCache(
 ): StatsCache {
   const cached = <T>(minTtlMs: number, read: () => Promise<T>): CachedQuery<T> =>
     createCachedQuery({ clock, minTtlMs, read, finish: (value) => value })
+  const withoutMessage = (byCause: boolean): CachedQuery<Failures> => {
+    const options = { byCause, [WITHOUT_MESSAGE]: true }
+    return cached(SLOW_QUERY_TTL_MS, () => mill.jobs.failures(options))
+  }
   return {
     stats: cached(DEFAULT_MIN_TTL_MS, () => mill.jobs.stats()),
     workers: cached(DEFAULT_MIN_TTL_MS, () => mill.workers.list()),
     rates: cached(SLOW_QUERY_TTL_MS, () => mill.jobs.rates({ last: '1h', every: '1m' })),
     failures: cached(SLOW_QUERY_TTL_MS, () => mill.jobs.failures()),
     failuresByCause: cached(SLOW_QUERY_TTL_MS, () => mill.jobs.failures({ byCause: true })),
+    failuresWithoutMessage: withoutMessage(false),
+    causesWithoutMessage: withoutMessage(true),
     attention: cached(SLOW_QUERY_TTL_MS, () => mill.health.attention({ targets })),
   }
+}
+
+/** Groups and their counts would tell a viewer who may not see payloads which messages are equal. */
+export function statsForViewer(shared: StatsCache, seesPayloads: boolean): StatsCache {
+  if (seesPayloads) return shared
+  const { failuresWithoutMessage: failures, causesWithoutMessage: failuresByCause } = shared
+  return { ...shared, failures, failuresByCause }
 }
 
 /**
@@ -63,6 +80,7 @@ export function trackReadTimes(
   return {
     cache: { ...cache, get },
     statsCache: {
+      ...shared,
       stats: track(shared.stats),
       workers: track(shared.workers),
       rates: track(shared.rates),

@@ -1,6 +1,7 @@
 import { context, ROOT_CONTEXT, SpanKind, SpanStatusCode, trace } from '@opentelemetry/api'
 import type { Attributes, Context, Span, SpanOptions } from '@opentelemetry/api'
-import type { RecordedError } from '../core/recorded-error.ts'
+import { hideInError } from '../core/secrets/hide-in-text.ts'
+import type { ErrorText } from '../core/secrets/hide-in-text.ts'
 import type {
   JobTracing,
   ProcessSpan,
@@ -218,17 +219,16 @@ function runAttributes({ id, run, worker, group }: TracedRun): Attributes {
   }
 }
 
-type Failure = Pick<RecordedError, 'name' | 'message' | 'stack'>
-
 /** Marks the span as failed, and returns the type of the error. */
-function fail(span: Span, { name, message, stack }: Failure): string {
+function fail(span: Span, error: ErrorText): string {
+  const { name, message, stack } = hideInError(error)
   span.recordException({ name, message, ...(stack === null ? {} : { stack }) })
   span.setStatus({ code: SpanStatusCode.ERROR, message })
   span.setAttribute('error.type', name)
   return name
 }
 
-function exceptionOf(error: unknown): Failure {
+function exceptionOf(error: unknown): ErrorText {
   if (!(error instanceof Error)) return { name: 'NonError', message: String(error), stack: null }
-  return { name: error.name, message: error.message, stack: error.stack ?? null }
+  return { name: error.name, message: String(error.message), stack: error.stack }
 }

@@ -6,7 +6,7 @@ import {
 } from '../../src/core/query-errors.ts'
 import { recordError, shortenError } from '../../src/core/recorded-error.ts'
 import type { RecordedError } from '../../src/core/recorded-error.ts'
-import { hideInText } from '../../src/dashboard/secrets/hide-in-text.ts'
+import { hideInText } from '../../src/core/secrets/hide-in-text.ts'
 import { errorKey } from '../../src/jobs/inspect/dead/error-key.ts'
 import { CallFailedError, StepFailedError } from '../../src/worker/steps/step-errors.ts'
 import {

@@ -2,7 +2,7 @@ import { hideSecrets } from 'millrace/dashboard'
 import { expect, test } from 'vitest'
 import { errorKey } from 'millrace'
 import { hideInJson } from '../../src/dashboard/secrets/hide-in-json.ts'
-import { hideInText } from '../../src/dashboard/secrets/hide-in-text.ts'
+import { hideInError, hideInText } from '../../src/core/secrets/hide-in-text.ts'
 import { cpuMs } from '../support/cpu-time.ts'
 
 test.each<readonly [what: string, stored: string, shown: string]>([
@@ -152,6 +152,53 @@ test.each([
   '    at refreshToken (/app/src/token.ts:120:15)',
 ])('leaves the text %j', (text) => {
   expect(hideInText(text)).toBe(text)
+})
+
+const TOKEN = 'Zk9q3LmT7vXw2Rb8Yp4Nc6Hd1Js5Fa0G'
+const UUID = '3f2b8c1e-7a4d-4e0b-9c55-0d6f1a2b3c4d'
+
+test.each<readonly [text: string, secret: string]>([
+  ['https://shop.test/reset-password/$?lang=de', TOKEN],
+  ['https://shop.test/invitations/$/accept', UUID],
+  ['POST /users/verify/$ failed', '9f86d081884c7d659a2feaa0c55ad015'],
+  ['Failed to parse URL from shop.test/s/$', TOKEN],
+  ['https://hooks.slack.com/services/T0001/B0001/$', 'aBcdEfgHijKlmNopQrsTuvWx'],
+  ['https://api.telegram.org/bot123456:$/sendMessage', `AA-${TOKEN}`],
+  ['https://shop.test/callback?code=$&page=2', 'a1b2c3d4'],
+  ['https://shop.test/action?oobCode=$', 'abc'],
+  ['git clone https://$@git.test/shop', TOKEN],
+  ['resetCode=$ verificationCode=$', '123456'],
+  ['Failed query: select $1\nparams: $', 'ada,7'],
+  ['invalid input syntax for type integer: $ (22P02)', '"a "b" c"'],
+  ['invalid input value for enum plan: $', '"two\nlines"'],
+])('hides the secret in %j', (text, secret) => {
+  const filled = (value: string): string => text.replaceAll(/\$(?!1)/g, value)
+  expect(hideInText(filled(secret))).toBe(filled('hidden'))
+})
+
+test.each([
+  `https://shop.test/orders/${UUID}`,
+  'https://shop.test/blog/how-to-reset-your-password-in-3-steps',
+  'https://shop.test/reset/Annual-Report-2024-Final-Version',
+  'https://shop.test/authors/01KD5ZM0G4T8Q3V6W9X2Y5Z7AB?code=DE',
+  'https://pay.test/v1/payment_intents/pi_3MtwBwLkdIwHu7ix28a3tqPa',
+  'https://git.test/shop/commit/9f86d081884c7d659a2feaa0c55ad015a3bf4f1b',
+  '    at send (/app/auth/sendResetPasswordMailToUser.ts:1:2)',
+])('leaves the link %j', (text) => {
+  expect(hideInText(text)).toBe(text)
+})
+
+test('long links and errors of queries are processed in linear time', { tags: ['slow'] }, () => {
+  const parts = ['/', 'a/', 'a.', '/reset/aB1', 'aB1', 'https://', 'https://a:', '/bot1', '?code=']
+  parts.push('Failed query: ', 'params: \n', '` invocation in\n', 'invalid input value for a: ')
+  const startedAt = cpuMs()
+  for (const part of parts) {
+    for (const start of ['', 'https://a.test/', 'Failed query: a\nparams: ']) {
+      const text = start + part.repeat(500_000 / part.length)
+      hideInError({ name: 'Error', message: text, stack: text })
+    }
+  }
+  expect(cpuMs() - startedAt).toBeLessThan(10_000)
 })
 
 test('long strings are processed quickly', { tags: ['slow'] }, () => {

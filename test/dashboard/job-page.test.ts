@@ -102,7 +102,7 @@ describe('the log of a job', () => {
 
 test('the code and the causes of an error have no secrets and all else', async () => {
   await using t = await setup()
-  const board = boardOf(t.mill, { access: () => 'view' })
+  const board = boardOf(t.mill, { access: () => 'view', payloads: 'view' })
   for (const [text, expected = text] of TEXTS) {
     const cause = Object.assign(new Error(text), { code: text, status: 503 })
     const id = await die(t.mill, Object.assign(new Error(text, { cause }), { code: text }))
@@ -154,14 +154,18 @@ test.each([
   }
 })
 
-test('a filter does not confirm a guess of a hidden code', async () => {
-  await using t = await setup()
-  await die(t.mill, Object.assign(new Error('refused'), { code: 'token=a' }))
-  const board = boardOf(t.mill, { access: () => 'view' })
-  for (const exact of [true, false]) {
-    const error = { name: 'Error', message: 'refused', code: 'token=a', exact }
-    expect((await board.post('api/jobs/query', { state: ['dead'], error })).json).toMatchObject({
-      items: [],
-    })
-  }
-})
+test.each(['view', 'operate'] as const)(
+  'a filter does not confirm a guess of a hidden code with the level %s',
+  async (level) => {
+    await using t = await setup()
+    await die(t.mill, Object.assign(new Error('refused'), { code: 'token=a' }))
+    const board = boardOf(t.mill, { access: () => level })
+    const { groups }: FailuresResponse = Object((await board.get('api/failures')).json)
+    for (const exact of [true, false]) {
+      const error = { name: 'Error', message: groups[0]?.error.message, code: 'token=a', exact }
+      expect((await board.post('api/jobs/query', { state: ['dead'], error })).json).toMatchObject({
+        items: [],
+      })
+    }
+  },
+)

@@ -7,15 +7,14 @@ import { boardOf } from './board.ts'
 
 const save = defineJob('save', { retry: { failures: 1 }, steps: { retry: { failures: 1 } } })
 const parent = defineJob('parent')
-const OPERATOR = { 'x-operator': 'yes' }
-const access = ({ headers }: Request) => (headers.has('x-operator') ? 'operate' : 'view')
 
 test.each([
   ['Drizzle', drizzleError],
   ['Prisma', prismaError],
-])('only viewers of payloads read the values in an error of %s', async (_name, errorOf) => {
+])('an operator reads an error of %s without its values', async (_name, errorOf) => {
   await using t = await setup()
-  const board = boardOf(t.mill, { access })
+  const board = boardOf(t.mill)
+  const unredacted = boardOf(t.mill, { redact: (value) => value })
   const retried = defineJob('retried', { retry: { backoff: { type: 'fixed', base: '1h' } } })
   const fail = () => Promise.reject(errorOf(['PRIVATE']))
   const { id } = await t.mill.enqueue(parent)
@@ -41,10 +40,7 @@ test.each([
     `/${id}/children`,
     ...ofChild,
   ]) {
-    // The operator's request fills the cache.
-    expect((await board.get(`api/jobs${path}`, OPERATOR)).text, `api/jobs${path}`).toContain(
-      'PRIVATE',
-    )
+    expect((await unredacted.get(`api/jobs${path}`)).text, `api/jobs${path}`).toContain('PRIVATE')
     const { text } = await board.get(`api/jobs${path}`)
     expect(text, `api/jobs${path}`).not.toContain('PRIVATE')
     expect(text, `api/jobs${path}`).toMatch(/insert into|is missing/)
@@ -55,23 +51,19 @@ const oneLineError = (value: string) => new Error(drizzleError([value]).message.
 
 test('parameters in the first line are hidden in groups, and a filter does not confirm them', async () => {
   await using t = await setup()
-  const board = boardOf(t.mill, { access })
+  const board = boardOf(t.mill)
+  const unredacted = boardOf(t.mill, { redact: (value) => value })
   const { id } = await t.mill.enqueue(save)
   const [handle] = await t.mill.claim({ kinds: [save] })
   await handle?.fail(oneLineError('PRIVATE'))
   for (const route of ['api/failures', 'api/failures?byCause=true', 'api/overview']) {
-    expect((await board.get(route, OPERATOR)).text).toContain('params: PRIVATE')
+    expect((await unredacted.get(route)).text).toContain('params: PRIVATE')
     expect((await board.get(route)).text).not.toContain('PRIVATE')
   }
-  const search = async (value: string, headers = {}) =>
-    (
-      await board.post(
-        'api/jobs/query',
-        { state: 'dead', error: errorKey(oneLineError(value)) },
-        headers,
-      )
-    ).json
-  expect(await search('PRIVATE', OPERATOR)).toMatchObject({ items: [{ id }] })
+  const search = async (value: string, from = board) =>
+    (await from.post('api/jobs/query', { state: 'dead', error: errorKey(oneLineError(value)) }))
+      .json
+  expect(await search('PRIVATE', unredacted)).toMatchObject({ items: [{ id }] })
   expect(await search('PRIVATE')).toMatchObject({ items: [] })
   expect(await search('hidden')).toMatchObject({ items: [{ id }] })
 })

@@ -1,5 +1,8 @@
 import { channel, tracingChannel } from 'node:diagnostics_channel'
 import type { Channel, TracingChannel } from 'node:diagnostics_channel'
+import { isObject } from '../objects.ts'
+import { hideInError, hideInText } from '../secrets/hide-in-text.ts'
+import type { ErrorText } from '../secrets/hide-in-text.ts'
 
 /**
  * The diagnostics channels of Millrace. Other code publishes here, and never logs, counts or traces
@@ -68,6 +71,27 @@ export function isTraced<Context extends object>({
 
 export const noticeChannel: Channel = channel('millrace:notice')
 
-export function notice(message: Notice): void {
-  if (noticeChannel.hasSubscribers) noticeChannel.publish(message)
+/** Publishes a notice with its secrets hidden. An error in `facts.error` becomes the strings `error` and `stack`. */
+export function notice(given: Notice): void {
+  if (!noticeChannel.hasSubscribers) return
+  const facts = Object.fromEntries(Object.entries(given.facts).flatMap(visibleFacts))
+  noticeChannel.publish({ ...given, message: hideInText(given.message), facts })
+}
+
+// Operators search by these, and a name such as `auth:refresh-v2` looks like a secret.
+const NAMES = /^(?:kind|queue|group|job|id|worker|member|schedule|stream|consumer|outbox|lock)$/
+
+type Fact = readonly [name: string, value: unknown]
+
+function visibleFacts([name, value]: Fact): readonly Fact[] {
+  if (typeof value === 'string' && !NAMES.test(name)) return [[name, hideInText(value)]]
+  if (!isError(value)) return [[name, value]]
+  const { name: type, message, stack } = hideInError(value)
+  return [[name, `${type}: ${message}`], ...(stack === null ? [] : [['stack', stack] as const])]
+}
+
+function isError(value: unknown): value is ErrorText {
+  return (
+    isObject(value) && typeof value['name'] === 'string' && typeof value['message'] === 'string'
+  )
 }

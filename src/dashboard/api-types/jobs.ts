@@ -11,6 +11,7 @@ export type WaitingName = 'due' | 'scheduled' | 'retrying' | 'paused' | 'suspend
 
 export interface JobErrorResponse {
   readonly name: string
+  /** For a viewer who may not see payloads, a fixed sentence that says so. */
   readonly message: string
   /** The HTTP status. Absent if it has none. */
   readonly status?: number
@@ -20,6 +21,7 @@ export interface JobErrorResponse {
 
 /** The error of a run or a step. */
 export interface RunErrorResponse extends JobErrorResponse {
+  /** Null also for a viewer who may not see payloads. */
   readonly stack: string | null
   /** The direct cause first. Absent if there is none, or if an older release recorded the error. */
   readonly causes?: readonly JobErrorResponse[]
@@ -99,6 +101,8 @@ export interface JobRowResponse extends JobResponse {
 export interface DocumentResponse {
   readonly text: string | null
   readonly bytes: number
+  /** The values and names that `redact` has replaced, as arguments of `text.slice`. Absent if there are none. */
+  readonly redacted?: readonly (readonly [start: number, end: number])[]
 }
 
 /** `GET api/jobs/<id>` */

@@ -23,7 +23,10 @@ async function readFailures(
   { mill, redaction }: RouteContext,
   query: FailuresOptions,
 ): Promise<Omit<FailuresResponse, 'at' | 'refresh'>> {
-  const { from, until, isComplete, groups } = await mill.jobs.failures(query)
+  const { from, until, isComplete, groups } = await mill.jobs.failures({
+    ...query,
+    ...redaction.comparison,
+  })
   return {
     from: from.toISOString(),
     until: until.toISOString(),

@@ -1,12 +1,20 @@
 import { createId } from '../../core/id.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { InvalidInputError, JsonText } from '../../index.ts'
-import type { ChangedStep, CopyOptions, KindStep, Mill, StepOptions } from '../../index.ts'
+import type {
+  ChangedStep,
+  CopyOptions,
+  JobTexts,
+  KindStep,
+  Mill,
+  StepOptions,
+} from '../../index.ts'
 import type { ChangeResponse } from '../api-types/jobs.ts'
 import type { CopyResponse } from '../api-types/requests.ts'
 import { checkMayDelete, checkMayUseKeys, decisionFromRequest, changeRoute } from '../route.ts'
 import type { RouteContext, Call, Routes } from '../route.ts'
-import { HIDDEN } from '../secrets/secret-names.ts'
+import { HIDDEN } from '../../core/secrets/secret-names.ts'
+import { keepsPlaceholder } from '../secrets/placeholders.ts'
 import { CHANGE_FIELDS, changeSelectedJobs, inStates, isIds, priorityOf } from './job-selection.ts'
 import type { Selection } from './job-selection.ts'
 import { findReordering } from './message-order.ts'
@@ -131,9 +139,9 @@ async function copy(call: Call, context: RouteContext): Promise<CopyResponse> {
   const decision = decisionFromRequest(call)
   const stored = await requireJob(mill, id)
   const { kind } = stored
-  if (text?.includes(HIDDEN) === true) {
-    const redacted = redaction.document(stored.input, { kind, part: 'input' }, true)
-    if (redacted?.text !== stored.input.text)
+  if (text?.includes(HIDDEN) === true && call.seesPayloads) {
+    const shown = redaction.document(stored.input, { kind, part: 'input' }, true)
+    if (shown !== null && keepsPlaceholder(shown, text))
       throw new InvalidOptionError('input', HIDDEN, HIDDEN_SECRET_MESSAGE)
   }
   const input = text === undefined ? undefined : new JsonText(text)
@@ -148,19 +156,25 @@ async function copy(call: Call, context: RouteContext): Promise<CopyResponse> {
   }
   const { result } = await mill.decisions.record(
     { what: 'enqueue-jobs', kind, jobId, ...decision },
-    async () => ({ result: await copyAnyInput(mill, id, options), applied: 1 }),
+    async () => ({ result: await copyAnyInput(context, stored, options), applied: 1 }),
   )
   return result
 }
 
 /** Workers may have a newer schema than the dashboard, so they decide whether the input is valid. */
-async function copyAnyInput(mill: Mill, id: string, options: CopyOptions): Promise<CopyResponse> {
+async function copyAnyInput(
+  { mill, redaction }: RouteContext,
+  { id, kind }: JobTexts,
+  options: CopyOptions,
+): Promise<CopyResponse> {
   try {
     return await mill.jobs.copy(id, options)
   } catch (error) {
     if (!(error instanceof InvalidInputError)) throw error
     const copied = await mill.jobs.copy(id, { ...options, kind: undefined })
-    return { id: copied.id, warnings: [error.message, ...(copied.warnings ?? [])] }
+    // A schema may quote the stored input.
+    const warning = redaction.text(error.message, { kind, part: 'error' })
+    return { id: copied.id, warnings: [warning, ...(copied.warnings ?? [])] }
   }
 }
 

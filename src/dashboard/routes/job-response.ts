@@ -9,7 +9,7 @@ export interface Visibility {
   readonly redaction: Redaction
 }
 
-/** A job in a list. Errors are shown to every viewer, with secrets redacted. */
+/** A job in a list. */
 export function toJobResponse(
   job: JobSummary,
   { seesPayloads, redaction }: Visibility,

@@ -1,5 +1,4 @@
 import type { JobPreview, OpenStep } from '../../core/contracts/job-search.ts'
-import { JsonText } from '../../index.ts'
 import type { JobSummary } from '../../index.ts'
 import type { JobRowResponse } from '../api-types/jobs.ts'
 import type { RouteContext } from '../route.ts'
@@ -8,7 +7,7 @@ import { hideSecrets } from '../secrets/hide-secrets.ts'
 import type { Redaction } from '../secrets/redaction.ts'
 import { toJobResponse } from './job-response.ts'
 import { visibleKey } from '../search/visible-key.ts'
-import { HIDDEN } from '../secrets/secret-names.ts'
+import { HIDDEN } from '../../core/secrets/secret-names.ts'
 
 const PREVIEW_LENGTH = 160
 const MAX_READ_LENGTH = 32_000
@@ -50,8 +49,7 @@ type Labels = Pick<JobRowResponse, 'dedupKey' | 'preview'>
 function labelsOf(job: JobPreview, kind: string, redaction: Redaction): Labels {
   try {
     const stored = job.isTruncated ? wholeTokens(job.input) : job.input
-    const shown =
-      redaction.document(new JsonText(stored), { kind, part: 'input' }, true)?.text ?? ''
+    const shown = redaction.json(stored, { kind, part: 'input' })
     const line = shown.replaceAll(JSON_TOKEN, '$1')
     const isWhole = line.length <= PREVIEW_LENGTH && !job.isTruncated
     return {

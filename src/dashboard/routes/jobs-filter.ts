@@ -12,6 +12,7 @@ import { createJobSearch } from '../search/job-search.ts'
 import { checkSearchable, parseSearch, parsePrintedJson } from '../search/parse-search.ts'
 import type { Search } from '../search/parse-search.ts'
 import { hideSecrets } from '../secrets/hide-secrets.ts'
+import { HIDDEN_MESSAGE } from '../secrets/redaction.ts'
 import { errorKey } from '../../index.ts'
 
 export const FILTER_FIELDS: readonly string[] = [
@@ -74,7 +75,7 @@ export async function parseJobFilter(
     dedupKey: parameters.string('dedupKey'),
     text,
   }
-  const { error, acceptsKind } = await parseErrorFilter(parameters, context)
+  const { error, acceptsKind } = await parseErrorFilter(parameters, context, seesPayloads)
   const jobSearch = createJobSearch({ search: inputSearch, text, acceptsKind }, context.redaction)
   // A filter rejects undefined fields.
   const fields = Object.entries({ ...filter, error, [SEARCH]: jobSearch }).filter(
@@ -93,6 +94,9 @@ export function checkSeesGroups(seesPayloads: boolean): void {
   if (!seesPayloads) throw new HttpError(403, 'NO_PAYLOADS', 'You may not see or search groups.')
 }
 
+const NO_MESSAGES =
+  'You may not search in the messages of errors. Pass an error as GET api/failures returns it.'
+
 interface ErrorFilter {
   readonly error?: ErrorKey
   readonly acceptsKind?: (kind: string) => boolean
@@ -101,6 +105,7 @@ interface ErrorFilter {
 async function parseErrorFilter(
   parameters: Parameters,
   context: RouteContext,
+  seesPayloads: boolean,
 ): Promise<ErrorFilter> {
   const error = parameters.nested('error')
   if (error === undefined) return {}
@@ -116,7 +121,12 @@ async function parseErrorFilter(
     group: error.string('group'),
     kind: others.length === 0 ? kind : undefined,
   }
-  const stored = { ...(await findStoredError(redacted, context)), byCause: redacted.byCause }
+  // Ignoring the message would select more jobs than the caller has named.
+  if (!seesPayloads && redacted.message !== HIDDEN_MESSAGE) {
+    throw new HttpError(403, 'NO_PAYLOADS', NO_MESSAGES)
+  }
+  const found = await findStoredError(redacted, context)
+  const stored = { ...found, byCause: redacted.byCause, ...context.redaction.comparison }
   const acceptsKind = (of: string): boolean =>
     isShownAs(stored, redacted, (each) => context.redaction.error(each, of))
   if (context.settings.redact !== hideSecrets) return { error: stored, acceptsKind }

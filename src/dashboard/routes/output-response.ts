@@ -2,7 +2,7 @@ import type { OutputChunk } from '../../core/contracts/client-context.ts'
 import type { OutputResponse } from '../api-types/jobs.ts'
 import type { RouteContext } from '../route.ts'
 import { hideSecrets } from '../secrets/hide-secrets.ts'
-import { HIDDEN } from '../secrets/secret-names.ts'
+import { HIDDEN } from '../../core/secrets/secret-names.ts'
 
 // Text whose start was not read may begin inside a secret, which can be as long as a private key.
 const CUT_MARGIN = 4_000

@@ -3,7 +3,7 @@ import { errorKey } from '../../index.ts'
 import type { ErrorKey, FailureGroup, Mill, RecordedError } from '../../index.ts'
 import type { RouteContext } from '../route.ts'
 import { hideSecrets } from '../secrets/hide-secrets.ts'
-import { HIDDEN } from '../secrets/secret-names.ts'
+import { HIDDEN } from '../../core/secrets/secret-names.ts'
 
 /** An error as a viewer saw it, with secrets redacted. */
 export interface RedactedError extends ErrorKey {
@@ -47,7 +47,12 @@ export async function findStoredError(
   if (named !== undefined && matchesRedacted(errorKey(named.error), named.kind)) {
     return restored(errorKey(named.error))
   }
-  const { groups } = await mill.jobs.failures({ last: '30d', kind, byCause: given.byCause })
+  const { groups } = await mill.jobs.failures({
+    last: '30d',
+    kind,
+    byCause: given.byCause,
+    ...redaction.comparison,
+  })
   const candidates = groups.filter((each) => matchesRedacted(each.error, each.kind))
   // The key of a cause cannot be computed from its wrapper alone, so it is taken from the groups.
   const current = groups.find((each) => groupName(each) === group && candidates.includes(each))

@@ -1,11 +1,10 @@
 import type { Candidate, JobSearch, Prefilter } from '../../core/contracts/job-search.ts'
-import { JsonText } from '../../index.ts'
 import type { SearchResponse } from '../api-types/jobs.ts'
 import type { Redaction } from '../secrets/redaction.ts'
 import { matchesInput } from './match-input.ts'
 import type { InputSearch } from './match-input.ts'
 import type { Search } from './parse-search.ts'
-import { prefilterOf } from './prefilter.ts'
+import { lowerAscii, prefilterOf } from './prefilter.ts'
 import { visibleText } from './visible-text.ts'
 import { visibleKey } from './visible-key.ts'
 
@@ -25,7 +24,7 @@ export function createJobSearch(
   const readsInput = (search ?? text) !== undefined
   if (!readsInput && acceptsKind === undefined) return undefined
   const prefilter: Prefilter = search === undefined ? {} : prefilterOf(search)
-  const folded = (key: string): string => (prefilter.ignoresCase === true ? key.toLowerCase() : key)
+  const folded = (key: string): string => (prefilter.ignoresCase === true ? lowerAscii(key) : key)
   const orKey = folded(search?.type === 'text' ? search.substring : (search?.text ?? ''))
 
   function accepts(job: Candidate): boolean {
@@ -50,8 +49,7 @@ interface Seen {
 
 function seenOf({ kind, dedupKey, input }: Candidate, redaction: Redaction): Seen | null {
   try {
-    const about = { kind, part: 'input' } as const
-    const redacted = redaction.document(new JsonText(input), about, true)?.text ?? 'null'
+    const redacted = redaction.json(input, { kind, part: 'input' })
     const key = visibleKey(dedupKey, input, redacted) === dedupKey ? dedupKey : null
     return { key, input: visibleText(input, redacted) }
   } catch {

@@ -1,5 +1,5 @@
 import { isId } from '../../core/id.ts'
-import { HIDDEN } from '../secrets/secret-names.ts'
+import { HIDDEN } from '../../core/secrets/secret-names.ts'
 import { exactNumber, MASK, parseExactly } from './json-tokens.ts'
 import type { Field, Search } from './parse-search.ts'
 import { isObject } from '../../core/objects.ts'
@@ -9,14 +9,18 @@ export type InputSearch = Exclude<Search, { readonly type: 'id' }>
 /** Whether an input matches. `visible` is its `visibleText`. */
 export function matchesInput(search: InputSearch, visible: string): boolean {
   if (search.type === 'text') {
-    const { substring } = search
-    if (isCaseless(substring)) return visible.toLowerCase().includes(substring.toLowerCase())
-    return visible.includes(substring) || visible.includes(JSON.stringify(substring).slice(1, -1))
+    const [text, substring] = [foldCase(visible), foldCase(search.substring)]
+    return text.includes(substring) || text.includes(JSON.stringify(substring).slice(1, -1))
   }
   const input = parseExactly(visible)
   return search.type === 'json'
     ? someValue(input, (value) => contains(value, search.pattern))
     : search.fields.every((field) => someValue(input, (value, path) => isField(field, value, path)))
+}
+
+/** The lower case of a sigma depends on what follows it. */
+function foldCase(text: string): string {
+  return text.toLowerCase().replaceAll('ς', 'σ')
 }
 
 /** UUIDs and ULIDs are written in either case. */

@@ -1,5 +1,5 @@
 import type { Prefilter } from '../../core/contracts/job-search.ts'
-import { HIDDEN } from '../secrets/secret-names.ts'
+import { HIDDEN } from '../../core/secrets/secret-names.ts'
 import { exactNumber, withoutTag } from './json-tokens.ts'
 import { isCaseless } from './match-input.ts'
 import type { InputSearch } from './match-input.ts'
@@ -13,16 +13,19 @@ interface Leaf {
 
 // Encoders of other languages write these as escapes, such as `\u00fc` or `\/`.
 const MAY_BE_ESCAPED = /[^ -~]|["\\/<>&'+`]/
+// The server folds only the case of ASCII letters, whatever its locale is.
+const OTHER_CASED_LETTER = /(?![A-Za-z])\p{Changes_When_Casemapped}/gu
 const MAX_PATTERNS = 4
 const MAX_PATTERN_LENGTH = 200
 
 /** What the stored text has if `matchesInput` is true. It must never exclude such an input. */
 export function prefilterOf(search: InputSearch): Prefilter {
   if (search.type === 'text') {
-    if (isCaseless(search.substring)) {
-      return { substring: search.substring.toLowerCase(), ignoresCase: true }
-    }
-    return { substring: longest(search.substring.split(/["\\\p{Cc}]/u)) }
+    const part = lowerAscii(longest(search.substring.split(/["\\\p{Cc}]/u)))
+    const parts = part.split(OTHER_CASED_LETTER)
+    const patterns =
+      parts.length === 1 ? [] : [literal(part).replaceAll(OTHER_CASED_LETTER, inAnyCase)]
+    return { substring: longest(parts), patterns, ignoresCase: true }
   }
   const all =
     search.type === 'json'
@@ -44,6 +47,16 @@ export function prefilterOf(search: InputSearch): Prefilter {
     }),
     patterns: leaves.slice(0, MAX_PATTERNS).map(patternOf),
   }
+}
+
+export function lowerAscii(text: string): string {
+  return text.replaceAll(/[A-Z]+/g, (letters) => letters.toLowerCase())
+}
+
+function inAnyCase(letter: string): string {
+  const upper = letter.toUpperCase()
+  const forms = [letter, upper, letter.toLowerCase(), ...(upper === 'Σ' ? ['σ', 'ς'] : [])]
+  return `(?:${[...new Set(forms)].join('|')})`
 }
 
 /** False if the stored text may have something else, as for a placeholder. */

@@ -1,4 +1,4 @@
-import { HIDDEN } from '../secrets/secret-names.ts'
+import { HIDDEN } from '../../core/secrets/secret-names.ts'
 import { JSON_TOKEN } from './json-tokens.ts'
 
 // A shorter value occurs in many keys by chance, so it counts only as a whole word.

@@ -1,5 +1,5 @@
-import { hideInText } from './hide-in-text.ts'
-import { HIDDEN, isSecretName } from './secret-names.ts'
+import { hideInText } from '../../core/secrets/hide-in-text.ts'
+import { HIDDEN, isSecretName } from '../../core/secrets/secret-names.ts'
 
 /**
  * Hides the values of properties with names like `password`, at any depth, and secrets inside other

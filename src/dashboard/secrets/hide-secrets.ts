@@ -1,12 +1,12 @@
 import { hideInJson } from './hide-in-json.ts'
-import { hideInText } from './hide-in-text.ts'
+import { hideInText } from '../../core/secrets/hide-in-text.ts'
 
 /**
  * Hides secrets in a value. This is the default of the dashboard's `redact` option.
  *
  * It replaces the values of properties with names like `password`, `token` or `privateKey` with the
  * string `hidden`, at any depth. In strings it replaces such assignments, credentials in headers
- * and URLs, JWTs and private keys.
+ * and URLs, tokens in links, JWTs, private keys and the parameters of failed queries.
  *
  * @example
  * ```ts

@@ -1,6 +1,9 @@
-import { hideQueryValues, hideQueryValuesInStack } from '../../core/query-errors.ts'
+import { WITHOUT_MESSAGE } from '../../core/contracts/without-message.ts'
+import { hideInError } from '../../core/secrets/hide-in-text.ts'
+import { errorKey } from '../../index.ts'
 import type { ErrorKey, RecordedError } from '../../index.ts'
 import type { DocumentResponse, JobErrorResponse } from '../api-types/jobs.ts'
+import { changedParts } from './changed-parts.ts'
 import { hideInJson } from './hide-in-json.ts'
 import { hideSecrets } from './hide-secrets.ts'
 import { stringifyWithBigints } from '../../core/json.ts'
@@ -21,12 +24,22 @@ export interface RedactAbout {
  */
 export type Redact = (value: unknown, about: RedactAbout) => unknown
 
-/** Applies `redact` to everything that is stored and could hold a secret. */
+/** What a viewer who may not see payloads reads instead of the message of an error. */
+export const HIDDEN_MESSAGE = 'message hidden, as it may quote payloads'
+
+/**
+ * Applies `redact` to everything that is stored and could hold a secret. No pattern finds every value in the message of an
+ * error, so a viewer who may not see payloads gets only its name, code and status.
+ */
 export interface Redaction {
+  /** To be spread into the options of `jobs.failures` and the `error` of a filter, so that these reveal no more. */
+  readonly comparison: { readonly [WITHOUT_MESSAGE]: boolean }
   /** The text of an error or a note. */
   text(text: string, about: RedactAbout): string
   error(error: ErrorKey, kind: string): JobErrorResponse
   stack(error: RecordedError, kind: string): string | null
+  /** Redacts JSON text. */
+  json(stored: string, about: RedactAbout): string
   /** A document of a job: a value, or a `JsonText`. Null if there is none. */
   document(stored: unknown, about: RedactAbout, isFull?: boolean): DocumentResponse | null
 }
@@ -36,7 +49,7 @@ const MAX_INLINE_DOCUMENT_BYTES = 64 * 1024
 
 export function createRedaction(redact: Redact, seesPayloads = true): Redaction {
   function text(text: string, about: RedactAbout): string {
-    return apply(seesPayloads || about.part !== 'error' ? text : hideQueryValues(text), about)
+    return seesPayloads || about.part !== 'error' ? apply(text, about) : HIDDEN_MESSAGE
   }
 
   function apply(text: string, about: RedactAbout): string {
@@ -54,26 +67,34 @@ export function createRedaction(redact: Redact, seesPayloads = true): Redaction 
   }
 
   return {
+    comparison: { [WITHOUT_MESSAGE]: !seesPayloads },
     text,
-    error: ({ name, message, status, code }, kind) => ({
-      name,
-      message: text(message, { kind, part: 'error' }),
-      ...(typeof status === 'number' && { status }),
-      ...(typeof code === 'string' && { code: text(code, { kind, part: 'error' }) }),
-    }),
+    json: jsonOf,
+    error(error, kind) {
+      const { name, message, status } = error
+      // Without a message, the code of a cause is all that explains an error such as "fetch failed".
+      const { code } = seesPayloads ? error : errorKey(error)
+      return {
+        name,
+        message: text(message, { kind, part: 'error' }),
+        ...(typeof status === 'number' && { status }),
+        ...(typeof code === 'string' && { code: apply(code, { kind, part: 'error' }) }),
+      }
+    },
     stack(error, kind) {
-      if (error.stack === null) return null
-      const stack = seesPayloads ? error.stack : hideQueryValuesInStack(error.stack, error)
-      return apply(stack, { kind, part: 'error' })
+      // A stack repeats the message, whose lines may look like frames.
+      if (error.stack === null || !seesPayloads) return null
+      if (redact === hideSecrets) return hideInError(error).stack
+      return apply(error.stack, { kind, part: 'error' })
     },
     document(stored, about, isFull = false) {
       const json = textOf(stored)
       if (json === undefined) return null
       const bytes = Buffer.byteLength(json)
-      return {
-        text: bytes > MAX_INLINE_DOCUMENT_BYTES && !isFull ? null : jsonOf(json, about),
-        bytes,
-      }
+      if (bytes > MAX_INLINE_DOCUMENT_BYTES && !isFull) return { text: null, bytes }
+      const shown = jsonOf(json, about)
+      const redacted = changedParts(shown, json).map(({ start, end }) => [start, end] as const)
+      return { text: shown, bytes, ...(redacted.length > 0 && { redacted }) }
     },
   }
 }

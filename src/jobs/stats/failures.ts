@@ -1,4 +1,5 @@
 import { hideQueryValuesInStack } from '../../core/query-errors.ts'
+import { isWithoutMessage } from '../../core/contracts/without-message.ts'
 import { checkBoolean, checkOptions } from '../../core/options.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import { checkDuration } from '../../core/time/duration.ts'
@@ -74,10 +75,12 @@ export async function readFailures(
   checkOptions('failures()', options, ['last', 'kind', 'byCause'])
   const last = options.last === undefined ? DEFAULT_PERIOD_MS : checkDuration('last', options.last)
   const from = clock.now() - last
+  const withoutMessage = isWithoutMessage(options)
   const rows = await runner.run(failureGroups, {
     after: instantText(from),
     kind: options.kind === undefined ? null : kindOption(options.kind),
     by_cause: checkBoolean('byCause', options.byCause ?? false),
+    without_message: withoutMessage,
     bound: MAX_SCANNED_FAILURES,
     most: MAX_GROUPS,
   })
@@ -86,7 +89,9 @@ export async function readFailures(
     from: new Date(from),
     until: new Date(readUntil ?? from),
     isComplete: readUntil === null,
-    groups: rows.filter(isGroup).map(groupOf),
+    groups: rows
+      .filter(isGroup)
+      .map((row) => groupOf(withoutMessage ? { ...row, stack: null } : row)),
   }
 }
 

@@ -113,7 +113,7 @@ test('hostile logs, messages, codes and causes stay text, also on a phone', asyn
 })
 
 test('the summary and the run have the status, the code and the causes of an error', async () => {
-  const { mill, page, go } = await show({ access: () => 'view' })
+  const { mill, page, go } = await show()
   const cause = Object.assign(new Error('socket hang up'), { code: 'ECONNRESET' })
   const id = await die(
     mill,
@@ -188,7 +188,7 @@ test('a very long run, an expired lease and lost runs are named with their worke
 })
 
 test('the list and the summary show a reason that is at the end of its message', async () => {
-  const { mill, page, go } = await show({ access: () => 'view' })
+  const { mill, page, go } = await show()
   await die(mill, prismaError(['a']))
   const id = await die(mill, knexError(2_000))
   await go('/jobs?state=dead')

@@ -12,9 +12,9 @@ const hooks = defineOutbox('webhooks', {
 })
 
 test.each([
-  ['operate', 'acme'],
-  ['view', 'not shown'],
-] as const)('with access to %s, a stuck key is listed as "%s"', async (level, key) => {
+  ['operate', 'acme', 'status 500'],
+  ['view', 'not shown', 'message hidden, as it may quote payloads'],
+] as const)('with access to %s, a stuck key is listed as "%s"', async (level, key, message) => {
   const { mill, sql, page, go } = await show({ access: () => level, at: '/locks' })
   const { id } = await mill.send(hooks, 'acme')
   await Promise.all(Array.from({ length: 21 }, () => mill.send(hooks, 'acme')))
@@ -28,7 +28,7 @@ test.each([
   const table = page.getByRole('table', { name: 'Keys furthest behind' })
   await expect
     .poll(() => table.locator('td').allInnerTexts())
-    .toEqual(['webhooks', key, expect.stringMatching(/^3\sh/), '22', 'Error: status 500'])
+    .toEqual(['webhooks', key, expect.stringMatching(/^3\sh/), '22', `Error: ${message}`])
   expect((await page.content()).includes('acme')).toBe(level === 'operate')
   await page.setViewportSize({ width: 375, height: 700 })
   await page.evaluate(axe.source)

@@ -3,6 +3,7 @@ import { useMemo, useState } from 'preact/hooks'
 import type { DocumentResponse } from '../../api-types/jobs.ts'
 import { formatError } from '../store/mutate.ts'
 import { notice } from '../store/notice.ts'
+import { MASK } from '../../search/json-tokens.ts'
 import { indentJson } from '../format/indent-json.ts'
 import { bytesText } from '../format/numbers.ts'
 import { CopyButton } from './copy-button.tsx'
@@ -16,11 +17,12 @@ interface DocumentProps {
 
 /** A stored document, exactly as it is stored, but indented. */
 export function Document({ title, of, load }: DocumentProps): VNode {
-  const [loaded, setLoaded] = useState<string | null>(null)
-  const text = of.text ?? loaded
+  const [loaded, setLoaded] = useState<DocumentResponse | null>(null)
+  const shown = of.text === null ? (loaded ?? of) : of
+  const { text } = shown
   const read = async (): Promise<void> => {
     try {
-      setLoaded((await load())?.text ?? null)
+      setLoaded(await load())
     } catch (error) {
       notice.set({ text: `${title} could not be loaded: ${formatError(error)}`, isError: true })
     }
@@ -40,17 +42,26 @@ export function Document({ title, of, load }: DocumentProps): VNode {
       {text === null ? (
         <p class="dim">It is large, so it is loaded on demand.</p>
       ) : (
-        <Json text={text} />
+        <Json of={shown} />
       )}
     </section>
   )
 }
 
-/** Matches a value that the server redacted. */
-const HIDDEN = /(?<=: )"hidden"/
+/** The text with a mask for each value that the server has hidden as a whole. */
+function withMasks({ text, redacted = [] }: DocumentResponse): string {
+  let masked = ''
+  let copied = 0
+  for (const [start, end] of redacted) {
+    if (text?.slice(start, end) !== '"hidden"') continue
+    masked += text.slice(copied, start) + MASK
+    copied = end
+  }
+  return masked + (text ?? '').slice(copied)
+}
 
-export function Json({ text }: { text: string }): VNode {
-  const parts = useMemo(() => indentJson(text).split(HIDDEN), [text])
+export function Json({ of }: { of: DocumentResponse }): VNode {
+  const parts = useMemo(() => indentJson(withMasks(of)).split(MASK), [of])
   return (
     <pre tabIndex={0} class="json">
       {parts.map((part, at) => (

@@ -7,6 +7,7 @@ import type {
   OutboxesResponse,
 } from '../../api-types/operations.ts'
 import { messageLine } from '../../../core/query-errors.ts'
+import { ErrorFields } from '../components/error-text.tsx'
 import { Page } from '../layout/page.tsx'
 import type { PageProps } from '../layout/page.tsx'
 import { Dialog, DialogActions } from '../components/dialog.tsx'
@@ -149,6 +150,7 @@ function KeyCells({ of }: { of: LaggingKeyResponse }): VNode {
       <td class="err">
         {of.error === null ? null : (
           <span class="line-of-error">
+            <ErrorFields of={of.error} />
             {of.error.name}: {messageLine(of.error.message)}
           </span>
         )}

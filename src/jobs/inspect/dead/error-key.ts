@@ -7,6 +7,7 @@ import {
   withoutVariables,
   withoutVariablesSql,
 } from '../../../core/message-rules.ts'
+import { isWithoutMessage } from '../../../core/contracts/without-message.ts'
 import type { RecordedError } from '../../../core/recorded-error.ts'
 import { InvalidOptionError } from '../../../errors.ts'
 import { causeOf } from './error-cause.ts'
@@ -120,6 +121,7 @@ export function errorParams(filter: ErrorKey | undefined): ErrorParams {
     error_status: status === undefined && !exact ? null : String(status ?? ''),
     error_code: code === undefined && !exact ? null : (code ?? ''),
   }
+  if (isWithoutMessage(filter)) return { ...fields, error_pattern: '', error_line: '' }
   const line = firstLine(message)
   if (exact) return { ...fields, error_pattern: keyPattern(line, `(?:#|${ID})`) }
   // A filter is either copied from a group, or written from a message. Only the former stands for other ids and addresses.

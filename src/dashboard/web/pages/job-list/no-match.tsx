@@ -18,7 +18,7 @@ const HINTS = {
   id: 'The job may have been deleted, by hand or after its retention.',
   field: 'The name and the whole value must match, including case.',
   json: 'Each value must match exactly: 7 is not "7".',
-  text: 'Text is case-sensitive, and a key must be complete.',
+  text: 'A key must be complete.',
 } as const
 
 /** The empty state: what was searched, why a job may be missing, and a button to remove each filter. */

@@ -1,5 +1,6 @@
 import type { VNode } from 'preact'
 import { messageLine } from '../../../../core/query-errors.ts'
+import { ErrorFields } from '../../components/error-text.tsx'
 import { STEP_LABELS } from '../../../../core/format/step-labels.ts'
 import type { JobRowResponse } from '../../../api-types/jobs.ts'
 import { Moment } from '../../components/time.tsx'
@@ -28,6 +29,7 @@ export function Details({
       ) : null}
       {error === null ? null : (
         <span class="line-of-error" title={`${error.name}: ${error.message}`}>
+          <ErrorFields of={error} />
           {error.name}: {messageLine(error.message)}
         </span>
       )}

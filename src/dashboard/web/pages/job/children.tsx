@@ -1,6 +1,7 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import { messageLine } from '../../../../core/query-errors.ts'
+import { ErrorFields } from '../../components/error-text.tsx'
 import type { ChildrenResponse } from '../../../api-types/jobs.ts'
 import { Moment } from '../../components/time.tsx'
 import { Name, State } from '../../components/labels.tsx'
@@ -77,6 +78,7 @@ function Child({ job }: { job: ChildrenResponse['items'][number] }): VNode {
         </span>
         {job.error === null ? null : (
           <p>
+            <ErrorFields of={job.error} />
             {job.error.name}: {messageLine(job.error.message)}
           </p>
         )}

@@ -2,6 +2,7 @@ import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import type { CopyResponse } from '../../../api-types/requests.ts'
 import type { JobDetailsResponse } from '../../../api-types/jobs.ts'
+import { keepsPlaceholder } from '../../../secrets/placeholders.ts'
 import { Dialog, DialogActions } from '../../components/dialog.tsx'
 import { JsonEditor, validateJson } from '../../components/json-editor.tsx'
 import { mutate } from '../../store/mutate.ts'
@@ -19,7 +20,7 @@ export function CopyDialog({ job, close }: { job: JobDetailsResponse; close: () 
   const [group, setGroup] = useState('')
   const haltsKey = job.state === 'dead' && job.messageOrder === 'blocking'
   const [isInPlace, setInPlace] = useState(haltsKey)
-  const error = input === initialInput ? null : validateInput(input)
+  const error = input === initialInput ? null : validateInput(input, job)
   const send = async (): Promise<void> => {
     close()
     // If the input is unchanged, the server copies the stored one, including what this page does not show.
@@ -74,8 +75,8 @@ export function CopyDialog({ job, close }: { job: JobDetailsResponse; close: () 
   )
 }
 
-function validateInput(text: string): string | null {
-  // A copy with the placeholder instead of a secret would fail later, with no hint of the cause.
-  const isHidden = /: "hidden"/.test(text)
-  return validateJson(text) ?? (isHidden ? 'Replace "hidden" with the real value.' : null)
+function validateInput(text: string, { input }: JobDetailsResponse): string | null {
+  const invalid = validateJson(text)
+  if (invalid !== null || input === null) return invalid
+  return keepsPlaceholder(input, text) ? 'Replace "hidden" with the real value.' : null
 }

@@ -88,7 +88,9 @@ function failedStepText({ error }: Job, steps: readonly StepResponse[]): string 
   const call = steps.find(({ child }) => child !== null && error?.message.includes(child))
   if (call?.hasChildCompleted)
     return 'Its child job had failed, and has completed since. Retry the workflow to continue with the result of the child.'
-  return `${call === undefined ? 'A step or wait failed' : 'A child job did not complete'}, which ends a workflow without further retries.`
+  // A viewer who may not see payloads has only the name.
+  const isCall = call !== undefined || error?.name === 'CallFailedError'
+  return `${isCall ? 'A child job did not complete' : 'A step or wait failed'}, which ends a workflow without further retries.`
 }
 
 function deadText(job: Job, steps: readonly StepResponse[]): string {

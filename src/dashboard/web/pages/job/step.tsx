@@ -75,14 +75,15 @@ interface ValueProps {
 
 /** One line that expands to the full value. A large value is loaded on expansion. */
 function Value({ of, entry, fullPath }: ValueProps): VNode {
-  const [loaded, setLoaded] = useState<string | null>(null)
-  const text = of.text ?? loaded
+  const [loaded, setLoaded] = useState<DocumentResponse | null>(null)
+  const shown = of.text === null ? (loaded ?? of) : of
+  const { text } = shown
 
   async function read(isOpen: boolean): Promise<void> {
     if (!isOpen || text !== null) return
     try {
       const { data } = await fetchApi<PageResponse<StepResponse>>(fullPath)
-      setLoaded(data?.items.find((step) => step.entry === entry)?.value?.text ?? null)
+      setLoaded(data?.items.find((step) => step.entry === entry)?.value ?? null)
     } catch (error) {
       notice.set({ text: `Could not load the value: ${formatError(error)}`, isError: true })
     }
@@ -91,7 +92,7 @@ function Value({ of, entry, fullPath }: ValueProps): VNode {
   return (
     <details class="d value" onToggle={(event) => void read(event.currentTarget.open)}>
       <summary data-row="">{of.text ?? bytesText(of.bytes)}</summary>
-      {text === null ? null : <Json text={text} />}
+      {text === null ? null : <Json of={shown} />}
     </details>
   )
 }

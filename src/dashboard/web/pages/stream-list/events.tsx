@@ -69,7 +69,7 @@ function EventData({ data }: { data: EventsResponse['events'][number]['data'] })
   return (
     <details onToggle={(event) => setOpen(event.currentTarget.open)}>
       <summary data-row="">{data.text.slice(0, 400)}</summary>
-      {isOpen ? <Json text={data.text} /> : null}
+      {isOpen ? <Json of={data} /> : null}
     </details>
   )
 }

@@ -1,12 +1,18 @@
+import { hideQueryValues, hideQueryValuesInStack } from '../query-errors.ts'
+import { hideInLinks } from './hide-in-links.ts'
 import { HIDDEN, isSecretName } from './secret-names.ts'
 
 // `Authorization: Bearer eyJ…`, also alone.
 const BEARER = /\b(Bearer\s+)[\w.~+/=#-]{6,}/gi
 const BASIC = /\b(Basic\s+)([A-Za-z\d+/]{4,}={0,2})/gi
-// `postgres://ada:pw@host`. The user name may be empty, as in Redis URLs.
-const USER_INFO = /(\/\/[^\s/:@"']*:)[^\s/@"']+(?=@)/g
+// `postgres://ada:pw@host`. The user name may be empty, as in Redis URLs. `***` and `user:password` are Millrace's own words.
+const USER_INFO = /(\/\/[^\s/:@"']*:)(?!\*\*\*@|(?<=\/user:)password@)[^\s/@"']+(?=@)/g
+// `https://TOKEN@host`
+const TOKEN_AS_USER = /(https?:\/\/)[\w-]{20,}(?=(?::[^\s/@"']*)?@)/gi
 // In a URL these names are secrets too.
-const SIGNED_URL = /([?&](?:amp;)?(?:[\w-]{0,20}signature|sig|hmac|key)=)[^\s&"'`#]+/gi
+// A short `code` is that of a country or an error.
+const SIGNED_URL =
+  /([?&](?:amp;)?(?:(?:[\w-]{0,20}signature|sig|hmac|key)=|code=(?=[\w%./~-]{6})))[^\s&"'`#]+/gi
 const JWT = /(?<![\w-])eyJ[\w-]{8,}\.[\w-]{8,}\.[\w-]*/g
 // A truncated message has no last line.
 const PRIVATE_KEY = /-----BEGIN [A-Z ]{0,20}PRIVATE KEY-----[^]*?(?:-----END [A-Z ]{0,40}-----|$)/g
@@ -36,16 +42,38 @@ const WORD = /()[^\s"'`,;)]+/y
 
 /**
  * Hides secrets in free text, such as an error message: what is assigned to a name like `password`, credentials
- * in headers and URLs, JWTs and private keys.
+ * in headers and URLs, tokens in links, JWTs, private keys and the parameters of failed queries.
  */
 export function hideInText(text: string): string {
+  return hideCredentials(hideQueryValues(text))
+}
+
+/** An `Error` or a `RecordedError`. */
+export interface ErrorText {
+  readonly name: string
+  readonly message: string
+  readonly stack?: string | null | undefined
+  readonly causes?: readonly { readonly name: string; readonly message: string }[]
+}
+
+/** An error as logs, spans and the dashboard show it. Unlike `hideInText`, it keeps the frames and causes after a query. */
+export function hideInError(error: ErrorText): ErrorText & { readonly stack: string | null } {
+  const { name, message, stack } = error
+  return {
+    name,
+    message: hideInText(message),
+    stack: typeof stack === 'string' ? hideCredentials(hideQueryValuesInStack(stack, error)) : null,
+  }
+}
+
+function hideCredentials(text: string): string {
   let result = hideNamedValues(text.replaceAll(PRIVATE_KEY, HIDDEN))
   for (const pattern of OTHER_SYNTAXES) {
     result = result.replaceAll(pattern, (match, ...[before, name = '', value = '']: string[]) =>
       isSecretName(name, /^\d+$/.test(value)) ? `${before}${HIDDEN}` : match,
     )
   }
-  return result
+  result = result
     .replaceAll(PREFIXED_KEY, HIDDEN)
     .replaceAll(CURL_USER, `$1${HIDDEN}`)
     .replaceAll(BEARER, `$1${HIDDEN}`)
@@ -53,8 +81,10 @@ export function hideInText(text: string): string {
       isLogin(value) ? `${scheme}${HIDDEN}` : match,
     )
     .replaceAll(USER_INFO, `$1${HIDDEN}`)
+    .replaceAll(TOKEN_AS_USER, `$1${HIDDEN}`)
     .replaceAll(SIGNED_URL, `$1${HIDDEN}`)
     .replaceAll(JWT, HIDDEN)
+  return hideInLinks(result)
 }
 
 function hideNamedValues(text: string): string {

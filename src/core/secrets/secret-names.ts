@@ -1,6 +1,6 @@
 // These count anywhere in a name, so that `accesstoken` and `userPassword2` are secrets.
 const SECRET_PART =
-  /pass_?w(?:or)?d|passphrase|passcode|secret|token|authorization|cookie|credential|iban|card|jwt|session_?id|(?:api|private|access|signing|encryption|master|ssh)_?key/
+  /pass_?w(?:or)?d|passphrase|passcode|secret|token|authorization|cookie|credential|iban|card|jwt|session_?id|(?:api|private|access|signing|encryption|master|ssh)_?key|(?:reset|recovery|verification|activation|invite|invitation|login|oob)_?code/
 // These are parts of many other words, so they count only as the last word of a name.
 const SECRET_LAST_WORD = /(?:^|_)(?:(?<!boarding_)pass|pwd|pin|otp|cvv2?|cvc2?|ssn|auth)$/
 const ORDINARY_WORD =
