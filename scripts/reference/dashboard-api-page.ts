@@ -87,6 +87,7 @@ codes that come from the library.
 | 403 | \`NO_PAYLOADS\` | A viewer who may not see payloads requested a log, the list of groups, or a search in inputs, keys or groups |
 | 403 | \`CROSS_SITE\` | The request comes from a page on another site |
 | 404 | \`UNKNOWN_JOB\`, \`UNKNOWN_SCHEDULE\`, \`EVENTS_TRIMMED\`, \`UNKNOWN_ROUTE\` | The object or route does not exist |
+| 409 | \`CONFLICT\` | The state is not the one that the request names. The message says what it is now |
 | 413 | \`PAYLOAD_TOO_LARGE\` | The body or the payload is too large |
 | 429 | | \`millrace dashboard\` only: too many wrong passwords |
 | 500 | \`FAILED\` | An unexpected error. See the server's log |
@@ -192,21 +193,28 @@ const TEXTS: ReadonlyMap<string, Text> = new Map<string, Text>([
   ['GET queues/backlog', ['`BacklogResponse`', 'The binding limit of `queue`, and when it drains']],
   [
     'GET queues/decisions',
-    ['`DecisionsResponse`', 'The last 10 manual changes to `queue` and its groups'],
+    ['`DecisionsResponse`', 'The last 10 changes to `queue` and its groups'],
   ],
   [
     'POST queues/groups',
     ['`GroupsResponse`', 'Body: `GroupsQuery`. Only for viewers who may see payloads'],
   ],
-  ['POST queues/pause', ['', 'Body: `QueueRequest`']],
-  ['POST queues/resume', ['', 'Body: `QueueRequest`. Also ends a hold']],
+  ['GET queues/exists', ['`QueueExistsResponse`', 'Whether `queue` is known']],
+  ['POST queues/pause', ['`QueueChangeResponse`', 'Body: `QueueRequest`']],
+  ['POST queues/resume', ['`QueueChangeResponse`', 'Body: `QueueRequest`. Also ends a hold']],
   ['POST queues/pause-all', ['`AllQueuesResponse`', 'Pauses all queues that are currently in use']],
   [
     'POST queues/resume-all',
     ['`AllQueuesResponse`', 'Resumes only the queues that `pause-all` paused'],
   ],
-  ['POST queues/limit', ['', 'Body: `QueueRequest`. `limits` replaces the override']],
-  ['POST queues/defaults', ['', 'Body: `QueueRequest`. `defaults` replaces the previous defaults']],
+  [
+    'POST queues/limit',
+    ['`QueueChangeResponse`', 'Body: `QueueRequest`. `limits` replaces the override'],
+  ],
+  [
+    'POST queues/defaults',
+    ['`QueueChangeResponse`', 'Body: `QueueRequest`. `defaults` replaces the previous defaults'],
+  ],
   [
     'GET workers',
     [
@@ -240,7 +248,10 @@ const TEXTS: ReadonlyMap<string, Text> = new Map<string, Text>([
     ],
   ],
   ['GET locks', ['`LocksResponse`', 'Up to 1 000 locks. Parameter: `after` (a name)']],
-  ['POST locks/release', ['', 'Body: `NameRequest`. The holder may still be running']],
+  [
+    'POST locks/release',
+    ['`ReleaseResponse`', 'Body: `ReleaseRequest`. The holder may still be running'],
+  ],
   [
     'GET outboxes',
     [

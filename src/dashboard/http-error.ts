@@ -13,6 +13,16 @@ export class HttpError extends Error {
   }
 }
 
+/** The state is not the one that the request names. `current` is what a repeated request would have to name. */
+export class ConflictError extends HttpError {
+  readonly current: object
+
+  constructor(message: string, current: object) {
+    super(409, 'CONFLICT', message)
+    this.current = current
+  }
+}
+
 const STATUSES: ReadonlyMap<string, number> = new Map([
   ['INVALID_OPTION', 400],
   ['INVALID_NAME', 400],

@@ -1,4 +1,5 @@
 import type { ErrorResponse } from './api-types/requests.ts'
+import { ConflictError } from './http-error.ts'
 import type { HttpError } from './http-error.ts'
 import type { Target } from './target.ts'
 
@@ -43,10 +44,12 @@ export interface JsonResponseOptions {
 }
 
 /** API errors are sent as JSON, all others as plain text. */
-export function errorResponse({ status, code, message }: HttpError, target: Target): Response {
+export function errorResponse(error: HttpError, target: Target): Response {
+  const { status, code, message } = error
   const headers = status === 503 ? { 'retry-after': '5' } : {}
   if (target.type === 'api' || target.type === 'unknown') {
-    const body: ErrorResponse = { error: { code, message } }
+    const current = error instanceof ConflictError && { current: error.current }
+    const body: ErrorResponse = { error: { code, message, ...current } }
     return jsonResponse(JSON.stringify(body), { status, headers })
   }
   const type = { 'content-type': 'text/plain; charset=utf-8' }

@@ -11,14 +11,15 @@ export type OpenParams = DecisionParams & {
   readonly what: string
   readonly name: string
   readonly job_id: string | null
+  readonly change: string | null
 }
 
 // Runs before the change, so that no change lacks a record. The count stays null if the process dies.
 export const openJobDecision: Statement<OpenParams, { id: string }> = statement(
   'open_job_decision',
   `
-insert into millrace.decisions as d (at, what, name, job_id, decided_by, why)
-values ($now::text::timestamptz, $what::text, $name::text, $job_id::text, $by::text, $why::text)
+insert into millrace.decisions as d (at, what, name, job_id, decided_by, why, change)
+values ($now::text::timestamptz, $what::text, $name::text, $job_id::text, $by::text, $why::text, $change::text::json)
 returning d.id::text as id`,
 )
 
@@ -30,7 +31,7 @@ export const closeJobDecision: Statement<
   'close_job_decision',
   `
 with own as materialized (
-  select d.id, d.what, d.name, d.decided_by, d.why, coalesce($count::int, d.job_count) as jobs
+  select d.id, d.what, d.name, d.decided_by, d.why, d.change::text as change, coalesce($count::int, d.job_count) as jobs
   from millrace.decisions d
   where d.id = $id::text::bigint
 ),
@@ -44,7 +45,7 @@ added as (
       select e.id
       from millrace.decisions e
       where e.what = o.what and e.name = o.name and e.at >= $since::text::timestamptz
-        and (e.id < o.id and e.job_count is not null and (e.decided_by, e.why) is not distinct from (o.decided_by, o.why)) is true
+        and (e.id < o.id and e.job_count is not null and (e.decided_by, e.why, e.change::text) is not distinct from (o.decided_by, o.why, o.change)) is true
       order by e.at
       limit 1
     ) e

@@ -4,6 +4,10 @@ import type { DecisionParams } from '../journal/decisions.ts'
 import { pruneOldRows, statement } from '../database/statement.ts'
 import type { Statement } from '../database/statement.ts'
 
+// If a lock outlives its run, the job is appended to `owner`. Every release of Millrace overwrites that column when it
+// takes a lock, so the mark never passes to the next holder.
+const JOB_MARK = `' after a run of job '`
+
 // Takes the lock from its holder. The holder learns of it by the notification, or at its next
 // renewal.
 export const breakLock: Statement<
@@ -19,9 +23,9 @@ with released as (
     and l.holder is not null
     and (l.token = $token::float8) is not false
     and (l.expires_at > $now::text::timestamptz) is true
-  returning l.name
+  returning l.name, split_part(l.owner, ${JOB_MARK}, 1) as owner, l.token
 ),
-${decided('release-lock', { name: 'released.name', changed: 'released' })},
+${decided('release-lock', { name: 'released.name', change: `json_build_object('before', json_build_object('owner', owner, 'token', token))`, changed: 'released' })},
 hints as (
   select count(pg_notify('{{channel}}', 'unlock ' || released.name)) as sent
   from released
@@ -31,10 +35,6 @@ select released.name
 from released
 where (select sent from hints) is not null`,
 )
-
-// If a lock outlives its run, the job is appended to `owner`. Every release of Millrace overwrites that column when it
-// takes a lock, so the mark never passes to the next holder.
-const JOB_MARK = `' after a run of job '`
 
 export const markOutlivedLock: Statement<
   { name: string; holder: string; owner: string; job: string },
@@ -81,9 +81,7 @@ export interface ListedLockRow {
   readonly waiting: number
 }
 
-export const listLocks: Statement<{ after: string; most: number }, ListedLockRow> = statement(
-  'list_locks',
-  `
+const HELD_LOCKS = `
 select
   l.name,
   split_part(l.owner, ${JOB_MARK}, 1) as owner,
@@ -96,11 +94,21 @@ select
     where w.name = l.name and (w.seen_at > $now::text::timestamptz - interval '5 seconds') is true
   ) as waiting
 from millrace.locks l
-where l.name > $after::text
-  and l.holder is not null
-  and (l.expires_at > $now::text::timestamptz) is true
+where l.holder is not null
+  and (l.expires_at > $now::text::timestamptz) is true`
+
+export const listLocks: Statement<{ after: string; most: number }, ListedLockRow> = statement(
+  'list_locks',
+  `${HELD_LOCKS}
+  and l.name > $after::text
 order by l.name
 limit $most::int`,
+)
+
+export const heldLock: Statement<{ name: string }, ListedLockRow> = statement(
+  'held_lock',
+  `${HELD_LOCKS}
+  and l.name = $name::text`,
 )
 
 // Skips a row that is locked: a client is taking that lock again.

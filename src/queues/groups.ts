@@ -23,6 +23,7 @@ export interface GroupRecord {
   readonly oldestDueAt: Date | null
   /** Whether the group itself is paused. A pause of its queue is not reflected here. */
   readonly paused: boolean
+  readonly pausedSince: Date | null
   /** No job of the group starts before this time, because a run threw `RateLimited`. */
   readonly heldUntil: Date | null
   /** Its own limits from `queues.limit`. Null if the queue's `perGroup` applies. */
@@ -122,7 +123,8 @@ function toGroupRecord(row: GroupRow): GroupRecord {
     running: row.running,
     due: { value: row.due, exact: row.due <= GROUP_COUNT_LIMIT },
     oldestDueAt: dateOrNull(row.oldest_due_at),
-    paused: row.is_paused,
+    paused: row.paused_at !== null,
+    pausedSince: dateOrNull(row.paused_at),
     heldUntil: dateOrNull(row.held_until),
     override: row.override === null ? null : limitsFrom(decodeLimits(row.override)),
   }

@@ -297,6 +297,7 @@ test(
         await overrider.lane('maintenance').run(overrideLimits, {
           queue: joinQueue('api', `g${n % 5}`),
           limits: n % 2 === 0 ? '{"concurrency":60}' : '{}',
+          before: n < 5 || n % 2 === 0 ? '{}' : '{"concurrency":60}',
           by: null,
           why: null,
         })

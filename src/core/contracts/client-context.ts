@@ -2,6 +2,7 @@ import type { Clock } from '../time/clock.ts'
 import type { Origin } from './telemetry.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import type { ReadPreviews } from './job-search.ts'
+import type { ChangeQueue } from './queue-changes.ts'
 
 /**
  * What the other entry points of the package need from a client and applications do not: its clock,
@@ -13,6 +14,8 @@ export const CLIENT_CONTEXT: unique symbol = Symbol.for('millrace.client-context
 export interface ClientContext {
   readonly clock: Clock
   readonly origin: Origin
+  readonly changeQueue: ChangeQueue
+  readonly readLockHolder: ReadLockHolder
   /** Absent in older copies of the package. */
   readonly readPreviews?: ReadPreviews
   readonly readLatentSlots?: ReadLatentSlots
@@ -22,6 +25,11 @@ export interface ClientContext {
   /** What a `millrace` command needs at its end to reach this installation: ` --schema shop`. */
   readonly commandFlags?: string
 }
+
+/** Returns null if the lock is not held. */
+export type ReadLockHolder = (
+  name: string,
+) => Promise<{ readonly owner: string; readonly token: number } | null>
 
 /** Reads how many slots each queue wants for jobs that a worker must first make due. */
 type ReadLatentSlots = (

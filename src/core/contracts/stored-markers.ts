@@ -16,6 +16,9 @@ export const STALL_NOTE = 'the event loop of its worker was blocked'
 /** The `by` of the cancellations of `migrate label`. They fire no hook, and reach no child through its parent. */
 export const BY_LABEL = 'millrace migrate label'
 
+/** Starts the reason of a change of declared limits. Up to release 0.7.0, nothing else distinguishes it from an override. */
+export const DECLARED_LIMITS = 'declared limits: '
+
 /** Starts the reason of each pause of the dashboard's "Pause all queues", so that any process can resume just those. */
 export const ALL_PAUSED = 'All queues were paused'
 

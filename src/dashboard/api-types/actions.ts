@@ -76,7 +76,10 @@ export interface EnqueueResponse {
   readonly warnings?: readonly string[]
 }
 
-/** `POST api/queues/pause-all` and `resume-all` take `why`, `dryRun` and `cursor`. The counts are of queues. */
+/**
+ * `POST api/queues/pause-all` and `resume-all` take `why`, `dryRun` and `cursor`. The counts are of queues. `resume-all`
+ * also takes `seen`, the `pausedSince` of each queue by name, and responds with 409 if it would end other pauses.
+ */
 export interface AllQueuesResponse extends Pick<ChangeResponse, 'matched' | 'applied' | 'next'> {
   /** The queues that this step has changed, or that the dry run has found. */
   readonly queues: readonly string[]
@@ -103,8 +106,11 @@ export interface AuditEntryResponse {
   readonly at: Time
   /** Such as `pause-queue` or `remove-jobs`. Later releases may add types. */
   readonly what: string
-  /** `limits-set`, `limits-removed` or `hold-ended`, if `what` alone does not say that. */
+  /** `limits-set`, `limits-removed`, `limits-declared` or `hold-ended`, if `what` alone does not say that. */
   readonly detail?: string
+  /** The old and new values, where they are recorded. */
+  readonly before?: object
+  readonly after?: object
   /** The queue, schedule, lock or outbox. For jobs: their kind, or `jobs` if that is not known. */
   readonly name: string
   /** Absent if it is not about a group. Null for a viewer who may not see payloads. */

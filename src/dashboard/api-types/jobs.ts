@@ -200,6 +200,10 @@ export interface ReasonResponse {
   readonly limit?: 'concurrency' | 'rate' | 'hold'
   /** Only if the limit or the pause is that of its group, and not of the whole queue. */
   readonly ofGroup?: true
+  /** Only for a pause. */
+  readonly pausedSince?: Time
+  /** Only for a hold. */
+  readonly heldUntil?: Time
 }
 
 /** An entry of the journal. Fields that do not apply are null. */

@@ -5,6 +5,7 @@ import type {
   LimitsResponse,
   LimitStatusResponse,
   PolledResponse,
+  QueueLimitsResponse,
   Time,
 } from './values.ts'
 
@@ -23,6 +24,30 @@ export interface QueueResponse {
   readonly defaults: Readonly<Record<string, unknown>> | null
   /** Absent if it has no limits, and neither it nor a group had a hold lately. */
   readonly limits?: LimitStatusResponse
+}
+
+/** `GET api/queues/exists?queue=…` */
+export interface QueueExistsResponse extends PolledResponse {
+  /** Whether it has or had jobs, or a setting, worker, schedule or published kind names it. */
+  readonly exists: boolean
+}
+
+/** `POST api/queues/pause`, `resume`, `limit` and `defaults` */
+export interface QueueChangeResponse {
+  /** False if the queue or group was in this state already. */
+  readonly changed: boolean
+  readonly before: QueueStateResponse
+  readonly after: QueueStateResponse
+}
+
+export interface QueueStateResponse extends Pick<
+  QueueResponse,
+  'pausedSince' | 'pausedBy' | 'pausedWhy'
+> {
+  readonly heldUntil: Time | null
+  /** The override. This and `defaults` are `{}` if none is set. */
+  readonly limits: QueueLimitsResponse
+  readonly defaults: object
 }
 
 /** `GET api/queues/backlog?queue=…` */
@@ -54,12 +79,13 @@ export interface GroupResponse {
   readonly oldestDueAt: Time | null
   /** A pause of its queue does not show here. */
   readonly isPaused: boolean
+  readonly pausedSince: Time | null
   readonly heldUntil: Time | null
   /** Null: `perGroup` of the queue applies. */
   readonly override: LimitsResponse | null
 }
 
-/** `GET api/queues/decisions?queue=…`: the latest manual changes of a queue and its groups, newest first. */
+/** `GET api/queues/decisions?queue=…`: the latest changes of a queue and its groups, newest first. */
 export interface DecisionsResponse extends PolledResponse {
   readonly decisions: readonly DecisionResponse[]
 }
@@ -68,8 +94,11 @@ export interface DecisionResponse {
   readonly at: Time
   /** `resume-queue` also ends a hold. `set-queue` changes defaults or limits. */
   readonly what: 'pause-queue' | 'resume-queue' | 'set-queue'
-  /** `limits-set`, `limits-removed` or `hold-ended`, if it is one of these. */
+  /** `limits-set`, `limits-removed`, `limits-declared` or `hold-ended`, if it is one of these. */
   readonly detail?: string
+  /** The old and new limits or defaults. */
+  readonly before?: object
+  readonly after?: object
   /** Absent if it applies to the whole queue. Null for a viewer who may not see payloads. */
   readonly group?: string | null
   readonly by: string | null
@@ -184,6 +213,12 @@ export interface EventResponse {
 /** `GET api/locks` */
 export interface LocksResponse extends PolledResponse {
   readonly locks: readonly LockResponse[]
+}
+
+/** `POST api/locks/release` */
+export interface ReleaseResponse {
+  /** False if it was not held. */
+  readonly released: boolean
 }
 
 export interface LockResponse {

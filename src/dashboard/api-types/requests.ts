@@ -1,4 +1,5 @@
 import type { JobErrorResponse, GroupErrorResponse, StateName, WaitingName } from './jobs.ts'
+import type { QueueStateResponse } from './operations.ts'
 import type { Time } from './values.ts'
 
 /**
@@ -131,6 +132,10 @@ export interface QueueRequest {
   readonly group?: string
   /** In place of `group`, the id of one of its jobs: a viewer may not know its name. */
   readonly groupOf?: string
+  /** Values from an earlier response. If one has changed, nothing is done, and the status is 409. */
+  readonly seen?: Partial<
+    Pick<QueueStateResponse, 'pausedSince' | 'heldUntil' | 'limits' | 'defaults'>
+  >
 }
 
 /** `POST api/queues/groups` */
@@ -145,11 +150,19 @@ export interface GroupsQuery {
   readonly limit?: number
 }
 
-/** `POST api/schedules/pause`, `resume`, `run` and `remove`; `POST api/locks/release` */
+/** `POST api/schedules/pause`, `resume`, `run` and `remove` */
 export interface NameRequest {
   readonly name: string
   /** Only for `remove`. */
   readonly dryRun?: boolean
+  readonly why?: string
+}
+
+/** `POST api/locks/release` */
+export interface ReleaseRequest {
+  readonly name: string
+  /** From `LockResponse`. If the lock has another holder, it is not released, and the status is 409. */
+  readonly token?: number
   readonly why?: string
 }
 
@@ -163,5 +176,10 @@ export interface SkipRequest {
 
 /** The body of every error response. */
 export interface ErrorResponse {
-  readonly error: { readonly code: string; readonly message: string }
+  readonly error: {
+    readonly code: string
+    readonly message: string
+    /** With the code `CONFLICT`: the state that the request would have to name now. */
+    readonly current?: object
+  }
 }

@@ -40,6 +40,7 @@ function toGroupResponse(record: GroupRecord): GroupResponse {
     due,
     oldestDueAt: timeOrNull(record.oldestDueAt),
     isPaused: paused,
+    pausedSince: timeOrNull(record.pausedSince),
     heldUntil: timeOrNull(record.heldUntil),
     override: override && toLimitsResponse(override),
   }

@@ -42,6 +42,7 @@ export const jobChangeRoutes: Routes = {
       const to = { at: parameters.time('at'), priority: priorityOf(parameters) }
       return changeSelectedJobs(call, context, {
         what: 'reschedule-jobs',
+        after: to,
         apply: async (jobs, options) =>
           toChangeResponse(await context.mill.jobs.reschedule(jobs, to, options)),
       })

@@ -20,6 +20,8 @@ export type Selection = readonly string[] | JobFilter
 
 interface JobChange {
   readonly what: JobDecision['what'] | 'remove-jobs' | 'acknowledge-jobs'
+  /** The new values, for the audit log. */
+  readonly after?: JobDecision['after']
   readonly apply: (jobs: Selection, options: StepOptions) => Promise<ChangeResponse>
 }
 
@@ -27,7 +29,7 @@ interface JobChange {
 export async function changeSelectedJobs(
   call: Call,
   context: RouteContext,
-  { what, apply }: JobChange,
+  { what, after, apply }: JobChange,
 ): Promise<ChangeResponse> {
   const { parameters } = call
   const { clock } = context.clientContext
@@ -55,7 +57,7 @@ export async function changeSelectedJobs(
           ? jobs
           : { ...jobs, kind: jobs.kind ?? subject.kind },
       )
-    : context.mill.decisions.record({ what, ...subject, ...decision, since }, () => step()))
+    : context.mill.decisions.record({ what, after, ...subject, ...decision, since }, () => step()))
   if (countedAt === undefined) return response
   return {
     ...response,

@@ -1,6 +1,7 @@
-import type { LocksResponse } from '../api-types/operations.ts'
+import type { LocksResponse, ReleaseResponse } from '../api-types/operations.ts'
+import { ConflictError } from '../http-error.ts'
 import { decisionFromRequest, cachedRoute, changeRoute } from '../route.ts'
-import type { Routes } from '../route.ts'
+import type { Call, RouteContext, Routes } from '../route.ts'
 
 export const locksRoutes: Routes = {
   'GET locks': cachedRoute(['after'], async ({ parameters }, { cache, mill }) => {
@@ -17,12 +18,21 @@ export const locksRoutes: Routes = {
       }
     })
   }),
-  'POST locks/release': changeRoute(['name', 'why'], async (call, { mill }) => {
-    return {
-      released: await mill.locks.release(
-        call.parameters.required('name'),
-        decisionFromRequest(call),
-      ),
-    }
-  }),
+  'POST locks/release': changeRoute(['name', 'token', 'why'], release),
+}
+
+async function release(
+  call: Call,
+  { mill, clientContext }: RouteContext,
+): Promise<ReleaseResponse> {
+  const name = call.parameters.required('name')
+  const token = call.parameters.integer('token', Number.MAX_SAFE_INTEGER, 1)
+  const options = { ...decisionFromRequest(call), ...(token !== undefined && { token }) }
+  const released = await mill.locks.release(name, options)
+  const holder = released || token === undefined ? null : await clientContext.readLockHolder(name)
+  if (holder === null) return { released }
+  throw new ConflictError(
+    `The lock was not released: it has a new holder, ${holder.owner} with the token ${holder.token}.`,
+    holder,
+  )
 }

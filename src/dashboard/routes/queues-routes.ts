@@ -1,23 +1,32 @@
+import type { QueueChange } from '../../core/contracts/queue-changes.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import type { GroupDecisionOptions, Mill, QueueRecord } from '../../index.ts'
 import type {
   BacklogResponse,
   DecisionsResponse,
   NextJobsResponse,
+  QueueChangeResponse,
   QueueResponse,
+  QueueStateResponse,
   QueuesResponse,
 } from '../api-types/operations.ts'
+import { ConflictError } from '../http-error.ts'
+import { queueLimitsText } from '../limits-text.ts'
+import { ifPermitted } from '../published-kind.ts'
 import { decisionFromRequest, cachedRoute, changeRoute, fixedRoute } from '../route.ts'
 import type { Call, RouteContext, Routes } from '../route.ts'
+import { checkNameFilter } from './decisions-routes.ts'
 import { groupField, timeOrNull } from './job-response.ts'
 import { readKindStats } from './kind-stats.ts'
+import { readKnownNames } from './known-names.ts'
 import { toLimitStatusResponse } from './limits-response.ts'
 import { toJobRows } from './job-rows.ts'
 import { requireJob } from './job-kind.ts'
 
 const MAX_NEXT_JOBS = 200
 const MAX_DECISIONS = 10
-const TARGET_FIELDS = ['queue', 'group', 'groupOf', 'why']
+const TARGET_FIELDS = ['queue', 'group', 'groupOf', 'why', 'seen']
+const SEEN_FIELDS = ['pausedSince', 'heldUntil', 'limits', 'defaults'] as const
 
 export const queuesRoutes: Routes = {
   'GET queues': fixedRoute({ key: 'queues' }, (_call, context) => readQueues(context)),
@@ -56,42 +65,82 @@ export const queuesRoutes: Routes = {
     ['queue'],
     async ({ parameters, seesPayloads }, { cache, mill }) => {
       const queue = parameters.required('queue')
+      checkNameFilter(queue, seesPayloads)
       const key = JSON.stringify(['decisions', queue])
       return cache.get({ key }, () => readDecisions(mill, queue, seesPayloads))
     },
   ),
-  'POST queues/pause': changeRoute(TARGET_FIELDS, async (call, { mill }) => {
-    const { parameters } = call
-    await mill.queues.pause(parameters.required('queue'), await groupDecision(call, mill))
-    return {}
+  'GET queues/exists': cachedRoute(['queue'], async ({ parameters }, context) => {
+    const queue = parameters.required('queue')
+    const key = JSON.stringify(['exists', queue])
+    return context.cache.get({ key }, async () => ({ exists: await queueExists(queue, context) }))
   }),
-  'POST queues/resume': changeRoute([...TARGET_FIELDS, 'keepHold'], async (call, { mill }) => {
-    const { parameters } = call
-    const keepHold = parameters.boolean('keepHold')
-    await mill.queues.resume(parameters.required('queue'), {
-      ...(await groupDecision(call, mill)),
-      keepHold,
-    })
-    return {}
-  }),
-  'POST queues/limit': changeRoute([...TARGET_FIELDS, 'limits'], async (call, { mill }) => {
-    const { parameters } = call
-    const limits = parameters.object('limits')
+  'POST queues/pause': changeRoute(TARGET_FIELDS, (call, context) =>
+    changeQueue(call, context, { type: 'pause' }),
+  ),
+  'POST queues/resume': changeRoute([...TARGET_FIELDS, 'keepHold'], (call, context) =>
+    changeQueue(call, context, { type: 'resume', keepHold: call.parameters.boolean('keepHold') }),
+  ),
+  'POST queues/limit': changeRoute([...TARGET_FIELDS, 'limits'], async (call, context) => {
+    const limits = call.parameters.object('limits')
     if (limits === undefined)
       throw new InvalidOptionError(
         'limits',
         limits,
         'it is required. To remove the override, pass {}.',
       )
-    await mill.queues.limit(parameters.required('queue'), limits, await groupDecision(call, mill))
-    return {}
+    return changeQueue(call, context, { type: 'limit', limits })
   }),
-  'POST queues/defaults': changeRoute(['queue', 'why', 'defaults'], async (call, { mill }) => {
-    const { parameters } = call
-    const defaults = parameters.object('defaults') ?? {}
-    await mill.queues.set(parameters.required('queue'), defaults, decisionFromRequest(call))
-    return {}
-  }),
+  'POST queues/defaults': changeRoute(['queue', 'why', 'seen', 'defaults'], (call, context) =>
+    changeQueue(call, context, { type: 'set', defaults: call.parameters.object('defaults') ?? {} }),
+  ),
+}
+
+/** No index finds the completed jobs of a queue, so they are searched last, and only briefly. */
+async function queueExists(queue: string, context: RouteContext): Promise<boolean> {
+  const { mill } = context
+  if ((await readKnownNames(context)).queues.includes(queue)) return true
+  if ((await mill.jobs.totals()).some((each) => each.queue === queue)) return true
+  const published = (await ifPermitted(mill.kinds.list())) ?? []
+  if (published.some(({ options }) => options.queue === queue)) return true
+  // The totals lack the jobs of the last seconds.
+  const { items } = await mill.jobs.list({ queue }, { limit: 1, within: '500ms' }).page()
+  return items.length > 0
+}
+
+async function changeQueue(
+  call: Call,
+  { mill, clientContext }: RouteContext,
+  change: QueueChange,
+): Promise<QueueChangeResponse> {
+  const { parameters } = call
+  const queue = parameters.required('queue')
+  parameters.nested('seen')?.only(...SEEN_FIELDS)
+  const seen = parameters.object('seen') ?? {}
+  const options = { ...(await groupDecision(call, mill)), seen }
+  const { outcome, before, after } = await clientContext.changeQueue(queue, change, options)
+  if (outcome !== 'conflict') return { changed: outcome === 'changed', before, after }
+  const facts = SEEN_FIELDS.filter((name) => name in seen).map((name) => STATE_TEXTS[name](before))
+  // The viewer may not know the name of the group.
+  const subject = options.group === undefined ? `the queue ${queue}` : 'the group'
+  throw new ConflictError(
+    `Nothing was done, because ${subject} has changed in the meantime. Now ${facts.join(', and ')}.`,
+    before,
+  )
+}
+
+const STATE_TEXTS: Readonly<
+  Record<(typeof SEEN_FIELDS)[number], (state: QueueStateResponse) => string>
+> = {
+  pausedSince({ pausedSince, pausedBy, pausedWhy }) {
+    if (pausedSince === null) return 'it is not paused'
+    const by = pausedBy === null ? '' : ` by ${pausedBy}`
+    return `it is paused${by} since ${pausedSince}${pausedWhy === null ? '' : `: “${pausedWhy}”`}`
+  },
+  heldUntil: ({ heldUntil }) =>
+    heldUntil === null ? 'it is not on hold' : `it is on hold until ${heldUntil}`,
+  limits: ({ limits }) => `its override is: ${queueLimitsText(limits)}`,
+  defaults: ({ defaults }) => `its defaults are ${JSON.stringify(defaults)}`,
 }
 
 /** Who makes a change and why, and the group if it applies to only one. */
@@ -129,12 +178,13 @@ async function readDecisions(
   const { items } = await mill.decisions.list({ name: queue, limit: MAX_DECISIONS }).page()
   return {
     // A schedule, lock or outbox may have the same name.
-    decisions: items.flatMap(({ at, what, detail, by, why, ...decision }) =>
+    decisions: items.flatMap(({ at, what, detail, before, after, by, why, ...decision }) =>
       what === 'pause-queue' || what === 'resume-queue' || what === 'set-queue'
         ? {
             at: at.toISOString(),
             what,
             ...(detail && { detail }),
+            ...(before && after && { before, after }),
             ...groupField(decision, seesPayloads),
             by,
             why,

@@ -20,6 +20,8 @@ export function toReasonResponse(reason: ExplainReason, redact: RedactText): Rea
     job,
     ...(limit !== undefined && { limit }),
     ...(groupOf(reason) !== undefined && { ofGroup: true }),
+    ...(reason.code === 'queue-paused' && { pausedSince: reason.since.toISOString() }),
+    ...(reason.code === 'not-due' && limit === 'hold' && { heldUntil: reason.dueAt.toISOString() }),
   }
 }
 

@@ -158,10 +158,7 @@ test('the page of a job names each cause, and offers only the action that helps'
   await page.getByText(/Its group has been paused since .* Its group is on hold until/).waitFor()
   await expect.poll(actions).toEqual(['Resume group', ...others, 'Show workers'])
   await page.getByRole('button', { name: 'Resume group' }).click()
-  await page.getByText('The group was resumed.').waitFor()
-
-  await mill.enqueue(sync, 'acme', { priority: 0 })
-  await hold(mill, 'group')
+  await page.getByText('The group was resumed. It stays on hold').waitFor()
   await page.getByRole('button', { name: 'End hold of group' }).click()
   await page.getByText('The hold of the group has ended.').waitFor()
 

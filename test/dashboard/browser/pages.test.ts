@@ -49,7 +49,7 @@ test('a queue is paused and resumed, and gets defaults', async () => {
   await page.getByRole('button', { name: 'Edit defaults' }).click()
   await page.getByRole('textbox', { name: 'Defaults' }).fill('{ "priority": "low" }')
   await page.getByRole('button', { name: 'Save' }).click()
-  await page.getByText('New jobs of billing have these defaults.').waitFor()
+  await page.getByText('The defaults for new jobs of billing were changed.').waitFor()
   const { id } = await mill.enqueue(charge, { order: 'slow', amount: 1 })
   expect(await mill.jobs.get(id)).toMatchObject({ priority: 8 })
 })

@@ -42,6 +42,8 @@ export interface JobChange<Result extends Changed = Changed> {
   readonly label: string
   /** Its type in the audit log. Omitted if `apply` records the change itself. */
   readonly what?: JobDecision['what']
+  /** The new values, for the audit log. */
+  readonly after?: JobDecision['after']
   readonly apply: (mill: Mill, selection: Ids | JobFilter, options: StepOptions) => Promise<Result>
   /** Prints the details of the result. Returns an exit code to override the usual one. */
   readonly report?: (result: Result, output: Output) => ExitCode | undefined
@@ -61,12 +63,12 @@ export function runChange<Result extends Changed>(
     const { by, why } = flags
     const options = { by, why, dryRun: isDryRun, onProgress: createProgressReporter(output) }
     if ((await change.confirm?.(mill, selection, output)) === false) return EXIT_NEGATIVE
-    const { what } = change
+    const { what, after } = change
     const apply = (): Promise<Result> => change.apply(mill, selection, options)
     const changed = await (what === undefined || isDryRun
       ? apply()
       : mill.decisions.record(
-          { what, ...subjectOf(ids, flags), ...decisionFromFlags(flags) },
+          { what, after, ...subjectOf(ids, flags), ...decisionFromFlags(flags) },
           apply,
         ))
     printChanged(output, changed, isDryRun ? null : change.label)
@@ -173,6 +175,7 @@ export function addRescheduleCommand(group: Command): void {
         flags,
         label: 'rescheduled',
         what: 'reschedule-jobs',
+        after: { ...to },
         apply: (mill, selection, options) => mill.jobs.reschedule(selection, to, options),
       })
     })

@@ -34,6 +34,7 @@ const EMPTY_GROUP = {
   due: { value: 0, exact: true },
   oldestDueAt: null,
   paused: false,
+  pausedSince: null,
   heldUntil: null,
   override: null,
 } as const

@@ -1,5 +1,6 @@
 import type { VNode } from 'preact'
 import type { AuditEntryResponse } from '../../api-types/actions.ts'
+import { queueLimitsText } from '../../limits-text.ts'
 import { pluralize } from '../format/numbers.ts'
 import { Link } from './link.tsx'
 
@@ -27,6 +28,7 @@ export const DECISION_TYPES: ReadonlyMap<string, readonly [verb: string, noun: s
 const DETAILS: ReadonlyMap<string, string> = new Map([
   ['limits-set', 'overrode the limits of'],
   ['limits-removed', 'removed the limit override of'],
+  ['limits-declared', 'changed the declared limits of'],
   ['hold-ended', 'ended the hold of'],
 ])
 
@@ -77,6 +79,34 @@ export function DecisionText({
       {jobId === null ? null : <> ({job('its job')})</>}
     </>
   )
+}
+
+/** The old and new values of an entry, as far as it has any. */
+export function DecisionValues({
+  detail,
+  before,
+  after,
+}: Pick<AuditEntryResponse, 'detail' | 'before' | 'after'>): VNode {
+  const toText = detail?.startsWith('limits-') === true ? queueLimitsText : fieldsText
+  const line = (label: string, values: object | undefined): VNode | null =>
+    values === undefined ? null : (
+      <div class="dim">
+        {label}: <bdi>{toText(values)}</bdi>
+      </div>
+    )
+  return (
+    <>
+      {line('Before', before)}
+      {line('After', after)}
+    </>
+  )
+}
+
+function fieldsText(values: object): string {
+  const fields = Object.entries(values).map(
+    ([name, value]) => `${name} ${typeof value === 'string' ? value : JSON.stringify(value)}`,
+  )
+  return fields.join(', ') || 'none'
 }
 
 export function GroupText({ group }: { group: string | null | undefined }): VNode | null {

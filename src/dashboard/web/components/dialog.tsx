@@ -31,7 +31,7 @@ export function Dialog({ title, close, children }: DialogProps): VNode {
 
 interface FormDialogProps extends DialogProps {
   /** The dialog closes when it resolves. If it rejects, the dialog stays, and shows the error. */
-  readonly submit: () => Promise<unknown>
+  readonly submit: (button: HTMLElement | null) => Promise<unknown>
   /** The text of the submit button. Null: there is none. */
   readonly action: string | null
   readonly isDisabled?: boolean
@@ -47,17 +47,17 @@ export function FormDialog(props: FormDialogProps): VNode {
   const { isBusy, run } = useAction((message) =>
     form.current === null ? showFailure(message) : setError(message),
   )
-  const onSubmit = (event: Event): void => {
+  const onSubmit = (event: SubmitEvent): void => {
     event.preventDefault()
     void run(async () => {
       setError(null)
-      await props.submit()
+      await props.submit(event.submitter)
       if (form.current !== null) close()
     })
   }
   return (
     <Dialog title={title} close={close}>
-      <form ref={form} onSubmit={onSubmit}>
+      <form ref={form} onSubmit={onSubmit} onClick={ignoreSecondClick}>
         {props.children}
         <ErrorMessage>{error}</ErrorMessage>
         <DialogActions close={close}>
@@ -76,6 +76,11 @@ export function FormDialog(props: FormDialogProps): VNode {
       </form>
     </Dialog>
   )
+}
+
+/** After a quick refusal, the second click of a double click would confirm a state that the operator has not read. */
+function ignoreSecondClick(event: MouseEvent): void {
+  if (event.detail > 1 && event.target instanceof HTMLButtonElement) event.preventDefault()
 }
 
 export function DialogActions(props: { close: () => void; children?: ComponentChildren }): VNode {

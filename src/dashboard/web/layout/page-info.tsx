@@ -47,7 +47,7 @@ export const PAGE_INFO: Readonly<Record<PageName, PageInfo>> = {
   },
   audit: {
     icon: 'M3.5 1.8h9v12.4h-9zM6 5h4M6 8h4M6 11h2',
-    description: 'Who changed what by hand in the last 90 days, and why.',
+    description: 'Who changed what in the last 90 days, and why.',
   },
   kinds: {
     icon: 'M2 2h5.5L14 8.5 8.5 14 2 7.5zM5 5h.1',

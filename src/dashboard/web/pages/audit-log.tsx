@@ -1,6 +1,6 @@
 import type { VNode } from 'preact'
 import type { AuditResponse } from '../../api-types/actions.ts'
-import { DECISION_TYPES, DecisionText } from '../components/decision-text.tsx'
+import { DECISION_TYPES, DecisionText, DecisionValues } from '../components/decision-text.tsx'
 import { Link } from '../components/link.tsx'
 import { Select } from '../components/select.tsx'
 import { EmptyPage, Table } from '../components/table.tsx'
@@ -16,7 +16,7 @@ const TYPES = [...DECISION_TYPES].map(
   ([what, [verb, noun]]) => [what, capitalized(`${verb} ${noun}`)] as const,
 )
 
-/** Who changed what by hand, newest first. */
+/** Who changed what, newest first. */
 export function AuditPage({ route }: PageProps): VNode {
   const [what, name, cursor] = ['what', 'name', 'cursor'].map((key) => route.query.get(key) ?? '')
   const path = fragmentOf('audit', null, { what, name, cursor }).replace('#/audit', 'decisions')
@@ -41,8 +41,8 @@ export function AuditPage({ route }: PageProps): VNode {
       </div>
       {data?.decisions.length === 0 ? (
         <EmptyPage title="No changes">
-          {what === '' && name === '' ? 'Nothing was changed by hand' : 'No such change was made'}{' '}
-          in the last 90 days.
+          {what === '' && name === '' ? 'Nothing was changed' : 'No such change was made'} in the
+          last 90 days.
         </EmptyPage>
       ) : (
         <Table
@@ -65,6 +65,7 @@ export function AuditPage({ route }: PageProps): VNode {
               </td>
               <td>
                 <DecisionText {...decision} />
+                <DecisionValues {...decision} />
               </td>
               <td class="dim">{decision.why === null ? null : <bdi>{decision.why}</bdi>}</td>
             </tr>

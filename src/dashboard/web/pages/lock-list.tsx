@@ -1,15 +1,16 @@
 import type { VNode } from 'preact'
-import { useState } from 'preact/hooks'
 import { formatNumber } from '../../../core/numbers.ts'
-import type { LockResponse, LocksResponse } from '../../api-types/operations.ts'
+import type { LockResponse, LocksResponse, ReleaseResponse } from '../../api-types/operations.ts'
 import { Page } from '../layout/page.tsx'
 import type { PageProps } from '../layout/page.tsx'
-import { Dialog, DialogActions } from '../components/dialog.tsx'
+import { showDialog } from '../components/dialog-host.tsx'
+import { FormDialog } from '../components/dialog.tsx'
 import { EmptyPage, Table } from '../components/table.tsx'
 import { RelativeTime, Moment } from '../components/time.tsx'
 import { Name, CountCell } from '../components/labels.tsx'
 import { mutate } from '../store/mutate.ts'
 import { useQuery } from '../store/use-query.ts'
+import { useSeen } from '../store/use-seen.ts'
 import { useMayOperate } from '../store/session.ts'
 
 // The server's limit.
@@ -19,7 +20,6 @@ const MAX_LOCKS = 1_000
 export function LocksPage({ route }: PageProps): VNode {
   const query = useQuery<LocksResponse>('locks')
   const mayOperate = useMayOperate()
-  const [released, release] = useState<LockResponse | null>(null)
   const { data } = query
   const locks = data?.locks ?? []
   return (
@@ -39,8 +39,8 @@ export function LocksPage({ route }: PageProps): VNode {
           columns={[
             { label: 'Lock', className: 'k' },
             { label: 'Held by', className: 'owner' },
-            { label: 'Since', className: 'w' },
-            { label: 'Expires', className: 'w', title: 'Unless its holder renews it' },
+            { label: 'Since' },
+            { label: 'Expires', title: 'Unless its holder renews it' },
             { label: 'Waiting', className: 'n' },
             mayOperate ? { label: 'Action', className: 'act' } : null,
           ]}
@@ -53,16 +53,20 @@ export function LocksPage({ route }: PageProps): VNode {
               <td class="owner">
                 <Name>{lock.owner}</Name>
               </td>
-              <td class="w">
+              <td data-label="since">
                 <Moment at={lock.acquiredAt} />
               </td>
-              <td class="w">
+              <td data-label="expires">
                 <RelativeTime at={lock.expiresAt} />
               </td>
               <CountCell class="n waits" of={lock.waiting} />
               {mayOperate ? (
                 <td class="act">
-                  <button type="button" data-row="" onClick={() => release(lock)}>
+                  <button
+                    type="button"
+                    data-row=""
+                    onClick={() => showDialog((close) => <Release {...{ lock, close }} />)}
+                  >
                     Release
                   </button>
                 </td>
@@ -74,27 +78,29 @@ export function LocksPage({ route }: PageProps): VNode {
       {locks.length < MAX_LOCKS ? null : (
         <p class="list-end dim">These are the first {formatNumber(MAX_LOCKS)} locks by name.</p>
       )}
-      {released === null ? null : <Release lock={released} close={() => release(null)} />}
     </Page>
   )
 }
 
 /** This cannot be undone, so it needs a confirmation. */
 function Release({ lock, close }: { lock: LockResponse; close: () => void }): VNode {
-  const send = (): void => {
-    close()
-    void mutate('locks/release', { name: lock.name }, () => ({
-      text: `The lock ${lock.name} was released.`,
+  const { name } = lock
+  const [{ owner, token }, watch] = useSeen<Pick<LockResponse, 'owner' | 'token'>>(lock)
+  const send = (): Promise<unknown> =>
+    mutate<ReleaseResponse>('locks/release', { name, token }, ({ released }) => ({
+      text: `The lock ${name} ${released ? 'was released' : 'was no longer held'}.`,
     }))
-  }
   return (
-    <Dialog title={`Release ${lock.name}`} close={close}>
+    <FormDialog
+      title={`Release ${name}`}
+      close={close}
+      submit={() => watch(send())}
+      action={token === lock.token ? 'Release the lock' : 'Release it from the new holder'}
+    >
+      <p>
+        <bdi class="b">{owner}</bdi> holds it with the token {token}.
+      </p>
       <p>Its holder may still be running. Its writes must check the lock's token.</p>
-      <DialogActions close={close}>
-        <button type="button" class="main" onClick={send}>
-          Release the lock
-        </button>
-      </DialogActions>
-    </Dialog>
+    </FormDialog>
   )
 }

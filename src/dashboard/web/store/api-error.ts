@@ -5,11 +5,14 @@ export class ApiError extends Error {
   override readonly name = 'ApiError'
   readonly kind: ApiErrorKind
   readonly code: string
+  /** Of a conflict: the state that a repeated request would have to name. */
+  readonly current: object | undefined
 
-  constructor(kind: ApiErrorKind, code: string, message: string) {
+  constructor(kind: ApiErrorKind, code: string, message: string, current?: object) {
     super(message)
     this.kind = kind
     this.code = code
+    this.current = current
   }
 }
 

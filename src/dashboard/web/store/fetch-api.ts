@@ -72,5 +72,6 @@ function toApiError(status: number, json: unknown): ApiError {
   if (status === 401) return new ApiError('signed-out', code, 'signed out')
   if (code === 'NO_ACCESS') return new ApiError('no-access', code, 'no access')
   if (code === 'DATABASE') return new ApiError('failed', code, 'the database is not responding')
-  return new ApiError('failed', code, error?.message ?? `the server responded with ${status}`)
+  const message = error?.message ?? `the server responded with ${status}`
+  return new ApiError('failed', code, message, error?.current)
 }

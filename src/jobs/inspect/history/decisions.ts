@@ -1,4 +1,5 @@
 import { checkOptions } from '../../../core/options.ts'
+import { isRecord } from '../../../core/objects.ts'
 import { dateFrom } from '../../../core/time/instant-text.ts'
 import { checkName } from '../../../core/names.ts'
 import type { Runner } from '../../../database/connections/executor.ts'
@@ -9,7 +10,10 @@ import type {
   DecisionWhat,
   DecisionOptions,
   JobDecisionWhat,
+  StoredChange,
 } from '../../../journal/decisions.ts'
+import { DECLARED_LIMITS } from '../../../core/contracts/stored-markers.ts'
+import { limitsFrom } from '../../define/limits.ts'
 import { textOption, checkId } from '../list/filter.ts'
 import type { Cursor, Listing } from '../list/list-options.ts'
 import { listing } from '../list/listing.ts'
@@ -78,10 +82,15 @@ export interface DecisionRecord {
   readonly at: Date
   readonly what: DecisionWhat
   /**
-   * What `set-queue` did to the override of limits, or `hold-ended` if `resume-queue` only ended a
-   * hold. Later releases may add values.
+   * What `set-queue` did to the override of limits, or `limits-declared` if the limits that kinds
+   * declare have changed. `hold-ended` if `resume-queue` only ended a hold. Later releases may add
+   * values.
    */
-  readonly detail?: 'limits-set' | 'limits-removed' | 'hold-ended'
+  readonly detail?: 'limits-set' | 'limits-removed' | 'limits-declared' | 'hold-ended'
+  /** The previous limits or defaults, the holder of a released lock, or a removed schedule's times. */
+  readonly before?: Readonly<Record<string, unknown>>
+  /** The new limits or defaults, or the `after` that was passed to `record`. */
+  readonly after?: Readonly<Record<string, unknown>>
   /** The queue, schedule, lock or outbox. For jobs, their kind if it is known, and otherwise `jobs`. */
   readonly name: string
   /** The group of the queue, if the decision was about one. */
@@ -102,6 +111,8 @@ export interface JobDecision extends DecisionOptions {
   kind?: string | undefined
   /** The id of the job, if there is only one. */
   jobId?: string | undefined
+  /** The new values, such as `{ priority: 0 }`. They are stored as JSON, and not redacted. */
+  after?: Readonly<Record<string, unknown>> | undefined
   /**
    * For a change made in multiple calls, the time at which the first began. The calls then share
    * one record.
@@ -181,17 +192,28 @@ const REJECTIONS: ReadonlySet<string> = new Set([
 ])
 
 function readJobDecision(decision: JobDecision): OpenParams & { readonly since: number | null } {
-  const raw = checkOptions('record()', decision, ['what', 'kind', 'jobId', 'since', 'by', 'why'])
-  const { what, kind, jobId, since } = decision
+  const raw = checkOptions('record()', decision, [
+    'what',
+    'kind',
+    'jobId',
+    'after',
+    'since',
+    'by',
+    'why',
+  ])
+  const { what, kind, jobId, after, since } = decision
   if (!RECORDED_TYPES.includes(what)) {
     throw new InvalidOptionError('what', what, `pass one of ${RECORDED_TYPES.join(', ')}`)
   }
   if (jobId !== undefined) checkId(jobId)
+  if (after !== undefined && !isRecord(after))
+    throw new InvalidOptionError('after', after, 'pass an object, such as { priority: 0 }')
   return {
     ...readDecision(raw),
     what,
     name: kind === undefined ? ANY_KIND : checkName('kind', kind),
     job_id: jobId ?? null,
+    change: after === undefined ? null : JSON.stringify({ after }),
     since: since === undefined ? null : checkInstant('since', since),
   }
 }
@@ -206,14 +228,26 @@ function typesOf(what: string | null): readonly string[] {
 function toRecord(row: DecisionRow): DecisionRecord {
   const { what, name, job_id: jobId, decided_by: by, why } = row
   const at = dateFrom(row.at)
-  if (!DEFAULT_TYPES.includes(what)) return { at, what, name, jobId, by, why, count: row.job_count }
+  const change: StoredChange = JSON.parse(row.change ?? '{}')
+  const values = valuesOf(change)
+  if (!DEFAULT_TYPES.includes(what))
+    return { at, what, name, jobId, by, why, count: row.job_count, ...values }
   const { queue, ...group } = what.endsWith('-queue') ? queueFields(name) : { queue: name }
-  return { at, what, ...detailOf(row), name: queue, ...group, jobId, by, why }
+  return { at, what, ...detailOf(row, change), name: queue, ...group, jobId, by, why, ...values }
 }
 
-function detailOf({ what, job_count: count }: DecisionRow): Pick<DecisionRecord, 'detail'> {
+function valuesOf({ of, ...values }: StoredChange): Pick<DecisionRecord, 'before' | 'after'> {
+  if (of !== 'override' && of !== 'declared') return values
+  const { before = {}, after = {} } = values
+  return { before: { ...limitsFrom(before) }, after: { ...limitsFrom(after) } }
+}
+
+function detailOf(row: DecisionRow, { of }: StoredChange): Pick<DecisionRecord, 'detail'> {
+  const { what, why, job_count: count } = row
   if (what === 'resume-queue' && count === 0) return { detail: 'hold-ended' }
   if (what !== 'set-queue' || count === null) return {}
+  if (of === 'declared' || (of === undefined && why?.startsWith(DECLARED_LIMITS) === true))
+    return { detail: 'limits-declared' }
   return { detail: count === 0 ? 'limits-removed' : 'limits-set' }
 }
 

@@ -103,7 +103,7 @@ export function remediesOf(
   reasons: readonly ReasonResponse[],
   now: string,
 ): readonly Remedy[] {
-  // Resuming ends a hold too.
+  // During a pause, ending a hold would start nothing.
   const isPaused = ({ ofGroup }: ReasonResponse): boolean =>
     reasons.some((each) => each.code === 'queue-paused' && each.ofGroup === ofGroup)
   return reasons
@@ -115,8 +115,9 @@ function remedyOf(job: Job, reason: ReasonResponse, now: string): Remedy | null 
   const other = reason.job
   const scope = reason.ofGroup ? 'group' : 'queue'
   const target = { queue: job.queue, ...(reason.ofGroup && { groupOf: job.id }) }
-  if (reason.code === 'queue-paused') return { label: `Resume ${scope}`, run: () => resume(target) }
-  if (reason.limit === 'hold') return { label: `End hold of ${scope}`, run: () => endHold(target) }
+  const { pausedSince, heldUntil } = reason
+  if (pausedSince) return { label: `Resume ${scope}`, run: () => resume(target, pausedSince) }
+  if (heldUntil) return { label: `End hold of ${scope}`, run: () => endHold(target, heldUntil) }
   // A new due time does not get a job past a limit.
   if (reason.limit !== undefined) return null
   if (reason.code === 'not-due') return { label: 'Run now', run: () => setTime(job, now) }

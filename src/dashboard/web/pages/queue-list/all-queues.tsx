@@ -1,19 +1,18 @@
 import type { VNode } from 'preact'
-import { useEffect, useState } from 'preact/hooks'
+import { useState } from 'preact/hooks'
 import { formatNumber, sum } from '../../../../core/numbers.ts'
-import type { AllQueuesResponse } from '../../../api-types/actions.ts'
+import type { KindsResponse } from '../../../api-types/actions.ts'
 import type { QueuesResponse } from '../../../api-types/operations.ts'
 import { isPausedWithAll } from '../../../pause-all.ts'
 import { showDialog } from '../../components/dialog-host.tsx'
 import { FormDialog } from '../../components/dialog.tsx'
-import { ErrorMessage, filledFields, ReasonField } from '../../components/fields.tsx'
+import { filledFields, ReasonField } from '../../components/fields.tsx'
 import { pluralize, sumCounts } from '../../format/numbers.ts'
-import { fetchApi } from '../../store/fetch-api.ts'
-import { formatError } from '../../store/mutate.ts'
 import { notice } from '../../store/notice.ts'
 import { useMayOperate } from '../../store/session.ts'
 import { sendAllBatches } from '../../store/use-count.ts'
-import { refetchAll } from '../../store/use-query.ts'
+import { refetchAll, useQuery } from '../../store/use-query.ts'
+import { useSeen } from '../../store/use-seen.ts'
 
 type Verb = 'Pause' | 'Resume'
 
@@ -21,51 +20,69 @@ const MAX_NAMES = 8
 
 export function AllQueuesButtons({ of }: { of: QueuesResponse | null }): VNode | null {
   if (!useMayOperate() || of === null) return null
-  const paused = new Set(of.queues.flatMap((each) => (each.pausedSince === null ? [] : each.queue)))
-  const isRunning = [...of.queues, ...of.kinds].some(({ queue }) => !paused.has(queue))
-  const button = (verb: Verb): VNode => (
+  const button = (verb: Verb, Dialog: (props: DialogProps) => VNode): VNode => (
     <button
       type="button"
       class={verb === 'Resume' ? 'main' : ''}
-      onClick={() => showDialog((close) => <AllQueuesDialog {...{ verb, of, close }} />)}
+      onClick={() => showDialog((close) => <Dialog {...{ of, close }} />)}
     >
       {verb} all queues
     </button>
   )
   return (
     <>
-      {isRunning ? button('Pause') : null}
-      {of.queues.some(isPausedWithAll) ? button('Resume') : null}
+      {runningQueues(of).length > 0 ? button('Pause', PauseAllDialog) : null}
+      {of.queues.some(isPausedWithAll) ? button('Resume', ResumeAllDialog) : null}
     </>
   )
 }
 
+/** The queues that are not paused. `known` may name further ones. */
+function runningQueues(of: QueuesResponse, known: readonly string[] = []): readonly string[] {
+  const names = new Set([...known, ...[...of.queues, ...of.kinds].map(({ queue }) => queue)])
+  for (const { queue, pausedSince } of of.queues) if (pausedSince !== null) names.delete(queue)
+  return [...names].toSorted()
+}
+
 interface DialogProps {
-  readonly verb: Verb
   readonly of: QueuesResponse
   readonly close: () => void
 }
 
-function AllQueuesDialog({ verb, of, close }: DialogProps): VNode {
-  const [queues, setQueues] = useState<readonly string[] | null>(null)
-  const [error, setError] = useState<string | null>(null)
+function PauseAllDialog({ close, ...props }: DialogProps): VNode {
+  const of = useQuery<QueuesResponse>('queues').data ?? props.of
+  const known = useQuery<KindsResponse>('kinds').data?.queues
+  const queues = known === undefined ? null : runningQueues(of, known)
+  const send = (why: string): Promise<void> => changeAll('Pause', filledFields({ why }))
+  return <AllQueuesDialog verb="Pause" {...{ of, queues, send, close }} />
+}
+
+function ResumeAllDialog({ close, ...props }: DialogProps): VNode {
+  const of = useQuery<QueuesResponse>('queues').data ?? props.of
+  const pauses = of.queues.filter(isPausedWithAll)
+  const [seen, watch] = useSeen(
+    Object.fromEntries(pauses.map(({ queue, pausedSince }) => [queue, pausedSince])),
+  )
+  const send = (why: string): Promise<void> =>
+    watch(changeAll('Resume', { ...filledFields({ why }), seen }))
+  return <AllQueuesDialog verb="Resume" queues={Object.keys(seen)} {...{ of, send, close }} />
+}
+
+interface AllQueuesDialogProps extends DialogProps {
+  readonly verb: Verb
+  /** Null while they are counted. */
+  readonly queues: readonly string[] | null
+  readonly send: (why: string) => Promise<void>
+}
+
+function AllQueuesDialog({ verb, of, queues, send, close }: AllQueuesDialogProps): VNode {
   const [why, setWhy] = useState('')
-  useEffect(() => {
-    fetchApi<AllQueuesResponse>(pathOf(verb), { body: { dryRun: true } }).then(
-      ({ data }) => setQueues(data?.queues ?? []),
-      (cause: unknown) => setError(formatError(cause)),
-    )
-  }, [verb])
-  const send = (): void => {
-    close()
-    void changeAll(verb, why)
-  }
   const subject = queues === null ? 'queues' : pluralize(queues.length, 'queue')
   const affected = new Set(queues)
   const held = of.queues.flatMap(({ queue, limits }) =>
     verb === 'Resume' && affected.has(queue) && limits?.heldUntil ? queue : [],
   )
-  const kinds = of.kinds.filter(({ queue }) => affected.has(queue) && !held.includes(queue))
+  const kinds = of.kinds.filter(({ queue }) => affected.has(queue))
   const due = sumCounts(kinds.map((kind) => kind.due))
   const running = sum(kinds.map((kind) => kind.running))
   const others = of.queues.filter((each) => each.pausedSince !== null && !isPausedWithAll(each))
@@ -73,7 +90,7 @@ function AllQueuesDialog({ verb, of, close }: DialogProps): VNode {
     <FormDialog
       title={`${verb} all queues`}
       close={close}
-      submit={send}
+      submit={() => send(why)}
       action={queues?.length === 0 ? null : `${verb} ${subject}`}
       isDisabled={queues === null}
     >
@@ -92,7 +109,7 @@ function AllQueuesDialog({ verb, of, close }: DialogProps): VNode {
             <Names of={queues} />: {pluralize(due, 'due job')}
             {verb === 'Pause'
               ? ` will wait, ${pluralize(running, 'running job')} will continue.`
-              : ' will start.'}
+              : '. Limits and the pauses of groups still apply.'}
           </>
         )}
       </p>
@@ -108,7 +125,6 @@ function AllQueuesDialog({ verb, of, close }: DialogProps): VNode {
         </p>
       )}
       <ReasonField value={why} set={setWhy} />
-      <ErrorMessage>{error}</ErrorMessage>
     </FormDialog>
   )
 }
@@ -127,23 +143,13 @@ function Names({ of }: { of: readonly string[] }): VNode {
   )
 }
 
-function pathOf(verb: Verb): string {
-  return `queues/${verb.toLowerCase()}-all`
-}
-
-async function changeAll(verb: Verb, why = ''): Promise<void> {
-  notice.set({ text: verb === 'Pause' ? 'Pausing the queues…' : 'Resuming the queues…' })
+async function changeAll(verb: Verb, body: object): Promise<void> {
   try {
-    const { applied } = await sendAllBatches(pathOf(verb), filledFields({ why }))
+    const { applied } = await sendAllBatches(`queues/${verb.toLowerCase()}-all`, body)
     notice.set({
       text: `${pluralize(applied, 'queue')} ${applied === 1 ? 'was' : 'were'} ${verb.toLowerCase()}d.`,
     })
-  } catch (error) {
-    notice.set({
-      text: `Not all queues were ${verb.toLowerCase()}d: ${formatError(error)}`,
-      isError: true,
-      undo: { label: 'Try again', run: () => void changeAll(verb, why) },
-    })
+  } finally {
+    void refetchAll()
   }
-  void refetchAll()
 }

@@ -1,9 +1,10 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
-import type { QueueResponse } from '../../../api-types/operations.ts'
+import type { QueueResponse, QueueStateResponse } from '../../../api-types/operations.ts'
 import { FormDialog } from '../../components/dialog.tsx'
 import { JsonEditor, validateJson } from '../../components/json-editor.tsx'
-import { mutate } from '../../store/mutate.ts'
+import { useSeen } from '../../store/use-seen.ts'
+import { setDefaults } from './queue-actions.ts'
 
 interface DefaultsDialogProps {
   readonly queue: string
@@ -12,24 +13,14 @@ interface DefaultsDialogProps {
 }
 
 export function DefaultsDialog({ queue, defaults, close }: DefaultsDialogProps): VNode {
-  const before = defaults ?? {}
-  const [text, setText] = useState(JSON.stringify(before, null, 2))
+  const [seen, watch] = useSeen<Pick<QueueStateResponse, 'defaults'>>({ defaults: defaults ?? {} })
+  const [text, setText] = useState(JSON.stringify(seen.defaults, null, 2))
   const error = validateJson(text)
-  const save = async (values: object): Promise<void> => {
-    await mutate('queues/defaults', { queue, defaults: values }, () => ({
-      text: `New jobs of ${queue} have these defaults.`,
-      undo: { label: 'Undo', run: () => save(before) },
-    }))
-  }
-  const send = (): void => {
-    close()
-    void save(JSON.parse(text))
-  }
   return (
     <FormDialog
       title={`Defaults for new jobs of ${queue}`}
       close={close}
-      submit={send}
+      submit={() => watch(setDefaults(queue, JSON.parse(text), seen.defaults))}
       action="Save"
       isDisabled={error !== null}
     >

@@ -1,31 +1,40 @@
 import type { VNode } from 'preact'
 import type { GroupResponse } from '../../../api-types/operations.ts'
 import type { LimitsResponse } from '../../../api-types/values.ts'
+import { ActionButton } from '../../components/action-button.tsx'
+import { showDialog } from '../../components/dialog-host.tsx'
 import { Glyph } from '../../components/glyph.tsx'
 import { CountCell } from '../../components/labels.tsx'
 import { Hold } from '../../components/limit-summary.tsx'
 import { NameLink } from '../../components/link.tsx'
 import { Since } from '../../components/time.tsx'
 import { limitsText, runningText } from '../../format/limits.ts'
+import { LimitsDialog } from './limits-dialog.tsx'
+import { PauseDialog } from './pause-dialog.tsx'
 import { endHold, resume } from './queue-actions.ts'
 
 interface GroupRowProps {
   readonly queue: string
   readonly perGroup: LimitsResponse
   readonly of: GroupResponse
-  /** Null for a read-only viewer. */
-  readonly open: ((dialog: 'pause' | 'limit') => void) | null
+  readonly mayOperate: boolean
 }
 
-export function GroupRow({ queue, perGroup, of, open }: GroupRowProps): VNode {
-  const { group, running, due, oldestDueAt, isPaused, heldUntil, override } = of
+export function GroupRow({ queue, perGroup, of, mayOperate }: GroupRowProps): VNode {
+  const { group, running, due, oldestDueAt, isPaused, pausedSince, heldUntil, override } = of
   const { concurrency } = { ...perGroup, ...override }
   const target = { queue, group }
-  const button = (label: string, run: () => unknown): VNode => (
-    <button type="button" aria-label={`${label} ${group}`} onClick={run}>
+  const button = (label: string, send: () => Promise<void>): VNode => (
+    <ActionButton aria-label={`${label} ${group}`} send={send}>
       {label}
-    </button>
+    </ActionButton>
   )
+  const openPause = async (): Promise<void> =>
+    showDialog((close) => <PauseDialog {...{ target, close }} />)
+  const openLimits = async (): Promise<void> =>
+    showDialog((close) => (
+      <LimitsDialog {...{ target, close }} override={override ?? {}} inherited={perGroup} />
+    ))
   return (
     <tr>
       <td class="k">
@@ -43,11 +52,15 @@ export function GroupRow({ queue, perGroup, of, open }: GroupRowProps): VNode {
         <Hold until={heldUntil} />
       </td>
       <td class="line">{override === null ? null : limitsText(override)}</td>
-      {open === null ? null : (
+      {!mayOperate ? null : (
         <td class="act line">
-          {heldUntil === null || isPaused ? null : button('End hold', () => endHold(target))}
-          {isPaused ? button('Resume', () => resume(target)) : button('Pause', () => open('pause'))}
-          {button('Limit', () => open('limit'))}
+          {heldUntil === null || isPaused
+            ? null
+            : button('End hold', () => endHold(target, heldUntil))}
+          {isPaused
+            ? button('Resume', () => resume(target, pausedSince))
+            : button('Pause', openPause)}
+          {button('Limit', openLimits)}
         </td>
       )}
     </tr>

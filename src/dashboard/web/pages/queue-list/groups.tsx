@@ -1,6 +1,6 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
-import type { GroupResponse, GroupsResponse } from '../../../api-types/operations.ts'
+import type { GroupsResponse } from '../../../api-types/operations.ts'
 import type { GroupsQuery } from '../../../api-types/requests.ts'
 import type { LimitsResponse } from '../../../api-types/values.ts'
 import { Empty, Table } from '../../components/table.tsx'
@@ -9,8 +9,6 @@ import { ErrorBanner } from '../../layout/error-banner.tsx'
 import { useMayOperate } from '../../store/session.ts'
 import { useQuery, withBody } from '../../store/use-query.ts'
 import { GroupRow } from './group-row.tsx'
-import { LimitsDialog } from './limits-dialog.tsx'
-import { PauseDialog } from './pause-dialog.tsx'
 
 const PAGE_SIZE = 20
 
@@ -26,7 +24,6 @@ export function Groups({ queue, perGroup, start }: GroupsProps): VNode | null {
   // `cursors` leads from the name `from` to the current page. Null until the viewer moves in the list.
   const [position, move] = useState<{ from: string; cursors: readonly string[] } | null>(null)
   const [text, setText] = useState(start)
-  const [open, setOpen] = useState<readonly ['pause' | 'limit', GroupResponse] | null>(null)
   const { from, cursors } = position ?? { from: start, cursors: [] }
   const [prefersName, setPrefersName] = useState(false)
   const isByName = prefersName || from !== ''
@@ -42,9 +39,9 @@ export function Groups({ queue, perGroup, start }: GroupsProps): VNode | null {
   const query = useQuery<GroupsResponse>(path)
   const mayOperate = useMayOperate()
   const { groups = [], next = null } = query.data ?? {}
-  const isUntouched = position === null && start === '' && open === null
+  const isUntouched = position === null && start === ''
   if (isUntouched && groups.length === 0 && query.error === null) return null
-  const close = (): void => setOpen(null)
+  const isMissing = from !== '' && !cursor && groups.length > 0 && groups[0]?.group !== from
   const find = (event: Event): void => {
     event.preventDefault()
     move({ from: text, cursors: [] })
@@ -78,6 +75,12 @@ export function Groups({ queue, perGroup, start }: GroupsProps): VNode | null {
         </form>
       </div>
       <ErrorBanner query={query} />
+      {isMissing ? (
+        <p class="lead">
+          No such group: <bdi>{from}</bdi> has no unfinished jobs or settings. These groups follow
+          it.
+        </p>
+      ) : null}
       {groups.length === 0 && (query.data ?? query.error) !== null ? (
         query.error === null && (
           <Empty>
@@ -101,12 +104,7 @@ export function Groups({ queue, perGroup, start }: GroupsProps): VNode | null {
             ]}
           >
             {groups.map((group) => (
-              <GroupRow
-                key={group.group}
-                {...{ queue, perGroup }}
-                of={group}
-                open={mayOperate ? (dialog) => setOpen([dialog, group]) : null}
-              />
+              <GroupRow key={group.group} {...{ queue, perGroup, mayOperate }} of={group} />
             ))}
           </Table>
         </Now.Provider>
@@ -132,17 +130,6 @@ export function Groups({ queue, perGroup, start }: GroupsProps): VNode | null {
           </button>
         </div>
       )}
-      {open?.[0] === 'pause' ? (
-        <PauseDialog target={{ queue, group: open[1].group }} close={close} />
-      ) : null}
-      {open?.[0] === 'limit' ? (
-        <LimitsDialog
-          target={{ queue, group: open[1].group }}
-          override={open[1].override ?? {}}
-          inherited={perGroup}
-          close={close}
-        />
-      ) : null}
     </section>
   )
 }

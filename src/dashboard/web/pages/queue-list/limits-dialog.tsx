@@ -2,15 +2,10 @@ import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import type { QueueLimitsResponse } from '../../../api-types/values.ts'
 import { FormDialog } from '../../components/dialog.tsx'
-import { ErrorMessage } from '../../components/fields.tsx'
 import { limitsText, otherLimits, parseLimitFields, toLimitFields } from '../../format/limits.ts'
 import type { LimitFields } from '../../format/limits.ts'
-import { sentence } from '../../format/states.ts'
-import { fetchApi } from '../../store/fetch-api.ts'
-import { formatError, mutate } from '../../store/mutate.ts'
-import { notice } from '../../store/notice.ts'
-import { refetchAll } from '../../store/use-query.ts'
-import { targetText } from './queue-actions.ts'
+import { useSeen } from '../../store/use-seen.ts'
+import { setLimits, targetText } from './queue-actions.ts'
 import type { QueueTarget } from './queue-actions.ts'
 
 interface LimitsDialogProps {
@@ -21,12 +16,15 @@ interface LimitsDialogProps {
   readonly close: () => void
 }
 
-/** Changes or removes the override of a queue or a group. It stays open if a value is invalid. */
-export function LimitsDialog({ target, override, inherited, close }: LimitsDialogProps): VNode {
-  const [own, setOwn] = useState(toLimitFields(override))
-  const [perGroup, setPerGroup] = useState(toLimitFields(override.perGroup))
+/** Changes or removes the override of a queue or a group. */
+export function LimitsDialog({ target, inherited, close, ...props }: LimitsDialogProps): VNode {
+  const [{ limits: override }, watch] = useSeen({ limits: props.override })
+  // Only the typed fields are kept, so that after a conflict the others show the new override.
+  const [typed, setTyped] = useState<Partial<LimitFields>>({})
+  const [typedPerGroup, setTypedPerGroup] = useState<Partial<LimitFields>>({})
+  const own = { ...toLimitFields(override), ...typed }
+  const perGroup = { ...toLimitFields(override.perGroup), ...typedPerGroup }
   const [why, setWhy] = useState('')
-  const [errorText, setErrorText] = useState<string | null>(null)
   const isGroup = target.group !== undefined
   const legend = isGroup ? 'This group' : 'Whole queue'
   const others = [
@@ -36,40 +34,16 @@ export function LimitsDialog({ target, override, inherited, close }: LimitsDialo
     .map((limits) => limitsText(otherLimits(limits)))
     .filter((text) => text !== '')
 
-  async function save(limits: object): Promise<void> {
-    try {
-      await fetchApi('queues/limit', {
-        body: { ...target, limits, ...(why === '' ? {} : { why }) },
-      })
-    } catch (error) {
-      setErrorText(sentence(formatError(error)))
-      return
-    }
-    close()
-    const text = `The limits of the ${targetText(target)} were changed.`
-    const restore = (): void =>
-      void mutate('queues/limit', { ...target, limits: override }, () => ({
-        text: 'The previous limits apply again.',
-      }))
-    notice.set({ text, undo: { label: 'Undo', run: restore } })
-    void refetchAll()
-  }
-
-  const send = (): void => {
-    try {
-      void save({
-        ...otherLimits(override),
-        ...parseLimitFields(own, legend),
-        ...(!isGroup && {
-          perGroup: {
-            ...otherLimits(override.perGroup),
-            ...parseLimitFields(perGroup, 'Each group'),
-          },
-        }),
-      })
-    } catch (error) {
-      setErrorText(formatError(error))
-    }
+  const readFields = (): object => ({
+    ...otherLimits(override),
+    ...parseLimitFields(own, legend),
+    ...(!isGroup && {
+      perGroup: { ...otherLimits(override.perGroup), ...parseLimitFields(perGroup, 'Each group') },
+    }),
+  })
+  const send = (button: HTMLElement | null): Promise<void> => {
+    const limits = button?.getAttribute('name') === 'remove' ? {} : readFields()
+    return watch(setLimits(target, { limits, seen: override, why }))
   }
   return (
     <FormDialog
@@ -79,7 +53,7 @@ export function LimitsDialog({ target, override, inherited, close }: LimitsDialo
       action="Save"
       extraButton={
         Object.keys(override).length === 0 ? null : (
-          <button type="button" onClick={() => void save({})}>
+          <button type="submit" name="remove">
             Remove override
           </button>
         )
@@ -90,13 +64,18 @@ export function LimitsDialog({ target, override, inherited, close }: LimitsDialo
         {isGroup ? 'the limit for each group' : 'the declared limit'}, and <code>none</code> lifts
         it. Write a rate as <code>100 per min</code> or <code>100/1m</code>.
       </p>
-      <Fields legend={legend} value={own} inherited={toLimitFields(inherited)} set={setOwn} />
+      <Fields
+        legend={legend}
+        value={own}
+        inherited={toLimitFields(inherited)}
+        set={(field) => setTyped({ ...typed, ...field })}
+      />
       {isGroup ? null : (
         <Fields
           legend="Each group"
           value={perGroup}
           inherited={toLimitFields(inherited.perGroup)}
-          set={setPerGroup}
+          set={(field) => setTypedPerGroup({ ...typedPerGroup, ...field })}
         />
       )}
       {others.length === 0 ? null : (
@@ -106,7 +85,6 @@ export function LimitsDialog({ target, override, inherited, close }: LimitsDialo
         Reason
         <input value={why} onInput={(event) => setWhy(event.currentTarget.value)} />
       </label>
-      <ErrorMessage>{errorText}</ErrorMessage>
     </FormDialog>
   )
 }
@@ -121,7 +99,7 @@ interface FieldsProps {
   readonly legend: string
   readonly value: LimitFields
   readonly inherited: LimitFields
-  readonly set: (value: LimitFields) => void
+  readonly set: (field: Partial<LimitFields>) => void
 }
 
 function Fields({ legend, value, inherited, set }: FieldsProps): VNode {
@@ -139,7 +117,7 @@ function Fields({ legend, value, inherited, set }: FieldsProps): VNode {
             autocomplete="off"
             autocapitalize="off"
             spellcheck={false}
-            onInput={(event) => set({ ...value, [name]: event.currentTarget.value })}
+            onInput={(event) => set({ [name]: event.currentTarget.value })}
           />
         </label>
       ))}

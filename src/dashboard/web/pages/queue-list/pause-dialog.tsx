@@ -7,15 +7,11 @@ import type { QueueTarget } from './queue-actions.ts'
 export function PauseDialog({ target, close }: { target: QueueTarget; close: () => void }): VNode {
   const [why, setWhy] = useState('')
   const isGroup = target.group !== undefined
-  const send = (): void => {
-    close()
-    void pause(target, why)
-  }
   return (
     <FormDialog
       title={`Pause ${isGroup ? targetText(target) : target.queue}`}
       close={close}
-      submit={send}
+      submit={() => pause(target, why)}
       action={isGroup ? 'Pause group' : 'Pause queue'}
     >
       <p>Workers take no more jobs from it. Running jobs continue, and new ones can be enqueued.</p>

@@ -1,5 +1,10 @@
+import type { QueueChangeResponse } from '../../../api-types/operations.ts'
 import type { QueueRequest } from '../../../api-types/requests.ts'
+import type { QueueLimitsResponse } from '../../../api-types/values.ts'
+import { queueLimitsText } from '../../../limits-text.ts'
+import { filledFields } from '../../components/fields.tsx'
 import { mutate } from '../../store/mutate.ts'
+import type { Notice } from '../../store/notice.ts'
 
 /** A queue, or one of its groups. */
 export type QueueTarget = Pick<QueueRequest, 'queue' | 'group' | 'groupOf'>
@@ -10,25 +15,62 @@ export function targetText({ queue, group, groupOf }: QueueTarget): string {
   return groupOf === undefined ? `queue ${queue}` : 'group'
 }
 
-export async function resume(target: QueueTarget, keepHold = false): Promise<void> {
-  const undo = { label: 'Pause it again', run: () => pause(target, '') }
-  await mutate('queues/resume', { ...target, keepHold }, () => ({
-    text: `The ${targetText(target)} was resumed.`,
-    undo,
+// Each action names the state that the operator saw, and each undo the state that its action has left.
+
+/** A hold protects a partner, so it stays. */
+export function resume(target: QueueTarget, pausedSince: string | null): Promise<void> {
+  const body = { ...target, keepHold: true, seen: { pausedSince } }
+  return change('resume', body, ({ before, after }) => ({
+    text: `The ${targetText(target)} was resumed.${after.heldUntil === null ? '' : ' It stays on hold after a rate limit error.'}`,
+    undo: { label: 'Pause it again', run: () => pause(target, before.pausedWhy ?? '') },
   }))
 }
 
-export async function pause(target: QueueTarget, why: string): Promise<void> {
-  const undo = { label: 'Resume', run: () => resume(target, true) }
-  const body = { ...target, ...(why === '' ? {} : { why }) }
-  await mutate('queues/pause', body, () => ({
+export function pause(target: QueueTarget, why: string): Promise<void> {
+  const body = { ...target, ...filledFields({ why }), seen: { pausedSince: null } }
+  return change('pause', body, ({ after }) => ({
     text: `The ${targetText(target)} was paused. Running jobs continue.`,
-    undo,
+    undo: { label: 'Resume', run: () => resume(target, after.pausedSince) },
   }))
 }
 
-/** This would also end a pause, so it is offered only while there is none. */
-export async function endHold(target: QueueTarget): Promise<void> {
-  const text = `The hold of the ${targetText(target)} has ended.`
-  await mutate('queues/resume', target, () => ({ text }))
+export function endHold(target: QueueTarget, heldUntil: string): Promise<void> {
+  // The route would also end a pause.
+  const body = { ...target, seen: { pausedSince: null, heldUntil } }
+  return change('resume', body, () => ({
+    text: `The hold of the ${targetText(target)} has ended.`,
+  }))
+}
+
+export function setLimits(
+  target: QueueTarget,
+  { limits, seen, why = '' }: { limits: object; seen: QueueLimitsResponse; why?: string },
+): Promise<void> {
+  const body = { ...target, limits, ...filledFields({ why }), seen: { limits: seen } }
+  return change('limit', body, ({ before, after }) => ({
+    text: `The limits of the ${targetText(target)} were changed. Override: ${queueLimitsText(after.limits)}.`,
+    undo: {
+      label: 'Undo',
+      run: () => setLimits(target, { limits: before.limits, seen: after.limits }),
+    },
+  }))
+}
+
+export function setDefaults(queue: string, defaults: unknown, seen: object): Promise<void> {
+  return change('defaults', { queue, defaults, seen: { defaults: seen } }, ({ before, after }) => ({
+    text: `The defaults for new jobs of ${queue} were changed.`,
+    undo: { label: 'Undo', run: () => setDefaults(queue, before.defaults, after.defaults) },
+  }))
+}
+
+async function change(
+  route: string,
+  body: object,
+  describe: (response: QueueChangeResponse) => Notice,
+): Promise<void> {
+  await mutate<QueueChangeResponse>(`queues/${route}`, body, (response) =>
+    response.changed
+      ? describe(response)
+      : { text: 'Nothing changed: these values applied already.' },
+  )
 }

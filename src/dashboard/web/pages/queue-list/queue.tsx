@@ -1,8 +1,8 @@
 import type { VNode } from 'preact'
-import { useState } from 'preact/hooks'
 import { createQueueMatcher } from '../../../../core/queue-patterns.ts'
 import type {
   NextJobsResponse,
+  QueueExistsResponse,
   QueueResponse,
   QueuesResponse,
   WorkersResponse,
@@ -10,10 +10,12 @@ import type {
 } from '../../../api-types/operations.ts'
 import type { OverviewResponse } from '../../../api-types/overview.ts'
 import { Page } from '../../layout/page.tsx'
+import { ActionButton } from '../../components/action-button.tsx'
+import { showDialog } from '../../components/dialog-host.tsx'
 import { Charts } from '../../components/charts/charts.tsx'
 import { Findings } from '../../components/findings.tsx'
 import { KindTable } from '../../components/kind-table.tsx'
-import { Empty, Table } from '../../components/table.tsx'
+import { Empty, EmptyPage, Table } from '../../components/table.tsx'
 import { Moment, Since } from '../../components/time.tsx'
 import { Name } from '../../components/labels.tsx'
 import { Link, NameLink } from '../../components/link.tsx'
@@ -30,10 +32,33 @@ import { PauseDialog } from './pause-dialog.tsx'
 import { endHold, resume } from './queue-actions.ts'
 import { busySlotsOf } from '../../../../core/busy-slots.ts'
 import type { JobResponse } from '../../../api-types/jobs.ts'
-import { decisionVerb, GroupText } from '../../components/decision-text.tsx'
+import { DecisionValues, decisionVerb, GroupText } from '../../components/decision-text.tsx'
 
-/** One queue: its limits, groups, next jobs, workers and defaults. The list of groups starts at `group`. */
-export function QueuePage({ queue, group }: { queue: string; group: string }): VNode {
+interface QueueProps {
+  readonly queue: string
+  /** The name at which the list of groups starts. */
+  readonly group: string
+}
+
+export function QueuePage({ queue, group }: QueueProps): VNode {
+  const query = useQuery<QueueExistsResponse>(
+    `queues/exists?queue=${encodeURIComponent(queue)}`,
+    5_000,
+  )
+  const exists = query.data?.exists
+  if (exists !== false) return <QueueDetails {...{ queue, group }} isKnown={exists === true} />
+  return (
+    <Page title={`Queue ${queue}`} heading={<bdi>{queue}</bdi>} query={query} parent="Queues">
+      <EmptyPage title="No such queue">
+        No job, worker, schedule or setting has this queue. <Link page="queues">Queues</Link> lists
+        those in use.
+      </EmptyPage>
+    </Page>
+  )
+}
+
+/** One queue: its limits, groups, next jobs, workers and defaults. */
+function QueueDetails({ queue, group, isKnown }: QueueProps & { isKnown: boolean }): VNode {
   const seesPayloads = useValue(session)?.seesPayloads === true
   const query = useQuery<QueuesResponse>('queues')
   const path = `queues/next?queue=${encodeURIComponent(queue)}`
@@ -49,6 +74,7 @@ export function QueuePage({ queue, group }: { queue: string; group: string }): V
   const limits = settings?.limits
   // The jobs of such groups count as due, but not for the oldest one.
   const hasOnlyStopped = kinds.some(({ due, oldestDueAt }) => due.value > 0 && oldestDueAt === null)
+  const hasActions = data !== null && (isKnown || settings !== undefined)
   const jobs = next.data?.jobs ?? []
   return (
     <Page
@@ -66,7 +92,7 @@ export function QueuePage({ queue, group }: { queue: string; group: string }): V
       ) : null}
       {limits?.isWaiting ? <Backlog queue={queue} /> : null}
       {findings.length === 0 ? null : <Findings of={findings} here="queues" />}
-      {data === null ? null : <Actions queue={queue} settings={settings} isPaused={isPaused} />}
+      {hasActions ? <Actions queue={queue} settings={settings} /> : null}
       <section>
         <KindTable
           isOneQueue
@@ -128,47 +154,36 @@ function Pause({ of: { pausedSince, pausedBy, pausedWhy } }: { of: QueueResponse
 interface ActionsProps {
   readonly queue: string
   readonly settings: QueueResponse | undefined
-  readonly isPaused: boolean
 }
 
-function Actions({ queue, settings, isPaused }: ActionsProps): VNode | null {
-  const [open, setOpen] = useState<'pause' | 'limits' | 'defaults' | null>(null)
-  const close = (): void => setOpen(null)
+function Actions({ queue, settings }: ActionsProps): VNode | null {
   if (!useMayOperate()) return null
+  const target = { queue }
+  const { pausedSince = null, defaults = null, limits } = settings ?? {}
+  const { heldUntil = null, override = {}, declared = {} } = limits ?? {}
+  const button = (label: string, dialog: (close: () => void) => VNode): VNode => (
+    <ActionButton send={async () => showDialog(dialog)}>{label}</ActionButton>
+  )
   return (
     <div class="actions">
-      {isPaused ? (
-        <button type="button" class="main" onClick={() => void resume({ queue })}>
-          Resume queue
-        </button>
+      {pausedSince === null ? (
+        button('Pause queue', (close) => <PauseDialog {...{ target, close }} />)
       ) : (
-        <button type="button" onClick={() => setOpen('pause')}>
-          Pause queue
-        </button>
+        <ActionButton class="main" send={() => resume(target, pausedSince)}>
+          Resume queue
+        </ActionButton>
       )}
-      {settings?.limits?.heldUntil && !isPaused ? (
-        <button type="button" class="main" onClick={() => void endHold({ queue })}>
+      {heldUntil !== null && pausedSince === null ? (
+        <ActionButton class="main" send={() => endHold(target, heldUntil)}>
           End hold
-        </button>
+        </ActionButton>
       ) : null}
-      <button type="button" onClick={() => setOpen('limits')}>
-        Edit limits
-      </button>
-      <button type="button" onClick={() => setOpen('defaults')}>
-        Edit defaults
-      </button>
-      {open === 'pause' ? <PauseDialog target={{ queue }} close={close} /> : null}
-      {open === 'limits' ? (
-        <LimitsDialog
-          target={{ queue }}
-          override={settings?.limits?.override ?? {}}
-          inherited={settings?.limits?.declared ?? {}}
-          close={close}
-        />
-      ) : null}
-      {open === 'defaults' ? (
-        <DefaultsDialog queue={queue} defaults={settings?.defaults ?? null} close={close} />
-      ) : null}
+      {button('Edit limits', (close) => (
+        <LimitsDialog {...{ target, override, close }} inherited={declared} />
+      ))}
+      {button('Edit defaults', (close) => (
+        <DefaultsDialog {...{ queue, defaults, close }} />
+      ))}
     </div>
   )
 }
@@ -278,19 +293,20 @@ function Decisions({ queue }: { queue: string }): VNode | null {
         </Link>
       </div>
       <dl class="facts">
-        {data.decisions.map(({ at, what, detail, group, by, why }) => (
+        {data.decisions.map(({ at, what, group, by, why, ...values }) => (
           <>
             <dt>
               <Moment at={at} />
             </dt>
             <dd>
-              <bdi>{by ?? 'Someone'}</bdi> {decisionVerb(what, detail)}{' '}
+              <bdi>{by ?? 'Someone'}</bdi> {decisionVerb(what, values.detail)}{' '}
               {group === undefined ? 'the queue' : <GroupText group={group} />}
               {why === null ? null : (
                 <>
                   : “<bdi>{why}</bdi>”
                 </>
               )}
+              <DecisionValues {...values} />
             </dd>
           </>
         ))}

@@ -56,6 +56,13 @@ export function WorkersPage({ route }: PageProps): VNode {
     )
   return (
     <Page title="Workers" query={query}>
+      {route.of === null ||
+      data === null ||
+      all.some(({ worker }) => worker === route.of) ? null : (
+        <p class="why">
+          No such worker: <bdi>{route.of}</bdi> was not seen in the last day.
+        </p>
+      )}
       {data !== null && all.length === 0 ? (
         <EmptyPage title="No workers" example="await mill.worker().handle(kind, handler).start()">
           No worker was seen in the last day. Run <code>{command}</code>, or start one in your
