@@ -16,7 +16,7 @@ export interface Case {
   readonly changed: readonly string[]
   readonly api?: readonly [method: string, call: (t: Setup) => Promise<unknown>]
   readonly command?: string
-  readonly route?: readonly [name: string, body: Fields]
+  readonly route?: readonly [name: string, body: Fields, status?: number]
 }
 
 const FIRST = idOf(0)
@@ -25,6 +25,7 @@ const CUTOFF = year(2013)
 // An age that ends within a day of the cutoff.
 const AGE = `${Math.round((Date.now() - CUTOFF.getTime()) / 86_400_000)}d` as const
 const LATER = year(2014)
+const OUTDATED = { seen: { pausedSince: LATER.toISOString() } }
 const mail = defineJob('mail', { queue: 'out', timeout: '9s', signals: { go: typed<number>() } })
 const stream = defineStream('a', { data: typed<number>() })
 
@@ -180,6 +181,7 @@ function queueCases(
       ...both({ group: 'acme' }),
     },
     [`${command} for a job's group`]: { ...ofGroup, route: route({ groupOf: FIRST }) },
+    [`${command} after another change`]: { rows, changed: [], route: [...route(OUTDATED), 409] },
   }
 }
 
@@ -275,6 +277,11 @@ export const CASES: Readonly<Record<string, Case>> = {
     command: 'queues set out --priority 1',
     route: ['queues/defaults', { queue: 'out', defaults: { priority: 1 } }],
   },
+  'new defaults after another change': {
+    rows: queues(null),
+    changed: [],
+    route: ['queues/defaults', { queue: 'out', defaults: { priority: 1 }, ...OUTDATED }, 409],
+  },
   'pause of all queues': {
     rows: queues(null),
     prepare: (mill) => mill.queues.pause('out2'),
@@ -290,6 +297,12 @@ export const CASES: Readonly<Record<string, Case>> = {
     },
     changed: ['out'],
     route: ['queues/resume-all', {}],
+  },
+  'resume of all queues after another pause': {
+    rows: queues(null),
+    prepare: (mill) => mill.queues.pause('out', { why: reasonForAll('deploy') }),
+    changed: [],
+    route: ['queues/resume-all', { seen: { out: PAST.toISOString() } }, 409],
   },
   'pause of a schedule': scheduleCase('pause'),
   'resume of a schedule': scheduleCase('resume'),
@@ -343,6 +356,7 @@ export const CASES: Readonly<Record<string, Case>> = {
     changed: [],
     api: ['locks.release', (t) => t.mill.locks.release('a', { token: 2 })],
     command: 'locks release a --token 2',
+    route: ['locks/release', { name: 'a', token: 2 }, 409],
   },
   'skip of a dead message': {
     rows: halted,

@@ -94,9 +94,9 @@ export async function runCommand(
 }
 
 /** Follows the cursor, because on a busy machine a step may reach its time limit. */
-export async function post(t: Setup, route: string, body: Fields): Promise<void> {
+export async function post(t: Setup, route: string, body: Fields, expected = 200): Promise<void> {
   const { status, text } = await boardOf(t.mill, { allowDelete: true }).post(`api/${route}`, body)
-  expect(status, `response: ${text}`).toBe(200)
+  expect(status, `response: ${text}`).toBe(expected)
   const { next }: { next?: unknown } = JSON.parse(text)
   if (typeof next === 'string' && !('limit' in body))
     await post(t, route, { ...body, cursor: next })

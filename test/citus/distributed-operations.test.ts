@@ -174,6 +174,7 @@ test('every dashboard route works with the documented grants', async () => {
     'kinds/options': 'kind=task',
     'queues/next': 'queue=default',
     'queues/backlog': 'queue=default',
+    'queues/exists': 'queue=unknown',
     'queues/decisions': 'queue=default',
     'streams/events': 'stream=web',
   }

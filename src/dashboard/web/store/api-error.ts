@@ -6,13 +6,12 @@ export class ApiError extends Error {
   readonly kind: ApiErrorKind
   readonly code: string
   /** Of a conflict: the state that a repeated request would have to name. */
-  readonly current: object | undefined
+  readonly current?: object | undefined
 
-  constructor(kind: ApiErrorKind, code: string, message: string, current?: object) {
+  constructor(kind: ApiErrorKind, code: string, message: string) {
     super(message)
     this.kind = kind
     this.code = code
-    this.current = current
   }
 }
 

@@ -73,5 +73,5 @@ function toApiError(status: number, json: unknown): ApiError {
   if (code === 'NO_ACCESS') return new ApiError('no-access', code, 'no access')
   if (code === 'DATABASE') return new ApiError('failed', code, 'the database is not responding')
   const message = error?.message ?? `the server responded with ${status}`
-  return new ApiError('failed', code, message, error?.current)
+  return Object.assign(new ApiError('failed', code, message), { current: error?.current })
 }

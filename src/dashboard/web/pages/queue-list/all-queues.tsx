@@ -53,8 +53,13 @@ function PauseAllDialog({ close, ...props }: DialogProps): VNode {
   const of = useQuery<QueuesResponse>('queues').data ?? props.of
   const known = useQuery<KindsResponse>('kinds').data?.queues
   const queues = known === undefined ? null : runningQueues(of, known)
-  const send = (why: string): Promise<void> => changeAll('Pause', filledFields({ why }))
-  return <AllQueuesDialog verb="Pause" {...{ of, queues, send, close }} />
+  return (
+    <AllQueuesDialog
+      verb="Pause"
+      send={(why) => changeAll('Pause', filledFields({ why }))}
+      {...{ of, queues, close }}
+    />
+  )
 }
 
 function ResumeAllDialog({ close, ...props }: DialogProps): VNode {

@@ -161,13 +161,10 @@ function Actions({ queue, settings }: ActionsProps): VNode | null {
   const target = { queue }
   const { pausedSince = null, defaults = null, limits } = settings ?? {}
   const { heldUntil = null, override = {}, declared = {} } = limits ?? {}
-  const button = (label: string, dialog: (close: () => void) => VNode): VNode => (
-    <ActionButton send={async () => showDialog(dialog)}>{label}</ActionButton>
-  )
   return (
     <div class="actions">
       {pausedSince === null ? (
-        button('Pause queue', (close) => <PauseDialog {...{ target, close }} />)
+        dialogButton('Pause queue', (close) => <PauseDialog {...{ target, close }} />)
       ) : (
         <ActionButton class="main" send={() => resume(target, pausedSince)}>
           Resume queue
@@ -178,14 +175,18 @@ function Actions({ queue, settings }: ActionsProps): VNode | null {
           End hold
         </ActionButton>
       ) : null}
-      {button('Edit limits', (close) => (
+      {dialogButton('Edit limits', (close) => (
         <LimitsDialog {...{ target, override, close }} inherited={declared} />
       ))}
-      {button('Edit defaults', (close) => (
+      {dialogButton('Edit defaults', (close) => (
         <DefaultsDialog {...{ queue, defaults, close }} />
       ))}
     </div>
   )
+}
+
+function dialogButton(label: string, dialog: (close: () => void) => VNode): VNode {
+  return <ActionButton send={async () => showDialog(dialog)}>{label}</ActionButton>
 }
 
 function Workers({ queue }: { queue: string }): VNode {
