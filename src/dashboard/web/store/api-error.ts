@@ -5,6 +5,8 @@ export class ApiError extends Error {
   override readonly name = 'ApiError'
   readonly kind: ApiErrorKind
   readonly code: string
+  /** Of a conflict: the state that a repeated request would have to name. */
+  readonly current?: object | undefined
 
   constructor(kind: ApiErrorKind, code: string, message: string) {
     super(message)
