@@ -49,15 +49,16 @@ export function createSender(options: SenderOptions): Sender {
   })
 
   async function flush(messages: readonly KeyedMessage[]): Promise<readonly null[]> {
-    await withRetries({ clock }, async () => {
+    await withRetries({ clock }, async (isUncertain) => {
       await lane.ready()
-      await write(lane, messages)
+      const written = await write(lane, messages.filter(isFirstOfId))
+      if (!isUncertain && written.length < messages.length) reportUnchanged(messages, written)
     })
     return messages.map(() => null)
   }
 
-  async function write(runner: Runner, messages: readonly KeyedMessage[]): Promise<void> {
-    await runner.run(sendMessages, { messages: messageRows(messages), hint_until: hintUntil() })
+  async function write(runner: Runner, messages: readonly KeyedMessage[]): Promise<Written> {
+    return runner.run(sendMessages, { messages: messageRows(messages), hint_until: hintUntil() })
   }
 
   function emitCreated({ job: { id, kind, stamp } }: Message, inTransaction: boolean): Sent {
@@ -67,7 +68,11 @@ export function createSender(options: SenderOptions): Sender {
   }
 
   async function sendOwn(message: Message): Promise<Sent> {
-    if (!isKeyed(message)) return { id: (await enqueuer.enqueue(message.job)).id }
+    if (!isKeyed(message)) {
+      const { id, outcome } = await enqueuer.enqueue(message.job)
+      if (outcome === 'kept') message.onUnchanged?.()
+      return { id }
+    }
     await batches.add(message)
     return emitCreated(message, false)
   }
@@ -107,4 +112,17 @@ export function createSender(options: SenderOptions): Sender {
       ),
     idle: batches.idle,
   }
+}
+
+/** The statement would fail for two messages with one id. */
+function isFirstOfId({ job }: Message, index: number, all: readonly Message[]): boolean {
+  return !job.hasCustomId || all.findIndex((other) => other.job.id === job.id) === index
+}
+
+type Written = readonly { readonly id: string }[]
+
+/** Of several messages with the same id, the first counts as written. */
+function reportUnchanged(messages: readonly Message[], written: Written): void {
+  const ids = new Set(written.map(({ id }) => id))
+  for (const { job, onUnchanged } of messages) if (!ids.delete(job.id)) onUnchanged?.()
 }

@@ -8,16 +8,16 @@ import type { ScheduleRow } from './statements.ts'
 
 /**
  * Ends a pause. The next time to fire is computed from the row, so if the row changes meanwhile,
- * this starts again. A schedule that is not paused stays as it is.
+ * this starts again. A schedule that is not paused stays as it is, and the result is false.
  */
 export async function resume(
   getRow: () => Promise<ScheduleRow>,
   decision: DecisionParams,
   { executor, runner }: Pick<RegisterContext, 'executor' | 'runner'>,
-): Promise<void> {
+): Promise<boolean> {
   for (let tries = 0; tries < MAX_ATTEMPTS; tries += 1) {
     const row = await getRow()
-    if (row.paused_at === null) return
+    if (row.paused_at === null) return false
     const next = resumedFireAt(row, executor.clock.now())
     const resumed = await runner().run(resumeSchedule, {
       schedule: row.schedule,
@@ -25,7 +25,7 @@ export async function resume(
       next_boundary: next === null ? null : instantText(next),
       ...decision,
     })
-    if (resumed.length > 0) return
+    if (resumed.length > 0) return true
   }
   throw clientError('the schedule was changed during each attempt to resume it. Try again.', {
     statement: resumeSchedule.name,

@@ -6,7 +6,7 @@ export const STORED_OPTIONS: unique symbol = Symbol.for('millrace.stored-options
 /** With its hooks, the options of a published kind that every job gets. The SQL function `published_policy` has the same list. */
 export const POLICY_OPTIONS = ['retry', 'timeout', 'lease'] as const
 
-/** A hidden option of `send`: more options of `enqueue` for the job of the message, such as its id. */
+/** A hidden option of `send`: more options of `enqueue` for the job of the message, such as its id. `runNow` takes only the id. */
 export const JOB_OPTIONS: unique symbol = Symbol.for('millrace.job-options')
 
 /**

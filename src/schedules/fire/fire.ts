@@ -128,7 +128,9 @@ export function fireKeyed(
     const results: EnqueueResult[] = []
     for (const row of jobs) results.push(await writeJob(row, runner, context))
     const { is_manual, by = null, why = null } = fire
-    if (jobs.length > 0)
+    // Otherwise each repeat would add an entry to the audit log.
+    const isUnrecorded = fire.mayBeRepeat === true && results[0]?.outcome === 'kept'
+    if (jobs.length > 0 && !isUnrecorded)
       await runner.run(markFires, { marks: marksOf(jobs, results), is_manual, by, why })
     return results
   })

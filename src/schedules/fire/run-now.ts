@@ -1,6 +1,9 @@
 import { createId } from '../../core/id.ts'
 import { instantText } from '../../core/time/instant-text.ts'
+import type { Runner } from '../../database/connections/executor.ts'
 import { clientError } from '../../errors.ts'
+import { lookUpKeys } from '../../jobs/dedup/dedup-statements.ts'
+import { refuseIdClashes } from '../../jobs/enqueue/id-clashes.ts'
 import type { EnqueueResult } from '../../jobs/job.ts'
 import type { DecisionParams } from '../../journal/decisions.ts'
 import { fireKeyed, firePlain } from './fire.ts'
@@ -15,19 +18,22 @@ import { boundaryUntil } from '../time/timing.ts'
 /**
  * Fires a schedule at once, for `mill.schedules.runNow`. The job's boundary is a time at which the
  * schedule would not fire by itself, so it never takes the place of a regular one. If a worker is
- * firing the schedule, this waits and starts again.
+ * firing the schedule, this waits and starts again. A second call with the same `id` changes nothing.
  */
 export async function runNow(
   getRow: () => Promise<ScheduleRow>,
-  decision: DecisionParams,
+  { id, ...decision }: DecisionParams & { readonly id: string | undefined },
   context: FireContext,
 ): Promise<EnqueueResult> {
   const { executor } = context
   let at = executor.clock.now()
   for (let tries = 0; tries < MAX_ATTEMPTS; tries += 1) {
     const row = await getRow()
+    // A call that commits after this lookup changes the revision of the row, so this attempt fails.
+    const earlier = id === undefined ? undefined : await findEarlier(id, row, executor.lane('read'))
+    if (earlier !== undefined) return earlier
     at = nextNonBoundary(row, at)
-    const results = await fire(row, { ...manualFire(row, at), ...decision }, context)
+    const results = await fire(row, { ...manualFire(row, at, id), ...decision }, context)
     if (results?.[0] !== undefined) return results[0]
     // Either another call of the same millisecond has this time, or a worker is firing or changing
     // the schedule.
@@ -42,9 +48,24 @@ export async function runNow(
 
 const MAX_ATTEMPTS = 100
 
-function manualFire({ schedule, revision }: ScheduleRow, at: number): FireRow {
-  const asks = [{ id: createId(at), boundary: instantText(at) }]
-  return { schedule, revision, expected: null, next: null, is_manual: true, asks }
+/** The job that has this id, or into which it was merged. */
+async function findEarlier(
+  asked: string,
+  { kind }: ScheduleRow,
+  runner: Runner,
+): Promise<EnqueueResult | undefined> {
+  const asks = JSON.stringify([{ id: asked }])
+  const [found] = await runner.run(lookUpKeys, { asks, with_groups: false })
+  const id = found?.repeated ?? found?.merged_into ?? null
+  if (id === null) return undefined
+  await refuseIdClashes(runner, [{ id, asked, kind }])
+  return { id, outcome: 'kept', asked }
+}
+
+function manualFire({ schedule, revision }: ScheduleRow, at: number, id?: string): FireRow {
+  const asks = [{ id: id ?? createId(at), boundary: instantText(at) }]
+  const mayBeRepeat = id !== undefined
+  return { schedule, revision, expected: null, next: null, is_manual: true, mayBeRepeat, asks }
 }
 
 /**

@@ -1,6 +1,10 @@
 import type { Client } from 'pg'
 import * as children from '../../../src/jobs/workflow/child-statements.ts'
-import { sendSignals, wakeJobs } from '../../../src/jobs/workflow/signal-statements.ts'
+import {
+  holdersOfSignal,
+  sendSignals,
+  wakeJobs,
+} from '../../../src/jobs/workflow/signal-statements.ts'
 import {
   callJobs,
   readSteps,
@@ -119,6 +123,7 @@ export const WORKFLOW_SAMPLES: readonly PlanSample[] = [
     { ...shared, kind: 'greet', name: 'a', value: null, wakes: true, is_filtered: true, key: 'a' },
     ['finished_pkey', 'children_pkey', 'jobs_key', ...LIVE, 'jobs_pkey', 'signals_key'],
   ),
+  rare(holdersOfSignal, { ids, key: 'a' }, ['signals_key']),
   rare(wakeJobs, { ...shared, after: '0', gather_ms: 100 }, [
     ...LIVE,
     'signals_new',
