@@ -87,6 +87,7 @@ codes that come from the library.
 | 403 | \`NO_PAYLOADS\` | A viewer who may not see payloads requested a log, the list of groups, or a search in inputs, keys or groups |
 | 403 | \`CROSS_SITE\` | The request comes from a page on another site |
 | 404 | \`UNKNOWN_JOB\`, \`UNKNOWN_SCHEDULE\`, \`EVENTS_TRIMMED\`, \`UNKNOWN_ROUTE\` | The object or route does not exist |
+| 409 | \`CONFLICT\` | The state has changed since the caller read it. The message says how |
 | 413 | \`PAYLOAD_TOO_LARGE\` | The body or the payload is too large |
 | 429 | | \`millrace dashboard\` only: too many wrong passwords |
 | 500 | \`FAILED\` | An unexpected error. See the server's log |
@@ -176,7 +177,7 @@ const TEXTS: ReadonlyMap<string, Text> = new Map<string, Text>([
     'GET decisions',
     ['`AuditResponse`', 'The audit log. Parameters: `what`, `name`, `limit`, `cursor`'],
   ],
-  ['POST jobs/copy', ['`CopyResponse`', 'Body: `CopyRequest`']],
+  ['POST jobs/copy', ['`EnqueueResponse`', 'Body: `CopyRequest`']],
   [
     'GET failures',
     [
@@ -221,15 +222,15 @@ const TEXTS: ReadonlyMap<string, Text> = new Map<string, Text>([
       'All schedules, or the one with `name`. If there are more than 100, each has only its next fire time. `limit` (up to 100), `cursor` or `text` (part of a name or kind) selects a page instead',
     ],
   ],
-  ['POST schedules/pause', ['', 'Body: `NameRequest`']],
-  ['POST schedules/resume', ['', 'Body: `NameRequest`']],
+  ['POST schedules/pause', ['`PauseScheduleResponse`', 'Body: `NameRequest`']],
+  ['POST schedules/resume', ['`PauseScheduleResponse`', 'Body: `NameRequest`']],
   [
     'POST schedules/remove',
     ['`RemoveScheduleResponse`', 'Body: `NameRequest`. Requires `allowDelete`'],
   ],
   [
     'POST schedules/run',
-    ['`CopyResponse`', 'Body: `NameRequest`. Enqueues the job of the schedule now'],
+    ['`RunScheduleResponse`', 'Body: `NameRequest`. Enqueues the job of the schedule now'],
   ],
   ['GET streams', ['`StreamsResponse`', 'Streams with their consumers']],
   [

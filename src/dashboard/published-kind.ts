@@ -1,5 +1,6 @@
 import { contextOf } from '../core/contracts/client-context.ts'
 import { JOB_OPTIONS } from '../core/contracts/stored-options.ts'
+import { trackChange } from '../core/contracts/unchanged.ts'
 import { optionTexts } from '../core/format/option-texts.ts'
 import type { OptionTexts } from '../core/format/option-texts.ts'
 import { DatabaseError, InvalidOptionError } from '../errors.ts'
@@ -67,6 +68,8 @@ export async function sendMessage(
   const key = typeof dedup === 'object' ? dedup.key : dedup
   const sendOptions = { key, delay, group, cost, [JOB_OPTIONS]: options }
   const definition = defineOutbox(kind, { ...declared, ...outbox, message: typed<unknown>() })
-  const { id } = await mill.send(definition, input, sendOptions)
-  return { id, outcome: 'inserted', asked: id }
+  const { result, applied } = await trackChange((hidden) =>
+    mill.send(definition, input, { ...sendOptions, ...hidden }),
+  )
+  return { id: result.id, outcome: applied === 0 ? 'kept' : 'inserted', asked: result.id }
 }

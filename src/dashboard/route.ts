@@ -1,4 +1,6 @@
 import type { ClientContext } from '../core/contracts/client-context.ts'
+import { isId } from '../core/id.ts'
+import { InvalidOptionError } from '../errors.ts'
 import type { DecisionOptions, Mill } from '../index.ts'
 import type { Metrics } from '../metrics/index.ts'
 import type { Viewer } from './access.ts'
@@ -73,6 +75,13 @@ export function maySeePayloads({ level }: Viewer, { payloads }: RouteContext['se
 /** Who makes a change, and why, for the journal. */
 export function decisionFromRequest({ viewer, parameters }: Call): DecisionOptions {
   return { by: viewer.by ?? undefined, why: parameters.string('why') }
+}
+
+/** The id that a request has chosen for the job that it creates, so that a repeat creates none. */
+export function chosenId({ parameters }: Call, name: string): string | undefined {
+  const id = parameters.string(name)
+  if (id === undefined || isId(id)) return id
+  throw new InvalidOptionError(name, id, 'pass a ULID, or leave it out.')
 }
 
 /** Mounts from before the dashboard could delete must not get that right with an upgrade. */

@@ -51,7 +51,7 @@ const VALUE_FLAGS: Readonly<Record<string, string>> = {
     --end-at, --max-jobs`,
 }
 const VALUE_PARAMETERS = list(
-  `why, dryRun, cursor, from, due, discardSignals, at, data, signalId, keepHold`,
+  `newId, why, dryRun, cursor, from, due, discardSignals, at, data, signalId, keepHold`,
 )
 
 // A case cannot show which options its function passes, so their types are pinned.
@@ -137,7 +137,7 @@ async function parametersOf(route: string, body: object): Promise<string[]> {
 
 test('each writing route has a case for each of its filters', async () => {
   // One function reads these for all changes to jobs.
-  const selection = { ids: [], filter: {}, countedAt: '', limit: 1 }
+  const selection = { ids: [], filter: {}, countedAt: '', limit: 1, expected: {} }
   const requests = [
     ...changes.flatMap(({ route }) =>
       route ? { name: route[0], body: { ...route[1], ...selection } } : [],

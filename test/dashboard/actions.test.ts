@@ -225,6 +225,7 @@ test(
     await board.post('api/jobs/signal', { id, ...signal })
     expect(await collect(t.mill.jobs.signals(id))).toHaveLength(1)
     expect(await collect(t.mill.jobs.signals(other.id))).toEqual([])
+    await board.post('api/jobs/signal', { id, ...signal, signalId: 'b' })
     expect(await auditOf(t.mill)).toMatchObject([
       { what: 'signal-jobs', jobId: id, by: 'ada' },
       { what: 'signal-jobs', jobId: null, by: 'ada', why: 'stuck', count: 1 },

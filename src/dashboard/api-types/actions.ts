@@ -46,7 +46,7 @@ export interface KindOptionsResponse {
   } | null
   /** Whether a live worker handles the kind. */
   readonly hasWorker: boolean
-  /** An unused id for `EnqueueRequest`. */
+  /** An unused id for a request that creates a job. */
   readonly newId: string
 }
 
@@ -80,6 +80,20 @@ export interface EnqueueResponse {
 export interface AllQueuesResponse extends Pick<ChangeResponse, 'matched' | 'applied' | 'next'> {
   /** The queues that this step has changed, or that the dry run has found. */
   readonly queues: readonly string[]
+}
+
+/** `POST api/schedules/run`. It also runs a schedule that is paused or has ended, which stays so. */
+export interface RunScheduleResponse extends EnqueueResponse {
+  readonly isPaused: boolean
+  readonly isEnded: boolean
+}
+
+/** `POST api/schedules/pause` and `resume` */
+export interface PauseScheduleResponse {
+  /** False if it was in that state already. */
+  readonly changed: boolean
+  /** After a resume: the reason for the pause that it ended. */
+  readonly pausedWhy?: string | null
 }
 
 /** `POST api/schedules/remove`. Its jobs stay. */

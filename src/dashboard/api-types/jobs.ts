@@ -117,6 +117,8 @@ export interface JobPageResponse extends PolledResponse {
     /** Only for a dead outbox message that halts its key: the messages behind it, and the id of the first. */
     readonly blocks?: { readonly waiting: CountResponse; readonly next: string | null }
   }
+  /** The time zone of its schedule. Absent if it has none, or the schedule was removed. */
+  readonly scheduleTimezone?: string | undefined
   /** The newest 50 entries, newest first. */
   readonly journal: PageResponse<EntryResponse>
   /** The newest 50 lines of `run.log`, newest first. Null for a viewer who may not see payloads. */
@@ -328,4 +330,8 @@ export interface ChangeResponse {
   readonly leftIds?: readonly string[]
   /** For a signal: dead jobs that receive it when they are retried. */
   readonly stored?: number
+  /** For a signal to one `id`: the job had a signal with this `signalId` already. */
+  readonly isRepeat?: true
+  /** With `expected`: the job after the change, unless it was deleted. */
+  readonly job?: JobResponse
 }

@@ -140,6 +140,12 @@ export interface ScheduleResponse {
   readonly catchUp: string
   readonly overlap: 'allow' | 'skip'
   readonly isPaused: boolean
+  /** It has no more times before `endAt`, or has created `maxJobs` jobs. */
+  readonly isEnded: boolean
+  readonly endAt: Time | null
+  readonly maxJobs: number | null
+  /** The jobs that count towards `maxJobs`. Those of `schedules/run` do not. */
+  readonly jobCount: number
   /** The next five times; none while it is paused. */
   readonly next: readonly Time[]
   readonly lastFireAt: Time | null

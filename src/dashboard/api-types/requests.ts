@@ -55,6 +55,16 @@ export interface ChangeRequest {
   readonly limit?: number
   /** From the dry run. Jobs that were enqueued since are left out, and all steps share one audit entry. */
   readonly countedAt?: Time
+  /** With one id, and not for `signal`: the request is refused with `CONFLICT` if the job differs. */
+  readonly expected?: ExpectedJob
+}
+
+/** Fields of `JobResponse`, as the caller has read them. A suspended job does not count as `pending`. */
+export interface ExpectedJob {
+  readonly state: StateName | 'suspended'
+  readonly dueAt?: Time | null | undefined
+  readonly startedAt?: Time | null | undefined
+  readonly finishedAt?: Time | null | undefined
 }
 
 /** `POST api/jobs/cancel` */
@@ -91,6 +101,8 @@ export interface RemoveRequest extends ChangeRequest {
 /** `POST api/jobs/copy` */
 export interface CopyRequest {
   readonly id: string
+  /** A ULID for the copy. A repeated request with the same one enqueues nothing. */
+  readonly newId?: string
   /** The JSON text of the new input. Without it the copy has the input of the job. */
   readonly input?: string
   /** `original` replaces a dead message that halts its outbox key. */
@@ -98,12 +110,6 @@ export interface CopyRequest {
   /** The group of the copy. Only for a viewer who may see payloads. */
   readonly group?: string
   readonly why?: string
-}
-
-export interface CopyResponse {
-  readonly id: string
-  /** How the copy differs from what its kind declares. Absent if it does not. */
-  readonly warnings?: readonly string[]
 }
 
 /** `POST api/jobs/signal`: `id`, or the fields of `ChangeRequest` for many jobs that have not ended. */
@@ -148,6 +154,8 @@ export interface GroupsQuery {
 /** `POST api/schedules/pause`, `resume`, `run` and `remove`; `POST api/locks/release` */
 export interface NameRequest {
   readonly name: string
+  /** Only for `run`: a ULID for the job. A repeated request with the same one enqueues nothing. */
+  readonly newId?: string
   /** Only for `remove`. */
   readonly dryRun?: boolean
   readonly why?: string

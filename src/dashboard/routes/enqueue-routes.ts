@@ -1,14 +1,17 @@
 import { storedOptionsOf } from '../../core/contracts/stored-options.ts'
-import { createId, isId } from '../../core/id.ts'
+import { createId } from '../../core/id.ts'
 import { MAX_COUNT } from '../../core/limit-bounds.ts'
 import { checkName } from '../../core/names.ts'
+import { checkDuration, parseDurationText } from '../../core/time/duration.ts'
+import type { Duration } from '../../core/time/duration.ts'
 import { InvalidOptionError } from '../../errors.ts'
-import { defineJob, duration, JsonText, typed } from '../../index.ts'
+import { defineJob, JsonText, typed } from '../../index.ts'
 import type { EnqueueOptions, EnqueueResult, JobKind, JobSummary, KindRecord } from '../../index.ts'
 import type { EnqueueResponse, KindOptionsResponse, KindsResponse } from '../api-types/actions.ts'
 import { ifPermitted, omittedOptions, sendMessage, unpublishedWarnings } from '../published-kind.ts'
 import {
   checkMayUseKeys,
+  chosenId,
   decisionFromRequest,
   changeRoute,
   readRoute,
@@ -57,8 +60,7 @@ async function enqueue(call: Call, context: RouteContext): Promise<EnqueueRespon
   const text = parameters.string('input')
   const input = text === undefined ? undefined : new JsonText(text)
   const delay = parameters.string('delay')
-  const id = parameters.string('id') ?? createId(clientContext.clock.now())
-  if (!isId(id)) throw new InvalidOptionError('id', id, 'pass a ULID, or leave it out.')
+  const id = chosenId(call, 'id') ?? createId(clientContext.clock.now())
   const options = {
     id,
     queue: parameters.string('queue'),
@@ -66,7 +68,7 @@ async function enqueue(call: Call, context: RouteContext): Promise<EnqueueRespon
     cost: parameters.integer('cost', MAX_COUNT, 1),
     priority: priorityOf(parameters),
     dedup: parameters.string('dedupKey'),
-    delay: delay === undefined ? undefined : (`${duration(delay)}ms` as const),
+    delay: delay === undefined ? undefined : parseDelay(delay.trim()),
   }
   const decision = { kind: name, jobId: id, ...decisionFromRequest(call) }
   const { write, warnings } = await planEnqueue({ name, input, options }, context)
@@ -78,6 +80,17 @@ async function enqueue(call: Call, context: RouteContext): Promise<EnqueueRespon
     },
   )
   return { id: result.id, outcome: result.outcome, ...(warnings.length > 0 && { warnings }) }
+}
+
+/** The library's message would recommend a number of milliseconds, which a form cannot send. */
+function parseDelay(text: string): Duration {
+  if (parseDurationText(text) !== undefined)
+    return `${checkDuration('delay', text, { zero: true })}ms`
+  throw new InvalidOptionError(
+    'delay',
+    text,
+    'write a number and a unit, such as 30s, 5m, 2h or 1d.',
+  )
 }
 
 interface NewJob {

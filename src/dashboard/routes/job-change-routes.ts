@@ -1,22 +1,39 @@
+import { trackChange } from '../../core/contracts/unchanged.ts'
 import { createId } from '../../core/id.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { InvalidInputError, JsonText } from '../../index.ts'
-import type { ChangedStep, CopyOptions, KindStep, Mill, StepOptions } from '../../index.ts'
+import type {
+  ChangedStep,
+  CopyOptions,
+  CopyResult,
+  KindStep,
+  Mill,
+  StepOptions,
+} from '../../index.ts'
+import type { EnqueueResponse } from '../api-types/actions.ts'
 import type { ChangeResponse } from '../api-types/jobs.ts'
-import type { CopyResponse } from '../api-types/requests.ts'
-import { checkMayDelete, checkMayUseKeys, decisionFromRequest, changeRoute } from '../route.ts'
+import {
+  checkMayDelete,
+  checkMayUseKeys,
+  chosenId,
+  decisionFromRequest,
+  changeRoute,
+} from '../route.ts'
 import type { RouteContext, Call, Routes } from '../route.ts'
 import { HIDDEN } from '../secrets/secret-names.ts'
-import { CHANGE_FIELDS, changeSelectedJobs, inStates, isIds, priorityOf } from './job-selection.ts'
+import { changeExpectedJobs } from './expected-job.ts'
+import { CHANGE_FIELDS, inStates, isIds, priorityOf } from './job-selection.ts'
 import type { Selection } from './job-selection.ts'
 import { findReordering } from './message-order.ts'
 import { requireJob } from './job-kind.ts'
 
+const FIELDS = [...CHANGE_FIELDS, 'expected']
+
 export const jobChangeRoutes: Routes = {
-  'POST jobs/cancel': changeRoute([...CHANGE_FIELDS, 'force'], async (call, context) => {
+  'POST jobs/cancel': changeRoute([...FIELDS, 'force'], async (call, context) => {
     const { mill } = context
     const force = call.parameters.boolean('force')
-    return changeSelectedJobs(call, context, {
+    return changeExpectedJobs(call, context, {
       what: force ? 'force-cancel-jobs' : 'cancel-jobs',
       apply: async (jobs, options) => ({
         ...toChangeResponse(await mill.jobs.cancel(jobs, { ...options, force })),
@@ -25,34 +42,28 @@ export const jobChangeRoutes: Routes = {
       }),
     })
   }),
-  'POST jobs/retry': changeRoute(
-    [...CHANGE_FIELDS, 'from', 'force', 'due', 'discardSignals'],
-    retry,
-  ),
-  'POST jobs/acknowledge': changeRoute(CHANGE_FIELDS, async (call, context) =>
-    changeSelectedJobs(call, context, {
+  'POST jobs/retry': changeRoute([...FIELDS, 'from', 'force', 'due', 'discardSignals'], retry),
+  'POST jobs/acknowledge': changeRoute(FIELDS, async (call, context) =>
+    changeExpectedJobs(call, context, {
       what: 'acknowledge-jobs',
       apply: (jobs, options) => context.mill.jobs.acknowledge(jobs, options),
     }),
   ),
-  'POST jobs/reschedule': changeRoute(
-    [...CHANGE_FIELDS, 'at', 'priority'],
-    async (call, context) => {
-      const { parameters } = call
-      const to = { at: parameters.time('at'), priority: priorityOf(parameters) }
-      return changeSelectedJobs(call, context, {
-        what: 'reschedule-jobs',
-        apply: async (jobs, options) =>
-          toChangeResponse(await context.mill.jobs.reschedule(jobs, to, options)),
-      })
-    },
-  ),
+  'POST jobs/reschedule': changeRoute([...FIELDS, 'at', 'priority'], async (call, context) => {
+    const { parameters } = call
+    const to = { at: parameters.time('at'), priority: priorityOf(parameters) }
+    return changeExpectedJobs(call, context, {
+      what: 'reschedule-jobs',
+      apply: async (jobs, options) =>
+        toChangeResponse(await context.mill.jobs.reschedule(jobs, to, options)),
+    })
+  }),
   'POST jobs/remove': changeRoute(null, async (call, context) => {
     const { mill } = context
     checkMayDelete(context)
-    call.parameters.only(...CHANGE_FIELDS, 'descendants')
+    call.parameters.only(...FIELDS, 'descendants')
     const descendants = call.parameters.boolean('descendants')
-    return changeSelectedJobs(call, context, {
+    return changeExpectedJobs(call, context, {
       what: 'remove-jobs',
       apply: async (jobs, options) => ({
         ...(await mill.jobs.remove(jobs, { ...options, descendants })),
@@ -61,7 +72,7 @@ export const jobChangeRoutes: Routes = {
       }),
     })
   }),
-  'POST jobs/copy': changeRoute(['id', 'input', 'group', 'position', 'why'], copy),
+  'POST jobs/copy': changeRoute(['id', 'newId', 'input', 'group', 'position', 'why'], copy),
 }
 
 /** Of a filter, only the first step of a dry run counts them. */
@@ -85,7 +96,7 @@ async function retry(call: Call, context: RouteContext): Promise<ChangeResponse>
     due: parameters.oneOf('due', ['now', 'as-before']),
   }
   const nameOf = ({ kind, step }: KindStep): string => redaction.text(step, { kind, part: 'step' })
-  return changeSelectedJobs(call, context, {
+  return changeExpectedJobs(call, context, {
     what: 'retry-jobs',
     async apply(jobs, options) {
       const from = entry === undefined ? undefined : await stepName(mill, jobs, entry)
@@ -122,7 +133,7 @@ async function stepName(mill: Mill, jobs: Selection, entry: number): Promise<str
  * Enqueues a copy. The viewer may have edited the redacted input, which has the string `hidden` in place of
  * each secret.
  */
-async function copy(call: Call, context: RouteContext): Promise<CopyResponse> {
+async function copy(call: Call, context: RouteContext): Promise<EnqueueResponse> {
   const { mill, redaction, clientContext } = context
   const { parameters } = call
   checkMayUseKeys(call)
@@ -137,7 +148,7 @@ async function copy(call: Call, context: RouteContext): Promise<CopyResponse> {
       throw new InvalidOptionError('input', HIDDEN, HIDDEN_SECRET_MESSAGE)
   }
   const input = text === undefined ? undefined : new JsonText(text)
-  const jobId = createId(clientContext.clock.now())
+  const jobId = chosenId(call, 'newId') ?? createId(clientContext.clock.now())
   const options = {
     ...decision,
     input,
@@ -146,15 +157,15 @@ async function copy(call: Call, context: RouteContext): Promise<CopyResponse> {
     position: parameters.oneOf('position', ['last', 'original']),
     kind: context.settings.kinds.get(kind),
   }
-  const { result } = await mill.decisions.record(
+  const { result, applied } = await mill.decisions.record(
     { what: 'enqueue-jobs', kind, jobId, ...decision },
-    async () => ({ result: await copyAnyInput(mill, id, options), applied: 1 }),
+    () => trackChange((hidden) => copyAnyInput(mill, id, { ...options, ...hidden })),
   )
-  return result
+  return { ...result, outcome: applied === 0 ? 'kept' : 'inserted' }
 }
 
 /** Workers may have a newer schema than the dashboard, so they decide whether the input is valid. */
-async function copyAnyInput(mill: Mill, id: string, options: CopyOptions): Promise<CopyResponse> {
+async function copyAnyInput(mill: Mill, id: string, options: CopyOptions): Promise<CopyResult> {
   try {
     return await mill.jobs.copy(id, options)
   } catch (error) {

@@ -18,7 +18,7 @@ export const CHANGE_FIELDS: readonly string[] = [
 
 export type Selection = readonly string[] | JobFilter
 
-interface JobChange {
+export interface JobChange {
   readonly what: JobDecision['what'] | 'remove-jobs' | 'acknowledge-jobs'
   readonly apply: (jobs: Selection, options: StepOptions) => Promise<ChangeResponse>
 }

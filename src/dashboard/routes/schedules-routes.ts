@@ -1,13 +1,25 @@
+import { JOB_OPTIONS } from '../../core/contracts/stored-options.ts'
+import { trackChange } from '../../core/contracts/unchanged.ts'
 import type { Mill, ScheduleOverview, ScheduleSearchOptions } from '../../index.ts'
-import type { CopyResponse } from '../api-types/requests.ts'
 import type { ScheduleResponse, SchedulesResponse } from '../api-types/operations.ts'
-import { decisionFromRequest, checkMayDelete, cachedRoute, changeRoute } from '../route.ts'
+import {
+  decisionFromRequest,
+  checkMayDelete,
+  chosenId,
+  cachedRoute,
+  changeRoute,
+} from '../route.ts'
 import type { RouteContext, Routes, Call } from '../route.ts'
 import { groupField, toJobResponse, timeOrNull } from './job-response.ts'
 import type { Visibility } from './job-response.ts'
 import { InvalidNameError, UnknownScheduleError } from '../../index.ts'
+import { ifPermitted } from '../published-kind.ts'
 import { hasLiveWorker } from './known-names.ts'
-import type { RemoveScheduleResponse } from '../api-types/actions.ts'
+import type {
+  PauseScheduleResponse,
+  RemoveScheduleResponse,
+  RunScheduleResponse,
+} from '../api-types/actions.ts'
 
 /** The largest page. A longer list has only the next time of each schedule, and no last job. */
 const MAX_DETAILED = 100
@@ -27,25 +39,47 @@ export const schedulesRoutes: Routes = {
       },
     )
   }),
-  'POST schedules/pause': changeRoute(['name', 'why'], async (call, { mill }) => {
-    await mill.schedules.pause(call.parameters.required('name'), decisionFromRequest(call))
-    return {}
-  }),
-  'POST schedules/resume': changeRoute(['name', 'why'], async (call, { mill }) => {
-    await mill.schedules.resume(call.parameters.required('name'), decisionFromRequest(call))
-    return {}
-  }),
-  'POST schedules/remove': changeRoute(null, remove),
-  'POST schedules/run': changeRoute(
-    ['name', 'why'],
-    async (call, { mill }): Promise<CopyResponse> => {
-      const { id } = await mill.schedules.runNow(
-        call.parameters.required('name'),
-        decisionFromRequest(call),
-      )
-      return { id }
-    },
+  'POST schedules/pause': changeRoute(['name', 'why'], (call, { mill }) =>
+    setPaused(call, mill.schedules.pause),
   ),
+  'POST schedules/resume': changeRoute(['name', 'why'], resume),
+  'POST schedules/remove': changeRoute(null, remove),
+  'POST schedules/run': changeRoute(['name', 'newId', 'why'], run),
+}
+
+async function setPaused(
+  call: Call,
+  set: Mill['schedules']['pause'],
+): Promise<PauseScheduleResponse> {
+  const name = call.parameters.required('name')
+  const { applied } = await trackChange((hidden) =>
+    set(name, { ...decisionFromRequest(call), ...hidden }),
+  )
+  return { changed: applied > 0 }
+}
+
+async function resume(call: Call, { mill }: RouteContext): Promise<PauseScheduleResponse> {
+  const { changed } = await setPaused(call, mill.schedules.resume)
+  if (!changed) return { changed }
+  const name = call.parameters.required('name')
+  const pauses = await ifPermitted(
+    mill.decisions.list({ what: 'pause-schedule', name, limit: 1 }).page(),
+  )
+  return { changed, pausedWhy: pauses?.items[0]?.why ?? null }
+}
+
+async function run(call: Call, { mill }: RouteContext): Promise<RunScheduleResponse> {
+  const name = call.parameters.required('name')
+  const options = { ...decisionFromRequest(call), [JOB_OPTIONS]: { id: chosenId(call, 'newId') } }
+  const { paused, ended } = await requireSchedule(mill, name)
+  const { id, outcome } = await mill.schedules.runNow(name, options)
+  return { id, outcome, isPaused: paused, isEnded: ended }
+}
+
+async function requireSchedule(mill: Mill, name: string): Promise<ScheduleOverview> {
+  const [schedule] = await mill.schedules.overview([name])
+  if (schedule === undefined) throw new UnknownScheduleError(name)
+  return schedule
 }
 
 async function remove(call: Call, context: RouteContext): Promise<RemoveScheduleResponse> {
@@ -56,8 +90,7 @@ async function remove(call: Call, context: RouteContext): Promise<RemoveSchedule
   const name = parameters.required('name')
   if (!parameters.boolean('dryRun'))
     return { removed: await mill.schedules.remove(name, decisionFromRequest(call)) }
-  const [schedule] = await mill.schedules.overview([name])
-  if (schedule === undefined) throw new UnknownScheduleError(name)
+  const schedule = await requireSchedule(mill, name)
   // Nothing records whether code declares a schedule, so these are the signs of it.
   const removals = await mill.decisions.list({ what: 'remove-schedule', name, limit: 1 }).page()
   return {
@@ -104,6 +137,10 @@ function toScheduleResponse(schedule: ScheduleOverview, visibility: Visibility):
     timezone,
     overlap,
     isPaused: paused,
+    isEnded: schedule.ended,
+    endAt: timeOrNull(schedule.endAt),
+    maxJobs: schedule.maxJobs,
+    jobCount: schedule.jobCount,
     catchUp: typeof catchUp === 'string' ? catchUp : `all, at most ${catchUp.all}`,
     next: next.map((time) => time.toISOString()),
     lastFireAt: timeOrNull(schedule.lastFireAt),

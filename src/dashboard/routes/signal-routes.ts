@@ -1,3 +1,4 @@
+import { trackChange } from '../../core/contracts/unchanged.ts'
 import { defineJob, JsonText, typed } from '../../index.ts'
 import type { JobSummary, SignalResult } from '../../index.ts'
 import type { ChangeResponse } from '../api-types/jobs.ts'
@@ -27,7 +28,12 @@ async function signalOne(call: Call, context: RouteContext): Promise<ChangeRespo
   const send = createSender(call, context)
   const kind = await kindOf(mill, jobId)
   const decision = { what: 'signal-jobs', kind, jobId, ...decisionFromRequest(call) } as const
-  return { ...(await mill.decisions.record(decision, () => send(kind, [jobId]))), next: null }
+  const { response } = await mill.decisions.record(decision, async () => {
+    const { result, applied } = await trackChange((hidden) => send(kind, [jobId], hidden))
+    if (applied === 0) return { applied, response: { ...result, isRepeat: true as const } }
+    return { ...result, response: result }
+  })
+  return { ...response, next: null }
 }
 
 /** The jobs may be of several kinds, and `jobs.signal` takes one. So each step signals one page of a list. */
@@ -61,14 +67,15 @@ function signalMany(call: Call, context: RouteContext): Promise<ChangeResponse> 
 function createSender(
   { parameters }: Call,
   { mill }: RouteContext,
-): (kind: string, ids: readonly string[]) => Promise<SignalResult> {
+): (kind: string, ids: readonly string[], hidden?: object) => Promise<SignalResult> {
   const name = parameters.required('name')
   const text = parameters.string('data')
   const data = text === undefined ? undefined : new JsonText(text)
   const options = { id: parameters.string('signalId') }
   const [declared = ''] = name.split(':')
   const signals = { [declared]: typed<unknown>() }
-  return (kind, ids) => mill.jobs.signal(defineJob(kind, { signals }), ids, name, data, options)
+  return (kind, ids, hidden) =>
+    mill.jobs.signal(defineJob(kind, { signals }), ids, name, data, { ...options, ...hidden })
 }
 
 /** The names that the first suspended jobs wait for. */

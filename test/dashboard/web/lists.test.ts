@@ -63,6 +63,8 @@ test('each batch continues from the last cursor, also after a stop', async () =>
 })
 
 test.each([
+  ['@every 1mo', 'every month'],
+  ['@every 3mo', 'every 3 months'],
   ['30 2 * * *', 'every day at 2:30'],
   ['0 8 * * 1-5', 'Monday to Friday at 8:00'],
   ['5 9 * * 0', 'every Sunday at 9:05'],

@@ -8,7 +8,7 @@ export type BulkVerb = 'Retry' | 'Acknowledge' | 'Cancel' | 'Reschedule' | 'Sign
 
 export interface Bulk {
   readonly verb: BulkVerb
-  readonly selection: Pick<RetryRequest, 'ids' | 'filter' | 'from'>
+  readonly selection: Pick<RetryRequest, 'ids' | 'filter' | 'from' | 'expected'>
   /** Describes the jobs: `all dead jobs of kind charge-card`. */
   readonly description: string
   readonly isForced?: boolean

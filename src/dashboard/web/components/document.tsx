@@ -1,36 +1,29 @@
 import type { VNode } from 'preact'
-import { useMemo, useState } from 'preact/hooks'
+import { useMemo } from 'preact/hooks'
 import type { DocumentResponse } from '../../api-types/jobs.ts'
-import { formatError } from '../store/mutate.ts'
-import { notice } from '../store/notice.ts'
 import { indentJson } from '../format/indent-json.ts'
 import { bytesText } from '../format/numbers.ts'
 import { CopyButton } from './copy-button.tsx'
+import { ErrorMessage } from './fields.tsx'
 
 interface DocumentProps {
   readonly title: string
   readonly of: DocumentResponse
   /** Loads a document that was omitted because of its size. */
-  readonly load: () => Promise<DocumentResponse | null>
+  readonly load: () => void
+  /** Why that has failed. */
+  readonly error: string | null
 }
 
 /** A stored document, exactly as it is stored, but indented. */
-export function Document({ title, of, load }: DocumentProps): VNode {
-  const [loaded, setLoaded] = useState<string | null>(null)
-  const text = of.text ?? loaded
-  const read = async (): Promise<void> => {
-    try {
-      setLoaded((await load())?.text ?? null)
-    } catch (error) {
-      notice.set({ text: `${title} could not be loaded: ${formatError(error)}`, isError: true })
-    }
-  }
+export function Document({ title, of, load, error }: DocumentProps): VNode {
+  const { text } = of
   return (
     <section>
       <div class="h">
         <h2>{title}</h2>
         {text === null ? (
-          <button type="button" onClick={() => void read()}>
+          <button type="button" onClick={load}>
             Show {bytesText(of.bytes)}
           </button>
         ) : (
@@ -42,6 +35,7 @@ export function Document({ title, of, load }: DocumentProps): VNode {
       ) : (
         <Json text={text} />
       )}
+      <ErrorMessage>{error && `${title} could not be loaded: ${error}`}</ErrorMessage>
     </section>
   )
 }

@@ -1,24 +1,17 @@
 import type { VNode } from 'preact'
-import { useEffect, useRef, useState } from 'preact/hooks'
-import type {
-  EnqueueResponse,
-  KindOptionsResponse,
-  KindsResponse,
-} from '../../api-types/actions.ts'
+import { useEffect, useState } from 'preact/hooks'
+import type { KindOptionsResponse, KindsResponse } from '../../api-types/actions.ts'
 import { clock } from '../clock.ts'
 import { fragmentOf } from '../format/fragment.ts'
-import { fetchApi } from '../store/fetch-api.ts'
-import { formatError } from '../store/mutate.ts'
-import { notice } from '../store/notice.ts'
+import { enqueueOnce, readKindOptions } from '../store/mutate-once.ts'
 import { navigate } from '../store/route.ts'
 import { session, useMayOperate } from '../store/session.ts'
 import { useQuery } from '../store/use-query.ts'
 import { showDialog } from './dialog-host.tsx'
 import { FormDialog } from './dialog.tsx'
-import { Checkbox, ErrorMessage, filledFields, ReasonField, TextField } from './fields.tsx'
+import { Checkbox, filledFields, ReasonField, TextField } from './fields.tsx'
 import { JsonEditor, validateOptionalJson } from './json-editor.tsx'
 import { Select } from './select.tsx'
-import { ApiError } from '../store/api-error.ts'
 
 export function EnqueueButton({ kind = '' }: { kind?: string }): VNode | null {
   const open = (): void => showDialog((close) => <EnqueueDialog kind={kind} close={close} />)
@@ -58,20 +51,10 @@ const PRIORITIES = Array.from({ length: 10 }, (_, level) => {
   const name = PRIORITY_NAMES[level]
   return [String(level), name === undefined ? String(level) : `${level} (${name})`] as const
 })
-const OUTCOMES = {
-  inserted: 'The job was enqueued.',
-  kept: 'Nothing was added: this job exists already.',
-  replaced: 'A waiting job had the same key. Its input was replaced.',
-  merged: 'A waiting job had the same key. The inputs were merged.',
-} as const
 const TYPING_DELAY_MS = 300
 
 function EnqueueDialog({ kind, close }: { kind: string; close: () => void }): VNode {
   const [fields, setFields] = useState({ ...EMPTY, kind })
-  const [error, setError] = useState<string | null>(null)
-  const [isSending, setSending] = useState(false)
-  // All attempts have the same id, so neither a double click nor a lost response enqueues twice.
-  const { current: request } = useRef({ isSending: false, id: '' })
   const known = useQuery<KindsResponse>('kinds', 60_000).data
   const name = fields.kind.trim()
   const options = useKindOptions(name)
@@ -91,38 +74,20 @@ function EnqueueDialog({ kind, close }: { kind: string; close: () => void }): VN
   })
 
   async function send(): Promise<void> {
-    if (request.isSending) return
-    request.isSending = true
-    setSending(true)
-    setError(null)
-    const isFirstAttempt = request.id === ''
-    try {
-      // An id contains its time, so it is not taken from when the dialog was opened.
-      const current = isFirstAttempt ? await readKindOptions(name) : options
-      const missing = omittedOf(current)
-      if (missing.length > 0 && waivedKind !== name)
-        throw new Error(
-          `Enter the options that this kind computes (${missing.join(', ')}), or confirm that you leave them out`,
-        )
-      request.id ||= current?.newId ?? ''
-      const body = filledFields({
-        ...fields,
-        kind: name,
-        queue: fields.queue.trim(),
-        id: request.id,
-      })
-      const { data } = await fetchApi<EnqueueResponse>('jobs/enqueue', { body })
-      close()
-      if (data === null) return
-      notice.set({ text: [OUTCOMES[data.outcome], ...(data.warnings ?? [])].join(' ') })
-      navigate(fragmentOf('jobs', data.id))
-    } catch (cause) {
-      setError(formatError(cause))
-      if (isFirstAttempt && cause instanceof ApiError && cause.code.startsWith('INVALID'))
-        request.id = ''
-      request.isSending = false
-      setSending(false)
-    }
+    const missing = omittedOf(options ?? (await readKindOptions(name)))
+    if (missing.length > 0 && waivedKind !== name)
+      throw new Error(
+        `Enter the options that this kind computes (${missing.join(', ')}), or confirm that you leave them out`,
+      )
+    const { id } = await enqueueOnce({
+      path: 'jobs/enqueue',
+      kind: name,
+      subject: name,
+      body: filledFields({ ...fields, kind: name, queue: fields.queue.trim() }),
+      idField: 'id',
+      inserted: 'The job was enqueued.',
+    })
+    navigate(fragmentOf('jobs', id))
   }
 
   const like = declared === undefined ? options?.like : null
@@ -135,9 +100,8 @@ function EnqueueDialog({ kind, close }: { kind: string; close: () => void }): VN
     <FormDialog
       title="Enqueue a job"
       close={close}
-      submit={() => void send()}
+      submit={send}
       action="Enqueue"
-      isBusy={isSending}
       isDisabled={name === '' || inputError !== null}
     >
       <TextField label="Kind" suggestions={known?.kinds ?? []} {...field('kind')} />
@@ -181,7 +145,6 @@ function EnqueueDialog({ kind, close }: { kind: string; close: () => void }): VN
         </Checkbox>
       )}
       <ReasonField {...field('why')} />
-      <ErrorMessage>{error}</ErrorMessage>
     </FormDialog>
   )
 }
@@ -222,9 +185,4 @@ function useKindOptions(kind: string): KindOptionsResponse | null {
     }
   }, [kind])
   return found[0] === kind ? found[1] : null
-}
-
-async function readKindOptions(kind: string): Promise<KindOptionsResponse | null> {
-  const query = new URLSearchParams({ kind }).toString()
-  return (await fetchApi<KindOptionsResponse>(`kinds/options?${query}`)).data
 }

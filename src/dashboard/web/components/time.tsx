@@ -5,7 +5,13 @@ import { clock } from '../clock.ts'
 import { zone } from '../store/settings.ts'
 import { useValue } from '../store/value.ts'
 import { distanceText, durationText } from '../format/duration.ts'
-import { exactTimeText, fullTimeText, shortTimeText, formatTimestamps } from '../format/moment.ts'
+import {
+  exactTimeText,
+  fullTimeText,
+  shortTimeText,
+  formatTimestamps,
+  zonedTimeText,
+} from '../format/moment.ts'
 import type { Zone } from '../format/moment.ts'
 
 /** The timestamp of the page's data. All relative times are computed from it, so they agree. */
@@ -31,6 +37,17 @@ export function Moment({ at, exact = false }: { at: string | number; exact?: boo
   return (
     <time dateTime={new Date(time).toISOString()} title={fullTimeText(time, timeContext.zone)}>
       {text}
+    </time>
+  )
+}
+
+/** A time of a schedule, in that schedule's zone. On hover it has the viewer's zone. */
+export function ZonedMoment({ at, timezone }: { at: string; timezone: string }): VNode {
+  const timeContext = useTimeContext()
+  const time = Date.parse(at)
+  return (
+    <time dateTime={at} title={fullTimeText(time, timeContext.zone)}>
+      {zonedTimeText(time, { now: timeContext.now, timezone })}
     </time>
   )
 }

@@ -12,6 +12,8 @@ const NUMBER = /^\d{1,2}$/
 
 /** Describes common cron patterns in English. Returns null for others, whose next times say more. */
 export function cronText(cron: string): string | null {
+  const [, months] = /^\s*@every\s+(\d+)mo\s*$/i.exec(cron) ?? []
+  if (months !== undefined) return months === '1' ? 'every month' : `every ${months} months`
   const fields = cron.trim().split(/\s+/)
   if (fields.length !== 5) return null
   const [minute = '', hour = '', day = '', month = '', weekday = ''] = fields

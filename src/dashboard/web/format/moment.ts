@@ -24,6 +24,42 @@ export function fullTimeText(at: number, zone: Zone): string {
   return `${text} ${zone === 'utc' ? 'UTC' : offsetText(at)}`
 }
 
+/** `Wed 6 Jan 02:30 Europe/Berlin`, with the year if it is another, and the seconds if there are any. */
+export function zonedTimeText(
+  at: number,
+  { now, timezone }: { now: number; timezone: string },
+): string {
+  const format = zonedFormat(timezone)
+  const partsOf = (time: number): Record<string, string> =>
+    Object.fromEntries(
+      (format ?? UTC_FORMAT).formatToParts(time).map(({ type, value }) => [type, value]),
+    )
+  const { weekday, day, month, year, hour, minute, second } = partsOf(at)
+  const date = `${weekday} ${day} ${month}${year === partsOf(now)['year'] ? '' : ` ${year}`}`
+  return `${date} ${hour}:${minute}${second === '00' ? '' : `:${second}`} ${format === null ? 'UTC' : timezone}`
+}
+
+const ZONED_FIELDS: Intl.DateTimeFormatOptions = {
+  weekday: 'short',
+  day: 'numeric',
+  month: 'short',
+  year: 'numeric',
+  hour: '2-digit',
+  minute: '2-digit',
+  second: '2-digit',
+  hourCycle: 'h23',
+}
+const UTC_FORMAT = new Intl.DateTimeFormat('en-US', { ...ZONED_FIELDS, timeZone: 'UTC' })
+
+/** Null if the browser does not know the zone, which may be newer than it. */
+function zonedFormat(timeZone: string): Intl.DateTimeFormat | null {
+  try {
+    return new Intl.DateTimeFormat('en-US', { ...ZONED_FIELDS, timeZone })
+  } catch {
+    return null
+  }
+}
+
 /** `18 Dec` */
 export function dayText(at: number, zone: Zone): string {
   const time = toZonedDate(at, zone)

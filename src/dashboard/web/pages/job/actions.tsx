@@ -1,9 +1,13 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import type { JobPageResponse, JobResponse } from '../../../api-types/jobs.ts'
+import { clock } from '../../clock.ts'
+import { ActionButton } from '../../components/action-button.tsx'
+import { showDialog } from '../../components/dialog-host.tsx'
+import { filledFields } from '../../components/fields.tsx'
 import { useTimeContext } from '../../components/time.tsx'
 import { Link } from '../../components/link.tsx'
-import { useMayOperate } from '../../store/session.ts'
+import { useMayDelete, useMayOperate } from '../../store/session.ts'
 import { CopyDialog } from './copy-dialog.tsx'
 import { acknowledge, cancel, force, remediesOf, remove, retry, setTime } from './job-actions.ts'
 import type { Remedy } from './job-actions.ts'
@@ -26,15 +30,14 @@ export function Actions({
   hasHook,
 }: ExplainedJob & Pick<JobPageResponse, 'steps' | 'parent'> & { hasHook: boolean }): VNode {
   const { now } = useTimeContext()
-  const [open, setOpen] = useState<'reschedule' | 'copy' | null>(null)
   const mayOperate = useMayOperate()
+  const mayDelete = useMayDelete()
   const other = explain.reasons.find((reason) => reason.job !== null)?.job ?? null
   const hasRetryDialog =
     job.finishedAt !== null && (steps.items.length > 0 || hasHook || parent !== null)
   const buttons =
     mayOperate && !hasRetryDialog ? buttonsOf({ job, explain }, new Date(now).toISOString()) : []
   const limited = explain.reasons.find(({ limit }) => limit !== undefined)
-  const close = (): void => setOpen(null)
   return (
     <div class="actions">
       {mayOperate && job.finishedAt === null && steps.items.length > 0 ? (
@@ -44,28 +47,33 @@ export function Actions({
         <RetryButton job={job} hasParentEnded={parent !== null && !LIVE_STATES.has(parent.state)} />
       ) : null}
       {buttons.map(({ label, run }, at) => (
-        <button
+        <ActionButton
           key={label}
-          type="button"
           class={at === 0 && label !== 'Cancel' ? 'main' : ''}
           data-key={KEYS[label]}
-          onClick={() => void run()}
+          send={run}
         >
           {label}
-        </button>
+        </ActionButton>
       ))}
       {mayOperate && job.state === 'pending' && job.waiting !== 'suspended' ? (
-        <button type="button" onClick={() => setOpen('reschedule')}>
+        <button
+          type="button"
+          onClick={() => showDialog((close) => <RescheduleDialog {...{ job, now, close }} />)}
+        >
           Reschedule
         </button>
       ) : null}
       {mayOperate ? <AcknowledgeButton job={job} /> : null}
       {mayOperate ? (
-        <button type="button" onClick={() => setOpen('copy')}>
+        <button
+          type="button"
+          onClick={() => showDialog((close) => <CopyDialog job={job} close={close} />)}
+        >
           Enqueue a copy
         </button>
       ) : null}
-      {mayOperate && job.state !== 'running' ? (
+      {mayDelete && job.state !== 'running' ? (
         <button type="button" class="danger" onClick={() => remove(job)}>
           Delete
         </button>
@@ -89,8 +97,6 @@ export function Actions({
       ) ? (
         <Link page="workers">Show workers</Link>
       ) : null}
-      {open === 'reschedule' ? <RescheduleDialog job={job} close={close} /> : null}
-      {open === 'copy' ? <CopyDialog job={job} close={close} /> : null}
     </div>
   )
 }
@@ -121,15 +127,21 @@ const DELAYS = [
   ['In 1 day', 1_440],
 ] as const
 
+interface RescheduleProps {
+  readonly job: JobResponse
+  /** The server's time. The browser's clock only measures how long the dialog has been open. */
+  readonly now: number
+  readonly close: () => void
+}
+
 /** Sets a new due time for one job, with a reason. */
-function RescheduleDialog({ job, close }: { job: JobResponse; close: () => void }): VNode {
-  const { now } = useTimeContext()
+function RescheduleDialog({ job, now, close }: RescheduleProps): VNode {
+  const [offset] = useState(() => now - clock.now())
   const [at, setAt] = useState<number | null>(job.dueAt === null ? now : Date.parse(job.dueAt))
   const [why, setWhy] = useState('')
-  const send = (): void => {
-    if (at === null) return
-    close()
-    void setTime(job, new Date(at).toISOString(), why)
+  const send = async (): Promise<void> => {
+    if (at !== null)
+      await setTime(job, { at: new Date(at).toISOString(), ...filledFields({ why }) })
   }
   return (
     <FormDialog
@@ -142,7 +154,11 @@ function RescheduleDialog({ job, close }: { job: JobResponse; close: () => void 
       <MomentInput label="Runs at" at={at} set={setAt} />
       <div class="actions">
         {DELAYS.map(([text, minutes]) => (
-          <button key={text} type="button" onClick={() => setAt(now + minutes * 60_000)}>
+          <button
+            key={text}
+            type="button"
+            onClick={() => setAt(clock.now() + offset + minutes * 60_000)}
+          >
             {text}
           </button>
         ))}

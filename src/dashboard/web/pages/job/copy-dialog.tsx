@@ -1,10 +1,9 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
-import type { CopyResponse } from '../../../api-types/requests.ts'
 import type { JobDetailsResponse } from '../../../api-types/jobs.ts'
-import { Dialog, DialogActions } from '../../components/dialog.tsx'
+import { FormDialog } from '../../components/dialog.tsx'
 import { JsonEditor, validateJson } from '../../components/json-editor.tsx'
-import { mutate } from '../../store/mutate.ts'
+import { enqueueOnce } from '../../store/mutate-once.ts'
 import { navigate } from '../../store/route.ts'
 import { fragmentOf } from '../../format/fragment.ts'
 import { indentJson } from '../../format/indent-json.ts'
@@ -21,7 +20,6 @@ export function CopyDialog({ job, close }: { job: JobDetailsResponse; close: () 
   const [isInPlace, setInPlace] = useState(haltsKey)
   const error = input === initialInput ? null : validateInput(input)
   const send = async (): Promise<void> => {
-    close()
     // If the input is unchanged, the server copies the stored one, including what this page does not show.
     const body = {
       id: job.id,
@@ -29,13 +27,24 @@ export function CopyDialog({ job, close }: { job: JobDetailsResponse; close: () 
       ...(isInPlace && { position: 'original' }),
       ...filledFields({ group, why }),
     }
-    const copied = await mutate<CopyResponse>('jobs/copy', body, ({ warnings = [] }) => ({
-      text: [`A copy of ${job.kind} was enqueued.`, ...warnings].join(' Warning: '),
-    }))
-    if (copied !== null) navigate(fragmentOf('jobs', copied.id))
+    const copied = await enqueueOnce({
+      path: 'jobs/copy',
+      kind: job.kind,
+      subject: job.id,
+      body,
+      idField: 'newId',
+      inserted: `A copy of ${job.kind} was enqueued.`,
+    })
+    navigate(fragmentOf('jobs', copied.id))
   }
   return (
-    <Dialog title={`Enqueue a copy of ${job.kind}`} close={close}>
+    <FormDialog
+      title={`Enqueue a copy of ${job.kind}`}
+      close={close}
+      submit={send}
+      action="Enqueue"
+      isDisabled={error !== null}
+    >
       <p class="dim">
         It has the options of this job, but no dedup key, and is due now. By default, a copy of an
         outbox message waits behind the messages of its key. Unless you change the input, it is
@@ -58,18 +67,13 @@ export function CopyDialog({ job, close }: { job: JobDetailsResponse; close: () 
           set={setGroup}
         />
       ) : null}
-      {haltsKey || isInPlace ? (
+      {haltsKey ? (
         <Checkbox isChecked={isInPlace} set={setInPlace}>
           Deliver it in place of this message, and resume its key
         </Checkbox>
       ) : null}
       <ReasonField value={why} set={setWhy} />
-      <DialogActions close={close}>
-        <button type="button" class="main" disabled={error !== null} onClick={() => void send()}>
-          Enqueue
-        </button>
-      </DialogActions>
-    </Dialog>
+    </FormDialog>
   )
 }
 

@@ -1,7 +1,7 @@
 import type { ComponentChildren, VNode } from 'preact'
 import { formatNumber } from '../../../../core/numbers.ts'
 import type { JobPageResponse } from '../../../api-types/jobs.ts'
-import { RelativeTime, Moment } from '../../components/time.tsx'
+import { RelativeTime, Moment, ZonedMoment } from '../../components/time.tsx'
 import { Name } from '../../components/labels.tsx'
 import { Link } from '../../components/link.tsx'
 import { session } from '../../store/session.ts'
@@ -15,7 +15,10 @@ export function JobDetails({
   job,
   parent,
   hook,
-}: Pick<JobPageResponse, 'job' | 'parent'> & { hook: JobPageResponse['hook'] }): VNode {
+  scheduleTimezone = 'UTC',
+}: Pick<JobPageResponse, 'job' | 'parent' | 'scheduleTimezone'> & {
+  hook: JobPageResponse['hook']
+}): VNode {
   const links = useValue(session)?.links
   return (
     <section>
@@ -47,7 +50,7 @@ export function JobDetails({
               <Link page="schedules" of={job.schedule.name}>
                 <bdi>{job.schedule.name}</bdi>
               </Link>
-              , for <Moment at={job.schedule.boundary} />
+              , for <ZonedMoment at={job.schedule.boundary} timezone={scheduleTimezone} />
             </>
           )}
         </Detail>

@@ -3,14 +3,13 @@ import { useState } from 'preact/hooks'
 import type { EntryResponse, JobResponse, JobPageResponse } from '../../../api-types/jobs.ts'
 import type { PageResponse } from '../../../api-types/values.ts'
 import { ErrorText } from '../../components/error-text.tsx'
+import { ErrorMessage } from '../../components/fields.tsx'
 import { Glyph } from '../../components/glyph.tsx'
 import { Moment, Sentence } from '../../components/time.tsx'
-import { formatError } from '../../store/mutate.ts'
-import { fetchApi } from '../../store/fetch-api.ts'
-import { notice } from '../../store/notice.ts'
 import { durationText } from '../../format/duration.ts'
 import { entryText } from './entry-text.ts'
 import { RunStrip } from './strip.tsx'
+import { usePart } from './use-part.ts'
 
 interface HistoryProps extends Pick<JobPageResponse, 'job' | 'journal'> {
   readonly isWorkflow: boolean
@@ -18,26 +17,31 @@ interface HistoryProps extends Pick<JobPageResponse, 'job' | 'journal'> {
 
 /** Every run and every decision, newest first. Older ones are loaded on demand. */
 export function History({ job, journal, isWorkflow }: HistoryProps): VNode {
-  const [older, setOlder] = useState<PageResponse<EntryResponse> | null>(null)
+  const [pages, setPages] = useState(0)
+  const { data: older, error } = usePart({
+    key: `older entries ${job.id} ${journal.next} ${pages}`,
+    isEnabled: pages > 0,
+    async read(get) {
+      const items: EntryResponse[] = []
+      let cursor = journal.next
+      for (let count = 0; count < pages && cursor !== null; count += 1) {
+        const path = `jobs/${job.id}/journal?cursor=${encodeURIComponent(cursor)}`
+        const page: PageResponse<EntryResponse> | null = await get(path)
+        items.push(...(page?.items ?? []))
+        cursor = page?.next ?? null
+      }
+      return { items, next: cursor }
+    },
+  })
   const newest = journal.items
-  // New entries move the others down, so an older page may start with some that are already shown.
+  // Until they are loaded again, older pages may have entries that are among the newest.
   const known = new Set(newest.map(entryKey))
   const entries = [
     ...newest.map((entry) => withLastRun(entry, job)),
     ...(older?.items ?? []).filter((entry) => !known.has(entryKey(entry))),
   ]
   const next = older === null ? journal.next : older.next
-  const opened = entries.findIndex(({ error }) => error !== null)
-
-  async function loadMore(cursor: string): Promise<void> {
-    try {
-      const path = `jobs/${job.id}/journal?cursor=${encodeURIComponent(cursor)}`
-      const { data } = await fetchApi<PageResponse<EntryResponse>>(path)
-      if (data !== null) setOlder({ ...data, items: [...(older?.items ?? []), ...data.items] })
-    } catch (error) {
-      notice.set({ text: `Could not load older entries: ${formatError(error)}`, isError: true })
-    }
-  }
+  const opened = entries.findIndex((entry) => entry.error !== null)
 
   return (
     <section>
@@ -65,8 +69,9 @@ export function History({ job, journal, isWorkflow }: HistoryProps): VNode {
           </li>
         ) : null}
       </ol>
+      <ErrorMessage>{error && `Could not load older entries: ${error}`}</ErrorMessage>
       {next === null ? null : (
-        <button type="button" class="more" onClick={() => void loadMore(next)}>
+        <button type="button" class="more" onClick={() => setPages(pages + 1)}>
           Show older entries
         </button>
       )}

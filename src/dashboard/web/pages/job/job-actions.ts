@@ -1,9 +1,5 @@
-import type {
-  ChangeResponse,
-  JobDetailsResponse,
-  JobResponse,
-  ReasonResponse,
-} from '../../../api-types/jobs.ts'
+import type { JobDetailsResponse, JobResponse, ReasonResponse } from '../../../api-types/jobs.ts'
+import type { ExpectedJob } from '../../../api-types/requests.ts'
 import { mutate, mutateJob } from '../../store/mutate.ts'
 import { endHold, resume } from '../queue-list/queue-actions.ts'
 import { showBulkDialog } from '../../components/bulk-dialog.tsx'
@@ -13,17 +9,32 @@ import { fragmentOf } from '../../format/fragment.ts'
 
 type Job = Pick<JobDetailsResponse, 'id' | 'kind' | 'queue' | 'group' | 'dueAt' | 'messageOrder'>
 type JobWithState = Job & Pick<JobResponse, 'state' | 'waiting'>
+/** The state that the page showed. Without one, the job was dead. */
+type ShownJob = Job &
+  Partial<Pick<JobResponse, 'state' | 'startedAt' | 'finishedAt'>> & { readonly waiting?: unknown }
+
+/** The server refuses an action if the job is no longer in this state, or has ended once more. */
+export function expectedOf({ state = 'dead', waiting, finishedAt }: ShownJob): ExpectedJob {
+  return { state: waiting === 'suspended' ? 'suspended' : state, finishedAt }
+}
+
+export function selectionOf(job: ShownJob): Bulk['selection'] {
+  return { filter: { id: [job.id] }, expected: expectedOf(job) }
+}
 
 /** A cancelled job gets its due time back: a reminder for next month must not be sent now. */
-export async function retry(job: Job & Partial<Pick<JobResponse, 'state'>>): Promise<void> {
+export async function retry(job: ShownJob): Promise<void> {
   if (job.messageOrder === 'skipped') return showBulkDialog({ ...oneJob(job), verb: 'Retry' })
-  const undo = {
-    label: 'Cancel job',
-    run: () => cancel({ ...job, state: 'pending', waiting: null }),
-  }
   const text =
     job.state === 'cancelled' ? `${job.kind} is due as before.` : `${job.kind} runs again.`
-  return mutateJob('jobs/retry', { ids: [job.id], due: 'as-before' }, () => ({ text, undo }))
+  const body = { ids: [job.id], expected: expectedOf(job), due: 'as-before' }
+  return mutateJob('jobs/retry', body, ({ job: after }) => ({
+    text,
+    undo:
+      after?.finishedAt === null
+        ? { label: 'Cancel job', run: () => cancel({ ...job, ...after, kind: job.kind }) }
+        : undefined,
+  }))
 }
 
 /** It asks first if an undo could not restore what is lost: the work of a run, the children of a workflow, or the order of messages. */
@@ -32,28 +43,29 @@ export async function cancel(job: JobWithState): Promise<void> {
   if (job.state !== 'running' && !isSuspended && job.messageOrder === undefined)
     return cancelAtOnce(job)
   const note = isSuspended ? ' Its unfinished child jobs are cancelled too.' : ''
-  return showBulkDialog({ ...oneJob(job, note), verb: 'Cancel' })
+  // The operator confirms the worst case, so the job may start or stop meanwhile.
+  return showBulkDialog({ ...oneJob(job, note), selection: { ids: [job.id] }, verb: 'Cancel' })
 }
 
-function cancelAtOnce(job: Job): Promise<void> {
-  const undo = { label: 'Undo', run: () => retry({ ...job, state: 'cancelled' }) }
-  // It may have started since the page was loaded.
-  const text = ({ running }: ChangeResponse): string =>
-    running === undefined
-      ? `${job.kind} was cancelled.`
-      : `Cancellation was requested for ${job.kind}.`
-  return mutateJob('jobs/cancel', { ids: [job.id] }, (response) => ({ text: text(response), undo }))
+function cancelAtOnce(job: JobWithState): Promise<void> {
+  const body = { ids: [job.id], expected: expectedOf(job) }
+  return mutateJob('jobs/cancel', body, ({ job: after }) => ({
+    text: `${job.kind} was cancelled.`,
+    undo: after?.state === 'cancelled' ? { label: 'Undo', run: () => retry(after) } : undefined,
+  }))
 }
 
-export async function force(job: Job): Promise<void> {
-  showBulkDialog({ ...oneJob(job), verb: 'Cancel', isForced: true })
+export async function force(job: ShownJob): Promise<void> {
+  const expected = { ...expectedOf(job), startedAt: job.startedAt }
+  const selection = { ...selectionOf(job), expected }
+  showBulkDialog({ ...oneJob(job), selection, verb: 'Cancel', isForced: true })
 }
 
-export function acknowledge(job: Job): void {
+export function acknowledge(job: ShownJob): void {
   showBulkDialog({ ...oneJob(job), verb: 'Acknowledge' })
 }
 
-export function remove(job: Job): void {
+export function remove(job: ShownJob): void {
   showBulkDialog({
     ...oneJob(job),
     verb: 'Delete',
@@ -63,23 +75,34 @@ export function remove(job: Job): void {
   })
 }
 
-function oneJob({ id, kind }: Job, note = ''): Omit<Bulk, 'verb'> {
-  const description = `The job ${id} of kind \u2068${kind}\u2069.${note}`
-  return { selection: { ids: [id] }, description, closesWhenDone: true }
+function oneJob(job: ShownJob, note = ''): Omit<Bulk, 'verb'> {
+  const description = `The job ${job.id} of kind \u2068${job.kind}\u2069.${note}`
+  return { selection: selectionOf(job), description, closesWhenDone: true }
 }
 
-export function setTime(job: Job, at: string, why = ''): Promise<void> {
-  const { dueAt } = job
-  const undo =
-    dueAt === null
-      ? undefined
-      : { label: 'Undo', run: () => setTime({ ...job, dueAt: null }, dueAt) }
-  const body = { ids: [job.id], at, ...(why === '' ? {} : { why }) }
-  return mutateJob('jobs/reschedule', body, () => ({ text: `${job.kind} was rescheduled.`, undo }))
+/** `dueAt`: the due time that it must still have. */
+interface TimeChange extends Pick<ExpectedJob, 'dueAt'> {
+  readonly at: string
+  readonly why?: string
+}
+
+export function setTime(job: Job, { dueAt, ...change }: TimeChange): Promise<void> {
+  const body = { ids: [job.id], expected: { state: 'pending', dueAt }, ...change }
+  const { dueAt: before } = job
+  return mutateJob('jobs/reschedule', body, ({ job: after }) => ({
+    text: `${job.kind} was rescheduled.`,
+    undo:
+      before !== null && after?.state === 'pending'
+        ? {
+            label: 'Undo',
+            run: () => setTime({ ...job, dueAt: null }, { at: before, dueAt: after.dueAt }),
+          }
+        : undefined,
+  }))
 }
 
 export function runFirst(job: Job): Promise<void> {
-  const body = { ids: [job.id], priority: 0 }
+  const body = { ids: [job.id], expected: { state: 'pending' }, priority: 0 }
   const where = job.group === undefined ? job.queue : 'its group'
   return mutateJob('jobs/reschedule', body, () => ({
     text: `${job.kind} comes first in ${where}.`,
@@ -119,7 +142,8 @@ function remedyOf(job: Job, reason: ReasonResponse, now: string): Remedy | null 
   if (reason.limit === 'hold') return { label: `End hold of ${scope}`, run: () => endHold(target) }
   // A new due time does not get a job past a limit.
   if (reason.limit !== undefined) return null
-  if (reason.code === 'not-due') return { label: 'Run now', run: () => setTime(job, now) }
+  if (reason.code === 'not-due')
+    return { label: 'Run now', run: () => setTime(job, { at: now, dueAt: job.dueAt }) }
   if (reason.code === 'behind') return { label: 'Run first', run: () => runFirst(job) }
   if (reason.code === 'key-halted' && other !== null) {
     return { label: 'Skip the dead message', run: () => skipMessage(job.kind, other) }

@@ -1,5 +1,5 @@
 import type { VNode } from 'preact'
-import { useEffect } from 'preact/hooks'
+import { useEffect, useState } from 'preact/hooks'
 import { shortMessage } from '../../format/errors.ts'
 import { formatNumber } from '../../../../core/numbers.ts'
 import type {
@@ -14,7 +14,7 @@ import { Document } from '../../components/document.tsx'
 import { Sentence, useTimeContext, Moment } from '../../components/time.tsx'
 import { State } from '../../components/labels.tsx'
 import { Link, NameLink } from '../../components/link.tsx'
-import { fetchApi } from '../../store/fetch-api.ts'
+import { formatError } from '../../store/mutate.ts'
 import { refetchAll, useQuery } from '../../store/use-query.ts'
 import { session, useCommand } from '../../store/session.ts'
 import { useValue } from '../../store/value.ts'
@@ -77,6 +77,7 @@ function JobContent({
   parent,
   hook,
   kind,
+  scheduleTimezone,
 }: JobPageResponse): VNode {
   const { now } = useTimeContext()
   // The error of an earlier run says nothing about a job that runs or has completed.
@@ -130,7 +131,7 @@ function JobContent({
           <Documents job={job} />
         </div>
         <aside>
-          <JobDetails job={job} parent={parent} hook={hook} />
+          <JobDetails job={job} parent={parent} hook={hook} scheduleTimezone={scheduleTimezone} />
           {kind === null ? null : <KindStats name={job.kind} of={kind} />}
           {command === null ? null : (
             <section>
@@ -156,7 +157,10 @@ const PARTS = [
   ['attachment', 'Attachment'],
 ] as const
 
+type PartName = (typeof PARTS)[number][0]
+
 function Documents({ job }: { job: JobDetailsResponse }): VNode {
+  const [requested, setRequested] = useState<readonly PartName[]>([])
   const seesPayloads = useValue(session)?.seesPayloads === true
   if (!seesPayloads) {
     return (
@@ -166,19 +170,48 @@ function Documents({ job }: { job: JobDetailsResponse }): VNode {
       </section>
     )
   }
-  const load = async (part: (typeof PARTS)[number][0]): Promise<DocumentResponse | null> => {
-    const { data } = await fetchApi<JobPageResponse>(`jobs/${job.id}?full=true`)
-    return data?.job[part] ?? null
-  }
   return (
     <>
       {PARTS.map(([part, title]) => {
         const stored = job[part]
-        return stored === null ? null : (
-          <Document key={part} title={title} of={stored} load={() => load(part)} />
+        if (stored === null) return null
+        const props = {
+          title,
+          of: stored,
+          load: () => setRequested([...requested, part]),
+          error: null,
+        }
+        return stored.text === null && requested.includes(part) ? (
+          <FullDocument key={part} id={job.id} part={part} {...props} />
+        ) : (
+          <Document key={part} {...props} />
         )
       })}
     </>
+  )
+}
+
+const FULL_INTERVAL_MS = 5_000
+
+/** It is polled, because a merge, a run or a retry changes documents. */
+function FullDocument({
+  id,
+  part,
+  title,
+  of,
+}: {
+  id: string
+  part: PartName
+  title: string
+  of: DocumentResponse
+}): VNode {
+  const { data, error, refetch } = useQuery<JobPageResponse>(
+    `jobs/${id}?full=true`,
+    FULL_INTERVAL_MS,
+  )
+  const full = error === null ? data?.job[part] : null
+  return (
+    <Document title={title} of={full ?? of} load={refetch} error={error && formatError(error)} />
   )
 }
 

@@ -1,8 +1,10 @@
 import type { VNode } from 'preact'
-import { useState } from 'preact/hooks'
 import type { JobResponse, StepResponse } from '../../../api-types/jobs.ts'
 import { BulkDialog } from '../../components/bulk-dialog.tsx'
+import { showDialog } from '../../components/dialog-host.tsx'
+import { notice } from '../../store/notice.ts'
 import { useMayOperate } from '../../store/session.ts'
+import { expectedOf, selectionOf } from './job-actions.ts'
 
 interface RetryProps {
   readonly job: JobResponse
@@ -18,33 +20,38 @@ const PARENT_ENDED =
 
 /** Retries a workflow or a child, after a dialog has shown what that means for its steps. */
 export function RetryButton({ job, from, hasParentEnded = false }: RetryProps): VNode | null {
-  const [isOpen, setOpen] = useState(false)
   const mayOperate = useMayOperate()
   if (!mayOperate || (job.state !== 'dead' && job.state !== 'cancelled')) return null
-  const close = (): void => setOpen(false)
-  return (
-    <>
-      {from === undefined ? (
-        <button type="button" class="main" data-key="r" onClick={() => setOpen(true)}>
-          Retry
-        </button>
-      ) : (
-        <button type="button" class="retry-from" onClick={() => setOpen(true)}>
-          Retry from here
-        </button>
-      )}
-      {isOpen ? (
-        <BulkDialog
-          verb="Retry"
-          selection={{ ids: [job.id], ...(from !== undefined && { from: from.entry }) }}
-          description={
-            from === undefined
-              ? `The job runs again. ${hasParentEnded ? PARENT_ENDED : STEPS_STAY}`
-              : `The workflow discards the step “${from.name}” and all later ones.`
-          }
-          close={close}
-        />
-      ) : null}
-    </>
+  const open = (): void =>
+    showDialog((close) => (
+      <BulkDialog
+        verb="Retry"
+        selection={
+          from === undefined
+            ? selectionOf(job)
+            : { ids: [job.id], from: from.entry, expected: expectedOf(job) }
+        }
+        description={
+          from === undefined
+            ? `The job runs again. ${hasParentEnded ? PARENT_ENDED : STEPS_STAY}`
+            : `The workflow discards the step “${from.name}” and all later ones.`
+        }
+        close={close}
+        changed={({ applied }) => {
+          // Otherwise the dialog says what blocks the retry.
+          if (applied === 0) return
+          notice.set({ text: `${job.kind} runs again.` })
+          close()
+        }}
+      />
+    ))
+  return from === undefined ? (
+    <button type="button" class="main" data-key="r" onClick={open}>
+      Retry
+    </button>
+  ) : (
+    <button type="button" class="retry-from" onClick={open}>
+      Retry from here
+    </button>
   )
 }

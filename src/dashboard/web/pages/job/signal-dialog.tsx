@@ -1,10 +1,10 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import type { ChangeResponse, JobResponse, StepResponse } from '../../../api-types/jobs.ts'
-import type { SignalRequest } from '../../../api-types/requests.ts'
+import { showDialog } from '../../components/dialog-host.tsx'
 import { FormDialog } from '../../components/dialog.tsx'
 import { JsonEditor, validateOptionalJson } from '../../components/json-editor.tsx'
-import { mutate } from '../../store/mutate.ts'
+import { mutateOnce } from '../../store/mutate-once.ts'
 import { filledFields, ReasonField, TextField } from '../../components/fields.tsx'
 
 interface SignalProps {
@@ -14,20 +14,16 @@ interface SignalProps {
 
 /** It is the main action while the workflow waits for a signal. */
 export function SignalButton({ job, steps }: SignalProps): VNode {
-  const [isOpen, setOpen] = useState(false)
   const isAwaited = job.waiting === 'suspended' && awaitedSignals(steps).length > 0
   return (
-    <>
-      <button
-        type="button"
-        class={isAwaited ? 'main' : ''}
-        data-key="s"
-        onClick={() => setOpen(true)}
-      >
-        Send a signal
-      </button>
-      {isOpen ? <SignalDialog job={job} steps={steps} close={() => setOpen(false)} /> : null}
-    </>
+    <button
+      type="button"
+      class={isAwaited ? 'main' : ''}
+      data-key="s"
+      onClick={() => showDialog((close) => <SignalDialog job={job} steps={steps} close={close} />)}
+    >
+      Send a signal
+    </button>
   )
 }
 
@@ -39,7 +35,8 @@ function awaitedSignals(steps: readonly StepResponse[]): readonly string[] {
 function SignalDialog({ job, steps, close }: SignalProps & { close: () => void }): VNode {
   const awaited = awaitedSignals(steps)
   // Between `approved` and `rejected` the viewer must choose.
-  const [name, setName] = useState(awaited.length === 1 ? (awaited[0] ?? '') : '')
+  const [typedName, setName] = useState(awaited.length === 1 ? (awaited[0] ?? '') : '')
+  const name = awaited.includes(typedName) ? typedName : typedName.trim()
   const [data, setData] = useState('')
   const [why, setWhy] = useState('')
   const error = validateOptionalJson(data)
@@ -47,30 +44,33 @@ function SignalDialog({ job, steps, close }: SignalProps & { close: () => void }
   const isEnded =
     !isAwaited &&
     steps.some((step) => step.type === 'signal' && step.signals === undefined && step.name === name)
-  const send = (): void => {
-    close()
-    const body: SignalRequest = { id: job.id, name, ...filledFields({ data, why }) }
-    void mutate<ChangeResponse>('jobs/signal', body, () => ({
-      text({ applied, stored }) {
-        if (applied > 0) return `The signal “${name}” was sent.`
-        return stored === undefined
-          ? 'Nothing was sent: the job has ended.'
-          : 'The job has ended. It receives the signal if it is retried.'
+  const send = (): Promise<unknown> =>
+    mutateOnce<ChangeResponse>({
+      path: 'jobs/signal',
+      kind: job.kind,
+      subject: `${job.id} ${name}`,
+      body: { id: job.id, name, ...filledFields({ data, why }) },
+      idField: 'signalId',
+      isUnchanged: ({ isRepeat }) => isRepeat === true,
+      describe({ applied, stored, isRepeat }) {
+        if (isRepeat) return { text: `The signal “${name}” had been sent already.` }
+        if (applied > 0) return { text: `The signal “${name}” was sent.` }
+        if (stored === undefined) throw new Error('Nothing was sent: the job has ended')
+        return { text: 'The job has ended. It receives the signal if it is retried.' }
       },
-    }))
-  }
+    })
   return (
     <FormDialog
       title={`Send a signal to ${job.kind}`}
       close={close}
       submit={send}
       action="Send"
-      isDisabled={name.trim() === '' || isEnded || error !== null}
+      isDisabled={name === '' || isEnded || error !== null}
     >
       <p class="dim">
         A signal cannot be undone. This page cannot check that the data is what the handler expects.
       </p>
-      <TextField label="Name" value={name} set={setName} suggestions={awaited} />
+      <TextField label="Name" value={typedName} set={setName} suggestions={awaited} />
       <p role="status" class="retrying">
         {isEnded ? 'This wait has ended, so the job would ignore the signal.' : null}
         {!isAwaited && !isEnded && name !== ''

@@ -5,15 +5,14 @@ import type { DocumentResponse, JobResponse, StepResponse } from '../../../api-t
 import type { PageResponse } from '../../../api-types/values.ts'
 import { Json } from '../../components/document.tsx'
 import { ErrorText } from '../../components/error-text.tsx'
+import { ErrorMessage } from '../../components/fields.tsx'
 import { Glyph } from '../../components/glyph.tsx'
 import { Moment, Sentence, useTimeContext } from '../../components/time.tsx'
 import { Link } from '../../components/link.tsx'
-import { formatError } from '../../store/mutate.ts'
-import { fetchApi } from '../../store/fetch-api.ts'
-import { notice } from '../../store/notice.ts'
 import { bytesText } from '../../format/numbers.ts'
 import { RetryButton } from './retry-button.tsx'
 import { stepText } from './step-text.ts'
+import { usePart } from './use-part.ts'
 
 interface StepProps {
   readonly job: JobResponse
@@ -57,9 +56,7 @@ export function Step({ job, step, fullPath }: StepProps): VNode {
             ))}
         </p>
       )}
-      {step.value === null ? null : (
-        <Value of={step.value} entry={step.entry} fullPath={fullPath} />
-      )}
+      {step.value === null ? null : <Value of={step.value} step={step} fullPath={fullPath} />}
       {error === step.error ? null : <p class="d dim">An earlier attempt failed with:</p>}
       {error === null ? null : <ErrorText error={error} isOpen={false} />}
       <RetryButton job={job} from={step} />
@@ -69,29 +66,27 @@ export function Step({ job, step, fullPath }: StepProps): VNode {
 
 interface ValueProps {
   readonly of: DocumentResponse
-  readonly entry: number
+  readonly step: StepResponse
   readonly fullPath: string
 }
 
 /** One line that expands to the full value. A large value is loaded on expansion. */
-function Value({ of, entry, fullPath }: ValueProps): VNode {
-  const [loaded, setLoaded] = useState<string | null>(null)
-  const text = of.text ?? loaded
-
-  async function read(isOpen: boolean): Promise<void> {
-    if (!isOpen || text !== null) return
-    try {
-      const { data } = await fetchApi<PageResponse<StepResponse>>(fullPath)
-      setLoaded(data?.items.find((step) => step.entry === entry)?.value?.text ?? null)
-    } catch (error) {
-      notice.set({ text: `Could not load the value: ${formatError(error)}`, isError: true })
-    }
-  }
-
+function Value({ of, step, fullPath }: ValueProps): VNode {
+  const [isOpen, setOpen] = useState(false)
+  const { data, error } = usePart({
+    key: `${fullPath} ${step.entry} ${step.finishedAt}`,
+    isEnabled: isOpen && of.text === null,
+    async read(get) {
+      const page = await get<PageResponse<StepResponse>>(fullPath)
+      return page?.items.find(({ entry }) => entry === step.entry)?.value?.text ?? null
+    },
+  })
+  const text = of.text ?? data
   return (
-    <details class="d value" onToggle={(event) => void read(event.currentTarget.open)}>
+    <details class="d value" onToggle={(event) => setOpen(event.currentTarget.open)}>
       <summary data-row="">{of.text ?? bytesText(of.bytes)}</summary>
       {text === null ? null : <Json text={text} />}
+      <ErrorMessage>{error && `Could not load the value: ${error}`}</ErrorMessage>
     </details>
   )
 }

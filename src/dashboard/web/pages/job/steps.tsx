@@ -1,14 +1,13 @@
 import type { VNode } from 'preact'
-import { useEffect, useState } from 'preact/hooks'
+import { useState } from 'preact/hooks'
 import type { JobResponse, JobPageResponse, StepResponse } from '../../../api-types/jobs.ts'
 import type { PageResponse } from '../../../api-types/values.ts'
+import { ErrorMessage } from '../../components/fields.tsx'
 import { Glyph } from '../../components/glyph.tsx'
-import { formatError } from '../../store/mutate.ts'
-import { fetchApi } from '../../store/fetch-api.ts'
-import { notice } from '../../store/notice.ts'
 import { Sentence, useTimeContext } from '../../components/time.tsx'
 import { runningStepsText } from './explain-job.ts'
 import { Step } from './step.tsx'
+import { usePart } from './use-part.ts'
 
 /** The steps of a workflow from top to bottom, like its code. Earlier ones are loaded on demand. */
 export function Steps({
@@ -66,31 +65,22 @@ function Rows({ job, page, fullPath }: RowsProps): VNode {
 /** The page before another one. It is refetched when new steps move the cursor, and after each run. */
 function Earlier({ job, cursor }: { job: JobResponse; cursor: string }): VNode {
   const [isRequested, setRequested] = useState(false)
-  const [page, setPage] = useState<PageResponse<StepResponse> | null>(null)
   const path = `jobs/${job.id}/steps?cursor=${encodeURIComponent(cursor)}`
-
-  async function read(signal: AbortSignal): Promise<void> {
-    try {
-      setPage((await fetchApi<PageResponse<StepResponse>>(path, { signal })).data)
-    } catch (error) {
-      if (signal.aborted) return
-      setRequested(false)
-      setPage(null)
-      notice.set({ text: `Could not load earlier steps: ${formatError(error)}`, isError: true })
-    }
-  }
-
-  useEffect(() => {
-    const abort = new AbortController()
-    if (isRequested) void read(abort.signal)
-    return () => abort.abort()
-  }, [isRequested, path, job.run, job.state])
-
+  const {
+    data: page,
+    error,
+    refetch,
+  } = usePart<PageResponse<StepResponse>>({
+    key: `${path} ${job.run} ${job.state} ${job.finishedAt}`,
+    isEnabled: isRequested,
+    read: (get) => get(path),
+  })
   if (page !== null) return <Rows job={job} page={page} fullPath={`${path}&full=true`} />
   return (
     <li>
       <div class="d">
-        <button type="button" onClick={() => setRequested(true)}>
+        <ErrorMessage>{error && `Could not load earlier steps: ${error}`}</ErrorMessage>
+        <button type="button" onClick={isRequested ? refetch : () => setRequested(true)}>
           Show earlier steps
         </button>
       </div>

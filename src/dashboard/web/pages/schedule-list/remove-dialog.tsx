@@ -1,5 +1,5 @@
 import type { VNode } from 'preact'
-import { useEffect, useState } from 'preact/hooks'
+import { useState } from 'preact/hooks'
 import type { RemoveScheduleResponse } from '../../../api-types/actions.ts'
 import { FormDialog } from '../../components/dialog.tsx'
 import { Checkbox, ErrorMessage, filledFields, ReasonField } from '../../components/fields.tsx'
@@ -9,52 +9,46 @@ import { fetchApi } from '../../store/fetch-api.ts'
 import { formatError } from '../../store/mutate.ts'
 import { notice } from '../../store/notice.ts'
 import { sendAllBatches, useCount } from '../../store/use-count.ts'
-import { refetchAll } from '../../store/use-query.ts'
+import { refetchAll, usePolling } from '../../store/use-query.ts'
 
 const PATH = 'schedules/remove'
 
 export function RemoveDialog({ name, close }: { name: string; close: () => void }): VNode {
-  const [signs, setSigns] = useState<RemoveScheduleResponse | null>(null)
-  const [error, setError] = useState<string | null>(null)
+  const { data: signs, error } = usePolling<RemoveScheduleResponse | null>({
+    key: `${PATH} ${name}`,
+    async load(_previous, signal) {
+      const body = { name, dryRun: true }
+      return {
+        ...(await fetchApi<RemoveScheduleResponse>(PATH, { body, signal })),
+        refreshMs: Infinity,
+      }
+    },
+  })
   const [cancels, setCancels] = useState(true)
   const [why, setWhy] = useState('')
   const filter = { schedule: name, state: ['pending'] }
   const waiting = useCount('jobs/cancel', { filter })
   const count = waiting.count?.matched
-  useEffect(() => {
-    fetchApi<RemoveScheduleResponse>(PATH, { body: { name, dryRun: true } }).then(
-      ({ data }) => setSigns(data),
-      (cause: unknown) => setError(formatError(cause)),
-    )
-  }, [name])
-  const send = (): void => {
-    close()
-    void remove(name, cancels ? filter : null, filledFields({ why }))
-  }
   return (
     <FormDialog
       title={`Remove the schedule ${name}`}
       close={close}
-      submit={send}
-      action={error === null ? 'Remove schedule' : null}
+      submit={() => remove(name, cancels ? filter : null, filledFields({ why }))}
+      action="Remove schedule"
       isDangerous
-      isDisabled={signs === null || (cancels && count === undefined)}
+      isDisabled={(signs ?? error) === null || (cancels && count === undefined)}
     >
-      {error === null ? (
-        <>
-          <p>
-            It enqueues no more jobs. If your code still declares it with{' '}
-            <code>mill.schedule()</code>, it comes back at the next start. A pause would last.
-          </p>
-          <p role="status">{signs === null ? '\u00A0' : <Signs {...signs} />}</p>
-          <Checkbox isChecked={cancels} set={setCancels}>
-            Cancel its waiting jobs (
-            {count === undefined ? 'counting…' : `now ${pluralize(count, 'job')}`})
-          </Checkbox>
-          <ReasonField value={why} set={setWhy} />
-        </>
-      ) : null}
-      <ErrorMessage>{error ?? waiting.error}</ErrorMessage>
+      <p>
+        It enqueues no more jobs. If your code still declares it with <code>mill.schedule()</code>,
+        it comes back at the next start. A pause would last.
+      </p>
+      <p role="status">{signs === null ? '\u00A0' : <Signs {...signs} />}</p>
+      <Checkbox isChecked={cancels} set={setCancels}>
+        Cancel its waiting jobs (
+        {count === undefined ? 'counting…' : `now ${pluralize(count, 'job')}`})
+      </Checkbox>
+      <ReasonField value={why} set={setWhy} />
+      <ErrorMessage>{error === null ? waiting.error : formatError(error)}</ErrorMessage>
     </FormDialog>
   )
 }
@@ -79,16 +73,17 @@ function Signs({ removedBefore = null, hasWorker }: RemoveScheduleResponse): VNo
 async function remove(name: string, filter: object | null, reason: object): Promise<void> {
   let text = ''
   try {
-    await fetchApi(PATH, { body: { name, ...reason } })
-    text = `The schedule ${name} was removed. `
+    const { data } = await fetchApi<RemoveScheduleResponse>(PATH, { body: { name, ...reason } })
+    text = `The schedule ${name} ${data?.removed === true ? 'was removed' : 'had been removed already'}. `
     const { applied = 0 } =
       filter === null ? {} : await sendAllBatches('jobs/cancel', { filter, ...reason })
     if (applied > 0)
       text += `${pluralize(applied, 'waiting job')} ${applied === 1 ? 'was' : 'were'} cancelled.`
     notice.set({ text })
-  } catch (error) {
-    const what = text === '' ? 'The action' : 'Cancelling its jobs'
-    notice.set({ text: `${text}${what} failed: ${formatError(error)}`, isError: true })
+  } catch (cause) {
+    if (text === '') throw cause
+    throw new Error(`${text}Cancelling its jobs failed: ${formatError(cause)}`, { cause })
+  } finally {
+    void refetchAll()
   }
-  void refetchAll()
 }

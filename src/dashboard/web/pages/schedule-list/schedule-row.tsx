@@ -1,19 +1,22 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
+import { formatNumber } from '../../../../core/numbers.ts'
 import type { ScheduleResponse } from '../../../api-types/operations.ts'
+import { ActionButton } from '../../components/action-button.tsx'
 import { Glyph } from '../../components/glyph.tsx'
-import { RelativeTime, Moment } from '../../components/time.tsx'
+import { RelativeTime, ZonedMoment } from '../../components/time.tsx'
 import { Name, State } from '../../components/labels.tsx'
 import { Link } from '../../components/link.tsx'
-import { mutate } from '../../store/mutate.ts'
-import { useMayOperate } from '../../store/session.ts'
+import { useMayDelete, useMayOperate } from '../../store/session.ts'
 import { cronText } from '../../format/cron-text.ts'
 import { durationText } from '../../format/duration.ts'
+import { pluralize } from '../../format/numbers.ts'
 import { statusOf } from '../../format/states.ts'
 import { showDialog } from '../../components/dialog-host.tsx'
 import { FormDialog } from '../../components/dialog.tsx'
-import { filledFields, ReasonField } from '../../components/fields.tsx'
+import { ReasonField } from '../../components/fields.tsx'
 import { RemoveDialog } from './remove-dialog.tsx'
+import { pause, resume, runNow } from './schedule-actions.ts'
 
 interface ScheduleRowProps {
   readonly schedule: ScheduleResponse
@@ -23,7 +26,7 @@ interface ScheduleRowProps {
 
 /** When expanded, it shows the next times and the actions. */
 export function ScheduleRow({ schedule, isOpen, toggle }: ScheduleRowProps): VNode {
-  const { name, cron, everyMs, timezone, next, lastFireAt, lastJob, isPaused } = schedule
+  const { name, cron, everyMs, timezone, next, lastFireAt, lastJob, isPaused, isEnded } = schedule
   const description = cron === null ? null : cronText(cron)
   const [first] = next
   return (
@@ -41,7 +44,7 @@ export function ScheduleRow({ schedule, isOpen, toggle }: ScheduleRowProps): VNo
           {cron === null ? null : <span class="faint"> {timezone}</span>}
         </td>
         <td class="next">
-          {isPaused ? (
+          {isPaused && !isEnded ? (
             <>
               <Glyph name="paused" /> paused
             </>
@@ -52,7 +55,11 @@ export function ScheduleRow({ schedule, isOpen, toggle }: ScheduleRowProps): VNo
           )}
         </td>
         <td class="w">
-          {lastFireAt === null ? <span class="faint">not yet</span> : <Moment at={lastFireAt} />}
+          {lastFireAt === null ? (
+            <span class="faint">not yet</span>
+          ) : (
+            <ZonedMoment at={lastFireAt} timezone={timezone} />
+          )}
         </td>
         <td class="st">
           {lastJob === null ? null : (
@@ -73,17 +80,10 @@ export function ScheduleRow({ schedule, isOpen, toggle }: ScheduleRowProps): VNo
   )
 }
 
-function Detail({
-  name,
-  kind,
-  queue,
-  group,
-  cron,
-  isPaused,
-  overlap,
-  next,
-}: ScheduleResponse): VNode {
+function Detail(schedule: ScheduleResponse): VNode {
+  const { name, kind, queue, group, cron, timezone, isPaused, overlap, next } = schedule
   const mayOperate = useMayOperate()
+  const mayDelete = useMayDelete()
   return (
     <>
       <p>
@@ -103,13 +103,14 @@ function Detail({
           ? ' An occurrence is skipped while the previous job is unfinished.'
           : ''}
       </p>
+      <End {...schedule} />
       {next.length === 0 ? null : (
         <p>
-          Next:{' '}
-          {next.map((at, index) => (
+          Next:
+          {next.map((at) => (
             <>
-              {index === 0 ? '' : ', '}
-              <Moment at={at} />
+              <br />
+              <ZonedMoment at={at} timezone={timezone} />
             </>
           ))}
         </p>
@@ -117,27 +118,26 @@ function Detail({
       <div class="actions">
         {mayOperate ? (
           <>
-            <button type="button" onClick={() => void runNow(name)}>
-              Run now
-            </button>
-            <button
-              type="button"
-              onClick={() =>
+            <ActionButton send={() => runNow(schedule)}>Run now</ActionButton>
+            <ActionButton
+              send={async () =>
                 isPaused
-                  ? void setPaused(name, false)
+                  ? resume(name)
                   : showDialog((close) => <PauseDialog name={name} close={close} />)
               }
             >
               {isPaused ? 'Resume' : 'Pause'}
-            </button>
-            <button
-              type="button"
-              class="danger"
-              onClick={() => showDialog((close) => <RemoveDialog name={name} close={close} />)}
-            >
-              Remove
-            </button>
+            </ActionButton>
           </>
+        ) : null}
+        {mayDelete ? (
+          <button
+            type="button"
+            class="danger"
+            onClick={() => showDialog((close) => <RemoveDialog name={name} close={close} />)}
+          >
+            Remove
+          </button>
         ) : null}
         <Link page="jobs" query={{ schedule: name }}>
           Show its jobs
@@ -150,17 +150,31 @@ function Detail({
   )
 }
 
+function End({ endAt, maxJobs, jobCount, isEnded, timezone }: ScheduleResponse): VNode {
+  const jobs =
+    maxJobs === null
+      ? pluralize(jobCount, 'job')
+      : `${formatNumber(jobCount)} of at most ${pluralize(maxJobs, 'job')}`
+  return (
+    <p>
+      {isEnded ? 'It has ended. ' : ''}It has enqueued {jobs} at its regular times.
+      {endAt === null ? null : (
+        <>
+          {' '}
+          It has no times after <ZonedMoment at={endAt} timezone={timezone} />.
+        </>
+      )}
+    </p>
+  )
+}
+
 function PauseDialog({ name, close }: { name: string; close: () => void }): VNode {
   const [why, setWhy] = useState('')
-  const send = (): void => {
-    close()
-    void setPaused(name, true, why)
-  }
   return (
     <FormDialog
       title={`Pause the schedule ${name}`}
       close={close}
-      submit={send}
+      submit={() => pause(name, why)}
       action="Pause schedule"
     >
       <p>
@@ -169,23 +183,5 @@ function PauseDialog({ name, close }: { name: string; close: () => void }): VNod
       </p>
       <ReasonField value={why} set={setWhy} />
     </FormDialog>
-  )
-}
-
-async function runNow(name: string): Promise<void> {
-  await mutate('schedules/run', { name }, () => ({ text: `${name} enqueued a job.` }))
-}
-
-async function setPaused(name: string, isPaused: boolean, why = ''): Promise<void> {
-  await mutate(
-    `schedules/${isPaused ? 'pause' : 'resume'}`,
-    { name, ...filledFields({ why }) },
-    () => ({
-      text: `${name} was ${isPaused ? 'paused' : 'resumed'}.`,
-      undo: {
-        label: isPaused ? 'Resume' : 'Pause it again',
-        run: () => setPaused(name, !isPaused),
-      },
-    }),
   )
 }
