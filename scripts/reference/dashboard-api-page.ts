@@ -177,7 +177,7 @@ const TEXTS: ReadonlyMap<string, Text> = new Map<string, Text>([
     'GET decisions',
     ['`AuditResponse`', 'The audit log. Parameters: `what`, `name`, `limit`, `cursor`'],
   ],
-  ['POST jobs/copy', ['`CopyResponse`', 'Body: `CopyRequest`']],
+  ['POST jobs/copy', ['`EnqueueResponse`', 'Body: `CopyRequest`']],
   [
     'GET failures',
     [
@@ -229,15 +229,15 @@ const TEXTS: ReadonlyMap<string, Text> = new Map<string, Text>([
       'All schedules, or the one with `name`. If there are more than 100, each has only its next fire time. `limit` (up to 100), `cursor` or `text` (part of a name or kind) selects a page instead',
     ],
   ],
-  ['POST schedules/pause', ['', 'Body: `NameRequest`']],
-  ['POST schedules/resume', ['', 'Body: `NameRequest`']],
+  ['POST schedules/pause', ['`PauseScheduleResponse`', 'Body: `NameRequest`']],
+  ['POST schedules/resume', ['`PauseScheduleResponse`', 'Body: `NameRequest`']],
   [
     'POST schedules/remove',
     ['`RemoveScheduleResponse`', 'Body: `NameRequest`. Requires `allowDelete`'],
   ],
   [
     'POST schedules/run',
-    ['`CopyResponse`', 'Body: `NameRequest`. Enqueues the job of the schedule now'],
+    ['`RunScheduleResponse`', 'Body: `NameRequest`. Enqueues the job of the schedule now'],
   ],
   ['GET streams', ['`StreamsResponse`', 'Streams with their consumers']],
   [

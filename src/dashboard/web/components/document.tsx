@@ -1,38 +1,30 @@
 import type { VNode } from 'preact'
-import { useMemo, useState } from 'preact/hooks'
+import { useMemo } from 'preact/hooks'
 import type { DocumentResponse } from '../../api-types/jobs.ts'
-import { formatError } from '../store/mutate.ts'
-import { notice } from '../store/notice.ts'
 import { MASK } from '../../search/json-tokens.ts'
 import { indentJson } from '../format/indent-json.ts'
 import { bytesText } from '../format/numbers.ts'
 import { CopyButton } from './copy-button.tsx'
+import { ErrorMessage } from './fields.tsx'
 
 interface DocumentProps {
   readonly title: string
   readonly of: DocumentResponse
   /** Loads a document that was omitted because of its size. */
-  readonly load: () => Promise<DocumentResponse | null>
+  readonly load: () => void
+  /** Why that has failed. */
+  readonly error: string | null
 }
 
 /** A stored document, exactly as it is stored, but indented. */
-export function Document({ title, of, load }: DocumentProps): VNode {
-  const [loaded, setLoaded] = useState<DocumentResponse | null>(null)
-  const shown = of.text === null ? (loaded ?? of) : of
-  const { text } = shown
-  const read = async (): Promise<void> => {
-    try {
-      setLoaded(await load())
-    } catch (error) {
-      notice.set({ text: `${title} could not be loaded: ${formatError(error)}`, isError: true })
-    }
-  }
+export function Document({ title, of, load, error }: DocumentProps): VNode {
+  const { text } = of
   return (
     <section>
       <div class="h">
         <h2>{title}</h2>
         {text === null ? (
-          <button type="button" onClick={() => void read()}>
+          <button type="button" onClick={load}>
             Show {bytesText(of.bytes)}
           </button>
         ) : (
@@ -42,8 +34,9 @@ export function Document({ title, of, load }: DocumentProps): VNode {
       {text === null ? (
         <p class="dim">It is large, so it is loaded on demand.</p>
       ) : (
-        <Json of={shown} />
+        <Json of={of} />
       )}
+      <ErrorMessage>{error && `${title} could not be loaded: ${error}`}</ErrorMessage>
     </section>
   )
 }
