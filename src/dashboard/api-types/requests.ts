@@ -6,6 +6,8 @@ import type { Time } from './values.ts'
  * string cannot have `group`, `dedupKey`, `search` or `text`; `POST api/jobs/query` accepts all fields in its body.
  */
 export interface JobsFilter {
+  /** Selects among these jobs. */
+  readonly id?: readonly string[]
   readonly state?: readonly (StateName | WaitingName)[]
   readonly kind?: readonly string[]
   readonly queue?: readonly string[]
@@ -43,8 +45,7 @@ export interface JobsQuery extends JobsFilter {
 /** `POST api/jobs/cancel`, `retry`, `acknowledge` and `remove`: `ids` or `filter`. */
 export interface ChangeRequest {
   readonly ids?: readonly string[]
-  /** With `id` it selects among these jobs. */
-  readonly filter?: JobsFilter & { readonly id?: readonly string[] }
+  readonly filter?: JobsFilter
   /** The reason, recorded in the journal and the audit log. */
   readonly why?: string
   /** Counts the jobs that match and changes nothing. */

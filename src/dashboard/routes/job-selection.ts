@@ -120,14 +120,9 @@ async function selectJobs(call: Call, context: RouteContext): Promise<Selection>
     throw new InvalidOptionError('ids', ids, 'pass either ids or filter.')
   }
   if (fields === undefined) return ids ?? []
-  fields.only(...FILTER_FIELDS, ...BODY_ONLY_FIELDS, 'id')
+  fields.only(...FILTER_FIELDS, ...BODY_ONLY_FIELDS)
   checkRestricts(parameters.object('filter') ?? {})
-  const filter = await parseJobFilter({ ...call, parameters: fields }, context)
-  const id = fields.strings('id')
-  if (id === undefined) return filter
-  // A search may name ids too.
-  const searched = new Set([filter.id ?? id].flat())
-  return { ...filter, id: id.filter((each) => searched.has(each)) }
+  return parseJobFilter({ ...call, parameters: fields }, context)
 }
 
 /** The library checks this too, but would take the bounds of `countedAt` for a restriction. */

@@ -15,6 +15,7 @@ import { hideSecrets } from '../secrets/hide-secrets.ts'
 import { errorKey } from '../../index.ts'
 
 export const FILTER_FIELDS: readonly string[] = [
+  'id',
   'state',
   'kind',
   'queue',
@@ -59,7 +60,7 @@ export async function parseJobFilter(
   const filtersByWaiting = waiting.length > 0 && states?.includes('pending') !== true
   const state = filtersByWaiting ? [...(states ?? []), 'pending' as const] : states
   const filter: { [F in keyof JobFilter]: JobFilter[F] | undefined } = {
-    id: search?.type === 'id' ? search.ids : undefined,
+    id: idsOf(parameters, search),
     state,
     waiting: filtersByWaiting ? waiting : undefined,
     kind: parameters.strings('kind'),
@@ -81,6 +82,13 @@ export async function parseJobFilter(
     ([, value]) => value !== undefined,
   )
   return Object.fromEntries([...fields, [AS_COUNTED, true]])
+}
+
+/** A search may name ids too. */
+function idsOf(parameters: Parameters, search: Search | undefined): readonly string[] | undefined {
+  const ids = parameters.strings('id')
+  if (search?.type !== 'id') return ids
+  return ids?.filter((id) => search.ids.includes(id)) ?? search.ids
 }
 
 /** Throws `InvalidOptionError`. */

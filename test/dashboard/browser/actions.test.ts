@@ -144,16 +144,15 @@ test('a failure group and a single job are deleted, and the dialog outlives thei
   expect(await count(mill, {})).toBe(0)
 })
 
-test('without allowDelete the dialog says how to turn it on', async () => {
+test('without allowDelete no deletion is offered', async () => {
   const { page } = await show({
     at: '/jobs?kind=charge-card',
     allowDelete: false,
     fill: (mill) => mill.enqueueMany(charge, orders(1)),
   })
   await button(page, 'Select all matching jobs').click()
-  await button(page, 'Delete').click()
-  await page.getByRole('alert').getByText('Pass allowDelete: true').waitFor()
-  expect(await page.getByRole('dialog').getByRole('button').allInnerTexts()).toEqual(['Close'])
+  await button(page, 'Cancel').waitFor()
+  expect(await button(page, 'Delete').count()).toBe(0)
 })
 
 test('undoing a cancel restores the due times, and leaves jobs that were cancelled before', async () => {

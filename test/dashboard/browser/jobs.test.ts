@@ -85,7 +85,7 @@ test('pages go to older jobs and back, even after a second click while a page lo
   await rows(page, 50)
 })
 
-test('rows are updated in place; the auto-refresh switch stops that', async () => {
+test('rows are updated, and stay in place under the pointer; the auto-refresh switch stops that', async () => {
   const { mill, page } = await show({
     at: '/jobs',
     fill: (mill) => mill.enqueue(charge, { order: '', amount: 1 }),
@@ -93,8 +93,11 @@ test('rows are updated in place; the auto-refresh switch stops that', async () =
   await rows(page, 1)
   await fail(mill, 1, 'card declined')
   await page.getByText('Error: card declined').waitFor()
+  await page.getByText('Error: card declined').hover()
   await mill.enqueue(charge, { order: '', amount: 2 })
-  await page.getByRole('button', { name: '1 newer job. Refresh the list' }).click()
+  await page.getByText('1 more job when the pointer leaves the list').waitFor()
+  await rows(page, 1)
+  await page.mouse.move(0, 0)
   await rows(page, 2)
 
   // From here on the test controls the page's clock.

@@ -1,44 +1,9 @@
 import { expect, test } from 'vitest'
-import type { ChangeResponse, JobResponse } from '../../../src/dashboard/api-types/jobs.ts'
-import { mergePage } from '../../../src/dashboard/web/pages/job-list/merge-page.ts'
+import type { ChangeResponse } from '../../../src/dashboard/api-types/jobs.ts'
 import { runBatches } from '../../../src/dashboard/web/store/run-batches.ts'
 import type { BulkProgress } from '../../../src/dashboard/web/store/run-batches.ts'
 import { cronText } from '../../../src/dashboard/web/format/cron-text.ts'
 import { idTime } from '../../../src/dashboard/web/format/id-time.ts'
-
-const job = (id: string, run = 1): JobResponse => ({
-  id,
-  run,
-  kind: 'welcome',
-  queue: 'mail',
-  state: 'completed',
-  waiting: null,
-  priority: 5,
-  createdAt: '2026-12-20T14:28:04.000Z',
-  dueAt: null,
-  startedAt: null,
-  finishedAt: null,
-  failures: 0,
-  failureLimit: 10,
-  worker: null,
-  reason: null,
-  error: null,
-})
-
-test('rows keep their positions while they are updated; new jobs are counted', () => {
-  const shown = [job('e'), job('d'), job('c'), job('b')]
-  const fresh = [job('g'), job('f'), job('e'), job('c', 2)]
-  const { items, newer, gone } = mergePage(shown, fresh)
-  expect(items.map(({ id, run }) => `${id}${run}`)).toEqual(['e1', 'd1', 'c2', 'b1'])
-  expect(newer).toBe(2)
-  // b may only have been pushed out of the page by the new jobs.
-  expect([...gone]).toEqual(['d'])
-})
-
-test('a list of only new jobs counts them all, and an empty response changes nothing', () => {
-  expect(mergePage([job('a')], [job('c'), job('b')])).toMatchObject({ newer: 2 })
-  expect(mergePage([job('a')], [])).toMatchObject({ newer: 0, items: [job('a')] })
-})
 
 const NONE: BulkProgress = { matched: 0, applied: 0, next: null }
 

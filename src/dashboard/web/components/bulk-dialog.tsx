@@ -14,7 +14,7 @@ import {
   requestFields,
   runningText,
 } from './bulk-fields.tsx'
-import { reorderText, resultText, VERBS } from './bulk-verbs.ts'
+import { leftOutText, reorderText, resultText, VERBS } from './bulk-verbs.ts'
 import type { Bulk } from './bulk-verbs.ts'
 import { showDialog } from './dialog-host.tsx'
 import { Dialog } from './dialog.tsx'
@@ -31,7 +31,8 @@ export function showBulkDialog(bulk: Bulk): void {
 export function BulkDialog({ close, ...first }: Bulk & { readonly close: () => void }): VNode {
   // The list behind the dialog goes on changing, and the selection must not change with it.
   const [{ bulk, round }, setRound] = useState({ bulk: first, round: 0 })
-  const follow = (next: Bulk): void => setRound({ bulk: next, round: round + 1 })
+  const follow = (next: Bulk): void =>
+    setRound({ bulk: { ...next, selected: undefined }, round: round + 1 })
   return <Round key={round} bulk={bulk} close={close} follow={follow} />
 }
 
@@ -44,7 +45,7 @@ interface RoundProps {
 
 function Round({ bulk, close, follow }: RoundProps): VNode {
   const { verb } = bulk
-  const { path, none } = VERBS[verb]
+  const { path } = VERBS[verb]
   const selection = asFilter(bulk.selection)
   const [input, setInput] = useState(() => initialInput(bulk))
   const [why, setWhy] = useState('')
@@ -61,6 +62,10 @@ function Round({ bulk, close, follow }: RoundProps): VNode {
   const fields = requestFields(bulk, input, count)
   const isRequest = verb === 'Cancel' && !input.force && count?.running !== undefined
   const isOffered = counting.error === null && count?.matched !== 0
+  const describe = (progress: BulkProgress, isFinished: boolean): string => {
+    const missed = isFinished ? (count?.matched ?? 0) - progress.matched : 0
+    return resultText(verb, progress, { isRequest, missed })
+  }
 
   async function start(event: Event): Promise<void> {
     event.preventDefault()
@@ -68,7 +73,7 @@ function Round({ bulk, close, follow }: RoundProps): VNode {
     const end = await run.start({ ...selection, ...fields, ...filledFields({ why }) }, count)
     if (end === null) return
     const closes = bulk.closesWhenDone === true && end.isFinished && end.done.left === undefined
-    const text = resultText(verb, end.done, isRequest)
+    const text = describe(end.done, end.isFinished)
     if (closes || end.isClosed) notice.set({ text: end.isFinished ? text : `Stopped. ${text}` })
     if (closes) close()
     bulk.changed?.(end.done)
@@ -96,12 +101,12 @@ function Round({ bulk, close, follow }: RoundProps): VNode {
           <progress value={done.matched} max={count?.matched ?? 1} aria-label="Done" />
         ) : null}
         <p role="status">
-          {isStarted ? resultText(verb, done, isRequest) : null}
+          {isStarted ? describe(done, phase === 'finished') : null}
           {phase === 'running' && done.next !== null
             ? ` Keep this page open until all ${formatNumber(count?.matched ?? 0)} are done.`
             : null}
           {phase === 'stopped' ? ' Stopped before the end.' : null}
-          {count?.matched === 0 ? none : null}
+          {count === null || isStarted ? null : leftOutText(bulk, count)}
           {count === null && isOffered ? countingText(counting) : null}
         </p>
         {verb === 'Delete' && phase === 'finished' ? <Remains rest={rest} bulk={bulk} /> : null}

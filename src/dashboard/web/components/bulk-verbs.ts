@@ -11,6 +11,8 @@ export interface Bulk {
   readonly selection: Pick<RetryRequest, 'ids' | 'filter' | 'from'>
   /** Describes the jobs: `all dead jobs of kind charge-card`. */
   readonly description: string
+  /** How many rows the viewer has selected, if the jobs were chosen that way. */
+  readonly selected?: number | undefined
   readonly isForced?: boolean
   readonly withDescendants?: boolean
   /** For one job: the dialog closes by itself, and a notice has the result. */
@@ -83,12 +85,35 @@ export function reorderText(verb: BulkVerb, { reorders, matched }: BulkProgress)
   return `${subject} Later messages of ${its} key go ahead without ${isOne ? 'it' : 'them'}.${retried}`
 }
 
-/** `isRequest`: the jobs include running ones, which go on until their handlers stop. */
-export function resultText(verb: BulkVerb, done: BulkProgress, isRequest: boolean): string {
-  const { applied, matched } = done
+interface ResultOptions {
+  /** The jobs include running ones, which go on until their handlers stop. */
+  readonly isRequest: boolean
+  /** How many of the counted jobs the finished change has not found again. */
+  readonly missed: number
+}
+
+export function resultText(
+  verb: BulkVerb,
+  { applied, matched }: BulkProgress,
+  { isRequest, missed }: ResultOptions,
+): string {
+  const changed = `${pluralize(missed, 'job')} had changed in the meantime`
+  if (missed > 0 && matched === 0) return `Nothing was left to ${verb.toLowerCase()}: ${changed}.`
   const jobs = pluralize(applied, 'job')
-  const result = isRequest
-    ? `Cancellation was requested for ${jobs}.`
-    : `${jobs} ${applied === 1 ? 'was' : 'were'} ${VERBS[verb].done}.`
-  return matched > applied ? `${result} ${formatNumber(matched - applied)} did not change.` : result
+  return [
+    isRequest
+      ? `Cancellation was requested for ${jobs}.`
+      : `${jobs} ${applied === 1 ? 'was' : 'were'} ${VERBS[verb].done}.`,
+    ...(matched > applied ? [`${formatNumber(matched - applied)} did not change.`] : []),
+    ...(missed > 0 ? [`${changed}, and ${missed === 1 ? 'was' : 'were'} left alone.`] : []),
+  ].join(' ')
+}
+
+/** Explains why the dry run has counted fewer jobs than the viewer has selected. */
+export function leftOutText({ verb, selected }: Bulk, { matched }: BulkProgress): string | null {
+  if (selected === undefined) return matched === 0 ? VERBS[verb].none : null
+  const left = selected - matched
+  if (left === 0) return null
+  const rest = left === 1 ? 'is left alone: its' : 'are left alone: their'
+  return `${pluralize(left, 'selected job')} ${rest} state has changed, or does not allow this.`
 }

@@ -1,6 +1,6 @@
 import type { ComponentChildren, VNode } from 'preact'
 import type { PageName } from '../../api-types/overview.ts'
-import { navigate } from '../store/route.ts'
+import { navigate, withHiddenNames } from '../store/route.ts'
 import type { HiddenParams } from '../store/route.ts'
 import { fragmentOf } from '../format/fragment.ts'
 import { Name } from './labels.tsx'
@@ -25,7 +25,7 @@ export function Link({
   children,
   isRow = false,
 }: LinkProps): VNode {
-  const href = fragmentOf(page, of, query)
+  const href = withHiddenNames(fragmentOf(page, of, query), hidden)
   const open = (event: MouseEvent): void => {
     if (hidden === undefined || event.ctrlKey || event.metaKey || event.shiftKey) return
     event.preventDefault()

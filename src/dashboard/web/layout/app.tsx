@@ -15,10 +15,11 @@ import { SchedulesPage } from '../pages/schedule-list/schedule-list.tsx'
 import { StreamsPage } from '../pages/stream-list/stream-list.tsx'
 import { WorkersPage } from '../pages/worker-list/worker-list.tsx'
 import { isMemberList } from '../store/member.ts'
-import { route } from '../store/route.ts'
+import { route, scrollPositions } from '../store/route.ts'
 import { sessionError } from '../store/session.ts'
 import { theme } from '../store/settings.ts'
 import { useValue } from '../store/value.ts'
+import { DroppedFilters } from './dropped-filters.tsx'
 import { Footer } from './footer.tsx'
 import { FleetHeader, Header } from './header.tsx'
 import { NoticeBar } from './notice-bar.tsx'
@@ -58,6 +59,10 @@ export function App(): VNode {
     if (!isFirst.current) scrollTo(0, 0)
     isFirst.current = false
   }, [key])
+  useEffect(() => {
+    const top = scrollPositions.get(current.entry)
+    if (top !== undefined) scrollTo(0, top)
+  }, [current.entry])
   if (error?.kind === 'no-access')
     return (
       <main class="alone">
@@ -70,6 +75,7 @@ export function App(): VNode {
       <GlyphShapes />
       {isMemberList ? <FleetHeader /> : <Header page={current.page} />}
       <main ref={main} tabIndex={-1}>
+        <DroppedFilters route={current} />
         {error?.kind === 'signed-out' ? <SignedOut /> : <Page key={key} route={current} />}
       </main>
       <Footer />

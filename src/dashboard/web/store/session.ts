@@ -27,6 +27,10 @@ export function useMayOperate(): boolean {
   return useValue(session)?.level === 'operate'
 }
 
+export function useMayDelete(): boolean {
+  return useValue(session)?.mayDelete === true
+}
+
 /** A command for this installation. Null until that is known: without its flags it would reach another one. */
 export function useCommand(args: string): string | null {
   const flags = useValue(session)?.commandFlags

@@ -7,8 +7,10 @@ import { queryState } from '../../store/use-query.ts'
 import { session } from '../../store/session.ts'
 import { useValue } from '../../store/value.ts'
 import { JOB_STATUSES, capitalized } from '../../format/states.ts'
-import { AGES, activeFilters } from './job-filters.ts'
-import type { JobFilters } from './job-filters.ts'
+import { AGES } from '../../format/parameters.ts'
+import { useDraft } from '../../store/use-draft.ts'
+import { activeFilters } from './job-filters.ts'
+import type { ActiveFilter, FilterName, JobFilters } from './job-filters.ts'
 
 interface FiltersProps {
   readonly filters: JobFilters
@@ -16,6 +18,7 @@ interface FiltersProps {
 }
 
 const ANY = ['', 'Any'] as const
+const WITH_FIELD: ReadonlySet<FilterName> = new Set(['state', 'kind', 'queue', 'created', 'search'])
 
 /** On a phone the filters collapse into one button, which shows how many are active. */
 export function Filters({ filters, set }: FiltersProps): VNode {
@@ -23,6 +26,8 @@ export function Filters({ filters, set }: FiltersProps): VNode {
   const seesPayloads = useValue(session)?.seesPayloads === true
   const kinds = queryState<OverviewResponse>(OVERVIEW_PATH).data?.kinds ?? []
   const active = activeFilters(filters)
+  const hasField = ({ name }: ActiveFilter): boolean =>
+    WITH_FIELD.has(name) || (seesPayloads && (name === 'group' || name === 'dedupKey'))
   const change = (part: Partial<JobFilters>): void => set({ ...filters, ...part, cursor: '' })
   const states = [ANY, ...JOB_STATUSES.map((status) => [status, capitalized(status)] as const)]
   const ages = [
@@ -69,38 +74,31 @@ export function Filters({ filters, set }: FiltersProps): VNode {
             set={(dedupKey) => change({ dedupKey })}
           />
         ) : null}
-        {filters.schedule === '' ? null : (
-          <Chip text={`of schedule ${filters.schedule}`} remove={() => change({ schedule: '' })} />
-        )}
-        {filters.parent === '' ? null : (
-          <Chip text={`called by ${filters.parent}`} remove={() => change({ parent: '' })} />
-        )}
-        {filters.error === null ? null : (
-          <Chip
-            text={`${filters.error.name}: ${filters.error.message}`}
-            remove={() => change({ error: null })}
-          />
-        )}
         {active.length === 0 ? null : (
           <button type="button" class="quiet" onClick={() => set(clear(filters))}>
             Clear all
           </button>
         )}
       </div>
+      <div class="chips">
+        {active.map((filter) =>
+          hasField(filter) ? null : <Chip key={filter.name} {...filter} set={set} />,
+        )}
+      </div>
     </form>
   )
 }
 
-export function clear(filters: JobFilters): JobFilters {
+function clear(filters: JobFilters): JobFilters {
   const [first] = activeFilters(filters)
-  return first === undefined ? { ...filters, cursor: '', from: '' } : clear(first[1])
+  return first === undefined ? filters : clear(first.without)
 }
 
-/** A filter that came with a link and has no field. */
-function Chip({ text, remove }: { text: string; remove: () => void }): VNode {
+/** A button that shows a filter, and removes it. */
+export function Chip({ label, without, set }: ActiveFilter & Pick<FiltersProps, 'set'>): VNode {
   return (
-    <button type="button" onClick={remove} title={`Remove this filter: ${text}`}>
-      <bdi class="name">{text}</bdi> ×
+    <button type="button" onClick={() => set(without)} title={`Remove this filter: ${label}`}>
+      <bdi class="name">{label}</bdi> ×
     </button>
   )
 }
@@ -115,16 +113,18 @@ interface TextFilterProps {
 /** Applies on Enter, on choosing a suggestion, and on blur. Other names can be typed too. */
 function TextFilter({ label, value, suggestions = [], set }: TextFilterProps): VNode {
   const list = `offers-${label}`
+  const [draft, setDraft] = useDraft(value)
   return (
     <label>
       {label}
       <input
         type="search"
-        value={value}
+        value={draft}
         placeholder="Any"
         list={suggestions.length === 0 ? undefined : list}
         autocomplete="off"
         spellcheck={false}
+        onInput={(event) => setDraft(event.currentTarget.value)}
         onChange={(event) => set(event.currentTarget.value.trim())}
       />
       {suggestions.length === 0 ? null : (

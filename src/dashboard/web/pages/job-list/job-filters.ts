@@ -2,6 +2,9 @@ import type { JobErrorResponse } from '../../../api-types/jobs.ts'
 import type { JobsFilter } from '../../../api-types/requests.ts'
 import type { FullRoute, HiddenParams } from '../../store/route.ts'
 import { JOB_STATUSES } from '../../format/states.ts'
+import { AGES } from '../../format/parameters.ts'
+import { fullTimeText } from '../../format/moment.ts'
+import { zone } from '../../store/settings.ts'
 import { errorLine } from '../../format/errors.ts'
 
 /** The filters of the page, as stored in the URL and the history entry. */
@@ -20,17 +23,11 @@ export interface JobFilters {
   /** The text of the search box. The server interprets it. */
   readonly search: string
   readonly error: JobErrorResponse | null
-  /** Not filters, but positions in the list. */
+  /** Only jobs that were created before this time. "Go to" sets it. */
   readonly from: string
+  /** Not a filter, but a position in the list. */
   readonly cursor: string
 }
-
-export const AGES: readonly (readonly [name: string, text: string, ms: number])[] = [
-  ['15m', 'in the last 15 min', 900_000],
-  ['1h', 'in the last hour', 3_600_000],
-  ['1d', 'in the last day', 86_400_000],
-  ['7d', 'in the last 7 days', 604_800_000],
-]
 
 export function filtersFromRoute({
   query,
@@ -82,6 +79,7 @@ export function toApiFilter(filters: JobFilters, now: number): JobsFilter {
     ...(queue === '' ? {} : { queue: [queue] }),
     ...(group === '' ? {} : { group: [group] }),
     ...(age === undefined ? {} : { createdAfter: new Date(now - age).toISOString() }),
+    ...(filters.from === '' ? {} : { createdBefore: filters.from }),
     ...(filters.ended === '' ? {} : { finishedAfter: filters.ended }),
     ...(schedule === '' ? {} : { schedule }),
     ...(parent === '' ? {} : { parent }),
@@ -91,32 +89,45 @@ export function toApiFilter(filters: JobFilters, now: number): JobsFilter {
   }
 }
 
-/** For each active filter: its label, and the filters that remain without it. */
-export function activeFilters(
-  filters: JobFilters,
-): readonly (readonly [labels: string, without: JobFilters])[] {
-  const { state, kind, queue, group, created, schedule, parent, dedupKey, search, error } = filters
-  const age = AGES.find(([name]) => name === created)?.[1]
-  const labels: (readonly [string, JobFilters])[] = []
-  if (state !== '') labels.push([state, { ...filters, state: '' }])
-  if (kind !== '') labels.push([`of kind ${kind}`, { ...filters, kind: '' }])
-  if (queue !== '') labels.push([`in queue ${queue}`, { ...filters, queue: '' }])
-  if (group !== '') labels.push([`of group ${group}`, { ...filters, group: '' }])
-  if (age !== undefined) labels.push([`created ${age}`, { ...filters, created: '' }])
-  if (filters.ended !== '') labels.push([`ended after ${filters.ended}`, { ...filters, ended: '' }])
-  if (schedule !== '') labels.push([`of schedule ${schedule}`, { ...filters, schedule: '' }])
-  if (parent !== '') labels.push([`called by ${parent}`, { ...filters, parent: '' }])
-  if (dedupKey !== '') labels.push([`with key ${dedupKey}`, { ...filters, dedupKey: '' }])
-  if (search !== '') labels.push([`matching “${search}”`, { ...filters, search: '' }])
-  if (error !== null) {
-    labels.push([`with error ${errorLine(error)}`, { ...filters, error: null }])
-  }
-  return labels
+export type FilterName = Exclude<keyof JobFilters, 'cursor'>
+
+export interface ActiveFilter {
+  readonly name: FilterName
+  readonly label: string
+  /** The filters that remain without it. */
+  readonly without: JobFilters
+}
+
+export function activeFilters(filters: JobFilters): readonly ActiveFilter[] {
+  const { state, kind, queue, group, created, from, ended } = filters
+  const { schedule, parent, dedupKey, search, error } = filters
+  const labels: readonly (readonly [FilterName, string | null])[] = [
+    ['state', state],
+    ['kind', kind && `of kind ${kind}`],
+    ['queue', queue && `in queue ${queue}`],
+    ['group', group && `of group ${group}`],
+    ['created', created && `created ${AGES.find(([name]) => name === created)?.[1]}`],
+    ['from', from && `created before ${timeText(from)}`],
+    ['ended', ended && `ended after ${timeText(ended)}`],
+    ['schedule', schedule && `of schedule ${schedule}`],
+    ['parent', parent && `called by ${parent}`],
+    ['dedupKey', dedupKey && `with key ${dedupKey}`],
+    ['search', search && `matching “${search}”`],
+    ['error', error && `with error ${errorLine(error)}`],
+  ]
+  return labels.flatMap(([name, label]) => {
+    const without = { ...filters, [name]: name === 'error' ? null : '', cursor: '' }
+    return label ? { name, label, without } : []
+  })
+}
+
+function timeText(time: string): string {
+  return fullTimeText(Date.parse(time), zone.get()).replace(/\.\d+/, '')
 }
 
 /** `dead jobs of kind charge-card` */
 export function describeFilters(filters: JobFilters): string {
-  const labels = activeFilters(filters).map(([text]) => text)
+  const labels = activeFilters(filters).map(({ label }) => label)
   const first = filters.state === '' ? 'all' : labels.shift()
   return [`${first} jobs`, ...labels].join(' ')
 }

@@ -1,15 +1,15 @@
 import type { VNode } from 'preact'
-import { useEffect, useState } from 'preact/hooks'
+import { useLayoutEffect, useState } from 'preact/hooks'
 import { Page } from '../../layout/page.tsx'
 import type { PageProps } from '../../layout/page.tsx'
-import { BulkDialog } from '../../components/bulk-dialog.tsx'
+import { showBulkDialog } from '../../components/bulk-dialog.tsx'
 import type { BulkVerb } from '../../components/bulk-verbs.ts'
-import { navigate } from '../../store/route.ts'
+import { hasDroppedFilters, navigate } from '../../store/route.ts'
 import { useMayOperate, session } from '../../store/session.ts'
 import { fragmentOf } from '../../format/fragment.ts'
 import { capitalized, statusOf, JOB_STATUSES } from '../../format/states.ts'
 import { Filters } from './filters.tsx'
-import { JobRows } from './job-rows.tsx'
+import { JobRows, useClickGuard } from './job-rows.tsx'
 import {
   toApiFilter,
   describeFilters,
@@ -21,7 +21,10 @@ import type { JobFilters } from './job-filters.ts'
 import { ListEnd } from './list-end.tsx'
 import { NoMatch } from './no-match.tsx'
 import { Selection, SelectAll } from './selection.tsx'
-import { isInClaimOrder, useJobs } from './use-jobs.ts'
+import { useJobs } from './use-jobs.ts'
+import { useRows } from './use-rows.ts'
+import type { Rows } from './use-rows.ts'
+import { useDraft } from '../../store/use-draft.ts'
 import { EnqueueButton } from '../../components/enqueue-dialog.tsx'
 import { pluralize } from '../../format/numbers.ts'
 import type { JobsState } from './use-jobs.ts'
@@ -33,31 +36,53 @@ const NONE: ReadonlySet<string> = new Set()
 
 /** The searchable list of jobs, with bulk actions. */
 export function JobList({ route }: PageProps): VNode {
+  const { entry, hidden } = route
   const filters = filtersFromRoute(route)
-  const jobs = useJobs(filters)
+  const jobs = useJobs(filters, entry)
+  const { data, error } = jobs.query
   const mayOperate = useMayOperate()
-  const [selected, select] = useState(NONE)
-  const [isAll, selectAll] = useState(false)
-  const [verb, setVerb] = useState<BulkVerb | null>(null)
-  const { data, at } = jobs.query
-  const clearSelection = (): void => {
-    select(NONE)
-    selectAll(false)
-  }
-  const key = JSON.stringify(filters)
-  useEffect(clearSelection, [key])
-  useEffect(() => scrollTo(0, 0), [filters.cursor])
+  // A selection belongs to the list in which it was made.
+  const [choice, setChoice] = useState({ entry, ids: NONE, isAll: false })
+  const { ids, isAll } = choice.entry === entry ? choice : { ids: NONE, isAll: false }
+  const select = (ids: ReadonlySet<string>): void => setChoice({ entry, ids, isAll: false })
+  const [isPointedAt, setPointedAt] = useState(false)
+  const rows = useRows(jobs, { filters, entry, isHeld: isPointedAt || ids.size > 0 })
+  const chosen = rows.items.filter(({ id }) => ids.has(id) && !rows.gone.has(id))
+  const selected = new Set(chosen.map(({ id }) => id))
+  // A job that matches again must not come back selected.
+  useLayoutEffect(() => (selected.size < ids.size ? select(selected) : undefined))
+  const list = useClickGuard()
 
-  const isEmpty = data !== null && data.items.length === 0
-  const selection = isAll ? { filter: toApiFilter(filters, at) } : { ids: [...selected] }
+  function start(verb: BulkVerb): void {
+    if (data === null) return
+    // With the states that the rows show, the server leaves a job alone that has changed since.
+    const state = [...new Set(chosen.map((job) => job.state))]
+    showBulkDialog({
+      verb,
+      selection: { filter: isAll ? data.filter : { state, ...data.filter, id: [...selected] } },
+      selected: isAll ? undefined : selected.size,
+      description: `${capitalized(isAll ? describeFilters(filters) : 'the selected jobs')}.`,
+      changed: () => select(NONE),
+    })
+  }
+
+  const isEmpty = data !== null && rows.items.length === 0
   const statuses = isAll
     ? JOB_STATUSES.filter((status) => status === filters.state)
-    : (data?.items ?? []).filter(({ id }) => selected.has(id)).map(statusOf)
+    : chosen.map(statusOf)
+  const showsFilter = data !== null && !jobs.isStale && !hasDroppedFilters(route)
   const selectMatching =
-    mayOperate && activeFilters(filters).length > 0 ? () => selectAll(true) : null
+    mayOperate && showsFilter && activeFilters(filters).length > 0
+      ? () => setChoice({ entry, ids: NONE, isAll: true })
+      : null
+  const count = rows.items.length - rows.gone.size + rows.added
   return (
     <Page title="Jobs" beside={<EnqueueButton kind={filters.kind} />} query={jobs.query}>
-      <SearchBox filters={filters} set={show} repeat={jobs.query.refetch} />
+      <SearchBox
+        filters={filters}
+        set={show}
+        repeat={() => navigate(location.hash, hidden, true)}
+      />
       <Filters filters={filters} set={show} />
       <SearchStatus jobs={jobs} />
       <div class="above" hidden={isEmpty && !jobs.isStale}>
@@ -67,79 +92,52 @@ export function JobList({ route }: PageProps): VNode {
             isAll={isAll}
             statuses={statuses}
             selectAll={selectMatching}
-            clear={clearSelection}
-            start={setVerb}
+            clear={() => select(NONE)}
+            start={start}
           />
         ) : (
           <>
             <SelectAll selectAll={selectMatching} />
-            <Newer jobs={jobs} isInOrder={isInClaimOrder(filters)} />
+            {jobs.isStale ? <span role="status">Searching</span> : <HeldChanges {...rows} />}
           </>
         )}
       </div>
-      {isEmpty ? (
-        <NoMatch filters={filters} set={show} data={data} />
-      ) : data === null && jobs.query.error !== null ? null : (
-        <JobRows
-          label="Jobs"
-          isStale={jobs.isStale}
-          jobs={data?.items ?? []}
-          isLoading={data === null}
-          gone={data?.gone ?? NONE}
-          selected={mayOperate ? selected : null}
-          select={(ids) => {
-            selectAll(false)
-            select(ids)
-          }}
-        />
-      )}
-      {data === null ? null : (
-        <ListEnd {...{ filters, jobs, data, show }} trail={route.hidden.trail ?? []} />
-      )}
-      {verb === null ? null : (
-        <BulkDialog
-          verb={verb}
-          selection={selection}
-          description={`${capitalized(isAll ? describeFilters(filters) : 'the selected jobs')}.`}
-          close={() => setVerb(null)}
-          changed={() => {
-            if (verb === 'Delete') select(NONE)
-            jobs.query.refetch()
-          }}
-        />
-      )}
+      <div
+        ref={list}
+        class="job-rows"
+        onPointerEnter={() => setPointedAt(true)}
+        onPointerLeave={() => setPointedAt(false)}
+      >
+        {isEmpty && !jobs.isStale ? (
+          <NoMatch filters={filters} set={show} data={data} />
+        ) : data === null && error !== null ? null : (
+          <JobRows
+            isStale={jobs.isStale}
+            jobs={rows.items}
+            isLoading={rows.items.length === 0}
+            gone={rows.gone}
+            selected={mayOperate ? selected : null}
+            select={select}
+          />
+        )}
+      </div>
+      <ListEnd {...{ filters, hidden, jobs, count, show }} />
     </Page>
   )
 }
 
-function show(next: JobFilters, trail: readonly string[] = []): void {
+function show(next: JobFilters): void {
   const { query, hidden } = filtersToRoute(next)
-  navigate(fragmentOf('jobs', null, query), trail.length === 0 ? hidden : { ...hidden, trail })
+  navigate(fragmentOf('jobs', null, query), hidden)
 }
 
-interface NewerProps {
-  readonly jobs: JobsState
-  readonly isInOrder: boolean
-}
-
-/** New jobs do not shift the rows. This line counts them, and offers a refresh. */
-function Newer({ jobs, isInOrder }: NewerProps): VNode {
-  const { query, isStale } = jobs
-  if (isStale) return <span role="status">Searching</span>
-  const newer = query.data?.newer ?? 0
-  const gone = query.data?.gone.size ?? 0
-  if (newer > 0 || gone > 0) {
-    const parts = [
-      ...(newer > 0 ? [pluralize(newer, 'newer job')] : []),
-      ...(gone > 0 ? [`${gone} no longer matching`] : []),
-    ]
-    return (
-      <button type="button" class="quiet" onClick={query.refetch}>
-        {parts.join(', ')}. Refresh the list
-      </button>
-    )
-  }
-  return <span class="faint">{isInOrder ? 'In the order in which workers take them' : ''}</span>
+/** How the rows differ from the fresh page. */
+function HeldChanges({ added, gone }: Rows): VNode {
+  const parts = [
+    ...(added > 0 ? [`${pluralize(added, 'more job')} when the pointer leaves the list`] : []),
+    ...(gone.size > 0 ? [`${gone.size} no longer matching`] : []),
+  ]
+  return <span class="faint">{parts.join(', ')}</span>
 }
 
 /** How the server understood the search, and how far a long one has got. */
@@ -185,9 +183,8 @@ interface SearchBoxProps {
 
 /** A new search covers all states and times, because the user rarely knows what became of the job. */
 function SearchBox({ filters, set, repeat }: SearchBoxProps): VNode {
-  const [text, setText] = useState(filters.search)
+  const [text, setText] = useDraft(filters.search)
   const seesPayloads = useValue(session)?.seesPayloads === true
-  useEffect(() => setText(filters.search), [filters.search])
 
   function submit(event: Event): void {
     event.preventDefault()

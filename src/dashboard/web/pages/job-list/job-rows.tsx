@@ -1,4 +1,5 @@
-import type { VNode } from 'preact'
+import type { RefObject, VNode } from 'preact'
+import { useLayoutEffect, useRef } from 'preact/hooks'
 import type { JobRowResponse } from '../../../api-types/jobs.ts'
 import { Table } from '../../components/table.tsx'
 import { RelativeTime, Moment, Since } from '../../components/time.tsx'
@@ -9,22 +10,35 @@ import { statusOf } from '../../format/states.ts'
 import { Details } from './row-details.tsx'
 
 interface JobRowsProps {
-  readonly label: string
   readonly jobs: readonly JobRowResponse[]
-  readonly isLoading?: boolean
+  readonly isLoading: boolean
   /** These rows are stale, and their replacement is loading. */
-  readonly isStale?: boolean
+  readonly isStale: boolean
   /** Jobs that left the list since it was read. */
-  readonly gone?: ReadonlySet<string>
+  readonly gone: ReadonlySet<string>
   /** Null: nothing can be selected. */
-  readonly selected?: ReadonlySet<string> | null
-  readonly select?: (ids: ReadonlySet<string>) => void
+  readonly selected: ReadonlySet<string> | null
+  readonly select: (ids: ReadonlySet<string>) => void
 }
 
-const NONE: ReadonlySet<string> = new Set()
+/** About the time between aiming at a row and hitting it. */
+const REACTION_MS = 500
 
-export function JobRows({ label, jobs, isLoading = false, ...props }: JobRowsProps): VNode {
-  const { gone = NONE, selected = null, select = () => undefined } = props
+/** Rows ignore clicks for a moment after they have moved. A finger gives no warning that would hold them. */
+export function useClickGuard(): RefObject<HTMLDivElement | null> {
+  const list = useRef<HTMLDivElement>(null)
+  const last = useRef('')
+  useLayoutEffect(() => {
+    const rows = [...(list.current?.querySelectorAll<HTMLElement>('tr[data-job]') ?? [])]
+    const layout = rows.map(({ dataset, offsetTop }) => `${dataset['job']} ${offsetTop};`).join('')
+    if (!layout.startsWith(last.current))
+      rows[0]?.parentElement?.animate({ pointerEvents: ['none', 'none'] }, REACTION_MS)
+    last.current = layout
+  })
+  return list
+}
+
+export function JobRows({ jobs, isLoading, isStale, gone, selected, select }: JobRowsProps): VNode {
   const toggle = (id: string): void => {
     const ids = new Set(selected)
     if (!ids.delete(id)) ids.add(id)
@@ -33,8 +47,8 @@ export function JobRows({ label, jobs, isLoading = false, ...props }: JobRowsPro
   const hasGroups = jobs.some(({ group }) => typeof group === 'string')
   return (
     <Table
-      label={label}
-      class={`jobs ${selected === null ? '' : 'with-boxes'} ${props.isStale === true ? 'old' : ''}`}
+      label="Jobs"
+      class={`jobs ${selected === null ? '' : 'with-boxes'} ${isStale ? 'old' : ''}`}
       isLoading={isLoading}
       columns={[
         selected === null ? null : { label: 'Select', className: 'box sr-only-label' },
@@ -57,19 +71,24 @@ export function JobRows({ label, jobs, isLoading = false, ...props }: JobRowsPro
       ]}
     >
       {jobs.map((job) => (
-        <tr key={job.id} class={gone.has(job.id) ? 'gone' : ''}>
+        <tr key={job.id} data-job={job.id} class={gone.has(job.id) ? 'gone' : ''}>
           {selected === null ? null : (
             <td class="box">
               <input
                 type="checkbox"
                 aria-label={`Select ${job.kind} ${job.id}`}
                 checked={selected.has(job.id)}
+                disabled={isStale || gone.has(job.id)}
                 onChange={() => toggle(job.id)}
               />
             </td>
           )}
           <td class="st">
-            <State of={statusOf(job)} />
+            {gone.has(job.id) ? (
+              <span title="It no longer matches the filter">Gone</span>
+            ) : (
+              <State of={statusOf(job)} />
+            )}
           </td>
           <td class="k">
             <NameLink page="jobs" of={job.id} isRow name={job.kind} />

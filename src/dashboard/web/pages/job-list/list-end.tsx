@@ -1,62 +1,70 @@
 import type { VNode } from 'preact'
-import { formatNumber } from '../../../../core/numbers.ts'
 import { MomentInput } from '../../components/moment-input.tsx'
-import { Moment } from '../../components/time.tsx'
+import { parseFragment } from '../../format/fragment.ts'
 import { pluralize } from '../../format/numbers.ts'
-import { activeFilters } from './job-filters.ts'
+import { navigate } from '../../store/route.ts'
+import type { HiddenParams } from '../../store/route.ts'
 import type { JobFilters } from './job-filters.ts'
 import { isPartial } from './use-jobs.ts'
-import type { Jobs, JobsState } from './use-jobs.ts'
+import type { JobsState } from './use-jobs.ts'
 
 interface ListEndProps {
   readonly filters: JobFilters
+  readonly hidden: HiddenParams
   readonly jobs: JobsState
-  readonly data: Jobs
-  /** The cursors of the newer pages. */
-  readonly trail: readonly string[]
-  readonly show: (filters: JobFilters, trail?: readonly string[]) => void
+  /** How many jobs of this page match. */
+  readonly count: number
+  readonly show: (filters: JobFilters) => void
 }
 
-/** Shows how many jobs match, and the pagination controls. */
-export function ListEnd({ filters, jobs, data, trail, show }: ListEndProps): VNode {
-  const { next, looked, items } = data
-  const isComplete =
-    next === null && filters.cursor === '' && filters.from === '' && items.length > 0
-  const isFiltered = activeFilters(filters).length > 0
+/** Shows the pagination controls, and how many jobs match if all are on this page. */
+export function ListEnd({ filters, hidden, jobs, count, show }: ListEndProps): VNode {
+  const { data } = jobs.query
+  const { trail = [] } = hidden
+  const older = data === null || isPartial(data) ? null : data.next
+  const isComplete = data?.next === null && filters.cursor === '' && !jobs.isStale
+
+  function turnTo(cursor: string, newer: readonly string[]): void {
+    // The URL keeps a dropped filter, so that the next page names it too.
+    const { query } = parseFragment(location.hash)
+    query.delete('cursor')
+    if (cursor !== '') query.set('cursor', cursor)
+    navigate(query.size === 0 ? '#/jobs' : `#/jobs?${query.toString()}`, {
+      ...hidden,
+      trail: newer,
+    })
+    scrollTo(0, 0)
+  }
+
+  function goTo(at: number | null): void {
+    const from = at === null ? '' : new Date(at).toISOString()
+    if (from !== filters.from) show({ ...filters, cursor: '', from })
+  }
+
   return (
     <div class="list-end">
       <span class="dim">
-        {isComplete ? (
-          `${pluralize(items.length, 'job')} ${items.length === 1 ? 'matches' : 'match'}.`
-        ) : looked === null || !isFiltered || isPartial(data) || items.length === 0 ? null : (
-          <>
-            {formatNumber(items.length)} of {formatNumber(looked.count)} jobs match
-            {looked.until === null ? null : (
-              <>
-                , back to <Moment at={looked.until} />
-              </>
-            )}
-            .
-          </>
-        )}
+        {isComplete && count > 0
+          ? `${pluralize(count, 'job')} ${count === 1 ? 'matches' : 'match'}.`
+          : null}
       </span>
       {filters.cursor === '' ? null : (
         <button
           type="button"
           data-key="["
-          onClick={() => show({ ...filters, cursor: trail.at(-1) ?? '' }, trail.slice(0, -1))}
+          onClick={() => turnTo(trail.at(-1) ?? '', trail.slice(0, -1))}
         >
           {trail.length === 0 ? 'Newest' : 'Newer'}
         </button>
       )}
-      {next === null || isPartial(data) ? null : (
+      {older === null ? null : (
         <button
           type="button"
           data-key="]"
-          // Until the page arrives, `next` is that of the previous one. A disabled button would lose the focus.
+          // Until the page arrives, `older` is that of the previous one. A disabled button would lose the focus.
           aria-disabled={jobs.isStale}
           onClick={() => {
-            if (!jobs.isStale) show({ ...filters, cursor: next }, [...trail, filters.cursor])
+            if (!jobs.isStale) turnTo(older, [...trail, filters.cursor])
           }}
         >
           Older
@@ -65,9 +73,7 @@ export function ListEnd({ filters, jobs, data, trail, show }: ListEndProps): VNo
       <MomentInput
         label="Go to"
         at={filters.from === '' ? null : Date.parse(filters.from)}
-        set={(at) =>
-          show({ ...filters, cursor: '', from: at === null ? '' : new Date(at).toISOString() })
-        }
+        set={goTo}
       />
     </div>
   )

@@ -4,6 +4,7 @@ import { EmptyPage } from '../../components/table.tsx'
 import { pluralize } from '../../format/numbers.ts'
 import { session } from '../../store/session.ts'
 import { useValue } from '../../store/value.ts'
+import { Chip } from './filters.tsx'
 import { activeFilters } from './job-filters.ts'
 import type { JobFilters } from './job-filters.ts'
 import type { Jobs } from './use-jobs.ts'
@@ -25,7 +26,7 @@ const HINTS = {
 export function NoMatch({ filters, set, data }: NoMatchProps): VNode {
   const seesPayloads = useValue(session)?.seesPayloads === true
   const active = activeFilters(filters)
-  if (active.length === 0 && filters.from === '' && filters.cursor === '') {
+  if (active.length === 0 && filters.cursor === '' && data.next === null) {
     return (
       <EmptyPage title="There are no jobs yet" example="await mill.enqueue(kind, input)">
         Jobs appear here as soon as they are enqueued.
@@ -34,12 +35,14 @@ export function NoMatch({ filters, set, data }: NoMatchProps): VNode {
   }
   const type = data.search?.type
   const isComplete = data.next === null
+  const isFirstPage = filters.cursor === ''
+  const title = isFirstPage ? 'No job matches.' : 'No older job matches.'
   const searched = data.looked?.count ?? 0
   return (
     <div class="empty">
       <Glyph name="find" />
-      <h2>{isComplete ? 'No job matches.' : 'No match so far.'}</h2>
-      {!isComplete || type === undefined ? null : (
+      <h2>{isComplete ? title : 'No match so far.'}</h2>
+      {!isComplete || !isFirstPage || type === undefined ? null : (
         <p>
           {type === 'id'
             ? ''
@@ -57,15 +60,8 @@ export function NoMatch({ filters, set, data }: NoMatchProps): VNode {
             Search keys and inputs for it
           </button>
         ) : null}
-        {active.map(([text, without]) => (
-          <button
-            key={text}
-            type="button"
-            title="Remove this filter"
-            onClick={() => set({ ...without, cursor: '' })}
-          >
-            <bdi class="name">{text}</bdi> ×
-          </button>
+        {active.map((filter) => (
+          <Chip key={filter.name} {...filter} set={set} />
         ))}
       </p>
     </div>

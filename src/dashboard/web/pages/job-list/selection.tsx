@@ -2,6 +2,7 @@ import type { VNode } from 'preact'
 import { VERBS } from '../../components/bulk-verbs.ts'
 import type { BulkVerb } from '../../components/bulk-verbs.ts'
 import { CopyButton } from '../../components/copy-button.tsx'
+import { useMayDelete } from '../../store/session.ts'
 import { pluralize } from '../../format/numbers.ts'
 import type { JobStatus } from '../../format/states.ts'
 
@@ -11,7 +12,7 @@ interface SelectionProps {
   readonly isAll: boolean
   /** Those of the selected jobs. Empty: they may have any. */
   readonly statuses: readonly JobStatus[]
-  /** Null without a filter, which the server would refuse. */
+  /** Null without a filter, which the server would refuse, and if a filter was dropped. */
   readonly selectAll: (() => void) | null
   readonly clear: () => void
   readonly start: (verb: BulkVerb) => void
@@ -37,12 +38,15 @@ export function Selection({
 }: SelectionProps): VNode {
   const isSelected = (status: JobStatus): boolean =>
     statuses.length === 0 || statuses.includes(status)
+  const mayDelete = useMayDelete()
+  const isOffered = (verb: BulkVerb): boolean =>
+    VERBS[verb].statuses.some(isSelected) && (verb !== 'Delete' || mayDelete)
   return (
     <div class="selection" role="group" aria-label="Selected jobs">
       <span role="status">
         {isAll ? 'All matching jobs are selected' : `${pluralize(ids.size, 'job')} selected`}
       </span>
-      {ORDER.filter((verb) => VERBS[verb].statuses.some(isSelected)).map((verb) => (
+      {ORDER.filter(isOffered).map((verb) => (
         <button
           key={verb}
           type="button"
