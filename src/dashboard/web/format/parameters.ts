@@ -36,7 +36,7 @@ const PARAMETERS: Partial<Record<PageName, Readonly<Record<string, Check>>>> = {
     from: isTime,
     cursor: isText,
   },
-  failures: { last: isText, kind: isText },
+  failures: { last: isText, kind: isText, error: isText },
   queues: { last: isOneOf(TIME_RANGES), kind: isText },
   workers: { queue: isText, kind: isText, status: isOneOf(WORKER_STATUSES) },
   schedules: { text: isText, cursor: isText },
