@@ -71,6 +71,28 @@ test('selected rows keep their places, and only those that no longer match are d
   await expect.poll(() => shownIds(page)).toEqual((await storedIds(mill)).slice(0, 50))
 })
 
+test('the rows of a long search follow the database without another search', async () => {
+  const { mill, page, go } = await show({ fill: (mill) => mill.enqueueMany(charge, orders(3)) })
+  using repeat = gate()
+  let isFound = false
+  // Each response of a search has one job, as if its time had run out.
+  await page.route('**/api/jobs/query', async (route) => {
+    const body: object = route.request().postDataJSON()
+    if (isFound && !('id' in body)) await repeat.enter('search')
+    const postData = 'id' in body ? body : { ...body, limit: 1 }
+    await route.continue({ postData }).catch(() => undefined)
+  })
+  await go('/jobs?state=due')
+  await page.getByText('3 jobs match.').waitFor()
+  isFound = true
+  const [left = ''] = await storedIds(mill)
+  await mill.jobs.cancel(left)
+  await page.getByText('2 jobs match.').waitFor()
+  expect(await page.getByRole('row', { name: 'Gone' }).innerText()).toContain(left)
+  repeat.open()
+  await expect.poll(() => shownIds(page)).toHaveLength(2)
+})
+
 test('a row that has just moved takes no click', async () => {
   const { mill, page } = await show({
     at: '/jobs',
@@ -111,7 +133,9 @@ test('a bulk retry that is repeated after a lost response says that nothing was 
   await button(page, 'Retry 2 jobs').click()
   await page.getByRole('dialog').getByText('not responding').waitFor()
   await button(page, 'Retry 2 jobs').click()
-  await page.getByText('Nothing was left to retry: 2 jobs had changed in the meantime.').waitFor()
+  await expect
+    .poll(() => page.getByRole('dialog').innerText())
+    .toContain('Nothing was left to retry: 2 jobs had changed in the meantime.')
 })
 
 test('all matching jobs are those before the time of "Go to", once that list has loaded', async () => {
@@ -159,7 +183,9 @@ test('on a phone the actions are on the screen, and selecting moves no row', asy
     browser: { viewport: { width: 390, height: 800 } },
   })
   const box = page.getByRole('checkbox').nth(30)
-  const top = (): Promise<number> => box.evaluate((it) => it.getBoundingClientRect().y + scrollY)
+  const top = (): Promise<number> =>
+    page.evaluate("document.querySelectorAll('.job-id')[30].getBoundingClientRect().y + scrollY")
+  await box.waitFor()
   const before = await top()
   await box.check()
   const { y = -1, height = 0 } = (await button(page, 'Cancel').boundingBox()) ?? {}

@@ -10,13 +10,7 @@ import { fragmentOf } from '../../format/fragment.ts'
 import { capitalized, statusOf, JOB_STATUSES } from '../../format/states.ts'
 import { Filters } from './filters.tsx'
 import { JobRows, useClickGuard } from './job-rows.tsx'
-import {
-  toApiFilter,
-  describeFilters,
-  filtersToRoute,
-  filtersFromRoute,
-  activeFilters,
-} from './job-filters.ts'
+import { describeFilters, filtersToRoute, filtersFromRoute, activeFilters } from './job-filters.ts'
 import type { JobFilters } from './job-filters.ts'
 import { ListEnd } from './list-end.tsx'
 import { NoMatch } from './no-match.tsx'
