@@ -1,6 +1,6 @@
 import { useEffect, useState } from 'preact/hooks'
 import type { ChangeResponse } from '../../api-types/jobs.ts'
-import { fetchApi } from './fetch-api.ts'
+import { fetchApi, LONG_TIMEOUT_MS } from './fetch-api.ts'
 import { formatError } from './mutate.ts'
 import { NO_PROGRESS, runBatches } from './run-batches.ts'
 import type { BulkProgress } from './run-batches.ts'
@@ -41,7 +41,7 @@ export function useCount(path: string, body: object | null): CountState {
 }
 
 export async function sendBatch(path: string, body: object): Promise<ChangeResponse> {
-  const { data } = await fetchApi<ChangeResponse>(path, { body })
+  const { data } = await fetchApi<ChangeResponse>(path, { body, timeoutMs: LONG_TIMEOUT_MS })
   return data ?? { matched: 0, applied: 0, next: null }
 }
 
